@@ -4,7 +4,7 @@ import type { Clock } from "../common/async/clock.js";
 import { moduleOptions } from "../common/config/checks/module.js";
 import type { JsonObject } from "../common/config/model.js";
 import { ModuleHost } from "../common/extension/module-host.js";
-import type { HostAnswer } from "../common/extension/module-host.js";
+import type { HostResult } from "../common/extension/module-host.js";
 import { inheritedEnvironment } from "../common/system/inherited-environment.js";
 import { formatAddress } from "../common/model/address.js";
 import type { Observation } from "../common/model/observation.js";
@@ -40,10 +40,10 @@ export function createModuleCheck(context: CheckContext, clock: Clock = systemCl
   return {
     run: async (signal) => {
       const startedAtMs = clock.monotonicMs();
-      const answer = await known.host.ask(
+      const answer = await known.host.call(
         { part: "check", wish: "run", options, subject },
         // Before its time is up: a module that hangs says nothing about the node.
-        { signal, patienceMs: config.timeoutMs / 2 },
+        { signal, pingAfterMs: config.timeoutMs / 2 },
       );
       return toObservation(answer, name, clock.monotonicMs() - startedAtMs);
     },
@@ -58,7 +58,7 @@ export function createModuleCheck(context: CheckContext, clock: Clock = systemCl
   };
 }
 
-function toObservation(answer: HostAnswer, name: string, latencyMs: number): Observation {
+function toObservation(answer: HostResult, name: string, latencyMs: number): Observation {
   if (answer.kind === "done") {
     const { degraded } = (answer.value ?? {}) as { readonly degraded?: unknown };
     return typeof degraded === "string"

@@ -10,7 +10,7 @@ import type { CommonFlags, DaemonCommands } from "../../common/daemon/command-li
 import { configPathOf } from "../../common/daemon/command-line.js";
 import { readTokenOption, withJoinToken } from "../../common/daemon/join-token-options.js";
 import type { TokenFlags } from "../../common/daemon/join-token-options.js";
-import { isSystemdThere, runWithSystemd } from "../../common/daemon/run-with-systemd.js";
+import { canUseSystemd, runWithSystemd } from "../../common/daemon/run-with-systemd.js";
 import { ClusterduckError, messageOf } from "../../common/errors.js";
 import { canonicalAddress } from "../../common/model/address.js";
 import type { NodeRef } from "../../common/model/node.js";
@@ -58,7 +58,7 @@ export function addJoinCommand({ program, io, withCommonFlags, launch }: DaemonC
       for (const { cluster, addr } of nodes) io.out(`Node ${cluster}/${addr} is declared in ${file}\n`);
       if (!flags.start) {
         io.err(`Start the agent: duck-agent -d -c ${file}\n`);
-      } else if (isSystemdThere() && file === DEFAULT_CONFIG_PATH) {
+      } else if (canUseSystemd() && file === DEFAULT_CONFIG_PATH) {
         await runWithSystemd("duck-agent");
         io.err("The agent runs as a systemd service: systemctl status duck-agent\n");
       } else await launch(file);

@@ -13,7 +13,7 @@ import { RECONNECT } from "../../agent/stream/stream.js";
 import { BatchEncoder } from "../../agent/stream/batch-encoder.js";
 import type { Request } from "../../agent/stream/stream-session.js";
 import { jitteredBackoffMs } from "../../common/async/backoff.js";
-import { callerWithout } from "../../common/grpc/caller.js";
+import { callerWithoutToken } from "../../common/grpc/caller.js";
 import type { RawCall } from "../../common/grpc/serve-call.js";
 import { createRelayServer as createRealServer } from "../../common/grpc/server.js";
 import { parseAddress } from "../../common/model/address.js";
@@ -87,7 +87,7 @@ function callOf(agent: SimulatedAgent, socket: Socket): RawCall {
   });
   stream.push(encode({ message: { case: "hello", value: { ...fleetHelloOf(agent), firstSequence: 1n } } }));
   const identity = { role: "agent", name: agent.id, cluster: "test" } as const;
-  const who = callerWithout("tls", identity, { from: `${agent.host}:1`, user: "" });
+  const who = callerWithoutToken("tls", identity, { from: `${agent.host}:1`, user: "" });
   const certificate = { fingerprint: "", notBeforeMs: Date.now(), notAfterMs: Date.now() + YEAR_MS };
   return {
     stream: stream as unknown as RawCall["stream"],

@@ -1,6 +1,6 @@
-import { causeWords } from "../../common/display/cause-text.js";
+import { formatCause } from "../../common/display/cause-text.js";
 import { countNodes, describeCounts } from "../../common/display/node-counts.js";
-import { routedWords } from "../../common/display/role-text.js";
+import { roleRoutingText } from "../../common/display/role-text.js";
 import { ExplainClusterResponseSchema } from "../../proto/gen/clusterduck/v1/control_pb.js";
 import type { ExplainClusterResponse, Node } from "../../proto/gen/clusterduck/v1/control_pb.js";
 import type { CliIo } from "../io.js";
@@ -69,8 +69,8 @@ function describe(
 
 function nodeLine(node: Node, io: CliIo): string {
   const role = node.role === "" ? "" : ` ${node.role}`;
-  const state = `${paintState(stateWord(node.state), io)}${role} (for ${age(node.since, io)}): ${causeWords(node.cause)}`;
+  const state = `${paintState(stateWord(node.state), io)}${role} (for ${age(node.since, io)}): ${formatCause(node.cause)}`;
   const reasons = [node.overlay, node.rotationReason].filter((word) => word !== "").join(", ");
-  const routed = node.routedRole === "" ? "" : `; ${routedWords(node.routedRole)}`;
+  const routed = node.routedRole === "" ? "" : `; ${roleRoutingText(node.routedRole)}`;
   return `${node.addr}  ${state}${reasons === "" ? "" : `; ${reasons}`}${routed}`;
 }

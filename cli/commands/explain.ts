@@ -1,12 +1,12 @@
 import type { Command } from "commander";
 import { timestampDate } from "@bufbuild/protobuf/wkt";
 
-import { causeWords, reasonWords } from "../../common/display/cause-text.js";
+import { formatCause, formatReason } from "../../common/display/cause-text.js";
 import { formatAge } from "../../common/text/duration.js";
 import { transitionPrefix } from "../../common/display/transition-text.js";
 import { ClusterduckError } from "../../common/errors.js";
 import type { NodeRef } from "../../common/model/node.js";
-import { STANDBY_REPLICA, routedWords } from "../../common/display/role-text.js";
+import { STANDBY_REPLICA, roleRoutingText } from "../../common/display/role-text.js";
 import { ExplainResponseSchema } from "../../proto/gen/clusterduck/v1/control_pb.js";
 import type { ExplainResponse, Failover, Node } from "../../proto/gen/clusterduck/v1/control_pb.js";
 import type { Ballot, BallotEvidence, Cut } from "../../proto/gen/clusterduck/v1/model_pb.js";
@@ -100,7 +100,7 @@ function describe(answer: ExplainResponse, io: CliIo): string {
   const state = paintState(stateWord(node.state), io);
   const sections = [
     [
-      `${paint(NODES.name(node), "bold", io)} is ${state} (for ${age(node.since, io)}): ${causeWords(node.cause)}`,
+      `${paint(NODES.name(node), "bold", io)} is ${state} (for ${age(node.since, io)}): ${formatCause(node.cause)}`,
       `  ${rotationSentence(node, answer.lateProxies)}`,
       answer.hold === "" ? "" : `  State not changed: ${answer.hold}`,
     ],
@@ -142,7 +142,7 @@ export function rotationSentence(
   if (routedRole === "replica") return STANDBY_REPLICA;
   const out =
     routedRole !== ""
-      ? `Out of rotation, but ${routedWords(routedRole)}`
+      ? `Out of rotation, but ${roleRoutingText(routedRole)}`
       : lateProxies.length === 0
         ? "Out of rotation: receives no traffic"
         : `Out of rotation, but ${lateProxies.join(", ")} may still send requests to it`;
@@ -166,7 +166,7 @@ export function evidenceLines(evidence: readonly BallotEvidence[], io: CliIo): r
     const notes = [
       each.isConclusive ? "conclusive" : "",
       each.isAbstaining ? "not counted" : "",
-      reasonWords(each.reason),
+      formatReason(each.reason),
       each.detail,
     ].filter((note) => note !== "");
     return `  ${observerLabel(each.observer)}: ${each.check} ${paintState(word, io)}${count}, ${formatMs(each.ageMs)} ago${notes.length === 0 ? "" : ` (${notes.join("; ")})`}`;
@@ -189,7 +189,7 @@ function verdictLines(ballot: Ballot | undefined, io: CliIo): readonly string[] 
 function decisionLines(decision: Cut, withVotes: boolean, io: CliIo): readonly string[] {
   return decision.transitions.flatMap((transition) => [
     `  decision ${decision.index} (term ${decision.term}, ${decision.decidedAt === undefined ? "" : timestampDate(decision.decidedAt).toISOString()}): ` +
-      `${transitionPrefix(stateWord(transition.from), stateWord(transition.to))} ${paintState(stateWord(transition.to), io)}, ${causeWords(transition.cause)}`,
+      `${transitionPrefix(stateWord(transition.from), stateWord(transition.to))} ${paintState(stateWord(transition.to), io)}, ${formatCause(transition.cause)}`,
     ...(withVotes ? transition.ballots.flatMap((ballot) => ballotLines(ballot, io)) : []),
   ]);
 }

@@ -1,7 +1,7 @@
 import { timestampDate } from "@bufbuild/protobuf/wkt";
 
-import { causeWords } from "../../common/display/cause-text.js";
-import { roleWord } from "../../common/display/role-text.js";
+import { formatCause } from "../../common/display/cause-text.js";
+import { formatRole } from "../../common/display/role-text.js";
 import type { Node } from "../../proto/gen/clusterduck/v1/control_pb.js";
 import type { CliIo } from "../io.js";
 import { age, formatValue, stateWord } from "./listings.js";
@@ -16,9 +16,9 @@ export function describeNode(node: Node, io: CliIo): string {
   const fields: readonly (readonly [string, string])[] = [
     ["Node", `${node.cluster}/${node.addr}`],
     ["State", `${paintState(stateWord(node.state), io)} for ${age(node.since, io)}`],
-    ["Cause", causeWords(node.cause)],
+    ["Cause", formatCause(node.cause)],
     ["Decision", node.cutIndex === 0n ? "none yet" : `index ${node.cutIndex}`],
-    ["Role", roleWord(node) || "-"],
+    ["Role", formatRole(node) || "-"],
     ["Rotation", `${node.rotation} for ${age(node.rotationSince, io)}${reason}${until}`],
     ["Checked by", node.agent === "" ? "coordinators (no local agent)" : `agent ${node.agent}`],
     ["Latency", node.latencyMs === 0 ? "-" : `${node.latencyMs.toFixed(2)} ms`],

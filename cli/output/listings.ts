@@ -1,10 +1,10 @@
 import { timestampMs } from "@bufbuild/protobuf/wkt";
 import type { Timestamp } from "@bufbuild/protobuf/wkt";
 
-import { causeWords } from "../../common/display/cause-text.js";
+import { formatCause } from "../../common/display/cause-text.js";
 import { formatAge, formatDuration, formatOutage } from "../../common/text/duration.js";
 import { ABSTAIN_LEVEL } from "../../common/model/assignment.js";
-import { roleWord } from "../../common/display/role-text.js";
+import { formatRole } from "../../common/display/role-text.js";
 import { formatBytes } from "../../common/text/format-bytes.js";
 import { remaining } from "../../common/tls/words.js";
 import { enumWord } from "../../common/wire/enums.js";
@@ -90,12 +90,13 @@ export const NODES: Listing<typeof NodeSchema> = {
     { header: "ADDR", value: (node) => node.addr },
     { header: "STATE", value: (node) => paintState(stateWord(node.state), io) },
     { header: "ROTATION", value: (node) => rotationWord(node, io) },
-    { header: "ROLE", value: (node) => roleWord(node) || "-" },
+    { header: "ROLE", value: (node) => formatRole(node) || "-" },
     { header: "SINCE", value: (node) => age(node.since, io) },
     { header: "LATENCY", value: (node) => (node.latencyMs === 0 ? "-" : `${node.latencyMs.toFixed(1)}ms`) },
     {
       header: "CAUSE",
-      value: (node) => (stateWord(node.state) === "healthy" && node.rotationReason) || causeWords(node.cause),
+      value: (node) =>
+        (stateWord(node.state) === "healthy" && node.rotationReason) || formatCause(node.cause),
     },
     {
       header: "DECISION",

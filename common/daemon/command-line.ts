@@ -20,8 +20,8 @@ import { followFile } from "./follow-file.js";
 import { logFilePath } from "./log-files.js";
 import type { LogStream } from "./log-files.js";
 import type { ProcessId } from "../process/processes.js";
-import { askReload } from "./reload.js";
-import { assertRuns, signal, stopDaemon } from "./stop.js";
+import { requestReload } from "./reload.js";
+import { findRunningDaemon, signalDaemon, stopDaemon } from "./stop.js";
 import { supervisorOf } from "./supervisor.js";
 
 export type DaemonIo = {
@@ -302,7 +302,7 @@ async function reload(daemon: DaemonProgram, flags: ReloadFlags, io: DaemonIo): 
   const { pidFile } = pathsOf(daemon, flags, config);
   let running: ProcessId;
   try {
-    running = assertRuns(name, { pidFile, pid: flags.pid ?? null });
+    running = findRunningDaemon(name, { pidFile, pid: flags.pid ?? null });
   } catch (thrown) {
     // An invalid file may have hidden the pid file's path, so its error is the more useful one.
     throw error ?? thrown;
@@ -310,12 +310,12 @@ async function reload(daemon: DaemonProgram, flags: ReloadFlags, io: DaemonIo): 
   const { stateDir } = daemon.paths(config);
   // The invalid file may have hidden the real state directory.
   if (error instanceof Error && !existsSync(stateDir)) throw error;
-  const notes = await askReload({
+  const notes = await requestReload({
     program: name,
     process: running,
     stateDir,
     isAgreed: flags.yes === true,
-    signal: () => signal(name, running.pid, "SIGHUP"),
+    signal: () => signalDaemon(name, running.pid, "SIGHUP"),
     timeoutMs: RELOAD_TIMEOUT_MS,
   });
   io.err(`${name} (pid ${running.pid}) reloaded its configuration\n`);

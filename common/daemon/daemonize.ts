@@ -6,8 +6,8 @@ import { formatDuration } from "../text/duration.js";
 import { ClusterduckError, messageOf } from "../errors.js";
 import { logFilePath, openLogs } from "./log-files.js";
 import type { OpenLogs } from "./log-files.js";
-import { parseMessage, ROLE_VARIABLE } from "./messages.js";
-import type { Role } from "./messages.js";
+import { parseDaemonMessage, ROLE_VARIABLE } from "./messages.js";
+import type { DaemonRole } from "./messages.js";
 import { readPidFile } from "./pid-file.js";
 import { isRunning } from "../process/processes.js";
 
@@ -70,7 +70,7 @@ export async function launchDaemon(request: LaunchRequest): Promise<LaunchResult
 function spawnWatchdog(request: LaunchRequest, logs: OpenLogs): ChildProcess {
   const { program, pidFile, logDir } = request;
   const logFiles = [logFilePath(logDir, program, "stdout"), logFilePath(logDir, program, "stderr")];
-  const role: Role = { role: "watchdog", program, pidFile, logs: logFiles };
+  const role: DaemonRole = { role: "watchdog", program, pidFile, logs: logFiles };
   const entry = process.argv[1] ?? "";
   return spawn(process.execPath, [...process.execArgv, entry, ...request.args], {
     // In its own session, the watchdog receives no SIGHUP or Ctrl-C from the terminal.
@@ -111,7 +111,7 @@ function untilReady(watchdog: ChildProcess, request: LaunchRequest, logs: OpenLo
       watchdog.unref();
     });
     watchdog.on("message", (value) => {
-      const message = parseMessage(value);
+      const message = parseDaemonMessage(value);
       if (message?.kind === "ready") settle(null);
       if (message?.kind === "failed") fail(message.text, message.exitCode);
     });

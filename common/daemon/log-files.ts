@@ -4,7 +4,6 @@ import { ClusterduckError, messageOf } from "../errors.js";
 
 export type LogStream = "stdout" | "stderr";
 
-/** Where a daemon's output goes: `duck-agent.stderr.log` in the log directory. */
 export function logFilePath(logDir: string, program: string, stream: LogStream): string {
   return join(logDir, `${program}.${stream}.log`);
 }
@@ -12,15 +11,14 @@ export function logFilePath(logDir: string, program: string, stream: LogStream):
 export type OpenLogs = {
   readonly stdout: number;
   readonly stderr: number;
-  /** What was written to stderr since it was opened, the end of it. */
+  /** The last `maxBytes` of what was written to stderr since it was opened. */
   readonly tail: (maxBytes: number) => string;
   readonly close: () => void;
 };
 
 /**
- * Opens both files for appending, so that several writers do not overwrite each other and a file that
- * logrotate truncates (`copytruncate`) is written from its start again.
- * @throws ClusterduckError DISK_FAILED
+ * Opens both files in append mode, so that concurrent writers do not overwrite each other, and writing resumes at the
+ * start after logrotate's `copytruncate`. @throws ClusterduckError DISK_FAILED
  */
 export function openLogs(logDir: string, program: string): OpenLogs {
   const stderrPath = logFilePath(logDir, program, "stderr");

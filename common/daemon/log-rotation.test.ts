@@ -5,9 +5,9 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { systemClock } from "../async/clock.js";
 import { silentLogger } from "../logging/logger.js";
-import { keepLogsSmall, rotate } from "./log-rotation.js";
+import { runLogRotation, rotateLog } from "./log-rotation.js";
 
-test("a log that is too large begins anew, and whoever writes it goes on there", (t) => {
+test("an oversized log is rotated, and its writer continues at the start of the file", (t) => {
   const folder = mkdtempSync(join(tmpdir(), "duck-logs-"));
   t.after(() => rmSync(folder, { recursive: true }));
   const path = join(folder, "duck-agent.stderr.log");
@@ -15,33 +15,33 @@ test("a log that is too large begins anew, and whoever writes it goes on there",
   t.after(() => closeSync(writer));
 
   writeSync(writer, "one\n");
-  rotate(path, 4);
-  const isKept = !existsSync(`${path}.old`);
+  rotateLog(path, 4);
+  const wasNotRotated = !existsSync(`${path}.old`);
   writeSync(writer, "two\n");
-  rotate(path, 4);
+  rotateLog(path, 4);
   writeSync(writer, "three\n");
 
-  assert.ok(isKept);
+  assert.ok(wasNotRotated);
   assert.equal(readFileSync(`${path}.old`, "utf8"), "one\ntwo\n");
   assert.equal(readFileSync(path, "utf8"), "three\n");
 });
 
-test("a log that cannot be looked at is said so, and ends nothing", async () => {
+test("a log that cannot be opened causes a warning, not an error", async () => {
   const stopping = new AbortController();
-  const said: string[] = [];
+  const warnings: string[] = [];
   const logger = {
     ...silentLogger,
     warn: (event: string) => {
-      said.push(event);
+      warnings.push(event);
       stopping.abort();
     },
   };
 
-  await keepLogsSmall(["/nowhere/duck-agent.stderr.log"], {
+  await runLogRotation(["/nowhere/duck-agent.stderr.log"], {
     clock: systemClock,
     logger,
     signal: stopping.signal,
   });
 
-  assert.deepEqual(said, ["daemon.log_not_rotated"]);
+  assert.deepEqual(warnings, ["daemon.log_not_rotated"]);
 });

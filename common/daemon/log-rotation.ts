@@ -12,32 +12,32 @@ import type { Clock } from "../async/clock.js";
 import { messageOf } from "../errors.js";
 import type { Logger } from "../logging/logger.js";
 
-/** A log that has grown to this many bytes begins anew. There may be two of each: it stands beside the raft log. */
+/** The size at which a log is rotated. Only one old copy is kept, because logs share a disk with the Raft log. */
 const LOG_BYTES_MAX = 64 * 1024 * 1024;
-const LOOK_EVERY_MS = 60_000;
+const CHECK_INTERVAL_MS = 60_000;
 
-/** Keeps log files from filling the disk, until `signal` aborts. Never rejects. */
-export async function keepLogsSmall(
+/** Rotates log files by size until `signal` aborts. Never rejects. */
+export async function runLogRotation(
   paths: readonly string[],
   { clock, logger, signal }: { readonly clock: Clock; readonly logger: Logger; readonly signal: AbortSignal },
 ): Promise<void> {
   while (!signal.aborted) {
     for (const path of paths) {
       try {
-        rotate(path, LOG_BYTES_MAX);
+        rotateLog(path, LOG_BYTES_MAX);
       } catch (thrown) {
         logger.warn("daemon.log_not_rotated", { path, error: messageOf(thrown) });
       }
     }
-    await clock.sleep(LOOK_EVERY_MS, signal);
+    await clock.sleep(CHECK_INTERVAL_MS, signal);
   }
 }
 
 /**
- * Moves what a file holds to `FILE.old`, once it is more than `maxBytes`. Whoever has it open for appending goes on at its
- * start; what they write in between is taken along, but for what comes in the last microseconds.
+ * Copies a file larger than `maxBytes` to `FILE.old` and truncates it, so writers can keep it open. Only data written
+ * between the last read and the truncation is lost.
  */
-export function rotate(path: string, maxBytes: number): void {
+export function rotateLog(path: string, maxBytes: number): void {
   const file = openSync(path, constants.O_RDWR | constants.O_NOFOLLOW);
   try {
     let copied = fstatSync(file).size;
@@ -47,7 +47,7 @@ export function rotate(path: string, maxBytes: number): void {
     const target = openSync(old, "r+");
     try {
       const chunk = Buffer.alloc(64 * 1024);
-      // From what was there at first: the copy may hold more, and gets the same bytes again.
+      // Copy what was appended meanwhile. Bytes that the copy already has are written again, harmlessly.
       for (;;) {
         const length = readSync(file, chunk, 0, chunk.length, copied);
         if (length === 0) break;

@@ -18,19 +18,18 @@ import { claimPidFile, readPidFile } from "./pid-file.js";
 import { identify, isRunning } from "../process/processes.js";
 import { stopDaemon } from "./stop.js";
 
-function place(context: TestContext): { readonly directory: string; readonly path: string } {
+function temporaryPidFile(context: TestContext): { readonly directory: string; readonly path: string } {
   const directory = mkdtempSync(join(tmpdir(), "duck-pid-"));
   context.after(() => rmSync(directory, { recursive: true, force: true }));
   return { directory, path: join(directory, "duck.pid") };
 }
 
-/** The pid of a process that has ended. */
 function deadPid(): number {
   return spawnSync("true").pid;
 }
 
-test("a pid file names the process for good, and goes with it", (context) => {
-  const { path, directory } = place(context);
+test("a pid file identifies its process by pid, start time and boot id, and removing it is idempotent", (context) => {
+  const { path, directory } = temporaryPidFile(context);
 
   const file = claimPidFile(path, "duck-test");
 
@@ -42,7 +41,7 @@ test("a pid file names the process for good, and goes with it", (context) => {
 });
 
 test("a running process keeps its pid file", (context) => {
-  const { path } = place(context);
+  const { path } = temporaryPidFile(context);
   const other = spawn("sleep", ["60"]);
   context.after(() => other.kill());
   claimPidFile(path, "duck-test", other.pid);
@@ -54,8 +53,8 @@ test("a running process keeps its pid file", (context) => {
   assert.equal(readPidFile(path)?.pid, other.pid);
 });
 
-test("stale pid files are replaced: a dead pid, a pid used again, nonsense", (context) => {
-  const { path, directory } = place(context);
+test("a pid file with a dead pid, a reused pid or invalid content is replaced", (context) => {
+  const { path, directory } = temporaryPidFile(context);
   const own = identify(process.pid);
   for (const stale of [
     `${deadPid()} 1 x\n`,
@@ -74,10 +73,10 @@ test("stale pid files are replaced: a dead pid, a pid used again, nonsense", (co
   assert.deepEqual(readdirSync(directory), []);
 });
 
-test("only one of many starters gets a stale pid file", async (context) => {
-  const { path } = place(context);
+test("only one of many concurrent processes claims a stale pid file", async (context) => {
+  const { path } = temporaryPidFile(context);
   writeFileSync(path, `${deadPid()} 1 a\n`);
-  // Of a starter that was killed while it replaced the file.
+  // A lock left by a process that was killed while it replaced the file.
   writeFileSync(`${path}.lock`, `${deadPid()} 1 a\n`);
   const script = `
     import { claimPidFile } from "./common/daemon/pid-file.ts";
@@ -92,27 +91,29 @@ test("only one of many starters gets a stale pid file", async (context) => {
     context.after(() => child.kill("SIGKILL"));
     const output = { text: "" };
     child.stdout.on("data", (chunk: Buffer) => (output.text += chunk.toString()));
-    const heard = (pattern: RegExp) =>
+    const waitForOutput = (pattern: RegExp) =>
       new Promise<string>((resolve, reject) => {
-        const look = () => pattern.test(output.text) && resolve(output.text);
-        child.stdout.on("data", look);
+        const check = () => pattern.test(output.text) && resolve(output.text);
+        child.stdout.on("data", check);
         child.on("exit", () =>
           pattern.test(output.text) ? resolve(output.text) : reject(new Error(output.text)),
         );
-        look();
+        check();
       });
-    return { child, heard };
+    return { child, heard: waitForOutput };
   });
-  await Promise.all(starters.map(({ heard }) => heard(/ready/)));
+  await Promise.all(starters.map(({ heard: waitForOutput }) => waitForOutput(/ready/)));
 
   for (const { child } of starters) child.stdin.write("go\n");
-  const results = await Promise.all(starters.map(({ heard }) => heard(/won|ALREADY_RUNNING/)));
+  const results = await Promise.all(
+    starters.map(({ heard: waitForOutput }) => waitForOutput(/won|ALREADY_RUNNING/)),
+  );
 
   assert.equal(results.filter((text) => text.includes("won")).length, 1, results.join("|"));
 });
 
-test("only one starter wins when others come just before and just after a stale file is replaced", (context) => {
-  const { path } = place(context);
+test("only one process wins when others try just before and just after a stale file is replaced", (context) => {
+  const { path } = temporaryPidFile(context);
   writeFileSync(path, `${deadPid()} 1 a\n`);
   const alive = spawn("sleep", ["60"]);
   context.after(() => alive.kill());
@@ -122,15 +123,15 @@ test("only one starter wins when others come just before and just after a stale 
     catch (thrown) { process.stdout.write(thrown.code); }
   `;
   const outcomes: string[] = [];
-  const another = (): void => {
+  const claimInSubprocess = (): void => {
     const { stdout } = spawnSync(process.execPath, ["--import", "tsx", "--input-type=module", "-e", script]);
     outcomes.push(stdout.toString());
   };
   const { renameSync } = fs;
   const rename = context.mock.method(fs, "renameSync", (from: string, to: string) => {
-    another();
+    claimInSubprocess();
     renameSync(from, to);
-    another();
+    claimInSubprocess();
   });
   syncBuiltinESMExports();
   context.after(() => {
@@ -149,13 +150,13 @@ test("only one starter wins when others come just before and just after a stale 
   assert.equal(outcomes.length, 3, outcomes.join("|"));
 });
 
-test("stop removes a stale pid file and signals nobody", async (context) => {
-  const { path } = place(context);
+test("stop removes a stale pid file and sends no signal", async (context) => {
+  const { path } = temporaryPidFile(context);
   const bystander = spawn("sleep", ["60"]);
   context.after(() => bystander.kill());
   const identity = identify(bystander.pid ?? 0);
   assert.ok(identity !== null);
-  // The pid is in use again, by a process that started at another time.
+  // The pid has been reused by a process with a different start time.
   writeFileSync(path, `${identity.pid} ${Number(identity.start) - 1} ${identity.boot}\n`);
 
   const outcome = await stopDaemon({ program: "duck-test", pidFile: path, timeoutMs: 1_000 });
@@ -169,9 +170,9 @@ test("stop removes a stale pid file and signals nobody", async (context) => {
   });
 });
 
-test("stop signals nobody whom another user has written into the pid file", async (context) => {
+test("stop sends no signal if the pid file and the process belong to different users", async (context) => {
   if (process.getuid?.() !== 0) return context.skip("only root can give a file away");
-  const { path } = place(context);
+  const { path } = temporaryPidFile(context);
   const victim = spawn("sleep", ["60"]);
   context.after(() => victim.kill());
   claimPidFile(path, "duck-test", victim.pid);
@@ -181,15 +182,15 @@ test("stop signals nobody whom another user has written into the pid file", asyn
   await assert.rejects(stopDaemon(request), {
     message: /belongs to user 65534, but process \d+ belongs to user 0/,
   });
-  // Not in our form, so not by us.
+  // A file in another format is ignored.
   writeFileSync(path, `${victim.pid}\n`);
   assert.deepEqual(await stopDaemon(request), { kind: "notRunning", wasStale: false });
 
   assert.ok(identify(victim.pid ?? 0) !== null);
 });
 
-test("a directory that cannot be written is an error with a way out", (context) => {
-  const { path } = place(context);
+test("a directory that cannot be created fails with DISK_FAILED", (context) => {
+  const { path } = temporaryPidFile(context);
   writeFileSync(path, "a file, where a directory would have to be");
 
   assert.throws(() => claimPidFile(join(path, "run", "duck.pid"), "duck-test"), { code: "DISK_FAILED" });

@@ -5,20 +5,19 @@ import { irregularFile } from "../system/irregular-file.js";
 import { identify, isRunning } from "../process/processes.js";
 import type { ProcessId } from "../process/processes.js";
 
-/** Another starter holds the lock for a moment: how often we look again, and after how long, milliseconds. */
+/** Retries while another process briefly holds the lock. */
 const ATTEMPTS = 100;
-const PAUSE_MS = 10;
+const RETRY_DELAY_MS = 10;
 
 export type PidFile = {
   readonly path: string;
-  /** Removes the file if it is still ours. Idempotent. */
+  /** Removes the file if it still names the claiming process. Idempotent. */
   remove(): void;
 };
 
 /**
- * Claims a pid file for a process: `PID START BOOT` on one line. It appears whole or not at all, and a
- * file whose process is gone is replaced.
- * @throws ClusterduckError ALREADY_RUNNING, or DISK_FAILED when it cannot be written.
+ * Atomically creates a pid file with the line `PID START BOOT`, replacing a stale one.
+ * @throws ClusterduckError ALREADY_RUNNING, or DISK_FAILED if it cannot be written.
  */
 export function claimPidFile(path: string, program: string, pid: number = process.pid): PidFile {
   const own = identify(pid);
@@ -43,14 +42,14 @@ export function claimPidFile(path: string, program: string, pid: number = proces
   return { path, remove: () => removeIfOwn(path, own) };
 }
 
-/** Who a pid file names; null when there is none, or one that was written by other hands. */
+/** Returns null if the file is missing or in another format. */
 export function readPidFile(path: string): ProcessId | null {
-  return holderIn(readText(path) ?? "");
+  return parsePidFile(readText(path) ?? "");
 }
 
-/** Removes a pid file whose process is gone, unless somebody takes it over at this moment. */
+/** Removes a pid file whose process has exited, unless another process is claiming it. */
 export function removeStalePidFile(path: string): void {
-  whileStale(path, () => rmSync(path));
+  ifStale(path, () => rmSync(path));
 }
 
 function readText(path: string): string | null {
@@ -64,14 +63,14 @@ function readText(path: string): string | null {
   }
 }
 
-function holderIn(text: string): ProcessId | null {
+function parsePidFile(text: string): ProcessId | null {
   const match = /^(\d+) (\d*) ([0-9a-f-]*)\n$/.exec(text);
   if (match === null) return null;
   const [, pid, start = "", boot = ""] = match;
   return { pid: Number(pid), start, boot };
 }
 
-/** Also so that nobody waits for what comes out of a pipe. */
+/** Among other things, reading a FIFO would block. */
 function assertRegular(path: string): void {
   const irregular = irregularFile(path);
   if (irregular === null) return;
@@ -80,21 +79,21 @@ function assertRegular(path: string): void {
   });
 }
 
-/** Makes the file ours; else tells whose it is. */
+/** Returns null on success, or else the running process that holds the file. */
 function claim(path: string, own: ProcessId): ProcessId | null {
-  const draft = `${path}.${process.pid}.new`;
-  removeQuietly(draft);
+  const tempPath = `${path}.${process.pid}.new`;
+  removeQuietly(tempPath);
   try {
-    // Through no link that somebody has put there.
-    writeFileSync(draft, format(own), { mode: 0o644, flag: "wx" });
+    // "wx" does not follow a planted symlink.
+    writeFileSync(tempPath, format(own), { mode: 0o644, flag: "wx" });
     for (let attempt = 0; attempt < ATTEMPTS; attempt++) {
-      if (linkNew(draft, path)) return null;
+      if (linkNew(tempPath, path)) return null;
       const holder = readPidFile(path);
       if (holder !== null && isRunning(holder)) return holder;
-      if (whileStale(path, () => renameSync(draft, path))) return null;
+      if (ifStale(path, () => renameSync(tempPath, path))) return null;
     }
   } finally {
-    removeQuietly(draft);
+    removeQuietly(tempPath);
   }
   throw new ClusterduckError(
     "ALREADY_RUNNING",
@@ -102,10 +101,10 @@ function claim(path: string, own: ProcessId): ProcessId | null {
   );
 }
 
-/** Unlike a rename, a link fails when the name is taken: of two starters one wins. */
-function linkNew(draft: string, path: string): boolean {
+/** Unlike a rename, a link fails if the name exists, so only one of two concurrent processes wins. */
+function linkNew(tempPath: string, path: string): boolean {
   try {
-    linkSync(draft, path);
+    linkSync(tempPath, path);
     return true;
   } catch (thrown) {
     if (isCode(thrown, "EEXIST")) return false;
@@ -114,23 +113,22 @@ function linkNew(draft: string, path: string): boolean {
 }
 
 /**
- * Replaces or removes a stale file, and tells whether it did. Only the holder of a lock does so: between a look at the
- * file and its removal another starter could have made it his. The lock is a pid file too, so one that was left behind
- * is taken over in the same way.
+ * Runs `act` if the file is stale, and returns whether it did. A lock keeps another process from claiming the file
+ * between the check and `act`. The lock is itself a pid file, so a stale lock is replaced in the same way.
  */
-function whileStale(path: string, act: () => void): boolean {
+function ifStale(path: string, act: () => void): boolean {
   const text = readText(path);
   const self = identify(process.pid);
   if (text === null || self === null) return false;
   const lock = `${path}.lock`;
   if (claim(lock, self) !== null) {
-    Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, PAUSE_MS);
+    Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, RETRY_DELAY_MS);
     return false;
   }
   try {
-    const holder = holderIn(text);
+    const holder = parsePidFile(text);
     if (holder !== null && isRunning(holder)) return false;
-    // The same still, after its process was seen to be gone: nobody but us changes it now.
+    // The file may have been replaced before the lock was taken.
     if (readText(path) !== text) return false;
     act();
     return true;
@@ -144,12 +142,12 @@ function removeIfOwn(path: string, own: ProcessId): void {
   if (holder?.pid === own.pid && holder.start === own.start) rmSync(path, { force: true });
 }
 
-/** Even `force` throws when a part of the path is a file; the error that led here matters more. */
+/** `force` still throws if a path component is a file, which would hide the original error. */
 function removeQuietly(path: string): void {
   try {
     rmSync(path, { force: true });
   } catch {
-    // Nothing of ours is left there then.
+    // There is no file to remove.
   }
 }
 

@@ -12,44 +12,43 @@ import { identify, isRunning } from "../process/processes.js";
 import type { ProcessId } from "../process/processes.js";
 
 /*
- * SIGHUP carries no word in either direction. Whoever wants one leaves a question in the daemon's own directory
- * before the signal, and finds the answer beside it.
+ * The `reload` protocol. SIGHUP carries no data, so the command writes a request file to the daemon's state directory
+ * before it sends the signal, and the daemon writes a response file next to it.
  */
 
 export type ReloadWish = {
-  /** Also what takes clusters or most of their nodes away. */
+  /** The operator passed --yes, which allows changes that remove clusters or most of their nodes. */
   readonly isAgreed: boolean;
 };
 
-type Answer =
+type ReloadResponse =
   | { readonly kind: "done"; readonly remarks: readonly string[] }
   | { readonly kind: "refused"; readonly code: ErrorCode; readonly message: string; readonly hint: string };
 
-const QUESTION = /^reload-([0-9a-f]+)\.ask$/;
-const LOOK_EVERY_MS = 50;
+const REQUEST_FILE = /^reload-([0-9a-f]+)\.ask$/;
+const POLL_INTERVAL_MS = 50;
 
 export type ReloadRequest = ReloadWish & {
   readonly program: string;
   readonly process: ProcessId;
-  /** Where the daemon keeps its state. */
   readonly stateDir: string;
-  /** Sends it the signal. */
+  /** Sends SIGHUP to the daemon. */
   readonly signal: () => void;
   readonly timeoutMs: number;
   readonly clock?: Clock;
 };
 
 /**
- * Makes a daemon read its configuration again and waits for the outcome.
- * @returns What it remarked. @throws ClusterduckError with its reason when it refused; TIMED_OUT; NOT_RUNNING when it ended.
+ * Makes a daemon reload its configuration, and returns its notes for the operator.
+ * @throws ClusterduckError the daemon's own error if it refused, TIMED_OUT, or NOT_RUNNING if it exited.
  */
-export async function askReload(request: ReloadRequest): Promise<readonly string[]> {
+export async function requestReload(request: ReloadRequest): Promise<readonly string[]> {
   const { program, stateDir, timeoutMs, clock = systemClock } = request;
   const id = randomBytes(8).toString("hex");
-  const question = join(stateDir, `reload-${id}.ask`);
-  const answer = join(stateDir, `reload-${id}.answer`);
+  const requestFile = join(stateDir, `reload-${id}.ask`);
+  const result = join(stateDir, `reload-${id}.answer`);
   try {
-    writeFileSync(question, JSON.stringify({ isAgreed: request.isAgreed, asker: identify(process.pid) }), {
+    writeFileSync(requestFile, JSON.stringify({ isAgreed: request.isAgreed, asker: identify(process.pid) }), {
       mode: 0o644,
     });
   } catch (cause) {
@@ -66,15 +65,15 @@ export async function askReload(request: ReloadRequest): Promise<readonly string
     request.signal();
     return await withDeadline(clock, timeoutMs, async (expired) => {
       for (;;) {
-        // Asked first: a last word may have come just before the end.
-        const isThere = isRunning(request.process);
-        const said = readAnswer(answer);
-        if (said?.kind === "done") return said.remarks;
-        if (said !== null) {
-          const { code, message, hint } = said;
+        // Check this first: the daemon may respond just before it exits.
+        const isAlive = isRunning(request.process);
+        const response = readResponse(result);
+        if (response?.kind === "done") return response.remarks;
+        if (response !== null) {
+          const { code, message, hint } = response;
           throw new ClusterduckError(code, message, hint === "" ? {} : { hint });
         }
-        if (!isThere)
+        if (!isAlive)
           throw new ClusterduckError(
             "NOT_RUNNING",
             `${program} exited before it had reloaded its configuration`,
@@ -88,70 +87,69 @@ export async function askReload(request: ReloadRequest): Promise<readonly string
             },
           );
         }
-        await clock.sleep(LOOK_EVERY_MS);
+        await clock.sleep(POLL_INTERVAL_MS);
       }
     });
   } finally {
-    for (const file of [question, answer]) rmSync(file, { force: true });
+    for (const file of [requestFile, result]) rmSync(file, { force: true });
   }
 }
 
 /**
- * The daemon's side: reads again once for all who have asked so far, and tells each of them.
- * @param reload what it throws is the answer; it logs that itself.
+ * The daemon's side: reloads once for all pending requests and responds to each.
+ * @param reload An error that it throws becomes the response. It must log that error itself.
  */
-export async function answerReload(
+export async function handleReloadRequests(
   stateDir: string,
-  reload: (wish: ReloadWish) => Promise<readonly string[]>,
+  reload: (options: ReloadWish) => Promise<readonly string[]>,
 ): Promise<void> {
-  const questions = takeQuestions(stateDir);
-  // Whoever says yes has seen the same file.
-  const isAgreed = questions.some((each) => each.isAgreed);
-  let answer: Answer;
+  const requests = takeRequests(stateDir);
+  // One confirmation is enough, because all requests are about the same file.
+  const isAgreed = requests.some((each) => each.isAgreed);
+  let result: ReloadResponse;
   try {
-    answer = { kind: "done", remarks: await reload({ isAgreed }) };
+    result = { kind: "done", remarks: await reload({ isAgreed }) };
   } catch (thrown) {
     const known = thrown instanceof ClusterduckError ? thrown : null;
     const message = thrown instanceof Error ? thrown.message : String(thrown);
-    answer = { kind: "refused", code: known?.code ?? "COMMAND_FAILED", message, hint: known?.hint ?? "" };
+    result = { kind: "refused", code: known?.code ?? "COMMAND_FAILED", message, hint: known?.hint ?? "" };
   }
-  for (const { id } of questions) writeAnswer(join(stateDir, `reload-${id}.answer`), answer);
+  for (const { id } of requests) writeResponse(join(stateDir, `reload-${id}.answer`), result);
 }
 
-function takeQuestions(stateDir: string): readonly (ReloadWish & { readonly id: string })[] {
+function takeRequests(stateDir: string): readonly (ReloadWish & { readonly id: string })[] {
   let names: readonly string[];
   try {
     names = readdirSync(stateDir);
   } catch {
-    // The directory is made at the first start, or was taken away: then nobody has asked.
+    // The directory does not exist yet or was removed, so there are no requests.
     return [];
   }
   return names.flatMap((name) => {
-    const [, id] = QUESTION.exec(name) ?? [];
+    const [, id] = REQUEST_FILE.exec(name) ?? [];
     if (id === undefined) return [];
-    const asked = readJson(join(stateDir, name)) as { isAgreed?: unknown; asker?: ProcessId | null } | null;
+    const request = readJson(join(stateDir, name)) as { isAgreed?: unknown; asker?: ProcessId | null } | null;
     rmSync(join(stateDir, name), { force: true });
-    // Left by one that was killed: its yes was for another file.
-    const isAwaited = asked?.asker != null && isRunning(asked.asker);
-    return isAwaited ? [{ id, isAgreed: asked.isAgreed === true }] : [];
+    // Ignore the request of a killed process: it may have confirmed an older file.
+    const isAwaited = request?.asker != null && isRunning(request.asker);
+    return isAwaited ? [{ id, isAgreed: request.isAgreed === true }] : [];
   });
 }
 
-function writeAnswer(path: string, answer: Answer): void {
+function writeResponse(path: string, result: ReloadResponse): void {
   try {
-    // Appears whole.
-    writeFileSync(`${path}.new`, JSON.stringify(answer), { mode: 0o600 });
+    writeFileSync(`${path}.new`, JSON.stringify(result), { mode: 0o600 });
     renameSync(`${path}.new`, path);
   } catch {
-    // A full disk: whoever asked waits in vain and says so; the log has the outcome.
+    // Probably a full disk. The command times out, and the log has the outcome.
   }
 }
 
-function readAnswer(path: string): Answer | null {
-  return readJson(path) as Answer | null;
+function readResponse(path: string): ReloadResponse | null {
+  return readJson(path) as ReloadResponse | null;
 }
 
-/** Null: it is not there, or not whole. */
+/** Returns null if the file is missing or incomplete. */
 function readJson(path: string): unknown {
   try {
     return JSON.parse(readFileSync(path, "utf8"));

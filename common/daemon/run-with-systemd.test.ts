@@ -6,8 +6,8 @@ import { test } from "node:test";
 import type { TestContext } from "node:test";
 import { runWithSystemd } from "./run-with-systemd.js";
 
-/** A systemctl that notes what it is told, and knows no unit unless one lies in the folder. */
-function fakeSystemctl(t: TestContext): { readonly folder: string; readonly told: () => string } {
+/** A fake systemctl that records its arguments and knows only the units in `folder`. */
+function fakeSystemctl(t: TestContext): { readonly folder: string; readonly calls: () => string } {
   const folder = mkdtempSync(join(tmpdir(), "duck-systemd-"));
   const { PATH } = process.env;
   t.after(() => {
@@ -21,11 +21,11 @@ function fakeSystemctl(t: TestContext): { readonly folder: string; readonly told
   );
   chmodSync(program, 0o755);
   process.env["PATH"] = `${folder}:${PATH}`;
-  return { folder, told: () => readFileSync(join(folder, "told"), "utf8") };
+  return { folder, calls: () => readFileSync(join(folder, "told"), "utf8") };
 }
 
-test("systemd gets the unit that the package has not brought, with the path of this program, once", async (t) => {
-  const { folder, told } = fakeSystemctl(t);
+test("a missing unit is installed once, with the path of the running program", async (t) => {
+  const { folder, calls } = fakeSystemctl(t);
 
   await runWithSystemd("duck-agent", folder);
 
@@ -34,8 +34,8 @@ test("systemd gets the unit that the package has not brought, with the path of t
   assert.doesNotMatch(unit, /\/usr\/bin\/duck-agent/);
   const [enable, restart] = ["enable duck-agent.service", "reload-or-restart duck-agent.service"];
   const first = ["cat duck-agent.service", "daemon-reload", enable, restart];
-  assert.deepEqual(told().trim().split("\n"), first);
+  assert.deepEqual(calls().trim().split("\n"), first);
 
   await runWithSystemd("duck-agent", folder);
-  assert.deepEqual(told().trim().split("\n"), [...first, "cat duck-agent.service", enable, restart]);
+  assert.deepEqual(calls().trim().split("\n"), [...first, "cat duck-agent.service", enable, restart]);
 });

@@ -9,8 +9,8 @@ import { replaceFile } from "../tls/folder.js";
 
 const TIMEOUT_MS = 120_000;
 
-/** As sd_booted(3) tells it. */
-export function isSystemdThere(): boolean {
+/** Whether the host was booted with systemd (see sd_booted(3)) and this process is root. */
+export function canUseSystemd(): boolean {
   return existsSync("/run/systemd/system") && process.getuid?.() === 0;
 }
 

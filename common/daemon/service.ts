@@ -2,55 +2,55 @@ import type { Clock } from "../async/clock.js";
 import { systemClock } from "../async/clock.js";
 import { ClusterduckError } from "../errors.js";
 import type { Logger } from "../logging/logger.js";
-import { parseMessage, readRole, ROLE_VARIABLE } from "./messages.js";
+import { parseDaemonMessage, readDaemonRole, ROLE_VARIABLE } from "./messages.js";
 import type { DaemonMessage } from "./messages.js";
 import { claimPidFile } from "./pid-file.js";
 import type { PidFile } from "./pid-file.js";
 import { warnIfInit } from "../process/processes.js";
-import { answerReload } from "./reload.js";
+import { handleReloadRequests } from "./reload.js";
 import type { ReloadWish } from "./reload.js";
 import { handleSignals } from "./signals.js";
 import type { StopSignal } from "./signals.js";
 import { createServiceManager } from "./systemd.js";
 
-/** How long a lost watchdog may take to be gone; a process with much memory or a core dump needs seconds. */
+/** How long to wait for a dying watchdog's pid file. Exiting can take seconds, such as with a core dump. */
 const INHERIT_TIMEOUT_MS = 60_000;
 const INHERIT_RETRY_MS = 50;
 
 export type ServiceOptions = {
   readonly program: string;
   readonly logger: Logger;
-  /** null: none. A daemon's watchdog holds it instead of us. */
+  /** Null for no pid file. Ignored under a watchdog, which holds the file itself. */
   readonly pidFile: string | null;
   readonly onStop: (signal: StopSignal) => void;
   /** How long systemd is asked to wait for a stop, if that can exceed its `TimeoutStopSec`. Milliseconds. */
   readonly stopWithinMs?: number;
-  /** Where whoever asks for a reload waits for its outcome. */
+  /** The directory for reload requests and responses. */
   readonly stateDir: () => string;
   /**
-   * Reads the configuration again; one at a time. Resolves to remarks; what it throws is for whoever asked, and
-   * for the program itself to log.
+   * Reloads the configuration and resolves to notes for the operator. Calls never overlap. An error is sent to the
+   * `reload` command, and the callback must log it itself.
    */
-  readonly onReload: (wish: ReloadWish) => Promise<readonly string[]>;
+  readonly onReload: (options: ReloadWish) => Promise<readonly string[]>;
   readonly clock?: Clock;
 };
 
-/** The program's side of being a service, whoever supervises it. */
+/** A daemon's lifecycle: pid file, signals, and readiness reports to systemd or the watchdog. */
 export interface Service {
-  /** Ready to work: the launcher of a daemon returns, systemd goes on. */
+  /** Reports readiness to the launcher and to systemd. */
   ready(status?: string): Promise<void>;
-  /** Call when all is done: removes the pid file, and lets the process end. Idempotent. */
+  /** Call it last. Removes the pid file and lets the process exit. Idempotent. */
   close(): Promise<void>;
 }
 
 /**
- * Call once, when the configuration is known and before anything is opened.
+ * Call once, after reading the configuration and before opening any resource.
  * @throws ClusterduckError ALREADY_RUNNING, DISK_FAILED
  */
 export function enterService(options: ServiceOptions): Service {
   const { program, logger } = options;
-  const role = readRole(process.env);
-  // What we start ourselves is no part of this daemon.
+  const role = readDaemonRole(process.env);
+  // Child processes must not inherit the role.
   delete process.env[ROLE_VARIABLE];
   warnIfInit(logger);
   const clock = options.clock ?? systemClock;
@@ -60,9 +60,9 @@ export function enterService(options: ServiceOptions): Service {
     role === null && options.pidFile !== null ? claimPidFile(options.pidFile, program) : null;
   const onOrphaned = () => {
     if (isClosed || role === null) return;
-    // Nobody would restart us, yet ending now would make it worse. `stop` must find us.
+    // Keep running without a watchdog, and take over the pid file so that `stop` finds this process.
     logger.error("daemon.watchdog_lost", { pidFile: role.pidFile });
-    void inherit(role.pidFile);
+    void takeOverPidFile(role.pidFile);
   };
   if (role !== null) {
     process.on("disconnect", onOrphaned);
@@ -77,13 +77,13 @@ export function enterService(options: ServiceOptions): Service {
       options.onStop(signal);
     },
     onReload: () => {
-      // One after the other: what was read first is not taken last.
+      // Serialized, so that an older configuration is never applied after a newer one.
       reloading = reloading.then(reload);
     },
   });
   return {
     ready: async (status) => {
-      tellWatchdog({ kind: "ready" });
+      notifyWatchdog({ kind: "ready" });
       await manager.ready(status);
     },
     close: async () => {
@@ -98,8 +98,8 @@ export function enterService(options: ServiceOptions): Service {
     },
   };
 
-  /** A dying process closes its channel before it is gone: until then the pid file is still its own. */
-  async function inherit(path: string): Promise<void> {
+  /** Retries, because a dying watchdog closes its IPC channel before its pid file becomes stale. */
+  async function takeOverPidFile(path: string): Promise<void> {
     const deadlineMs = clock.monotonicMs() + INHERIT_TIMEOUT_MS;
     for (;;) {
       try {
@@ -120,14 +120,14 @@ export function enterService(options: ServiceOptions): Service {
   /** Never rejects. */
   async function reload(): Promise<void> {
     await manager.reloading();
-    await answerReload(options.stateDir(), options.onReload);
-    // systemd waits for this whether the new configuration was taken or not.
+    await handleReloadRequests(options.stateDir(), options.onReload);
+    // systemd waits for this even if the new configuration was rejected.
     await manager.ready();
   }
 
-  function tellWatchdog(message: DaemonMessage): void {
-    if (role === null || process.send === undefined || parseMessage(message) === null) return;
-    // Without a callback, a watchdog that has just died would be an error that ends this process too.
+  function notifyWatchdog(message: DaemonMessage): void {
+    if (role === null || process.send === undefined || parseDaemonMessage(message) === null) return;
+    // Without a callback, a send to a dead watchdog would be an uncaught error.
     process.send(message, () => undefined);
   }
 }

@@ -3,20 +3,20 @@ import { constants } from "node:os";
 export type StopSignal = "SIGTERM" | "SIGINT";
 
 export type SignalHandlers = {
-  /** The first SIGTERM or SIGINT: end gracefully. */
+  /** Called at the first SIGTERM or SIGINT, to shut down gracefully. */
   readonly onStop: (signal: StopSignal) => void;
-  /** SIGHUP: read the configuration again. Without it SIGHUP is ignored: a daemon has no terminal to lose. */
+  /** Called at SIGHUP. If omitted, SIGHUP is ignored. */
   readonly onReload?: () => void;
-  /** The second stop signal, whatever it is: now. Default: process.exit. */
+  /** Called at the second stop signal, to exit immediately. Default: process.exit. */
   readonly exit?: (code: number) => void;
 };
 
-/** Listens to the signals of a daemon. The returned function stops listening. */
+/** Installs a daemon's signal handlers. The returned function removes them. */
 export function handleSignals(handlers: SignalHandlers): () => void {
   const exit = handlers.exit ?? ((code: number) => process.exit(code));
   let isStopping = false;
   const onStop = (signal: StopSignal) => {
-    // As shells report it: 130 for Ctrl-C, 143 for SIGTERM.
+    // The shell's convention: 130 for SIGINT, 143 for SIGTERM.
     if (isStopping) return exit(128 + constants.signals[signal]);
     isStopping = true;
     handlers.onStop(signal);

@@ -1,13 +1,13 @@
 import type { DaemonProgram } from "./command-line.js";
-import { readRole } from "./messages.js";
+import { readDaemonRole } from "./messages.js";
 import { runWatchdog } from "./watchdog.js";
 
 /**
- * The main of a daemon's program. Started again by `-d` it is the watchdog, which starts the daemon proper. A
- * watchdog lives for months and does little: it loads nothing of the program itself.
+ * A daemon's entry point. When re-executed by `-d`, it runs the watchdog instead. The imports are dynamic so that the
+ * long-lived watchdog does not load the daemon's code.
  */
 export async function startProgram(load: () => Promise<DaemonProgram>): Promise<void> {
-  const role = readRole(process.env);
+  const role = readDaemonRole(process.env);
   if (role?.role === "watchdog") {
     process.exitCode = await runWatchdog(role);
     return;

@@ -12,21 +12,20 @@ const POLL_MS = 50;
 export type StopRequest = {
   readonly program: string;
   readonly pidFile: string;
-  /** How long it may take to end. */
+  /** How long to wait for the process to exit. */
   readonly timeoutMs: number;
-  /** SIGKILL when the time is over. It then has no chance to hand over what it was doing. */
+  /** Send SIGKILL after the timeout, which skips the graceful shutdown. */
   readonly isForced?: boolean;
 };
 
 export type StopOutcome =
   | { readonly kind: "stopped"; readonly pid: number; readonly wasKilled: boolean }
-  /** Nothing to stop. A stale pid file was removed. */
+  /** `wasStale` means that a stale pid file was removed. */
   | { readonly kind: "notRunning"; readonly wasStale: boolean };
 
 /**
- * Ends the daemon that the pid file names and waits until it is gone. Only that very process is ever
- * signalled: a pid that was used again since belongs to somebody else.
- * @throws ClusterduckError TIMED_OUT when it does not end in time, COMMAND_FAILED when it is not ours to signal.
+ * Stops the daemon in the pid file and waits for it to exit. Never signals a process that has reused the pid.
+ * @throws ClusterduckError TIMED_OUT, or COMMAND_FAILED if this user may not signal the process.
  */
 export async function stopDaemon(request: StopRequest): Promise<StopOutcome> {
   const { program, pidFile, timeoutMs, isForced = false } = request;
@@ -36,11 +35,11 @@ export async function stopDaemon(request: StopRequest): Promise<StopOutcome> {
     if (wasStale) removeStalePidFile(pidFile);
     return { kind: "notRunning", wasStale };
   }
-  assertWriter(program, pidFile, holder.pid);
+  assertPidFileOwner(program, pidFile, holder.pid);
   const { pid } = holder;
   const hasExitedInTime = (): Promise<boolean> =>
     waitForExit([holder], { clock, deadlineMs: clock.monotonicMs() + timeoutMs, pollMs: POLL_MS });
-  signal(program, pid, "SIGTERM");
+  signalDaemon(program, pid, "SIGTERM");
   if (await hasExitedInTime()) return { kind: "stopped", pid, wasKilled: false };
   if (!isForced) {
     throw new ClusterduckError(
@@ -49,7 +48,7 @@ export async function stopDaemon(request: StopRequest): Promise<StopOutcome> {
       { hint: `Try again with a longer --timeout, or run: ${program} stop --force` },
     );
   }
-  signal(program, pid, "SIGKILL");
+  signalDaemon(program, pid, "SIGKILL");
   if (!(await hasExitedInTime())) {
     throw new ClusterduckError(
       "TIMED_OUT",
@@ -61,44 +60,44 @@ export async function stopDaemon(request: StopRequest): Promise<StopOutcome> {
 }
 
 /**
- * Whoever may write the file could name any process in it, and have root signal that one.
+ * Keeps a user who can write the pid file from making root signal an arbitrary process.
  * @throws ClusterduckError COMMAND_FAILED unless the file belongs to root or to the process's user.
  */
-function assertWriter(program: string, pidFile: string, pid: number): void {
-  const writer = statSync(pidFile, { throwIfNoEntry: false })?.uid ?? 0;
+function assertPidFileOwner(program: string, pidFile: string, pid: number): void {
+  const owner = statSync(pidFile, { throwIfNoEntry: false })?.uid ?? 0;
   const user = userOf(pid);
-  if (writer === 0 || user === null || user === writer) return;
+  if (owner === 0 || user === null || user === owner) return;
   throw new ClusterduckError(
     "COMMAND_FAILED",
-    `Cannot signal ${program}: pid file "${pidFile}" belongs to user ${writer}, but process ${pid} belongs to user ${user}`,
+    `Cannot signal ${program}: pid file "${pidFile}" belongs to user ${owner}, but process ${pid} belongs to user ${user}`,
     { hint: `Check process ${pid}; if it is not ${program}, remove the pid file` },
   );
 }
 
-/** @returns the process that is to be reloaded. @throws ClusterduckError NOT_RUNNING */
-export function assertRuns(
+/** Finds the process to reload, by its pid or else its pid file. @throws ClusterduckError NOT_RUNNING */
+export function findRunningDaemon(
   program: string,
   where: { readonly pidFile: string; readonly pid: number | null },
 ): ProcessId {
   const { pidFile, pid } = where;
   const holder = pid === null ? readPidFile(pidFile) : identify(pid);
   if (holder !== null && isRunning(holder)) {
-    if (pid === null) assertWriter(program, pidFile, holder.pid);
+    if (pid === null) assertPidFileOwner(program, pidFile, holder.pid);
     return holder;
   }
-  const place =
+  const reason =
     pid === null ? `no running process in pid file "${pidFile}"` : `process ${pid} does not exist`;
-  throw new ClusterduckError("NOT_RUNNING", `Cannot reload ${program}: ${place}`, {
+  throw new ClusterduckError("NOT_RUNNING", `Cannot reload ${program}: ${reason}`, {
     hint: "A process started without -d has a pid file only if pid_file is set: use --pid PID, or systemctl reload",
   });
 }
 
-/** @throws ClusterduckError COMMAND_FAILED when it is not ours to signal. */
-export function signal(program: string, pid: number, name: "SIGTERM" | "SIGKILL" | "SIGHUP"): void {
+/** @throws ClusterduckError COMMAND_FAILED if this user may not signal the process. */
+export function signalDaemon(program: string, pid: number, name: "SIGTERM" | "SIGKILL" | "SIGHUP"): void {
   try {
     process.kill(pid, name);
   } catch (cause) {
-    // It ended between the look and the signal.
+    // The process has exited since it was checked.
     if (cause instanceof Error && "code" in cause && cause.code === "ESRCH") return;
     throw new ClusterduckError(
       "COMMAND_FAILED",

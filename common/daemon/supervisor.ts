@@ -1,12 +1,9 @@
 import type { ProcessEnvironment } from "./environment.js";
 
-/** Who starts us again when we end: then a watchdog of our own would only be in the way. */
+/** A supervisor that restarts this process, which makes starting a watchdog unnecessary. */
 export type ExternalSupervisor = "systemd" | "container" | "watchdog";
 
-/**
- * The supervisor above this process; null when there is none. INVOCATION_ID alone proves little: shells
- * in a user's session inherit it from the session's service.
- */
+/** Returns null if there is none. INVOCATION_ID alone is not enough, because login shells can inherit it. */
 export function supervisorOf(env: ProcessEnvironment, pid: number): ExternalSupervisor | null {
   if (env["CLUSTERDUCK_DAEMON"] !== undefined) return "watchdog";
   if (env["NOTIFY_SOCKET"] !== undefined) return "systemd";

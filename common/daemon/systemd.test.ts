@@ -25,7 +25,7 @@ test("without a service manager nothing is sent", async () => {
   assert.deepEqual(sent, []);
 });
 
-test("each change of state is told, with its status on one line", async () => {
+test("each state change is reported, with the status on one line", async () => {
   const { manager, sent } = record(UNIT);
 
   await manager.ready("serving\n3 nodes");
@@ -36,7 +36,7 @@ test("each change of state is told, with its status on one line", async () => {
   assert.deepEqual(sent, ["READY=1 STATUS=serving 3 nodes", "RELOADING=1", "STATUS=2 nodes", "STOPPING=1"]);
 });
 
-test("a heartbeat goes out at half the watchdog's time, until it is closed", async () => {
+test("a heartbeat is sent at half the watchdog timeout until the manager is closed", async () => {
   const { manager, sent, clock } = record({ ...UNIT, WATCHDOG_USEC: "30000000", WATCHDOG_PID: "7" });
 
   await clock.advance(31_000);
@@ -46,7 +46,7 @@ test("a heartbeat goes out at half the watchdog's time, until it is closed", asy
   assert.deepEqual(sent, ["WATCHDOG=1", "WATCHDOG=1", "WATCHDOG=1"]);
 });
 
-test("a watchdog meant for another process gets no heartbeat from us", async () => {
+test("no heartbeat is sent if the watchdog applies to another process", async () => {
   const { sent, clock } = record({ ...UNIT, WATCHDOG_USEC: "30000000", WATCHDOG_PID: "8" });
 
   await clock.advance(60_000);
@@ -54,7 +54,7 @@ test("a watchdog meant for another process gets no heartbeat from us", async () 
   assert.deepEqual(sent, []);
 });
 
-test("the program systemd-notify carries the words, and its failure is a warning", async (context) => {
+test("notifications are sent with systemd-notify, and a failure is logged as a warning", async (context) => {
   const directory = mkdtempSync(join(tmpdir(), "duck-notify-"));
   const path = process.env["PATH"];
   context.after(() => {

@@ -7,7 +7,7 @@ import type { ProcessEnvironment } from "./environment.js";
 
 const NOTIFY_TIMEOUT_MS = 5_000;
 
-/** Tells the service manager how we are. Does nothing where there is none. See sd_notify(3). */
+/** Reports the daemon's state to systemd (see sd_notify(3)). Does nothing without systemd. */
 export interface ServiceManager {
   ready(status?: string): Promise<void>;
   reloading(): Promise<void>;
@@ -15,7 +15,7 @@ export interface ServiceManager {
   stopping(withinMs?: number): Promise<void>;
   /** One line for `systemctl status`. */
   status(text: string): Promise<void>;
-  /** Ends the heartbeat. */
+  /** Stops the heartbeat. */
   close(): void;
 }
 
@@ -29,40 +29,40 @@ export type ServiceManagerOptions = {
 };
 
 /**
- * Speaks to systemd when NOTIFY_SOCKET is set. With WATCHDOG_USEC it also sends a heartbeat from the event
- * loop, at half that time: a loop that hangs sends none, and systemd starts us again. Node has no datagram
- * unix sockets, so the program `systemd-notify` carries the words; the unit needs NotifyAccess=all.
+ * Active if NOTIFY_SOCKET is set. With WATCHDOG_USEC it also sends heartbeats from the event loop, so systemd restarts
+ * a hung process. Node.js has no Unix datagram sockets, so this runs `systemd-notify`, and the unit needs
+ * NotifyAccess=all.
  */
 export function createServiceManager(options: ServiceManagerOptions): ServiceManager {
   const { logger, env = process.env, pid = process.pid, clock = systemClock, send = systemdNotify } = options;
-  const isThere = (env["NOTIFY_SOCKET"] ?? "") !== "";
-  const say = async (...assignments: readonly string[]): Promise<void> => {
-    if (!isThere) return;
+  const isEnabled = (env["NOTIFY_SOCKET"] ?? "") !== "";
+  const notify = async (...assignments: readonly string[]): Promise<void> => {
+    if (!isEnabled) return;
     try {
       await send(assignments);
     } catch (error) {
-      // The service is well even when it cannot say so; systemd will tell on its side.
+      // Not fatal: the daemon still works, and systemd reports a missing notification itself.
       logger.warn("systemd.notify_failed", { assignments: assignments.join(" "), error });
     }
   };
   let cancelBeat = () => {};
-  const beatMs = isThere ? heartbeatMs(env, pid) : null;
+  const beatMs = isEnabled ? heartbeatMs(env, pid) : null;
   if (beatMs !== null) {
     const beat = () => {
       cancelBeat = clock.after(beatMs, beat);
-      void say("WATCHDOG=1");
+      void notify("WATCHDOG=1");
     };
     beat();
   }
   return {
-    ready: (status) => say("READY=1", ...(status === undefined ? [] : [statusLine(status)])),
-    reloading: () => say("RELOADING=1"),
+    ready: (status) => notify("READY=1", ...(status === undefined ? [] : [statusLine(status)])),
+    reloading: () => notify("RELOADING=1"),
     stopping: (withinMs) =>
-      say(
+      notify(
         "STOPPING=1",
         ...(withinMs === undefined ? [] : [`EXTEND_TIMEOUT_USEC=${Math.ceil(withinMs * 1_000)}`]),
       ),
-    status: (text) => say(statusLine(text)),
+    status: (text) => notify(statusLine(text)),
     close: () => cancelBeat(),
   };
 }
@@ -72,7 +72,7 @@ export function withoutServiceManager(env: ProcessEnvironment): ProcessEnvironme
   return { ...env, NOTIFY_SOCKET: undefined, WATCHDOG_PID: undefined, WATCHDOG_USEC: undefined };
 }
 
-/** Half of what systemd waits; null without a watchdog, or when it is meant for another process. */
+/** Half of systemd's watchdog timeout. Null if there is none, or if it applies to another process. */
 function heartbeatMs(env: ProcessEnvironment, pid: number): number | null {
   const limitUs = Number(env["WATCHDOG_USEC"] ?? "");
   const isOurs = env["WATCHDOG_PID"] === undefined || env["WATCHDOG_PID"] === String(pid);

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Supervisor } from "../process/supervisor.js";
 import { VirtualClock } from "../../test/support/virtual-clock.js";
-import { parseMessage, readRole } from "./messages.js";
+import { parseDaemonMessage, readDaemonRole } from "./messages.js";
 import { supervisorOf } from "./supervisor.js";
 import { WATCHDOG_RESTARTS } from "./watchdog.js";
 
@@ -37,11 +37,11 @@ test("a login shell that inherits INVOCATION_ID is not treated as a supervisor",
 });
 
 test("invalid values of the role variable and invalid messages are ignored", () => {
-  assert.equal(readRole({}), null);
-  assert.equal(readRole({ CLUSTERDUCK_DAEMON: "1" }), null);
-  assert.equal(readRole({ CLUSTERDUCK_DAEMON: "{" }), null);
-  assert.equal(readRole({ CLUSTERDUCK_DAEMON: '{"role":"boss","program":"x","pidFile":"y"}' }), null);
-  assert.equal(parseMessage(null), null);
-  assert.equal(parseMessage({ kind: "failed" }), null);
-  assert.deepEqual(parseMessage({ kind: "ready", more: 1 }), { kind: "ready" });
+  assert.equal(readDaemonRole({}), null);
+  assert.equal(readDaemonRole({ CLUSTERDUCK_DAEMON: "1" }), null);
+  assert.equal(readDaemonRole({ CLUSTERDUCK_DAEMON: "{" }), null);
+  assert.equal(readDaemonRole({ CLUSTERDUCK_DAEMON: '{"role":"boss","program":"x","pidFile":"y"}' }), null);
+  assert.equal(parseDaemonMessage(null), null);
+  assert.equal(parseDaemonMessage({ kind: "failed" }), null);
+  assert.deepEqual(parseDaemonMessage({ kind: "ready", more: 1 }), { kind: "ready" });
 });

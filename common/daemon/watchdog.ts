@@ -6,9 +6,9 @@ import { createLogger } from "../logging/logger.js";
 import { exitOf } from "../process/child.js";
 import { Supervisor } from "../process/supervisor.js";
 import type { RestartPolicy } from "../process/supervisor.js";
-import { keepLogsSmall } from "./log-rotation.js";
-import { parseMessage, ROLE_VARIABLE } from "./messages.js";
-import type { DaemonMessage, Role } from "./messages.js";
+import { runLogRotation } from "./log-rotation.js";
+import { parseDaemonMessage, ROLE_VARIABLE } from "./messages.js";
+import type { DaemonMessage, DaemonRole } from "./messages.js";
 import { claimPidFile } from "./pid-file.js";
 import type { PidFile } from "./pid-file.js";
 
@@ -21,7 +21,7 @@ export const WATCHDOG_RESTARTS: RestartPolicy = { firstMs: 500, maxMs: 30_000, s
  * SIGTERM or SIGINT, or fails on its first start.
  * @returns The exit code. Do not pass it to process.exit(): the last message to the launcher may still be unsent.
  */
-export async function runWatchdog(role: Role): Promise<number> {
+export async function runWatchdog(role: DaemonRole): Promise<number> {
   const logger = createLogger({ program: role.program }).child("watchdog");
   const supervisor = new Supervisor(WATCHDOG_RESTARTS, systemClock);
   const stopping = new AbortController();
@@ -31,13 +31,16 @@ export async function runWatchdog(role: Role): Promise<number> {
   async function runChild(): Promise<number | "restart"> {
     child = spawn(process.execPath, [...process.execArgv, ...process.argv.slice(1)], {
       stdio: ["ignore", "inherit", "inherit", "ipc"],
-      env: { ...process.env, [ROLE_VARIABLE]: JSON.stringify({ ...role, role: "child" } satisfies Role) },
+      env: {
+        ...process.env,
+        [ROLE_VARIABLE]: JSON.stringify({ ...role, role: "child" } satisfies DaemonRole),
+      },
     });
     logger.info("daemon.child_started", { pid: child.pid });
     child.on("message", (value) => {
-      if (parseMessage(value)?.kind !== "ready") return;
+      if (parseDaemonMessage(value)?.kind !== "ready") return;
       wasEverReady = true;
-      tellLauncher({ kind: "ready" });
+      notifyLauncher({ kind: "ready" });
     });
     const { code, signal, spawnError } = await exitOf(child);
     child = undefined;
@@ -45,7 +48,7 @@ export async function runWatchdog(role: Role): Promise<number> {
     if (stopping.signal.aborted || code === 0) return code ?? 0;
     if (!wasEverReady) {
       const how = signal === null ? `it exited with code ${code}` : `it was killed by ${signal}`;
-      tellLauncher({ kind: "failed", text: `${how} before it was ready`, exitCode: code ?? 1 });
+      notifyLauncher({ kind: "failed", text: `${how} before it was ready`, exitCode: code ?? 1 });
       return code ?? 1;
     }
     const { crashes, delayMs } = supervisor.recordCrash();
@@ -64,11 +67,11 @@ export async function runWatchdog(role: Role): Promise<number> {
   try {
     pidFile = claimPidFile(role.pidFile, role.program);
   } catch (thrown) {
-    tellLauncher({ kind: "failed", text: messageOf(thrown), exitCode: 1 });
+    notifyLauncher({ kind: "failed", text: messageOf(thrown), exitCode: 1 });
     return 1;
   }
   const logRotation = new AbortController();
-  void keepLogsSmall(role.logs, { clock: systemClock, logger, signal: logRotation.signal });
+  void runLogRotation(role.logs, { clock: systemClock, logger, signal: logRotation.signal });
   try {
     return (await supervisor.keepRunning(stopping.signal, runChild)) ?? 0;
   } finally {
@@ -77,8 +80,8 @@ export async function runWatchdog(role: Role): Promise<number> {
   }
 }
 
-/** The launcher listens until the first word; afterwards nobody does. */
-function tellLauncher(message: DaemonMessage): void {
+/** The launcher waits for only one message, so this disconnects after sending it. */
+function notifyLauncher(message: DaemonMessage): void {
   if (process.send === undefined || !process.connected) return;
   process.send(message, undefined, undefined, () => {
     if (process.connected) process.disconnect();

@@ -1,5 +1,5 @@
 /** The wording of an incident, shared by notifications, events, trigger variables and `duckctl incidents`. */
-import { causeWords } from "./cause-text.js";
+import { formatCause } from "./cause-text.js";
 import { formatSpan } from "../text/duration.js";
 import type { Casualty, IncidentNews, LostNode } from "../model/incident.js";
 import { describeCounts } from "./node-counts.js";
@@ -7,7 +7,7 @@ import { counted } from "../text/plural.js";
 import { andList } from "../text/name-list.js";
 import { timeWords } from "../text/time-format.js";
 
-export type IncidentWords = {
+export type IncidentText = {
   /** For a list, a subject or a small screen. */
   readonly title: string;
   /** The affected nodes with their causes, how many are healthy, and when the incident began. */
@@ -18,9 +18,9 @@ export type IncidentWords = {
 const NAMED_MAX = 4;
 
 /** @param nowMs Unix milliseconds. */
-export function toldWords(news: IncidentNews, nowMs: number): IncidentWords {
-  const { phase, sinceMs, untilMs, clusters, acknowledged, aside } = news;
-  const names = named(clusters.map(({ name }) => name));
+export function incidentText(report: IncidentNews, nowMs: number): IncidentText {
+  const { phase, sinceMs, untilMs, clusters, acknowledged, aside } = report;
+  const names = shortList(clusters.map(({ name }) => name));
   // Only the incident has a start time: its nodes may have failed later.
   const status = [
     ...perCluster(clusters, (cluster) => clusterStatus(cluster, clusters.length > 1)),
@@ -41,7 +41,7 @@ export function toldWords(news: IncidentNews, nowMs: number): IncidentWords {
         acknowledged?.untilMs == null
           ? ""
           : `. Escalation is paused until ${timeWords(acknowledged.untilMs, nowMs)}`;
-      const caller = callerWords(acknowledged?.by ?? "");
+      const caller = callerName(acknowledged?.by ?? "");
       return {
         title: `${names}: acknowledged`,
         text: `${caller} acknowledged the incident in ${names}${until}.`,
@@ -63,24 +63,24 @@ export function toldWords(news: IncidentNews, nowMs: number): IncidentWords {
   }
 }
 
-/** `http: timed out` of `http: timedOut`, and `http: refused` of `http: refused (connect ECONNREFUSED 10.0.0.1:80)`. */
-export function spokenCause(cause: string): string {
-  return causeWords(cause.replace(/ \((?:connect|read|write|getaddrinfo) E[A-Z_][^()]*\)$/, ""));
+/** Like `formatCause`, but drops a system error such as `(connect ECONNREFUSED 10.0.0.1:80)`. */
+export function shortCause(cause: string): string {
+  return formatCause(cause.replace(/ \((?:connect|read|write|getaddrinfo) E[A-Z_][^()]*\)$/, ""));
 }
 
-/** `alice` of `api:client "alice" at 10.0.0.7:50312` */
-export function callerWords(by: string): string {
+/** Extracts `alice` from `api:client "alice" at 10.0.0.7:50312`. */
+export function callerName(by: string): string {
   return /"([^"]+)"/.exec(by)?.[1] ?? by.replace(/^api:/, "");
 }
 
 /** `a, b, c and 4 more` */
-export function named(names: readonly string[]): string {
+export function shortList(names: readonly string[]): string {
   return andList(names, NAMED_MAX);
 }
 
 /** `2 of 5 nodes down`, `1 of 3 nodes down, no primary` */
 function summaryOf(clusters: readonly Casualty[]): string {
-  const total = (what: "nodes" | "lost"): number => clusters.reduce((sum, each) => sum + each[what], 0);
+  const total = (field: "nodes" | "lost"): number => clusters.reduce((sum, each) => sum + each[field], 0);
   const down = clusters.flatMap(({ examples }) => examples).filter(({ state }) => state === "down");
   // Only the examples have a known state: the other nodes may be degraded.
   const state = down.length === total("lost") ? "down" : "unhealthy";
@@ -99,7 +99,7 @@ function perCluster(
   const others = clusters.slice(NAMED_MAX - 1).map(({ name }) => name);
   return [
     ...clusters.slice(0, NAMED_MAX - 1).map(describe),
-    `${others.length} more clusters ${verb} affected (${named(others)})`,
+    `${others.length} more clusters ${verb} affected (${shortList(others)})`,
   ];
 }
 
@@ -131,7 +131,7 @@ function failedNodes({ name, lost, examples }: Casualty, [is, are]: readonly [st
   }
   const clauses = [...addrsByCondition].map(
     ([condition, addrs], at) =>
-      `${named(addrs)}${at === 0 ? ` in ${name}` : ""} ${addrs.length === 1 ? is : are} ${condition}`,
+      `${shortList(addrs)}${at === 0 ? ` in ${name}` : ""} ${addrs.length === 1 ? is : are} ${condition}`,
   );
   const more = lost - examples.length;
   if (more > 0) clauses.push(`${counted(more, `more node ${is}`, `more nodes ${are}`)} unhealthy`);
@@ -141,5 +141,5 @@ function failedNodes({ name, lost, examples }: Casualty, [is, are]: readonly [st
 function conditionOf({ state, cause }: LostNode): string {
   // The cause of a node that flap damping holds back describes its last successful check.
   if (state !== "down" && state !== "degraded") return "out of rotation (flapping)";
-  return cause === "" ? state : `${state} (${spokenCause(cause)})`;
+  return cause === "" ? state : `${state} (${shortCause(cause)})`;
 }

@@ -1,10 +1,10 @@
-/** A node's role as lists have it: "replica (2.1 MB behind)"; empty where its service knows none. */
-export function roleWord({ role, roleNote }: { readonly role: string; readonly roleNote: string }): string {
+/** A node's role for lists, such as "replica (2.1 MB behind)". Empty if the service has no roles. */
+export function formatRole({ role, roleNote }: { readonly role: string; readonly roleNote: string }): string {
   return role === "" || roleNote === "" ? role || roleNote : `${role} (${roleNote})`;
 }
 
-/** For a node that is out of rotation and gets traffic for its role. */
-export function routedWords(role: string): string {
+/** Explains why a node that is out of rotation still gets traffic. */
+export function roleRoutingText(role: string): string {
   return `clients that request ${role === "primary" ? "the primary" : "a replica"} are routed to it`;
 }
 

@@ -73,12 +73,12 @@ export type TriggerEvent = {
 export type Failover = {
   readonly id: string;
   readonly kind: "failover" | "switchover" | "resumed" | "adopted" | "initial";
-  /** The previous primary. Null: none is known. */
+  /** The previous primary, or null if it is unknown. */
   readonly from: string | null;
   readonly to: string;
   /** Unix milliseconds. */
   readonly atMs: number;
-  /** How long writes were unavailable. Null: unknown. */
+  /** How long writes were unavailable, or null if that is unknown. */
   readonly pauseMs: number | null;
   readonly reason: string;
 };
@@ -91,7 +91,7 @@ export type Incident = {
   readonly sinceMs: number;
   /** When the first message about the incident was created. Absent until all coordinators are upgraded. */
   readonly firstReportedMs?: number;
-  /** When the last node recovered. Null: the incident is ongoing. */
+  /** When the last node recovered, or null while the incident is ongoing. */
   readonly untilMs: number | null;
   /** The affected clusters. With `over`: each one at its worst point. */
   readonly clusters: readonly {
@@ -106,7 +106,7 @@ export type Incident = {
     /** The cluster has no healthy primary. */
     readonly lacksPrimary: boolean;
   }[];
-  /** Null: not acknowledged. An `untilMs` of null means until the incident is resolved. */
+  /** Null if not acknowledged. An `untilMs` of null means until the incident is resolved. */
   readonly acknowledged: {
     readonly by: string;
     readonly atMs: number;

@@ -4,13 +4,10 @@ import { pathToFileURL } from "node:url";
 import { VERSION } from "../version.js";
 import type { ApiVersion } from "./api.js";
 
-/** The newest that this program speaks. */
+/** The newest extension API version that this program supports. */
 const API_VERSION: ApiVersion = 1;
 
-/**
- * Loads a file, or the npm package in a folder.
- * @throws Error that says what would work.
- */
+/** Imports an extension module from a file or an npm package directory, and checks its API version. */
 export async function loadModule(path: string): Promise<Readonly<Record<string, unknown>>> {
   const isFolder = (await stat(path)).isDirectory();
   const file = isFolder ? join(path, await entryOf(path)) : path;
@@ -25,22 +22,22 @@ export async function loadModule(path: string): Promise<Readonly<Record<string, 
   return exported;
 }
 
-/** The file that a package is imported by. */
+/** The package's entry point, relative to its directory. */
 async function entryOf(folder: string): Promise<string> {
   const manifest = JSON.parse(await readFile(join(folder, "package.json"), "utf8")) as {
     readonly exports?: unknown;
     readonly main?: string;
   };
-  return chosen(manifest.exports) ?? manifest.main ?? "index.js";
+  return resolveExports(manifest.exports) ?? manifest.main ?? "index.js";
 }
 
 const CONDITIONS = ["import", "node", "module-sync", "default"];
 
-/** Of `exports`: a file, conditions with a file each, or either of them below ".". */
-function chosen(exports: unknown): string | undefined {
+/** Resolves the `exports` of a package.json: a path or a map of conditions, optionally under ".". */
+function resolveExports(exports: unknown): string | undefined {
   if (typeof exports === "string") return exports;
   if (typeof exports !== "object" || exports === null) return undefined;
-  if ("." in exports) return chosen(exports["."]);
-  const found = Object.entries(exports).find(([condition]) => CONDITIONS.includes(condition));
-  return chosen(found?.[1]);
+  if ("." in exports) return resolveExports(exports["."]);
+  const match = Object.entries(exports).find(([condition]) => CONDITIONS.includes(condition));
+  return resolveExports(match?.[1]);
 }

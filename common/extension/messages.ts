@@ -1,35 +1,36 @@
+/** The IPC messages between a daemon and an extension module's process. */
 import type { JsonObject, JsonValue } from "../config/model.js";
 
-/** What a module may export, and what is asked of it. */
-export type Part = "action" | "check" | "proxyKind";
+/** The exports that a module can provide. */
+export type ModuleExport = "action" | "check" | "proxyKind";
 
-export type Call = {
+export type ModuleCall = {
   readonly id: number;
-  readonly part: Part;
-  /** `options`: judge them, and do nothing else. */
+  readonly part: ModuleExport;
+  /** `options` only validates the options. `run` also calls the export's `run` or `render`. */
   readonly wish: "options" | "run";
   readonly options: JsonObject;
-  /** The first argument of `run`; null with `options`. */
+  /** The first argument of `run` or `render`. Null if only the options are validated. */
   readonly subject: JsonValue;
 };
 
-/** To the process of a module. Both sides are of one build, so nothing is checked. */
+/** Both sides come from the same build, so messages are not validated. */
 export type ToModule =
-  | ({ readonly kind: "call" } & Call)
-  /** Its time is up. */
+  | ({ readonly kind: "call" } & ModuleCall)
+  /** The call has timed out. */
   | { readonly kind: "abort"; readonly id: number }
   | { readonly kind: "ping"; readonly id: number };
 
 export type FromModule =
-  /** It is loaded, and takes calls. */
+  /** The module is loaded and accepts calls. */
   | { readonly kind: "ready" }
-  /** The answer to a ping: it does not hang, though a call takes its time. */
+  /** Shows that the process is responsive although a call is slow. */
   | { readonly kind: "pong"; readonly id: number }
-  | { readonly kind: "answer"; readonly id: number; readonly answer: Answer }
-  /** Thrown where nobody could catch it: the process ends. */
+  | { readonly kind: "answer"; readonly id: number; readonly answer: ModuleResult }
+  /** An uncaught exception. The process exits. */
   | { readonly kind: "broken"; readonly error: string };
 
-export type Answer =
+export type ModuleResult =
   | { readonly kind: "done"; readonly value: JsonValue }
-  /** `code`: of an error of the system's, such as ECONNREFUSED; `isBug`: the module itself is wrong. */
+  /** `code` is a system error code, such as ECONNREFUSED. `isBug` means that the module itself is at fault. */
   | { readonly kind: "failed"; readonly error: string; readonly code?: string; readonly isBug?: boolean };

@@ -1,52 +1,52 @@
 import type { Clock } from "../async/clock.js";
 import { Supervisor } from "../process/supervisor.js";
-import type { Answer, Call, FromModule } from "./messages.js";
-import { runModule, whyEnded } from "./run-module.js";
-import type { ModuleLine } from "./run-module.js";
+import type { ModuleResult, ModuleCall, FromModule } from "./messages.js";
+import { runModule, describeModuleExit } from "./run-module.js";
+import type { ModuleChannel } from "./run-module.js";
 
-/** A module's process may take this long to load it, milliseconds: hosts are busy when much is wrong. */
-const START_MS = 30_000;
-/** One that answers nothing for this long hangs, milliseconds: a busy host may make it silent for less. */
+/** The time limit for loading a module. Generous, because hosts are busy during an outage. */
+const LOAD_TIMEOUT_MS = 30_000;
+/** A process that ignores pings for this long is hung. Shorter silences happen on a busy host. */
 const HANG_MS = 1_000;
 /** The delay doubles with each exit until the module answers a call again. */
 const RESTARTS = { firstMs: 500, maxMs: 30_000 };
-/** How much of the end of its output is kept; it tells why it ended. Bytes. */
+/** How much of the end of the output is kept, to explain an exit. */
 const OUTPUT_BYTES = 4 * 1024;
-/** Node's longest timer, milliseconds: some 24 days, after which it is started anew. */
+/** The longest Node.js timer, about 24 days. The module's process is restarted after that. */
 const NO_LIMIT_MS = 2 ** 31 - 1;
 
-/** `broken`: nobody can say; it is the module's fault, or this host's. */
-export type HostAnswer = Answer | { readonly kind: "broken"; readonly error: string };
+/** `broken` means that there is no result, because of a fault of the module or of this host. */
+export type HostResult = ModuleResult | { readonly kind: "broken"; readonly error: string };
 
-type Waiting = {
-  readonly call: Call;
-  readonly settle: (answer: HostAnswer) => void;
-  cancelPatience: () => void;
+type PendingCall = {
+  readonly call: ModuleCall;
+  readonly settle: (result: HostResult) => void;
+  cancelTimer: () => void;
 };
 
-type Running = {
+type ModuleProcess = {
   readonly abort: AbortController;
   readonly sinceMs: number;
-  /** Null while it is being loaded. */
-  line: ModuleLine | null;
-  /** Since when it has left a ping unanswered; null: it has not. */
+  /** Null while the module is loading. */
+  line: ModuleChannel | null;
+  /** When a ping first went unanswered, or null if the process is responsive. */
   silentSinceMs: number | null;
-  /** Why it ends, as far as that is known; else empty. */
+  /** Why the process is exiting. Empty if unknown. */
   why: string;
 };
 
 /**
- * Keeps a user's module running and asks it one thing after the other, several at a time. It is started with the first
- * call. When an answer takes long, it is asked whether it lives; one that hangs is ended, and another started.
+ * Runs an extension module in a long-lived process, started by the first call. Calls may be concurrent. A slow call
+ * triggers a ping, and a hung process is killed and restarted.
  */
 export class ModuleHost {
   readonly #path: string;
   readonly #env: Readonly<Record<string, string>>;
   readonly #clock: Clock;
   readonly #supervisor: Supervisor;
-  readonly #waiting = new Map<number, Waiting>();
-  #running: Running | null = null;
-  #calls = 0;
+  readonly #pending = new Map<number, PendingCall>();
+  #running: ModuleProcess | null = null;
+  #lastCallId = 0;
   #lastError = "";
   #isClosed = false;
 
@@ -57,26 +57,26 @@ export class ModuleHost {
     this.#supervisor = new Supervisor(RESTARTS, clock);
   }
 
-  /** Never rejects. `patienceMs`: after this long without an answer, the module is pinged; it has half as long to answer that. */
-  ask(
-    call: Omit<Call, "id">,
-    { signal, patienceMs }: { readonly signal: AbortSignal; readonly patienceMs: number },
-  ): Promise<HostAnswer> {
+  /** Never rejects. After `pingAfterMs` without a result the module is pinged, and has half as long to respond. */
+  call(
+    call: Omit<ModuleCall, "id">,
+    { signal, pingAfterMs }: { readonly signal: AbortSignal; readonly pingAfterMs: number },
+  ): Promise<HostResult> {
     if (this.#isClosed) return Promise.resolve({ kind: "broken", error: "it was stopped" });
     if (this.#running === null && this.#supervisor.isBackingOff)
       return Promise.resolve({ kind: "broken", error: this.#lastError });
-    const id = (this.#calls += 1);
+    const id = (this.#lastCallId += 1);
     return new Promise((resolve) => {
       const onAbort = (): void => {
         this.#running?.line?.send({ kind: "abort", id });
         this.#settle(id, { kind: "failed", error: "no response within the timeout", code: "ETIMEDOUT" });
       };
-      const settle = (answer: HostAnswer): void => {
+      const settle = (result: HostResult): void => {
         signal.removeEventListener("abort", onAbort);
-        resolve(answer);
+        resolve(result);
       };
-      const cancelPatience = this.#clock.deadline(patienceMs, () => this.#ping(id, patienceMs / 2));
-      this.#waiting.set(id, { call: { id, ...call }, settle, cancelPatience });
+      const cancelTimer = this.#clock.deadline(pingAfterMs, () => this.#ping(id, pingAfterMs / 2));
+      this.#pending.set(id, { call: { id, ...call }, settle, cancelTimer });
       signal.addEventListener("abort", onAbort, { once: true });
       if (this.#running === null) this.#start();
       else this.#running.line?.send({ kind: "call", id, ...call });
@@ -90,7 +90,7 @@ export class ModuleHost {
 
   #start(): void {
     const sinceMs = this.#clock.monotonicMs();
-    const running: Running = {
+    const running: ModuleProcess = {
       abort: new AbortController(),
       sinceMs,
       line: null,
@@ -104,22 +104,22 @@ export class ModuleHost {
       timeoutMs: NO_LIMIT_MS,
       outputBytes: OUTPUT_BYTES,
       signal: running.abort.signal,
-      onMessage: (message, line) => {
+      onMessage: (message, channel) => {
         if (message.kind === "broken") running.why = message.error;
-        else this.#hear(message, line);
+        else this.#onMessage(message, channel);
       },
-    }).then((command) => this.#onEnded(running.why || whyEnded(command)));
+    }).then((command) => this.#onExit(running.why || describeModuleExit(command)));
   }
 
-  #hear(message: Exclude<FromModule, { kind: "broken" }>, line: ModuleLine): void {
+  #onMessage(message: Exclude<FromModule, { kind: "broken" }>, channel: ModuleChannel): void {
     if (this.#running !== null) this.#running.silentSinceMs = null;
     switch (message.kind) {
       case "ready":
-        if (this.#running !== null) this.#running.line = line;
-        for (const { call } of this.#waiting.values()) line.send({ kind: "call", ...call });
+        if (this.#running !== null) this.#running.line = channel;
+        for (const { call } of this.#pending.values()) channel.send({ kind: "call", ...call });
         return;
       case "pong":
-        this.#waiting.get(message.id)?.cancelPatience();
+        this.#pending.get(message.id)?.cancelTimer();
         return;
       case "answer":
         this.#supervisor.resetCrashes();
@@ -127,14 +127,14 @@ export class ModuleHost {
     }
   }
 
-  #ping(id: number, patienceMs: number): void {
-    const waiting = this.#waiting.get(id);
-    if (waiting === undefined) return;
-    waiting.cancelPatience = this.#clock.deadline(patienceMs, () => this.#onSilent(id));
+  #ping(id: number, pingAfterMs: number): void {
+    const pending = this.#pending.get(id);
+    if (pending === undefined) return;
+    pending.cancelTimer = this.#clock.deadline(pingAfterMs, () => this.#onSilent(id));
     this.#running?.line?.send({ kind: "ping", id });
   }
 
-  /** It hangs, or is still being loaded. */
+  /** The module has missed a ping: it is hung or still loading. */
   #onSilent(id: number): void {
     const running = this.#running;
     const isStarting = running?.line === null;
@@ -143,23 +143,23 @@ export class ModuleHost {
     if (running === null) return;
     const nowMs = this.#clock.monotonicMs();
     const sinceMs = isStarting ? running.sinceMs : (running.silentSinceMs ??= nowMs);
-    if (nowMs - sinceMs < (isStarting ? START_MS : HANG_MS)) return;
+    if (nowMs - sinceMs < (isStarting ? LOAD_TIMEOUT_MS : HANG_MS)) return;
     running.why = error;
     running.abort.abort();
   }
 
-  #onEnded(error: string): void {
+  #onExit(error: string): void {
     this.#running = null;
     this.#lastError = error;
     this.#supervisor.recordCrash();
-    for (const id of [...this.#waiting.keys()]) this.#settle(id, { kind: "broken", error });
+    for (const id of [...this.#pending.keys()]) this.#settle(id, { kind: "broken", error });
   }
 
-  #settle(id: number, answer: HostAnswer): void {
-    const waiting = this.#waiting.get(id);
-    if (waiting === undefined) return;
-    this.#waiting.delete(id);
-    waiting.cancelPatience();
-    waiting.settle(answer);
+  #settle(id: number, result: HostResult): void {
+    const pending = this.#pending.get(id);
+    if (pending === undefined) return;
+    this.#pending.delete(id);
+    pending.cancelTimer();
+    pending.settle(result);
   }
 }

@@ -1,81 +1,85 @@
 /**
- * The process of one module of a user's: see run-module.ts. It loads the file that its argument names, and answers calls
- * until whoever started it hangs up.
+ * The process that runs one extension module; see run-module.ts. It loads the file given as its argument and handles
+ * calls until the parent disconnects.
  */
 import { messageOf } from "../errors.js";
 import type { JsonObject, JsonValue } from "../config/model.js";
 import { loadModule } from "./load-module.js";
-import type { Answer, Call, FromModule, ToModule } from "./messages.js";
+import type { ModuleResult, ModuleCall, FromModule, ToModule } from "./messages.js";
 
-/** What all that a module may export have in common. */
-type Exported = {
+/** The common shape of a module's exports. */
+type Extension = {
   readonly options?: (given: JsonObject) => unknown;
-  readonly run?: Work;
-  readonly render?: Work;
+  readonly run?: Handler;
+  readonly render?: Handler;
 };
-type Work = (subject: JsonValue, context: { options: unknown; signal: AbortSignal }) => unknown;
+type Handler = (subject: JsonValue, context: { options: unknown; signal: AbortSignal }) => unknown;
 
 const send = process.send?.bind(process);
-// Modules look whether somebody listens, and would tell us their own things.
+// Some libraries send their own messages to the parent if `process.send` exists.
 delete process.send;
 
-// Our limit is for this process, not for the programs that a module starts.
+// The heap limit is for this process, not for programs that the module starts.
 const nodeOptions = process.env["NODE_OPTIONS"]?.replace(/ --max-old-space-size=\d+$/, "") ?? "";
 if (nodeOptions === "") delete process.env["NODE_OPTIONS"];
 else process.env["NODE_OPTIONS"] = nodeOptions;
 
-const underWay = new Map<number, AbortController>();
+const inFlight = new Map<number, AbortController>();
 
 process.on("disconnect", () => process.exit());
 process.on("SIGTERM", () => {
-  if (underWay.size === 0) process.exit();
-  for (const abort of underWay.values()) abort.abort();
+  if (inFlight.size === 0) process.exit();
+  for (const abort of inFlight.values()) abort.abort();
 });
 process.on("uncaughtException", (error) => {
   console.error(error);
-  tell({ kind: "broken", error: messageOf(error) }, () => process.exit(1));
+  sendToParent({ kind: "broken", error: messageOf(error) }, () => process.exit(1));
 });
 
 const exported = await loadModule(process.argv[2] ?? "");
 process.on("message", (message: ToModule) => {
-  if (message.kind === "abort") underWay.get(message.id)?.abort();
-  else if (message.kind === "ping") tell({ kind: "pong", id: message.id });
-  else void answer(message);
+  if (message.kind === "abort") inFlight.get(message.id)?.abort();
+  else if (message.kind === "ping") sendToParent({ kind: "pong", id: message.id });
+  else void handleCall(message);
 });
-tell({ kind: "ready" });
+sendToParent({ kind: "ready" });
 
-async function answer(call: Call): Promise<void> {
+async function handleCall(call: ModuleCall): Promise<void> {
   const abort = new AbortController();
-  underWay.set(call.id, abort);
-  const answered = await carryOut(call, abort.signal).catch((thrown: unknown): Answer => {
-    // With its stack, for whoever writes the module.
+  inFlight.set(call.id, abort);
+  const result = await execute(call, abort.signal).catch((thrown: unknown): ModuleResult => {
+    // Print the stack for the module's author.
     console.error(thrown);
     return failureOf(thrown);
   });
-  underWay.delete(call.id);
-  tell({ kind: "answer", id: call.id, answer: answered });
+  inFlight.delete(call.id);
+  sendToParent({ kind: "answer", id: call.id, answer: result });
 }
 
-async function carryOut({ part, wish, options, subject }: Call, signal: AbortSignal): Promise<Answer> {
-  const extension = exported[part] as Exported | undefined;
+async function execute(
+  { part, wish, options, subject }: ModuleCall,
+  signal: AbortSignal,
+): Promise<ModuleResult> {
+  const extension = exported[part] as Extension | undefined;
   const verb = part === "proxyKind" ? "render" : "run";
   if (typeof extension?.[verb] !== "function")
     throw new Error(`it does not export ${part}: add \`export const ${part} = { ${verb}() { … } }\``);
-  const read = extension.options === undefined ? options : await extension.options(options);
-  const value = wish === "options" ? null : await extension[verb](subject, { options: read, signal });
+  const parsedOptions = extension.options === undefined ? options : await extension.options(options);
+  const value =
+    wish === "options" ? null : await extension[verb](subject, { options: parsedOptions, signal });
   return { kind: "done", value: (value ?? null) as JsonValue };
 }
 
-const BUGS = [TypeError, ReferenceError, SyntaxError, RangeError];
+const PROGRAMMING_ERRORS = [TypeError, ReferenceError, SyntaxError, RangeError];
 
-function failureOf(thrown: unknown): Answer {
+function failureOf(thrown: unknown): ModuleResult {
   const error = messageOf(thrown);
-  // A file of this host's that cannot be read says nothing about anybody else.
+  // A local file system error says nothing about the checked node.
   if (thrown instanceof Error && "path" in thrown) return { kind: "failed", error, isBug: true };
   const code = codeOf(thrown);
-  // `fetch` throws a TypeError for all that goes wrong on its way; its cause has a code.
+  // `fetch` throws a TypeError for network errors too, but those have a cause with a code.
   if (code !== undefined) return { kind: "failed", error, code };
-  return { kind: "failed", error, isBug: BUGS.some((kind) => thrown instanceof kind) };
+  return { kind: "failed", error, isBug: PROGRAMMING_ERRORS.some((kind) => thrown instanceof kind) };
 }
 
 function codeOf(thrown: unknown): string | undefined {
@@ -84,7 +88,7 @@ function codeOf(thrown: unknown): string | undefined {
   return codeOf(cause) ?? (typeof code === "string" ? code : undefined);
 }
 
-function tell(message: FromModule, then: () => void = () => undefined): void {
-  if (process.connected) send?.(message, undefined, undefined, then);
-  else then();
+function sendToParent(message: FromModule, onSent: () => void = () => undefined): void {
+  if (process.connected) send?.(message, undefined, undefined, onSent);
+  else onSent();
 }

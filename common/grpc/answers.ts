@@ -2,40 +2,43 @@ import { create, toBinary } from "@bufbuild/protobuf";
 import type { DescMessage } from "@bufbuild/protobuf";
 import { nextTurn } from "../async/next-turn.js";
 
-/** Of a list, encoded in one turn: some milliseconds. */
+/** The number of list items encoded per event loop turn, which takes a few milliseconds. */
 const SLICE_LENGTH = 500;
 
-/** Null: not sent yet. */
+/** The encodings of shared responses. Null until the first use. */
 const shared = new WeakMap<object, Uint8Array | null>();
 
-/** Marks an answer that many callers get, so that it is encoded once. It must not be changed afterwards. */
-export function forMany<Answer extends object>(answer: Answer): Answer {
-  shared.set(answer, null);
-  return answer;
+/** Marks a response that many callers receive, so that it is encoded once. It must not be modified afterwards. */
+export function sharedResponse<Response extends object>(response: Response): Response {
+  shared.set(response, null);
+  return response;
 }
 
-export function encodeAnswer(desc: DescMessage, answer: Record<string, unknown>): Uint8Array {
-  const known = shared.get(answer);
-  const bytes = known ?? toBinary(desc, create(desc, answer));
-  if (known === null) shared.set(answer, bytes);
+export function encodeResponse(desc: DescMessage, response: Record<string, unknown>): Uint8Array {
+  const cached = shared.get(response);
+  const bytes = cached ?? toBinary(desc, create(desc, response));
+  if (cached === null) shared.set(response, bytes);
   return bytes;
 }
 
-/** As `encodeAnswer`, letting others run between slices of long lists. Messages that follow each other read as one. */
-export async function encodeInTurns(desc: DescMessage, answer: Record<string, unknown>): Promise<Uint8Array> {
-  const { rest, slices } = sliced(answer);
-  const first = encodeAnswer(desc, rest);
+/** Yields to the event loop between slices of long lists. Concatenated protobuf messages decode as one. */
+export async function encodeInSlices(
+  desc: DescMessage,
+  response: Record<string, unknown>,
+): Promise<Uint8Array> {
+  const { rest, slices } = splitLongLists(response);
+  const first = encodeResponse(desc, rest);
   const more: Uint8Array[] = [];
-  for await (const [field, items] of slices) more.push(encodeAnswer(desc, { [field]: items }));
+  for await (const [field, items] of slices) more.push(encodeResponse(desc, { [field]: items }));
   return more.length === 0 ? first : Buffer.concat([first, ...more]);
 }
 
-/** An answer with its long lists empty, and those in slices, each in a turn of its own. */
-export function sliced(answer: Record<string, unknown>): {
+/** Splits off a response's long lists. `slices` yields them in parts, one per event loop turn. */
+export function splitLongLists(response: Record<string, unknown>): {
   readonly rest: Record<string, unknown>;
   readonly slices: AsyncIterable<readonly [field: string, items: readonly unknown[]]>;
 } {
-  const long = Object.entries(answer).filter(
+  const long = Object.entries(response).filter(
     (entry): entry is [string, unknown[]] => Array.isArray(entry[1]) && entry[1].length > SLICE_LENGTH,
   );
   async function* slices(): AsyncGenerator<readonly [string, readonly unknown[]]> {
@@ -46,5 +49,5 @@ export function sliced(answer: Record<string, unknown>): {
       }
   }
   const emptied = Object.fromEntries(long.map(([field]) => [field, []]));
-  return { rest: long.length === 0 ? answer : { ...answer, ...emptied }, slices: slices() };
+  return { rest: long.length === 0 ? response : { ...response, ...emptied }, slices: slices() };
 }

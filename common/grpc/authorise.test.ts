@@ -4,8 +4,8 @@ import { TLS_ROLES } from "../tls/identity.js";
 import type { TlsIdentity, TlsRole } from "../tls/identity.js";
 import { authorise } from "./authorise.js";
 
-const who = (role: TlsRole, cluster = "prod"): TlsIdentity => ({ role, name: "x1", cluster });
-const ask = (callers: readonly TlsRole[] | null, caller: TlsIdentity | null, isForSelf = false) =>
+const identityOf = (role: TlsRole, cluster = "prod"): TlsIdentity => ({ role, name: "x1", cluster });
+const check = (callers: readonly TlsRole[] | null, caller: TlsIdentity | null, isForSelf = false) =>
   authorise({
     isForSelf,
     service: "clusterduck.v1.AgentService",
@@ -14,10 +14,10 @@ const ask = (callers: readonly TlsRole[] | null, caller: TlsIdentity | null, isF
     own: { role: "member", name: "c1", cluster: "prod" },
   });
 
-test("a service takes its own callers and no others, and says what it wants", () => {
+test("a service accepts only its listed roles, and the error names the required role", () => {
   for (const role of TLS_ROLES) {
     for (const needed of TLS_ROLES) {
-      const refusal = ask([needed], who(role));
+      const refusal = check([needed], identityOf(role));
 
       if (role === needed) assert.equal(refusal, null);
       else {
@@ -33,33 +33,33 @@ test("a service takes its own callers and no others, and says what it wants", ()
   }
 });
 
-test("a service whose callers nobody named takes nobody, one for all takes every holder", () => {
+test("an empty list of roles accepts no caller, and null accepts every role", () => {
   for (const role of TLS_ROLES) {
-    assert.match(ask([], who(role))?.message ?? "", /accepts no callers/);
-    assert.equal(ask(null, who(role)), null);
+    assert.match(check([], identityOf(role))?.message ?? "", /accepts no callers/);
+    assert.equal(check(null, identityOf(role)), null);
   }
 });
 
-test("a coordinator may ask itself how it is and no more, another member may not even ask", () => {
+test("a coordinator's certificate may query its own status, but not call other methods or other coordinators", () => {
   const itself = { role: "member", name: "c1", cluster: "prod" } as const;
 
-  assert.equal(ask(["client"], itself, true), null);
+  assert.equal(check(["client"], itself, true), null);
   assert.match(
-    ask(["client"], itself)?.message ?? "",
+    check(["client"], itself)?.message ?? "",
     /is for member "c1", but AgentService requires a certificate for a client/,
   );
-  assert.notEqual(ask(["client"], { ...itself, name: "c2" }, true), null);
-  assert.notEqual(ask(["client"], { ...itself, role: "agent" }, true), null);
+  assert.notEqual(check(["client"], { ...itself, name: "c2" }, true), null);
+  assert.notEqual(check(["client"], { ...itself, role: "agent" }, true), null);
 });
 
-test("neither another tier nor a certificate without identity is let in, whatever the service", () => {
+test("every service refuses a certificate of another installation or without an identity", () => {
   for (const callers of [null, ["client"]] as const) {
     assert.match(
-      ask(callers, who("client", "test"))?.message ?? "",
+      check(callers, identityOf("client", "test"))?.message ?? "",
       /client "x1" of installation "test", but this is "prod"/,
     );
     assert.match(
-      ask(callers, null)?.message ?? "",
+      check(callers, null)?.message ?? "",
       /no clusterduck identity, such as clusterduck:\/\/prod\/client\/NAME/,
     );
   }

@@ -6,17 +6,17 @@ import { issueCommand } from "../tls/words.js";
 export type Authorisation = {
   /** The full name of the service that is called: `clusterduck.v1.AgentService`. */
   readonly service: string;
-  /** Whose certificates may call it; null: those of all. */
+  /** The certificate roles that may call the service. Null allows all roles. */
   readonly callers: readonly TlsRole[] | null;
-  /** It only asks how the server is: who holds the server's own certificate may, too. */
+  /** Whether the method is a status query, which the server's own certificate may also call. */
   readonly isForSelf: boolean;
-  /** Null: the certificate is trusted, but says not who its holder is. */
+  /** Null if the certificate is trusted but contains no identity. */
   readonly caller: TlsIdentity | null;
-  /** Of the server. */
+  /** The server's identity. */
   readonly own: TlsIdentity;
 };
 
-/** Whether a caller may go on; if not, what to tell it about its certificate. */
+/** Checks a client certificate's identity against a service's rules. Returns null if the call is allowed. */
 export function authorise({
   service,
   callers,
@@ -38,7 +38,7 @@ export function authorise({
     );
   }
   if (callers === null || callers.includes(caller.role)) return null;
-  // Whoever has a coordinator's key is that coordinator, and no operator: `duck-coordinator status` asks with it.
+  // `duck-coordinator status` uses the coordinator's own certificate, which has no operator rights.
   if (isForSelf && caller.role === own.role && caller.name === own.name) return null;
   const short = service.split(".").at(-1) ?? service;
   return denied(

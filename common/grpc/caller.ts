@@ -5,20 +5,19 @@ import { describeIdentity } from "../tls/identity.js";
 import type { TlsIdentity } from "../tls/identity.js";
 
 /**
- * How a call came: over a socket that only those may open who may control this program, over TLS, or over a port
- * that everybody on this host can reach.
+ * How a call arrived: over the control socket, which file permissions protect, over TLS, or over a plaintext port that
+ * every local user can reach.
  */
-export type Way = "socket" | "tls" | "port";
+export type CallTransport = "socket" | "tls" | "port";
 
-/** Says whose access token this is. @throws ClusterduckError UNAUTHENTICATED for one that lets nobody in. */
-export type ReadToken = (token: string, from: string) => Omit<Caller, "from">;
+/** Resolves an access token to its caller. @throws ClusterduckError UNAUTHENTICATED if it is invalid. */
+export type TokenAuthenticator = (token: string, from: string) => Omit<Caller, "from">;
 
-/** Whoever comes over a socket tells its user's name here: the permissions have let it in, and this is for the record. */
+/** The metadata key for a socket caller's user name. It is only recorded: file permissions control access. */
 export const USER_KEY = "duck-user";
 
 const BEARER = /^Bearer +(\S+)$/i;
 
-/** Null: none. */
 export function bearerToken(authorization: unknown): string | null {
   return typeof authorization === "string" ? (BEARER.exec(authorization)?.[1] ?? null) : null;
 }
@@ -27,13 +26,13 @@ export function tokenOf(metadata: Metadata): string | null {
   return bearerToken(metadata.get("authorization")[0]);
 }
 
-/** Who calls without a token. @param user What the caller says of itself. */
-export function callerWithout(
-  way: Way,
+/** Identifies a caller that sent no token. @param user The unverified name from `USER_KEY`. */
+export function callerWithoutToken(
+  transport: CallTransport,
   identity: TlsIdentity | null,
   { from, user }: { readonly from: string; readonly user: string },
 ): Caller {
-  if (way === "socket") return { ...ADMIN_GRANT, name: `user "${user}"`, from: "" };
+  if (transport === "socket") return { ...ADMIN_GRANT, name: `user "${user}"`, from: "" };
   if (identity === null) return { ...GUEST_GRANT, name: "guest", from };
   const grant = identity.role === "client" ? (identity.grant ?? ADMIN_GRANT) : GUEST_GRANT;
   return { ...grant, name: describeIdentity(identity), from };

@@ -1,6 +1,6 @@
 /**
- * gRPC's client side over Node's own HTTP/2. People wait for duckctl, and @grpc/grpc-js takes longer to load than all
- * else that it does. Source: https://github.com/grpc/grpc/blob/master/doc/PROTOCOL-HTTP2.md
+ * A gRPC client built on node:http2, because loading @grpc/grpc-js would more than double duckctl's run time.
+ * Source: https://github.com/grpc/grpc/blob/master/doc/PROTOCOL-HTTP2.md
  */
 import { constants } from "node:http2";
 import type { ClientHttp2Stream, IncomingHttpHeaders } from "node:http2";
@@ -13,7 +13,7 @@ import type { Address } from "../model/address.js";
 import type { TlsSource } from "../tls/source.js";
 import { USER_KEY } from "./caller.js";
 import { askingUser } from "../net/user-name.js";
-import { Connection } from "./connection.js";
+import { GrpcConnection } from "./connection.js";
 import type { CallOptions, ServiceClient } from "./service.js";
 import { methodPath } from "./service.js";
 import { errorFromStatus, statusFromHeaders } from "./status.js";
@@ -30,49 +30,51 @@ import { writeOne } from "./write-one.js";
 import { explainWrongPort } from "./wrong-port.js";
 
 export type GrpcClientOptions = {
-  /** Largest message taken, bytes. Default: 16 MiB, as answers list whole clusters. */
+  /** The largest response accepted. Default: 16 MiB, because responses list whole clusters. */
   readonly messageBytesMax?: number;
-  /** A connection is asked whether it lives this often, milliseconds. Default: 10 s. */
+  /** The interval of keepalive pings. Default: 10 s. */
   readonly keepaliveMs?: number;
-  /** Calls that have waited this long for a connection fail, and the next one begins anew, milliseconds. Default: 5 s. */
+  /** The connect timeout. Waiting calls fail, and the next call reconnects. Default: 5 s. */
   readonly connectMs?: number;
-  /** The same from when the server's host has taken the connection. Left out: `connectMs` is for all of it. */
+  /** A separate timeout that starts once TCP is connected. If omitted, `connectMs` covers the handshake too. */
   readonly handshakeMs?: number;
-  /** Null or left out: without TLS. */
+  /** Null or omitted for no client certificate. */
   readonly tls?: TlsSource | null;
-  /** With TLS: the one member that the server may be, by its certificate's name. Left out: any member of the tier. */
+  /** With TLS, the coordinator id that the server's certificate must have. Default: any coordinator. */
   readonly member?: string;
-  /** With TLS: what is offered by ALPN beside HTTP/2. */
+  /** With TLS, the ALPN protocols to offer in addition to HTTP/2. */
   readonly protocols?: readonly string[];
-  /** An access token, which says who calls and counts before any certificate. */
+  /** An access token. It takes precedence over the certificate. */
   readonly token?: string;
-  /** Without a certificate: whom to trust, as a PEM text; null: nobody, so that no answer may be believed. Left out: without TLS. */
+  /**
+   * For TLS without a client certificate: the CA to trust, in PEM. Null skips verification, so responses are untrusted.
+   */
   readonly authority?: string | null;
-  /** For a server that is none of ours: begins to connect, with TLS. */
+  /** Opens the TLS connection to a third-party server. */
   readonly open?: (address: Address) => Socket;
-  /** For such a server: what each call says beside its message. */
+  /** The metadata of each call to a third-party server. */
   readonly headers?: () => Readonly<Record<string, string>>;
 };
 
 export type GrpcClient<S extends DescService> = {
   readonly call: ServiceClient<S>;
-  /** SHA-256 of the server's certificate as it was seen last, hexadecimal; empty without TLS, or before any call. */
+  /** The hex SHA-256 of the last server certificate seen. Empty without TLS or before the first call. */
   serverFingerprint(): string;
-  /** Ends its calls, too. */
+  /** Also cancels calls in flight. */
   close(): void;
 };
 
 const MESSAGE_BYTES_MAX = 16 * 1024 * 1024;
 const KEEPALIVE_MS = 10_000;
-/** A handshake between hosts that have much else to do takes a second or two. */
+/** A handshake between busy hosts takes a second or two. */
 const CONNECT_MS = 5_000;
-/** The protocol has eight digits for it. */
+/** The grpc-timeout header allows eight digits. */
 const TIMEOUT_MS_MAX = 99_999_999;
 
 /**
- * A typed client of one service. It connects at the first call; a call to an address where nobody listens
- * fails at once with UNREACHABLE, and trying again is the caller's decision. With TLS, a certificate that one of
- * the two ends does not take is UNAUTHENTICATED, and one of the wrong kind PERMISSION_DENIED.
+ * Creates a typed client for one service. It connects at the first call and never retries. A refused connection fails
+ * immediately with UNREACHABLE, an untrusted certificate with UNAUTHENTICATED, and a certificate with the wrong role
+ * with PERMISSION_DENIED.
  * @param address `host:port`, `[v6]:port` or `unix:/path`.
  */
 export function createGrpcClient<S extends DescService>(
@@ -91,7 +93,7 @@ export function createGrpcClient<S extends DescService>(
           ? strangerConnector()
           : trustingConnector(address, authority);
   const open = connector?.open ?? options.open;
-  const connection = new Connection(address, {
+  const connection = new GrpcConnection(address, {
     connectMs: options.connectMs ?? CONNECT_MS,
     handshakeMs: options.handshakeMs,
     keepaliveMs: options.keepaliveMs ?? KEEPALIVE_MS,
@@ -115,9 +117,9 @@ export function createGrpcClient<S extends DescService>(
       return tls === null ? explainPlain(error, address) : explainTls(error, address, tls);
     },
   };
-  const callers = desc.methods.map((method) => [method.localName, caller(server, method)]);
+  const stubs = desc.methods.map((method) => [method.localName, methodStub(server, method)]);
   return {
-    call: Object.fromEntries(callers) as ServiceClient<S>,
+    call: Object.fromEntries(stubs) as ServiceClient<S>,
     serverFingerprint: () => connector?.serverFingerprint() ?? "",
     close: () => connection.close(),
   };
@@ -127,63 +129,63 @@ function always<Value>(value: Value): () => Value {
   return () => value;
 }
 
-type Init = Record<string, unknown>;
+type MessageFields = Record<string, unknown>;
 
 type Server = {
   readonly address: string;
-  readonly connection: Connection;
+  readonly connection: GrpcConnection;
   readonly messageBytesMax: number;
   readonly headers: () => Readonly<Record<string, string>>;
-  /** What a call threw, in our words. */
   readonly errorOf: (thrown: unknown, isSent: boolean) => ClusterduckError;
 };
 
-function caller(server: Server, method: DescMethod): unknown {
+function methodStub(server: Server, method: DescMethod): unknown {
   switch (method.methodKind) {
     case "unary":
-      return async (request: Init, options?: CallOptions) => {
+      return async (request: MessageFields, options?: CallOptions) => {
         let last: Message | null = null;
-        // To its end, as only that tells whether it succeeded.
-        for await (const answer of answersOf(server, method, once(request), options)) last = answer;
+        // Read to the end, because the status comes last.
+        for await (const response of responsesOf(server, method, once(request), options)) last = response;
         return last ?? create(method.output);
       };
     case "server_streaming":
-      return (request: Init, options?: CallOptions) => answersOf(server, method, once(request), options);
+      return (request: MessageFields, options?: CallOptions) =>
+        responsesOf(server, method, once(request), options);
     case "bidi_streaming":
-      return (requests: AsyncIterable<Init>, options?: CallOptions) =>
-        answersOf(server, method, requests, options);
+      return (requests: AsyncIterable<MessageFields>, options?: CallOptions) =>
+        responsesOf(server, method, requests, options);
     case "client_streaming":
       throw new Error(`Method ${method.name}: client streaming is not used here`);
   }
 }
 
-async function* once(request: Init): AsyncGenerator<Init> {
+async function* once(request: MessageFields): AsyncGenerator<MessageFields> {
   yield request;
 }
 
-/** Makes a call and reads its answers one by one; leaving the loop cancels it. */
-async function* answersOf(
+/** Makes a call and yields its responses. Leaving the loop cancels the call. */
+async function* responsesOf(
   server: Server,
   method: DescMethod,
-  requests: AsyncIterable<Init>,
+  requests: AsyncIterable<MessageFields>,
   { signal, timeoutMs }: CallOptions = {},
 ): AsyncGenerator<Message> {
   const { address, connection, errorOf } = server;
   if (signal?.aborted === true) throw cancelled(address, signal);
   let stream: ClientHttp2Stream | null = null;
   let status: Status | null = null;
-  // Aborts with the reason why nobody waits for the call any more.
-  const over = new AbortController();
-  const cancel = () => over.abort(cancelled(address, signal));
+  // Aborts when the call is cancelled or times out, with the error to throw.
+  const abandoned = new AbortController();
+  const cancel = () => abandoned.abort(cancelled(address, signal));
   signal?.addEventListener("abort", cancel, { once: true });
   const expire = () => {
     const isSent = stream !== null;
     const message = isSent ? `No response from ${address} in time` : `Timed out connecting to ${address}`;
-    over.abort(new TransportError("TIMED_OUT", message, { isSent, reason: "silent" }));
+    abandoned.abort(new TransportError("TIMED_OUT", message, { isSent, reason: "silent" }));
   };
   const cancelDeadline = timeoutMs === undefined ? null : systemClock.deadline(timeoutMs, expire);
   try {
-    const session = await unlessAborted(connection.session(), over.signal);
+    const session = await unlessAborted(connection.session(), abandoned.signal);
     const call = (stream = session.request({
       ":method": "POST",
       ":path": methodPath(method),
@@ -194,22 +196,22 @@ async function* answersOf(
         ? {}
         : { "grpc-timeout": `${Math.min(Math.ceil(timeoutMs), TIMEOUT_MS_MAX)}m` }),
     }));
-    // The status stands in the trailers, or in the first headers where nothing else comes.
+    // The status is in the trailers, or in the headers of a trailers-only response.
     const onHeaders = (headers: IncomingHttpHeaders) => void (status ??= statusFromHeaders(headers));
     call.on("response", onHeaders).on("trailers", onHeaders);
-    over.signal.addEventListener("abort", () => end(call, over.signal.reason));
+    abandoned.signal.addEventListener("abort", () => endCall(call, abandoned.signal.reason));
     void writeAll(call, method, requests);
     for await (const bytes of messagesOf(call, server)) yield decode(method.output, bytes, address);
     const ended = status as Status | null;
     if (ended?.code !== "OK") throw errorOf(ended ?? new Error("Connection dropped"), true);
   } catch (thrown) {
-    if (over.signal.aborted) throw over.signal.reason as ClusterduckError;
-    // A server may break off the call that it has refused.
+    if (abandoned.signal.aborted) throw abandoned.signal.reason as ClusterduckError;
+    // A server may reset a call that it has refused, so prefer its status.
     throw thrown instanceof ClusterduckError ? thrown : errorOf(status ?? thrown, stream !== null);
   } finally {
     cancelDeadline?.();
     signal?.removeEventListener("abort", cancel);
-    if (stream !== null) end(stream);
+    if (stream !== null) endCall(stream);
   }
 }
 
@@ -220,27 +222,27 @@ function unlessAborted<Value>(promise: Promise<Value>, signal: AbortSignal): Pro
   });
 }
 
-function end(call: ClientHttp2Stream, reason?: unknown): void {
-  // Nobody waits for what it reports after its end.
+function endCall(call: ClientHttp2Stream, reason?: unknown): void {
+  // Ignore errors after the call has ended.
   call.on("error", () => undefined);
-  // One that both sides have ended closes by itself. To reset it all the same would be a message more for each call, and a
-  // server breaks off the connection after some thousand of them, which it takes for an attack (CVE-2023-44487).
+  // A stream that both sides have ended closes by itself. Resetting it anyway would trip the server's rapid reset
+  // protection (CVE-2023-44487) after about a thousand calls.
   if (reason === undefined && call.readableEnded && call.writableFinished) return;
   if (!call.closed) call.close(constants.NGHTTP2_CANCEL);
   call.destroy(reason as Error | undefined);
 }
 
-/** Writes requests one at a time, so that the peer's pace is ours. A failure of `requests` ends the call. */
+/** Writes requests with back pressure. An error from `requests` ends the call. */
 async function writeAll(
   call: ClientHttp2Stream,
   method: DescMethod,
-  requests: AsyncIterable<Init>,
+  requests: AsyncIterable<MessageFields>,
 ): Promise<void> {
   const iterator = requests[Symbol.asyncIterator]();
   const ended = new AbortController();
   call.once("close", () => {
     ended.abort();
-    // The writer waits for its own next message; when the call is over, it must not wait for ever.
+    // Release the producer, which may be waiting for its next message.
     void iterator.return?.().catch(() => undefined);
   });
   try {
@@ -252,25 +254,25 @@ async function writeAll(
     }
     call.end();
   } catch (thrown) {
-    end(call, thrown);
+    endCall(call, thrown);
   }
 }
 
-/** What stands before each message: a byte that tells whether it is compressed, and its length in four. */
+/** Each message is prefixed with a one-byte compression flag and a four-byte length. */
 const PREFIX_BYTES = 5;
 
-/** @throws ClusterduckError INVALID_ARGUMENT for a message above the limit, before it is read. */
+/** Splits the stream into messages. @throws ClusterduckError INVALID_ARGUMENT if a length exceeds the limit. */
 async function* messagesOf(
   call: ClientHttp2Stream,
   { address, messageBytesMax }: Server,
 ): AsyncGenerator<Buffer> {
   let parts: Buffer[] = [];
-  let held = 0;
-  let wanted = PREFIX_BYTES;
+  let bufferedBytes = 0;
+  let neededBytes = PREFIX_BYTES;
   for await (const chunk of call.iterator({ destroyOnReturn: false }) as AsyncIterable<Buffer>) {
     parts.push(chunk);
-    held += chunk.length;
-    while (held >= wanted) {
+    bufferedBytes += chunk.length;
+    while (bufferedBytes >= neededBytes) {
       const [first = chunk] = parts;
       const bytes = parts.length === 1 ? first : Buffer.concat(parts);
       const length = bytes.readUInt32BE(1);
@@ -281,13 +283,13 @@ async function* messagesOf(
         );
       }
       const next = PREFIX_BYTES + length;
-      if (held < next) {
-        [parts, wanted] = [[bytes], next];
+      if (bufferedBytes < next) {
+        [parts, neededBytes] = [[bytes], next];
         break;
       }
       yield bytes.subarray(PREFIX_BYTES, next);
-      [parts, wanted] = [[bytes.subarray(next)], PREFIX_BYTES];
-      held -= next;
+      [parts, neededBytes] = [[bytes.subarray(next)], PREFIX_BYTES];
+      bufferedBytes -= next;
     }
   }
 }
@@ -312,7 +314,7 @@ function decode(desc: DescMessage, bytes: Uint8Array, address: string): Message 
   }
 }
 
-function encode(desc: DescMessage, init: Init): Buffer {
+function encode(desc: DescMessage, init: MessageFields): Buffer {
   const message = toBinary(desc, create(desc, init));
   const bytes = Buffer.allocUnsafe(PREFIX_BYTES + message.length);
   bytes.writeUInt8(0);

@@ -11,32 +11,32 @@ import { Worker } from "node:worker_threads";
 import { longTest } from "../../test/support/effort.js";
 import { useVirtualTime } from "../../test/support/stall.js";
 import { socketPathsFor } from "../net/local-socket.js";
-import { Connection } from "./connection.js";
+import { GrpcConnection } from "./connection.js";
 
-test("a connection that ended is not asked whether it lives, also while it has yet to say that it closed", async (t) => {
+test("a destroyed session is not pinged, even before it has emitted its close event", async (t) => {
   const server = createServer().listen(0, "127.0.0.1");
   await once(server, "listening");
   t.after(() => server.close());
   const keepaliveMs = 20;
-  const connection = new Connection(`127.0.0.1:${(server.address() as AddressInfo).port}`, {
+  const connection = new GrpcConnection(`127.0.0.1:${(server.address() as AddressInfo).port}`, {
     connectMs: 10_000,
     keepaliveMs,
   });
   const session = await connection.session();
 
-  // As it ends after a server's goodbye: only when the socket closes as well does it say so.
+  // As after a server's GOAWAY, the session emits "close" only once the socket has closed.
   session.close();
   while (!session.destroyed) await nextTurn();
-  // A busy process: the timer is due before anything else can happen.
+  // Block the event loop, so that the keepalive timer fires first.
   const startedMs = performance.now();
   while (performance.now() - startedMs < 2 * keepaliveMs);
 
-  // An exception of the timer's would fail this test.
+  // An exception in the timer would fail this test.
   await once(session, "close");
   assert.equal(session.destroyed, true);
 });
 
-longTest("who stands still before or after it has asked does not take the other end for gone", async (t) => {
+longTest("a local stall before or after a ping does not close the connection", async (t) => {
   const other = new Worker(
     `const server = require("node:http2").createServer().listen(0, "127.0.0.1", () =>
       require("node:worker_threads").parentPort.postMessage(server.address().port));`,
@@ -45,12 +45,11 @@ longTest("who stands still before or after it has asked does not take the other 
   t.after(() => other.terminate());
   const [port] = (await once(other, "message")) as [number];
   const keepaliveMs = 2_000;
-  const connection = new Connection(`127.0.0.1:${port}`, { connectMs: 60_000, keepaliveMs });
+  const connection = new GrpcConnection(`127.0.0.1:${port}`, { connectMs: 60_000, keepaliveMs });
   t.after(() => connection.close());
   const session = await connection.session();
-  const standStill = () =>
-    void Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, keepaliveMs + 100);
-  const stalls = [standStill, () => void setImmediate(() => setImmediate(standStill))];
+  const stall = () => void Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, keepaliveMs + 100);
+  const stalls = [stall, () => void setImmediate(() => setImmediate(stall))];
   const ping = session.ping.bind(session);
 
   await new Promise<void>((resolve, reject) => {
@@ -64,28 +63,28 @@ longTest("who stands still before or after it has asked does not take the other 
   assert.equal(session.destroyed, false);
 });
 
-test("after a goodbye the other end may be gone for ever, and its socket keeps nobody", async (t) => {
+test("the socket of a closed session is destroyed even if the peer never closes its side", async (t) => {
   const server = createServer().listen(0, "127.0.0.1");
   await once(server, "listening");
   t.after(() => server.close());
-  // Between the two, and deaf to every end from one moment on: a host that lost its network.
-  const taken: Socket[] = [];
-  const between = createTcpServer({ allowHalfOpen: true }, (near) => {
+  // A relay that never forwards a FIN, like a host that has lost its network.
+  const accepted: Socket[] = [];
+  const relay = createTcpServer({ allowHalfOpen: true }, (near) => {
     const far = connect((server.address() as AddressInfo).port, "127.0.0.1");
-    taken.push(near, far);
+    accepted.push(near, far);
     near.on("data", (chunk) => far.write(chunk));
     far.on("data", (chunk) => near.write(chunk));
   }).listen(0, "127.0.0.1");
-  await once(between, "listening");
+  await once(relay, "listening");
   t.after(() => {
-    between.close();
-    for (const socket of taken) socket.destroy();
+    relay.close();
+    for (const socket of accepted) socket.destroy();
   });
   let socket: Socket | null = null;
-  const connection = new Connection(`127.0.0.1:${(between.address() as AddressInfo).port}`, {
+  const connection = new GrpcConnection(`127.0.0.1:${(relay.address() as AddressInfo).port}`, {
     connectMs: 10_000,
     keepaliveMs: 20,
-    open: () => (socket = connect((between.address() as AddressInfo).port, "127.0.0.1")),
+    open: () => (socket = connect((relay.address() as AddressInfo).port, "127.0.0.1")),
   });
   const session = await connection.session();
 
@@ -95,11 +94,11 @@ test("after a goodbye the other end may be gone for ever, and its socket keeps n
   assert.equal((socket as Socket | null)?.destroyed, true);
 });
 
-test("the socket that stands for a port is taken as soon as it is there, though the port had answered before", async (t) => {
+test("the client switches from the port to the control socket as soon as the socket exists", async (t) => {
   const atPort = createServer().listen(0, "127.0.0.1");
   await once(atPort, "listening");
   const { port } = atPort.address() as AddressInfo;
-  const connection = new Connection(`127.0.0.1:${port}`, { connectMs: 10_000, keepaliveMs: 10_000 });
+  const connection = new GrpcConnection(`127.0.0.1:${port}`, { connectMs: 10_000, keepaliveMs: 10_000 });
   t.after(() => {
     connection.close();
     atPort.close();
@@ -108,7 +107,7 @@ test("the socket that stands for a port is taken as soon as it is there, though 
   assert.equal(await connection.session(), first);
 
   const [path = ""] = socketPathsFor({ host: "127.0.0.1", port });
-  // A killed program may have left one.
+  // A killed program may have left the socket file behind.
   rmSync(path, { force: true });
   const atSocket = createServer().listen(path);
   await once(atSocket, "listening");
@@ -119,38 +118,38 @@ test("the socket that stands for a port is taken as soon as it is there, though 
   assert.equal(await connection.session(), next);
 });
 
-test("a socket that comes while the port is being reached is taken for the first call already", async (t) => {
+test("a control socket that appears while the client connects to the port is used for the first call", async (t) => {
   const atPort = createServer().listen(0, "127.0.0.1");
   await once(atPort, "listening");
   const { port } = atPort.address() as AddressInfo;
-  const connection = new Connection(`127.0.0.1:${port}`, { connectMs: 10_000, keepaliveMs: 10_000 });
+  const connection = new GrpcConnection(`127.0.0.1:${port}`, { connectMs: 10_000, keepaliveMs: 10_000 });
   const [path = ""] = socketPathsFor({ host: "127.0.0.1", port });
   rmSync(path, { force: true });
 
-  const reaching = connection.session();
+  const connecting = connection.session();
   const atSocket = createServer().listen(path);
   t.after(() => [connection, atPort, atSocket].forEach((each) => void each.close()));
 
-  assert.equal((await reaching).socket.remotePort, undefined);
+  assert.equal((await connecting).socket.remotePort, undefined);
 });
 
-test("whoever waits in a busy server's queue keeps the place for longer than it may take to get there", async (t) => {
+test("a connection in a busy server's backlog gets the longer handshake timeout", async (t) => {
   const clock = useVirtualTime(t);
   const queue = createTcpServer({ pauseOnConnect: true }).listen(0, "127.0.0.1");
   await once(queue, "listening");
   t.after(() => queue.close());
   const socket = connect((queue.address() as AddressInfo).port, "127.0.0.1");
   const limits = { connectMs: 5_000, handshakeMs: 20_000, keepaliveMs: 10_000 };
-  const session = new Connection("127.0.0.1:1", { ...limits, open: () => socket }).session();
-  const [[taken]] = await Promise.all([
+  const session = new GrpcConnection("127.0.0.1:1", { ...limits, open: () => socket }).session();
+  const [[accepted]] = await Promise.all([
     once(queue, "connection") as Promise<[Socket]>,
     once(socket, "connect"),
   ]);
-  t.after(() => taken.destroy());
+  t.after(() => accepted.destroy());
 
   const rejected = assert.rejects(session, { message: "no connection within 20000 ms" });
   await clock.advance(20_000);
-  taken.resume();
+  accepted.resume();
 
   await rejected;
 });
@@ -163,7 +162,7 @@ function unanswered() {
 
 test("a connection to a host that drops packets fails at its timeout and releases the socket", async () => {
   const { socket, options } = unanswered();
-  const connection = new Connection("silent.test:1", { ...options, connectMs: 20 });
+  const connection = new GrpcConnection("silent.test:1", { ...options, connectMs: 20 });
 
   await assert.rejects(connection.session(), { code: "ETIMEDOUT" });
 
@@ -172,7 +171,7 @@ test("a connection to a host that drops packets fails at its timeout and release
 
 test("close() releases a socket that is still connecting", async () => {
   const { socket, options } = unanswered();
-  const connection = new Connection("silent.test:1", { ...options, connectMs: 600_000 });
+  const connection = new GrpcConnection("silent.test:1", { ...options, connectMs: 600_000 });
   const session = connection.session();
 
   connection.close();

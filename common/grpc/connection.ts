@@ -8,31 +8,31 @@ import { formatAddress, parseAddress } from "../model/address.js";
 import type { Address } from "../model/address.js";
 import { socketInsteadOf } from "../net/local-socket.js";
 
-export type ConnectionOptions = {
-  /** A connection that takes longer to come about is given up, milliseconds. */
+export type GrpcConnectionOptions = {
+  /** The connect timeout. */
   readonly connectMs: number;
-  /** From when the other host has taken it, it has this long instead, milliseconds. Left out: no longer. */
+  /** Replaces `connectMs` once TCP is connected. If omitted, `connectMs` covers the handshake too. */
   readonly handshakeMs?: number | undefined;
-  /** How often the other end is asked whether it lives, milliseconds. Whoever still owes the last answer is gone. */
+  /** The ping interval. The connection is closed if a ping is not answered within that time. */
   readonly keepaliveMs: number;
-  /** Begins to connect. Left out: without TLS, over the socket that stands for the port, where this user may open it. */
+  /** Opens a TLS socket. Default: plaintext, over the port's control socket if this user may open it. */
   readonly open?: (address: Address) => Socket;
 };
 
-/** What the calls of one client go through: made when it is needed, and again when it was lost. */
-export class Connection {
+/** One client's HTTP/2 connection. It is opened on demand and reopened after it is lost. */
+export class GrpcConnection {
   readonly #address: Address;
-  readonly #options: ConnectionOptions;
+  readonly #options: GrpcConnectionOptions;
   #session: ClientHttp2Session | null = null;
   /** The socket of the newest session, until its handshake is complete. */
   #connecting: Socket | null = null;
   #ready: Promise<ClientHttp2Session> | null = null;
-  /** Without TLS, and not at the socket that stands for the port: nobody could open one when it began. */
+  /** Whether the session uses the plaintext port because no control socket was accessible. */
   #isAtPort = false;
   #isClosed = false;
 
-  /** @throws ClusterduckError INVALID_ARGUMENT for an address that is none. */
-  constructor(address: string, options: ConnectionOptions) {
+  /** @throws ClusterduckError INVALID_ARGUMENT for an invalid address. */
+  constructor(address: string, options: GrpcConnectionOptions) {
     this.#options = options;
     try {
       this.#address = parseAddress(address);
@@ -41,12 +41,12 @@ export class Connection {
     }
   }
 
-  /** One that takes calls. Rejects with the system's own error when there is no way. */
+  /** Resolves to a session that accepts calls. Rejects with the system error if connecting fails. */
   async session(): Promise<ClientHttp2Session> {
     const ready = this.#current();
     const isAtPort = this.#isAtPort;
     const session = await ready;
-    // Its socket may have come since we looked, and at the port it would refuse the same calls for ever.
+    // Switch to the control socket if it has appeared, because the port refuses privileged calls.
     if (!isAtPort || socketInsteadOf(this.#address) === null) return session;
     session.close();
     return this.#current();
@@ -54,9 +54,9 @@ export class Connection {
 
   #current(): Promise<ClientHttp2Session> {
     if (this.#isClosed) throw new Error("the client was closed");
-    // One that the server is taking leave of lives on for the calls that it has.
+    // After a GOAWAY, a session finishes its calls but takes no new ones.
     const isUsable = this.#session?.closed === false && !this.#session.destroyed;
-    if (this.#ready === null || !isUsable) this.#ready = this.#begin();
+    if (this.#ready === null || !isUsable) this.#ready = this.#connect();
     return this.#ready;
   }
 
@@ -67,9 +67,9 @@ export class Connection {
     this.#connecting?.destroy();
   }
 
-  #begin(): Promise<ClientHttp2Session> {
+  #connect(): Promise<ClientHttp2Session> {
     const { open, connectMs, handshakeMs, keepaliveMs } = this.#options;
-    // The zone of an IPv6 address is a matter of this host.
+    // An IPv6 zone id is only meaningful on this host.
     const host =
       this.#address.kind === "tcp" ? formatAddress(this.#address).replace(/%[^\]]*/, "") : "localhost";
     const path = open === undefined ? socketInsteadOf(this.#address) : null;
@@ -77,31 +77,31 @@ export class Connection {
     const socket = open?.(this.#address) ?? connectPlain(path === null ? this.#address : { path });
     const session = connect(`${open === undefined ? "http" : "https"}://${host}`, {
       createConnection: () => socket,
-      // Node fails the calls of a connection that holds more than 10 MB. What they may hold is their own matter.
+      // By default Node.js fails calls once a session buffers 10 MB. Each call has its own size limit instead.
       maxSessionMemory: Number.MAX_SAFE_INTEGER,
     });
     this.#session = session;
     this.#connecting = socket;
     return new Promise((resolve, reject) => {
-      const giveUpIn = (limitMs: number) =>
+      const startTimeout = (limitMs: number) =>
         systemClock.deadline(limitMs, () => {
           session.destroy(socketError("ETIMEDOUT", `no connection within ${Math.round(limitMs)} ms`));
           // The session waits for its socket to end, which takes two minutes if the host drops packets.
           socket.destroy();
         });
-      let cancel = giveUpIn(connectMs);
+      let cancel = startTimeout(connectMs);
       socket.once("connect", () => {
         if (handshakeMs === undefined || session.destroyed) return;
         cancel();
-        cancel = giveUpIn(handshakeMs);
+        cancel = startTimeout(handshakeMs);
       });
-      // Calls hear by themselves of what comes later.
+      // Later errors reach the calls through their streams.
       session.on("error", reject);
       session.once("close", () => {
         cancel();
         reject(socketError("ECONNRESET", "the server closed the connection immediately"));
       });
-      // Many a server takes a connection and never says a word.
+      // Wait for SETTINGS: a hung server can accept a connection and never respond.
       session.once("remoteSettings", () => {
         cancel();
         if (this.#connecting === socket) this.#connecting = null;
@@ -117,28 +117,28 @@ function socketError(code: "ETIMEDOUT" | "ECONNRESET", message: string): Error {
   return Object.assign(new Error(message), { code });
 }
 
-/** A host that is gone does not say so. */
-function keepAlive(session: ClientHttp2Session, socket: Socket, everyMs: number): void {
+/** Detects a dead peer with HTTP/2 pings. */
+function keepAlive(session: ClientHttp2Session, socket: Socket, intervalMs: number): void {
   let isClosed = false;
-  let cancel = systemClock.after(everyMs, ping);
+  let cancel = systemClock.after(intervalMs, ping);
   session.once("close", () => {
     isClosed = true;
     cancel();
   });
 
   function ping(): void {
-    // It would throw until it says that it closed, and waits with that for a goodbye that may never come.
+    // ping() throws on a destroyed session, which emits "close" only when its socket closes. That may never happen.
     if (session.destroyed) {
       socket.destroy();
       return;
     }
-    const nextMs = systemClock.monotonicMs() + everyMs;
+    const nextMs = systemClock.monotonicMs() + intervalMs;
     const scheduleNext = (): void => {
       cancel();
       if (!isClosed) cancel = systemClock.after(Math.max(0, nextMs - systemClock.monotonicMs()), ping);
     };
-    cancel = systemClock.deadline(everyMs, () => {
-      session.destroy(socketError("ETIMEDOUT", `no keepalive response within ${everyMs} ms`));
+    cancel = systemClock.deadline(intervalMs, () => {
+      session.destroy(socketError("ETIMEDOUT", `no keepalive response within ${intervalMs} ms`));
       scheduleNext();
     });
     session.ping(scheduleNext);

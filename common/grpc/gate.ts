@@ -6,7 +6,7 @@ import { describeIdentity } from "../tls/identity.js";
 import type { TlsView } from "../tls/source.js";
 import { authorise } from "./authorise.js";
 import { tokenOf } from "./caller.js";
-import type { ReadToken, Way } from "./caller.js";
+import type { TokenAuthenticator, CallTransport } from "./caller.js";
 import { callerCertificate } from "./caller-identity.js";
 import type { HeldMessages } from "./held-messages.js";
 import { daemonRefusal, untriedSocket } from "./plain-port.js";
@@ -15,22 +15,26 @@ import { methodPath } from "./service.js";
 import { RefusalLog } from "./refusals.js";
 import { grpcStatus } from "./serve-call.js";
 
-export type GateOptions = {
+export type AuthInterceptorOptions = {
   readonly logger: Logger;
   readonly services: readonly BoundService[];
   readonly tls?: TlsView | null;
   readonly hasSocket?: boolean;
-  /** Path of the control socket; null while there is none. */
+  /** The path of the control socket, or null while there is none. */
   readonly socketPath?: () => string | null;
-  readonly readToken?: ReadToken;
-  /** Why a connection's certificate lets nobody in; null: it does. */
+  readonly readToken?: TokenAuthenticator;
+  /** Why the peer's certificate was rejected, or null if it is valid. */
   readonly refusalOf: (peer: string) => ClusterduckError | null;
-  /** A token has let it in instead. */
+  /** Called when the peer has authenticated with a token instead. */
   readonly admit: (peer: string) => void;
 };
 
-/** Answers whoever may not call before anything of what it sends is read. */
-export function gate(way: Way, held: HeldMessages, options: GateOptions): ServerInterceptor {
+/** Authenticates and authorizes each call from its metadata, before any request message is read. */
+export function authInterceptor(
+  transport: CallTransport,
+  held: HeldMessages,
+  options: AuthInterceptorOptions,
+): ServerInterceptor {
   const { services, logger, readToken } = options;
   const tls = options.tls ?? null;
   const refusalLog = new RefusalLog(logger);
@@ -42,34 +46,34 @@ export function gate(way: Way, held: HeldMessages, options: GateOptions): Server
       desc.methods.filter(({ localName }) => names.includes(localName)).map(methodPath),
     ),
   );
-  /** The name that a caller is let in by, empty where it needs none; or why it is not. */
-  const nameOrRefusal = (
+  /** Returns the key that identifies the caller (empty if anonymous), or the error that refuses the call. */
+  const authenticate = (
     path: string,
     metadata: Metadata,
     call: ServerInterceptingCallInterface,
   ): string | ClusterduckError => {
     if (isCompressed(call)) return compressedError();
     const service = path.split("/")[1] ?? "";
-    const takes = callers.get(service) ?? null;
-    if (takes === "anybody") return "";
-    const isForOperators = takes?.includes("client") ?? true;
+    const allowedRoles = callers.get(service) ?? null;
+    if (allowedRoles === "anybody") return "";
+    const isForOperators = allowedRoles?.includes("client") ?? true;
     const token = tokenOf(metadata);
     if (token !== null && readToken !== undefined && isForOperators) {
       const refusal = tokenRefusal(() => readToken(token, call.getPeer()));
       if (refusal === null) options.admit(call.getPeer());
       return refusal ?? token;
     }
-    if (way === "port") {
+    if (transport === "port") {
       if (isForOperators || options.hasSocket !== true) return "";
       return daemonRefusal(service, untriedSocket(metadata, options.socketPath?.() ?? null));
     }
-    if (tls === null || way === "socket") return "";
-    const stranger = options.refusalOf(call.getPeer());
-    if (stranger !== null) return stranger;
+    if (tls === null || transport === "socket") return "";
+    const certificateError = options.refusalOf(call.getPeer());
+    if (certificateError !== null) return certificateError;
     const caller = callerCertificate(call)?.identity ?? null;
     const denied = authorise({
       service,
-      callers: takes,
+      callers: allowedRoles,
       isForSelf: forSelf.has(path),
       caller,
       own: tls.material.identity,
@@ -85,19 +89,19 @@ export function gate(way: Way, held: HeldMessages, options: GateOptions): Server
     return denied;
   };
   return (method, call) => {
-    let own: Metadata;
+    let callMetadata: Metadata;
     const listener = new ServerListenerBuilder()
       .withOnReceiveMetadata((metadata, next) => {
-        const name = nameOrRefusal(method.path, metadata, call);
+        const name = authenticate(method.path, metadata, call);
         const isRefused = name instanceof ClusterduckError;
-        own = metadata;
-        // One that is refused stays open too, for as long as its caller likes.
+        callMetadata = metadata;
+        // A refused stream also stays open for as long as the client wants, so it is tracked too.
         held.watch(metadata, call, isRefused ? "refused" : name);
         if (isRefused) call.sendStatus(grpcStatus(name));
         else next(metadata);
       })
       .withOnReceiveMessage((message: Uint8Array, next) => {
-        if (!method.requestStream) held.onOnlyRequest(own, message);
+        if (!method.requestStream) held.onOnlyRequest(callMetadata, message);
         next(message);
       })
       .build();
@@ -106,7 +110,7 @@ export function gate(way: Way, held: HeldMessages, options: GateOptions): Server
   };
 }
 
-/** grpc-js keeps that header to itself, and would unpack all that has come at once: a thousand times as much. */
+/** grpc-js hides this header, and would decompress all buffered data in one go, up to a thousandfold. */
 function isCompressed(call: object): boolean {
   const { incomingEncoding = "identity" } = call as { readonly incomingEncoding?: string };
   return incomingEncoding !== "identity";

@@ -60,12 +60,12 @@ test("a unary call carries typed messages both ways", async (t) => {
     removeNode: async (request) => ({ index: BigInt(request.node?.addr.length ?? 0) }),
   });
 
-  const answer = await client.call.removeNode({ node: { cluster: "web", addr: "10.0.0.1:80" } });
+  const response = await client.call.removeNode({ node: { cluster: "web", addr: "10.0.0.1:80" } });
 
-  assert.equal(answer.index, 11n);
+  assert.equal(response.index, 11n);
 });
 
-test("a long list is answered whole and in order, and others have their turns meanwhile", async (t) => {
+test("a long list arrives complete and in order, and encoding it yields to the event loop", async (t) => {
   let turn = 0;
   let ticking = setImmediate(function tick() {
     turn++;
@@ -82,17 +82,17 @@ test("a long list is answered whole and in order, and others have their turns me
   }));
   const { client } = await startControl(t, { listAudit: async () => ({ entries }) });
 
-  const answer = await client.call.listAudit({});
+  const response = await client.call.listAudit({});
 
-  assert.deepEqual([answer.entries.map(({ by }) => by), turns.size], [names, 3]);
+  assert.deepEqual([response.entries.map(({ by }) => by), turns.size], [names, 3]);
 });
 
 longTest(
-  "thousands of quick calls go over one connection, which the server does not take for an attack",
+  "many quick calls on one connection do not trigger the server's rapid reset protection",
   async (t) => {
     const { client } = await startControl(t, { removeNode: async () => ({ index: 1n }) });
 
-    // Node lets a client reset a thousand streams at once.
+    // Node.js allows a client a burst of 1,000 stream resets.
     for (let call = 0; call < 1_500; call++) await client.call.removeNode({});
   },
 );
@@ -113,7 +113,7 @@ test("an error reaches the caller with its code, message and hint, whatever char
   });
 });
 
-test("an unexpected error inside a handler is told without its stack", async (t) => {
+test("an unexpected error in a handler is returned without its stack", async (t) => {
   const { client } = await startControl(t, {
     getConfig: async () => {
       throw new TypeError("x is not a function");
@@ -166,7 +166,7 @@ test("a stream that fails in the middle delivers what came before, then the erro
   assert.deepEqual(seen, [1n]);
 });
 
-test("a connection has a hundred calls at one time, and the others wait for their turn", async (t) => {
+test("a connection runs at most 100 concurrent calls and queues the others", async (t) => {
   const waiting: (() => void)[] = [];
   let most = 0;
   const { server, client } = await startControl(t, {
@@ -182,7 +182,7 @@ test("a connection has a hundred calls at one time, and the others wait for thei
   const calls = Array.from({ length: 250 }, () => client.call.removeNode({}));
   for (const size of [100, 100, 50]) {
     await until(() => waiting.length === size, `${size} calls are there`);
-    for (const answer of waiting.splice(0)) answer();
+    for (const response of waiting.splice(0)) response();
   }
   await Promise.all(calls);
 
@@ -217,7 +217,7 @@ test("an aborted signal and a passed deadline end a call with a clear code", asy
   await assert.rejects(client.call.getConfig({}, { timeoutMs: 50 }), { code: "TIMED_OUT" });
 });
 
-test("nobody listening is UNREACHABLE, at once and with the address", async () => {
+test("a refused connection fails immediately with UNREACHABLE and the address", async () => {
   const client = createGrpcClient(ControlService, "127.0.0.1:1");
 
   await assert.rejects(client.call.getConfig({}), {
@@ -227,7 +227,7 @@ test("nobody listening is UNREACHABLE, at once and with the address", async () =
   client.close();
 });
 
-test("a server says which address it cannot have, why, and what would work", async (t) => {
+test("a server that cannot listen reports the address and the reason", async (t) => {
   const taken = createServer().listen(0, "127.0.0.1");
   await once(taken, "listening");
   t.after(() => taken.close());
@@ -255,13 +255,13 @@ test("a stopping server ends its streams with STOPPING", async (t) => {
 
   await assert.rejects(
     async () => {
-      for await (const _answer of client.call.connect(silence())) void server.close();
+      for await (const _response of client.call.connect(sendAndStayOpen())) void server.close();
     },
     { code: "STOPPING", message: /is stopping/ },
   );
 });
 
-test("many streams are no leak that Node warns of", async (t) => {
+test("many concurrent streams cause no MaxListenersExceededWarning", async (t) => {
   const warnings: Error[] = [];
   const note = (warning: Error): void => void warnings.push(warning);
   process.on("warning", note);
@@ -273,7 +273,9 @@ test("many streams are no leak that Node warns of", async (t) => {
   const client = createGrpcClient(AgentService, server.address);
   t.after(() => client.close());
 
-  const streams = Array.from({ length: 20 }, () => client.call.connect(silence())[Symbol.asyncIterator]());
+  const streams = Array.from({ length: 20 }, () =>
+    client.call.connect(sendAndStayOpen())[Symbol.asyncIterator](),
+  );
   await Promise.all(streams.map((stream) => stream.next()));
 
   assert.deepEqual(
@@ -282,7 +284,7 @@ test("many streams are no leak that Node warns of", async (t) => {
   );
 });
 
-test("malformed and oversized messages end their call with words, and the server lives on", async (t) => {
+test("a malformed or oversized message fails its call, and the server keeps serving", async (t) => {
   const server = await startAgents(t, async function* (requests) {
     for await (const _request of requests) yield {};
   });
@@ -297,11 +299,11 @@ test("malformed and oversized messages end their call with words, and the server
     call.resume();
     call.on("error", () => undefined);
     call.write(bytes);
-    const answer = await new Promise<{ code: number; details: string }>((resolve) =>
+    const response = await new Promise<{ code: number; details: string }>((resolve) =>
       call.once("status", resolve),
     );
     raw.close();
-    return answer;
+    return response;
   };
 
   const malformed = await send(Buffer.from([0xff, 0xff, 0xff]));
@@ -312,7 +314,7 @@ test("malformed and oversized messages end their call with words, and the server
   assert.equal(oversized.code, status.RESOURCE_EXHAUSTED);
   const client = createGrpcClient(AgentService, server.address);
   t.after(() => client.close());
-  for await (const _answer of client.call.connect(silence({ message: { case: undefined } }))) break;
+  for await (const _response of client.call.connect(sendAndStayOpen({ message: { case: undefined } }))) break;
 });
 
 test("bytes that are not HTTP/2 at all do not disturb the server", async (t) => {
@@ -328,7 +330,7 @@ test("bytes that are not HTTP/2 at all do not disturb the server", async (t) => 
 });
 
 /** Sends what it is given, then keeps the stream open. */
-async function* silence<T>(...first: T[]): AsyncGenerator<T> {
+async function* sendAndStayOpen<T>(...first: T[]): AsyncGenerator<T> {
   yield* first;
   await new Promise(() => undefined);
 }
@@ -339,7 +341,7 @@ function withResolvers(): { readonly promise: Promise<void>; readonly resolve: (
   return { promise, resolve: () => resolve() };
 }
 
-/** Passes each connection on to a port of this host; null: it is taken, and nothing comes of it. */
+/** Relays each connection to a local port. If `choosePort` returns null, the connection is accepted and ignored. */
 async function startRelay(t: TestContext, choosePort: () => number | null): Promise<number> {
   const sockets = new Set<Socket>();
   const relay = createServer((socket) => {
@@ -360,7 +362,7 @@ async function startRelay(t: TestContext, choosePort: () => number | null): Prom
   return (relay.address() as AddressInfo).port;
 }
 
-test("a call to a host that takes connections and never speaks fails as one that was certainly not sent", async (t) => {
+test("a call to a host that accepts connections but never responds fails as unsent", async (t) => {
   const port = await startRelay(t, () => null);
   const client = createGrpcClient(ControlService, `127.0.0.1:${port}`, { connectMs: 200 });
   t.after(() => client.close());
@@ -376,10 +378,10 @@ test("a call to a host that takes connections and never speaks fails as one that
   assert.ok(isUnsent(thrown));
 });
 
-test("a client whose connection is stuck makes another one", async (t) => {
+test("a client whose connection is stuck opens a new one", async (t) => {
   const clock = useVirtualTime(t);
   const { server } = await startControl(t, { removeNode: async () => ({ index: 7n }) });
-  // The first connection leads nowhere, as one that was begun while the network was down.
+  // The first connection hangs, like one that was opened while the network was down.
   let connections = 0;
   const port = await startRelay(t, () => (++connections === 1 ? null : server.port));
   const client = createGrpcClient(ControlService, `127.0.0.1:${port}`, { connectMs: 300 });
@@ -389,12 +391,12 @@ test("a client whose connection is stuck makes another one", async (t) => {
   await until(() => connections === 1, "the first connection");
   await clock.advance(300);
   await stuck;
-  const answer = await client.call.removeNode({});
+  const response = await client.call.removeNode({});
 
-  assert.deepEqual([answer.index, connections], [7n, 2]);
+  assert.deepEqual([response.index, connections], [7n, 2]);
 });
 
-test("however long nobody listened, the next call reaches a server that does", async (t) => {
+test("after any number of refused connections, the next call reaches a server that has started", async (t) => {
   const clock = useVirtualTime(t);
   const port = await freePort();
   const client = createGrpcClient(ControlService, `127.0.0.1:${port}`, { connectMs: 300 });

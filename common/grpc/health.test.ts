@@ -35,7 +35,7 @@ test("the standard health service knows the server and each of its services", as
   await assert.rejects(call.check({ service: "shop.Orders" }), { code: "NOT_FOUND" });
 });
 
-test("other people's tools get the standard's bytes: field 1, SERVING", async (t) => {
+test("a third-party client gets the standard encoding of SERVING", async (t) => {
   const server = await createGrpcServer({
     listen: { host: "127.0.0.1", port: 0 },
     logger: silentLogger,

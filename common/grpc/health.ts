@@ -8,8 +8,8 @@ import { ClusterduckError } from "../errors.js";
 import { bindService } from "./service.js";
 import type { BoundService } from "./service.js";
 
-/** The standard health service. Whoever is answered by this process is answered by all its services: they serve. */
-export function healthOf(services: readonly BoundService[]): BoundService {
+/** The standard gRPC health service. Every registered service is SERVING while the process responds. */
+export function healthService(services: readonly BoundService[]): BoundService {
   const names = ["", ...services.map(({ desc }) => desc.typeName)];
   const serving = { status: ServingStatus.SERVING };
   return bindService(Health, {

@@ -9,7 +9,7 @@ import { Server, ServerCredentials } from "@grpc/grpc-js";
 import type { ServerDuplexStream, sendUnaryData } from "@grpc/grpc-js";
 import { grpcFrame } from "../../test/fuzz/raw-grpc-client.js";
 import { silentLogger } from "../logging/logger.js";
-import { gate } from "./gate.js";
+import { authInterceptor } from "./gate.js";
 import { HeldMessages } from "./held-messages.js";
 
 const MIB = 1024 * 1024;
@@ -72,7 +72,7 @@ test("nothing is unpacked: a few bytes would become many", async (t) => {
 async function serve(t: TestContext, held: HeldMessages): Promise<number> {
   const open = { refusalOf: () => null, admit: () => undefined };
   const server = new Server({
-    interceptors: [gate("port", held, { ...open, logger: silentLogger, services: [] })],
+    interceptors: [authInterceptor("port", held, { ...open, logger: silentLogger, services: [] })],
   });
   const writing = (count: number) => (call: ServerDuplexStream<Buffer, Buffer>) => {
     held.onStream(call);

@@ -17,9 +17,9 @@ import type { Logger } from "../logging/logger.js";
 import { isOwnMade } from "../tls/certificate.js";
 import { GUEST_GRANT, describeCaller } from "../auth/roles.js";
 import type { Caller } from "../auth/roles.js";
-import { encodeAnswer, encodeInTurns } from "./answers.js";
-import { USER_KEY, callerWithout, tokenOf } from "./caller.js";
-import type { ReadToken, Way } from "./caller.js";
+import { encodeResponse, encodeInSlices } from "./answers.js";
+import { USER_KEY, callerWithoutToken, tokenOf } from "./caller.js";
+import type { TokenAuthenticator, CallTransport } from "./caller.js";
 import { untriedSocket } from "./plain-port.js";
 import { callerCertificate } from "./caller-identity.js";
 import type { HeldMessages } from "./held-messages.js";
@@ -34,8 +34,8 @@ const USER_MAX_CHARS = 64;
 export type ServeOptions = {
   readonly logger: Logger;
   readonly stopping: AbortSignal;
-  readonly way: Way;
-  readonly readToken: ReadToken | undefined;
+  readonly way: CallTransport;
+  readonly readToken: TokenAuthenticator | undefined;
   readonly socketPath?: (() => string | null) | undefined;
   readonly onSent: (who: Caller, bytes: number) => void;
   readonly held: Pick<HeldMessages, "onStream">;
@@ -64,7 +64,7 @@ export function serve(method: DescMethod, handler: unknown, options: ServeOption
         void Promise.resolve()
           .then(() => run(readRequest(method.input, call.request), context))
           .then(async (answer) => {
-            const message = asBuffer(await encodeInTurns(method.output, answer));
+            const message = asBuffer(await encodeInSlices(method.output, answer));
             options.onSent(context.who, message.length);
             callback(null, message);
           })
@@ -123,7 +123,7 @@ async function respond(
   try {
     for await (const answer of run(context)) {
       if (signal.aborted) break;
-      const message = asBuffer(encodeAnswer(method.output, answer));
+      const message = asBuffer(encodeResponse(method.output, answer));
       options.onSent(context.who, message.length);
       await writeOne(call, message, signal);
     }
@@ -167,7 +167,7 @@ function contextOf(
   const user = String(call.metadata.get(USER_KEY)[0] ?? "unknown").slice(0, USER_MAX_CHARS);
   const who =
     token === null || readToken === undefined
-      ? callerWithout(way, identity, { from, user })
+      ? callerWithoutToken(way, identity, { from, user })
       : { ...whoseToken(() => readToken(token, from)), from: way === "socket" ? "" : from };
   const context = { signal, caller: describeCaller(who), identity, who };
   if (way === "port" && token === null)

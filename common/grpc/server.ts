@@ -8,10 +8,10 @@ import { assertMayListen } from "../tls/demand.js";
 import type { TlsSource } from "../tls/source.js";
 import type { Caller } from "../auth/roles.js";
 import { socketPathsFor } from "../net/local-socket.js";
-import type { ReadToken, Way } from "./caller.js";
-import { gate } from "./gate.js";
-import type { GateOptions } from "./gate.js";
-import { healthOf } from "./health.js";
+import type { TokenAuthenticator, CallTransport } from "./caller.js";
+import { authInterceptor } from "./gate.js";
+import type { AuthInterceptorOptions } from "./gate.js";
+import { healthService } from "./health.js";
 import { HeldMessages } from "./held-messages.js";
 import type { BoundService } from "./service.js";
 import { grpcServiceDefinition, serve } from "./serve-call.js";
@@ -39,7 +39,7 @@ export type GrpcServerOptions = {
   /** With TLS: who may serve agents' streams in this server's place. Left out: nobody. */
   readonly streams?: StreamTaker | undefined;
   /** Left out: tokens are nothing here. */
-  readonly readToken?: ReadToken;
+  readonly readToken?: TokenAuthenticator;
   /** Told of every answer to a caller, in bytes. */
   readonly onSent?: (who: Caller, bytes: number) => void;
   /** Largest message taken, bytes. Default: 4 MiB. */
@@ -161,11 +161,11 @@ export function createRelayServer(options: RelayOptions): RelayServer {
   };
 }
 
-type ServerOptions = GateOptions &
+type ServerOptions = AuthInterceptorOptions &
   Pick<GrpcServerOptions, "onSent" | "messageBytesMax" | "keepaliveMs"> &
   Pick<ServeOptions, "onCall">;
 
-function makeServer(options: ServerOptions, stopping: AbortSignal, way: Way): Server {
+function makeServer(options: ServerOptions, stopping: AbortSignal, way: CallTransport): Server {
   const { logger, services } = options;
   const keepaliveMs = options.keepaliveMs ?? KEEPALIVE_MS;
   const held = new HeldMessages();
@@ -176,9 +176,9 @@ function makeServer(options: ServerOptions, stopping: AbortSignal, way: Way): Se
     "grpc.keepalive_time_ms": keepaliveMs,
     "grpc.keepalive_timeout_ms": keepaliveMs,
     "grpc.enable_channelz": 0,
-    interceptors: [gate(way, held, options)],
+    interceptors: [authInterceptor(way, held, options)],
   });
-  for (const { desc, handlers } of [...services, healthOf(services)]) {
+  for (const { desc, handlers } of [...services, healthService(services)]) {
     const { readToken, socketPath, onCall, onSent = () => undefined } = options;
     const serving = { logger, stopping, way, readToken, socketPath, onSent, onCall, held };
     const implementation = desc.methods.map((method) => [

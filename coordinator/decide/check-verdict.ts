@@ -1,5 +1,5 @@
 /** What one coordinator believes of one check of one node: the rules of the decision model, in order. */
-import { causeWords } from "../../common/display/cause-text.js";
+import { formatCause } from "../../common/display/cause-text.js";
 import type { CheckConfig } from "../../common/config/model.js";
 import { counted } from "../../common/text/plural.js";
 import { isAnswering, isCounted } from "./evidence.js";
@@ -97,7 +97,7 @@ function whyInconclusive(evidence: Evidence): string {
   const { observation } = evidence.memory.report;
   return observation.outcome === "inconclusive" && observation.reason === "auth"
     ? `the server rejected the credentials of the check (${observation.detail}); correct \`password\` or the user's permissions`
-    : `the check is inconclusive for every observer: ${causeWords(complaintText(evidence))}`;
+    : `the check is inconclusive for every observer: ${formatCause(complaintText(evidence))}`;
 }
 
 /** Why an observer's last word does not count. */
@@ -105,7 +105,7 @@ function whyNot(last: Evidence): string {
   const word = `last result: ${progress(last)}`;
   switch (last.standing) {
     case "inconclusive":
-      return `has an inconclusive result: ${causeWords(complaintText(last))}`;
+      return `has an inconclusive result: ${formatCause(complaintText(last))}`;
     case "abstaining":
       return "gets no response, but may be isolated itself";
     case "disconnected":

@@ -1,5 +1,5 @@
 /** What to do about an operator's request. The operator may choose a replica that automatic failover would not. */
-import { causeWords } from "../../common/display/cause-text.js";
+import { formatCause } from "../../common/display/cause-text.js";
 import { counted } from "../../common/text/plural.js";
 import { canHoldLease, rankCandidates, wasPromotedByUs } from "./candidates.js";
 import { compareData } from "./replication-history.js";
@@ -135,7 +135,7 @@ function reasonFor({ primary, servers }: ClusterView): string {
   const node = (primary ?? servers.find((server) => server.node.role === "primary"))?.node;
   const isUnhealthy = node?.state === "down" || node?.state === "degraded";
   return isUnhealthy
-    ? `${node.addr} is ${node.state}: ${causeWords(node.cause)}`
+    ? `${node.addr} is ${node.state}: ${formatCause(node.cause)}`
     : "requested by an operator";
 }
 

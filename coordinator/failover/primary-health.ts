@@ -1,5 +1,5 @@
 /** Whether the committed primary works, is only slow, or has to be replaced. */
-import { causeWords } from "../../common/display/cause-text.js";
+import { formatCause } from "../../common/display/cause-text.js";
 import { formatDuration } from "../../common/text/duration.js";
 import { LEASE_MS } from "../../common/model/lease.js";
 import type { ServerStatus } from "../../redis/status.js";
@@ -42,7 +42,7 @@ export function diagnose(view: ClusterView, primary: ServerView): Diagnosis {
   const { policy, nowMs } = view;
   const { addr, agent, failure, node, respondedMs } = primary;
   if (isProcessGone(view, primary))
-    return { kind: "failed", reason: `${addr} is down: ${causeWords(node.cause)}` };
+    return { kind: "failed", reason: `${addr} is down: ${formatCause(node.cause)}` };
   const after = (timeoutMs: number, sinceMs: number, what: string): Diagnosis =>
     nowMs - sinceMs >= timeoutMs
       ? { kind: "failed", reason: `${addr} ${what} for ${formatDuration(timeoutMs)}` }

@@ -1,4 +1,4 @@
-import { forMany } from "../../common/grpc/answers.js";
+import { sharedResponse } from "../../common/grpc/answers.js";
 import type { Fencing } from "../../common/model/delivery.js";
 import type { Services } from "../../common/model/services.js";
 import { digestOf, encodeServices, saysSomething } from "../../common/wire/services.js";
@@ -62,7 +62,9 @@ function responseOf(position: Fencing, before: Services | null, after: Services)
   const known = made.get(before ?? NOTHING);
   if (known?.index === position.index) return known.response;
   const value = encodeServices(position, before, after);
-  const response = saysSomething(value) ? forMany<Response>({ message: { case: "services", value } }) : null;
+  const response = saysSomething(value)
+    ? sharedResponse<Response>({ message: { case: "services", value } })
+    : null;
   made.set(before ?? NOTHING, { index: position.index, response });
   return response;
 }

@@ -1,7 +1,7 @@
 import { execFile } from "node:child_process";
 import { join } from "node:path";
 import { promisify } from "node:util";
-import { isSystemdThere } from "../../common/daemon/run-with-systemd.js";
+import { canUseSystemd } from "../../common/daemon/run-with-systemd.js";
 import { ClusterduckError, messageOf } from "../../common/errors.js";
 import { packageRoot } from "../../common/package-root.js";
 
@@ -19,7 +19,7 @@ const run = promisify(execFile);
  */
 export async function ensureServiceUser(): Promise<ServiceUser | null> {
   const found = await lookUp();
-  if (found !== null || !isSystemdThere()) return found;
+  if (found !== null || !canUseSystemd()) return found;
   try {
     await run("systemd-sysusers", [join(packageRoot(), "deploy", "systemd", `${NAME}.sysusers`)]);
   } catch (cause) {

@@ -5,7 +5,7 @@ import { promisify } from "node:util";
 import { systemClock } from "../../common/async/clock.js";
 import type { DaemonCommands } from "../../common/daemon/command-line.js";
 import { JOIN_TOKEN_VARIABLE } from "../../common/daemon/join-token-options.js";
-import { isSystemdThere, runWithSystemd } from "../../common/daemon/run-with-systemd.js";
+import { canUseSystemd, runWithSystemd } from "../../common/daemon/run-with-systemd.js";
 import { formatDuration } from "../../common/text/duration.js";
 import { ClusterduckError, messageOf } from "../../common/errors.js";
 import { createGrpcClient } from "../../common/grpc/client.js";
@@ -28,7 +28,7 @@ const POLL_MS = 200;
 const AGENT_TOKEN_MS = 300_000;
 
 export function usesSystemd({ isSystemWide }: HostPlan): boolean {
-  return isSystemWide && isSystemdThere();
+  return isSystemWide && canUseSystemd();
 }
 
 export async function startService(plan: HostPlan, { io, launch }: DaemonCommands): Promise<void> {

@@ -2,7 +2,7 @@ import type { ActionConfig, TriggerConfig } from "../../common/config/model.js";
 import { MAX_VARIABLE_BYTES } from "../../common/config/schema/values.js";
 import type { TriggerEvent } from "../../common/extension/api.js";
 import { failoverText } from "../../common/display/failover-text.js";
-import { toldWords } from "../../common/display/incident-text.js";
+import { incidentText } from "../../common/display/incident-text.js";
 import { variablesOf } from "../../common/system/inherited-environment.js";
 import { ALWAYS_PASSED } from "../../triggers/actions/action.js";
 import type { RunRecord } from "../state/model.js";
@@ -51,7 +51,7 @@ export function eventVariables(run: RunRecord, headline = ""): Record<string, st
       : {
           INCIDENT: event.incident.id,
           INCIDENT_PHASE: event.incident.phase,
-          INCIDENT_TEXT: toldWords(event.incident, event.atMs).text,
+          INCIDENT_TEXT: incidentText(event.incident, event.atMs).text,
         }),
     ...(event.failover === undefined ? {} : { FAILOVER_TEXT: failoverText(event.failover, event.atMs) }),
   };

@@ -7,11 +7,11 @@ import { createInterface } from "node:readline";
 import { test } from "node:test";
 import type { TestContext } from "node:test";
 import { ROLE_VARIABLE } from "../../common/daemon/messages.js";
-import type { Role } from "../../common/daemon/messages.js";
+import type { DaemonRole } from "../../common/daemon/messages.js";
 import { claimPidFile, readPidFile } from "../../common/daemon/pid-file.js";
 import { identify } from "../../common/process/processes.js";
-import { askReload } from "../../common/daemon/reload.js";
-import { assertRuns, signal, stopDaemon } from "../../common/daemon/stop.js";
+import { requestReload } from "../../common/daemon/reload.js";
+import { findRunningDaemon, signalDaemon, stopDaemon } from "../../common/daemon/stop.js";
 import { testProgram } from "../support/test-program.js";
 import { until } from "../support/until.js";
 
@@ -101,7 +101,7 @@ test("a child takes over the pid file only after the disconnected watchdog has e
   const dying = spawn(process.execPath, ["-e", "setInterval(() => {}, 1000)"], { stdio: "ignore" });
   context.after(() => dying.kill("SIGKILL"));
   const watchdogFile = claimPidFile(pidFile, "duck-test", dying.pid);
-  const role: Role = { role: "child", program: "duck-test", pidFile, logs: [] };
+  const role: DaemonRole = { role: "child", program: "duck-test", pidFile, logs: [] };
   const child = spawn(process.execPath, [...PROGRAM, "foreground", ...args("well")], {
     stdio: ["ignore", "ignore", "pipe", "ipc"],
     env: { ...process.env, [ROLE_VARIABLE]: JSON.stringify(role) },
@@ -167,14 +167,14 @@ test("a reload request through the watchdog returns its outcome and leaves no fi
   ] as const) {
     const { run, lines, pidFile, directory, stop } = setUp(context);
     assert.equal(run("start", behaviour).status, 0);
-    const running = assertRuns("duck-test", { pidFile, pid: null });
+    const running = findRunningDaemon("duck-test", { pidFile, pid: null });
     const reload = () =>
-      askReload({
+      requestReload({
         program: "duck-test",
         process: running,
         stateDir: directory,
         isAgreed: false,
-        signal: () => signal("duck-test", running.pid, "SIGHUP"),
+        signal: () => signalDaemon("duck-test", running.pid, "SIGHUP"),
         timeoutMs: 20_000,
       });
 

@@ -6,7 +6,7 @@ import { appendFileSync } from "node:fs";
 import { dirname } from "node:path";
 import { ClusterduckError, messageOf } from "../../common/errors.js";
 import { LaunchFailed, launchDaemon } from "../../common/daemon/daemonize.js";
-import { readRole } from "../../common/daemon/messages.js";
+import { readDaemonRole } from "../../common/daemon/messages.js";
 import { enterService } from "../../common/daemon/service.js";
 import { runWatchdog } from "../../common/daemon/watchdog.js";
 import { createLogger } from "../../common/logging/logger.js";
@@ -64,7 +64,7 @@ async function serve(): Promise<void> {
   console.log("hello on stdout");
 }
 
-const role = readRole(process.env);
+const role = readDaemonRole(process.env);
 if (role?.role === "watchdog") process.exitCode = await runWatchdog(role);
 else if (command === "start") await launch();
 else

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import type { ClusterConfig } from "../../common/config/model.js";
-import { toldWords } from "../../common/display/incident-text.js";
+import { incidentText } from "../../common/display/incident-text.js";
 import type { NodeState, Overlay } from "../../common/model/node.js";
 import { nodeChores } from "../../coordinator/decide/housekeeping.js";
 import { encodeCommand } from "../../coordinator/state/codec.js";
@@ -79,7 +79,7 @@ export class IncidentTier {
     return [...runs.values()]
       .filter((run) => run.trigger === id)
       .flatMap(({ event }) =>
-        event.incident === undefined ? [] : [toldWords(event.incident, event.atMs).text],
+        event.incident === undefined ? [] : [incidentText(event.incident, event.atMs).text],
       );
   }
 }

@@ -1,6 +1,6 @@
 /** Notices as alerts of Alertmanager's API v2. Pure. */
 import { certificateText } from "../../common/display/certificate-text.js";
-import { callerWords, toldWords } from "../../common/display/incident-text.js";
+import { callerName, incidentText } from "../../common/display/incident-text.js";
 import type { IncidentNews } from "../../common/model/incident.js";
 import { expiryDay } from "../../common/model/node-certificate.js";
 import type { CertificateReport } from "../../common/model/node-certificate.js";
@@ -56,7 +56,7 @@ export function incidentAlert(
 ): Alert {
   const { id, phase, sinceMs, acknowledged, firstReportedMs } = incident;
   // Annotations replace the previous ones, so they describe the whole incident and not its latest change.
-  const { title, text } = toldWords({ ...incident, phase: phase === "over" ? phase : "opened" }, atMs);
+  const { title, text } = incidentText({ ...incident, phase: phase === "over" ? phase : "opened" }, atMs);
   return {
     labels: labelsOf(
       configured,
@@ -66,7 +66,7 @@ export function incidentAlert(
     annotations: {
       summary: title,
       description: text,
-      ...(acknowledged === null ? {} : { acknowledged_by: callerWords(acknowledged.by) }),
+      ...(acknowledged === null ? {} : { acknowledged_by: callerName(acknowledged.by) }),
     },
     sinceMs,
     end: phase === "over" ? { resolvedAtMs: atMs } : { expiresInMs: ALERT_VALID_MS },

@@ -1,6 +1,6 @@
 import { certificateText } from "../../common/display/certificate-text.js";
 import { failoverText, failoverTitle } from "../../common/display/failover-text.js";
-import { named, spokenCause, toldWords } from "../../common/display/incident-text.js";
+import { shortList, shortCause, incidentText } from "../../common/display/incident-text.js";
 import type { FailoverReport } from "../../common/model/failover.js";
 import type { IncidentNews } from "../../common/model/incident.js";
 import type { CertificateReport } from "../../common/model/node-certificate.js";
@@ -88,7 +88,7 @@ function contentOf(event: ToldEvent): Omit<Notice, "event" | "addrs"> {
   }
   // Two tiers may count alike, but nothing happens to both in the same millisecond.
   const thread = `clusterduck-${cluster}-${incident.id}-${incident.sinceMs}`;
-  return { ...toldWords(incident, atMs), cluster, atMs, incident, isTest: false, thread };
+  return { ...incidentText(incident, atMs), cluster, atMs, incident, isTest: false, thread };
 }
 
 /** Distinguishes a later report of the same failover from the first one. */
@@ -109,10 +109,10 @@ function wordsOf(event: ToldEvent): Pick<Notice, "title" | "text"> {
   // A throttled run carries only the last of several events, so the text also names the other nodes.
   const active = new Set(activeAddrs);
   const out = allAddrs.filter((addr) => !active.has(addr));
-  const outText = out.some((addr) => addr !== node?.addr) ? ` Out of rotation: ${named(out)}.` : "";
+  const outText = out.some((addr) => addr !== node?.addr) ? ` Out of rotation: ${shortList(out)}.` : "";
   if (node !== null) {
     const title = `${node.addr} in ${cluster} is ${node.to}`;
-    return { title, text: `${title}${node.cause === "" ? "" : ` (${spokenCause(node.cause)})`}.${outText}` };
+    return { title, text: `${title}${node.cause === "" ? "" : ` (${shortCause(node.cause)})`}.${outText}` };
   }
   const title = `${cluster} now has ${active.size} of ${nodes} in rotation`;
   return { title, text: `${title}.${outText}` };

@@ -2,8 +2,8 @@ import { useComputed, useSignal } from "@preact/signals";
 import type { Signal } from "@preact/signals";
 import { useEffect, useRef } from "preact/hooks";
 
-import { causeWords } from "../../common/display/cause-text.js";
-import { roleWord } from "../../common/display/role-text.js";
+import { formatCause } from "../../common/display/cause-text.js";
+import { formatRole } from "../../common/display/role-text.js";
 import type { Node } from "../live/model.js";
 import { nodes, nowMs, session } from "../live/store.js";
 import { AddNode } from "../parts/add-node.js";
@@ -93,8 +93,8 @@ function Row({
   const { addr, cause, latencyMs, rotationReason } = node.value;
   const kind = kindNow(node.value);
   const latency = latencyMs > 0 ? `${latencyMs.toFixed(1)} ms` : "";
-  const calm = [roleWord(node.value), latency].filter((word) => word !== "").join(", ");
-  const said = isKeptOut(node.value) ? rotationReason : kind === "calm" ? calm : causeWords(cause);
+  const calm = [formatRole(node.value), latency].filter((word) => word !== "").join(", ");
+  const said = isKeptOut(node.value) ? rotationReason : kind === "calm" ? calm : formatCause(cause);
   return (
     <li style={{ top: `${top}px` }}>
       <Mark kind={kind} />

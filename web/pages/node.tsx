@@ -1,8 +1,8 @@
 import { useEffect, useState } from "preact/hooks";
 
-import { causeWords } from "../../common/display/cause-text.js";
+import { formatCause } from "../../common/display/cause-text.js";
 import { transitionPrefix } from "../../common/display/transition-text.js";
-import { STANDBY_REPLICA, roleWord, routedWords } from "../../common/display/role-text.js";
+import { STANDBY_REPLICA, formatRole, roleRoutingText } from "../../common/display/role-text.js";
 import { ask } from "../live/ask.js";
 import { keyOf } from "../live/model.js";
 import type { Event, Explanation, Node } from "../live/model.js";
@@ -64,7 +64,7 @@ export function NodePage({ cluster, addr, cut: wantedCut }: NodeRoute) {
       ) : (
         <Verdict cut={cut} followers={followers} balancers={explanation.balancers} />
       )}
-      {role !== "" && <p>Role: {roleWord(node)}.</p>}
+      {role !== "" && <p>Role: {formatRole(node)}.</p>}
       <p>
         {trafficWords(node, explanation?.lateProxies ?? [])}
         {rotationReason === "" ? ". " : `: ${rotationReason}. `}
@@ -101,7 +101,7 @@ export function NodePage({ cluster, addr, cut: wantedCut }: NodeRoute) {
                   {decidedAt === null ? index : clockTime(decidedAt, nowMs.value)}
                 </a>{" "}
                 {transitionPrefix(transition?.from ?? "", transition?.to ?? "")} {transition?.to}:{" "}
-                {causeWords(transition?.cause ?? "")}
+                {formatCause(transition?.cause ?? "")}
               </li>
             ))}
           </ul>
@@ -125,7 +125,7 @@ function trafficWords(
 ): string {
   if (rotation === "in") return "In rotation";
   if (routedRole === "replica") return STANDBY_REPLICA;
-  if (routedRole !== "") return `Out of rotation, but ${routedWords(routedRole)}`;
+  if (routedRole !== "") return `Out of rotation, but ${roleRoutingText(routedRole)}`;
   if (lateProxies.length > 0)
     return `Out of rotation, but ${lateProxies.join(", ")} may still send requests to it`;
   return rotation === "draining" ? "Draining, no new connections" : "Out of rotation";

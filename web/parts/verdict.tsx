@@ -1,4 +1,4 @@
-import { causeWords } from "../../common/display/cause-text.js";
+import { formatCause } from "../../common/display/cause-text.js";
 import type { Balancer, Event, Explanation } from "../live/model.js";
 import { nowMs } from "../live/store.js";
 import type { Kind } from "../wake/lane.js";
@@ -31,7 +31,7 @@ export function Verdict({
     <article class={`panel verdict ${kind}`}>
       <header>
         <p>
-          <b class={`word ${kind}`}>{to}</b>: {causeWords(cause)}
+          <b class={`word ${kind}`}>{to}</b>: {formatCause(cause)}
         </p>
         <code class="quiet">
           decision {cut.index}, {clockTime(cut.decidedAt, nowMs.value)}

@@ -6,8 +6,8 @@ import type { Caller } from "../../../common/auth/roles.js";
 import type { Clock } from "../../../common/async/clock.js";
 import { ClusterduckError, messageOf } from "../../../common/errors.js";
 import { authorise } from "../../../common/grpc/authorise.js";
-import { bearerToken, callerWithout } from "../../../common/grpc/caller.js";
-import type { ReadToken } from "../../../common/grpc/caller.js";
+import { bearerToken, callerWithoutToken } from "../../../common/grpc/caller.js";
+import type { TokenAuthenticator } from "../../../common/grpc/caller.js";
 import { readCertificate } from "../../../common/tls/certificate.js";
 import type { TlsIdentity } from "../../../common/tls/identity.js";
 import type { TlsSource } from "../../../common/tls/source.js";
@@ -75,7 +75,7 @@ export function tokenReader({
   replica,
   notes,
   clock,
-}: Pick<AccessOptions, "replica" | "notes" | "clock">): ReadToken {
+}: Pick<AccessOptions, "replica" | "notes" | "clock">): TokenAuthenticator {
   return (token, from) => {
     try {
       return callerOfToken(readToken(replica.state, token, clock.wallMs()));
@@ -127,7 +127,8 @@ export function createAccess(options: AccessOptions): Access {
       if (!(request.socket instanceof TLSSocket)) return { ...GUEST_GRANT, name: "guest", from };
       const identity = identityOf(request.socket);
       const complaint = tls === null || identity === null ? null : complaintOf(identity, tls);
-      if (identity !== null && complaint === null) return callerWithout("tls", identity, { from, user: "" });
+      if (identity !== null && complaint === null)
+        return callerWithoutToken("tls", identity, { from, user: "" });
       const why = complaint === null ? "" : `, and the client certificate was rejected: ${complaint}`;
       throw new ClusterduckError(
         "UNAUTHENTICATED",

@@ -8,7 +8,7 @@ import { ADMIN_GRANT } from "../../../common/auth/roles.js";
 import type { Caller, Grant } from "../../../common/auth/roles.js";
 import { CONFIG_LIMITS } from "../../../common/config/defaults.js";
 import { ClusterduckError } from "../../../common/errors.js";
-import { sliced } from "../../../common/grpc/answers.js";
+import { splitLongLists } from "../../../common/grpc/answers.js";
 import type { BoundService, CallContext } from "../../../common/grpc/service.js";
 import { toPlain } from "../../../common/wire/plain.js";
 import type { Plain } from "../../../common/wire/plain.js";
@@ -146,7 +146,7 @@ export async function callRoute(
     call: CallContext,
   ) => Promise<Record<string, unknown>>;
   const plainOf = (init: Record<string, unknown>) => toPlain(method.output, create(method.output, init));
-  const { rest, slices } = sliced(await handler(request, call));
+  const { rest, slices } = splitLongLists(await handler(request, call));
   const whole = plainOf(rest);
   for await (const [field, items] of slices)
     (whole[field] as Plain[]).push(...(plainOf({ [field]: items })[field] as Plain[]));

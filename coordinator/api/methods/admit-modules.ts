@@ -1,6 +1,6 @@
 import type { JsonObject, JsonValue, ReplicatedConfig } from "../../../common/config/model.js";
 import { ClusterduckError } from "../../../common/errors.js";
-import type { Part } from "../../../common/extension/messages.js";
+import type { ModuleExport } from "../../../common/extension/messages.js";
 import { callModule } from "../../../common/extension/run-module.js";
 import { inheritedEnvironment } from "../../../common/system/inherited-environment.js";
 import type { ControlContext } from "../context.js";
@@ -12,7 +12,7 @@ const OUTPUT_BYTES = 4 * 1024;
 /** A module, and what it is told, somewhere in a configuration. */
 type Use = {
   readonly place: string;
-  readonly part: Part;
+  readonly part: ModuleExport;
   /** Null: it lies on other hosts only. */
   readonly path: string | null;
   readonly options: JsonObject;

@@ -1,7 +1,7 @@
 import { timestampFromMs } from "@bufbuild/protobuf/wkt";
 
 import { groupBy } from "../../../common/group-by.js";
-import { causeWords } from "../../../common/display/cause-text.js";
+import { formatCause } from "../../../common/display/cause-text.js";
 import { CLUSTER_TYPES } from "../../../common/config/cluster-types.js";
 import type { ClusterConfig } from "../../../common/config/model.js";
 import { counted } from "../../../common/text/plural.js";
@@ -174,7 +174,7 @@ function stateProblems(nodes: readonly NodeRecord[], context: ControlContext): P
 
 /** Whom nobody can judge, observers say why: a password that is refused is for a person to mend. */
 function causeOf(node: NodeRecord, { knowledge }: ControlContext): { text: string; isRefused: boolean } {
-  if (node.state !== "unknown") return { text: causeWords(node.cause), isRefused: false };
+  if (node.state !== "unknown") return { text: formatCause(node.cause), isRefused: false };
   const evidence = knowledge.evidenceOf(node).find(({ outcome }) => outcome === "inconclusive");
   if (evidence === undefined) return { text: seenCause(node, { knowledge }), isRefused: false };
   const { check, detail, reason } = evidence;

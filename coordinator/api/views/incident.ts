@@ -1,7 +1,7 @@
 import type { MessageInitShape } from "@bufbuild/protobuf";
 import { timestampFromMs } from "@bufbuild/protobuf/wkt";
 import type { Grant } from "../../../common/auth/roles.js";
-import { callerWords, toldWords } from "../../../common/display/incident-text.js";
+import { callerName, incidentText } from "../../../common/display/incident-text.js";
 import type { IncidentSchema } from "../../../proto/gen/clusterduck/v1/control_pb.js";
 import { affectedClusters } from "../../state/triggers/incidents.js";
 import type { IncidentRecord, StateView } from "../../state/model.js";
@@ -21,7 +21,7 @@ export function incidentView(
   const told = { id, sinceMs: openedAtMs, untilMs: wellSinceMs, clusters, acknowledged };
   // The record holds the worst point, but an open incident is described as it is now.
   const [affected, ...more] = wellSinceMs === null ? affectedClusters(state, record).filter(isVisible) : [];
-  const { text } = toldWords(
+  const { text } = incidentText(
     affected === undefined
       ? { ...told, phase: "over" }
       : { ...told, phase: "opened", clusters: [affected, ...more] },
@@ -35,7 +35,7 @@ export function incidentView(
     began: timestampFromMs(openedAtMs),
     ...(wellSinceMs === null ? {} : { ended: timestampFromMs(wellSinceMs) }),
     text,
-    ...(isHeld ? { acknowledgedBy: callerWords(acknowledged.by) } : {}),
+    ...(isHeld ? { acknowledgedBy: callerName(acknowledged.by) } : {}),
     ...(isHeld && acknowledged.untilMs !== null
       ? { acknowledgedUntil: timestampFromMs(acknowledged.untilMs) }
       : {}),

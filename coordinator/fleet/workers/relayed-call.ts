@@ -1,5 +1,5 @@
 import { ClusterduckError } from "../../../common/errors.js";
-import { encodeAnswer } from "../../../common/grpc/answers.js";
+import { encodeResponse } from "../../../common/grpc/answers.js";
 import { readRequest } from "../../../common/grpc/read-request.js";
 import { errorForCaller } from "../../../common/grpc/serve-call.js";
 import type { CallContext } from "../../../common/grpc/service.js";
@@ -43,7 +43,7 @@ export class RelayedCall {
     try {
       for await (const answer of serve(this.#requests(), { signal, ...context }, this)) {
         if (signal.aborted) break;
-        const bytes = encodeAnswer(METHOD.output, answer);
+        const bytes = encodeResponse(METHOD.output, answer);
         const isAwaited = window.isFilledBy(bytes);
         this.#batcher.add(["message", this.#id, bytes, isAwaited]);
         if (isAwaited) await new Promise<void>((resolve) => (this.#wakeWriter = resolve));

@@ -1,4 +1,4 @@
-import { causeWords } from "../../../common/display/cause-text.js";
+import { formatCause } from "../../../common/display/cause-text.js";
 import { nodeKey } from "../../../common/model/node.js";
 import type { Transition } from "../../../common/model/cut.js";
 import { counted } from "../../../common/text/plural.js";
@@ -112,7 +112,7 @@ function change(context: Context, node: NodeRecord, transition: Transition): voi
 
 function changeWords(node: NodeRecord, transition: Transition, role: NodeRecord["role"]): string {
   const { from, to, cause, isConclusive, standby = "" } = transition;
-  const why = standby === "" ? causeWords(cause) : standby;
+  const why = standby === "" ? formatCause(cause) : standby;
   const isStandbyReplica = standby !== "" && role === "replica" && to === "healthy";
   const words = isStandbyReplica ? ", on standby" : why === "" ? "" : `: ${why}`;
   if (from !== to) return `${from} → ${to}${isStandbyReplica ? " replica" : ""}${words}`;

@@ -5,7 +5,7 @@
 import { CONFIG_DEFAULTS } from "../../../common/config/defaults.js";
 import type { IncidentTimes, TriggerConfig } from "../../../common/config/model.js";
 import type { Casualty, IncidentNews, IncidentPhase } from "../../../common/model/incident.js";
-import { toldWords } from "../../../common/display/incident-text.js";
+import { incidentText } from "../../../common/display/incident-text.js";
 import { MAX_INCIDENTS, MAX_INCIDENT_NEWS } from "../bounds.js";
 import { ACCEPTED, refused } from "../context.js";
 import type { Context } from "../context.js";
@@ -294,7 +294,7 @@ function tell(
   const cluster = homeOf(state, incident);
   // To each cluster its own: not everybody may hear of the others.
   for (const each of news.clusters) {
-    const message = toldWords({ ...news, clusters: [each] }, atMs).text;
+    const message = incidentText({ ...news, clusters: [each] }, atMs).text;
     context.emit({ type: "incident", cluster: each.name, message, data: { id, phase } });
   }
   createIncidentRuns(context, { cluster, triggers, news });
