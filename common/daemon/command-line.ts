@@ -22,7 +22,7 @@ import type { LogStream } from "./log-files.js";
 import type { ProcessId } from "../process/processes.js";
 import { requestReload } from "./reload.js";
 import { findRunningDaemon, signalDaemon, stopDaemon } from "./stop.js";
-import { supervisorOf } from "./supervisor.js";
+import { supervisorOf } from "./external-supervisor.js";
 
 export type DaemonIo = {
   readonly out: (text: string) => void;

@@ -9,7 +9,7 @@ import { Server, ServerCredentials } from "@grpc/grpc-js";
 import type { ServerDuplexStream, sendUnaryData } from "@grpc/grpc-js";
 import { grpcFrame } from "../../test/fuzz/raw-grpc-client.js";
 import { silentLogger } from "../logging/logger.js";
-import { authInterceptor } from "./gate.js";
+import { authInterceptor } from "./auth-interceptor.js";
 import { HeldMessages } from "./held-messages.js";
 
 const MIB = 1024 * 1024;

@@ -17,7 +17,7 @@ import type { Logger } from "../logging/logger.js";
 import { isOwnMade } from "../tls/certificate.js";
 import { GUEST_GRANT, describeCaller } from "../auth/roles.js";
 import type { Caller } from "../auth/roles.js";
-import { encodeResponse, encodeInSlices } from "./answers.js";
+import { encodeResponse, encodeInSlices } from "./encode-response.js";
 import { USER_KEY, callerWithoutToken, tokenOf } from "./caller.js";
 import type { TokenAuthenticator, CallTransport } from "./caller.js";
 import { untriedSocket } from "./plain-port.js";

@@ -1,4 +1,4 @@
-import { sharedResponse } from "../../common/grpc/answers.js";
+import { sharedResponse } from "../../common/grpc/encode-response.js";
 import type { Fencing } from "../../common/model/delivery.js";
 import type { Services } from "../../common/model/services.js";
 import { digestOf, encodeServices, saysSomething } from "../../common/wire/services.js";

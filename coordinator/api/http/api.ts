@@ -8,7 +8,7 @@ import { ADMIN_GRANT } from "../../../common/auth/roles.js";
 import type { Caller, Grant } from "../../../common/auth/roles.js";
 import { CONFIG_LIMITS } from "../../../common/config/defaults.js";
 import { ClusterduckError } from "../../../common/errors.js";
-import { splitLongLists } from "../../../common/grpc/answers.js";
+import { splitLongLists } from "../../../common/grpc/encode-response.js";
 import type { BoundService, CallContext } from "../../../common/grpc/service.js";
 import { toPlain } from "../../../common/wire/plain.js";
 import type { Plain } from "../../../common/wire/plain.js";

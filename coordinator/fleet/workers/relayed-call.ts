@@ -1,5 +1,5 @@
 import { ClusterduckError } from "../../../common/errors.js";
-import { encodeResponse } from "../../../common/grpc/answers.js";
+import { encodeResponse } from "../../../common/grpc/encode-response.js";
 import { readRequest } from "../../../common/grpc/read-request.js";
 import { errorForCaller } from "../../../common/grpc/serve-call.js";
 import type { CallContext } from "../../../common/grpc/service.js";
