@@ -1,4 +1,4 @@
-# What the rules say of how a fleet looks to Prometheus: for `promtool test rules`.
+# Unit tests of the Prometheus alerting rules, for `promtool test rules`.
 rule_files: [../../deploy/prometheus/clusterduck.rules.yaml]
 evaluation_interval: 15s
 tests:
@@ -21,7 +21,7 @@ tests:
           values: 1x4 0x3 1x50,
         }
       - { series: 'clusterduck_agent_heartbeat_age_seconds{agent="a1", instance="c1"}', values: 1x60 }
-      # A cluster without nodes has none that could serve.
+      # An empty cluster does not raise the alert.
       - { series: 'clusterduck_nodes_active{cluster="new", instance="c1"}', values: 0x60 }
       - { series: 'clusterduck_nodes{cluster="new", state="healthy", instance="c1"}', values: 0x60 }
     alert_rule_test:

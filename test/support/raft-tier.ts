@@ -181,7 +181,7 @@ export class RaftTier {
         .filter(({ status }) => status?.role === "leader")
         .sort((left, right) => (right.status?.term ?? 0) - (left.status?.term ?? 0));
       if (leaders[0] !== undefined) return leaders[0].member;
-      if (performance.now() > deadlineMs) throw new Error(`Nobody leads: ${JSON.stringify(statuses)}`);
+      if (performance.now() > deadlineMs) throw new Error(`No leader: ${JSON.stringify(statuses)}`);
       await new Promise((resolve) => setTimeout(resolve, 10));
     }
   }

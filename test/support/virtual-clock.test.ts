@@ -56,7 +56,7 @@ test("a cancelled timer never runs, and cancelling one that ran changes nothing"
   assert.equal(clock.pendingTimers, 0);
 });
 
-test("an aborted sleep ends at once and leaves no timer behind", async () => {
+test("an aborted sleep resolves immediately and cancels its timer", async () => {
   const clock = new VirtualClock();
   const abort = new AbortController();
   let isAwake = false;
@@ -85,7 +85,7 @@ test("a stall lets timers run late, and a wall clock step leaves monotonic time 
   assert.equal(clock.wallMs(), wallBefore + 300 - 3_600_000);
 });
 
-test("advanceUntil() says when nothing happened", async () => {
+test("advanceUntil() throws if the condition is not met within the limit", async () => {
   const clock = new VirtualClock();
 
   await assert.rejects(

@@ -9,13 +9,13 @@ type Timer = {
 };
 
 export type VirtualClockOptions = {
-  /** Where monotonic time begins. Not 0, so that a forgotten "unset" value shows. */
+  /** The initial monotonic time. The default is not 0, to expose code that uses 0 for "unset". */
   readonly startMs?: number;
-  /** What `wallMs` says at the start. */
+  /** The initial value of `wallMs`. */
   readonly wallStartMs?: number;
   /**
-   * Turns of the event loop that each timer's consequences get before time goes on. Raise it when the code
-   * under test chains more `setImmediate` calls than this. 0: only promises settle, which is quicker.
+   * The number of event loop turns after each timer, before time advances. Raise it if the code under test chains more
+   * `setImmediate` calls than this. With 0, only promises settle, which is faster.
    */
   readonly turns?: number;
 };
@@ -26,8 +26,8 @@ export const VIRTUAL_CLOCK_DEFAULTS: Required<VirtualClockOptions> = {
 };
 
 /**
- * Time that passes only when a test says so. Timers run in the order of their due times (equal ones in the
- * order they were set), and after each one promises and `setImmediate` callbacks settle before the next.
+ * A clock that only the test advances. Timers run in order of their due times, with ties in order of creation. Promises
+ * and `setImmediate` callbacks settle between timers.
  */
 export class VirtualClock implements Clock {
   readonly #turns: number;
@@ -36,7 +36,7 @@ export class VirtualClock implements Clock {
   #nowMs: number;
   #wallOffsetMs = 0;
   #order = 0;
-  /** A binary heap: the earliest timer first. Cancelled timers stay until they surface. */
+  /** A binary min-heap by due time. Cancelled timers are removed only when they reach the top. */
   readonly #heap: Timer[] = [];
   #pending = 0;
 
@@ -93,12 +93,12 @@ export class VirtualClock implements Clock {
     });
   }
 
-  /** Timers that are set and neither ran nor were cancelled: a test for leaks. */
+  /** The number of timers that have neither run nor been cancelled, for detecting leaks. */
   get pendingTimers(): number {
     return this.#pending;
   }
 
-  /** Lets `durationMs` pass. Afterwards everything that was due has run and settled. */
+  /** Advances the time. Resolves when all timers that became due have run and settled. */
   async advance(durationMs: number): Promise<void> {
     const untilMs = this.#nowMs + durationMs;
     await this.settle();
@@ -106,7 +106,7 @@ export class VirtualClock implements Clock {
     this.#nowMs = Math.max(this.#nowMs, untilMs);
   }
 
-  /** Advances in steps until `isDone`, at most `limitMs`; throws when it never came true. */
+  /** Advances in steps until `isDone` returns true. @throws Error if that takes more than `limitMs`. */
   async advanceUntil(isDone: () => boolean, limitMs: number, stepMs = 1): Promise<void> {
     const untilMs = this.#nowMs + limitMs;
     while (!isDone()) {
@@ -115,12 +115,12 @@ export class VirtualClock implements Clock {
     }
   }
 
-  /** A stalled process: time passes, yet no timer runs until the next `advance`, which finds them late. */
+  /** Simulates a stalled process: time passes, but due timers only run, late, at the next `advance`. */
   stall(durationMs: number): void {
     this.#nowMs += durationMs;
   }
 
-  /** Somebody sets the wall clock. Monotonic time must not notice. */
+  /** Steps the wall clock, as NTP or an operator would. Monotonic time is unaffected. */
   stepWall(byMs: number): void {
     this.#wallOffsetMs += byMs;
   }

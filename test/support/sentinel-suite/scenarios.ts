@@ -52,13 +52,13 @@ export const SCENARIOS: readonly SentinelScenario[] = [
     },
   },
   {
-    name: "settings change at runtime, and the next failover goes by them",
+    name: "a disabled primary is not replaced until it is enabled again",
     play: async ({ tier, cluster, servers: [old, ...others], client }) => {
       await tier.duckctl("nodes", "disable", cluster, old.addr, "--reason", "test");
       await old.kill("SIGKILL");
       const isDown = async (): Promise<boolean> =>
         /down/.test((await tier.duckctl("nodes", "get", cluster, old.addr)).out);
-      await until(isDown, "it is down, and nobody replaces what an operator has set aside");
+      await until(isDown, "the disabled primary is down");
       assert.equal(await writableServer(client, others), null);
       await tier.duckctl("nodes", "enable", cluster, old.addr);
       await waitForPrimary(client, others);
@@ -79,7 +79,7 @@ export const SCENARIOS: readonly SentinelScenario[] = [
     },
   },
   {
-    name: "the replica that wishes it most is selected, and never one that refuses",
+    name: "a replica with replica-priority 0 is never promoted",
     play: async ({ servers: [old, one, two], client }) => {
       await client(one).config("SET", "replica-priority", "0");
       await old.kill("SIGKILL");
@@ -127,7 +127,7 @@ export const SCENARIOS: readonly SentinelScenario[] = [
     },
   },
   {
-    name: "a primary that starts again with PING renamed, so that nobody can follow it",
+    name: "a primary that restarts with PING renamed is replaced and becomes a replica",
     play: async ({ servers: [old, ...others], client, restart }) => {
       await old.kill("SIGKILL");
       const restarted = await restart(old, { config: { "rename-command": "PING NOBODY-KNOWS" } });
@@ -135,7 +135,7 @@ export const SCENARIOS: readonly SentinelScenario[] = [
     },
   },
   {
-    name: "host names instead of addresses",
+    name: "failover works with host names instead of IP addresses",
     host: "localhost",
     play: async ({ servers: [old, ...others], client }) => {
       await old.kill("SIGKILL");
@@ -143,7 +143,7 @@ export const SCENARIOS: readonly SentinelScenario[] = [
     },
   },
   {
-    name: "a user with no more rights than the documentation asks for",
+    name: "failover works for an ACL user with only the documented permissions",
     config: {
       user: "duck on >secret ~* &* -@all +ping +role +info +replicaof +wait +client +config|get +config|set +config|rewrite +psync +replconf",
     },
@@ -154,7 +154,7 @@ export const SCENARIOS: readonly SentinelScenario[] = [
     },
   },
   {
-    name: "a fast reboot into a slow load: the others do not wait for it",
+    name: "a primary that restarts quickly but loads its data slowly is replaced",
     config: { appendonly: "yes" },
     play: async ({ servers: [old, ...others], client, restart }) => {
       const primary = client(old);
@@ -183,7 +183,7 @@ export const SCENARIOS: readonly SentinelScenario[] = [
     },
   },
   {
-    name: "no failover without a majority, and at once when it is back",
+    name: "failover waits until the coordinators have a quorum again",
     play: async ({ tier, servers: [old, ...others], client }) => {
       const [, ...majority] = tier.members;
       await Promise.all(majority.map((member) => member.program().kill()));
