@@ -1,5 +1,5 @@
 import { createAppliers } from "../appliers/registry.js";
-import { createCheck } from "../checks/registry.js";
+import { createHealthCheck } from "../checks/registry.js";
 import { createSchedule } from "../checks/schedule/create.js";
 import { openTlsSource } from "../common/tls/source.js";
 import { stayKnown } from "./join/stay-known.js";
@@ -37,7 +37,7 @@ export async function runAgent(options: AgentOptions): Promise<void> {
   try {
     await runAgentOf({
       createSchedule: (onReports) =>
-        createSchedule({ clock, random, createCheck, execChecks, extensions, onReports }),
+        createSchedule({ clock, random, createCheck: createHealthCheck, execChecks, extensions, onReports }),
       createApplier: createAppliers({ stateDir, clock }),
       connect: connectGrpc(tls),
       ...options,

@@ -7,7 +7,7 @@ import { test } from "node:test";
 import type { TestContext } from "node:test";
 import { create } from "@bufbuild/protobuf";
 import type { MessageInitShape } from "@bufbuild/protobuf";
-import { createCheck } from "../checks/registry.js";
+import { createHealthCheck } from "../checks/registry.js";
 import { createSchedule } from "../checks/schedule/create.js";
 import { silentLogger } from "../common/logging/logger.js";
 import type { ApplyOutcome } from "../common/model/delivery.js";
@@ -61,7 +61,7 @@ test("a check with an unknown type or address is inconclusive and reports why", 
   const schedule = createSchedule({
     clock,
     random: () => 0.5,
-    createCheck,
+    createCheck: createHealthCheck,
     execChecks: {},
     onReports: () => undefined,
   });

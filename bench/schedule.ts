@@ -5,7 +5,7 @@
 import { spreadMs } from "../checks/schedule/cadence.js";
 import { createSchedule } from "../checks/schedule/create.js";
 import { SELF_DOUBT_DEFAULTS } from "../checks/schedule/self-doubt.js";
-import type { Check } from "../checks/check.js";
+import type { HealthCheck } from "../checks/check.js";
 import { systemClock } from "../common/async/clock.js";
 import type { CheckConfig } from "../common/config/model.js";
 import type { Observation } from "../common/model/observation.js";
@@ -28,7 +28,7 @@ const PASSED: Observation = { outcome: "passed", latencyMs: 0 };
 type Starts = { firstMs: number; lastMs: number; count: number };
 const starts: Starts[] = [];
 
-function noop(): Check {
+function noop(): HealthCheck {
   const checkStarts: Starts = { firstMs: 0, lastMs: 0, count: 0 };
   starts.push(checkStarts);
   return {

@@ -1,16 +1,16 @@
-/** What happens when a signal aborts. Whoever is done sets `handle` to null. */
+/** A replaceable abort callback. The user of the signal sets `handle` to null when it is done. */
 export type AbortHandler = { handle: (() => void) | null };
 
 const handlers = new WeakMap<AbortSignal, AbortHandler>();
 
 /**
- * The handler of a signal that one run after the other is given: it listens once for all of them, as adding
- * and removing a listener costs more than the rest of a quick run. A signal has one handler, so it is for whoever
- * has the signal to himself, one at a time.
+ * Returns the handler of a signal that consecutive runs reuse. One listener serves all runs, because adding and
+ * removing a listener costs more than the rest of a fast run. A signal has only one handler, so the caller must have
+ * exclusive use of the signal.
  */
 export function abortHandlerOf(signal: AbortSignal): AbortHandler {
-  const known = handlers.get(signal);
-  if (known !== undefined) return known;
+  const existing = handlers.get(signal);
+  if (existing !== undefined) return existing;
   const handler: AbortHandler = { handle: null };
   handlers.set(signal, handler);
   signal.addEventListener("abort", () => handler.handle?.(), { once: true });

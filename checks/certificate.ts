@@ -4,55 +4,60 @@ import type { ExpiryDays } from "../common/model/node-certificate.js";
 import type { Facts, Observation } from "../common/model/observation.js";
 import { counted } from "../common/text/plural.js";
 
-/** An open connection keeps showing the old certificate after a renewal. Milliseconds. */
+/** How often to reconnect near expiry: an open connection still shows the old certificate after a renewal. */
 const RECONNECT_EVERY_MS = 30_000;
 
 /** Adds the expiry of a node's TLS certificate to the observations of one check. */
 export class CertificateCheck {
-  readonly #days: ExpiryDays;
+  readonly #expiryDays: ExpiryDays;
   readonly #clock: Clock;
-  #endMs: number | null = null;
+  #expiresAtMs: number | null = null;
   #facts: Facts = {};
   /** Monotonic milliseconds. */
   #reconnectedAtMs: number;
 
   constructor(days: ExpiryDays | undefined, clock: Clock) {
-    this.#days = days ?? EXPIRY_WARNING_DAYS;
+    this.#expiryDays = days ?? EXPIRY_WARNING_DAYS;
     this.#clock = clock;
     this.#reconnectedAtMs = clock.monotonicMs();
   }
 
   /** Whether the caller must close its idle connections now, so that it sees a renewed certificate. */
   takeReconnect(): boolean {
-    if (this.#endMs === null || !isExpiring(this.#endMs, this.#days, this.#clock.wallMs())) return false;
+    if (this.#expiresAtMs === null || !isExpiring(this.#expiresAtMs, this.#expiryDays, this.#clock.wallMs()))
+      return false;
     const nowMs = this.#clock.monotonicMs();
     if (nowMs - this.#reconnectedAtMs < RECONNECT_EVERY_MS) return false;
     this.#reconnectedAtMs = nowMs;
     return true;
   }
 
-  /** @param endMs When the connection's certificate expires, in Unix milliseconds. Null: there is none. */
-  apply(observation: Observation, endMs: number | null): Observation {
-    if (endMs === null) return observation;
-    if (endMs !== this.#endMs) this.#facts = { [EXPIRY_FACT]: new Date(endMs).toISOString() };
-    this.#endMs = endMs;
+  /** @param expiresAtMs Expiry of the connection's certificate in Unix milliseconds, or null if it has none. */
+  apply(observation: Observation, expiresAtMs: number | null): Observation {
+    if (expiresAtMs === null) return observation;
+    if (expiresAtMs !== this.#expiresAtMs)
+      this.#facts = { [EXPIRY_FACT]: new Date(expiresAtMs).toISOString() };
+    this.#expiresAtMs = expiresAtMs;
     // New facts replace all old ones, so a problem without facts must not erase a node's role.
     const hasFacts = observation.outcome === "passed" || observation.facts !== undefined;
-    const seen = hasFacts ? { ...observation, facts: { ...observation.facts, ...this.#facts } } : observation;
+    const result = hasFacts
+      ? { ...observation, facts: { ...observation.facts, ...this.#facts } }
+      : observation;
     const wallMs = this.#clock.wallMs();
-    if (seen.outcome !== "passed" && seen.outcome !== "degraded") return seen;
-    if (!isExpiring(endMs, this.#days, wallMs)) return seen;
-    const text = expiryText(endMs, wallMs);
-    const isDegraded = typeof this.#days !== "number" && isExpiring(endMs, this.#days.degrade, wallMs);
-    if (isDegraded && seen.outcome === "passed")
-      return { ...seen, outcome: "degraded", reason: "certificateExpiry", detail: text };
-    return { ...seen, warnings: [text, ...(seen.warnings ?? [])] };
+    if (result.outcome !== "passed" && result.outcome !== "degraded") return result;
+    if (!isExpiring(expiresAtMs, this.#expiryDays, wallMs)) return result;
+    const text = expiryText(expiresAtMs, wallMs);
+    const isDegraded =
+      typeof this.#expiryDays !== "number" && isExpiring(expiresAtMs, this.#expiryDays.degrade, wallMs);
+    if (isDegraded && result.outcome === "passed")
+      return { ...result, outcome: "degraded", reason: "certificateExpiry", detail: text };
+    return { ...result, warnings: [text, ...(result.warnings ?? [])] };
   }
 }
 
-function expiryText(endMs: number, wallMs: number): string {
-  const end = new Date(endMs).toISOString();
-  if (endMs <= wallMs) return `certificate expired at ${end}`;
-  const days = Math.floor((endMs - wallMs) / DAY_MS);
-  return `certificate expires in ${days === 0 ? "less than a day" : counted(days, "day")}, at ${end}`;
+function expiryText(expiresAtMs: number, wallMs: number): string {
+  const expiresAt = new Date(expiresAtMs).toISOString();
+  if (expiresAtMs <= wallMs) return `certificate expired at ${expiresAt}`;
+  const days = Math.floor((expiresAtMs - wallMs) / DAY_MS);
+  return `certificate expires in ${days === 0 ? "less than a day" : counted(days, "day")}, at ${expiresAt}`;
 }

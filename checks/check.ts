@@ -4,36 +4,36 @@ import type { NodeRef } from "../common/model/node.js";
 import type { Observation } from "../common/model/observation.js";
 
 /** One check of one node, ready to run. Owns its connections. */
-export interface Check {
+export interface HealthCheck {
   /**
-   * Looks once. Never throws for what the service does: that is an observation. Must settle soon after
-   * `signal` aborts (its timeout has passed); the caller then counts the check as timed out.
-   * Runs may overlap: when a reply is overdue, the next run uses a standby connection. A signal that did not
-   * abort may come again with a later run, so a run takes its listeners off the signal before it settles.
+   * Runs the check once. A failure of the service is returned as an observation, never thrown. Must settle soon after
+   * `signal` aborts; the caller then counts the run as timed out. Runs may overlap: when a response is overdue, the
+   * next run uses a standby connection. A signal that did not abort may be reused for a later run, so a run must remove
+   * its listeners before it settles.
    */
   run(signal: AbortSignal): Promise<Observation>;
-  /** Ends connections and children. Idempotent. */
+  /** Closes connections and stops child processes. Idempotent. */
   close(): void;
 }
 
 export type CheckContext = {
   readonly node: NodeRef;
-  /** The node's own: whom to ask, and whose name its certificate has. */
+  /** The node's configured address. Its host is used in requests and to verify the certificate. */
   readonly address: Address;
-  /** Where to connect: the same, with an IP address in place of a name. */
+  /** Where to connect: `address`, with a host name replaced by an IP address. */
   readonly reach: Address;
   readonly clusterType: ClusterType;
   readonly config: CheckConfig;
-  /** Commands that this process's own configuration allows, by name. Key: the check's `command`. */
+  /** Commands allowed by this process's configuration file, keyed by the check's `command` option. */
   readonly execChecks: Readonly<Record<string, ExecCommandConfig>>;
-  /** Modules that this process's own configuration names, with their paths. Key: the check's `module`. */
+  /** Paths of the modules in this process's configuration file, keyed by the check's `module` option. */
   readonly extensions: Readonly<Record<string, string>>;
   /**
-   * The service closed an idle connection or refused one outside of a run: worth looking at once.
-   * The schedule bounds how often it listens.
+   * Call when the service closes or refuses a connection between runs. The scheduler then runs the check immediately,
+   * subject to a rate limit.
    */
   readonly onConnectionLost: () => void;
 };
 
-/** Makes a check of one type. Throws ClusterduckError CONFIG_INVALID for options that cannot work here. */
-export type CheckFactory = (context: CheckContext) => Check;
+/** Creates a check of one type. @throws ClusterduckError CONFIG_INVALID for options that cannot work on this host. */
+export type CheckFactory = (context: CheckContext) => HealthCheck;

@@ -7,24 +7,24 @@ import type { Observation } from "../common/model/observation.js";
 import { runCommand, type CommandOutcome } from "../common/process/run-command.js";
 import { lookUpUser } from "../common/system/users.js";
 import { withAnySignal } from "../common/async/any-signal.js";
-import type { Check, CheckContext } from "./check.js";
+import type { HealthCheck, CheckContext } from "./check.js";
 import { inheritedEnvironment } from "../common/system/inherited-environment.js";
 import { parseOptions } from "./parse-options.js";
 
-/** How much of the end of a command's output is kept; all of it is read. */
+/** All of a command's output is read, but only this many trailing bytes are kept. */
 const OUTPUT_BYTES = 4 * 1024;
-/** From SIGTERM to SIGKILL, for the whole process group. */
+/** Delay between SIGTERM and SIGKILL. Both go to the whole process group. */
 const KILL_AFTER_MS = 1_000;
-/** The caller's signal ends a run. Should it not come, this many time limits do. */
-const LONGEST_RUN_IN_TIMEOUTS = 10;
+/** Safety limit as a multiple of the check's timeout, in case the caller's signal never aborts. */
+const RUN_TIMEOUTS_MAX = 10;
 const TIMED_OUT = "the command timed out (the limit is the check's timeout)";
 
 /**
- * Check `exec`: one of this host's own commands. Exit 0 passes, 1 is degraded, anything else fails, as
- * Consul's users know it. What to execute comes only from this process's configuration, never from a message.
- * @throws ClusterduckError CONFIG_INVALID for options that its schema refuses.
+ * The `exec` check: runs a local command. As in Consul, exit code 0 passes, 1 is degraded and any other fails. The
+ * command line comes only from this process's configuration file, never from the network.
+ * @throws ClusterduckError CONFIG_INVALID for invalid options.
  */
-export function createExecCheck(context: CheckContext, clock: Clock = systemClock): Check {
+export function createExecCheck(context: CheckContext, clock: Clock = systemClock): HealthCheck {
   const { command: name } = parseOptions(execOptions, context.config);
   const command = Object.hasOwn(context.execChecks, name) ? context.execChecks[name] : undefined;
   const closing = new AbortController();
@@ -32,16 +32,16 @@ export function createExecCheck(context: CheckContext, clock: Clock = systemCloc
     run: async (signal) => {
       if (command === undefined) return unknownCommand(name, context);
       const startedAtMs = clock.monotonicMs();
-      const found = await withAnySignal([signal, closing.signal], (either) =>
-        execute(command, context, either),
+      const result = await withAnySignal([signal, closing.signal], (combined) =>
+        execute(command, context, combined),
       );
-      return toObservation(found, clock.monotonicMs() - startedAtMs);
+      return toObservation(result, clock.monotonicMs() - startedAtMs);
     },
     close: () => closing.abort(),
   };
 }
 
-/** Settles once the command ended, or as soon as `signal` aborts: its end then goes on in the background. */
+/** Resolves when the command exits, or as soon as `signal` aborts. The command is then killed in the background. */
 async function execute(
   command: ExecCommandConfig,
   context: CheckContext,
@@ -57,21 +57,21 @@ async function execute(
       args,
       env: environment(command, context),
       outputBytes: OUTPUT_BYTES,
-      timeoutMs: context.config.timeoutMs * LONGEST_RUN_IN_TIMEOUTS,
+      timeoutMs: context.config.timeoutMs * RUN_TIMEOUTS_MAX,
       killAfterMs: KILL_AFTER_MS,
       leavesNothing: true,
       signal,
       ...account,
       ...(command.cwd === null ? {} : { cwd: command.cwd }),
     });
-    return await Promise.race([outcome, aborted(signal, outcome)]);
+    return await Promise.race([outcome, whenAborted(signal, outcome)]);
   } catch (thrown) {
     return thrown instanceof Error ? thrown : new Error(messageOf(thrown));
   }
 }
 
-/** Resolves when `signal` aborts; its listener does not outlive `outcome`. */
-function aborted(signal: AbortSignal, outcome: Promise<unknown>): Promise<"aborted"> {
+/** Resolves when `signal` aborts. Removes its listener when `outcome` settles. */
+function whenAborted(signal: AbortSignal, outcome: Promise<unknown>): Promise<"aborted"> {
   return new Promise((resolve) => {
     const onAbort = (): void => resolve("aborted");
     if (signal.aborted) onAbort();
@@ -95,11 +95,11 @@ function environment(
   };
 }
 
-function toObservation(found: CommandOutcome | "aborted" | Error, latencyMs: number): Observation {
-  if (found instanceof Error) {
-    return { outcome: "inconclusive", reason: "internal", detail: messageOf(found), latencyMs };
+function toObservation(result: CommandOutcome | "aborted" | Error, latencyMs: number): Observation {
+  if (result instanceof Error) {
+    return { outcome: "inconclusive", reason: "internal", detail: messageOf(result), latencyMs };
   }
-  if (found === "aborted") {
+  if (result === "aborted") {
     return {
       outcome: "failed",
       reason: "timedOut",
@@ -107,22 +107,22 @@ function toObservation(found: CommandOutcome | "aborted" | Error, latencyMs: num
       latencyMs,
     };
   }
-  const output = found.output.trim();
+  const output = result.output.trim();
   const withOutput = (text: string): string => (output === "" ? text : `${text}: ${output}`);
-  switch (found.kind) {
+  switch (result.kind) {
     case "exited":
-      if (found.code === 0) return { outcome: "passed", latencyMs };
+      if (result.code === 0) return { outcome: "passed", latencyMs };
       return {
-        outcome: found.code === 1 ? "degraded" : "failed",
+        outcome: result.code === 1 ? "degraded" : "failed",
         reason: "exitCode",
-        detail: withOutput(`exit code ${found.code}`),
+        detail: withOutput(`exit code ${result.code}`),
         latencyMs,
       };
     case "killed":
       return {
         outcome: "failed",
         reason: "exitCode",
-        detail: withOutput(`killed by ${found.signal}`),
+        detail: withOutput(`killed by ${result.signal}`),
         latencyMs,
       };
     case "timedOut":
@@ -137,15 +137,15 @@ function toObservation(found: CommandOutcome | "aborted" | Error, latencyMs: num
       return {
         outcome: "inconclusive",
         reason: "internal",
-        detail: `cannot start the command: ${found.error}`,
+        detail: `cannot start the command: ${result.error}`,
         latencyMs,
       };
   }
 }
 
 function unknownCommand(name: string, { execChecks }: CheckContext): Observation {
-  const known = Object.keys(execChecks).sort();
-  const allowed = known.length === 0 ? "none defined" : `defined: ${known.join(", ")}`;
+  const names = Object.keys(execChecks).sort();
+  const allowed = names.length === 0 ? "none defined" : `defined: ${names.join(", ")}`;
   return {
     outcome: "inconclusive",
     reason: "internal",

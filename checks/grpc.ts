@@ -12,8 +12,8 @@ import {
   type HealthCheckResponse,
 } from "../proto/gen/grpc/health/v1/health_pb.js";
 import { CertificateCheck } from "./certificate.js";
-import type { Check, CheckContext } from "./check.js";
-import { judgeFailure, judgeStatus } from "./grpc/grpc-status.js";
+import type { HealthCheck, CheckContext } from "./check.js";
+import { evaluateCallError, evaluateServingStatus } from "./grpc/grpc-status.js";
 import { peekCertificate } from "./grpc/peek-certificate.js";
 import { parseOptions } from "./parse-options.js";
 import { observationOfError } from "./socket-errors.js";
@@ -22,33 +22,33 @@ import { certificateEnd, loadTls } from "../common/tls/client-options.js";
 const METHOD = "/grpc.health.v1.Health/Check";
 const MAX_MESSAGE_BYTES = 64 * 1024;
 
-type Answer = {
+type CallResult = {
   readonly found: HealthCheckResponse;
   /** Null without TLS, and for a certificate that failed verification: grpc-js does not expose it. */
   readonly certificateEndMs: number | null;
 };
 
 /**
- * Check `grpc`: the standard health service over a channel that stays open while it works. A channel that
- * failed is thrown away, so that grpc-js's growing pauses between reconnects never delay seeing a return.
- * @throws ClusterduckError CONFIG_INVALID for options that its schema refuses.
+ * The `grpc` check: calls the standard health service over a persistent channel. A failed channel is discarded, so that
+ * the reconnect backoff of grpc-js never delays the detection of a recovery.
+ * @throws ClusterduckError CONFIG_INVALID for invalid options.
  */
-export function createGrpcCheck(context: CheckContext, clock: Clock = systemClock): Check {
+export function createGrpcCheck(context: CheckContext, clock: Clock = systemClock): HealthCheck {
   return new GrpcCheck(context, clock);
 }
 
-class GrpcCheck implements Check {
+class GrpcCheck implements HealthCheck {
   readonly #context: CheckContext;
   readonly #clock: Clock;
   readonly #options: GrpcOptions;
   readonly #certificate: CertificateCheck;
   readonly #clients = new Set<Client>();
-  /** Works, and no run uses it. */
+  /** A working channel that no run is using. */
   #idle: Client | null = null;
-  /** Those whose state somebody waits for already. */
+  /** Clients that already have a connectivity watcher. */
   readonly #watched = new WeakSet<Client>();
   /** With `skip_verify`: the expiry that was read when the newest channel opened. Unix milliseconds. */
-  #peekedEndMs: number | null = null;
+  #peekedExpiryMs: number | null = null;
   #isClosed = false;
 
   constructor(context: CheckContext, clock: Clock) {
@@ -60,38 +60,38 @@ class GrpcCheck implements Check {
 
   async run(signal: AbortSignal): Promise<Observation> {
     const startedAtMs = this.#clock.monotonicMs();
-    let kept = this.#idle;
+    let reused = this.#idle;
     this.#idle = null;
-    if (kept !== null && this.#certificate.takeReconnect()) {
-      this.#end(kept);
-      kept = null;
+    if (reused !== null && this.#certificate.takeReconnect()) {
+      this.#closeClient(reused);
+      reused = null;
     }
     let client: Client;
     try {
-      client = kept ?? (await this.#open());
+      client = reused ?? (await this.#open());
     } catch (thrown) {
       return observationOfError(thrown, this.#clock.monotonicMs() - startedAtMs);
     }
     const { service } = this.#options;
     try {
-      const { found, certificateEndMs } = await this.#ask(client, signal);
-      this.#keepOrEnd(client);
-      if (kept === null && certificateEndMs === null) void this.#peek();
+      const { found: response, certificateEndMs } = await this.#call(client, signal);
+      this.#keepOrClose(client);
+      if (reused === null && certificateEndMs === null) void this.#readCertificateExpiry();
       const latencyMs = this.#clock.monotonicMs() - startedAtMs;
       return this.#certificate.apply(
-        { ...judgeStatus(found.status, service), latencyMs },
-        certificateEndMs ?? this.#peekedEndMs,
+        { ...evaluateServingStatus(response.status, service), latencyMs },
+        certificateEndMs ?? this.#peekedExpiryMs,
       );
     } catch (thrown) {
-      this.#end(client);
-      return { ...judgeFailure(thrown, service), latencyMs: this.#clock.monotonicMs() - startedAtMs };
+      this.#closeClient(client);
+      return { ...evaluateCallError(thrown, service), latencyMs: this.#clock.monotonicMs() - startedAtMs };
     }
   }
 
   close(): void {
     this.#isClosed = true;
     this.#idle = null;
-    for (const client of this.#clients) this.#end(client);
+    for (const client of this.#clients) this.#closeClient(client);
   }
 
   /** @throws ClusterduckError CONFIG_UNREADABLE for a TLS file. */
@@ -101,7 +101,7 @@ class GrpcCheck implements Check {
     const channelCredentials =
       tls === undefined
         ? credentials.createInsecure()
-        : credentials.createSsl(bytes(tls.ca), bytes(tls.key), bytes(tls.cert), {
+        : credentials.createSsl(toBuffer(tls.ca), toBuffer(tls.key), toBuffer(tls.cert), {
             rejectUnauthorized: tls.rejectUnauthorized !== false,
           });
     const client = new Client(targetOf(reach), channelCredentials, this.#channelOptions(tls?.servername));
@@ -110,19 +110,19 @@ class GrpcCheck implements Check {
   }
 
   /** Runs in the background, so it cannot delay or fail a check. Never rejects. */
-  async #peek(): Promise<void> {
+  async #readCertificateExpiry(): Promise<void> {
     const { address, reach, config } = this.#context;
     const tls = await loadTls(this.#options.tls, address).catch(() => undefined);
     if (tls === undefined || this.#isClosed) return;
     const endMs = await peekCertificate(reach, tls, AbortSignal.timeout(config.timeoutMs));
-    this.#peekedEndMs = endMs ?? this.#peekedEndMs;
+    this.#peekedExpiryMs = endMs ?? this.#peekedExpiryMs;
   }
 
   #channelOptions(servername: string | undefined): ChannelOptions {
     return {
       "grpc.default_authority": this.#options.authority ?? authorityOf(this.#context.address),
       ...(servername === undefined ? {} : { "grpc.ssl_target_name_override": servername }),
-      // The node itself is asked, whatever this process's environment says of proxies.
+      // Connect directly to the node and ignore proxy environment variables.
       "grpc.enable_http_proxy": 0,
       "grpc.enable_retries": 0,
       "grpc.service_config_disable_resolution": 1,
@@ -131,7 +131,7 @@ class GrpcCheck implements Check {
     };
   }
 
-  #ask(client: Client, signal: AbortSignal): Promise<Answer> {
+  #call(client: Client, signal: AbortSignal): Promise<CallResult> {
     const metadata = new Metadata();
     for (const [key, value] of Object.entries(this.#options.metadata)) metadata.set(key, value);
     return new Promise((resolve, reject) => {
@@ -141,12 +141,15 @@ class GrpcCheck implements Check {
         decodeResponse,
         this.#options.service,
         metadata,
-        (error, found) => {
+        (error, response) => {
           signal.removeEventListener("abort", onAbort);
           if (error !== null) reject(error);
-          else if (found === undefined) reject(new Error("the health service sent no response"));
+          else if (response === undefined) reject(new Error("the health service sent no response"));
           else
-            resolve({ found, certificateEndMs: certificateEnd(call.getAuthContext()?.sslPeerCertificate) });
+            resolve({
+              found: response,
+              certificateEndMs: certificateEnd(call.getAuthContext()?.sslPeerCertificate),
+            });
         },
       );
       const onAbort = (): void => call.cancel();
@@ -155,17 +158,17 @@ class GrpcCheck implements Check {
     });
   }
 
-  /** With overlapping runs one channel is kept. */
-  #keepOrEnd(client: Client): void {
+  /** Keeps at most one idle channel, even when runs overlap. */
+  #keepOrClose(client: Client): void {
     if (this.#idle !== null || this.#isClosed) {
-      this.#end(client);
+      this.#closeClient(client);
       return;
     }
     this.#idle = client;
     this.#watch(client);
   }
 
-  /** Tells once when an idle channel loses its connection. */
+  /** Calls `onConnectionLost` once if the idle channel loses its connection. */
   #watch(client: Client): void {
     const channel = client.getChannel();
     const state = channel.getConnectivityState(false);
@@ -174,12 +177,12 @@ class GrpcCheck implements Check {
     channel.watchConnectivityState(state, Infinity, () => {
       if (this.#idle !== client || this.#isClosed) return;
       this.#idle = null;
-      this.#end(client);
+      this.#closeClient(client);
       this.#context.onConnectionLost();
     });
   }
 
-  #end(client: Client): void {
+  #closeClient(client: Client): void {
     this.#clients.delete(client);
     client.close();
   }
@@ -213,7 +216,7 @@ function authorityOf(address: Address): string {
     : formatAddress({ ...address, host: publicHost(address.host) });
 }
 
-/** TLS files are read as text. */
-function bytes(material: unknown): Buffer | null {
+/** Converts a TLS file, which `loadTls` reads as text, for grpc-js. */
+function toBuffer(material: unknown): Buffer | null {
   return typeof material === "string" ? Buffer.from(material) : null;
 }

@@ -8,10 +8,10 @@ import { VirtualClock } from "../test/support/virtual-clock.js";
 import { atEnd } from "../test/support/at-end.js";
 import { checkContext, runOnce, summary } from "../test/support/check-context.js";
 import { createHttpCheck } from "./http/http.js";
-import { NamedCheck } from "./named-check.js";
-import { Names } from "./names.js";
+import { HostnameCheck } from "./named-check.js";
+import { DnsCache } from "./names.js";
 
-/** All of 127.0.0.0/8 is this host. */
+/** Starts an HTTP server that records Host headers. Any address in 127.0.0.0/8 is loopback. */
 async function listen(t: TestContext, host: string, port = 0): Promise<{ port: number; hosts: string[] }> {
   const hosts: string[] = [];
   const server = createServer((request, response) => {
@@ -26,91 +26,91 @@ async function listen(t: TestContext, host: string, port = 0): Promise<{ port: n
   return { port: (server.address() as AddressInfo).port, hosts };
 }
 
-function lookingAt(t: TestContext, port: number, names: Names): NamedCheck {
+function createHostnameCheck(t: TestContext, port: number, dns: DnsCache): HostnameCheck {
   const address = { kind: "tcp", host: "web.test", port } as const;
   const context = checkContext({ type: "http", address, options: {} });
-  const check = new NamedCheck(context, address.host, createHttpCheck, names);
+  const check = new HostnameCheck(context, address.host, createHttpCheck, dns);
   atEnd(t, () => check.close());
   return check;
 }
 
-const at = (...ips: readonly string[]) =>
+const records = (...ips: readonly string[]) =>
   ips.map((address) => ({ address, family: address.includes(":") ? 6 : 4 }));
 
-test("of two addresses the one that answers is told, and asked for by name", async (t) => {
+test("the check reports the address that responds, and sends the host name in the request", async (t) => {
   const { port, hosts } = await listen(t, "127.0.0.12");
-  const names = new Names(new VirtualClock(), async () => at("::2", "127.0.0.12", "127.0.0.11"));
-  const check = lookingAt(t, port, names);
+  const dns = new DnsCache(new VirtualClock(), async () => records("::2", "127.0.0.12", "127.0.0.11"));
+  const check = createHostnameCheck(t, port, dns);
 
-  const seen = await runOnce(check);
+  const observation = await runOnce(check);
 
-  assert.equal(summary(seen), "passed");
-  assert.equal(seen.facts?.["ip"], "127.0.0.12");
+  assert.equal(summary(observation), "passed");
+  assert.equal(observation.facts?.["ip"], "127.0.0.12");
   assert.deepEqual(hosts, [`web.test:${port}`]);
 });
 
-test("a service that comes back at another address is found at the next look", async (t) => {
+test("the check finds a service that restarts at another address", async (t) => {
   const clock = new VirtualClock();
   const { port } = await listen(t, "127.0.0.12");
-  let answer = at("127.0.0.11");
-  const check = lookingAt(t, port, new Names(clock, async () => answer));
+  let answer = records("127.0.0.11");
+  const check = createHostnameCheck(t, port, new DnsCache(clock, async () => answer));
   assert.equal(summary(await runOnce(check)), "failed/refused");
 
-  answer = at("127.0.0.12");
+  answer = records("127.0.0.12");
   await clock.advance(500);
   await runOnce(check);
-  const seen = await runOnce(check);
+  const observation = await runOnce(check);
 
-  assert.equal(seen.facts?.["ip"], "127.0.0.12");
+  assert.equal(observation.facts?.["ip"], "127.0.0.12");
 });
 
-test("a name that leads elsewhere is followed though the old address still answers", async (t) => {
+test("the check follows a DNS change even if the old address still responds", async (t) => {
   const clock = new VirtualClock();
   const { port } = await listen(t, "127.0.0.11");
   await listen(t, "127.0.0.12", port);
-  let answer = at("127.0.0.11");
-  const check = lookingAt(t, port, new Names(clock, async () => answer));
+  let answer = records("127.0.0.11");
+  const check = createHostnameCheck(t, port, new DnsCache(clock, async () => answer));
   assert.equal((await runOnce(check)).facts?.["ip"], "127.0.0.11");
 
-  answer = at("127.0.0.12");
+  answer = records("127.0.0.12");
   await clock.advance(5_000);
   await runOnce(check);
 
   assert.equal((await runOnce(check)).facts?.["ip"], "127.0.0.12");
 });
 
-test("a resolver's outage changes nothing, and a name that is gone leads nowhere after a while", async () => {
+test("the cache survives a resolver outage, and drops the addresses of a deleted name after 30 s", async () => {
   const clock = new VirtualClock();
   let code = "";
-  const names = new Names(clock, async () => {
+  const dns = new DnsCache(clock, async () => {
     if (code !== "") throw Object.assign(new Error(code), { code });
-    return at("10.0.0.1");
+    return records("10.0.0.1");
   });
-  const askAfter = async (ms: number) => {
+  const resolveAfter = async (ms: number) => {
     await clock.advance(ms);
-    await names.ipsOf("web.test");
-    return names.ipsOf("web.test");
+    await dns.ipsOf("web.test");
+    return dns.ipsOf("web.test");
   };
-  assert.deepEqual(await askAfter(0), ["10.0.0.1"]);
+  assert.deepEqual(await resolveAfter(0), ["10.0.0.1"]);
 
   code = "EAI_AGAIN";
-  assert.deepEqual(await askAfter(600_000), ["10.0.0.1"]);
+  assert.deepEqual(await resolveAfter(600_000), ["10.0.0.1"]);
   code = "";
-  assert.deepEqual(await askAfter(5_000), ["10.0.0.1"]);
+  assert.deepEqual(await resolveAfter(5_000), ["10.0.0.1"]);
   code = "ENOTFOUND";
-  assert.deepEqual(await askAfter(29_000), ["10.0.0.1"]);
-  assert.deepEqual(await askAfter(5_000), []);
+  assert.deepEqual(await resolveAfter(29_000), ["10.0.0.1"]);
+  assert.deepEqual(await resolveAfter(5_000), []);
 });
 
-test("a name that nobody asks for is forgotten when others come", async () => {
+test("the cache evicts an unused name when a new one is added", async () => {
   const clock = new VirtualClock();
-  let answer = at("10.0.0.1");
-  const names = new Names(clock, async () => answer);
-  await names.ipsOf("old.test");
+  let answer = records("10.0.0.1");
+  const dns = new DnsCache(clock, async () => answer);
+  await dns.ipsOf("old.test");
 
-  answer = at("10.0.0.2");
+  answer = records("10.0.0.2");
   await clock.advance(600_000);
-  await names.ipsOf("new.test");
+  await dns.ipsOf("new.test");
 
-  assert.deepEqual(await names.ipsOf("old.test"), ["10.0.0.2"]);
+  assert.deepEqual(await dns.ipsOf("old.test"), ["10.0.0.2"]);
 });

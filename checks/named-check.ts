@@ -1,89 +1,89 @@
 import type { Observation } from "../common/model/observation.js";
-import type { Check, CheckContext, CheckFactory } from "./check.js";
-import type { Names } from "./names.js";
+import type { HealthCheck, CheckContext, CheckFactory } from "./check.js";
+import type { DnsCache } from "./names.js";
 
-/** A check of one of the places that a name leads to. */
-type Look = { readonly check: Check; runs: number };
+/** The check of one resolved address, and how many of its runs are in flight. */
+type AddressCheck = { readonly check: HealthCheck; runs: number };
 
 /**
- * Checks a node that has a name for an address, and tells where it answered (the fact `ip`), so that proxies can be sent
- * to the same place. It stays with an address that answers; where one does not, the name's others are tried, and the
- * name is asked for anew.
+ * Checks a node whose address is a host name. Reports the IP address that responded as the fact `ip`, so that load
+ * balancers route to the same one. Stays with that address while it passes. Otherwise it tries the other addresses, and
+ * resolves the name again if all fail.
  */
-export class NamedCheck implements Check {
+export class HostnameCheck implements HealthCheck {
   readonly #context: CheckContext;
   readonly #name: string;
   readonly #create: CheckFactory;
-  readonly #names: Names;
-  readonly #looks = new Map<string, Look>();
-  /** Whom to try first; empty: anybody. */
+  readonly #dns: DnsCache;
+  readonly #checksByHost = new Map<string, AddressCheck>();
+  /** The IP address to try first. Empty before the first run. */
   #preferred = "";
 
   /**
-   * @param name The host of the context's address.
-   * @throws ClusterduckError CONFIG_INVALID for options that cannot work here.
+   * @param name The host name in `context.address`.
+   * @throws ClusterduckError CONFIG_INVALID for options that cannot work on this host.
    */
-  constructor(context: CheckContext, name: string, create: CheckFactory, names: Names) {
+  constructor(context: CheckContext, name: string, create: CheckFactory, dns: DnsCache) {
     this.#context = context;
     this.#name = name;
     this.#create = create;
-    this.#names = names;
-    this.#lookAt(name);
+    this.#dns = dns;
+    this.#checkFor(name);
   }
 
   async run(signal: AbortSignal): Promise<Observation> {
-    const ips = await this.#names.ipsOf(this.#name);
-    // Without any, the check itself says what is wrong with the name.
+    const ips = await this.#dns.ipsOf(this.#name);
+    // Connect by name, so that the check reports the DNS error.
     if (ips.length === 0) return this.#run(this.#name, signal);
-    this.#retireAllBut(ips);
+    this.#closeAllExcept(ips);
     const from = Math.max(0, ips.indexOf(this.#preferred));
-    let first: Observation | null = null;
+    let firstFailure: Observation | null = null;
     for (let tried = 0; tried < ips.length; tried++) {
       const ip = ips[(from + tried) % ips.length] ?? "";
-      // Whoever looks while this one is silent begins with the next.
+      // If this address hangs, an overlapping run starts with the next one.
       this.#preferred = ips[(from + tried + 1) % ips.length] ?? "";
-      const seen = await this.#run(ip, signal);
-      if (seen.outcome === "passed" || seen.outcome === "degraded") {
+      const observation = await this.#run(ip, signal);
+      if (observation.outcome === "passed" || observation.outcome === "degraded") {
         this.#preferred = ip;
-        return { ...seen, facts: { ...seen.facts, ip } };
+        return { ...observation, facts: { ...observation.facts, ip } };
       }
-      first ??= seen;
+      firstFailure ??= observation;
       if (signal.aborted) break;
     }
-    this.#names.doubt(this.#name);
-    return first ?? this.#run(this.#name, signal);
+    this.#dns.refresh(this.#name);
+    return firstFailure ?? this.#run(this.#name, signal);
   }
 
   close(): void {
-    for (const { check } of this.#looks.values()) check.close();
-    this.#looks.clear();
+    for (const { check } of this.#checksByHost.values()) check.close();
+    this.#checksByHost.clear();
   }
 
   async #run(ip: string, signal: AbortSignal): Promise<Observation> {
-    const look = this.#lookAt(ip);
-    look.runs += 1;
+    const entry = this.#checkFor(ip);
+    entry.runs += 1;
     try {
-      return await look.check.run(signal);
+      return await entry.check.run(signal);
     } finally {
-      look.runs -= 1;
+      entry.runs -= 1;
     }
   }
 
-  #lookAt(host: string): Look {
-    const known = this.#looks.get(host);
-    if (known !== undefined) return known;
+  #checkFor(host: string): AddressCheck {
+    const existing = this.#checksByHost.get(host);
+    if (existing !== undefined) return existing;
     const { address } = this.#context;
     const reach = address.kind === "tcp" ? { ...address, host } : address;
-    const made = { check: this.#create({ ...this.#context, reach }), runs: 0 };
-    this.#looks.set(host, made);
-    return made;
+    const created = { check: this.#create({ ...this.#context, reach }), runs: 0 };
+    this.#checksByHost.set(host, created);
+    return created;
   }
 
-  /** The name no longer leads there, though a connection may still be open. */
-  #retireAllBut(ips: readonly string[]): void {
-    for (const [host, { check, runs }] of this.#looks) {
+  /** Closes the idle checks of addresses that are missing from the latest DNS response. */
+  #closeAllExcept(ips: readonly string[]): void {
+    for (const [host, { check, runs }] of this.#checksByHost) {
       if (runs > 0 || host === this.#name || ips.includes(host)) continue;
-      this.#looks.delete(host);
+      this.#checksByHost.delete(host);
       check.close();
     }
   }

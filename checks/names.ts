@@ -3,100 +3,100 @@ import { lookup } from "node:dns/promises";
 import { systemClock } from "../common/async/clock.js";
 import type { Clock } from "../common/async/clock.js";
 
-/** How long an answer is good while nobody doubts it. Milliseconds. */
-const FRESH_MS = 5_000;
-/** A doubted answer is asked for again, but no more often than this. Milliseconds. */
-const DOUBTED_MS = 500;
+/** How long a DNS response is cached. */
+const TTL_MS = 5_000;
+/** Minimum time between lookups of a name that has no addresses, or whose addresses all failed. */
+const RETRY_MS = 500;
 /**
- * A name that is gone leads where it led before for this long: resolvers lose names for a moment, and later its address
- * may be another service's. Milliseconds.
+ * How long a name keeps its addresses when the resolver returns ENOTFOUND. Resolvers sometimes lose a name briefly, but
+ * later its address may be reassigned to another service.
  */
-const GONE_MS = 30_000;
+const NOT_FOUND_GRACE_MS = 30_000;
 
-/** A name that nobody has asked for in this time is forgotten: whoever asks again waits for the answer. Milliseconds. */
+/** A name that is unused for this long is evicted, and its next caller waits for a new lookup. */
 const UNUSED_MS = 600_000;
 
-/** Asks the host's resolver, in the words of Node's `lookup`. */
-export type Resolve = (name: string) => Promise<readonly { address: string; family: number }[]>;
+/** Queries the host's resolver. The result has the format of Node's `dns.lookup`. */
+export type DnsLookup = (name: string) => Promise<readonly { address: string; family: number }[]>;
 
-type Known = {
+type CacheEntry = {
   ips: readonly string[];
-  answeredMs: number;
-  askedMs: number;
-  asking: Promise<void> | null;
+  resolvedAtMs: number;
+  queriedAtMs: number;
+  inFlight: Promise<void> | null;
 };
 
 /**
- * Where names lead, the same for all checks of a process. The last good answer stays when the resolver fails, for a
- * resolver's outage is not the services'.
+ * A DNS cache shared by all checks of a process. It keeps the last good response when the resolver fails, so that a DNS
+ * outage does not mark services down.
  */
-export class Names {
-  readonly #known = new Map<string, Known>();
+export class DnsCache {
+  readonly #entries = new Map<string, CacheEntry>();
   readonly #clock: Clock;
-  readonly #resolve: Resolve;
+  readonly #resolve: DnsLookup;
 
   constructor(
     clock: Clock = systemClock,
-    resolve: Resolve = (name) => lookup(name, { all: true, order: "verbatim" }),
+    resolve: DnsLookup = (name) => lookup(name, { all: true, order: "verbatim" }),
   ) {
     this.#clock = clock;
     this.#resolve = resolve;
   }
 
   /**
-   * IP addresses of a name, IPv4 first and in a fixed order, so that observers that get the same answer look at the same
-   * place; empty: nobody knows any. Only the first answer is waited for.
+   * The IP addresses of a name, or none if it does not resolve. They are sorted, IPv4 first, so that all observers
+   * check the same address. Waits for the resolver only if no address is cached.
    */
   async ipsOf(name: string): Promise<readonly string[]> {
-    const known = this.#recall(name);
-    this.#renew(name, known, known.ips.length === 0 ? DOUBTED_MS : FRESH_MS);
-    if (known.ips.length === 0) await known.asking;
-    return known.ips;
+    const entry = this.#entryOf(name);
+    this.#refreshIfOlder(name, entry, entry.ips.length === 0 ? RETRY_MS : TTL_MS);
+    if (entry.ips.length === 0) await entry.inFlight;
+    return entry.ips;
   }
 
-  /** Where it leads to does not answer: it may have moved a moment ago. */
-  doubt(name: string): void {
-    this.#renew(name, this.#recall(name), DOUBTED_MS);
+  /** Resolves a name again early, because none of its addresses responds and the service may have moved. */
+  refresh(name: string): void {
+    this.#refreshIfOlder(name, this.#entryOf(name), RETRY_MS);
   }
 
-  #recall(name: string): Known {
-    if (!this.#known.has(name)) this.#forgetUnused();
-    const known = this.#known.get(name) ?? {
+  #entryOf(name: string): CacheEntry {
+    if (!this.#entries.has(name)) this.#evictUnused();
+    const entry = this.#entries.get(name) ?? {
       ips: [],
-      answeredMs: -Infinity,
-      askedMs: -Infinity,
-      asking: null,
+      resolvedAtMs: -Infinity,
+      queriedAtMs: -Infinity,
+      inFlight: null,
     };
-    this.#known.set(name, known);
-    return known;
+    this.#entries.set(name, entry);
+    return entry;
   }
 
-  /** Where nodes come and go, each may have a name of its own. */
-  #forgetUnused(): void {
+  /** Bounds the cache where short-lived nodes each have their own name. */
+  #evictUnused(): void {
     const nowMs = this.#clock.monotonicMs();
-    for (const [name, { askedMs, asking }] of this.#known)
-      if (asking === null && nowMs - askedMs >= UNUSED_MS) this.#known.delete(name);
+    for (const [name, { queriedAtMs, inFlight }] of this.#entries)
+      if (inFlight === null && nowMs - queriedAtMs >= UNUSED_MS) this.#entries.delete(name);
   }
 
-  #renew(name: string, known: Known, ageMs: number): void {
+  #refreshIfOlder(name: string, entry: CacheEntry, ageMs: number): void {
     const nowMs = this.#clock.monotonicMs();
-    if (known.asking !== null || nowMs - known.askedMs < ageMs) return;
-    known.askedMs = nowMs;
-    known.asking = this.#ask(name, known).finally(() => (known.asking = null));
+    if (entry.inFlight !== null || nowMs - entry.queriedAtMs < ageMs) return;
+    entry.queriedAtMs = nowMs;
+    entry.inFlight = this.#lookUp(name, entry).finally(() => (entry.inFlight = null));
   }
 
-  async #ask(name: string, known: Known): Promise<void> {
+  async #lookUp(name: string, entry: CacheEntry): Promise<void> {
     try {
-      known.ips = inOrder(await this.#resolve(name));
-      known.answeredMs = this.#clock.monotonicMs();
+      entry.ips = sortAddresses(await this.#resolve(name));
+      entry.resolvedAtMs = this.#clock.monotonicMs();
     } catch (thrown) {
       const isGone = thrown instanceof Error && "code" in thrown && thrown.code === "ENOTFOUND";
-      if (isGone && this.#clock.monotonicMs() - known.answeredMs >= GONE_MS) known.ips = [];
+      if (isGone && this.#clock.monotonicMs() - entry.resolvedAtMs >= NOT_FOUND_GRACE_MS) entry.ips = [];
     }
   }
 }
 
-function inOrder(answers: readonly { address: string; family: number }[]): readonly string[] {
+function sortAddresses(answers: readonly { address: string; family: number }[]): readonly string[] {
   const sorted = [...answers].sort(
     (a, b) => a.family - b.family || (a.address < b.address ? -1 : a.address > b.address ? 1 : 0),
   );

@@ -3,9 +3,9 @@ import type { CheckConfig } from "../common/config/model.js";
 import { ClusterduckError } from "../common/errors.js";
 
 /**
- * Reads the options of a check by its schema. They were read once when the file was; here they become
- * typed, and a configuration that an older program replicated is refused with words.
- * @throws ClusterduckError CONFIG_INVALID that names every problem.
+ * Parses a check's options into their type. They were validated when the configuration file was loaded, but a
+ * configuration that another version replicated may still be invalid here.
+ * @throws ClusterduckError CONFIG_INVALID, listing every problem.
  */
 export function parseOptions<Schema extends z.ZodType>(
   schema: Schema,

@@ -2,19 +2,19 @@ import { isIP } from "node:net";
 
 import type { CheckType } from "../common/config/model.js";
 import { ClusterduckError } from "../common/errors.js";
-import type { Check, CheckContext, CheckFactory } from "./check.js";
+import type { HealthCheck, CheckContext, CheckFactory } from "./check.js";
 import { createExecCheck } from "./exec.js";
 import { createGrpcCheck } from "./grpc.js";
 import { createHttpCheck } from "./http/http.js";
 import { createBasicCheck } from "./redis/basic.js";
 import { createModuleCheck } from "./module.js";
-import { NamedCheck } from "./named-check.js";
-import { Names } from "./names.js";
+import { HostnameCheck } from "./named-check.js";
+import { DnsCache } from "./names.js";
 import { createInfoCheck } from "./redis/info.js";
 import { createTcpCheck } from "./tcp.js";
 import { createWebsocketCheck } from "./websocket/websocket.js";
 
-/** Every check type. A new one is its file, its options, and a line here. */
+/** All check types. To add one, write its factory and its options schema, and add a line here. */
 const FACTORIES: Readonly<Record<CheckType, CheckFactory>> = {
   basic: createBasicCheck,
   info: createInfoCheck,
@@ -27,10 +27,11 @@ const FACTORIES: Readonly<Record<CheckType, CheckFactory>> = {
 };
 
 /**
- * Makes a check of the type that its configuration names.
- * @throws ClusterduckError CONFIG_INVALID for options that cannot work here, VERSION_UNSUPPORTED for a type from a newer coordinator.
+ * Creates a check of the configured type.
+ * @throws ClusterduckError CONFIG_INVALID for options that cannot work on this host, or VERSION_UNSUPPORTED for a type
+ * that only a newer coordinator knows.
  */
-export function createCheck(context: CheckContext): Check {
+export function createHealthCheck(context: CheckContext): HealthCheck {
   const { address, config } = context;
   if (!Object.hasOwn(FACTORIES, config.type)) {
     throw new ClusterduckError(
@@ -39,10 +40,9 @@ export function createCheck(context: CheckContext): Check {
     );
   }
   const create = FACTORIES[config.type];
-  // A command connects by itself, if it does.
+  // An `exec` command resolves host names itself.
   if (address.kind === "unix" || isIP(address.host) !== 0 || config.type === "exec") return create(context);
-  return new NamedCheck(context, address.host, create, names);
+  return new HostnameCheck(context, address.host, create, sharedDnsCache);
 }
 
-/** One answer serves all checks of a name. */
-const names = new Names();
+const sharedDnsCache = new DnsCache();

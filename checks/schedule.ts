@@ -7,26 +7,26 @@ export type { ScheduledNode, SelfDoubt } from "../common/model/assignment.js";
 export type ScheduleStats = {
   readonly checks: number;
   readonly runs: number;
-  /** Start of a run behind its cadence, median of the last ten seconds, milliseconds. */
+  /** Median delay between the scheduled and the actual start of a run, over the last ten seconds. */
   readonly latenessP50Ms: number;
-  /** The same, 99th percentile of the last ten seconds, milliseconds. */
+  /** The 99th percentile of the same delay. */
   readonly latenessP99Ms: number;
-  /** How often this process was found to have stood still. */
+  /** Number of detected stalls of this process. */
   readonly stalls: number;
 };
 
-/** Runs checks at a fixed cadence and reports every observation. Used by agents and coordinators alike. */
+/** The check scheduler of agents and coordinators: runs checks at fixed intervals and reports every observation. */
 export interface Schedule {
-  /** The whole set from now on. Nodes and checks that did not change keep their cadence, connections and counters. */
+  /** Replaces the set of nodes. Unchanged nodes and checks keep their timing, connections and counters. */
   assign(nodes: readonly ScheduledNode[]): void;
   /**
-   * Looks at a node at once and every fast interval for `durationMs`, whether it is assigned or not:
-   * somebody else doubts it.
+   * Checks a node immediately and then at the fast interval for `durationMs`, even if it is not assigned. Used to
+   * confirm a failure that another observer reported.
    */
   probe(node: ScheduledNode, durationMs: number): void;
-  /** Runs one check now, on a connection of its own, and changes no counters. */
+  /** Runs one check now on a separate connection, without changing any counters. */
   runOnce(node: ScheduledNode, check: CheckConfig): Promise<Observation>;
-  /** The last report of every check, whatever its age: what a coordinator that just connected wants first. */
+  /** The latest report of every check, however old. Sent first to a newly connected coordinator. */
   latest(): readonly ObservationReport[];
   selfDoubt(): SelfDoubt;
   stats(): ScheduleStats;

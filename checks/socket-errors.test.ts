@@ -5,22 +5,22 @@ import { ClusterduckError } from "../common/errors.js";
 import { freePort } from "../test/support/free-port.js";
 import { observationOfError, reasonOfError } from "./socket-errors.js";
 
-function coded(code: string, message = code): Error {
+function errorWithCode(code: string, message = code): Error {
   return Object.assign(new Error(message), { code });
 }
 
-test("a refused connection of the real network stack is refused, with the address in the detail", async () => {
+test("a real refused connection has the reason refused and the address in its detail", async () => {
   const port = await freePort();
   const error = await new Promise<Error>((resolve) => connect(port, "127.0.0.1").once("error", resolve));
 
-  const found = reasonOfError(error);
+  const actual = reasonOfError(error);
 
-  assert.equal(found.reason, "refused");
-  assert.equal(found.isObserverFault, false);
-  assert.match(found.detail, new RegExp(`127\\.0\\.0\\.1:${port}`));
+  assert.equal(actual.reason, "refused");
+  assert.equal(actual.isObserverFault, false);
+  assert.match(actual.detail, new RegExp(`127\\.0\\.0\\.1:${port}`));
 });
 
-test("codes of sockets, TLS, HTTP parser and undici each have their reason", () => {
+test("socket, TLS, HTTP parser and undici error codes map to their reasons", () => {
   const expected = {
     EHOSTUNREACH: "unreachable",
     ETIMEDOUT: "timedOut",
@@ -34,15 +34,15 @@ test("codes of sockets, TLS, HTTP parser and undici each have their reason", () 
     UND_ERR_HEADERS_OVERFLOW: "tooLarge",
   };
 
-  const found = Object.fromEntries(
-    Object.keys(expected).map((code) => [code, reasonOfError(coded(code)).reason]),
+  const actual = Object.fromEntries(
+    Object.keys(expected).map((code) => [code, reasonOfError(errorWithCode(code)).reason]),
   );
 
-  assert.deepEqual(found, expected);
+  assert.deepEqual(actual, expected);
 });
 
-test("the code of a cause counts, and its text stays in the detail", () => {
-  const error = new Error("fetch failed", { cause: coded("ECONNRESET", "read ECONNRESET") });
+test("the code of an error's cause decides the reason, and its message stays in the detail", () => {
+  const error = new Error("fetch failed", { cause: errorWithCode("ECONNRESET", "read ECONNRESET") });
 
   assert.deepEqual(reasonOfError(error), {
     reason: "reset",
@@ -51,9 +51,9 @@ test("the code of a cause counts, and its text stays in the detail", () => {
   });
 });
 
-test("of several addresses, refused counts only when all of them refused", () => {
-  const mixed = new AggregateError([coded("ECONNREFUSED"), coded("ETIMEDOUT")]);
-  const all = new AggregateError([coded("ECONNREFUSED"), coded("ECONNREFUSED")]);
+test("with several addresses, the reason is refused only if all of them refused", () => {
+  const mixed = new AggregateError([errorWithCode("ECONNREFUSED"), errorWithCode("ETIMEDOUT")]);
+  const all = new AggregateError([errorWithCode("ECONNREFUSED"), errorWithCode("ECONNREFUSED")]);
 
   assert.equal(reasonOfError(mixed).reason, "timedOut");
   assert.equal(reasonOfError(all).reason, "refused");
@@ -61,13 +61,18 @@ test("of several addresses, refused counts only when all of them refused", () =>
 
 test("a fault of the observer is inconclusive, whatever caused it", () => {
   const unreadable = new ClusterduckError("CONFIG_UNREADABLE", 'Cannot read password_file "/x"', {
-    cause: coded("ENOENT"),
+    cause: errorWithCode("ENOENT"),
   });
 
-  for (const error of [unreadable, coded("EMFILE"), coded("EAI_AGAIN"), new TypeError("a bug")]) {
+  for (const error of [
+    unreadable,
+    errorWithCode("EMFILE"),
+    errorWithCode("EAI_AGAIN"),
+    new TypeError("a bug"),
+  ]) {
     assert.equal(observationOfError(error, 1).outcome, "inconclusive", String(error));
   }
-  assert.equal(observationOfError(coded("ECONNREFUSED"), 1).outcome, "failed");
+  assert.equal(observationOfError(errorWithCode("ECONNREFUSED"), 1).outcome, "failed");
 });
 
 test("an aborted wait is a timeout", () => {

@@ -1,18 +1,18 @@
+/** Classifies socket, DNS, TLS and HTTP errors as failures of the service or faults of the observer. */
 import { ClusterduckError, messageOf } from "../common/errors.js";
 import type { Observation, Reason } from "../common/model/observation.js";
 
 export type ErrorReason = {
   readonly reason: Reason;
-  /** The raw text, on one line, for people. */
+  /** The original error message, on one line. */
   readonly detail: string;
-  /** The fault is on our side (no descriptors, no permission, unreadable file): it says nothing about the service. */
+  /** A local fault (no file descriptors, no permission, unreadable file), which is no evidence against the service. */
   readonly isObserverFault: boolean;
 };
 
-/** What the errors of sockets, resolver, TLS, HTTP parser and undici mean. */
 const REASON_OF_CODE: Readonly<Record<string, Reason>> = {
   ECONNREFUSED: "refused",
-  // A unix socket that is not there: nobody listens.
+  // The Unix socket does not exist, so the service is not listening.
   ENOENT: "refused",
   ETIMEDOUT: "timedOut",
   ESOCKETTIMEDOUT: "timedOut",
@@ -56,29 +56,25 @@ const REASON_OF_PREFIX: readonly (readonly [prefix: string, reason: Reason])[] =
   ["HPE_", "protocol"],
   ["UND_ERR_", "protocol"],
 ];
-/** The resolver did not answer us: it may know the name well. */
+/** Failures of the resolver itself. The name may well exist. */
 const RESOLVER_CODES: ReadonlySet<string> = new Set(["EAI_AGAIN", "EAI_FAIL", "EAI_MEMORY", "EAI_SYSTEM"]);
 
-/**
- * What an error of a connection says about the service. An error that nobody knows counts as ours:
- * in doubt a node is held, not removed.
- */
+/** An unknown error counts as the observer's fault, so that it never removes a node from rotation. */
 export function reasonOfError(error: unknown): ErrorReason {
-  // Ours: a file of this host that an option names cannot be read, for example.
+  // For example, a local file that an option refers to is unreadable.
   if (error instanceof ClusterduckError) {
     return { reason: "internal", detail: messageOf(error), isObserverFault: true };
   }
   const detail = detailOf(error);
   const reasons = codesOf(error).map(reasonOfCode);
   const known = reasons.filter((entry) => entry !== undefined);
-  // Of several addresses tried, "refused" counts only when all refused: it is the strongest evidence.
+  // "refused" is the strongest evidence, so with several addresses it counts only if all of them refused.
   const chosen = known.find((entry) => entry.reason !== "refused") ?? known[0];
   if (chosen !== undefined) return { ...chosen, detail };
   if (isAbort(error)) return { reason: "timedOut", detail, isObserverFault: false };
   return { reason: "internal", detail, isObserverFault: true };
 }
 
-/** The observation that an error amounts to. */
 export function observationOfError(error: unknown, latencyMs: number): Observation {
   const { reason, detail, isObserverFault } = reasonOfError(error);
   return { outcome: isObserverFault ? "inconclusive" : "failed", reason, detail, latencyMs };
@@ -90,12 +86,12 @@ function reasonOfCode(code: string): Omit<ErrorReason, "detail"> | undefined {
   return reason === undefined ? undefined : { reason, isObserverFault: false };
 }
 
-/** Codes of an error, of the errors it gathers (one per address tried), or else of its causes. */
+/** The codes of an AggregateError's errors (one per address tried), else of the cause, else of the error itself. */
 function codesOf(error: unknown, depth = 0): readonly string[] {
   if (typeof error !== "object" || error === null || depth > 4) return [];
-  const gathered =
+  const innerCodes =
     error instanceof AggregateError ? error.errors.flatMap((inner) => codesOf(inner, depth + 1)) : [];
-  if (gathered.length > 0) return gathered;
+  if (innerCodes.length > 0) return innerCodes;
   const cause = "cause" in error ? codesOf(error.cause, depth + 1) : [];
   if (cause.length > 0) return cause;
   return "code" in error && typeof error.code === "string" ? [error.code] : [];

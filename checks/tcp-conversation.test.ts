@@ -1,29 +1,32 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { tcpOptions } from "../common/config/checks/tcp.js";
-import { stepsOf, unescape } from "./tcp-conversation.js";
+import { tcpStepsOf, unescapeToBytes } from "./tcp-conversation.js";
 import { fc } from "../test/support/properties.js";
 
 function finder(expect: unknown) {
-  const [step] = stepsOf(tcpOptions.parse({ expect }));
+  const [step] = tcpStepsOf(tcpOptions.parse({ expect }));
   if (step?.kind !== "expect") throw new Error("no expect step");
   return step.find;
 }
 
-test("escapes name single bytes, and other text is UTF-8", () => {
-  assert.deepEqual(unescape("é\\r\\n\\t\\0\\x00\\xfF\\\\n"), Buffer.from("c3a90d0a090000ff5c6e", "hex"));
+test("escapes become single bytes, and other text becomes UTF-8", () => {
+  assert.deepEqual(
+    unescapeToBytes("é\\r\\n\\t\\0\\x00\\xfF\\\\n"),
+    Buffer.from("c3a90d0a090000ff5c6e", "hex"),
+  );
 });
 
 test("text without a backslash is sent as it is", () => {
   fc.assert(
     fc.property(fc.string({ unit: "grapheme" }), (text) => {
       fc.pre(!text.includes("\\"));
-      assert.equal(unescape(text).toString("utf8"), text);
+      assert.equal(unescapeToBytes(text).toString("utf8"), text);
     }),
   );
 });
 
-test("an expected text, bytes or pattern is found anywhere, and found is where it ends", () => {
+test("expected text, bytes or a pattern match anywhere, and find returns the end of the match", () => {
   const received = Buffer.from("220 mäil ready\r\n");
 
   assert.equal(finder("mäil")(received), 9);
@@ -33,8 +36,8 @@ test("an expected text, bytes or pattern is found anywhere, and found is where i
   assert.equal(finder({ regex: "^250" })(received), -1);
 });
 
-test("a flow keeps its order, and cannot stand beside send or expect", () => {
-  const steps = stepsOf(
+test("a flow keeps its order and cannot be combined with send or expect", () => {
+  const steps = tcpStepsOf(
     tcpOptions.parse({ flow: [{ expect: "220" }, { send: "QUIT\\r\\n" }, { expect: "221" }] }),
   );
 

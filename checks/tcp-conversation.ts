@@ -2,13 +2,13 @@ import type { Socket } from "node:net";
 import type { TcpAnswer, TcpOptions, TcpPayload } from "../common/config/checks/tcp.js";
 import { Pattern } from "../common/text/pattern.js";
 
-/** One step of a conversation, ready to use. */
+/** One step of the send/expect conversation of a `tcp` check. */
 export type TcpStep =
   | { readonly kind: "send"; readonly bytes: Buffer }
   | {
       readonly kind: "expect";
       readonly text: string;
-      /** Where the match ends in what was received; -1: it is not there (yet). */
+      /** Returns the offset after the match, or -1 if there is no match yet. */
       readonly find: (received: Buffer) => number;
     };
 
@@ -18,13 +18,13 @@ export type ConversationEnd =
   | { readonly kind: "closed"; readonly detail: string }
   | { readonly kind: "error"; readonly error: Error };
 
-/** An answer is looked for in this much, and no more is kept. */
+/** An expected response must match within this many bytes. Further bytes are dropped. */
 const MAX_RECEIVED_BYTES = 64 * 1024;
 const SHOWN_CHARACTERS = 120;
 const ESCAPES: Readonly<Record<string, string>> = { r: "\r", n: "\n", t: "\t", "0": "\0", "\\": "\\" };
 
-/** The conversation that the options describe; empty: only connect. */
-export function stepsOf(options: TcpOptions): readonly TcpStep[] {
+/** The steps that the options describe. Empty if the check only connects. */
+export function tcpStepsOf(options: TcpOptions): readonly TcpStep[] {
   if (options.flow !== undefined) {
     return options.flow.map((step) => ("send" in step ? sendStep(step.send) : expectStep(step.expect)));
   }
@@ -34,8 +34,8 @@ export function stepsOf(options: TcpOptions): readonly TcpStep[] {
   ];
 }
 
-/** Text of the configuration as bytes: UTF-8, and its escapes as the single bytes they name. */
-export function unescape(text: string): Buffer {
+/** Encodes a configured string as UTF-8, and its escapes (`\\r`, `\\xff`) as single bytes. */
+export function unescapeToBytes(text: string): Buffer {
   const parts = text.split(/(\\x[0-9A-Fa-f]{2}|\\[rnt0\\])/);
   return Buffer.concat(
     parts.map((part, index) => {
@@ -46,11 +46,8 @@ export function unescape(text: string): Buffer {
   );
 }
 
-/**
- * Talks on a connected socket until the last step is done. Never rejects; the caller ends the socket, which
- * ends the conversation as "closed".
- */
-export function converse(socket: Socket, steps: readonly TcpStep[]): Promise<ConversationEnd> {
+/** Runs the steps on a connected socket. Never rejects. To abort, the caller destroys the socket. */
+export function runConversation(socket: Socket, steps: readonly TcpStep[]): Promise<ConversationEnd> {
   return new Promise((resolve) => {
     let received = Buffer.alloc(0);
     let next = 0;
@@ -58,9 +55,9 @@ export function converse(socket: Socket, steps: readonly TcpStep[]): Promise<Con
       socket.off("data", onData).off("error", onError).off("close", onClose);
       resolve(end);
     };
-    const waitingFor = (): string => {
+    const describeMismatch = (): string => {
       const step = steps[next];
-      return step?.kind === "expect" ? `expected ${step.text}, received ${show(received)}` : "";
+      return step?.kind === "expect" ? `expected ${step.text}, received ${formatBytes(received)}` : "";
     };
     const advance = (): void => {
       for (let step = steps[next]; step !== undefined; step = steps[++next]) {
@@ -70,7 +67,7 @@ export function converse(socket: Socket, steps: readonly TcpStep[]): Promise<Con
         }
         const end = step.find(received);
         if (end === -1) {
-          if (received.length >= MAX_RECEIVED_BYTES) finish({ kind: "mismatch", detail: waitingFor() });
+          if (received.length >= MAX_RECEIVED_BYTES) finish({ kind: "mismatch", detail: describeMismatch() });
           return;
         }
         received = received.subarray(end);
@@ -83,10 +80,10 @@ export function converse(socket: Socket, steps: readonly TcpStep[]): Promise<Con
     };
     const onError = (error: Error): void => finish({ kind: "error", error });
     const onClose = (): void => {
-      // A service that answered otherwise and hung up did answer.
-      const hasAnswered = received.length > 0;
-      const detail = waitingFor() || "the server closed the connection";
-      finish({ kind: hasAnswered ? "mismatch" : "closed", detail });
+      // An unexpected response followed by a close is a mismatch, not a lost connection.
+      const hasResponded = received.length > 0;
+      const detail = describeMismatch() || "the server closed the connection";
+      finish({ kind: hasResponded ? "mismatch" : "closed", detail });
     };
     socket.on("data", onData).on("error", onError).on("close", onClose);
     advance();
@@ -94,16 +91,23 @@ export function converse(socket: Socket, steps: readonly TcpStep[]): Promise<Con
 }
 
 function sendStep(payload: TcpPayload): TcpStep {
-  return { kind: "send", bytes: typeof payload === "string" ? unescape(payload) : fromHex(payload.hex) };
+  return {
+    kind: "send",
+    bytes: typeof payload === "string" ? unescapeToBytes(payload) : fromHex(payload.hex),
+  };
 }
 
-function expectStep(answer: TcpAnswer): TcpStep {
-  if (typeof answer === "object" && "regex" in answer) {
-    const pattern = new Pattern(answer.regex);
-    return { kind: "expect", text: `/${answer.regex}/`, find: (received) => findPattern(received, pattern) };
+function expectStep(expected: TcpAnswer): TcpStep {
+  if (typeof expected === "object" && "regex" in expected) {
+    const pattern = new Pattern(expected.regex);
+    return {
+      kind: "expect",
+      text: `/${expected.regex}/`,
+      find: (received) => findPattern(received, pattern),
+    };
   }
-  const bytes = typeof answer === "string" ? unescape(answer) : fromHex(answer.hex);
-  const text = typeof answer === "string" ? show(bytes) : `the bytes ${answer.hex}`;
+  const bytes = typeof expected === "string" ? unescapeToBytes(expected) : fromHex(expected.hex);
+  const text = typeof expected === "string" ? formatBytes(bytes) : `the bytes ${expected.hex}`;
   return { kind: "expect", text, find: (received) => findBytes(received, bytes) };
 }
 
@@ -122,7 +126,7 @@ function fromHex(hex: string): Buffer {
   return Buffer.from(hex.replaceAll(/[ :]/g, ""), "hex");
 }
 
-function show(bytes: Buffer): string {
+function formatBytes(bytes: Buffer): string {
   if (bytes.length === 0) return "nothing";
   const text = JSON.stringify(bytes.subarray(0, SHOWN_CHARACTERS).toString("utf8"));
   return bytes.length > SHOWN_CHARACTERS ? `${text}…` : text;

@@ -5,34 +5,39 @@ import { tcpOptions, type TcpOptions } from "../common/config/checks/tcp.js";
 import type { Address } from "../common/model/address.js";
 import type { Observation, Reason } from "../common/model/observation.js";
 import { CertificateCheck } from "./certificate.js";
-import type { Check, CheckContext } from "./check.js";
+import type { HealthCheck, CheckContext } from "./check.js";
 import { parseOptions } from "./parse-options.js";
 import { reasonOfError } from "./socket-errors.js";
-import { converse, stepsOf, type ConversationEnd, type TcpStep } from "./tcp-conversation.js";
+import { runConversation, tcpStepsOf, type ConversationEnd, type TcpStep } from "./tcp-conversation.js";
 import { certificateEnd, loadTls, type TlsMaterial } from "../common/tls/client-options.js";
 
 type Result =
   | { readonly kind: "passed"; readonly certificateEndMs: number | null }
-  | { readonly kind: "failed"; readonly reason: Reason; readonly detail: string; readonly isLoss: boolean }
-  | { readonly kind: "ours"; readonly reason: Reason; readonly detail: string };
+  | {
+      readonly kind: "failed";
+      readonly reason: Reason;
+      readonly detail: string;
+      readonly isConnectionLost: boolean;
+    }
+  | { readonly kind: "observerFault"; readonly reason: Reason; readonly detail: string };
 
 /**
- * Check `tcp`: connects, and with `send` and `expect` or a `flow` talks. Without `expect` it only proves that
- * the kernel takes connections: a hung process passes.
- * @throws ClusterduckError CONFIG_INVALID for options that its schema refuses.
+ * The `tcp` check: connects, and runs `send` and `expect` or a `flow` if configured. Without `expect` it only proves
+ * that the kernel accepts connections, so a hung process passes.
+ * @throws ClusterduckError CONFIG_INVALID for invalid options.
  */
-export function createTcpCheck(context: CheckContext, clock: Clock = systemClock): Check {
+export function createTcpCheck(context: CheckContext, clock: Clock = systemClock): HealthCheck {
   return new TcpCheck(context, clock);
 }
 
-class TcpCheck implements Check {
+class TcpCheck implements HealthCheck {
   readonly #context: CheckContext;
   readonly #clock: Clock;
   readonly #options: TcpOptions;
   readonly #steps: readonly TcpStep[];
   readonly #certificate: CertificateCheck;
   readonly #sockets = new Set<Socket>();
-  /** Kept between runs when the check is persistent, and nobody's while a run uses it. */
+  /** The connection that a persistent check keeps between runs. Null while a run uses it. */
   #idle: Socket | null = null;
   #isClosed = false;
 
@@ -40,18 +45,18 @@ class TcpCheck implements Check {
     this.#context = context;
     this.#clock = clock;
     this.#options = parseOptions(tcpOptions, context.config);
-    this.#steps = stepsOf(this.#options);
+    this.#steps = tcpStepsOf(this.#options);
     this.#certificate = new CertificateCheck(this.#options.certificate_expiry_days, clock);
   }
 
   async run(signal: AbortSignal): Promise<Observation> {
     const startedAtMs = this.#clock.monotonicMs();
     if (this.#certificate.takeReconnect()) this.#takeIdle()?.destroy();
-    const kept = this.#takeIdle();
-    let result = await this.#look(kept, signal);
-    // A kept connection may have been closed behind our back: a new one tells.
-    if (kept !== null && result.kind === "failed" && result.isLoss && !signal.aborted) {
-      result = await this.#look(null, signal);
+    const reused = this.#takeIdle();
+    let result = await this.#attempt(reused, signal);
+    // The server may have closed the reused connection, so retry once on a new one.
+    if (reused !== null && result.kind === "failed" && result.isConnectionLost && !signal.aborted) {
+      result = await this.#attempt(null, signal);
     }
     const observation = toObservation(result, this.#clock.monotonicMs() - startedAtMs);
     return this.#certificate.apply(observation, result.kind === "passed" ? result.certificateEndMs : null);
@@ -63,9 +68,9 @@ class TcpCheck implements Check {
     for (const socket of this.#sockets) socket.destroy();
   }
 
-  /** Never rejects. Uses `kept`, or a connection of its own. */
-  async #look(kept: Socket | null, signal: AbortSignal): Promise<Result> {
-    let socket = kept;
+  /** Uses `reused`, or opens a connection if that is null. Never rejects. */
+  async #attempt(reused: Socket | null, signal: AbortSignal): Promise<Result> {
+    let socket = reused;
     const onAbort = (): void => {
       socket?.destroy();
     };
@@ -76,38 +81,43 @@ class TcpCheck implements Check {
         if (signal.aborted || this.#isClosed) return timedOut("timed out while connecting");
         socket = open(this.#context.reach, tls);
         this.#track(socket);
-        const error = await connected(socket);
+        const error = await waitForConnect(socket);
         if (signal.aborted) return timedOut("timed out while connecting");
-        if (error !== null) return ofError(error);
+        if (error !== null) return resultOfError(error);
       }
-      const end = await converse(socket, this.#steps);
-      if (end.kind !== "done" && signal.aborted) return timedOut(this.#overdue(end));
-      return this.#judge(end, socket);
+      const end = await runConversation(socket, this.#steps);
+      if (end.kind !== "done" && signal.aborted) return timedOut(this.#timeoutDetail(end));
+      return this.#evaluate(end, socket);
     } catch (thrown) {
-      return ofError(thrown);
+      return resultOfError(thrown);
     } finally {
       signal.removeEventListener("abort", onAbort);
     }
   }
 
-  #judge(end: ConversationEnd, socket: Socket): Result {
+  #evaluate(end: ConversationEnd, socket: Socket): Result {
     switch (end.kind) {
       case "done": {
         const certificateEndMs =
           socket instanceof TLSSocket ? certificateEnd(socket.getPeerCertificate()) : null;
-        this.#keepOrEnd(socket);
+        this.#keepOrClose(socket);
         return { kind: "passed", certificateEndMs };
       }
       case "error":
-        return ofError(end.error);
+        return resultOfError(end.error);
       case "closed":
       case "mismatch":
         socket.destroy();
-        return { kind: "failed", reason: end.kind, detail: end.detail, isLoss: end.kind === "closed" };
+        return {
+          kind: "failed",
+          reason: end.kind,
+          detail: end.detail,
+          isConnectionLost: end.kind === "closed",
+        };
     }
   }
 
-  #overdue(end: ConversationEnd): string {
+  #timeoutDetail(end: ConversationEnd): string {
     return "detail" in end ? `${end.detail} before the timeout` : "timed out waiting for a response";
   }
 
@@ -117,14 +127,14 @@ class TcpCheck implements Check {
     return socket;
   }
 
-  /** With overlapping runs one connection is kept. */
-  #keepOrEnd(socket: Socket): void {
+  /** Keeps at most one idle connection, even when runs overlap. */
+  #keepOrClose(socket: Socket): void {
     if (!this.#options.persistent || this.#idle !== null || this.#isClosed || socket.destroyed) {
       socket.destroy();
       return;
     }
     this.#idle = socket;
-    // What arrives unasked must not be taken for the next run's answer.
+    // Discard unsolicited data, which the next run would mistake for its response.
     socket.resume();
   }
 
@@ -141,12 +151,13 @@ class TcpCheck implements Check {
 }
 
 function open(address: Address, tls: TlsMaterial | undefined): Socket {
-  const to = address.kind === "tcp" ? { host: address.host, port: address.port } : { path: address.path };
-  return tls === undefined ? connect(to) : connectTls({ ...to, ...tls });
+  const endpoint =
+    address.kind === "tcp" ? { host: address.host, port: address.port } : { path: address.path };
+  return tls === undefined ? connect(endpoint) : connectTls({ ...endpoint, ...tls });
 }
 
-/** The error that kept the socket from connecting (and securing); null: it has. */
-function connected(socket: Socket): Promise<Error | null> {
+/** Resolves to null after the connect and any TLS handshake, or to the error that prevented them. */
+function waitForConnect(socket: Socket): Promise<Error | null> {
   const event = socket instanceof TLSSocket ? "secureConnect" : "connect";
   return new Promise((resolve) => {
     const finish = (error: Error | null): void => {
@@ -160,14 +171,14 @@ function connected(socket: Socket): Promise<Error | null> {
   });
 }
 
-function ofError(error: unknown): Result {
+function resultOfError(error: unknown): Result {
   const { reason, detail, isObserverFault } = reasonOfError(error);
-  if (isObserverFault) return { kind: "ours", reason, detail };
-  return { kind: "failed", reason, detail, isLoss: reason === "reset" || reason === "closed" };
+  if (isObserverFault) return { kind: "observerFault", reason, detail };
+  return { kind: "failed", reason, detail, isConnectionLost: reason === "reset" || reason === "closed" };
 }
 
 function timedOut(detail: string): Result {
-  return { kind: "failed", reason: "timedOut", detail, isLoss: false };
+  return { kind: "failed", reason: "timedOut", detail, isConnectionLost: false };
 }
 
 function toObservation(result: Result, latencyMs: number): Observation {
@@ -176,7 +187,7 @@ function toObservation(result: Result, latencyMs: number): Observation {
       return { outcome: "passed", latencyMs };
     case "failed":
       return { outcome: "failed", reason: result.reason, detail: result.detail, latencyMs };
-    case "ours":
+    case "observerFault":
       return { outcome: "inconclusive", reason: result.reason, detail: result.detail, latencyMs };
   }
 }

@@ -1,7 +1,7 @@
 /** Answers programs on this host that ask where services are, from what the agent has been told. */
 import { isIP } from "node:net";
 import { isDeepStrictEqual } from "node:util";
-import { Names } from "../../checks/names.js";
+import { DnsCache } from "../../checks/names.js";
 import type { Clock } from "../../common/async/clock.js";
 import { CONFIG_DEFAULTS } from "../../common/config/defaults.js";
 import type { AgentConfig, ListenConfig } from "../../common/config/model.js";
@@ -27,7 +27,7 @@ type Options = {
 /** @throws ClusterduckError LISTEN_FAILED */
 export async function serveDiscovery(options: Options): Promise<readonly { close(): Promise<void> }[]> {
   const { config, services, clock, random, logger } = options;
-  const names = new Names(clock);
+  const names = new DnsCache(clock);
   const ipsOf = (name: string): Promise<readonly string[]> =>
     raceDeadline(clock, NAME_TIMEOUT_MS, names.ipsOf(name), []);
   const served = [

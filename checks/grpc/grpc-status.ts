@@ -1,33 +1,32 @@
+/** Converts the result of a gRPC health call into an observation without its latency. */
 import { status as Status, type ServiceError } from "@grpc/grpc-js";
 import { messageOf } from "../../common/errors.js";
 import type { Observation, Reason } from "../../common/model/observation.js";
 import { HealthCheckResponse_ServingStatus as ServingStatus } from "../../proto/gen/grpc/health/v1/health_pb.js";
 import { reasonOfError } from "../socket-errors.js";
 
-type Judgement = Observation extends infer Case
+type UntimedObservation = Observation extends infer Case
   ? Case extends Observation
     ? Omit<Case, "latencyMs">
     : never
   : never;
 
-/** What an answer of the health service says. */
-export function judgeStatus(found: ServingStatus, service: string): Judgement {
+export function evaluateServingStatus(found: ServingStatus, service: string): UntimedObservation {
   if (found === ServingStatus.SERVING) return { outcome: "passed" };
-  const whose = service === "" ? "the server" : `service "${service}"`;
+  const subject = service === "" ? "the server" : `service "${service}"`;
   const problem =
     found === ServingStatus.SERVICE_UNKNOWN
       ? "is not registered (SERVICE_UNKNOWN)"
       : `reports ${ServingStatus[found]}`;
-  return { outcome: "failed", reason: "notServing", detail: `${whose} ${problem}` };
+  return { outcome: "failed", reason: "notServing", detail: `${subject} ${problem}` };
 }
 
-/** What a failed call says. */
-export function judgeFailure(thrown: unknown, service: string): Judgement {
+export function evaluateCallError(thrown: unknown, service: string): UntimedObservation {
   if (!isServiceError(thrown)) return { outcome: "failed", reason: "protocol", detail: messageOf(thrown) };
   const { details } = thrown;
   switch (thrown.code) {
     case Status.UNAVAILABLE:
-      return judgeUnavailable(details);
+      return evaluateUnavailable(details);
     case Status.NOT_FOUND:
       return {
         outcome: "failed",
@@ -35,7 +34,7 @@ export function judgeFailure(thrown: unknown, service: string): Judgement {
         detail: `service "${service}" is not registered (NOT_FOUND): ${details}`,
       };
     case Status.UNIMPLEMENTED:
-      // It has taken the call and answered: it lives.
+      // The server accepted the call and responded, so it is alive.
       return {
         outcome: "passed",
         warnings: [
@@ -57,8 +56,8 @@ export function judgeFailure(thrown: unknown, service: string): Judgement {
   }
 }
 
-/** grpc-js tells why it has no connection only in words. */
-function judgeUnavailable(details: string): Judgement {
+/** grpc-js reports the cause of a connection failure only in the message text. */
+function evaluateUnavailable(details: string): UntimedObservation {
   const code =
     /\b(?:E[A-Z]{4,}|EAI_[A-Z]+|CERT_[A-Z_]+|UNABLE_TO_[A-Z_]+|ERR_(?:TLS|SSL)_[A-Z_]+|[A-Z_]+_SIGNED_CERT[A-Z_]*)\b/.exec(
       details,
@@ -67,10 +66,10 @@ function judgeUnavailable(details: string): Judgement {
     const { reason, isObserverFault } = reasonOfError(Object.assign(new Error(details), { code }));
     return { outcome: isObserverFault ? "inconclusive" : "failed", reason, detail: details };
   }
-  return { outcome: "failed", reason: reasonInWords(details), detail: details };
+  return { outcome: "failed", reason: reasonOfMessage(details), detail: details };
 }
 
-const WORDS: readonly (readonly [pattern: RegExp, reason: Reason])[] = [
+const REASON_OF_MESSAGE: readonly (readonly [pattern: RegExp, reason: Reason])[] = [
   [/certificate has expired/i, "certificateExpiry"],
   [/certificate|altname|self[- ]signed|\bssl\b|\btls\b/i, "tls"],
   [/name resolution failed/i, "dns"],
@@ -78,9 +77,9 @@ const WORDS: readonly (readonly [pattern: RegExp, reason: Reason])[] = [
   [/connection dropped|connection closed|disconnected|session|goaway|rst_stream|stream/i, "closed"],
 ];
 
-/** Words that nobody knows are the server's own: it runs, but is unavailable. */
-function reasonInWords(details: string): Reason {
-  return WORDS.find(([pattern]) => pattern.test(details))?.[1] ?? "notServing";
+/** An unrecognized message comes from the server itself, which is running but unavailable. */
+function reasonOfMessage(details: string): Reason {
+  return REASON_OF_MESSAGE.find(([pattern]) => pattern.test(details))?.[1] ?? "notServing";
 }
 
 function isServiceError(thrown: unknown): thrown is ServiceError {

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { AnswerReader } from "./answer-reader.js";
+import { HttpResponseParser } from "./answer-reader.js";
 import { HeadersTooLargeError, ProtocolError } from "./http-errors.js";
 import { fc } from "../../test/support/properties.js";
 
@@ -24,7 +24,7 @@ function read(chunks: readonly Buffer[], { method = "GET", isClosed = false } = 
     isReusable: null,
     problem: "",
   };
-  const reader = new AnswerReader(method, {
+  const reader = new HttpResponseParser(method, {
     onHead: ({ status, location }, keepAliveMs) => Object.assign(seen, { status, location, keepAliveMs }),
     onBody: (bytes) => (seen.body += bytes.toString("latin1")),
     onEnd: (isReusable) => (seen.isReusable = isReusable),

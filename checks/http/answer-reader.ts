@@ -2,8 +2,8 @@ import { MAX_HEADER_BYTES } from "./connection.js";
 import type { AnswerHead } from "./exchange.js";
 import { HeadersTooLargeError, ProtocolError } from "./http-errors.js";
 
-export type AnswerEvents = {
-  /** `keepAliveMs`: how long the server keeps the connection when nothing is asked; null: it does not say. */
+export type HttpResponseEvents = {
+  /** `keepAliveMs` is the server's idle timeout from the Keep-Alive header, or null if it sent none. */
   onHead(head: AnswerHead, keepAliveMs: number | null): void;
   onBody(bytes: Buffer): void;
   /** `isReusable`: another request may follow on this connection. */
@@ -12,10 +12,10 @@ export type AnswerEvents = {
 
 type State = "head" | "sized" | "chunkSize" | "chunk" | "chunkEnd" | "trailers" | "untilClose" | "ended";
 
-type Fields = {
+type HeaderFields = {
   length: number | null;
   isChunked: boolean;
-  isKept: boolean;
+  isKeepAlive: boolean;
   location: string | null;
   keepAliveMs: number | null;
   encoding: string;
@@ -25,42 +25,40 @@ type Fields = {
 const LF = 0x0a;
 const CR = 0x0d;
 const STATUS_LINE = /^HTTP\/\d(?:\.(\d))?[ \t]+([1-9]\d\d)(?!\d)/i;
-const FOLD = /\r?\n[ \t]+/g;
-const BEGINNING = "HTTP/";
+const FOLDED_LINE = /\r?\n[ \t]+/g;
+const HTTP_PREFIX = "HTTP/";
 
 /**
- * Reads one answer of HTTP/1.1 (RFC 9112) as it arrives, however it is cut, and keeps no more of it than its
- * headers. It takes what curl or HAProxy take, for users get that answer too: lines that end with LF alone, folded
- * headers, odd status lines. Nothing is forwarded, so nobody can be misled by an answer that two readers
- * take differently.
+ * A streaming parser for one HTTP/1.1 response (RFC 9112). It never buffers the body. It is as lenient as curl and
+ * HAProxy, because real clients accept the same response: bare LF line endings, folded headers, odd status lines.
+ * Nothing is forwarded, so this leniency does not allow response smuggling.
  */
-export class AnswerReader {
-  readonly #events: AnswerEvents;
+export class HttpResponseParser {
+  readonly #events: HttpResponseEvents;
   readonly #hasBody: boolean;
   #state: State = "head";
-  /** The beginning of headers or of a line. */
-  #rest: Buffer | null = null;
-  /** Bytes of the body, or of its present chunk, that are still to come. */
-  #left = 0;
-  #isKept = false;
+  /** Incomplete headers or an incomplete line, kept until more data arrives. */
+  #buffered: Buffer | null = null;
+  /** Bytes still expected of the body or of the current chunk. */
+  #remainingBytes = 0;
+  #isKeepAlive = false;
 
-  /** `method`: that of the request; an answer to HEAD has no body. */
-  constructor(method: string, events: AnswerEvents) {
+  /** `method` is the request's method. A response to HEAD has no body. */
+  constructor(method: string, events: HttpResponseEvents) {
     this.#hasBody = method !== "HEAD";
     this.#events = events;
   }
 
-  /** Something of the answer has come. */
-  get hasBegun(): boolean {
-    return this.#state !== "head" || this.#rest !== null;
+  get hasStarted(): boolean {
+    return this.#state !== "head" || this.#buffered !== null;
   }
 
-  /** @throws ProtocolError or HeadersTooLargeError; nothing may be read after that. */
+  /** @throws ProtocolError or HeadersTooLargeError. The parser is unusable after that. */
   push(received: Buffer): void {
     let bytes = received;
-    if (this.#rest !== null) {
-      bytes = Buffer.concat([this.#rest, received]);
-      this.#rest = null;
+    if (this.#buffered !== null) {
+      bytes = Buffer.concat([this.#buffered, received]);
+      this.#buffered = null;
     }
     let at = 0;
     while (at !== -1 && at < bytes.length) {
@@ -69,20 +67,20 @@ export class AnswerReader {
     }
   }
 
-  /** The server has closed the connection. True: that was the end of the answer. @throws ProtocolError */
+  /** Call when the server closes the connection. Returns whether the response is complete. @throws ProtocolError */
   close(): boolean {
-    const rest = this.#rest;
-    // Some end their headers with the connection, for want of an empty line.
-    if (this.#state === "head" && rest?.at(-1) === LF) {
-      this.#rest = null;
-      this.#takeHead(rest.toString("latin1"));
+    const buffered = this.#buffered;
+    // Some servers close the connection without sending the empty line after the headers.
+    if (this.#state === "head" && buffered?.at(-1) === LF) {
+      this.#buffered = null;
+      this.#parseHead(buffered.toString("latin1"));
     }
     if (this.#state !== "untilClose") return this.#state === "ended";
     this.#end(false);
     return true;
   }
 
-  /** Where reading goes on; -1: more has to come first. */
+  /** Returns the offset at which to continue, or -1 if more data is needed. */
   #read(bytes: Buffer, at: number): number {
     switch (this.#state) {
       case "head":
@@ -101,78 +99,78 @@ export class AnswerReader {
   }
 
   #readHead(bytes: Buffer, from: number): number {
-    // Some servers count the line end after the last body short.
+    // Some servers send a line ending after the previous body that Content-Length did not count.
     let at = from;
     while (bytes[at] === CR || bytes[at] === LF) at++;
     if (at === bytes.length) return at;
     const end = endOfHead(bytes, at);
     if (end === -1 || end - at > MAX_HEADER_BYTES) {
-      const known = bytes.toString("latin1", at, at + BEGINNING.length).toUpperCase();
-      if (!BEGINNING.startsWith(known)) throw notHttp(bytes, at);
-      return this.#keep(bytes, at);
+      const known = bytes.toString("latin1", at, at + HTTP_PREFIX.length).toUpperCase();
+      if (!HTTP_PREFIX.startsWith(known)) throw notHttp(bytes, at);
+      return this.#bufferRest(bytes, at);
     }
-    this.#takeHead(bytes.toString("latin1", at, end));
+    this.#parseHead(bytes.toString("latin1", at, end));
     return end;
   }
 
-  #takeHead(text: string): void {
-    const [statusLine = "", ...lines] = text.trimEnd().replaceAll(FOLD, " ").split("\n");
+  #parseHead(text: string): void {
+    const [statusLine = "", ...lines] = text.trimEnd().replaceAll(FOLDED_LINE, " ").split("\n");
     const match = STATUS_LINE.exec(statusLine);
     if (match === null)
       throw new ProtocolError(`invalid HTTP status line: ${JSON.stringify(statusLine.slice(0, 60))}`);
     const status = Number(match[2]);
     if (status === 101) throw new ProtocolError("unexpected status 101 (Switching Protocols)");
     const fields = fieldsOf(lines, match[1] !== "0");
-    // Interim answers precede the final one.
+    // Skip interim (1xx) responses.
     if (status < 200) return;
-    this.#isKept = fields.isKept;
+    this.#isKeepAlive = fields.isKeepAlive;
     const { location, encoding, contentType } = fields;
     const isSized = fields.length !== null && !fields.isChunked;
     this.#events.onHead({ status, location, encoding, contentType, isSized }, fields.keepAliveMs);
-    if (!this.#hasBody || status === 204 || status === 304) this.#end(this.#isKept);
+    if (!this.#hasBody || status === 204 || status === 304) this.#end(this.#isKeepAlive);
     else if (fields.isChunked) this.#state = "chunkSize";
     else if (fields.length === null) this.#state = "untilClose";
-    else if (fields.length === 0) this.#end(this.#isKept);
+    else if (fields.length === 0) this.#end(this.#isKeepAlive);
     else {
       this.#state = "sized";
-      this.#left = fields.length;
+      this.#remainingBytes = fields.length;
     }
   }
 
   #readSized(bytes: Buffer, at: number): number {
-    const end = at + Math.min(this.#left, bytes.length - at);
-    this.#left -= end - at;
+    const end = at + Math.min(this.#remainingBytes, bytes.length - at);
+    this.#remainingBytes -= end - at;
     this.#events.onBody(bytes.subarray(at, end));
-    if (this.#left === 0 && this.#state === "chunk") this.#state = "chunkEnd";
-    else if (this.#left === 0) this.#end(this.#isKept);
+    if (this.#remainingBytes === 0 && this.#state === "chunk") this.#state = "chunkEnd";
+    else if (this.#remainingBytes === 0) this.#end(this.#isKeepAlive);
     return end;
   }
 
   #readLine(bytes: Buffer, at: number): number {
     const end = bytes.indexOf(LF, at);
-    if (end === -1) return this.#keep(bytes, at);
+    if (end === -1) return this.#bufferRest(bytes, at);
     const line = bytes.toString("latin1", at, bytes[end - 1] === CR && end > at ? end - 1 : end);
-    if (this.#state === "chunkSize") this.#takeChunkSize(line);
-    else if (this.#state === "chunkEnd") this.#takeChunkEnd(line);
-    else if (line === "") this.#end(this.#isKept);
+    if (this.#state === "chunkSize") this.#parseChunkSize(line);
+    else if (this.#state === "chunkEnd") this.#parseChunkEnd(line);
+    else if (line === "") this.#end(this.#isKeepAlive);
     return end + 1;
   }
 
-  #takeChunkSize(line: string): void {
+  #parseChunkSize(line: string): void {
     const size = /^0*([0-9A-Fa-f]{1,12})[ \t]*(?:;|$)/.exec(line)?.[1];
     if (size === undefined) throw badChunk(line);
-    this.#left = Number.parseInt(size, 16);
-    this.#state = this.#left === 0 ? "trailers" : "chunk";
+    this.#remainingBytes = Number.parseInt(size, 16);
+    this.#state = this.#remainingBytes === 0 ? "trailers" : "chunk";
   }
 
-  #takeChunkEnd(line: string): void {
+  #parseChunkEnd(line: string): void {
     if (line !== "") throw badChunk(line);
     this.#state = "chunkSize";
   }
 
-  #keep(bytes: Buffer, at: number): -1 {
+  #bufferRest(bytes: Buffer, at: number): -1 {
     if (bytes.length - at > MAX_HEADER_BYTES) throw new HeadersTooLargeError(MAX_HEADER_BYTES);
-    this.#rest = Buffer.from(bytes.subarray(at));
+    this.#buffered = Buffer.from(bytes.subarray(at));
     return -1;
   }
 
@@ -182,7 +180,7 @@ export class AnswerReader {
   }
 }
 
-/** Behind the empty line that ends the headers; -1: it has not come. */
+/** The offset after the empty line that ends the headers, or -1 if it has not arrived. */
 function endOfHead(bytes: Buffer, from: number): number {
   for (let at = bytes.indexOf(LF, from); at !== -1; at = bytes.indexOf(LF, at + 1)) {
     if (bytes[at + 1] === LF) return at + 2;
@@ -191,11 +189,11 @@ function endOfHead(bytes: Buffer, from: number): number {
   return -1;
 }
 
-function fieldsOf(lines: readonly string[], isHttp11: boolean): Fields {
-  const fields: Fields = {
+function fieldsOf(lines: readonly string[], isHttp11: boolean): HeaderFields {
+  const fields: HeaderFields = {
     length: null,
     isChunked: false,
-    isKept: isHttp11,
+    isKeepAlive: isHttp11,
     location: null,
     keepAliveMs: null,
     encoding: "",
@@ -204,15 +202,15 @@ function fieldsOf(lines: readonly string[], isHttp11: boolean): Fields {
   for (const line of lines) {
     const colon = line.indexOf(":");
     if (colon === -1) throw new ProtocolError(`invalid HTTP header: ${JSON.stringify(line.slice(0, 60))}`);
-    takeField(fields, line.slice(0, colon).trimEnd().toLowerCase(), line.slice(colon + 1).trim());
+    applyHeader(fields, line.slice(0, colon).trimEnd().toLowerCase(), line.slice(colon + 1).trim());
   }
   return fields;
 }
 
-function takeField(fields: Fields, name: string, value: string): void {
+function applyHeader(fields: HeaderFields, name: string, value: string): void {
   switch (name) {
     case "content-length":
-      for (const part of value.split(",")) fields.length = lengthOf(part, fields.length);
+      for (const part of value.split(",")) fields.length = parseContentLength(part, fields.length);
       return;
     case "transfer-encoding":
       for (const coding of value.toLowerCase().split(/[\s,]+/)) {
@@ -221,15 +219,15 @@ function takeField(fields: Fields, name: string, value: string): void {
       }
       return;
     case "content-encoding":
-      // Applied before those of the transfer, whichever header comes first.
+      // The server applies content codings before transfer codings, whichever header comes first.
       fields.encoding = `${value},${fields.encoding}`;
       return;
     case "content-type":
       fields.contentType = value;
       return;
     case "connection":
-      if (/(?:^|[\s,])close(?:$|[\s,])/i.test(value)) fields.isKept = false;
-      else if (/(?:^|[\s,])keep-alive(?:$|[\s,])/i.test(value)) fields.isKept = true;
+      if (/(?:^|[\s,])close(?:$|[\s,])/i.test(value)) fields.isKeepAlive = false;
+      else if (/(?:^|[\s,])keep-alive(?:$|[\s,])/i.test(value)) fields.isKeepAlive = true;
       return;
     case "keep-alive": {
       const seconds = /(?:^|[\s,;])timeout=(\d{1,9})/i.exec(value)?.[1];
@@ -241,8 +239,8 @@ function takeField(fields: Fields, name: string, value: string): void {
   }
 }
 
-/** Said twice is no harm; two lengths are. */
-function lengthOf(text: string, known: number | null): number {
+/** A repeated Content-Length is accepted only if the values are equal. */
+function parseContentLength(text: string, known: number | null): number {
   const length = Number(/^\s*\+?(\d+)/.exec(text)?.[1] ?? Number.NaN);
   if (!Number.isSafeInteger(length) || (known !== null && known !== length))
     throw new ProtocolError(

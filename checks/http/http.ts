@@ -5,7 +5,7 @@ import type { Clock } from "../../common/async/clock.js";
 import { nodeKey } from "../../common/model/node.js";
 import type { Facts, Observation } from "../../common/model/observation.js";
 import { counted } from "../../common/text/plural.js";
-import type { Check, CheckContext } from "../check.js";
+import type { HealthCheck, CheckContext } from "../check.js";
 import { CertificateCheck } from "../certificate.js";
 import { parseOptions } from "../parse-options.js";
 import { createAuthorization } from "./authorization.js";
@@ -28,11 +28,11 @@ import type { Target } from "./target.js";
  * tried beside it (fresh-look.ts).
  * @throws ClusterduckError CONFIG_INVALID
  */
-export function createHttpCheck(context: CheckContext, clock: Clock = systemClock): Check {
+export function createHttpCheck(context: CheckContext, clock: Clock = systemClock): HealthCheck {
   return new HttpCheck(context, parseOptions(httpOptions, context.config), clock);
 }
 
-class HttpCheck implements Check {
+class HttpCheck implements HealthCheck {
   readonly #options: HttpOptions;
   readonly #clock: Clock;
   readonly #timeoutMs: number;

@@ -1,6 +1,6 @@
 import type { Socket } from "node:net";
 import { abortHandlerOf } from "../abort-handler.js";
-import { AnswerReader } from "./answer-reader.js";
+import { HttpResponseParser } from "./answer-reader.js";
 import { ANNOUNCED_MARGIN_MS } from "./connection.js";
 import type { ConnectionOptions, HttpConnection, HttpRequest } from "./connection.js";
 import { ExchangeState } from "./exchange.js";
@@ -8,7 +8,11 @@ import type { BodyLimits, Exchange } from "./exchange.js";
 import { codeOf, PeerClosedError } from "./http-errors.js";
 
 /** A request whose answer is awaited. */
-type Look = { readonly request: HttpRequest; readonly state: ExchangeState; readonly reader: AnswerReader };
+type Look = {
+  readonly request: HttpRequest;
+  readonly state: ExchangeState;
+  readonly reader: HttpResponseParser;
+};
 
 /** HTTP/1.1 as thin as a check needs it: one request at a time, no queue, no pool, no retry. */
 export class Http1Connection implements HttpConnection {
@@ -61,11 +65,11 @@ export class Http1Connection implements HttpConnection {
     this.isClosed = true;
     this.#connecting?.abort(checkClosed());
     this.#drop();
-    this.#look?.state.break(checkClosed(), this.#look.reader.hasBegun);
+    this.#look?.state.break(checkClosed(), this.#look.reader.hasStarted);
   }
 
   #ask(request: HttpRequest, state: ExchangeState): void {
-    const reader = new AnswerReader(request.method, {
+    const reader = new HttpResponseParser(request.method, {
       onHead: (head, keepAliveMs) => {
         this.#keptUntilMs = keepAliveMs === null ? null : this.#options.clock.monotonicMs() + keepAliveMs;
         state.begin(head);
@@ -139,7 +143,7 @@ export class Http1Connection implements HttpConnection {
     try {
       // Servers that never read the question, such as scripts of inetd, end their answer with a reset.
       if ((error === null || codeOf(error) === "ECONNRESET") && look.reader.close()) return;
-      look.state.break(error ?? new PeerClosedError(), look.reader.hasBegun);
+      look.state.break(error ?? new PeerClosedError(), look.reader.hasStarted);
     } catch (thrown) {
       look.state.break(thrown, true);
     }

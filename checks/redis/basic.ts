@@ -5,7 +5,7 @@ import {
   type BasicOptions,
   type ReplyType,
 } from "../../common/config/checks/basic.js";
-import type { Check, CheckContext } from "../check.js";
+import type { HealthCheck, CheckContext } from "../check.js";
 import { parseOptions } from "../parse-options.js";
 import type { RedisConnection } from "../../redis/resp/connection.js";
 import { encodeRequest } from "../../redis/resp/encode-command.js";
@@ -33,7 +33,7 @@ const SHOWN_CHARACTERS = 120;
  * Redis check `basic`: commands that all must succeed. They are sent in one go and answered in order.
  * @throws ClusterduckError CONFIG_INVALID for options that its schema refuses.
  */
-export function createBasicCheck(context: CheckContext, clock: Clock = systemClock): Check {
+export function createBasicCheck(context: CheckContext, clock: Clock = systemClock): HealthCheck {
   const options = parseOptions(basicOptions, context.config);
   const steps = options.commands.map(toStep);
   const session = new RedisSession(context, options, clock);

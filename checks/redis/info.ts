@@ -1,6 +1,6 @@
 import { systemClock, type Clock } from "../../common/async/clock.js";
 import { infoOptions, type InfoOptions } from "../../common/config/checks/info.js";
-import type { Check, CheckContext } from "../check.js";
+import type { HealthCheck, CheckContext } from "../check.js";
 import { parseOptions } from "../parse-options.js";
 import { ConnectionError } from "../../redis/resp/connection-error.js";
 import type { RedisConnection } from "../../redis/resp/connection.js";
@@ -24,7 +24,7 @@ const LONG_LAG_MS = 60_000;
  * Redis check `info`: PING, ROLE and INFO on a persistent connection, and an opt-in canary write.
  * @throws ClusterduckError CONFIG_INVALID for options that its schema refuses.
  */
-export function createInfoCheck(context: CheckContext, clock: Clock = systemClock): Check {
+export function createInfoCheck(context: CheckContext, clock: Clock = systemClock): HealthCheck {
   const options = parseOptions(infoOptions, context.config);
   const session = new RedisSession(context, options, clock);
   const roundTrips = new RoundTrips();

@@ -2,7 +2,7 @@ import type { Clock } from "../../common/async/clock.js";
 import type { CheckConfig } from "../../common/config/model.js";
 import { Deadline, stalledMs, type DeadlineTimers } from "../../common/async/deadline.js";
 import type { Observation } from "../../common/model/observation.js";
-import type { Check } from "../check.js";
+import type { HealthCheck } from "../check.js";
 import { brokenCheck, markSlow, Run, timedOut, type RunOwner } from "./run.js";
 import { outcomeClass } from "./streak.js";
 import { looksAtOnce, overdueAfterMs } from "./watch-rules.js";
@@ -26,7 +26,7 @@ export interface RunListener {
   onConnectionLost(): void;
 }
 
-export type CheckFactory = (onConnectionLost: () => void) => Check;
+export type CheckFactory = (onConnectionLost: () => void) => HealthCheck;
 
 /** Weight of a new latency in the moving average. */
 const LATENCY_WEIGHT = 0.2;
@@ -41,7 +41,7 @@ export class CheckRunner implements RunOwner {
   readonly #host: RunnerHost;
   readonly #listener: RunListener;
   readonly #createCheck: CheckFactory;
-  #check: Check | null = null;
+  #check: HealthCheck | null = null;
   /** In flight, oldest first. */
   readonly #runs: Run[] = [];
   /** A run that finished in time. The next start reuses it. */
@@ -164,7 +164,7 @@ export class CheckRunner implements RunOwner {
     else this.#listener.onObservation(observation, nowMs);
   }
 
-  #openCheck(nowMs: number): Check | null {
+  #openCheck(nowMs: number): HealthCheck | null {
     try {
       this.#check ??= this.#createCheck(() => this.#listener.onConnectionLost());
     } catch (thrown) {

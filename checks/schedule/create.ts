@@ -6,7 +6,7 @@ import type { Address } from "../../common/model/address.js";
 import { nodeKey } from "../../common/model/node.js";
 import type { Observation, ObservationReport } from "../../common/model/observation.js";
 import type { Random } from "../../common/async/random.js";
-import type { Check, CheckContext } from "../check.js";
+import type { HealthCheck, CheckContext } from "../check.js";
 import type { Schedule, ScheduledNode, ScheduleStats, SelfDoubt } from "../schedule.js";
 import { spreadMs } from "./cadence.js";
 import { RecentHistogram } from "./histogram.js";
@@ -25,7 +25,7 @@ import { TimingWheel, wheelEntry } from "./wheel.js";
 export type ScheduleOptions = {
   readonly clock: Clock;
   readonly random: Random;
-  readonly createCheck: (context: CheckContext) => Check;
+  readonly createCheck: (context: CheckContext) => HealthCheck;
   /** Commands that this process's own configuration allows to `exec` checks. */
   readonly execChecks: Readonly<Record<string, ExecCommandConfig>>;
   /** Modules that it names for `module` checks, with their paths. Left out: none. */
@@ -202,7 +202,7 @@ class WheelSchedule implements Schedule {
     watch.close();
   }
 
-  #makeCheck(node: ScheduledNode, config: CheckConfig, onConnectionLost: () => void): Check {
+  #makeCheck(node: ScheduledNode, config: CheckConfig, onConnectionLost: () => void): HealthCheck {
     const address = parseAddress(node.node.addr);
     return this.#options.createCheck({
       node: node.node,

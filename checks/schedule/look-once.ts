@@ -1,18 +1,18 @@
 import type { Clock } from "../../common/async/clock.js";
 import type { Observation } from "../../common/model/observation.js";
-import type { Check } from "../check.js";
+import type { HealthCheck } from "../check.js";
 import { brokenCheck, markSlow, Run, timedOut } from "./run.js";
 
 export type LookOnceOptions = {
   readonly clock: Clock;
   readonly afterReads: (callback: () => void) => void;
   readonly timeoutMs: number;
-  readonly openCheck: () => Check;
+  readonly openCheck: () => HealthCheck;
 };
 
 /** One look on a connection of its own, which ends with it. Never rejects: a check that cannot run says so. */
 export async function lookOnce(options: LookOnceOptions): Promise<Observation> {
-  let check: Check;
+  let check: HealthCheck;
   try {
     check = options.openCheck();
   } catch (thrown) {
@@ -25,7 +25,7 @@ export async function lookOnce(options: LookOnceOptions): Promise<Observation> {
   }
 }
 
-function look(check: Check, { clock, afterReads, timeoutMs }: LookOnceOptions): Promise<Observation> {
+function look(check: HealthCheck, { clock, afterReads, timeoutMs }: LookOnceOptions): Promise<Observation> {
   return new Promise((resolve) => {
     const startedMs = clock.monotonicMs();
     const finish = (run: Run, observation: Observation): void => {

@@ -1,4 +1,4 @@
-import type { Check } from "../check.js";
+import type { HealthCheck } from "../check.js";
 import type { Deadline } from "../../common/async/deadline.js";
 import { messageOf } from "../../common/errors.js";
 import type { Observation } from "../../common/model/observation.js";
@@ -39,7 +39,7 @@ export class Run {
     this.entry = wheelEntry(() => this.owner.onDue(this));
   }
 
-  start(check: Check): void {
+  start(check: HealthCheck): void {
     try {
       check.run(this.#controller.signal).then(this.#onSettled, this.#onThrown);
     } catch (thrown) {

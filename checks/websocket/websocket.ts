@@ -4,7 +4,7 @@ import { websocketOptions } from "../../common/config/checks/websocket.js";
 import type { WebsocketOptions } from "../../common/config/checks/websocket.js";
 import { messageOf } from "../../common/errors.js";
 import type { Observation } from "../../common/model/observation.js";
-import type { Check, CheckContext } from "../check.js";
+import type { HealthCheck, CheckContext } from "../check.js";
 import { CertificateCheck } from "../certificate.js";
 import { createAuthorization } from "../http/authorization.js";
 import type { Authorization } from "../http/authorization.js";
@@ -25,11 +25,11 @@ const IDLE_MAX = 2;
  * on one that stays open.
  * @throws ClusterduckError CONFIG_INVALID
  */
-export function createWebsocketCheck(context: CheckContext, clock: Clock = systemClock): Check {
+export function createWebsocketCheck(context: CheckContext, clock: Clock = systemClock): HealthCheck {
   return new WebsocketCheck(context, parseOptions(websocketOptions, context.config), clock);
 }
 
-class WebsocketCheck implements Check {
+class WebsocketCheck implements HealthCheck {
   readonly #options: WebsocketOptions;
   readonly #clock: Clock;
   readonly #certificate: CertificateCheck;

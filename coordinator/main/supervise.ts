@@ -1,6 +1,6 @@
 import { join } from "node:path";
 import { createAppliers } from "../../appliers/registry.js";
-import { createCheck } from "../../checks/registry.js";
+import { createHealthCheck } from "../../checks/registry.js";
 import type { Schedule } from "../../checks/schedule.js";
 import { createSchedule } from "../../checks/schedule/create.js";
 import { startDecisionLoop } from "../decide/loop/decision-loop.js";
@@ -77,7 +77,7 @@ export function startSupervision(parts: SupervisionParts, closers: Closers): Sup
   const schedule = createSchedule({
     clock: options.clock,
     random,
-    createCheck,
+    createCheck: createHealthCheck,
     execChecks: agentConfig.execChecks,
     extensions: agentConfig.extensions,
     onReports: (reports) => decisions?.ownReports(reports),

@@ -11,7 +11,7 @@ import { createServer as createTlsServer } from "node:tls";
 import { Server, ServerCredentials } from "@grpc/grpc-js";
 import { HealthImplementation } from "grpc-health-check";
 import { WebSocketServer } from "ws";
-import type { Check, CheckContext } from "../../checks/check.js";
+import type { HealthCheck, CheckContext } from "../../checks/check.js";
 import { createGrpcCheck } from "../../checks/grpc.js";
 import { createHttpCheck } from "../../checks/http/http.js";
 import { createBasicCheck } from "../../checks/redis/basic.js";
@@ -38,7 +38,7 @@ const verified = { ca_file: authority.caFile };
 
 type Case = readonly [
   type: CheckType,
-  create: (context: CheckContext, clock: Clock) => Check,
+  create: (context: CheckContext, clock: Clock) => HealthCheck,
   startBackend: (t: TestContext) => Promise<number>,
   options: JsonObject,
 ];

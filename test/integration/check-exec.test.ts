@@ -4,7 +4,7 @@ import { readFile } from "node:fs/promises";
 import { join } from "node:path";
 import { test, type TestContext } from "node:test";
 import { setTimeout as delay } from "node:timers/promises";
-import type { Check } from "../../checks/check.js";
+import type { HealthCheck } from "../../checks/check.js";
 import { createExecCheck } from "../../checks/exec.js";
 import { afterPendingInput } from "../../common/async/deadline.js";
 import type { Observation } from "../../common/model/observation.js";
@@ -16,7 +16,7 @@ function script(
   t: TestContext,
   text: string,
   extra: { user?: string; cwd?: string; env?: Record<string, string> } = {},
-): Check {
+): HealthCheck {
   return command(t, ["/bin/sh", "-c", text], extra);
 }
 

@@ -4,7 +4,7 @@ import { test, type TestContext } from "node:test";
 import { setTimeout as delay } from "node:timers/promises";
 import { Server, ServerCredentials, type ServerUnaryCall, type sendUnaryData } from "@grpc/grpc-js";
 import { HealthImplementation } from "grpc-health-check";
-import type { Check } from "../../checks/check.js";
+import type { HealthCheck } from "../../checks/check.js";
 import { createGrpcCheck } from "../../checks/grpc.js";
 import type { JsonObject } from "../../common/config/model.js";
 import { parseAddress } from "../../common/model/address.js";
@@ -18,7 +18,12 @@ import { freePort } from "../support/free-port.js";
 /** Long enough for a responsive server on a busy machine. */
 const TIMEOUT_MS = 2_000;
 
-function check(t: TestContext, port: number, options: JsonObject = {}, onConnectionLost?: () => void): Check {
+function check(
+  t: TestContext,
+  port: number,
+  options: JsonObject = {},
+  onConnectionLost?: () => void,
+): HealthCheck {
   return makeCheck(t, createGrpcCheck, {
     type: "grpc",
     address: parseAddress(`127.0.0.1:${port}`),
@@ -28,7 +33,7 @@ function check(t: TestContext, port: number, options: JsonObject = {}, onConnect
   });
 }
 
-const run = (checker: Check): Promise<Observation> => runOnce(checker, TIMEOUT_MS);
+const run = (checker: HealthCheck): Promise<Observation> => runOnce(checker, TIMEOUT_MS);
 
 type Serving = { readonly port: number; readonly health: HealthImplementation; readonly server: Server };
 

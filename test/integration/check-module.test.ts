@@ -3,7 +3,7 @@ import { writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { test } from "node:test";
 import type { TestContext } from "node:test";
-import type { Check } from "../../checks/check.js";
+import type { HealthCheck } from "../../checks/check.js";
 import { createModuleCheck } from "../../checks/module.js";
 import type { JsonObject } from "../../common/config/model.js";
 import type { Observation } from "../../common/model/observation.js";
@@ -32,7 +32,7 @@ export const check = {
 async function startCheckModule(t: TestContext) {
   const path = join(await temporaryFolder(t, "duck-check-"), "look.mjs");
   await writeFile(path, MODULE);
-  const checkOf = (port: number, timeoutMs?: number, options: JsonObject = {}): Check => {
+  const checkOf = (port: number, timeoutMs?: number, options: JsonObject = {}): HealthCheck => {
     const address = { kind: "tcp", host: "10.0.0.1", port } as const;
     const context = checkContext({
       type: "module",

@@ -6,7 +6,7 @@ import { join } from "node:path";
 import { test, type TestContext } from "node:test";
 import { setTimeout as delay } from "node:timers/promises";
 import { Redis } from "ioredis";
-import type { Check } from "../../checks/check.js";
+import type { HealthCheck } from "../../checks/check.js";
 import { createBasicCheck } from "../../checks/redis/basic.js";
 import { FRESH_EVERY_RUNS } from "../../checks/redis/fresh-probe.js";
 import { createInfoCheck } from "../../checks/redis/info.js";
@@ -61,7 +61,7 @@ function check(
 }
 
 /** @param limitMs For a run that is expected to time out, and whose latency is compared with the limit. */
-function run(checker: Check, limitMs?: number): Promise<Observation> {
+function run(checker: HealthCheck, limitMs?: number): Promise<Observation> {
   if (limitMs !== undefined) return checker.run(AbortSignal.timeout(limitMs));
   return withDeadline(systemClock, TIMEOUT_MS, (signal) => checker.run(signal));
 }

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { createServer as createTlsServer } from "node:tls";
 import { test, type TestContext } from "node:test";
-import type { Check } from "../../checks/check.js";
+import type { HealthCheck } from "../../checks/check.js";
 import { createTcpCheck } from "../../checks/tcp.js";
 import type { JsonObject } from "../../common/config/model.js";
 import { parseAddress } from "../../common/model/address.js";
@@ -16,7 +16,12 @@ import { until } from "../support/until.js";
 /** Long enough for a responsive server on a busy machine. */
 const TIMEOUT_MS = 2_000;
 
-function check(t: TestContext, addr: string, options: JsonObject, onConnectionLost?: () => void): Check {
+function check(
+  t: TestContext,
+  addr: string,
+  options: JsonObject,
+  onConnectionLost?: () => void,
+): HealthCheck {
   return makeCheck(t, createTcpCheck, {
     type: "tcp",
     address: parseAddress(addr),
@@ -26,7 +31,7 @@ function check(t: TestContext, addr: string, options: JsonObject, onConnectionLo
   });
 }
 
-const run = (checker: Check) => runOnce(checker, TIMEOUT_MS);
+const run = (checker: HealthCheck) => runOnce(checker, TIMEOUT_MS);
 
 async function fake(
   t: TestContext,

@@ -11,7 +11,7 @@ import { join } from "node:path";
 import { after, test } from "node:test";
 import type { TestContext } from "node:test";
 import { createHttpCheck } from "../../checks/http/http.js";
-import type { Check } from "../../checks/check.js";
+import type { HealthCheck } from "../../checks/check.js";
 import type { JsonObject } from "../../common/config/model.js";
 import type { Address } from "../../common/model/address.js";
 import { atEnd, temporaryFolder } from "../support/at-end.js";
@@ -48,7 +48,7 @@ function makeCheck(
   address: Address,
   options: JsonObject = {},
   extra: { readonly timeoutMs?: number; readonly onConnectionLost?: () => void } = {},
-): Check {
+): HealthCheck {
   return checkMade(context, createHttpCheck, {
     type: "http",
     address,

@@ -11,7 +11,7 @@ import { test, type TestContext } from "node:test";
 import { gzipSync } from "node:zlib";
 import { Server, ServerCredentials } from "@grpc/grpc-js";
 import { Redis } from "ioredis";
-import { createCheck } from "../../checks/registry.js";
+import { createHealthCheck } from "../../checks/registry.js";
 import type { CheckType, JsonObject } from "../../common/config/model.js";
 import { parseAddress } from "../../common/model/address.js";
 import { NodeState } from "../../proto/gen/clusterduck/v1/model_pb.js";
@@ -176,7 +176,7 @@ for (const [name, situation] of Object.entries(SITUATIONS)) {
   test(`no false alarm: ${name}`, async (t) => {
     const { type, options = {}, timeoutMs, word } = situation;
     const address = parseAddress(await serve(t, situation));
-    const check = makeCheck(t, createCheck, { type, options, address });
+    const check = makeCheck(t, createHealthCheck, { type, options, address });
 
     for (let run = 0; run < 3; run++) {
       const seen = await runOnce(check, timeoutMs);
@@ -245,7 +245,7 @@ test("grpc-ecosystem/grpc-health-probe 2, hashicorp/consul 3959: a server withou
     );
   });
   atEnd(t, () => server.forceShutdown());
-  const check = makeCheck(t, createCheck, {
+  const check = makeCheck(t, createHealthCheck, {
     type: "grpc",
     options: {},
     address: parseAddress(`127.0.0.1:${port}`),

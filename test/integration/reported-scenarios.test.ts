@@ -15,7 +15,7 @@ import { test } from "node:test";
 import { Redis } from "ioredis";
 
 import { createHaproxyApplier } from "../../appliers/haproxy/applier.js";
-import { createCheck } from "../../checks/registry.js";
+import { createHealthCheck } from "../../checks/registry.js";
 import { systemClock } from "../../common/async/clock.js";
 import { parseAddress } from "../../common/model/address.js";
 import { atEnd, temporaryFolder } from "../support/at-end.js";
@@ -188,7 +188,11 @@ test("telekom/gateway-jumper 131: a hardened Redis that denies INFO and ROLE sti
   const server = await startRedis({ config: { user: "default on nopass ~* &* +@all -@dangerous" } });
   atEnd(t, () => server.stop());
   const address = parseAddress(server.addr);
-  const check = makeCheck(t, createCheck, { type: "info", options: { require_role: "primary" }, address });
+  const check = makeCheck(t, createHealthCheck, {
+    type: "info",
+    options: { require_role: "primary" },
+    address,
+  });
 
   const seen = await runOnce(check);
 
@@ -220,7 +224,7 @@ test("home-assistant/core 149494: a device that serves one client at a time is f
   atEnd(t, () => device.stop());
   const options = { send: { hex: "0001" }, expect: "reading" };
   const address = parseAddress(device.addr);
-  const check = makeCheck(t, createCheck, { type: "tcp", options, address });
+  const check = makeCheck(t, createHealthCheck, { type: "tcp", options, address });
 
   for (let run = 0; run < 3; run++) {
     assert.equal(summary(await runOnce(check)), "passed");
@@ -243,7 +247,7 @@ test("yaoweibin/nginx_upstream_check_module 171: the check lets a service finish
   atEnd(t, () => server.close());
   const { port } = server.address() as AddressInfo;
   const address = parseAddress(`127.0.0.1:${port}`);
-  const check = makeCheck(t, createCheck, { type: "http", options: { fresh_every: 1 }, address });
+  const check = makeCheck(t, createHealthCheck, { type: "http", options: { fresh_every: 1 }, address });
 
   for (let run = 0; run < 3; run++) assert.equal(summary(await runOnce(check)), "passed");
 

@@ -4,7 +4,7 @@ import { spawn, type ChildProcess } from "node:child_process";
 import { once } from "node:events";
 import { connect, createServer, type AddressInfo, type Socket } from "node:net";
 import { afterEach, test } from "node:test";
-import type { Check, CheckContext } from "../../checks/check.js";
+import type { HealthCheck, CheckContext } from "../../checks/check.js";
 import { createSchedule, type ScheduleOptions } from "../../checks/schedule/create.js";
 import { createProcessWatcher } from "../../checks/schedule/process-watcher.js";
 import type { ProcessWatcher } from "../../checks/schedule/process-evidence.js";
@@ -57,7 +57,7 @@ async function start(
 }
 
 /** A check that writes a byte and reads it back. It keeps one connection, and opens more while a reply is overdue. */
-function echoCheck({ address, onConnectionLost }: CheckContext): Check {
+function echoCheck({ address, onConnectionLost }: CheckContext): HealthCheck {
   const idle: Socket[] = [];
   const all = new Set<Socket>();
   let isClosed = false;
@@ -129,13 +129,13 @@ function watch(nodes: readonly ScheduledNode[], over: Partial<ScheduleOptions> =
 function watchInVirtualTime(addr: string, over: Partial<ScheduleOptions> = {}) {
   const clock = new VirtualClock();
   const counts = { pending: 0, lost: 0 };
-  const createCheck = (context: CheckContext): Check => {
+  const createCheck = (context: CheckContext): HealthCheck => {
     const onConnectionLost = (): void => {
       counts.lost += 1;
       context.onConnectionLost();
     };
     const check = echoCheck({ ...context, onConnectionLost });
-    const run: Check["run"] = async (signal) => {
+    const run: HealthCheck["run"] = async (signal) => {
       counts.pending += 1;
       const observation = await check.run(signal);
       counts.pending -= 1;

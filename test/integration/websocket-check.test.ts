@@ -9,7 +9,7 @@ import { test } from "node:test";
 import type { TestContext } from "node:test";
 import { WebSocketServer } from "ws";
 import type { ServerOptions, WebSocket } from "ws";
-import type { Check } from "../../checks/check.js";
+import type { HealthCheck } from "../../checks/check.js";
 import { createWebsocketCheck } from "../../checks/websocket/websocket.js";
 import type { JsonObject } from "../../common/config/model.js";
 import type { Address } from "../../common/model/address.js";
@@ -39,11 +39,11 @@ function makeCheck(
   address: Address,
   options: JsonObject = {},
   onConnectionLost = () => {},
-): Check {
+): HealthCheck {
   return checkMade(context, createWebsocketCheck, { type: "websocket", address, options, onConnectionLost });
 }
 
-const reasonOf = async (check: Check, timeoutMs?: number) => {
+const reasonOf = async (check: HealthCheck, timeoutMs?: number) => {
   const observation = await runOnce(check, timeoutMs);
   return observation.outcome === "passed" ? "passed" : observation.reason;
 };

@@ -7,14 +7,14 @@ import { withDeadline } from "../../common/async/deadline.js";
 import { formatAddress } from "../../common/model/address.js";
 import type { Address } from "../../common/model/address.js";
 import type { Observation } from "../../common/model/observation.js";
-import type { Check, CheckContext } from "../../checks/check.js";
+import type { HealthCheck, CheckContext } from "../../checks/check.js";
 import { atEnd } from "./at-end.js";
 
 /** The timeout for tests that expect a response. It is long because the machine may be busy. */
 const DEFAULT_TIMEOUT_MS = 10_000;
 
 /** Creates a check that is closed when the test ends. */
-export function makeCheck<Created extends Check>(
+export function makeCheck<Created extends HealthCheck>(
   t: Pick<TestContext, "after">,
   create: (context: CheckContext) => Created,
   settings: Parameters<typeof checkContext>[0],
@@ -52,7 +52,7 @@ export function checkContext(settings: {
 }
 
 /** Runs a check once and aborts it at the timeout, as the scheduler does. */
-export function runOnce(check: Check, timeoutMs = DEFAULT_TIMEOUT_MS): Promise<Observation> {
+export function runOnce(check: HealthCheck, timeoutMs = DEFAULT_TIMEOUT_MS): Promise<Observation> {
   return withDeadline(systemClock, timeoutMs, (signal) => check.run(signal));
 }
 

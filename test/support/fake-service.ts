@@ -1,4 +1,4 @@
-import type { Check, CheckContext } from "../../checks/check.js";
+import type { HealthCheck, CheckContext } from "../../checks/check.js";
 import type { Clock } from "../../common/async/clock.js";
 import type { CheckConfig } from "../../common/config/model.js";
 import type { ScheduledNode } from "../../common/model/assignment.js";
@@ -31,7 +31,7 @@ export class FakeService {
     this.#clock = clock;
   }
 
-  readonly createCheck = (context: CheckContext): Check => {
+  readonly createCheck = (context: CheckContext): HealthCheck => {
     if (this.broken !== null) throw this.broken;
     this.contexts.push(context);
     return { run: (signal) => this.#run(signal), close: () => (this.closed += 1) };

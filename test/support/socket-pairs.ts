@@ -2,7 +2,7 @@ import { once } from "node:events";
 import { connect, createServer, type Socket } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import type { Check } from "../../checks/check.js";
+import type { HealthCheck } from "../../checks/check.js";
 import type { Observation } from "../../common/model/observation.js";
 
 /** Both ends of a Unix socket connection in this process. The check reads `near`, and the test writes to `far`. */
@@ -44,7 +44,11 @@ export type SocketCheckSpy = {
  * A check that waits for data or end-of-stream on its socket. A second run while the reply is overdue is inconclusive,
  * because its success would hide a false timeout of the first.
  */
-export function socketPairCheck(pair: SocketPair, replyEvent: "data" | "end", spy: SocketCheckSpy): Check {
+export function socketPairCheck(
+  pair: SocketPair,
+  replyEvent: "data" | "end",
+  spy: SocketCheckSpy,
+): HealthCheck {
   let isWaiting = false;
   return {
     run: (signal) => {
