@@ -1,7 +1,7 @@
 /** Answers programs on this host that ask where services are, from what the agent has been told. */
 import { isIP } from "node:net";
 import { isDeepStrictEqual } from "node:util";
-import { DnsCache } from "../../checks/names.js";
+import { DnsCache } from "../../checks/dns-cache.js";
 import type { Clock } from "../../common/async/clock.js";
 import { CONFIG_DEFAULTS } from "../../common/config/defaults.js";
 import type { AgentConfig, ListenConfig } from "../../common/config/model.js";

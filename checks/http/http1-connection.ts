@@ -1,6 +1,6 @@
 import type { Socket } from "node:net";
 import { abortHandlerOf } from "../abort-handler.js";
-import { HttpResponseParser } from "./answer-reader.js";
+import { HttpResponseParser } from "./response-parser.js";
 import { ANNOUNCED_MARGIN_MS } from "./connection.js";
 import type { ConnectionOptions, HttpConnection, HttpRequest } from "./connection.js";
 import { ExchangeState } from "./exchange.js";

@@ -8,8 +8,8 @@ import { VirtualClock } from "../test/support/virtual-clock.js";
 import { atEnd } from "../test/support/at-end.js";
 import { checkContext, runOnce, summary } from "../test/support/check-context.js";
 import { createHttpCheck } from "./http/http.js";
-import { HostnameCheck } from "./named-check.js";
-import { DnsCache } from "./names.js";
+import { HostnameCheck } from "./hostname-check.js";
+import { DnsCache } from "./dns-cache.js";
 
 /** Starts an HTTP server that records Host headers. Any address in 127.0.0.0/8 is loopback. */
 async function listen(t: TestContext, host: string, port = 0): Promise<{ port: number; hosts: string[] }> {

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { HttpResponseParser } from "./answer-reader.js";
+import { HttpResponseParser } from "./response-parser.js";
 import { HeadersTooLargeError, ProtocolError } from "./http-errors.js";
 import { fc } from "../../test/support/properties.js";
 
