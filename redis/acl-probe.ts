@@ -1,5 +1,5 @@
 /** Finds out which commands a Redis user may run, without side effects. */
-import type { RedisChannel } from "./resp/connection.js";
+import type { RedisSocket } from "./resp/connection.js";
 import { ReplyError } from "./resp/reply-reader.js";
 
 /** `forbidden`: by an ACL rule. `missing`: renamed, disabled, or too new for the server. */
@@ -38,15 +38,12 @@ export type Permissions = Readonly<Record<ProbedCommand | "MULTI", CommandAccess
  * @param earlier Commands that were denied then are not probed again, because each denial is recorded in ACL LOG.
  * @throws ConnectionError
  */
-export async function probePermissions(
-  connection: RedisChannel,
-  earlier?: Permissions,
-): Promise<Permissions> {
+export async function probePermissions(redis: RedisSocket, earlier?: Permissions): Promise<Permissions> {
   const probe = async (command: keyof Permissions, args: readonly string[]): Promise<CommandAccess> => {
     if (earlier !== undefined && isDenied(earlier[command])) return earlier[command];
     const [name = "", ...subcommand] = command.split(" ");
     try {
-      await connection.send(name, [...subcommand, ...args]);
+      await redis.send(name, [...subcommand, ...args]);
       return "allowed";
     } catch (thrown) {
       if (!(thrown instanceof ReplyError)) throw thrown;

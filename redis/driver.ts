@@ -8,14 +8,14 @@ import { parseInfo } from "./info-text.js";
 import type { InfoFields } from "./info-text.js";
 import { ConnectionError, isHangUp } from "./resp/connection-error.js";
 import { RedisConnection } from "./resp/connection.js";
-import type { RedisChannel } from "./resp/connection.js";
+import type { RedisSocket } from "./resp/connection.js";
 import { ReplyError } from "./resp/reply-reader.js";
 import type { RedisReply } from "./resp/reply-reader.js";
 import { FENCE_TARGET, parseStatus } from "./status.js";
 import type { ServerStatus } from "./status.js";
 
 /** @param onLoss Called when the server closes an idle connection. */
-export type ConnectRedis = (addr: string, onLoss: () => void) => RedisChannel;
+export type ConnectRedis = (addr: string, onLoss: () => void) => RedisSocket;
 
 export type DriverOptions = {
   readonly addr: string;
@@ -46,7 +46,7 @@ const RESTART_PAUSE_MS = 1_000;
 export class RedisDriver {
   readonly addr: string;
   readonly #options: DriverOptions;
-  #connection: RedisChannel | null = null;
+  #connection: RedisSocket | null = null;
   /** ACLs written for Sentinel allow only the older name. */
   #roleCommand: "REPLICAOF" | "SLAVEOF" = "REPLICAOF";
   #isClosed = false;
@@ -64,7 +64,7 @@ export class RedisDriver {
     if (!this.#isClosed && (this.#connection === null || this.#connection.isEnded))
       this.#connection = this.#connect();
     const { clock, timeoutMs } = this.#options;
-    const sendInfo = async (connection: RedisChannel): Promise<RedisReply> => {
+    const sendInfo = async (connection: RedisSocket): Promise<RedisReply> => {
       if (!connection.isOpen) await connection.open();
       for (;;) {
         const sentMs = clock.monotonicMs();
@@ -229,7 +229,7 @@ export class RedisDriver {
    */
   async #request(
     command: string,
-    send: (connection: RedisChannel) => Promise<RedisReply>,
+    send: (connection: RedisSocket) => Promise<RedisReply>,
     timer: "after" | "deadline" = "after",
   ): Promise<RedisReply> {
     const { clock, timeoutMs } = this.#options;
@@ -250,7 +250,7 @@ export class RedisDriver {
     }
   }
 
-  #connect(): RedisChannel {
+  #connect(): RedisSocket {
     const { addr, checks, connect, onLoss = ignore } = this.#options;
     return connect?.(addr, onLoss) ?? new RedisConnection(endpointLoader(checks, addr), onLoss);
   }

@@ -2,7 +2,7 @@
 import { messageOf } from "../common/errors.js";
 import { OK } from "./resp-value.js";
 import type { RespValue } from "./resp-value.js";
-import type { HostAndPort, Instance, MonitoredCluster } from "./known-clusters.js";
+import type { HostAndPort, Instance, MasterGroup } from "./known-clusters.js";
 import { matchesGlob } from "./pattern.js";
 import { NO_SUCH_MASTER, cannotSet } from "./queries.js";
 import { DEFAULT_PRIORITY, masterRecord } from "./records.js";
@@ -27,10 +27,7 @@ export interface SentinelOperations {
     candidates: readonly HostAndPort[],
     from: string,
   ): Promise<keyof typeof FAILOVER_REPLIES>;
-  /**
-   * Checks the nodes of these clusters immediately.
-   * @param from The client's address.
-   */
+  /** Checks the nodes of these clusters immediately. `from` is the client's address. */
   recheck(clusters: readonly string[], from: string): void;
 }
 
@@ -58,7 +55,7 @@ export async function runAdminCommand(
 }
 
 /** As in Sentinel, the lowest `replica-priority` comes first, and 0 means "never promote". */
-function candidatesOf({ replicas }: MonitoredCluster): readonly HostAndPort[] {
+function candidatesOf({ replicas }: MasterGroup): readonly HostAndPort[] {
   const priorityOf = ({ info }: Instance): number => info?.priority ?? DEFAULT_PRIORITY;
   return replicas
     .filter((replica) => priorityOf(replica) > 0)

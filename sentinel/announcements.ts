@@ -1,7 +1,7 @@
 import type { RespValue } from "./resp-value.js";
 import type { SentinelClient } from "./commands.js";
 import { clientEndpoint, instanceName } from "./known-clusters.js";
-import type { Instance, SentinelEvent, MonitoredCluster } from "./known-clusters.js";
+import type { Instance, SentinelEvent, MasterGroup } from "./known-clusters.js";
 import type { SentinelTier } from "./records.js";
 
 export type Announcement = { readonly channel: string; readonly text: string };
@@ -46,13 +46,13 @@ export function messagesFor(client: SentinelClient, { channel, text }: Announcem
   ];
 }
 
-function describe(instance: Instance, cluster: MonitoredCluster): string {
+function describe(instance: Instance, cluster: MasterGroup): string {
   const primary = `${cluster.name} ${addressOf(cluster.primary, cluster)}`;
   if (instance === cluster.primary) return `master ${primary}`;
   return `slave ${instanceName(clientEndpoint(instance, cluster))} ${addressOf(instance, cluster)} @ ${primary}`;
 }
 
-function addressOf(instance: Instance, cluster: MonitoredCluster): string {
+function addressOf(instance: Instance, cluster: MasterGroup): string {
   const { host, port } = clientEndpoint(instance, cluster);
   return `${host} ${port}`;
 }

@@ -4,7 +4,7 @@ import { test } from "node:test";
 import { systemClock } from "../common/async/clock.js";
 import { announcementsOf } from "./announcements.js";
 import { KnownClusters } from "./known-clusters.js";
-import type { MonitoredCluster } from "./known-clusters.js";
+import type { MasterGroup } from "./known-clusters.js";
 
 const [a, b, c] = [1, 2, 3].map((port) => ({ host: "h", port, isDown: false })) as [never, never, never];
 
@@ -18,7 +18,7 @@ test("each change is published as Sentinel's events, after the replies have been
       .map(({ channel, text }) => `${channel} ${text}`);
     published.push(`h:${clusters.all[0]?.primary.port}`, ...messages);
   });
-  const first: MonitoredCluster = { name: "cache", primary: a, replicas: [b], epoch: 0, downAfterMs: 1_000 };
+  const first: MasterGroup = { name: "cache", primary: a, replicas: [b], epoch: 0, downAfterMs: 1_000 };
   const gone = { host: "h", port: 1, isDown: true };
 
   for (const next of [

@@ -39,7 +39,8 @@ export type Progress = {
   readonly repliedAtMs: number;
 };
 
-export type MonitoredCluster = {
+/** One Redis cluster as a Sentinel "master group": a name, a primary and its replicas. */
+export type MasterGroup = {
   readonly name: string;
   readonly primary: Instance;
   readonly replicas: readonly Instance[];
@@ -54,11 +55,11 @@ export type MonitoredCluster = {
 
 /** A change that is published to subscribers. */
 export type SentinelEvent =
-  | { readonly kind: "switched"; readonly from: MonitoredCluster; readonly to: MonitoredCluster }
+  | { readonly kind: "switched"; readonly from: MasterGroup; readonly to: MasterGroup }
   | {
       readonly kind: "down" | "up" | "joined";
       readonly instance: Instance;
-      readonly cluster: MonitoredCluster;
+      readonly cluster: MasterGroup;
     };
 
 /** When this process first saw an instance's current state and role, on its monotonic clock. */
@@ -70,15 +71,15 @@ type TrackedInstance = StateSince & { readonly instance: Instance };
 export class KnownClusters {
   readonly #clock: Pick<Clock, "monotonicMs">;
   readonly #listeners = new Set<(events: readonly SentinelEvent[]) => void>();
-  #all: readonly MonitoredCluster[] = [];
+  #all: readonly MasterGroup[] = [];
   #tracked = new Map<string, TrackedInstance>();
 
-  constructor(clock: Pick<Clock, "monotonicMs">, all: readonly MonitoredCluster[] = []) {
+  constructor(clock: Pick<Clock, "monotonicMs">, all: readonly MasterGroup[] = []) {
     this.#clock = clock;
     this.update(all);
   }
 
-  get all(): readonly MonitoredCluster[] {
+  get all(): readonly MasterGroup[] {
     return this.#all;
   }
 
@@ -88,7 +89,7 @@ export class KnownClusters {
   }
 
   /** Replies change before listeners are notified, because clients query immediately after an event. */
-  update(clusters: readonly MonitoredCluster[]): void {
+  update(clusters: readonly MasterGroup[]): void {
     const before = this.#all;
     const tracked = new Map<string, TrackedInstance>();
     this.#all = mapInstances(clusters, (instance, cluster) => {
@@ -104,7 +105,6 @@ export class KnownClusters {
     for (const listener of this.#listeners) listener(events);
   }
 
-  /** Returns the function that unsubscribes. */
   onChange(listener: (events: readonly SentinelEvent[]) => void): () => void {
     this.#listeners.add(listener);
     return () => void this.#listeners.delete(listener);
@@ -116,19 +116,19 @@ export function instanceName({ host, port }: HostAndPort): string {
 }
 
 /** The address that clients are given. Like Sentinel, it honours what a server announced as a replica. */
-export function clientEndpoint(instance: Instance, cluster: MonitoredCluster): HostAndPort {
+export function clientEndpoint(instance: Instance, cluster: MasterGroup): HostAndPort {
   const wasReplica = instance !== cluster.primary || cluster.isPromoted === true;
   return (wasReplica ? instance.info?.announcedAs : null) ?? instance;
 }
 
-export function withoutProgress(clusters: readonly MonitoredCluster[]): readonly MonitoredCluster[] {
+export function withoutProgress(clusters: readonly MasterGroup[]): readonly MasterGroup[] {
   return mapInstances(clusters, ({ progress: _, ...instance }) => instance);
 }
 
 function mapInstances(
-  clusters: readonly MonitoredCluster[],
+  clusters: readonly MasterGroup[],
   map: (instance: Instance, cluster: string) => Instance,
-): readonly MonitoredCluster[] {
+): readonly MasterGroup[] {
   return clusters.map((cluster) => ({
     ...cluster,
     primary: map(cluster.primary, cluster.name),
@@ -152,7 +152,7 @@ function track(last: TrackedInstance | undefined, reported: Instance, nowMs: num
   };
 }
 
-function eventsOf(last: MonitoredCluster | undefined, now: MonitoredCluster): readonly SentinelEvent[] {
+function eventsOf(last: MasterGroup | undefined, now: MasterGroup): readonly SentinelEvent[] {
   if (last === undefined) return [];
   if (instanceName(last.primary) !== instanceName(now.primary))
     return [{ kind: "switched", from: last, to: now }];

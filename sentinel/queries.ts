@@ -2,7 +2,7 @@
 import { OK } from "./resp-value.js";
 import type { RespValue } from "./resp-value.js";
 import { clientEndpoint, instanceName } from "./known-clusters.js";
-import type { MonitoredCluster } from "./known-clusters.js";
+import type { MasterGroup } from "./known-clusters.js";
 import { matchesGlob } from "./pattern.js";
 import { masterRecord, replicaRecords, runIdOf, sentinelRecords } from "./records.js";
 import type { SentinelView } from "./records.js";
@@ -44,7 +44,7 @@ export function runQuery(name: QueryName, args: readonly string[], view: Sentine
   }
 }
 
-function primaryAddress(cluster: MonitoredCluster): RespValue {
+function primaryAddress(cluster: MasterGroup): RespValue {
   const { host, port } = clientEndpoint(cluster.primary, cluster);
   return [host, String(port)];
 }
@@ -62,7 +62,7 @@ function checkQuorum({ usable, quorum }: SentinelView): RespValue {
 /** Never grants a vote: a real Sentinel must not win an election with the coordinators' help. */
 function isPrimaryDown(
   [host, port = "", epoch = ""]: readonly string[],
-  all: readonly MonitoredCluster[],
+  all: readonly MasterGroup[],
 ): RespValue {
   if (!isInteger(port) || !isInteger(epoch)) return { error: "ERR value is not an integer or out of range" };
   const isDown = all.some(

@@ -6,7 +6,7 @@ import { createHash } from "node:crypto";
 
 import { isLoopbackHost } from "../common/net/loopback.js";
 import { clientEndpoint, instanceName } from "./known-clusters.js";
-import type { HostAndPort, Instance, KnownClusters, MonitoredCluster } from "./known-clusters.js";
+import type { HostAndPort, Instance, KnownClusters, MasterGroup } from "./known-clusters.js";
 
 /** A coordinator that serves the Sentinel protocol. */
 export type SentinelPeer = HostAndPort & {
@@ -41,7 +41,7 @@ export type InstanceRecord = { readonly record: Readonly<Record<string, string>>
 const UNUSED_SETTINGS = { "failover-timeout": 180_000, "parallel-syncs": 1 };
 export const DEFAULT_PRIORITY = 100;
 
-export function masterRecord(cluster: MonitoredCluster, view: SentinelView): InstanceRecord {
+export function masterRecord(cluster: MasterGroup, view: SentinelView): InstanceRecord {
   return toRecord({
     ...serverFields(cluster.primary, cluster, view),
     "config-epoch": cluster.epoch,
@@ -52,7 +52,7 @@ export function masterRecord(cluster: MonitoredCluster, view: SentinelView): Ins
   });
 }
 
-export function replicaRecords(cluster: MonitoredCluster, view: SentinelView): readonly InstanceRecord[] {
+export function replicaRecords(cluster: MasterGroup, view: SentinelView): readonly InstanceRecord[] {
   const announced = cluster.replicas.filter(({ info }) => info?.isAnnounced !== false);
   return announced.map((replica) => {
     const { info, progress } = replica;
@@ -73,7 +73,7 @@ export function replicaRecords(cluster: MonitoredCluster, view: SentinelView): r
 }
 
 export function sentinelRecords(
-  { downAfterMs }: MonitoredCluster,
+  { downAfterMs }: MasterGroup,
   { others }: SentinelView,
 ): readonly InstanceRecord[] {
   return others.map(({ id, host, port, downMs }) =>
@@ -109,11 +109,7 @@ export function reachableFrom(
 /** These describe Sentinel's own connection to an instance. The values are those of an idle one. */
 const LINK = { "link-pending-commands": 0, "link-refcount": 1 };
 
-function serverFields(
-  instance: Instance,
-  cluster: MonitoredCluster,
-  { clusters, nowMs }: SentinelView,
-): Fields {
+function serverFields(instance: Instance, cluster: MasterGroup, { clusters, nowMs }: SentinelView): Fields {
   const { isDown, info, progress } = instance;
   const isPrimary = instance === cluster.primary;
   const endpoint = clientEndpoint(instance, cluster);
@@ -146,7 +142,7 @@ function pingFields(repliedMs: number, downMs: number | null): Fields {
   };
 }
 
-function flagsOf(instance: Instance, { primary, failover }: MonitoredCluster): string {
+function flagsOf(instance: Instance, { primary, failover }: MasterGroup): string {
   const { isDown, isSilent } = instance;
   const isPrimary = instance === primary;
   const flags = {

@@ -80,7 +80,6 @@ export function parseCommand([first = "", ...rest]: readonly string[]):
   return args.length < min || args.length > max ? wrongArity(sentAs) : { name, sentAs, args };
 }
 
-/** The reply to SENTINEL HELP. */
 export function sentinelHelp(): RespValue {
   const subcommands = [...Object.keys(ARITIES), ...ALIASES.keys()]
     .filter((name) => name.startsWith("sentinel|"))

@@ -12,14 +12,14 @@ import type {
   RedisInstanceSchema,
   RedisServerInfo,
 } from "../proto/gen/clusterduck/v1/agent_pb.js";
-import type { HostAndPort, Instance, ServerInfo, MonitoredCluster } from "./known-clusters.js";
+import type { HostAndPort, Instance, ServerInfo, MasterGroup } from "./known-clusters.js";
 import type { SentinelPeer } from "./records.js";
 
 /** The state that coordinators send to an agent, so that it gives Sentinel clients the same replies. */
 export type PrimariesSnapshot = {
   /** The log position of this state. */
   readonly position: Fencing;
-  readonly clusters: readonly MonitoredCluster[];
+  readonly clusters: readonly MasterGroup[];
   readonly sentinels: readonly SentinelPeer[];
   readonly quorum: number;
 };
@@ -83,7 +83,7 @@ export function decodePrimaries(wire: Primaries, nowMs: number): PrimariesSnapsh
   };
 }
 
-function fromCluster(wire: RedisCluster, nowMs: number): MonitoredCluster {
+function fromCluster(wire: RedisCluster, nowMs: number): MasterGroup {
   return {
     name: fromName(wire.name, "a cluster's name"),
     primary: fromInstance(wire.primary, nowMs),

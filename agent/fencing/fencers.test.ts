@@ -8,7 +8,7 @@ import { seededRandom } from "../../common/async/random.js";
 import { encodeLease } from "../../common/wire/lease.js";
 import { LeaseSchema } from "../../proto/gen/clusterduck/v1/agent_pb.js";
 import { VirtualClock } from "../../test/support/virtual-clock.js";
-import type { RedisChannel } from "../../redis/resp/connection.js";
+import type { RedisSocket } from "../../redis/resp/connection.js";
 import { Fencers } from "./fencers.js";
 import type { FencingMemory } from "./memory.js";
 
@@ -16,7 +16,7 @@ import type { FencingMemory } from "./memory.js";
 function fencersOf(memories: ReadonlyMap<string, FencingMemory> = new Map(), random = seededRandom(1)) {
   const clock = new VirtualClock();
   const open = new Set<string>();
-  const connect = (addr: string): RedisChannel => {
+  const connect = (addr: string): RedisSocket => {
     open.add(addr);
     let role = "role:master";
     return {

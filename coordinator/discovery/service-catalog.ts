@@ -32,7 +32,7 @@ export class ServiceCatalog implements ServicesSource {
   readonly #waiting = new Set<string>();
   #cancelPoll: (() => void) | null = null;
   /** Network identities by agent ID. A node with a loopback address is reachable only from that network. */
-  #agentNetworks = new Map<string, string | undefined>();
+  #networks = new Map<string, string | undefined>();
 
   constructor(options: Options) {
     this.#options = options;
@@ -98,16 +98,14 @@ export class ServiceCatalog implements ServicesSource {
     if (command?.type === "setMember") return "all";
     if (command?.type !== "agentFound") return clustersTouched(applied);
     const { id, networkIdentity } = command.agent;
-    const hasMoved = this.#agentNetworks.has(id) && this.#agentNetworks.get(id) !== networkIdentity;
-    this.#agentNetworks.set(id, networkIdentity);
+    const hasMoved = this.#networks.has(id) && this.#networks.get(id) !== networkIdentity;
+    this.#networks.set(id, networkIdentity);
     return hasMoved ? "all" : new Set();
   }
 
   #loadAgentNetworks(): void {
     const { agents } = this.#options.replica.state;
-    this.#agentNetworks = new Map(
-      [...agents.values()].map(({ id, networkIdentity }) => [id, networkIdentity]),
-    );
+    this.#networks = new Map([...agents.values()].map(({ id, networkIdentity }) => [id, networkIdentity]));
   }
 
   #invalidate(clusters: ReadonlySet<string> | "all"): void {

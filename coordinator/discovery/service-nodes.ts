@@ -26,17 +26,15 @@ export function serviceNodesOf(
     readonly nowMs: number;
   },
 ): { readonly nodes: ServiceNodes; readonly isWaiting: boolean } {
-  const hasNoVerdicts = !records.some((record) => record.overlay === null && isJudged(record));
+  const noVerdict = !records.some((record) => record.overlay === null && isJudged(record));
   const newestMs = Math.max(...records.map(({ sinceMs }) => sinceMs));
-  const isWaiting =
-    hasNoVerdicts && cluster.checks.length > 0 && context.nowMs - newestMs < UNJUDGED_GRACE_MS;
+  const isWaiting = noVerdict && cluster.checks.length > 0 && context.nowMs - newestMs < UNJUDGED_GRACE_MS;
   const placed = records.map((record) => {
-    const isAssumedHealthy =
-      !isJudged(record) && (cluster.checks.length === 0 || (hasNoVerdicts && !isWaiting));
+    const isAssumedUp = !isJudged(record) && (cluster.checks.length === 0 || (noVerdict && !isWaiting));
     return {
       addr: record.addr,
       attributes: record.attributes,
-      place: isAssumedHealthy ? "in" : record.rotation.place,
+      place: isAssumedUp ? "in" : record.rotation.place,
     };
   });
   const { hasRoles } = CLUSTER_TYPES[cluster.type];
@@ -51,19 +49,10 @@ export function serviceNodesOf(
     const weight = typeof attributes["weight"] === "number" ? attributes["weight"] : WEIGHT_DEFAULT;
     const isActive = placed[at]?.place === "in";
     const [isPrimary, isReplica] = [primaries.has(addr), replicas.has(addr)];
-    const nodeNetwork = homeOf(record, context);
-    if (weight === NO_TRAFFIC || nodeNetwork === null || !(isActive || isPrimary || isReplica)) continue;
+    const network = homeOf(record, context);
+    if (weight === NO_TRAFFIC || network === null || !(isActive || isPrimary || isReplica)) continue;
     const isBackup = attributes["backup"] === true;
-    nodes.set(addr, {
-      addr,
-      ip,
-      weight,
-      isBackup,
-      isActive,
-      isPrimary,
-      isReplica,
-      networkIdentity: nodeNetwork,
-    });
+    nodes.set(addr, { addr, ip, weight, isBackup, isActive, isPrimary, isReplica, networkIdentity: network });
   }
   return { nodes, isWaiting: isWaiting && records.length > 0 };
 }

@@ -17,8 +17,7 @@ export function firstPrimary(servers: readonly ServerView[]): FirstPrimary {
   const primaries = ready.filter(({ status }) => status.role === "primary" || status.role === "fenced");
   const withData = primaries.filter(({ status }) => status.keys > 0);
   if (withData.length > 1) return conflictingPrimaries(withData);
-  const hasReplica = (primary: LiveServer): boolean =>
-    ready.some((server) => replicatesFrom(server, primary));
+  const hasReplica = (primary: LiveServer): boolean => ready.some((server) => isReplicaOf(server, primary));
   const found = withData[0] ?? primaries.find(hasReplica);
   // The first sync would overwrite this replica's dataset with a smaller one.
   const largerReplica = ready.find(
@@ -49,7 +48,7 @@ export function firstPrimary(servers: readonly ServerView[]): FirstPrimary {
 }
 
 /** A replica may know its primary by another name, but then they share a replication ID. */
-function replicatesFrom({ status }: LiveServer, primary: LiveServer): boolean {
+function isReplicaOf({ status }: LiveServer, primary: LiveServer): boolean {
   return (
     status.role === "replica" &&
     (status.source === primary.addr || status.replicationId === primary.status.replicationId)

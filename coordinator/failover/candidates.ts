@@ -45,8 +45,7 @@ function recordedStaleness(view: ClusterView, addr: string, status: ServerStatus
   }
   if (entry.exclusion === "restarted" || entry.behindSinceMs !== null)
     return "restarted, and did not catch up before the primary was lost";
-  // An RDB file may be hours old, so its offset must prove it recent. An AOF has no offset, but is written
-  // continuously.
+  // An RDB file may be hours old, so its offset is checked. An AOF has none, but is written continuously.
   const isIntact =
     position === null
       ? status.hasAof && !hasFewerKeys(view, status)

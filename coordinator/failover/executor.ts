@@ -59,7 +59,7 @@ export class Executor {
    * @param requester The author of `view.request`.
    * @throws ClusterduckError when the action fails. A server that rejects a command is retried with backoff.
    */
-  async execute(action: Executable, view: ClusterView, requester: Asker | null): Promise<void> {
+  async execute(action: Executable, view: ClusterView, caller: Asker | null): Promise<void> {
     const { observer, journal } = this.#options;
     switch (action.kind) {
       case "fence":
@@ -74,19 +74,19 @@ export class Executor {
       case "expireLeases":
         return this.#expireLeases(view, action);
       case "begin":
-        return this.#begin(view, null, action.choice, requester).then(() => undefined);
+        return this.#begin(view, null, action.choice, caller).then(() => undefined);
       case "promote":
         return this.#promote(view, view.underWay as FailoverRecord, action.lostBytes);
       case "abort":
         return this.#abort(view, view.underWay as FailoverRecord, action.note);
       case "switchover":
         observer.noteAttempt(action.choice.addr, { switchoverAtMs: view.nowMs + BACKOFF.maxMs });
-        return this.#switchOver(view, action.from, action.choice, requester);
+        return this.#switchOver(view, action.from, action.choice, caller);
       case "backUp":
         return void this.#backUp(view, serverAt(view, action.addr) as LiveServer);
       case "attach":
         return this.#attempt(view, action.addr, (server) =>
-          this.#attach(view, server, action.isConfirmed ? requester : null),
+          this.#attach(view, server, action.isConfirmed ? caller : null),
         );
       case "authenticate": {
         const driver = observer.driverOf(action.addr);
@@ -118,10 +118,10 @@ export class Executor {
     view: ClusterView,
     from: string | null,
     { addr, by, reason }: PrimaryChoice,
-    requester: Asker | null,
+    caller: Asker | null,
   ): Promise<FailoverRecord> {
     const { leases, journal } = this.#options;
-    const author = by === null && requester !== null ? requester : { by: by ?? "leader", requestId: "" };
+    const author = by === null && caller !== null ? caller : { by: by ?? "leader", requestId: "" };
     leases.transfer(view.name, from, addr);
     const [record] = await Promise.all([
       journal.begin({ from, to: addr, reason }, author),
@@ -159,11 +159,11 @@ export class Executor {
     view: ClusterView,
     from: string,
     choice: PrimaryChoice,
-    requester: Asker | null,
+    caller: Asker | null,
   ): Promise<void> {
     const { leases, observer, journal, clock, replica, log } = this.#options;
     const { addr: to } = choice;
-    const record = await this.#begin(view, from, choice, requester);
+    const record = await this.#begin(view, from, choice, caller);
     let isDemoted = false;
     const pauseMs = await switchOver(observer.driverOf(from), observer.driverOf(to), {
       clock,

@@ -48,16 +48,15 @@ export class FailoverManager {
       onChange: (cluster) => this.#reconcilers.get(cluster)?.wake(),
     });
     this.#unsubscribe = [
-      log.onLeadership(({ isLeader }) => this.#syncReconcilers(isLeader)),
-      replica.onReplaced(() => this.#syncReconcilers(log.leadership().isLeader)),
+      log.onLeadership(({ isLeader }) => this.#sync(isLeader)),
+      replica.onReplaced(() => this.#sync(log.leadership().isLeader)),
       replica.onApplied(({ command, result }) => {
         if (command === null || !result.isAccepted || !log.leadership().isLeader) return;
-        if (command.type === "applyConfig" || command.type === "raiseFeatureLevel")
-          this.#syncReconcilers(true);
+        if (command.type === "applyConfig" || command.type === "raiseFeatureLevel") this.#sync(true);
         for (const cluster of clustersOf(command)) this.#reconcilers.get(cluster)?.wake();
       }),
     ];
-    this.#syncReconcilers(log.leadership().isLeader);
+    this.#sync(log.leadership().isLeader);
     this.#drained = new DrainedPrimaries({
       ...options,
       switchOverFrom: (node, by) => this.switchOverFrom(node, by),
@@ -68,15 +67,11 @@ export class FailoverManager {
    * Makes a node the primary. Resolves when its replicas are reconfigured, or with null if it already was the primary.
    * @throws ClusterduckError CONFLICT or UNREACHABLE, with a hint for the operator.
    */
-  async promote(
-    { cluster, addr }: NodeRef,
-    requester: Asker,
-    isForced = false,
-  ): Promise<FailoverRecord | null> {
+  async promote({ cluster, addr }: NodeRef, caller: Asker, isForced = false): Promise<FailoverRecord | null> {
     const { state } = this.#options.replica;
     const before = primaryRecord(state, cluster)?.id;
     const view = await this.#managedReconciler(cluster)
-      .submit({ kind: "promote", addr, isForced }, requester)
+      .submit({ kind: "promote", addr, isForced }, caller)
       .catch(cannotPromote(addr));
     const record = [...state.failovers.values()].findLast(
       (each) => each.cluster === cluster && each.to === addr && each.end?.isDone === true,
@@ -112,11 +107,11 @@ export class FailoverManager {
   }
 
   /** Discards a node's dataset without a backup, and makes it a replica of the primary. @throws as `promote`. */
-  async resync({ cluster, addr }: NodeRef, requester: Asker, isDryRun: boolean): Promise<ResyncResult> {
+  async resync({ cluster, addr }: NodeRef, caller: Asker, isDryRun: boolean): Promise<ResyncResult> {
     const request = { kind: "resync", addr } as const;
     const { view, action } = await this.#dryRun(cluster, request);
     const isUnchanged = action.kind === "wait";
-    if (!isDryRun && !isUnchanged) await this.#managedReconciler(cluster).submit(request, requester);
+    if (!isDryRun && !isUnchanged) await this.#managedReconciler(cluster).submit(request, caller);
     return { primary: view.primary?.addr ?? "", keys: serverAt(view, addr)?.status?.keys ?? 0, isUnchanged };
   }
 
@@ -135,12 +130,12 @@ export class FailoverManager {
   async close(): Promise<void> {
     this.#drained.close();
     for (const unsubscribe of this.#unsubscribe) unsubscribe();
-    this.#syncReconcilers(false);
+    this.#sync(false);
     this.#leases.close();
     await Promise.all(this.#stopping);
   }
 
-  #syncReconcilers(isLeader: boolean): void {
+  #sync(isLeader: boolean): void {
     const configured = Object.values(this.#options.replica.state.config.value.clusters);
     const wanted = new Set(
       configured.filter(({ type }) => isLeader && CLUSTER_TYPES[type].hasFailover).map(({ name }) => name),

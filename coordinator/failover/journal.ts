@@ -94,13 +94,10 @@ export class Journal {
   async note(id: string, steps: readonly FailoverStep[], note: Note): Promise<void> {
     const { replica } = this.#options;
     const { backup: _backup, replication: _replication, ...older } = note;
-    const supported = this.#allowsEvidence() ? note : older;
-    if (
-      !allows(replica.state, "failoverSteps") ||
-      (steps.length === 0 && Object.keys(supported).length === 0)
-    )
+    const fields = this.#allowsEvidence() ? note : older;
+    if (!allows(replica.state, "failoverSteps") || (steps.length === 0 && Object.keys(fields).length === 0))
       return;
-    await replica.propose({ type: "noteFailover", id, steps, ...supported }, "leader");
+    await replica.propose({ type: "noteFailover", id, steps, ...fields }, "leader");
   }
 
   #allowsEvidence(): boolean {

@@ -211,9 +211,8 @@ export class Leases {
     const writableMs =
       report.state === "leading" && silentMs !== null ? respondedMs : (before?.writableMs ?? null);
     this.#reports.set(nodeKey(node), { ...report, agentId, reportedMs, respondedMs, writableMs });
-    const hasChanged =
-      report.state !== before?.state || report.liveness?.activity !== before.liveness?.activity;
-    if (hasChanged || this.withheldSinceMs(node.cluster) !== null) onChange(node.cluster);
+    const isNew = report.state !== before?.state || report.liveness?.activity !== before.liveness?.activity;
+    if (isNew || this.withheldSinceMs(node.cluster) !== null) onChange(node.cluster);
   }
 
   /** An agent that is silent while its Redis responds is hung, not partitioned, and would not fence it. */

@@ -69,13 +69,11 @@ function isMisconfigured(view: ClusterView, { addr, status }: LiveServer, primar
   if (status.source === primary.addr) return false;
   // Redis takes a minute to notice that its primary's host is gone.
   const isSourceLost = serverAt(view, status.source)?.status === null;
-  return (
-    !status.isLinkUp || isSourceLost || status.source === view.formerPrimary || isChainBroken(view, addr)
-  );
+  return !status.isLinkUp || isSourceLost || status.source === view.formerPrimary || isDeadEnd(view, addr);
 }
 
 /** The replication chain is a cycle or ends at a fenced server, so its links are up but carry no writes. */
-function isChainBroken(view: ClusterView, addr: string): boolean {
+function isDeadEnd(view: ClusterView, addr: string): boolean {
   let status = serverAt(view, addr)?.status;
   for (const _ of view.servers) {
     if (status?.role !== "replica") return status?.role === "fenced";

@@ -133,10 +133,8 @@ function workingPrimaries(view: ClusterView): readonly LiveServer[] {
 
 function reasonFor({ primary, servers }: ClusterView): string {
   const node = (primary ?? servers.find((server) => server.node.role === "primary"))?.node;
-  const isUnhealthy = node?.state === "down" || node?.state === "degraded";
-  return isUnhealthy
-    ? `${node.addr} is ${node.state}: ${formatCause(node.cause)}`
-    : "requested by an operator";
+  const isFailing = node?.state === "down" || node?.state === "degraded";
+  return isFailing ? `${node.addr} is ${node.state}: ${formatCause(node.cause)}` : "requested by an operator";
 }
 
 function unreachableHint({ name, servers }: ClusterView): string {

@@ -31,7 +31,7 @@ type Resolvers<Result> = {
 
 type PendingRequest = Resolvers<ClusterView> & {
   readonly request: OperatorRequest;
-  readonly requester: Asker;
+  readonly caller: Asker;
   /** The failover record that this request started. */
   record?: FailoverRecord | undefined;
 };
@@ -81,9 +81,9 @@ export class Reconciler {
   }
 
   /** Resolves with the cluster as it is afterwards. @throws ClusterduckError when the request is refused or fails. */
-  submit(request: OperatorRequest, requester: Asker): Promise<ClusterView> {
+  submit(request: OperatorRequest, caller: Asker): Promise<ClusterView> {
     this.wake();
-    return new Promise((resolve, reject) => this.#requests.push({ request, requester, resolve, reject }));
+    return new Promise((resolve, reject) => this.#requests.push({ request, caller, resolve, reject }));
   }
 
   async stop(): Promise<void> {
@@ -137,7 +137,7 @@ export class Reconciler {
     if (action.kind === "refuse") return this.#reject(refusal(action.problem));
     if (!(await this.#isStillCurrent(view, action))) return 0;
     try {
-      await this.#executor.execute(action, view, pending?.requester ?? null);
+      await this.#executor.execute(action, view, pending?.caller ?? null);
     } catch (thrown) {
       if (view.request === null || (action.kind === "promote" && !this.#hasEnded(pending?.record)))
         throw thrown;

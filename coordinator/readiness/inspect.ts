@@ -66,7 +66,7 @@ export type InspectOptions = {
   readonly earlier?: Inspection | undefined;
 };
 
-type ServerWithLogin = Omit<InspectedServer, "replicationLogin"> & {
+type Probed = Omit<InspectedServer, "replicationLogin"> & {
   readonly endpoint: RedisEndpoint;
   /** The password that the server accepted. Undefined if it needs none. */
   readonly password: string | undefined;
@@ -86,10 +86,7 @@ export async function inspectCluster(addrs: readonly string[], options: InspectO
   return { servers: await Promise.all(servers), uninspected: results.filter((result) => "error" in result) };
 }
 
-async function inspectServer(
-  addr: string,
-  options: InspectOptions,
-): Promise<ServerWithLogin | UninspectedServer> {
+async function inspectServer(addr: string, options: InspectOptions): Promise<Probed | UninspectedServer> {
   try {
     const endpoint = await endpointLoader(options.checks, addr)();
     const found = await withConnection(endpoint, options, async (connection) => {
@@ -146,8 +143,8 @@ async function isOtherHost(
 
 /** Logs in to `peer` with the credentials that `own` would use as its replica. */
 async function tryReplicationLogin(
-  own: ServerWithLogin,
-  peer: ServerWithLogin | undefined,
+  own: Probed,
+  peer: Probed | undefined,
   options: InspectOptions,
 ): Promise<ReplicationLogin> {
   if (peer === undefined) return { kind: "unverified" };

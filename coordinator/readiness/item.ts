@@ -23,7 +23,7 @@ export type ReadinessItem = {
   readonly message: string;
   /** What to do about it; empty for `ok`. */
   readonly hint: string;
-  /** The addresses of the affected nodes. */
+
   readonly nodes: readonly string[];
   /** `duckctl status` reports it too. Advice, and problems that status reports in another way, are left out. */
   readonly isInStatus: boolean;

@@ -5,7 +5,7 @@ import { clientEndpoint } from "../../sentinel/known-clusters.js";
 import { nodeRecord } from "../../test/support/fake-replica.js";
 import type { FailoverRecord, NodeRecord, StateView } from "../state/model.js";
 import { serverReport } from "./server-reports.js";
-import { monitoredClusters } from "./monitored-clusters.js";
+import { masterGroups } from "./monitored-clusters.js";
 
 const DEAD = { state: "down", heldState: "down", isConclusive: true } as const;
 
@@ -25,7 +25,7 @@ function stateOf(
 test("a dead primary is reported until another one is promoted, also by a coordinator that has just started", () => {
   const state = stateOf({ "a:1": { role: "primary", ...DEAD }, "b:1": { role: "replica" } });
 
-  const [cluster] = monitoredClusters(state, [], new Map());
+  const [cluster] = masterGroups(state, [], new Map());
 
   assert.deepEqual(cluster, {
     name: "cache",
@@ -38,29 +38,25 @@ test("a dead primary is reported until another one is promoted, also by a coordi
 
 test("a new primary is not reported before its failover is committed as done", () => {
   const nodes = { "a:1": { role: "primary" }, "b:1": { role: "replica" } } as const;
-  const before = monitoredClusters(stateOf(nodes), [], new Map());
+  const before = masterGroups(stateOf(nodes), [], new Map());
   const begun = { id: "7", from: "a:1", to: "b:1", end: null };
   const done = { ...begun, end: { index: 1_000, atMs: 999_999, isDone: true, note: "", pauseMs: 3 } };
 
-  const during = monitoredClusters(
-    stateOf({ ...nodes, "b:1": { role: "primary" } }, [begun]),
-    before,
-    new Map(),
-  );
-  const after = monitoredClusters(stateOf(nodes, [done]), during, new Map());
+  const during = masterGroups(stateOf({ ...nodes, "b:1": { role: "primary" } }, [begun]), before, new Map());
+  const after = masterGroups(stateOf(nodes, [done]), during, new Map());
 
   assert.equal(during[0]?.primary.host, "a");
   assert.deepEqual([after[0]?.primary.host, after[0]?.epoch], ["b", 7]);
 });
 
 test("the last primary stays announced while every node reports the replica role", () => {
-  const before = monitoredClusters(
+  const before = masterGroups(
     stateOf({ "a:1": { role: "replica" }, "b:1": { role: "primary" } }),
     [],
     new Map(),
   );
 
-  const after = monitoredClusters(
+  const after = masterGroups(
     stateOf({ "a:1": { role: "replica" }, "b:1": { role: "replica" } }),
     before,
     new Map(),
@@ -82,7 +78,7 @@ test("a promoted replica keeps the address that it announces", () => {
   };
   const state = stateOf({ "a:1": { role: "primary", ...DEAD }, "b:1": { role: "replica" } }, [done]);
 
-  const [cluster] = monitoredClusters(state, [], new Map([["cache/b:1", report]]));
+  const [cluster] = masterGroups(state, [], new Map([["cache/b:1", report]]));
 
   assert.ok(cluster !== undefined);
   assert.deepEqual(clientEndpoint(cluster.primary, cluster), { host: "public", port: 7 });

@@ -2,7 +2,7 @@ import { CLUSTER_TYPES } from "../../common/config/cluster-types.js";
 import { parseAddress } from "../../common/model/address.js";
 import { nodeKey } from "../../common/model/node.js";
 import { instanceName } from "../../sentinel/known-clusters.js";
-import type { Instance, MonitoredCluster } from "../../sentinel/known-clusters.js";
+import type { Instance, MasterGroup } from "../../sentinel/known-clusters.js";
 import { failoverUnderWay } from "../state/failover/failovers.js";
 import type { NodeRecord, StateView } from "../state/model.js";
 import { currentPrimary, failoverPolicyOf, primaryRecord } from "../state/failover/primary.js";
@@ -14,24 +14,24 @@ type State = Pick<StateView, "config" | "nodes" | "failovers">;
 type Reports = ReadonlyMap<string, ServerReport>;
 
 /** The Redis clusters as Sentinel clients see them. `before` is the previous result. */
-export function monitoredClusters(
+export function masterGroups(
   state: State,
-  before: readonly MonitoredCluster[],
+  before: readonly MasterGroup[],
   reports: Reports,
-): readonly MonitoredCluster[] {
+): readonly MasterGroup[] {
   const clusters = Object.values(state.config.value.clusters).filter(
     ({ type }) => CLUSTER_TYPES[type].speaksResp,
   );
   const known = new Map(before.map((each) => [each.name, each]));
-  return clusters.flatMap(({ name }) => clusterOf(state, name, known.get(name), reports) ?? []);
+  return clusters.flatMap(({ name }) => groupOf(state, name, known.get(name), reports) ?? []);
 }
 
-function clusterOf(
+function groupOf(
   state: State,
   name: string,
-  last: MonitoredCluster | undefined,
+  last: MasterGroup | undefined,
   reports: Reports,
-): MonitoredCluster | null {
+): MasterGroup | null {
   const instances = new Map(clusterNodes(state, name).flatMap((node) => entriesOf(node, reports)));
   const current = currentPrimary(state, name)?.node.addr;
   const lastPrimary = [...instances.values()].find(

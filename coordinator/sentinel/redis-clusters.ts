@@ -7,7 +7,7 @@ import type { Replica } from "../replica/replica.js";
 import { clusterNodes } from "../state/state.js";
 import { serverReport } from "./server-reports.js";
 import type { ServerReport } from "./server-reports.js";
-import { monitoredClusters } from "./monitored-clusters.js";
+import { masterGroups } from "./monitored-clusters.js";
 
 type Options = {
   readonly replica: Pick<Replica, "state" | "onApplied" | "onReplaced">;
@@ -45,7 +45,7 @@ export class RedisClusters {
   #start(): KnownClusters {
     const { replica, clock } = this.#options;
     const known = new KnownClusters(clock);
-    const update = (): void => known.update(monitoredClusters(replica.state, known.all, this.#reports));
+    const update = (): void => known.update(masterGroups(replica.state, known.all, this.#reports));
     const refresh = (): void => {
       this.#reports = this.#collectReports();
       update();

@@ -21,7 +21,7 @@ export type RedisEndpoint = {
 };
 
 /** The part of `RedisConnection` that tests replace. */
-export type RedisChannel = Pick<
+export type RedisSocket = Pick<
   RedisConnection,
   "isOpen" | "isEnded" | "password" | "open" | "send" | "destroy"
 >;
@@ -31,10 +31,7 @@ const CLIENT_NAME = "clusterduck-check";
 /** The connect timeout, in case the caller does not give up earlier. */
 const CONNECT_TIMEOUT_MS = 30_000;
 
-type PendingReply = {
-  readonly resolve: (reply: RedisReply) => void;
-  readonly reject: (error: Error) => void;
-};
+type InFlight = { readonly resolve: (reply: RedisReply) => void; readonly reject: (error: Error) => void };
 
 /**
  * A minimal connection to one Redis server. A health check must see every failure, so it does not reconnect, queue,
@@ -46,7 +43,7 @@ export class RedisConnection {
   readonly #onIdleLoss: () => void;
   readonly #reader: ReplyReader;
   /** One per command in flight, oldest first. Redis replies in the same order. */
-  #waiters: PendingReply[] = [];
+  #waiters: InFlight[] = [];
   #socket: Socket | null = null;
   #opening: Promise<void> | null = null;
   #failure: ConnectionError | null = null;

@@ -1,5 +1,5 @@
 import { ConnectionError } from "../../../redis/resp/connection-error.js";
-import type { RedisChannel } from "../../../redis/resp/connection.js";
+import type { RedisSocket } from "../../../redis/resp/connection.js";
 import { ReplyError } from "../../../redis/resp/reply-reader.js";
 import type { RedisReply } from "../../../redis/resp/reply-reader.js";
 import { Pipe } from "./network.js";
@@ -11,7 +11,7 @@ import type { SimulatedRedis } from "./redis.js";
 type Waiter = { readonly resolve: (reply: RedisReply) => void; readonly reject: (error: Error) => void };
 
 /** A `RedisConnection` to a simulated server. Commands already sent still arrive after the connection closes. */
-export class SimulatedRedisConnection implements RedisChannel {
+export class SimulatedRedisConnection implements RedisSocket {
   readonly #client: SimulatedProcess;
   readonly #redis: SimulatedRedis;
   readonly #up: Pipe;
