@@ -7,7 +7,7 @@ import type { Replica } from "../replica/replica.js";
 import { clusterNodes } from "../state/state.js";
 import { serverReport } from "./server-reports.js";
 import type { ServerReport } from "./server-reports.js";
-import { masterGroups } from "./monitored-clusters.js";
+import { masterGroups } from "./master-groups.js";
 
 type Options = {
   readonly replica: Pick<Replica, "state" | "onApplied" | "onReplaced">;

@@ -5,7 +5,7 @@ import { clientEndpoint } from "../../sentinel/known-clusters.js";
 import { nodeRecord } from "../../test/support/fake-replica.js";
 import type { FailoverRecord, NodeRecord, StateView } from "../state/model.js";
 import { serverReport } from "./server-reports.js";
-import { masterGroups } from "./monitored-clusters.js";
+import { masterGroups } from "./master-groups.js";
 
 const DEAD = { state: "down", heldState: "down", isConclusive: true } as const;
 
