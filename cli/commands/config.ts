@@ -7,8 +7,8 @@ import type { Command } from "commander";
 import { configJsonSchema } from "../../common/config/json-schema.js";
 import { parseConfigText } from "../../common/config/load.js";
 import { formatWarnings } from "../../common/config/problem.js";
-import { attributeNotes } from "../../common/config/attribute-notes.js";
-import { refuseConflicts, sharedAddressNotes } from "../../common/config/balancer-conflicts.js";
+import { attributeWarnings } from "../../common/config/attribute-notes.js";
+import { assertNoNewConflicts, sharedAddressWarnings } from "../../common/config/balancer-conflicts.js";
 import { ClusterduckError } from "../../common/errors.js";
 import type { PlainObject } from "../../common/wire/plain.js";
 import {
@@ -43,11 +43,11 @@ export function addConfigCommands(config: Command, context: CommandContext): voi
     .action(async (file: string, _options, command: Command) => {
       const parsed = parseConfigText(await readConfigArgument(file, io), resolve(file), io.env);
       const { replicated } = parsed;
-      refuseConflicts(replicated);
+      assertNoNewConflicts(replicated);
       const notes = [
         ...formatWarnings(parsed, fileLabel(file)),
-        ...attributeNotes(replicated),
-        ...sharedAddressNotes(replicated),
+        ...attributeWarnings(replicated),
+        ...sharedAddressWarnings(replicated),
       ];
       for (const note of notes) io.err(`warning: ${note}\n`);
       const { output } = command.optsWithGlobals<GlobalOptions>();

@@ -3,7 +3,7 @@ import { test } from "node:test";
 
 import { parseAlgorithm } from "./algorithm.js";
 
-test("HAProxy's words are read where other proxies have the same", () => {
+test("parseAlgorithm() parses the HAProxy algorithms that other proxies also support", () => {
   assert.deepEqual(parseAlgorithm("leastconn"), { kind: "leastconn" });
   assert.deepEqual(parseAlgorithm("random(2)"), { kind: "random" });
   assert.deepEqual(parseAlgorithm("source"), { kind: "hash", key: { kind: "source" } });
@@ -13,7 +13,7 @@ test("HAProxy's words are read where other proxies have the same", () => {
     assert.deepEqual(parseAlgorithm(text), { kind: "hash", key: { kind: "parameter", name: "user" } });
 });
 
-test("what they lack gives nothing", () => {
+test("parseAlgorithm() returns null for invalid and HAProxy-only algorithms", () => {
   for (const text of ["first", "hdr", "hdr(a;b)", "uri depth 2", "url_param id check_post", "", "random x"])
     assert.equal(parseAlgorithm(text), null, text);
 });

@@ -1,32 +1,32 @@
-/** How a proxy other than HAProxy chooses a node: HAProxy's `balance`, read. */
+/** A load balancing algorithm, parsed from HAProxy's `balance` syntax for use by other proxy types. */
 export type Algorithm =
   | { readonly kind: "roundrobin" | "leastconn" | "random" }
-  /** The same node for the same key, as long as it is there. */
+  /** Routes requests with the same key to the same node while that node is in rotation. */
   | { readonly kind: "hash"; readonly key: HashKey };
 
 export type HashKey =
-  /** The client's address. */
+  /** The client's IP address. */
   | { readonly kind: "source" }
-  /** The path that is asked for, without its query. */
+  /** The request path, without the query string. */
   | { readonly kind: "path" }
   | { readonly kind: "parameter" | "header"; readonly name: string };
 
-/** Reads `roundrobin`, `uri`, `hdr(NAME)`, `url_param NAME` and so on; null for what only HAProxy has. */
+/** Parses `roundrobin`, `uri`, `hdr(NAME)`, `url_param NAME`, etc. Null if only HAProxy supports the value. */
 export function parseAlgorithm(text: string): Algorithm | null {
   const match = /^([a-z_]+)(?:\(([^()\s]+)\)| +(\S+))?$/.exec(text.trim());
-  const [, word = "", inside, behind] = match ?? [];
-  const name = inside ?? behind;
-  if (word === "url_param" || word === "hdr") {
+  const [, keyword = "", parenthesized, trailing] = match ?? [];
+  const name = parenthesized ?? trailing;
+  if (keyword === "url_param" || keyword === "hdr") {
     if (name === undefined || !/^[A-Za-z0-9_-]{1,100}$/.test(name)) return null;
-    return { kind: "hash", key: { kind: word === "hdr" ? "header" : "parameter", name } };
+    return { kind: "hash", key: { kind: keyword === "hdr" ? "header" : "parameter", name } };
   }
-  // `random(2)`: of how many the least busy is taken, which the others decide for themselves.
-  if (word === "random" && (name === undefined || /^\d+$/.test(name))) return { kind: "random" };
+  // The number of draws in `random(2)` is ignored: other proxies use their own.
+  if (keyword === "random" && (name === undefined || /^\d+$/.test(name))) return { kind: "random" };
   if (name !== undefined) return null;
-  switch (word) {
+  switch (keyword) {
     case "roundrobin":
     case "leastconn":
-      return { kind: word };
+      return { kind: keyword };
     case "source":
       return { kind: "hash", key: { kind: "source" } };
     case "uri":

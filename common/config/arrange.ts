@@ -4,44 +4,57 @@ import { TOP_LEVEL_KEYS } from "./schema.js";
 import { parseClusterType } from "./schema/cluster.js";
 import { Spelled, yamlValue } from "./spelled.js";
 
-export type Arranged = {
+export type Preprocessed = {
   readonly data: JsonObject;
-  /** Where a path of the arranged data stands in the file. */
+  /** Maps a path in `data` back to its path in the original file. */
   readonly pathInFile: (path: readonly PathSegment[]) => readonly PathSegment[];
-  readonly clustersAtTop: readonly string[];
+  readonly topLevelClusterNames: readonly string[];
 };
 
-/** Words that are a slip for a section, never the name of a cluster at the top level. */
-const SLIPS: ReadonlySet<string> = new Set(["cluster", "balancer", "transport", "coordinators", "agents"]);
+/** Common misspellings of section names. They are never treated as top-level clusters. */
+const MISSPELT_SECTIONS: ReadonlySet<string> = new Set([
+  "cluster",
+  "balancer",
+  "transport",
+  "coordinators",
+  "agents",
+]);
 
 /**
- * Brings a file into the schema's form. Keys without a value are dropped, and so are `x-` keys that only hold anchors.
- * A cluster at the top level, which its `type` distinguishes from a misspelt key, is moved under `clusters`.
+ * Converts parsed YAML to the layout that the schema expects. Drops keys without a value, and `x-` keys that only hold
+ * anchors. Moves top-level clusters under `clusters`; a valid `type` distinguishes them from misspelt keys.
  * @param anchorKeys The top-level `x-` keys that define anchors.
  */
-export function arrange(data: JsonObject, anchorKeys: ReadonlySet<string>): Arranged {
+export function preprocess(data: JsonObject, anchorKeys: ReadonlySet<string>): Preprocessed {
   const sections: Record<string, JsonValue> = {};
-  const atTop: Record<string, JsonValue> = {};
-  const isInUse = anchorKeys.size === 0 ? () => true : clusterUse(data, anchorKeys);
+  const topLevelClusters: Record<string, JsonValue> = {};
+  const isInUse = anchorKeys.size === 0 ? () => true : realClusterTest(data, anchorKeys);
   for (const [key, value] of Object.entries(data)) {
-    if (isClusterAtTop(key, value) && (!anchorKeys.has(key) || isInUse(key))) atTop[key] = value;
+    if (isTopLevelCluster(key, value) && (!anchorKeys.has(key) || isInUse(key)))
+      topLevelClusters[key] = value;
     else if (yamlValue(value) !== null && !isExtensionKey(key)) sections[key] = withoutEmpty(value, [key]);
   }
-  const below = sections["clusters"] ?? {};
-  // A name in both places is left at the top, where it is an unknown key, rather than decided here.
-  const clashes = Object.keys(atTop).filter((key) => isObject(below) && Object.hasOwn(below, key));
-  const moved = new Set(Object.keys(atTop).filter((key) => !isObject(below) || !Object.hasOwn(below, key)));
-  for (const key of clashes) sections[key] = atTop[key] ?? null;
-  if (moved.size > 0 && isObject(below)) {
+  const nestedClusters = sections["clusters"] ?? {};
+  // A name defined in both places stays at the top level, where the schema reports it as an unknown key.
+  const clashes = Object.keys(topLevelClusters).filter(
+    (key) => isObject(nestedClusters) && Object.hasOwn(nestedClusters, key),
+  );
+  const moved = new Set(
+    Object.keys(topLevelClusters).filter(
+      (key) => !isObject(nestedClusters) || !Object.hasOwn(nestedClusters, key),
+    ),
+  );
+  for (const key of clashes) sections[key] = topLevelClusters[key] ?? null;
+  if (moved.size > 0 && isObject(nestedClusters)) {
     const clusters = Object.fromEntries(
-      [...moved].map((key) => [key, withoutEmpty(atTop[key] ?? null, ["clusters", key])]),
+      [...moved].map((key) => [key, withoutEmpty(topLevelClusters[key] ?? null, ["clusters", key])]),
     );
-    sections["clusters"] = { ...below, ...clusters };
+    sections["clusters"] = { ...nestedClusters, ...clusters };
   }
   return {
     data: sections,
     pathInFile: (path) => (path[0] === "clusters" && moved.has(String(path[1])) ? path.slice(1) : path),
-    clustersAtTop: [...moved],
+    topLevelClusterNames: [...moved],
   };
 }
 
@@ -54,38 +67,39 @@ export function isExtensionKey(key: string): boolean {
  * An `x-` key with an anchor can also be a real cluster that others copy. It is one if dropping it would lose
  * something: it has nodes that no other cluster has, or another section refers to it.
  */
-function clusterUse(data: JsonObject, anchorKeys: ReadonlySet<string>): (key: string) => boolean {
-  const at = (value: JsonValue | undefined, key: string): JsonValue | undefined =>
+function realClusterTest(data: JsonObject, anchorKeys: ReadonlySet<string>): (key: string) => boolean {
+  const childOf = (value: JsonValue | undefined, key: string): JsonValue | undefined =>
     isObject(value) ? value[key] : undefined;
   const valuesOf = (value: JsonValue | undefined): JsonValue[] =>
     typeof value === "object" && value !== null ? Object.values(value) : [];
-  const atTop = Object.entries(data).filter(
-    ([key, value]) => !anchorKeys.has(key) && isClusterAtTop(key, value),
+  const topLevelClusters = Object.entries(data).filter(
+    ([key, value]) => !anchorKeys.has(key) && isTopLevelCluster(key, value),
   );
-  const clusters = [...valuesOf(data["clusters"]), ...atTop.map(([, value]) => value)];
-  const balancers = [data, ...clusters].flatMap((owner) => valuesOf(at(owner, "balancers")));
-  const named = new Set([
-    ...balancers.flatMap((balancer) => at(balancer, "clusters")),
-    ...valuesOf(at(data["agent"], "nodes")).map((node) => at(node, "cluster")),
+  const clusters = [...valuesOf(data["clusters"]), ...topLevelClusters.map(([, value]) => value)];
+  const balancers = [data, ...clusters].flatMap((owner) => valuesOf(childOf(owner, "balancers")));
+  const referencedNames = new Set([
+    ...balancers.flatMap((balancer) => childOf(balancer, "clusters")),
+    ...valuesOf(childOf(data["agent"], "nodes")).map((node) => childOf(node, "cluster")),
   ]);
-  const nodeLists = new Set(clusters.map((cluster) => JSON.stringify(at(cluster, "nodes"))));
+  const nodeLists = new Set(clusters.map((cluster) => JSON.stringify(childOf(cluster, "nodes"))));
   return (key) => {
-    const nodes = at(data[key], "nodes");
+    const nodes = childOf(data[key], "nodes");
     return (
-      named.has(key) || (Array.isArray(nodes) && nodes.length > 0 && !nodeLists.has(JSON.stringify(nodes)))
+      referencedNames.has(key) ||
+      (Array.isArray(nodes) && nodes.length > 0 && !nodeLists.has(JSON.stringify(nodes)))
     );
   };
 }
 
-function isClusterAtTop(key: string, value: JsonValue): boolean {
+function isTopLevelCluster(key: string, value: JsonValue): boolean {
   // Files that predate the section may have a cluster named "notifications".
   const isSection = TOP_LEVEL_KEYS.includes(key) && key !== "notifications";
-  if (isSection || SLIPS.has(key) || !isObject(value)) return false;
+  if (isSection || MISSPELT_SECTIONS.has(key) || !isObject(value)) return false;
   return parseClusterType(value["type"]) !== null;
 }
 
-/** Below these, keys are names that people chose: an empty value is a mistake, not a key left out. */
-const NAMED: ReadonlySet<string> = new Set([
+/** The keys of these mappings are user-chosen names, so an empty value is an error, not an omitted setting. */
+const NAME_KEYED_SECTIONS: ReadonlySet<string> = new Set([
   "clusters",
   "balancers",
   "notifications",
@@ -103,10 +117,11 @@ const NAMED: ReadonlySet<string> = new Set([
 function withoutEmpty(value: JsonValue, path: readonly PathSegment[]): JsonValue {
   if (Array.isArray(value))
     return (value as readonly JsonValue[]).map((item, index) => withoutEmpty(item, [...path, index]));
-  // What a check compares may well be null.
+  // A health check may legitimately expect a null value.
   if (!isObject(value) || path.includes("health_checks")) return value;
-  const isNamed = NAMED.has(String(path.at(-1))) && !NAMED.has(String(path.at(-2)));
-  const kept = Object.entries(value).filter(([, item]) => isNamed || yamlValue(item) !== null);
+  const isNameKeyed =
+    NAME_KEYED_SECTIONS.has(String(path.at(-1))) && !NAME_KEYED_SECTIONS.has(String(path.at(-2)));
+  const kept = Object.entries(value).filter(([, item]) => isNameKeyed || yamlValue(item) !== null);
   return Object.fromEntries(kept.map(([key, item]) => [key, withoutEmpty(item, [...path, key])]));
 }
 

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
-import { balancerConflicts, refuseConflicts, sharedAddressNotes } from "./balancer-conflicts.js";
+import { balancerConflicts, assertNoNewConflicts, sharedAddressWarnings } from "./balancer-conflicts.js";
 import { parseConfigText } from "./load.js";
 import type { ReplicatedConfig } from "./model.js";
 
@@ -40,8 +40,8 @@ for (const type of ["haproxy", "nginx", "envoy"]) {
     assert.match(messagesOf(type, `a: {bind: [":80", ":80 ${TLS}"]}`), /"a" listens on :80 twice/);
   });
 
-  test(`${type}: the port, the address family or a more specific address tells frontends apart`, () => {
-    const apart = [
+  test(`${type}: frontends do not conflict if the port or address family differs, or one address is more specific`, () => {
+    const distinct = [
       [":80", ":81"],
       [":80", "127.0.0.1:80"],
       ["[::]:80", ":80"],
@@ -49,11 +49,11 @@ for (const type of ["haproxy", "nginx", "envoy"]) {
       ["127.0.0.1:80", "127.0.0.2:80"],
       ["/run/a.sock", "/run/b.sock"],
     ] as const;
-    for (const [a, b] of apart) assert.equal(messagesOf(type, pair(a, b)), "", `${a} and ${b}`);
+    for (const [a, b] of distinct) assert.equal(messagesOf(type, pair(a, b)), "", `${a} and ${b}`);
   });
 }
 
-test("HAProxy: port ranges, the user's own bind lines and management sockets count", () => {
+test("HAProxy: port ranges, custom bind lines and management sockets are checked for conflicts", () => {
   const local = "path: /h.cfg, stats_socket: /run/s.sock, reload: {master: /run/m.sock}";
 
   assert.match(messagesOf("haproxy", pair(":8000-8010", ":8005")), /:8000-8010 and frontend "b" on :8005/);
@@ -85,7 +85,7 @@ test("HAProxy: an address may be shared where the choice of listener is determin
   for (const frontends of valid) assert.equal(messagesOf("haproxy", frontends), "", frontends);
 });
 
-test("nginx: server names tell frontends apart, unless their clients must connect differently", () => {
+test("nginx: frontends with different server names can share an address, unless ssl or accept-proxy differs", () => {
   const named = (a: string, b: string, bind = ":80"): string =>
     messagesOf("nginx", `a: {bind: "${bind}", options: ['${a}']}, b: {bind: 80, options: ['${b}']}`);
 
@@ -112,12 +112,15 @@ test("clusters of an nginx include file must differ in more than case", () => {
     {},
   );
 
-  assert.throws(() => refuseConflicts(replicated), /"edge": clusters "a" and "A" would be the same upstream/);
+  assert.throws(
+    () => assertNoNewConflicts(replicated),
+    /"edge": clusters "a" and "A" would be the same upstream/,
+  );
 });
 
 test("a conflict that is already running may stay or shrink, but not grow or move", () => {
   const running = configOf("haproxy", "a: {bind: 80}, b: {bind: 80}, c: {bind: 80}");
-  const change = (frontends: string): void => refuseConflicts(configOf("haproxy", frontends), running);
+  const change = (frontends: string): void => assertNoNewConflicts(configOf("haproxy", frontends), running);
 
   change("a: {bind: 80}, b: {bind: 80}, c: {bind: 80}, db: {bind: 6379}");
   change("b: {bind: 80}, c: {bind: 80}");
@@ -135,5 +138,5 @@ test("two local load balancers on one address get a warning, because their proxi
   );
 
   assert.deepEqual(balancerConflicts(replicated), []);
-  assert.match(sharedAddressNotes(replicated).join(), /^load balancers a and b both listen on :80, which/);
+  assert.match(sharedAddressWarnings(replicated).join(), /^load balancers a and b both listen on :80, which/);
 });

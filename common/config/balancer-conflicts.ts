@@ -14,30 +14,30 @@ export type BalancerConflict = {
   readonly balancer: string;
   readonly message: string;
   readonly hint: string;
-  /** Identifies what is involved, so that the conflict is recognized in another revision. */
+  /** Stable keys of the conflicting settings, which identify the same conflict in another revision. */
   readonly parties: readonly string[];
 };
 
-const known = new WeakMap<ReplicatedConfig, readonly BalancerConflict[]>();
+const conflictCache = new WeakMap<ReplicatedConfig, readonly BalancerConflict[]>();
 
 export function balancerConflicts(config: ReplicatedConfig): readonly BalancerConflict[] {
   const conflicts =
-    known.get(config) ??
+    conflictCache.get(config) ??
     Object.values(config.balancers).flatMap((balancer) => [
       ...addressConflicts(balancer, listenersOf(balancer, config)),
       ...upstreamConflicts(balancer),
     ]);
-  known.set(config, conflicts);
+  conflictCache.set(config, conflicts);
   return conflicts;
 }
 
 const SHOWN_MAX = 10;
 
 /**
- * @param running Its conflicts are tolerated, so that they do not block unrelated changes.
+ * @param running The current configuration. Its conflicts are tolerated, so they do not block unrelated changes.
  * @throws ClusterduckError CONFIG_INVALID
  */
-export function refuseConflicts(config: ReplicatedConfig, running?: ReplicatedConfig): void {
+export function assertNoNewConflicts(config: ReplicatedConfig, running?: ReplicatedConfig): void {
   const tolerated = new Set(
     (running === undefined ? [] : balancerConflicts(running)).flatMap(({ parties }) => parties),
   );
@@ -53,8 +53,8 @@ export function refuseConflicts(config: ReplicatedConfig, running?: ReplicatedCo
   });
 }
 
-/** Two load balancers on one host conflict too, unless their proxies have separate networks, as containers do. */
-export function sharedAddressNotes(config: ReplicatedConfig): readonly string[] {
+/** Warns about local load balancers that share an address, which works only in separate network namespaces. */
+export function sharedAddressWarnings(config: ReplicatedConfig): readonly string[] {
   const local = Object.values(config.balancers)
     .filter(({ deliver }) => deliver === "local")
     .flatMap((balancer) =>
@@ -128,7 +128,7 @@ function clashOf(balancer: BalancerConfig, first: Listener, second: Listener): C
   }
 }
 
-/** HAProxy binds with SO_REUSEPORT, so it reports nothing, and the kernel distributes the connections. */
+/** HAProxy binds with SO_REUSEPORT, so it reports no error, and the kernel distributes the connections. */
 function haproxyClash({ globalOptions }: BalancerConfig, first: Listener, second: Listener): Clash | null {
   if (differIn(["interface", "namespace"], first, second)) return null;
   if (globalOptions.some((line) => line.trim() === "noreuseport"))
@@ -137,7 +137,7 @@ function haproxyClash({ globalOptions }: BalancerConfig, first: Listener, second
   const isAlike =
     !differIn(["crt", "crt-list", "proto"], first, second) &&
     !differInFlags(first, second) &&
-    routeAlike(first, second);
+    routeIdentically(first, second);
   if (isAlike) return null;
   return {
     reason: "so HAProxy would give each connection to either one at random",
@@ -146,7 +146,7 @@ function haproxyClash({ globalOptions }: BalancerConfig, first: Listener, second
 }
 
 /** Whether it makes no difference which of two HAProxy listeners gets a connection. */
-function routeAlike(first: Listener, second: Listener): boolean {
+function routeIdentically(first: Listener, second: Listener): boolean {
   const [a, b] = [first.frontend, second.frontend];
   if (a === null || b === null) return first.owner === second.owner;
   if (a.cluster === b.cluster && a.role === b.role && isDeepStrictEqual(a.options, b.options)) return true;
@@ -175,7 +175,7 @@ function sharePort({ ports: a }: Listener, { ports: b }: Listener): boolean {
   return a[0] <= b[1] && b[0] <= a[1];
 }
 
-/** Whether `wide` is a wildcard that includes the other's address. For nginx, `::` is rendered to leave IPv4 to others. */
+/** Whether `wide` is a wildcard that includes the other address. For nginx, `::` is rendered as IPv6-only. */
 function covers({ type }: BalancerConfig, wide: Listener, { host }: Listener): boolean {
   const isIpv6 = host.includes(":");
   if (wide.host === "0.0.0.0") return !isIpv6;
@@ -198,9 +198,9 @@ function differIn(names: readonly string[], first: Listener, second: Listener): 
 /** The user's own file refers to the upstreams of an include file by name, so the renderer cannot rename one. */
 function upstreamConflicts({ name, type, mode, clusters }: BalancerConfig): readonly BalancerConflict[] {
   if (type !== "nginx" || mode !== "include") return [];
-  const firstOf = new Map(clusters.toReversed().map((cluster) => [cluster.toLowerCase(), cluster]));
+  const firstByLowerCase = new Map(clusters.toReversed().map((cluster) => [cluster.toLowerCase(), cluster]));
   return clusters.flatMap((cluster) => {
-    const first = firstOf.get(cluster.toLowerCase()) ?? cluster;
+    const first = firstByLowerCase.get(cluster.toLowerCase()) ?? cluster;
     if (first === cluster) return [];
     return {
       balancer: name,

@@ -3,7 +3,7 @@ import { test } from "node:test";
 
 import { parseBind } from "./bind.js";
 
-test("places mean what they mean to HAProxy", () => {
+test("parseBind() interprets addresses as HAProxy does", () => {
   const cases = {
     ":80": "0.0.0.0:80",
     "*:80": "0.0.0.0:80",
@@ -16,23 +16,23 @@ test("places mean what they mean to HAProxy", () => {
     "/run/x.sock": "/run/x.sock",
   };
   for (const [text, expected] of Object.entries(cases)) {
-    const reading = parseBind(text);
+    const result = parseBind(text);
 
-    assert.equal(reading.kind, "read", text);
-    const places = reading.bind.places.map((place) =>
+    assert.equal(result.kind, "read", text);
+    const endpoints = result.bind.endpoints.map((place) =>
       place.kind === "unix" ? place.path : `${place.host}:${place.port}`,
     );
-    assert.equal(places.join(" "), expected);
+    assert.equal(endpoints.join(" "), expected);
   }
 });
 
-test("TLS, HTTP/2 and the PROXY protocol are read", () => {
-  const reading = parseBind("*:443 ssl crt /etc/site.pem alpn h2,http/1.1 accept-proxy name public v4v6");
+test("parseBind() recognizes TLS, HTTP/2 and the PROXY protocol", () => {
+  const result = parseBind("*:443 ssl crt /etc/site.pem alpn h2,http/1.1 accept-proxy name public v4v6");
 
-  assert.deepEqual(reading, {
+  assert.deepEqual(result, {
     kind: "read",
     bind: {
-      places: [{ kind: "tcp", host: "0.0.0.0", port: 443, isIpv6Only: false }],
+      endpoints: [{ kind: "tcp", host: "0.0.0.0", port: 443, isIpv6Only: false }],
       tls: { certificate: "/etc/site.pem" },
       hasHttp2: true,
       isBehindProxy: true,
@@ -40,7 +40,7 @@ test("TLS, HTTP/2 and the PROXY protocol are read", () => {
   });
 });
 
-test("what only HAProxy understands is named", () => {
+test("parseBind() rejects invalid and HAProxy-only syntax with a reason", () => {
   const cases: readonly (readonly [string, RegExp])[] = [
     [":80 interface eth0", /has the parameter "interface", which only HAProxy supports/],
     [":443 ssl", /needs both "ssl" and "crt FILE"/],
@@ -52,9 +52,9 @@ test("what only HAProxy understands is named", () => {
     ),
   ];
   for (const [text, expected] of cases) {
-    const reading = parseBind(text);
+    const result = parseBind(text);
 
-    assert.equal(reading.kind, "refused", text);
-    assert.match(reading.problem, expected);
+    assert.equal(result.kind, "refused", text);
+    assert.match(result.problem, expected);
   }
 });

@@ -1,41 +1,41 @@
 import ipaddr from "ipaddr.js";
 
-/** Where a proxy other than HAProxy listens, and how: HAProxy's `bind`, read. */
+/** Listener settings, parsed from HAProxy's `bind` syntax for use by other proxy types. */
 export type Bind = {
-  readonly places: readonly ListeningPlace[];
-  /** Null: in the clear. */
+  readonly endpoints: readonly BindAddress[];
+  /** Null for plaintext. */
   readonly tls: {
     /** PEM file with the certificate, its chain and its key. */
     readonly certificate: string;
   } | null;
-  /** HTTP/2 is spoken too: offered over TLS, or expected without it. */
+  /** The listener also accepts HTTP/2: negotiated with ALPN over TLS, otherwise with prior knowledge. */
   readonly hasHttp2: boolean;
-  /** Clients begin with HAProxy's PROXY protocol, which tells where they come from. */
+  /** Connections start with a PROXY protocol header, which carries the original client address. */
   readonly isBehindProxy: boolean;
 };
 
-export type ListeningPlace =
-  /** `0.0.0.0`: every IPv4 address; `::`: every address, unless `isIpv6Only`. */
+export type BindAddress =
+  /** `0.0.0.0` is every IPv4 address. `::` is every IPv6 address and, unless `isIpv6Only`, every IPv4 address. */
   | { readonly kind: "tcp"; readonly host: string; readonly port: number; readonly isIpv6Only: boolean }
   | { readonly kind: "unix"; readonly path: string };
 
-export type BindReading =
+export type BindParseResult =
   | { readonly kind: "read"; readonly bind: Bind }
-  /** `problem` follows the text of the bind: "has …", "is …". */
+  /** `problem` is a phrase that starts with a verb, to be appended to the bind's text. */
   | { readonly kind: "refused"; readonly problem: string };
 
-/** Parameters that say nothing to another proxy, and how many words follow them. */
-const MEANINGLESS: ReadonlyMap<string, number> = new Map([
+/** HAProxy parameters that other proxies can ignore, with the number of arguments that each takes. */
+const IGNORED_PARAMETERS: ReadonlyMap<string, number> = new Map([
   ["v4v6", 0],
   ["name", 1],
   ["defer-accept", 0],
 ]);
 
-const CERTIFICATE = /^\/[A-Za-z0-9_.@+\-/]+$/;
+const CERTIFICATE_PATH = /^\/[A-Za-z0-9_.@+\-/]+$/;
 
-/** Reads `:80`, `*:443 ssl crt /site.pem alpn h2,http/1.1`, `[::1]:80,10.0.0.1:80` or `unix@/run/x.sock`. */
-export function parseBind(text: string): BindReading {
-  const [addresses = "", ...words] = text.trim().split(/\s+/);
+/** Parses `:80`, `*:443 ssl crt /site.pem alpn h2,http/1.1`, `[::1]:80,10.0.0.1:80` or `unix@/run/x.sock`. */
+export function parseBind(text: string): BindParseResult {
+  const [addressList = "", ...words] = text.trim().split(/\s+/);
   const options = { isTls: false, certificate: "", hasHttp2: false, isBehindProxy: false, isIpv6Only: false };
   for (let word = words.shift(); word !== undefined; word = words.shift()) {
     if (word === "ssl") options.isTls = true;
@@ -46,38 +46,38 @@ export function parseBind(text: string): BindReading {
     else if (word === "crt") options.certificate = words.shift() ?? "";
     else if (word === "alpn" || word === "proto")
       options.hasHttp2 = (words.shift() ?? "").split(",").includes("h2");
-    else if (MEANINGLESS.has(word)) words.splice(0, MEANINGLESS.get(word));
+    else if (IGNORED_PARAMETERS.has(word)) words.splice(0, IGNORED_PARAMETERS.get(word));
     else return refused(`has the parameter "${word}", which only HAProxy supports`);
   }
   const { isTls, certificate, hasHttp2, isBehindProxy, isIpv6Only } = options;
   if (isTls !== (certificate !== "")) return refused('needs both "ssl" and "crt FILE" for TLS');
-  if (isTls && !CERTIFICATE.test(certificate))
+  if (isTls && !CERTIFICATE_PATH.test(certificate))
     return refused(
       "has an invalid certificate path: use an absolute path with letters, digits, _ . @ + - and /",
     );
-  const places: ListeningPlace[] = [];
-  for (const address of addresses.split(",")) {
-    const place = placeOf(address, isIpv6Only);
-    if (place === null)
+  const endpoints: BindAddress[] = [];
+  for (const address of addressList.split(",")) {
+    const endpoint = parseBindAddress(address, isIpv6Only);
+    if (endpoint === null)
       return refused("is not a valid listen address: use :80, 127.0.0.1:80, [::1]:80 or unix@/run/x.sock");
-    places.push(place);
+    endpoints.push(endpoint);
   }
-  return { kind: "read", bind: { places, tls: isTls ? { certificate } : null, hasHttp2, isBehindProxy } };
+  return { kind: "read", bind: { endpoints, tls: isTls ? { certificate } : null, hasHttp2, isBehindProxy } };
 }
 
-function refused(problem: string): BindReading {
+function refused(problem: string): BindParseResult {
   return { kind: "refused", problem };
 }
 
-function placeOf(address: string, isIpv6Only: boolean): ListeningPlace | null {
+function parseBindAddress(address: string, isIpv6Only: boolean): BindAddress | null {
   const path = /^(?:unix@)?(\/[A-Za-z0-9_.\-/]+)$/.exec(address)?.[1];
   if (path !== undefined) return { kind: "unix", path };
   const match = /^(ipv[46]@)?(.*):(\d{1,5})$/.exec(address);
-  const [, family, given = "", digits] = match ?? [];
+  const [, family, hostText = "", digits] = match ?? [];
   const port = Number(digits);
   if (match === null || port < 1 || port > 65_535) return null;
-  const any = family === "ipv6@" ? "::" : "0.0.0.0";
-  const host = given === "" || given === "*" ? any : given.replace(/^\[(.*)\]$/, "$1");
+  const wildcard = family === "ipv6@" ? "::" : "0.0.0.0";
+  const host = hostText === "" || hostText === "*" ? wildcard : hostText.replace(/^\[(.*)\]$/, "$1");
   if (!ipaddr.isValid(host) || (family !== undefined && host.includes(":") !== (family === "ipv6@")))
     return null;
   return { kind: "tcp", host, port, isIpv6Only };

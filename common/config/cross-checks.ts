@@ -17,17 +17,17 @@ type Path = readonly PathSegment[];
 type Report = (path: Path, message: string, details?: ProblemDetails) => void;
 
 /**
- * What several places must say together. Works on data that the schema may have refused, so that these
- * problems are reported beside the others, and passes over what does not have the right form.
+ * Validates rules that span several keys. It also runs on data that the schema rejected, so that all problems are
+ * reported together, and therefore skips malformed values.
  */
 export function crossCheck(data: JsonObject, report: Report): void {
   const clusters = objectOf(data["clusters"]);
   for (const [name, cluster] of Object.entries(clusters)) {
     if (!isObject(cluster)) continue;
     const path = ["clusters", name];
-    checkNodes(listOf(cluster["nodes"]), [...path, "nodes"], report);
-    checkNames(listOf(cluster["health_checks"]), [...path, "health_checks"], report);
-    checkNames(listOf(cluster["triggers"]), [...path, "triggers"], report);
+    checkDuplicateNodes(listOf(cluster["nodes"]), [...path, "nodes"], report);
+    checkDuplicateNames(listOf(cluster["health_checks"]), [...path, "health_checks"], report);
+    checkDuplicateNames(listOf(cluster["triggers"]), [...path, "triggers"], report);
     checkReceivers(cluster, Object.keys(objectOf(data["notifications"])), path, report);
     if (cluster["failover"] === "auto") checkFailover(cluster, [...path, "failover"], report);
     if (cluster["failover_policy"] !== undefined && !capabilitiesOf(cluster)?.hasFailover)
@@ -35,33 +35,34 @@ export function crossCheck(data: JsonObject, report: Report): void {
   }
   checkBalancers(data, report);
   checkTransports(data, report);
-  checkListening(data, report);
+  checkTlsRequired(data, report);
   const agentNodes = listOf(objectOf(data["agent"])["nodes"]);
-  checkNodes(agentNodes, ["agent", "nodes"], report);
-  // An agent's own file need not know the clusters.
+  checkDuplicateNodes(agentNodes, ["agent", "nodes"], report);
+  // An agent's configuration file does not have to define the clusters.
   if (Object.keys(clusters).length === 0) return;
   for (const [index, node] of agentNodes.entries()) {
-    if (isObject(node)) checkCluster(node["cluster"], clusters, ["agent", "nodes", index, "cluster"], report);
+    if (isObject(node))
+      checkClusterExists(node["cluster"], clusters, ["agent", "nodes", index, "cluster"], report);
   }
 }
 
-/** Null: the cluster has no valid type. */
+/** Null if the cluster has no valid type. */
 function capabilitiesOf(cluster: JsonValue | undefined): ClusterCapabilities | null {
   const type = parseClusterType(objectOf(cluster)["type"]);
   return type === null ? null : CLUSTER_TYPES[type];
 }
 
 function checkReceivers(cluster: JsonObject, receivers: readonly string[], path: Path, report: Report): void {
-  const chosen = cluster["notifications"];
-  for (const [index, name] of [chosen].flat().entries()) {
+  const selected = cluster["notifications"];
+  for (const [index, name] of [selected].flat().entries()) {
     if (typeof name !== "string" || receivers.includes(name)) continue;
     report(
-      [...path, "notifications", ...(Array.isArray(chosen) ? [index] : [])],
+      [...path, "notifications", ...(Array.isArray(selected) ? [index] : [])],
       `unknown receiver "${name}": define it in the top-level notifications section, or use false for none`,
       { value: name, allowed: receivers.slice(0, 20), suggestion: nearest(name, receivers) },
     );
   }
-  // A receiver runs as a trigger with its name.
+  // A receiver runs as a trigger of the same name.
   for (const [index, trigger] of listOf(cluster["triggers"]).entries()) {
     const { name } = objectOf(trigger);
     if (typeof name !== "string" || !receivers.includes(name)) continue;
@@ -74,19 +75,19 @@ function checkReceivers(cluster: JsonObject, receivers: readonly string[], path:
 }
 
 function checkFailover(cluster: JsonObject, path: Path, report: Report): void {
-  const isTold = listOf(cluster["health_checks"]).some((check) => objectOf(check)["type"] === "info");
+  const hasInfoCheck = listOf(cluster["health_checks"]).some((check) => objectOf(check)["type"] === "info");
   if (!capabilitiesOf(cluster)?.hasFailover)
     report(path, "auto applies only to clusters of type redis: remove it");
-  else if (!isTold)
+  else if (!hasInfoCheck)
     report(path, "auto needs an info check to identify the primary: add { type: info } to health_checks");
 }
 
-function checkNodes(nodes: readonly JsonValue[], path: Path, report: Report): void {
+function checkDuplicateNodes(nodes: readonly JsonValue[], path: Path, report: Report): void {
   const seen = new Map<string, number>();
   for (const [index, node] of nodes.entries()) {
-    const written = isObject(node) ? node["addr"] : node;
-    if (typeof written !== "string") continue;
-    const address = canonicalOrNull(written);
+    const rawAddress = isObject(node) ? node["addr"] : node;
+    if (typeof rawAddress !== "string") continue;
+    const address = canonicalOrNull(rawAddress);
     if (address === null) continue;
     const cluster = isObject(node) && typeof node["cluster"] === "string" ? node["cluster"] : "";
     const first = seen.get(`${cluster}/${address}`);
@@ -96,14 +97,14 @@ function checkNodes(nodes: readonly JsonValue[], path: Path, report: Report): vo
         [...path, index, ...(isObject(node) ? ["addr"] : [])],
         `duplicate node ${address}: it is already listed at ${formatPath([...path, first])}`,
         {
-          value: written,
+          value: rawAddress,
         },
       );
     }
   }
 }
 
-function checkNames(entries: readonly JsonValue[], path: Path, report: Report): void {
+function checkDuplicateNames(entries: readonly JsonValue[], path: Path, report: Report): void {
   const seen = new Set<string>();
   for (const [index, entry] of entries.entries()) {
     const name = isObject(entry) ? entry["name"] : undefined;
@@ -118,25 +119,25 @@ function checkNames(entries: readonly JsonValue[], path: Path, report: Report): 
 
 function checkBalancers(data: JsonObject, report: Report): void {
   const clusters = objectOf(data["clusters"]);
-  const firstPlaces = new Map<string, Path>();
-  for (const { name, namePath, balancer, path, isListedBy } of findBalancers(data)) {
-    const first = name === null ? undefined : firstPlaces.get(name);
+  const firstPathByName = new Map<string, Path>();
+  for (const { name, namePath, balancer, path, parentCluster } of findBalancers(data)) {
+    const first = name === null ? undefined : firstPathByName.get(name);
     if (name !== null && first !== undefined) {
       report(namePath, `duplicate load balancer name "${name}": it is already used at ${formatPath(first)}`, {
         value: name,
         isAboutKey: true,
       });
-    } else if (name !== null) firstPlaces.set(name, path);
+    } else if (name !== null) firstPathByName.set(name, path);
     if (!isObject(balancer)) continue;
     const served = typeof balancer["clusters"] === "string" ? [balancer["clusters"]] : balancer["clusters"];
-    const names = served === undefined && isListedBy !== null ? [isListedBy] : listOf(served);
-    if (names.length === 0 && isListedBy === null) {
+    const names = served === undefined && parentCluster !== null ? [parentCluster] : listOf(served);
+    if (names.length === 0 && parentCluster === null) {
       report([...path, "clusters"], "is missing: list the clusters that this load balancer routes to", {
         allowed: Object.keys(clusters).slice(0, 20),
       });
     }
     for (const [index, cluster] of names.entries()) {
-      checkCluster(
+      checkClusterExists(
         cluster,
         clusters,
         [...path, "clusters", ...(Array.isArray(served) ? [index] : [])],
@@ -151,14 +152,14 @@ function checkBalancers(data: JsonObject, report: Report): void {
       const place = [...path, "frontends", frontend];
       if (!names.includes(cluster)) {
         const candidates = names.filter((served) => typeof served === "string");
-        const isNamed = cluster !== frontend;
+        const hasClusterKey = cluster !== frontend;
         report(
-          isNamed ? [...place, "cluster"] : place,
+          hasClusterKey ? [...place, "cluster"] : place,
           `"${cluster}" is not one of this load balancer's clusters`,
           {
             allowed: candidates,
             suggestion: nearest(cluster, candidates),
-            isAboutKey: !isNamed,
+            isAboutKey: !hasClusterKey,
           },
         );
       } else if (role !== undefined && !capabilitiesOf(clusters[cluster])?.hasRoles) {
@@ -186,35 +187,40 @@ function checkBalancers(data: JsonObject, report: Report): void {
   }
 }
 
-type FoundBalancer = {
+type BalancerDefinition = {
   readonly name: string | null;
   readonly namePath: Path;
   readonly balancer: JsonValue;
   readonly path: Path;
-  /** The cluster in whose section it stands; null at the top level. */
-  readonly isListedBy: string | null;
+  /** The cluster under which the load balancer is defined. Null if it is defined at the top level. */
+  readonly parentCluster: string | null;
 };
 
-function* findBalancers(data: JsonObject): Iterable<FoundBalancer> {
+function* findBalancers(data: JsonObject): Iterable<BalancerDefinition> {
   for (const [name, balancer] of Object.entries(objectOf(data["balancers"]))) {
     const path = ["balancers", name];
-    yield { name, namePath: path, balancer, path, isListedBy: null };
+    yield { name, namePath: path, balancer, path, parentCluster: null };
   }
   for (const [cluster, value] of Object.entries(objectOf(data["clusters"]))) {
     const balancers = isObject(value) ? value["balancers"] : undefined;
     for (const [key, balancer] of Object.entries(Array.isArray(balancers) ? {} : objectOf(balancers))) {
       const path = ["clusters", cluster, "balancers", key];
-      yield { name: key, namePath: path, balancer, path, isListedBy: cluster };
+      yield { name: key, namePath: path, balancer, path, parentCluster: cluster };
     }
     for (const [index, balancer] of listOf(balancers).entries()) {
       const path = ["clusters", cluster, "balancers", index];
       const name = isObject(balancer) && typeof balancer["name"] === "string" ? balancer["name"] : null;
-      yield { name, namePath: [...path, "name"], balancer, path, isListedBy: cluster };
+      yield { name, namePath: [...path, "name"], balancer, path, parentCluster: cluster };
     }
   }
 }
 
-function checkCluster(name: JsonValue | undefined, clusters: JsonObject, path: Path, report: Report): void {
+function checkClusterExists(
+  name: JsonValue | undefined,
+  clusters: JsonObject,
+  path: Path,
+  report: Report,
+): void {
   if (typeof name !== "string" || Object.hasOwn(clusters, name)) return;
   const names = Object.keys(clusters);
   report(path, `unknown cluster "${name}"`, {
@@ -229,7 +235,7 @@ function checkTransports(data: JsonObject, report: Report): void {
   for (const [index, transport] of listOf(data["transports"]).entries()) {
     const type = isObject(transport) ? transport["type"] : undefined;
     if (typeof type !== "string") continue;
-    if (isObject(transport) && type === "raft") checkTiming(transport, ["transports", index], report);
+    if (isObject(transport) && type === "raft") checkRaftTiming(transport, ["transports", index], report);
     if (
       isObject(transport) &&
       transport["passphrase"] !== undefined &&
@@ -255,8 +261,8 @@ function checkTransports(data: JsonObject, report: Report): void {
 
 const HEARTBEATS_PER_ELECTION = 5;
 
-/** Fewer heartbeats than that, and a single late one elects another leader. */
-function checkTiming(transport: JsonObject, path: Path, report: Report): void {
+/** With fewer heartbeats per election timeout, a single late heartbeat could cause a leader election. */
+function checkRaftTiming(transport: JsonObject, path: Path, report: Report): void {
   const read = (key: string, defaultMs: number): number | null => {
     if (transport[key] === undefined) return defaultMs;
     const { data } = duration().safeParse(transport[key]);
@@ -265,18 +271,18 @@ function checkTiming(transport: JsonObject, path: Path, report: Report): void {
   const heartbeatMs = read("heartbeat_interval", CONFIG_DEFAULTS.raft.heartbeatMs);
   const electionMs = read("election_timeout", CONFIG_DEFAULTS.raft.electionMs);
   if (heartbeatMs === null || electionMs === null) return;
-  const leastMs = heartbeatMs * HEARTBEATS_PER_ELECTION;
-  if (electionMs >= leastMs) return;
+  const electionMinMs = heartbeatMs * HEARTBEATS_PER_ELECTION;
+  if (electionMs >= electionMinMs) return;
   const key = transport["election_timeout"] === undefined ? "heartbeat_interval" : "election_timeout";
   report(
     [...path, key],
-    `election_timeout (${formatDuration(electionMs)}) must be at least ${HEARTBEATS_PER_ELECTION} times heartbeat_interval (${formatDuration(heartbeatMs)}): set it to ${formatDuration(leastMs)} or more`,
+    `election_timeout (${formatDuration(electionMs)}) must be at least ${HEARTBEATS_PER_ELECTION} times heartbeat_interval (${formatDuration(heartbeatMs)}): set it to ${formatDuration(electionMinMs)} or more`,
     { value: transport[key] ?? null },
   );
 }
 
-/** Whoever can connect can tell a coordinator what to do, so beyond this host certificates say who may. */
-function checkListening(data: JsonObject, report: Report): void {
+/** Any client that can connect can control a coordinator, so a non-loopback address requires mutual TLS. */
+function checkTlsRequired(data: JsonObject, report: Report): void {
   const coordinator = objectOf(data["coordinator"]);
   const transports = [...listOf(data["transports"]).entries()].flatMap(([index, transport]) =>
     isObject(transport) ? [{ transport, path: ["transports", index] }] : [],
@@ -285,14 +291,14 @@ function checkListening(data: JsonObject, report: Report): void {
     (section) => section["tls"] !== undefined || isTlsBeyondLoopback(section["address"]),
   );
   if (hasTls) return;
-  const places: readonly (readonly [JsonValue | undefined, Path])[] = [
+  const listenAddresses: readonly (readonly [JsonValue | undefined, Path])[] = [
     [coordinator["listen"], ["coordinator", "listen"]],
     [coordinator["http"], ["coordinator", "http"]],
     ...transports.flatMap(({ transport, path }) =>
       ["address", "listen"].map((key) => [transport[key], [...path, key]] as const),
     ),
   ];
-  for (const [value, path] of places) {
+  for (const [value, path] of listenAddresses) {
     if (value === undefined) continue;
     const { data: place } = listen.safeParse(value);
     if (place === undefined || isLoopbackHost(place.host)) continue;
@@ -304,7 +310,7 @@ function checkListening(data: JsonObject, report: Report): void {
   }
 }
 
-/** The original's word for TLS, where it is needed: `normalise` takes the files of the default pattern then. */
+/** `tls://` (original clusterduck syntax) on a non-loopback address makes `normalise` use the default certificates. */
 function isTlsBeyondLoopback(address: JsonValue | undefined): boolean {
   const { data: place } = secureListen.safeParse(address);
   return place?.isTls === true && !isLoopbackHost(place.host);
@@ -314,7 +320,7 @@ function canonicalOrNull(address: string): string | null {
   try {
     return canonicalAddress(address);
   } catch {
-    // The schema has reported it.
+    // The schema reports invalid addresses.
     return null;
   }
 }

@@ -1,16 +1,13 @@
-/**
- * Every default of the configuration, in one place. Durations in milliseconds; the docstring says when to
- * change a value.
- */
+/** All configuration defaults. Durations are in milliseconds. The comments say when to change a value. */
 export const CONFIG_DEFAULTS = {
   check: {
-    /** Time between two looks at one node. Longer for checks that cost the service something. */
+    /** Interval between two checks of a node. Raise it for checks that are expensive for the service. */
     everyMs: 1_000,
-    /** Longer for services that answer slowly when they are well. */
+    /** Raise it for services that respond slowly even when healthy. */
     timeoutMs: 1_000,
-    /** Failures in a row that count as failed. Raise it for services that drop single requests. */
+    /** Consecutive failures before a check is failing. Raise it for services that drop occasional requests. */
     fall: 3,
-    /** Passes in a row that count as passed. Raise it when services come back unsteadily. */
+    /** Consecutive passes before a check is passing. Raise it for services that flap while they recover. */
     rise: 2,
   },
   /** Servers that pools and `duck-agent run` supervise. */
@@ -22,20 +19,20 @@ export const CONFIG_DEFAULTS = {
     passWithoutChecks: false,
   },
   policy: {
-    /** `any` with three coordinators trades false alarms for speed; `all` the other way round. */
+    /** `any` detects failures sooner but has more false alarms; `all` is the opposite. */
     quorum: "majority",
-    /** Off only where nodes flap by design. */
+    /** Disable flap damping only for nodes that flap by design. */
     isDampingEnabled: true,
-    /** Share of a cluster that timeouts alone may take out: small enough that the rest carries the load. */
+    /** Share of a cluster that timeouts alone may remove from rotation. The rest must be able to carry the load. */
     removalBudget: 0.34,
-    /** Above this share of bad nodes the observers are more likely wrong than the nodes. */
+    /** If more than this share of nodes is down, the observers are more likely at fault than the nodes. */
     panicThreshold: 0.5,
   },
-  /** Every coordinator reckons with these: a log may hold incidents whose times were not configured. */
+  /** Must be equal on all coordinators: the log may hold clusters without their own incident timings. */
   incidents: {
-    /** Longer where many small troubles pass by themselves. */
+    /** Raise it where many short failures resolve by themselves. */
     waitMs: 10_000,
-    /** Longer where services come back unsteadily. */
+    /** Raise it where services flap while they recover. */
     settleMs: 30_000,
   },
   failover: {
@@ -63,37 +60,37 @@ export const CONFIG_DEFAULTS = {
   },
   notify: {
     timeoutMs: 10_000,
-    /** Many servers look for spam and viruses before they say that they have a mail: who leaves sooner sends it again. */
+    /** Many servers scan a mail before they acknowledge it. Timing out earlier would send a duplicate. */
     mailTimeoutMs: 60_000,
-    /** After 1, 2, 4, … seconds and then every minute: a network that is down is often what it is about. */
+    /** Backoff is 1, 2, 4, … seconds, then every minute. The incident itself is often a network outage. */
     retries: 20,
     pagerdutyUrl: "https://events.pagerduty.com/v2/enqueue",
     mailServer: "smtp://localhost:25",
   },
   webhook: {
-    /** Receivers that do their work before they answer need longer. */
+    /** Raise it for receivers that do their work before they respond. */
     timeoutMs: 15_000,
-    /** Some five minutes: receivers know an event again, so that it may come twice. */
+    /** About five minutes in total. Retries are safe because receivers can deduplicate events. */
     retries: 10,
   },
   balancer: {
     algorithm: "roundrobin",
     isCheckedByProxy: false,
     mayBeEmpty: false,
-    /** Weight grows from a tenth to the whole in this time, so that cold caches fill. */
+    /** A node's weight ramps from 10% to 100% over this time, so that its caches can warm up. */
     slowStartMs: 30_000,
-    /** Quiet time before additions are written; removals never wait. */
+    /** Debounce time before added nodes are written. Removals are never delayed. */
     quietMs: 200,
     quietMaxMs: 2_000,
-    /** Every reload leaves an old worker draining: this bounds how many there are. */
+    /** Minimum time between reloads. Each reload leaves an old worker draining, so this limits their number. */
     reloadEveryMs: 1_000,
     reloadCommandTimeoutMs: 10_000,
     validateTimeoutMs: 30_000,
     healthTimeoutMs: 5_000,
     envoy: {
-      /** Longer where nodes are far away: a node that does not answer is left for another one after it. */
+      /** Envoy tries another node after this time. Raise it for nodes with high latency. */
       connectTimeoutMs: 1_000,
-      /** Longer for commands that take longer. */
+      /** Timeout of one Redis command. Raise it for slow commands. */
       opTimeoutMs: 5_000,
       dnsType: "STRICT_DNS",
     },
@@ -102,15 +99,15 @@ export const CONFIG_DEFAULTS = {
     dataDir: "/var/lib/clusterduck/coordinator",
     grpc: { host: "127.0.0.1", port: 7400 },
     http: { host: "127.0.0.1", port: 8484 },
-    /** The log is cut at this length; larger means longer restarts, smaller more snapshots. */
+    /** The log is compacted at this length. Larger values slow down restarts; smaller ones cause more snapshots. */
     snapshotEntries: 10_000,
     triggerStopTimeoutMs: 5_000,
   },
   raft: {
     address: { host: "127.0.0.1", port: 9910 },
-    /** Path pattern of the certificates, from the seed: `%s` becomes `key`, `crt` or `ca`. */
+    /** Certificate path pattern of the original clusterduck: `%s` becomes `key`, `crt` or `ca`. */
     tls: "clusterduck.%s",
-    /** A leader that is silent for an election timeout, up to twice that by chance, is followed by another. */
+    /** Followers start an election when the leader is silent for a random time of 1 to 2 times `electionMs`. */
     heartbeatMs: 100,
     electionMs: 1_000,
   },
@@ -119,30 +116,30 @@ export const CONFIG_DEFAULTS = {
     coordinators: ["127.0.0.1:7400"],
     zone: "default",
     stateDir: "/var/lib/clusterduck/agent",
-    /** Beside each other, and nobody else's but Consul's. */
+    /** Adjacent ports that no common software uses, except Consul (8600). */
     dns: { host: "127.0.0.1", port: 8600 },
     http: { host: "127.0.0.1", port: 8601 },
   },
 } as const;
 
-/** Listed in docs/reference/limits.md. `bench/config-limits.ts` measures what a refusal costs. */
+/** Listed in docs/reference/limits.md. `bench/config-limits.ts` measures the cost of rejecting a file. */
 export const CONFIG_LIMITS = {
   fileBytes: 16 * 1024 * 1024,
   /** Keys, values, punctuation, comments and line breaks. A node with two keys has 9 to 11. */
   tokens: 1_000_000,
-  /** Of one list or mapping. */
+  /** Entries of one list or mapping. */
   entries: 100_000,
   /** Characters of one key, value or comment. A template can have a million, plus indentation. */
   valueLength: 2 * 1024 * 1024,
-  /** Values that aliases may add up to, so that a few lines cannot fill the memory. */
+  /** Total number of values that aliases may expand to, so that a small file cannot exhaust memory. */
   aliasedValues: 500_000,
   /** Characters of all keys and values, with aliases and variables expanded. */
   expandedLength: 32 * 1024 * 1024,
-  /** Nesting that no configuration needs. */
+  /** Nesting depth, far above what a real configuration needs. */
   depth: 100,
   /** Problems that are collected before validation stops. */
   problems: 250,
 } as const;
 
-/** Where both daemons look when no `-c` is given. */
+/** Used by both daemons when `-c` is not given. */
 export const DEFAULT_CONFIG_PATH = "/etc/clusterduck/clusterduck.yaml";

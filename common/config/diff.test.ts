@@ -42,22 +42,22 @@ clusters:
   });
 });
 
-test("another kind of proxy is told by the keys of the file", () => {
-  const balancer = (how: string) =>
-    read(`clusters: {s: {type: http, nodes: [h:1]}}\nbalancers: {edge: {clusters: s, bind: ":80", ${how}}}`);
+test("a change of proxy type is reported key by key, with the YAML key names", () => {
+  const balancer = (keys: string) =>
+    read(`clusters: {s: {type: http, nodes: [h:1]}}\nbalancers: {edge: {clusters: s, bind: ":80", ${keys}}}`);
 
   const changes = diffConfig(
     balancer("type: haproxy, mode: file, path: /h.cfg, stats_socket: /h.sock, reload: none"),
     balancer("type: envoy"),
   );
 
-  const told = changes.map(({ kind, path }) => `${kind} ${path.replace("balancers.edge.", "")}`);
+  const summary = changes.map(({ kind, path }) => `${kind} ${path.replace("balancers.edge.", "")}`);
   for (const expected of ["change type", "remove path", "remove stats_socket", "add connect_timeout"])
-    assert.ok(told.includes(expected), `${expected}: ${told.join(", ")}`);
+    assert.ok(summary.includes(expected), `${expected}: ${summary.join(", ")}`);
   assert.ok(changes.every(({ path }) => path !== "balancers.edge"));
 });
 
-test("a cluster that appears or goes is one difference with all it holds", () => {
+test("an added or removed cluster is one difference that includes its contents", () => {
   const config = read(
     "clusters: {web: {type: http, nodes: [h:1]}}\nbalancers: {lb: {type: haproxy, clusters: web}}",
   );

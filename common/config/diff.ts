@@ -17,8 +17,8 @@ export type ConfigChange =
   | { readonly kind: "change"; readonly path: string; readonly before: JsonValue; readonly after: JsonValue };
 
 /**
- * What changes between two configurations, in a stable order: sections, then keys by name. Nodes are
- * compared by address and checks and triggers by id, so moving one in its list is no change of it.
+ * Lists the differences between two configurations, sorted by section and key. Nodes are matched by address, and checks
+ * and triggers by id, so reordering a list is not a change.
  */
 export function diffConfig(before: ReplicatedConfig, after: ReplicatedConfig): ConfigChange[] {
   const changes: ConfigChange[] = [];
@@ -39,32 +39,33 @@ function sideOf(config: ReplicatedConfig): Side {
 function compare(before: Side, after: Side, path: readonly PathSegment[], changes: ConfigChange[]): void {
   if (isObject(before.complete) && isObject(after.complete)) {
     const keys = new Set([...Object.keys(before.complete), ...Object.keys(after.complete)]);
-    for (const key of [...keys].sort(byText))
-      compare(below(before, key), below(after, key), [...path, key], changes);
+    for (const key of [...keys].sort(compareCodeUnits))
+      compare(childSide(before, key), childSide(after, key), [...path, key], changes);
     return;
   }
   if (isDeepStrictEqual(before.shown, after.shown)) return;
-  const place = formatPath(path);
+  const pathText = formatPath(path);
   const show = (side: Side): JsonValue => describeWithoutSecrets(side.shown ?? side.complete ?? null, path);
-  const [was, is] = [show(before), show(after)];
-  if (before.complete === undefined) changes.push({ kind: "add", path: place, before: null, after: is });
+  const [oldValue, newValue] = [show(before), show(after)];
+  if (before.complete === undefined)
+    changes.push({ kind: "add", path: pathText, before: null, after: newValue });
   else if (after.complete === undefined)
-    changes.push({ kind: "remove", path: place, before: was, after: null });
+    changes.push({ kind: "remove", path: pathText, before: oldValue, after: null });
   else {
-    const shown = isDeepStrictEqual(was, is) ? "(changed, not shown)" : is;
-    changes.push({ kind: "change", path: place, before: was, after: shown });
+    const shown = isDeepStrictEqual(oldValue, newValue) ? "(changed, not shown)" : newValue;
+    changes.push({ kind: "change", path: pathText, before: oldValue, after: shown });
   }
 }
 
-function below({ complete, shown }: Side, key: string): Side {
-  return { complete: own(complete, key), shown: own(shown, key) };
+function childSide({ complete, shown }: Side, key: string): Side {
+  return { complete: ownValue(complete, key), shown: ownValue(shown, key) };
 }
 
-function own(value: JsonValue | undefined, key: string): JsonValue | undefined {
+function ownValue(value: JsonValue | undefined, key: string): JsonValue | undefined {
   return isObject(value) && Object.hasOwn(value, key) ? value[key] : undefined;
 }
 
-/** By code unit, so that it is the same everywhere. */
-function byText(left: string, right: string): number {
+/** Compares by code unit, so that the order does not depend on the locale. */
+function compareCodeUnits(left: string, right: string): number {
   return left < right ? -1 : left > right ? 1 : 0;
 }

@@ -4,13 +4,13 @@ export type Environment = Readonly<Record<string, string | undefined>>;
 
 export type Expansion = { readonly text: string; readonly problems: readonly string[] };
 
-// One pass, so that nothing a variable holds is expanded again. `${` that fits no form is caught last.
-const REFERENCE = /\$\$|\$\{([A-Za-z_][A-Za-z0-9_]*)(?:(:?-)([^{}]*))?\}|\$\{[^}]{0,40}\}?/g;
+// Matched in one pass, so a variable's value is never expanded again. The last branch catches a malformed `${`.
+const VARIABLE_REFERENCE = /\$\$|\$\{([A-Za-z_][A-Za-z0-9_]*)(?:(:?-)([^{}]*))?\}|\$\{[^}]{0,40}\}?/g;
 
 /**
- * Replaces `${VAR}`, `${VAR:-default}` (unset or empty) and `${VAR-default}` (unset); `$$` is one dollar
- * sign. A dollar sign before anything else stays, so that `$nodes_active_addrs` reaches the shell.
- * @param onUse Called for each variable that is set.
+ * Expands `${VAR}`, `${VAR:-default}` (if unset or empty) and `${VAR-default}` (if unset). `$$` is a literal `$`. Any
+ * other `$` is kept, so that `$nodes_active_addrs` reaches the shell.
+ * @param onUse Called for each referenced variable that is set.
  */
 export function expandVariables(
   text: string,
@@ -19,7 +19,7 @@ export function expandVariables(
 ): Expansion {
   const problems: string[] = [];
   const expanded = text.replaceAll(
-    REFERENCE,
+    VARIABLE_REFERENCE,
     (whole: string, name?: string, operator?: string, fallback?: string) => {
       if (whole === "$$") return "$";
       if (name === undefined) {
@@ -41,10 +41,10 @@ export function expandVariables(
   return { text: expanded, problems };
 }
 
-const SHELL_PLACES =
+const COMMAND_PATHS =
   /((^|\/)(triggers\/#\/do(\/#)?\/commands|exec_checks\/[^/]+(\/command)?|reload\/command)|^agent\/commands\/[^/]+(\/command)?)(\/#)?$/;
 
-/** What a shell will read: its `$VAR` and `${VAR}` are its own business. */
-export function belongsToShell(path: readonly PathSegment[]): boolean {
-  return SHELL_PLACES.test(path.map((segment) => (typeof segment === "number" ? "#" : segment)).join("/"));
+/** Whether the value at `path` is a command. Commands are not expanded: their variables are for the shell. */
+export function isCommandPath(path: readonly PathSegment[]): boolean {
+  return COMMAND_PATHS.test(path.map((segment) => (typeof segment === "number" ? "#" : segment)).join("/"));
 }

@@ -1,6 +1,6 @@
 import { homedir, hostname } from "node:os";
 import { dirname, isAbsolute, resolve } from "node:path";
-import { arrange, isExtensionKey, isObject } from "./arrange.js";
+import { preprocess, isExtensionKey, isObject } from "./arrange.js";
 import { crossCheck } from "./cross-checks.js";
 import { CONFIG_DEFAULTS } from "./defaults.js";
 import type { Environment } from "./expand.js";
@@ -122,9 +122,10 @@ function prepare(
   data: JsonObject,
   found: YamlProblems,
 ): { readonly typed: JsonObject; readonly report: Report } {
-  const { data: arranged, pathInFile, clustersAtTop } = arrange(data, source.anchorKeys);
-  source.reportDeferred(clustersAtTop);
-  for (const name of clustersAtTop.filter(isExtensionKey)) found.warn([name], EXTENSION_AS_CLUSTER, true);
+  const { data: arranged, pathInFile, topLevelClusterNames } = preprocess(data, source.anchorKeys);
+  source.reportDeferred(topLevelClusterNames);
+  for (const name of topLevelClusterNames.filter(isExtensionKey))
+    found.warn([name], EXTENSION_AS_CLUSTER, true);
   const typed = interpret(FILE_SHAPE, arranged, {
     refuse: (path, message) => found.report(pathInFile(path), message),
     warn: (path, message, isAboutKey) => found.warn(pathInFile(path), message, isAboutKey),

@@ -2,7 +2,7 @@ import { isDeepStrictEqual } from "node:util";
 
 import type { Document } from "yaml";
 
-import { arrange, isObject } from "./arrange.js";
+import { preprocess, isObject } from "./arrange.js";
 import type { JsonObject, JsonValue } from "./model.js";
 import { formatPath } from "./problem.js";
 import type { PathSegment } from "./problem.js";
@@ -87,12 +87,12 @@ function byAddress(nodes: Value): Value {
   return Object.fromEntries(named.map(([addr, node]) => [JSON.stringify(addr), node]));
 }
 
-type Source = ReturnType<typeof arrange>;
+type Source = ReturnType<typeof preprocess>;
 
 function read(text: string): Source {
   const document = editableYaml(text);
   const data = toData(document);
-  return arrange(isObject(data) ? data : {}, anchorKeysOf(document));
+  return preprocess(isObject(data) ? data : {}, anchorKeysOf(document));
 }
 
 /** Into the file's own text, with its comments, where that can be. */

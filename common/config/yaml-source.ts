@@ -3,7 +3,7 @@ import type { Document, Node, Scalar, YAMLMap } from "yaml";
 import { messageOf } from "../errors.js";
 import { isExtensionKey, isObject } from "./arrange.js";
 import { CONFIG_LIMITS } from "./defaults.js";
-import { belongsToShell, expandVariables } from "./expand.js";
+import { isCommandPath, expandVariables } from "./expand.js";
 import type { Environment } from "./expand.js";
 import type { JsonValue } from "./model.js";
 import { isSecret } from "./problem.js";
@@ -157,7 +157,7 @@ export class YamlSource {
     if (value instanceof Date && node.tag === undefined) return source;
     if (typeof value !== "string")
       return this.#reject(node, path, "must be text, a number, true, false or null");
-    if (!value.includes("$") || belongsToShell(path)) return value;
+    if (!value.includes("$") || isCommandPath(path)) return value;
     const { text, problems } = expandVariables(value, this.#env, (name, used) => {
       if (used !== "" && isSecret([name])) this.#problems.secretValues.add(used);
     });

@@ -3,7 +3,7 @@ import { readFile } from "node:fs/promises";
 import writeFileAtomic from "write-file-atomic";
 import type { Clock } from "../../common/async/clock.js";
 import { isExtensionKey } from "../../common/config/arrange.js";
-import { refuseConflicts } from "../../common/config/balancer-conflicts.js";
+import { assertNoNewConflicts } from "../../common/config/balancer-conflicts.js";
 import { FileTroubleKeeper } from "../../common/config/file-trouble.js";
 import type { FileTrouble } from "../../common/config/file-trouble.js";
 import { mergeConfigs } from "../../common/config/merge.js";
@@ -179,7 +179,7 @@ export class ConfigKeeper {
     if (ifRevision > 0 || triggers.some(({ runOn }) => runOn !== undefined))
       await actionsKnownToAll({ replica, clock }, next.config.replicated);
     try {
-      refuseConflicts(next.config.replicated, replica.state.config.value);
+      assertNoNewConflicts(next.config.replicated, replica.state.config.value);
       await admitModules(this.#options, next.config.replicated);
     } catch (thrown) {
       if (!(thrown instanceof ClusterduckError) || thrown.code !== "CONFIG_INVALID") throw thrown;

@@ -1,5 +1,5 @@
 import { isDeepStrictEqual } from "node:util";
-import { refuseConflicts } from "../../common/config/balancer-conflicts.js";
+import { assertNoNewConflicts } from "../../common/config/balancer-conflicts.js";
 import type { FileTrouble } from "../../common/config/file-trouble.js";
 import type { Clock } from "../../common/async/clock.js";
 import { messageOf } from "../../common/errors.js";
@@ -86,7 +86,7 @@ async function start(options: CoordinatorOptions, closers: Closers): Promise<Run
   closers.add(() => configKeeper.close());
   if (membership === null) {
     // Without a stored configuration to fall back on, the coordinator would start and serve nothing.
-    if (replica.state.config.revision === 0) refuseConflicts(file.config.replicated);
+    if (replica.state.config.revision === 0) assertNoNewConflicts(file.config.replicated);
     await ensureInitialised(replica);
     await raiseFeatureLevel(replica, VERSION, logger);
     await configKeeper.begin(file);

@@ -1,6 +1,6 @@
 import { Option } from "commander";
 
-import { refuseConflicts, sharedAddressNotes } from "../../common/config/balancer-conflicts.js";
+import { assertNoNewConflicts, sharedAddressWarnings } from "../../common/config/balancer-conflicts.js";
 import type { DaemonProgram, RunRequest } from "../../common/daemon/command-line.js";
 import { addGenTlsCommand } from "../../common/daemon/gen-tls.js";
 import { counted } from "../../common/text/plural.js";
@@ -22,13 +22,13 @@ export const coordinatorDaemon: DaemonProgram = {
     stateDir: coordinator.dataDir,
   }),
   summary: ({ coordinator, replicated }) => {
-    refuseConflicts(replicated);
+    assertNoNewConflicts(replicated);
     const clusters = Object.values(replicated.clusters);
     const nodes = clusters.reduce((sum, cluster) => sum + cluster.nodes.length, 0);
     const balancers = Object.keys(replicated.balancers).length;
     return {
       line: `coordinator "${coordinator.id}", ${counted(clusters.length, "cluster")}, ${counted(nodes, "node")}, ${counted(balancers, "load balancer")}`,
-      warnings: sharedAddressNotes(replicated),
+      warnings: sharedAddressWarnings(replicated),
     };
   },
   reloadOptions: [

@@ -1,7 +1,7 @@
 import type { MessageInitShape } from "@bufbuild/protobuf";
 import { maskSecrets, unmaskSecrets } from "../../../common/config/secrets.js";
 import { lossesOf } from "../../state/config/apply-config.js";
-import { refuseConflicts } from "../../../common/config/balancer-conflicts.js";
+import { assertNoNewConflicts } from "../../../common/config/balancer-conflicts.js";
 import { diffConfig } from "../../../common/config/diff.js";
 import { ConfigError, formatWarnings } from "../../../common/config/problem.js";
 import type { ReplicatedConfig } from "../../../common/config/model.js";
@@ -108,7 +108,7 @@ async function apply(
   }
   const changes = diffConfig(before.value, replicated).map(changeView);
   const losses = [...lossesOf(replica.state, replicated)];
-  refuseConflicts(replicated, before.value);
+  assertNoNewConflicts(replicated, before.value);
   await admitModules(context, replicated);
   const command = {
     type: "applyConfig",

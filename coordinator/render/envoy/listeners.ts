@@ -1,5 +1,5 @@
 import { parseBind } from "../../../common/config/bind.js";
-import type { Bind, ListeningPlace } from "../../../common/config/bind.js";
+import type { Bind, BindAddress } from "../../../common/config/bind.js";
 import type { EnvoyConfig, JsonObject } from "../../../common/config/model.js";
 import { seconds } from "./balance.js";
 import type { ClusterPlan } from "./clusters.js";
@@ -25,11 +25,11 @@ export function listenersOf(
     if (reading.kind === "refused") return [];
     const { bind } = reading;
     if (bind.tls !== null) certificates.add(bind.tls.certificate);
-    return bind.places.map((place) => listenerOf(plan, bind, place, envoy));
+    return bind.endpoints.map((place) => listenerOf(plan, bind, place, envoy));
   });
 }
 
-function listenerOf(plan: ClusterPlan, bind: Bind, place: ListeningPlace, envoy: EnvoyConfig): JsonObject {
+function listenerOf(plan: ClusterPlan, bind: Bind, place: BindAddress, envoy: EnvoyConfig): JsonObject {
   const { name } = plan.cluster;
   const where = place.kind === "unix" ? place.path : `${place.host}:${place.port}`;
   const protocols = plan.protocol === "tcp" ? [] : bind.hasHttp2 || plan.protocol === "grpc" ? HTTP2 : HTTP1;
@@ -58,7 +58,7 @@ function listenerOf(plan: ClusterPlan, bind: Bind, place: ListeningPlace, envoy:
 const HTTP1 = ["http/1.1"];
 const HTTP2 = ["h2", "http/1.1"];
 
-function placeOf(place: ListeningPlace): JsonObject {
+function placeOf(place: BindAddress): JsonObject {
   if (place.kind === "unix") return { pipe: { path: place.path } };
   const { host, port, isIpv6Only } = place;
   return {

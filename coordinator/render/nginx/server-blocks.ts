@@ -1,5 +1,5 @@
 import { parseBind } from "../../../common/config/bind.js";
-import type { Bind, ListeningPlace } from "../../../common/config/bind.js";
+import type { Bind, BindAddress } from "../../../common/config/bind.js";
 import { beside, indented } from "./lines.js";
 import { FORWARDING_MAPS, passing } from "./passing.js";
 import type { Passing } from "./passing.js";
@@ -82,10 +82,10 @@ function listenLines(bind: Bind, { protocol }: Upstream, all: readonly Frontend[
     ...(hasHttp2 ? ["http2"] : []),
     ...(bind.isBehindProxy ? ["proxy_protocol"] : []),
   ];
-  return bind.places.map((place) => `${["listen", ...placeWords(place, all), ...words].join(" ")};`);
+  return bind.endpoints.map((place) => `${["listen", ...placeWords(place, all), ...words].join(" ")};`);
 }
 
-function placeWords(place: ListeningPlace, all: readonly Frontend[]): readonly string[] {
+function placeWords(place: BindAddress, all: readonly Frontend[]): readonly string[] {
   if (place.kind === "unix") return [`unix:${place.path}`];
   if (!place.host.includes(":")) return [`${place.host}:${place.port}`];
   const where = `[${place.host}]:${place.port}`;
@@ -95,7 +95,7 @@ function placeWords(place: ListeningPlace, all: readonly Frontend[]): readonly s
 }
 
 function isTakenForIpv4(port: number, all: readonly Frontend[]): boolean {
-  const places = all.flatMap(({ binds }) => binds.flatMap((bind) => bind.places));
+  const places = all.flatMap(({ binds }) => binds.flatMap((bind) => bind.endpoints));
   return places.some((place) => place.kind === "tcp" && place.port === port && !place.host.includes(":"));
 }
 
