@@ -7,7 +7,7 @@ import type { Command } from "commander";
 import { configJsonSchema } from "../../common/config/json-schema.js";
 import { parseConfigText } from "../../common/config/load.js";
 import { formatWarnings } from "../../common/config/problem.js";
-import { attributeWarnings } from "../../common/config/attribute-notes.js";
+import { attributeWarnings } from "../../common/config/attribute-warnings.js";
 import { assertNoNewConflicts, sharedAddressWarnings } from "../../common/config/balancer-conflicts.js";
 import { ClusterduckError } from "../../common/errors.js";
 import type { PlainObject } from "../../common/wire/plain.js";

@@ -1,6 +1,6 @@
 import { canonicalAddress } from "../model/address.js";
 import { formatDuration } from "../text/duration.js";
-import { isObject } from "./arrange.js";
+import { isObject } from "./preprocess.js";
 import { CLUSTER_TYPES } from "./cluster-types.js";
 import type { ClusterCapabilities } from "./cluster-types.js";
 import { CONFIG_DEFAULTS } from "./defaults.js";

@@ -1,6 +1,6 @@
 import { isDeepStrictEqual } from "node:util";
 
-import { isObject } from "./arrange.js";
+import { isObject } from "./preprocess.js";
 import { toCompleteForm, toFileForm } from "./file-form.js";
 import type { JsonValue, ReplicatedConfig } from "./model.js";
 import { formatPath } from "./problem.js";

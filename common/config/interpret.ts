@@ -1,5 +1,5 @@
 import { bareNumberAdvice } from "../text/duration.js";
-import { isObject } from "./arrange.js";
+import { isObject } from "./preprocess.js";
 import type { JsonValue } from "./model.js";
 import type { PathSegment } from "./problem.js";
 import type { Shape } from "./shape.js";

@@ -1,6 +1,6 @@
 import { homedir, hostname } from "node:os";
 import { dirname, isAbsolute, resolve } from "node:path";
-import { preprocess, isExtensionKey, isObject } from "./arrange.js";
+import { preprocess, isExtensionKey, isObject } from "./preprocess.js";
 import { crossCheck } from "./cross-checks.js";
 import { CONFIG_DEFAULTS } from "./defaults.js";
 import type { Environment } from "./expand.js";

@@ -1,5 +1,5 @@
 import * as z from "zod";
-import { isObject } from "./arrange.js";
+import { isObject } from "./preprocess.js";
 import { CONFIG_LIMITS } from "./defaults.js";
 import type { JsonValue } from "./model.js";
 import type { PathSegment } from "./problem.js";

@@ -2,7 +2,7 @@ import { isDeepStrictEqual } from "node:util";
 
 import type { Document } from "yaml";
 
-import { preprocess, isObject } from "./arrange.js";
+import { preprocess, isObject } from "./preprocess.js";
 import type { JsonObject, JsonValue } from "./model.js";
 import { formatPath } from "./problem.js";
 import type { PathSegment } from "./problem.js";

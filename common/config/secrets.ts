@@ -4,7 +4,7 @@ import { isAlias, isMap, isScalar, isSeq } from "yaml";
 import type { Document, Scalar } from "yaml";
 
 import { ClusterduckError } from "../errors.js";
-import { isExtensionKey } from "./arrange.js";
+import { isExtensionKey } from "./preprocess.js";
 import { CONFIG_LIMITS } from "./defaults.js";
 import type { JsonValue } from "./model.js";
 import { isSecret } from "./problem.js";

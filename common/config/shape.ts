@@ -1,5 +1,5 @@
 import type * as z from "zod";
-import { isObject } from "./arrange.js";
+import { isObject } from "./preprocess.js";
 import type { JsonValue } from "./model.js";
 import type { PathSegment } from "./problem.js";
 import { hints } from "./schema/hints.js";

@@ -1,6 +1,6 @@
 import { isAlias, isCollection, isMap, isPair, isScalar, isSeq } from "yaml";
 import type { Document, Node, Pair, YAMLMap } from "yaml";
-import { isExtensionKey } from "./arrange.js";
+import { isExtensionKey } from "./preprocess.js";
 import { forEachNode } from "./yaml-document.js";
 
 /* Small questions about a YAML text and the nodes of its document. */

@@ -1,6 +1,6 @@
 import { LineCounter, isAlias, isMap, isSeq } from "yaml";
 import type { Document, Pair, YAMLError } from "yaml";
-import { isExtensionKey } from "./arrange.js";
+import { isExtensionKey } from "./preprocess.js";
 import { CONFIG_LIMITS } from "./defaults.js";
 import type { ConfigWarning, JsonValue } from "./model.js";
 import { formatPath, isSecret, showValue } from "./problem.js";

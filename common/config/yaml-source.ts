@@ -1,7 +1,7 @@
 import { isAlias, isMap, isScalar, isSeq } from "yaml";
 import type { Document, Node, Scalar, YAMLMap } from "yaml";
 import { messageOf } from "../errors.js";
-import { isExtensionKey, isObject } from "./arrange.js";
+import { isExtensionKey, isObject } from "./preprocess.js";
 import { CONFIG_LIMITS } from "./defaults.js";
 import { isCommandPath, expandVariables } from "./expand.js";
 import type { Environment } from "./expand.js";

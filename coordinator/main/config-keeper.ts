@@ -2,7 +2,7 @@ import { join } from "node:path";
 import { readFile } from "node:fs/promises";
 import writeFileAtomic from "write-file-atomic";
 import type { Clock } from "../../common/async/clock.js";
-import { isExtensionKey } from "../../common/config/arrange.js";
+import { isExtensionKey } from "../../common/config/preprocess.js";
 import { assertNoNewConflicts } from "../../common/config/balancer-conflicts.js";
 import { FileTroubleKeeper } from "../../common/config/file-trouble.js";
 import type { FileTrouble } from "../../common/config/file-trouble.js";

@@ -2,7 +2,7 @@ import ipaddr from "ipaddr.js";
 
 import type { BalancerConfig, JsonObject } from "../../../common/config/model.js";
 import type { Address } from "../../../common/model/address.js";
-import { attributeOf } from "../../../common/config/attribute-notes.js";
+import { attributeOf } from "../../../common/config/attribute-warnings.js";
 import { PROXY_RULES } from "../../../common/config/proxy-kinds.js";
 import { booleanOf, integerOf } from "../attribute-values.js";
 import { reachOf } from "../balancer-view.js";

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
-import { attributeWarnings } from "./attribute-notes.js";
+import { attributeWarnings } from "./attribute-warnings.js";
 import { parseConfigText } from "./load.js";
 
 test("a node attribute that a load balancer cannot apply gets a warning that describes the effect", () => {
