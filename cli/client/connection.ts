@@ -97,27 +97,25 @@ export function serversOf(
   context: SavedContext = {},
 ): readonly string[] {
   const sources = [
-    { written: flags.server, hintPrefix: "--server " },
-    { written: env["DUCK_SERVER"], hintPrefix: "DUCK_SERVER=" },
-    { written: context.server, hintPrefix: "duckctl contexts set NAME --server " },
+    { text: flags.server, prefix: "--server " },
+    { text: env["DUCK_SERVER"], prefix: "DUCK_SERVER=" },
+    { text: context.server, prefix: "duckctl contexts set NAME --server " },
   ];
-  const source = sources.find(({ written }) => (written ?? "").trim() !== "");
+  const source = sources.find(({ text }) => (text ?? "").trim() !== "");
   if (source === undefined) return [DEFAULT_SERVER];
-  const written = (source.written ?? "").split(",").map((each) => each.trim());
-  return [
-    ...new Set(written.filter((each) => each !== "").map((each) => parseServer(each, source.hintPrefix))),
-  ];
+  const text = (source.text ?? "").split(",").map((each) => each.trim());
+  return [...new Set(text.filter((each) => each !== "").map((each) => parseServer(each, source.prefix)))];
 }
 
-function parseServer(written: string, hintPrefix: string): string {
-  const lacksPort = /^([A-Za-z0-9_.-]+|\[[0-9A-Fa-f:.%]+\])$/.test(written);
+function parseServer(text: string, prefix: string): string {
+  const lacksPort = /^([A-Za-z0-9_.-]+|\[[0-9A-Fa-f:.%]+\])$/.test(text);
   try {
-    return canonicalAddress(lacksPort ? `${written}:${DEFAULT_PORT}` : written);
+    return canonicalAddress(lacksPort ? `${text}:${DEFAULT_PORT}` : text);
   } catch (thrown) {
     throw new ClusterduckError(
       "INVALID_ARGUMENT",
-      `Invalid server ${JSON.stringify(written)}: expected HOST, HOST:PORT, [v6]:PORT or unix:/PATH`,
-      { cause: thrown, hint: `${hintPrefix}${DEFAULT_SERVER}` },
+      `Invalid server ${JSON.stringify(text)}: expected HOST, HOST:PORT, [v6]:PORT or unix:/PATH`,
+      { cause: thrown, hint: `${prefix}${DEFAULT_SERVER}` },
     );
   }
 }
@@ -128,13 +126,9 @@ export function tlsFilesOf(
   env: CliIo["env"],
   context: SavedContext = {},
 ): { readonly [Part in keyof TlsConfig]: string | undefined } {
-  const pick = (
-    flag: string | undefined,
-    variable: string,
-    saved: string | undefined,
-  ): string | undefined => {
+  const pick = (flag: string | undefined, variable: string, path: string | undefined): string | undefined => {
     const given = [flag, env[variable]].find((each) => (each ?? "") !== "");
-    return given === undefined ? saved : resolve(given);
+    return given === undefined ? path : resolve(given);
   };
   return {
     ca: pick(flags.cacert, "DUCK_CACERT", context.cacert),

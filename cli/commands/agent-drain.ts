@@ -59,7 +59,7 @@ export function addDrainCommands(agents: Command, context: CommandContext): void
           schema: UndrainAgentResponseSchema,
           message: result,
           name: result.id,
-          forPeople: () =>
+          toText: () =>
             `${result.nodes.map((node) => `${nameOf(node)} undrained\n`).join("")}the host of agent ${result.id} is undrained\n`,
         });
       }),
@@ -88,7 +88,7 @@ async function drain(session: CliSession, host: string, options: DrainOptions): 
     schema: DrainAgentResponseSchema,
     message: { ...result, nodes: drained },
     name: result.id,
-    forPeople: () => (isDryRun ? "" : `the host of agent ${result.id} is drained\n`),
+    toText: () => (isDryRun ? "" : `the host of agent ${result.id} is drained\n`),
   });
 }
 

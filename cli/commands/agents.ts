@@ -2,7 +2,7 @@ import type { Command } from "commander";
 
 import { removeWithConfirmation } from "../input/confirm-removal.js";
 import { quoteAddresses, createAgentToken, validOption } from "./join-tokens.js";
-import { AGENTS } from "../output/listings.js";
+import { AGENT_LIST } from "../output/listings.js";
 import { countOption } from "../input/options.js";
 import { printData, printList } from "../output/print.js";
 import { addDrainCommands } from "./agent-drain.js";
@@ -18,7 +18,7 @@ export function addAgentCommands(agents: Command, context: CommandContext): void
     .action((_options, command: Command) =>
       inSession(context, command, async (session) => {
         const result = await session.control.listAgents({}, session.call);
-        printList(session.io, session.format, AGENTS, result.agents);
+        printList(session.io, session.format, AGENT_LIST, result.agents);
       }),
     );
 
@@ -29,7 +29,7 @@ export function addAgentCommands(agents: Command, context: CommandContext): void
     .action((name: string, _options, command: Command) =>
       inSession(context, command, async (session) => {
         const result = await session.control.listAgents({}, session.call);
-        printNamed(session, AGENTS, result.agents, { kind: "agent", name });
+        printNamed(session, AGENT_LIST, result.agents, { kind: "agent", name });
       }),
     );
 

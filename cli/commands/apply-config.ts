@@ -106,7 +106,7 @@ export function printPlan(session: CliSession, plan: ApplyConfigResponse): void 
     schema: ApplyConfigResponseSchema,
     message: plan,
     name: String(plan.revision),
-    forPeople: () =>
+    toText: () =>
       [
         ...plan.changes.map((change) => formatChange(change, io)),
         ...plan.balancers.map((balancer) => formatImpact(balancer, io)),

@@ -1,7 +1,7 @@
 import { APPLY_METHOD_TEXT } from "../../common/text/apply-method.js";
 import type { Balancer } from "../../proto/gen/clusterduck/v1/control_pb.js";
 import type { CliIo } from "../io.js";
-import { generationWord } from "../output/listings.js";
+import { shortGeneration } from "../output/listings.js";
 import { paintState } from "../output/paint.js";
 
 /** One status line for each proxy of a load balancer. */
@@ -10,7 +10,7 @@ export function balancerLines(balancer: Balancer, io: CliIo): readonly string[] 
     // For Envoy, only the coordinator that it is connected to knows the apply method.
     const method = APPLY_METHOD_TEXT[proxy.method];
     const how = method === undefined ? "" : `, applied ${method} in ${proxy.durationMs.toFixed(0)} ms`;
-    const generation = proxy.acknowledged === "" ? "" : `, generation ${generationWord(proxy.acknowledged)}`;
+    const generation = proxy.acknowledged === "" ? "" : `, generation ${shortGeneration(proxy.acknowledged)}`;
     const error = proxy.error === "" ? "" : `: ${proxy.error}`;
     return `load balancer ${balancer.name} at ${proxy.target}: ${paintState(proxy.state, io)}${generation}${how}${error}`;
   });

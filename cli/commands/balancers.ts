@@ -1,7 +1,7 @@
 import type { Command } from "commander";
 
 import { BalancerSchema } from "../../proto/gen/clusterduck/v1/control_pb.js";
-import { BALANCERS, BALANCER_STATS, generationWord, perProxy } from "../output/listings.js";
+import { BALANCER_LIST, BALANCER_STATS, shortGeneration, perProxy } from "../output/listings.js";
 import { printData, printList, printOne } from "../output/print.js";
 import { balancerLines } from "./balancer-lines.js";
 import { defineBootstrap } from "./balancer-bootstrap.js";
@@ -24,7 +24,7 @@ export function addBalancerCommands(balancers: Command, context: CommandContext)
         printList(
           session.io,
           session.format,
-          BALANCERS,
+          BALANCER_LIST,
           isTable ? perProxy(answer.balancers) : answer.balancers,
         );
       }),
@@ -41,7 +41,7 @@ export function addBalancerCommands(balancers: Command, context: CommandContext)
         if (balancer === undefined) throw notFound("balancer", name, []);
         const { type, clusters, wantedGeneration, warnings } = balancer;
         const lines = [
-          `${name}: ${type} for ${clusters.join(", ")}, desired generation ${generationWord(wantedGeneration)}`,
+          `${name}: ${type} for ${clusters.join(", ")}, desired generation ${shortGeneration(wantedGeneration)}`,
           ...(balancer.proxies.length === 0
             ? ["no proxy runs this load balancer"]
             : balancerLines(balancer, io)),
@@ -51,7 +51,7 @@ export function addBalancerCommands(balancers: Command, context: CommandContext)
           schema: BalancerSchema,
           message: balancer,
           name,
-          forPeople: () => `${lines.join("\n")}\n`,
+          toText: () => `${lines.join("\n")}\n`,
         });
       }),
     );
@@ -120,7 +120,7 @@ export function addBalancerCommands(balancers: Command, context: CommandContext)
           schema: BalancerSchema,
           message: balancer,
           name: balancer.name,
-          forPeople: () => balancer.config,
+          toText: () => balancer.config,
         });
       }),
     );

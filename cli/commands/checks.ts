@@ -4,7 +4,7 @@ import { ObservationSchema } from "../../proto/gen/clusterduck/v1/model_pb.js";
 import type { Observation } from "../../proto/gen/clusterduck/v1/model_pb.js";
 import { EXIT } from "../../common/exit-code.js";
 import type { CliIo } from "../io.js";
-import { CHECKS, outcomeWord } from "../output/listings.js";
+import { CHECK_LIST, outcomeName } from "../output/listings.js";
 import { resolveNode, resolveScope } from "../input/node-argument.js";
 import { paintState } from "../output/paint.js";
 import { printList } from "../output/print.js";
@@ -18,7 +18,7 @@ const OBSERVATIONS: Listing<typeof ObservationSchema> = {
   name: (observation) => observation.check,
   columns: (io: CliIo) => [
     { header: "CHECK", value: (each) => each.check },
-    { header: "OUTCOME", value: (each) => paintState(outcomeWord(each.outcome), io) },
+    { header: "OUTCOME", value: (each) => paintState(outcomeName(each.outcome), io) },
     { header: "LATENCY", value: (each) => `${each.latencyMs.toFixed(1)}ms` },
     { header: "REASON", value: (each) => each.reason || "-" },
     { header: "DETAIL", value: (each) => each.detail },
@@ -36,7 +36,7 @@ export function addCheckCommands(checks: Command, context: CommandContext): void
       inSession(context, command, async (session) => {
         const request = await resolveScope(session, first, second);
         const answer = await session.control.listChecks(request, session.call);
-        printList(session.io, session.format, CHECKS, answer.checks);
+        printList(session.io, session.format, CHECK_LIST, answer.checks);
       }),
     );
 
@@ -57,5 +57,5 @@ export function addCheckCommands(checks: Command, context: CommandContext): void
 }
 
 function hasFailed(observation: Observation): boolean {
-  return outcomeWord(observation.outcome) !== "passed";
+  return outcomeName(observation.outcome) !== "passed";
 }

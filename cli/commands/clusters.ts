@@ -1,6 +1,6 @@
 import type { Command } from "commander";
 
-import { CLUSTERS } from "../output/listings.js";
+import { CLUSTER_LIST } from "../output/listings.js";
 import { printList } from "../output/print.js";
 import { inSession } from "./command.js";
 import { printNamed } from "./print-named.js";
@@ -14,7 +14,7 @@ export function addClusterCommands(clusters: Command, context: CommandContext): 
     .action((_options, command: Command) =>
       inSession(context, command, async (session) => {
         const answer = await session.control.listClusters({}, session.call);
-        printList(session.io, session.format, CLUSTERS, answer.clusters);
+        printList(session.io, session.format, CLUSTER_LIST, answer.clusters);
       }),
     );
 
@@ -25,7 +25,7 @@ export function addClusterCommands(clusters: Command, context: CommandContext): 
     .action((name: string, _options, command: Command) =>
       inSession(context, command, async (session) => {
         const answer = await session.control.listClusters({}, session.call);
-        printNamed(session, CLUSTERS, answer.clusters, { kind: "cluster", name });
+        printNamed(session, CLUSTER_LIST, answer.clusters, { kind: "cluster", name });
       }),
     );
 }

@@ -83,7 +83,7 @@ export function addConfigCommands(config: Command, context: CommandContext): voi
           schema: GetConfigResponseSchema,
           message: answer,
           name: String(answer.revision),
-          forPeople: () => answer.yaml,
+          toText: () => answer.yaml,
         });
       }),
     );
@@ -219,7 +219,7 @@ async function compare(
     schema: CompareConfigsResponseSchema,
     message: answer,
     name: `${answer.from} ${answer.to}`,
-    forPeople: () => answer.changes.map((change) => formatChange(change, io)).join(""),
+    toText: () => answer.changes.map((change) => formatChange(change, io)).join(""),
   });
   return answer.changes.length > 0;
 }

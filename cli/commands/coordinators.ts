@@ -17,7 +17,7 @@ import { inSession } from "./command.js";
 import { printNamed } from "./print-named.js";
 import type { CommandContext } from "./command.js";
 
-export const COORDINATORS: Listing<typeof CoordinatorSchema> = {
+export const COORDINATOR_LIST: Listing<typeof CoordinatorSchema> = {
   schema: CoordinatorSchema,
   none: "No coordinators: this coordinator has not joined any yet",
   name: (coordinator) => coordinator.id,
@@ -57,7 +57,7 @@ export function addCoordinatorCommands(coordinators: Command, context: CommandCo
     .action((_options, command: Command) =>
       inSession(context, command, async (session) => {
         const answer = await session.control.listCoordinators({}, session.call);
-        printList(session.io, session.format, COORDINATORS, answer.coordinators);
+        printList(session.io, session.format, COORDINATOR_LIST, answer.coordinators);
       }),
     );
 
@@ -68,7 +68,7 @@ export function addCoordinatorCommands(coordinators: Command, context: CommandCo
     .action((name: string, _options, command: Command) =>
       inSession(context, command, async (session) => {
         const answer = await session.control.listCoordinators({}, session.call);
-        printNamed(session, COORDINATORS, answer.coordinators, { kind: "coordinator", name });
+        printNamed(session, COORDINATOR_LIST, answer.coordinators, { kind: "coordinator", name });
       }),
     );
 

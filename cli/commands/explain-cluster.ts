@@ -4,7 +4,7 @@ import { roleRoutingText } from "../../common/display/role-text.js";
 import { ExplainClusterResponseSchema } from "../../proto/gen/clusterduck/v1/control_pb.js";
 import type { ExplainClusterResponse, Node } from "../../proto/gen/clusterduck/v1/control_pb.js";
 import type { CliIo } from "../io.js";
-import { age, stateWord } from "../output/listings.js";
+import { age, stateName } from "../output/listings.js";
 import { paint, paintState } from "../output/paint.js";
 import { printOne } from "../output/print.js";
 import type { CliSession } from "../client/session.js";
@@ -17,7 +17,7 @@ export async function explainCluster({ io, format, control, call }: CliSession, 
     schema: ExplainClusterResponseSchema,
     message: answer,
     name,
-    forPeople: () => describe(answer, io),
+    toText: () => describe(answer, io),
   });
 }
 
@@ -30,7 +30,7 @@ function describe(
   const outOfRotation = nodes.filter((node) => !node.active);
   const counts = countNodes(
     nodes.map(({ state, overlay, rotationRule }) => ({
-      state: stateWord(state),
+      state: stateName(state),
       isSetAside: overlay !== "",
       isDamped: rotationRule === "damping",
     })),
@@ -69,7 +69,7 @@ function describe(
 
 function nodeLine(node: Node, io: CliIo): string {
   const role = node.role === "" ? "" : ` ${node.role}`;
-  const state = `${paintState(stateWord(node.state), io)}${role} (for ${age(node.since, io)}): ${formatCause(node.cause)}`;
+  const state = `${paintState(stateName(node.state), io)}${role} (for ${age(node.since, io)}): ${formatCause(node.cause)}`;
   const reasons = [node.overlay, node.rotationReason].filter((word) => word !== "").join(", ");
   const routed = node.routedRole === "" ? "" : `; ${roleRoutingText(node.routedRole)}`;
   return `${node.addr}  ${state}${reasons === "" ? "" : `; ${reasons}`}${routed}`;

@@ -10,9 +10,9 @@ import { STANDBY_REPLICA, roleRoutingText } from "../../common/display/role-text
 import { ExplainResponseSchema } from "../../proto/gen/clusterduck/v1/control_pb.js";
 import type { ExplainResponse, Failover, Node } from "../../proto/gen/clusterduck/v1/control_pb.js";
 import type { Ballot, BallotEvidence, Cut } from "../../proto/gen/clusterduck/v1/model_pb.js";
-import { summaryOf } from "../output/describe-failover.js";
+import { failoverHeading } from "../output/describe-failover.js";
 import type { CliIo } from "../io.js";
-import { age, NODES, outcomeWord, stateWord } from "../output/listings.js";
+import { age, NODE_LIST, outcomeName, stateName } from "../output/listings.js";
 import { resolveScope } from "../input/node-argument.js";
 import { paint, paintState } from "../output/paint.js";
 import { printOne } from "../output/print.js";
@@ -42,8 +42,8 @@ export function defineExplain(explain: Command, context: CommandContext): void {
         printOne(session.io, session.format, {
           schema: ExplainResponseSchema,
           message: answer,
-          name: answer.node === undefined ? "" : NODES.name(answer.node),
-          forPeople: () => `${server?.line ?? ""}${describe(answer, session.io)}`,
+          name: answer.node === undefined ? "" : NODE_LIST.name(answer.node),
+          toText: () => `${server?.line ?? ""}${describe(answer, session.io)}`,
         });
       }),
     );
@@ -73,7 +73,7 @@ async function findServer(
   const lines = balancer?.config.split("\n").map((line) => line.replace(/(^|\s)#.*/, "").trim()) ?? [];
   const candidates = nodes.filter(({ cluster }) => balancer?.clusters.includes(cluster));
   // CLUSTER/ADDR, as duckctl prints it.
-  const named = candidates.find((node) => NODES.name(node) === word);
+  const named = candidates.find((node) => NODE_LIST.name(node) === word);
   const configLine = lines.find((line) => tokensOf(line).includes(named?.addr ?? word));
   // Envoy's configuration has no server names, and HAProxy writes Unix sockets as `unix@PATH`.
   const node =
@@ -97,10 +97,10 @@ async function findServer(
 function describe(answer: ExplainResponse, io: CliIo): string {
   const { node } = answer;
   if (node === undefined) return "";
-  const state = paintState(stateWord(node.state), io);
+  const state = paintState(stateName(node.state), io);
   const sections = [
     [
-      `${paint(NODES.name(node), "bold", io)} is ${state} (for ${age(node.since, io)}): ${formatCause(node.cause)}`,
+      `${paint(NODE_LIST.name(node), "bold", io)} is ${state} (for ${age(node.since, io)}): ${formatCause(node.cause)}`,
       `  ${rotationSentence(node, answer.lateProxies)}`,
       answer.hold === "" ? "" : `  State not changed: ${answer.hold}`,
     ],
@@ -127,7 +127,7 @@ function describe(answer: ExplainResponse, io: CliIo): string {
 }
 
 function failoverLine(failover: Failover): string {
-  return `  ${failover.id}: ${summaryOf(failover)} (duckctl failovers show ${failover.id})`;
+  return `  ${failover.id}: ${failoverHeading(failover)} (duckctl failovers show ${failover.id})`;
 }
 
 export function rotationSentence(
@@ -159,7 +159,7 @@ export function rotationSentence(
 export function evidenceLines(evidence: readonly BallotEvidence[], io: CliIo): readonly string[] {
   if (evidence.length === 0) return ["  none: no observer has reported yet"];
   return evidence.map((each) => {
-    const word = outcomeWord(each.outcome);
+    const word = outcomeName(each.outcome);
     // Inconclusive results do not count towards a threshold.
     const count =
       word === "inconclusive" ? "" : `, ${each.consecutive} in a row (threshold ${each.threshold})`;
@@ -182,21 +182,21 @@ function verdictLines(ballot: Ballot | undefined, io: CliIo): readonly string[] 
   return ballot === undefined
     ? []
     : [
-        `  verdict of coordinator ${ballot.voter}: ${paintState(stateWord(ballot.verdict), io)} (${ballot.rule})`,
+        `  verdict of coordinator ${ballot.voter}: ${paintState(stateName(ballot.verdict), io)} (${ballot.rule})`,
       ];
 }
 
 function decisionLines(decision: Cut, withVotes: boolean, io: CliIo): readonly string[] {
   return decision.transitions.flatMap((transition) => [
     `  decision ${decision.index} (term ${decision.term}, ${decision.decidedAt === undefined ? "" : timestampDate(decision.decidedAt).toISOString()}): ` +
-      `${transitionPrefix(stateWord(transition.from), stateWord(transition.to))} ${paintState(stateWord(transition.to), io)}, ${formatCause(transition.cause)}`,
+      `${transitionPrefix(stateName(transition.from), stateName(transition.to))} ${paintState(stateName(transition.to), io)}, ${formatCause(transition.cause)}`,
     ...(withVotes ? transition.ballots.flatMap((ballot) => ballotLines(ballot, io)) : []),
   ]);
 }
 
 function ballotLines(ballot: Ballot, io: CliIo): readonly string[] {
   return [
-    `    vote of coordinator ${ballot.voter}: ${paintState(stateWord(ballot.verdict), io)} (${ballot.rule})`,
+    `    vote of coordinator ${ballot.voter}: ${paintState(stateName(ballot.verdict), io)} (${ballot.rule})`,
     ...evidenceLines(ballot.evidence, io).map((line) => `    ${line}`),
   ];
 }

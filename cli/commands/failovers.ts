@@ -4,7 +4,7 @@ import { EXIT } from "../../common/exit-code.js";
 import { FailoverSchema } from "../../proto/gen/clusterduck/v1/control_pb.js";
 import { byId } from "../input/by-id.js";
 import { describeFailover } from "../output/describe-failover.js";
-import { FAILOVERS } from "../output/listings.js";
+import { FAILOVER_LIST } from "../output/listings.js";
 import { printList, printOne } from "../output/print.js";
 import { printReadiness } from "../output/print-readiness.js";
 import { inSession } from "./command.js";
@@ -19,7 +19,7 @@ export function addFailoverCommands(failovers: Command, context: CommandContext)
     .action((cluster: string | undefined, _options, command: Command) =>
       inSession(context, command, async (session) => {
         const answer = await session.control.listFailovers({ cluster: cluster ?? "" }, session.call);
-        printList(session.io, session.format, FAILOVERS, answer.failovers);
+        printList(session.io, session.format, FAILOVER_LIST, answer.failovers);
       }),
     );
 
@@ -47,7 +47,7 @@ export function addFailoverCommands(failovers: Command, context: CommandContext)
           schema: FailoverSchema,
           message: failover,
           name: failover.id,
-          forPeople: () => describeFailover(failover),
+          toText: () => describeFailover(failover),
         });
       }),
     );

@@ -6,7 +6,7 @@ import { timeWords } from "../../common/text/time-format.js";
 import { IncidentSchema } from "../../proto/gen/clusterduck/v1/control_pb.js";
 import type { Incident } from "../../proto/gen/clusterduck/v1/control_pb.js";
 import { byId } from "../input/by-id.js";
-import { INCIDENTS } from "../output/listings.js";
+import { INCIDENT_LIST } from "../output/listings.js";
 import { durationOption } from "../input/options.js";
 import { stateLabel } from "../output/paint.js";
 import { printList, printOne } from "../output/print.js";
@@ -23,7 +23,7 @@ export function addIncidentCommands(incidents: Command, context: CommandContext)
     .action((cluster: string | undefined, _options, command: Command) =>
       inSession(context, command, async (session) => {
         const answer = await session.control.listIncidents({ cluster: cluster ?? "" }, session.call);
-        printList(session.io, session.format, INCIDENTS, answer.incidents);
+        printList(session.io, session.format, INCIDENT_LIST, answer.incidents);
       }),
     );
 
@@ -73,7 +73,7 @@ function print({ io, format }: CliSession, incident: Incident): void {
     schema: IncidentSchema,
     message: incident,
     name: incident.id,
-    forPeople: () => describe(incident, io.nowMs()),
+    toText: () => describe(incident, io.nowMs()),
   });
 }
 

@@ -10,7 +10,7 @@ import type { Node } from "../../proto/gen/clusterduck/v1/control_pb.js";
 import { removeWithConfirmation } from "../input/confirm-removal.js";
 import { confirmCapacity } from "../input/confirm-capacity.js";
 import { describeNode } from "../output/describe-node.js";
-import { NODES, stateWord } from "../output/listings.js";
+import { NODE_LIST, stateName } from "../output/listings.js";
 import { NODE_HELP, resolveNode, resolveScope, splitNode } from "../input/node-argument.js";
 import { durationOption } from "../input/options.js";
 import { printData, printList, printOne } from "../output/print.js";
@@ -36,10 +36,10 @@ export function addNodeCommands(nodes: Command, context: CommandContext): void {
       inSession(context, command, async (session) => {
         const scope = await resolveScope(session, first, second);
         const isWanted = (node: Node): boolean =>
-          options.state === undefined || stateWord(node.state) === options.state;
+          options.state === undefined || stateName(node.state) === options.state;
         if (options.watch === true) return watchNodes(session, scope, isWanted);
         const { nodes } = await session.control.listNodes(scope, session.call);
-        printList(session.io, session.format, NODES, nodes.filter(isWanted));
+        printList(session.io, session.format, NODE_LIST, nodes.filter(isWanted));
       }),
     );
 
@@ -173,7 +173,7 @@ function warnOfOverride(session: CliSession, node: Node | undefined): void {
   session.io.err(
     `warning: The node still has an override and receives no traffic: ${node.overlay}${reason}\n`,
   );
-  session.io.err(`  try: duckctl nodes enable ${NODES.name(node)}\n`);
+  session.io.err(`  try: duckctl nodes enable ${NODE_LIST.name(node)}\n`);
 }
 
 export async function showNode(
@@ -188,8 +188,8 @@ export async function showNode(
   printOne(session.io, session.format, {
     schema: NodeSchema,
     message: node,
-    name: NODES.name(node),
-    forPeople: () => describeNode(node, session.io),
+    name: NODE_LIST.name(node),
+    toText: () => describeNode(node, session.io),
   });
 }
 
@@ -227,7 +227,7 @@ export function printChanged(
   printOne(session.io, session.format, {
     schema: NodeSchema,
     message: node,
-    name: NODES.name(node),
-    forPeople: () => `node ${NODES.name(node)} ${done}\n`,
+    name: NODE_LIST.name(node),
+    toText: () => `node ${NODE_LIST.name(node)} ${done}\n`,
   });
 }

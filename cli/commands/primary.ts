@@ -73,7 +73,7 @@ async function promote(
     schema: FailoverSchema,
     message: failover,
     name: failover.id,
-    forPeople: () =>
+    toText: () =>
       [
         `${to} is now the primary of ${cluster}${from === "" || from === to ? "" : `, replacing ${from}`}`,
         pauseMs === undefined || kind !== "switchover" ? "" : `; writes paused for ${pauseMs.toFixed(0)} ms`,
@@ -97,7 +97,7 @@ async function resync(session: CliSession, node: NodeRef, flags: ResyncFlags): P
     schema: ResyncNodeResponseSchema,
     message: answer,
     name: node.addr,
-    forPeople: () =>
+    toText: () =>
       isUnchanged
         ? `${node.addr} already replicates from ${primary}\n`
         : `${flags.dryRun === true ? "Would replace" : "Replacing"} the ${impact} with the data of ${primary}\n`,

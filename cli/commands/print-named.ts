@@ -15,5 +15,5 @@ export function printNamed<Desc extends DescMessage>(
   const message = rows.find((row) => listing.name(row) === name);
   if (message === undefined) throw notFound(kind, name, rows.map(listing.name));
   if (format === "table" || format === "wide") printList(io, "wide", listing, [message]);
-  else printOne(io, format, { schema: listing.schema, message, name, forPeople: () => "" });
+  else printOne(io, format, { schema: listing.schema, message, name, toText: () => "" });
 }

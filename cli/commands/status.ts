@@ -9,7 +9,7 @@ import type { GetStatusResponse, Problem } from "../../proto/gen/clusterduck/v1/
 import { EXIT } from "../../common/exit-code.js";
 import type { CliIo } from "../io.js";
 import { describeDataAge } from "../output/data-age.js";
-import { AGENTS, BALANCERS, CLUSTERS, age, perProxy } from "../output/listings.js";
+import { AGENT_LIST, BALANCER_LIST, CLUSTER_LIST, age, perProxy } from "../output/listings.js";
 import type { Listing } from "../output/print.js";
 import type { DescMessage, MessageShape } from "@bufbuild/protobuf";
 import { oneLine } from "../output/sanitize.js";
@@ -17,9 +17,9 @@ import { paint, paintState } from "../output/paint.js";
 import { printOne, printStreamed, tableWidth } from "../output/print.js";
 import { formatTable } from "../output/table.js";
 import type { CliSession } from "../client/session.js";
-import { watch } from "../output/watch.js";
+import { watchAndShow } from "../output/watch.js";
 import { inSession } from "./command.js";
-import { COORDINATORS } from "./coordinators.js";
+import { COORDINATOR_LIST } from "./coordinators.js";
 import type { CommandContext } from "./command.js";
 
 const FAILOVERS_SHOWN = 5;
@@ -41,7 +41,7 @@ export function defineStatus(status: Command, context: CommandContext): void {
           schema: GetStatusResponseSchema,
           message: status,
           name: status.clusterId,
-          forPeople: () => describeStatus(status, session.io),
+          toText: () => describeStatus(status, session.io),
         });
         const hasError = status.problems.some((problem) => problem.severity === "error");
         if (options.check === true && hasError) context.exit(EXIT.degraded);
@@ -51,7 +51,7 @@ export function defineStatus(status: Command, context: CommandContext): void {
 
 function watchStatus(session: CliSession): Promise<void> {
   const { io, format, call } = session;
-  return watch(session, async () => {
+  return watchAndShow(session, async () => {
     const status = await session.control.getStatus({}, call);
     if (format === "json" || format === "yaml") {
       printStreamed(io, format, toPlain(GetStatusResponseSchema, status));
@@ -72,11 +72,11 @@ function describeStatus(status: GetStatusResponse, io: CliIo): string {
     `clusterduck ${status.version}, coordinator ${status.coordinatorId}, ${leader}, term ${status.term}, ` +
     `index ${status.appliedIndex}, up ${formatAge(status.uptimeSeconds * 1000)}\n${staleNote}`;
   const sections = [
-    section("Clusters", CLUSTERS, status.clusters, io),
-    section("Load balancers", BALANCERS, perProxy(status.balancers), io),
-    section("Agents", AGENTS, status.agents, io),
+    section("Clusters", CLUSTER_LIST, status.clusters, io),
+    section("Load balancers", BALANCER_LIST, perProxy(status.balancers), io),
+    section("Agents", AGENT_LIST, status.agents, io),
     // A single coordinator is already named in the header.
-    status.coordinators.length < 2 ? "" : section("Coordinators", COORDINATORS, status.coordinators, io),
+    status.coordinators.length < 2 ? "" : section("Coordinators", COORDINATOR_LIST, status.coordinators, io),
   ];
   return [head, describeProblems(status.problems, io), recentFailovers(status, io), ...sections]
     .filter((text) => text !== "")

@@ -4,7 +4,7 @@ import { ClusterduckError } from "../../common/errors.js";
 import { EXIT } from "../../common/exit-code.js";
 import { RunTriggerResponseSchema, TriggerActionSchema } from "../../proto/gen/clusterduck/v1/control_pb.js";
 import type { RunTriggerResponse } from "../../proto/gen/clusterduck/v1/control_pb.js";
-import { RUNS, TRIGGERS } from "../output/listings.js";
+import { RUN_LIST, TRIGGER_LIST } from "../output/listings.js";
 import { countOption } from "../input/options.js";
 import { paintState } from "../output/paint.js";
 import { printList, printOne } from "../output/print.js";
@@ -35,7 +35,7 @@ export function addTriggerCommands(triggers: Command, context: CommandContext): 
     .action((cluster: string | undefined, _options, command: Command) =>
       inSession(context, command, async (session) => {
         const answer = await session.control.listTriggers({ cluster: cluster ?? "" }, session.call);
-        printList(session.io, session.format, TRIGGERS, answer.triggers);
+        printList(session.io, session.format, TRIGGER_LIST, answer.triggers);
       }),
     );
 
@@ -55,7 +55,7 @@ export function addTriggerCommands(triggers: Command, context: CommandContext): 
         inSession(context, command, async (session) => {
           const request = { cluster: cluster ?? "", trigger: trigger ?? "", limit: options.limit };
           const answer = await session.control.listRuns(request, session.call);
-          printList(session.io, session.format, RUNS, answer.runs);
+          printList(session.io, session.format, RUN_LIST, answer.runs);
         }),
     );
 
@@ -73,7 +73,7 @@ export function addTriggerCommands(triggers: Command, context: CommandContext): 
           schema: RunTriggerResponseSchema,
           message: answer,
           name: answer.run || `${cluster}/${trigger}`,
-          forPeople: () =>
+          toText: () =>
             isDryRun
               ? planOf(answer)
               : `trigger ${cluster}/${trigger} started ${answer.run === "" ? "on each of its hosts" : `as run ${answer.run}`}; see duckctl triggers runs ${cluster} ${trigger}\n`,

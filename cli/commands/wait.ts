@@ -5,7 +5,7 @@ import type { Command } from "commander";
 import { ClusterduckError } from "../../common/errors.js";
 import { formatDuration } from "../../common/text/duration.js";
 import { EXIT } from "../../common/exit-code.js";
-import { rotationLabel, stateWord } from "../output/listings.js";
+import { rotationLabel, stateName } from "../output/listings.js";
 import { resolveScope } from "../input/node-argument.js";
 import type { CliSession } from "../client/session.js";
 import { inSession } from "./command.js";
@@ -43,11 +43,11 @@ export function defineWait(wait: Command, context: CommandContext): void {
           const isServed =
             scope.addr === "" && options.for === "in" && nodes.some(({ rotation }) => rotation === "in");
           return nodes
-            .filter((node) => stateWord(node.state) !== options.for && node.rotation !== options.for)
+            .filter((node) => stateName(node.state) !== options.for && node.rotation !== options.for)
             .filter(({ rotationRule }) => !isServed || rotationRule !== "standby")
             .map(
               (node) =>
-                `${node.cluster}/${node.addr} is ${stateWord(node.state)} and ${rotationLabel(node.rotation)}`,
+                `${node.cluster}/${node.addr} is ${stateName(node.state)} and ${rotationLabel(node.rotation)}`,
             );
         });
       }),

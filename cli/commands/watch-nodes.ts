@@ -2,11 +2,11 @@ import type { NodeRef } from "../../common/model/node.js";
 import { toPlain } from "../../common/wire/plain.js";
 import { NodeSchema } from "../../proto/gen/clusterduck/v1/control_pb.js";
 import type { Node } from "../../proto/gen/clusterduck/v1/control_pb.js";
-import { NODES } from "../output/listings.js";
+import { NODE_LIST } from "../output/listings.js";
 import { printStreamed, tableWidth } from "../output/print.js";
 import { displayWidth, formatTable } from "../output/table.js";
 import type { CliSession } from "../client/session.js";
-import { watch } from "../output/watch.js";
+import { watchAndShow } from "../output/watch.js";
 
 type Row = { readonly node: Node; readonly isRemoved: boolean };
 
@@ -18,14 +18,14 @@ export function watchNodes(
 ): Promise<void> {
   const print = rowPrinter(session);
   let known: ReadonlyMap<string, Node> = new Map();
-  return watch(session, async () => {
+  return watchAndShow(session, async () => {
     // A request for one node would fail once the node is removed.
     const request = known.size === 0 ? scope : { cluster: scope.cluster };
     const { nodes, index } = await session.control.listNodes(request, session.call);
     const current = new Map(
       nodes
         .filter(({ addr }) => scope.addr === "" || addr === scope.addr)
-        .map((node) => [NODES.name(node), node]),
+        .map((node) => [NODE_LIST.name(node), node]),
     );
     const rows: Row[] = [];
     for (const [name, node] of new Map([...known, ...current])) {
@@ -46,13 +46,13 @@ function signatureOf({ state, rotation, rotationRule, role, attributes }: Node):
 }
 
 function rowPrinter({ io, format }: CliSession): (rows: readonly Row[]) => void {
-  if (format === "name") return (rows) => rows.forEach(({ node }) => io.out(`${NODES.name(node)}\n`));
+  if (format === "name") return (rows) => rows.forEach(({ node }) => io.out(`${NODE_LIST.name(node)}\n`));
   if (format === "json" || format === "yaml")
     return (rows) =>
       rows.forEach(({ node, isRemoved }) =>
         printStreamed(io, format, { ...toPlain(NodeSchema, node), isRemoved }),
       );
-  const columns = NODES.columns(io).filter((column) => format === "wide" || column.isWide !== true);
+  const columns = NODE_LIST.columns(io).filter((column) => format === "wide" || column.isWide !== true);
   const headers = columns.map(({ header }) => header);
   /** The widest cell of each column so far: columns stay aligned with earlier rows. */
   let widest: readonly string[] | null = null;

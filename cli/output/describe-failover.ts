@@ -30,11 +30,11 @@ export function describeFailover(failover: Failover): string {
     const sinceMs = at === undefined ? 0 : Math.max(0, Math.round(timestampMs(at) - beganMs));
     return `  ${`+${formatOutage(sinceMs)}`.padStart(10)}  ${text}`;
   });
-  return [summaryOf(failover), ...details, ...timeline, ""].join("\n");
+  return [failoverHeading(failover), ...details, ...timeline, ""].join("\n");
 }
 
 /** Older coordinators send no summary. */
-export function summaryOf({ summary, cluster, to, outcome }: Failover): string {
+export function failoverHeading({ summary, cluster, to, outcome }: Failover): string {
   return summary === "" ? `${cluster}: promotion of ${to}: ${stateLabel(outcome)}` : summary;
 }
 

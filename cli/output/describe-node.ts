@@ -4,7 +4,7 @@ import { formatCause } from "../../common/display/cause-text.js";
 import { formatRole } from "../../common/display/role-text.js";
 import type { Node } from "../../proto/gen/clusterduck/v1/control_pb.js";
 import type { CliIo } from "../io.js";
-import { age, formatValue, stateWord } from "./listings.js";
+import { age, formatValue, stateName } from "./listings.js";
 import { paintState } from "./paint.js";
 
 /** Formats a node as `Label: value` lines. */
@@ -15,7 +15,7 @@ export function describeNode(node: Node, io: CliIo): string {
   const reason = why === "" ? "" : ` (${why})`;
   const fields: readonly (readonly [string, string])[] = [
     ["Node", `${node.cluster}/${node.addr}`],
-    ["State", `${paintState(stateWord(node.state), io)} for ${age(node.since, io)}`],
+    ["State", `${paintState(stateName(node.state), io)} for ${age(node.since, io)}`],
     ["Cause", formatCause(node.cause)],
     ["Decision", node.cutIndex === 0n ? "none yet" : `index ${node.cutIndex}`],
     ["Role", formatRole(node) || "-"],

@@ -2,7 +2,7 @@ import { groupBy } from "../../common/group-by.js";
 import { ClusterduckError } from "../../common/errors.js";
 import { commaList } from "../../common/text/name-list.js";
 import type { Plain, PlainObject } from "../../common/wire/plain.js";
-import { stateWord } from "./listings.js";
+import { stateName } from "./listings.js";
 import type { CliSession } from "../client/session.js";
 
 /** The tree for `duckctl ls`: clusters with their nodes, checks, triggers and load balancers, and agents. */
@@ -27,7 +27,7 @@ export async function entityTree(session: CliSession): Promise<PlainObject> {
           nodes: Object.fromEntries(
             (nodesOf.get(name) ?? []).map((node) => [
               node.addr,
-              node.overlay === "" ? stateWord(node.state) : node.overlay,
+              node.overlay === "" ? stateName(node.state) : node.overlay,
             ]),
           ),
           checks: [...new Set((checksOf.get(name) ?? []).map((each) => each.check))],

@@ -9,13 +9,13 @@ import {
   CoordinatorSchema,
 } from "../../proto/gen/clusterduck/v1/control_pb.js";
 import { Outcome } from "../../proto/gen/clusterduck/v1/model_pb.js";
-import { COORDINATORS } from "../commands/coordinators.js";
+import { COORDINATOR_LIST } from "../commands/coordinators.js";
 import { SILENT_IO } from "../io.js";
-import { CHECKS } from "./listings.js";
+import { CHECK_LIST } from "./listings.js";
 import { printReadiness } from "./print-readiness.js";
 
 test("a check that only fails has no latency", () => {
-  const column = CHECKS.columns(SILENT_IO).find(({ header }) => header === "LATENCY");
+  const column = CHECK_LIST.columns(SILENT_IO).find(({ header }) => header === "LATENCY");
   const latencyOf = (outcome: Outcome) =>
     column?.value(create(CheckStatusSchema, { observers: [{ outcome, latencyMs: 2 }] }));
 
@@ -23,7 +23,7 @@ test("a check that only fails has no latency", () => {
 });
 
 test("a log index that the leader does not know is not shown as 0", () => {
-  const column = COORDINATORS.columns(SILENT_IO).find(({ header }) => header === "LOG-INDEX");
+  const column = COORDINATOR_LIST.columns(SILENT_IO).find(({ header }) => header === "LOG-INDEX");
   const indexOf = (matchIndex: bigint) => column?.value(create(CoordinatorSchema, { matchIndex }));
 
   assert.deepEqual([indexOf(0n), indexOf(7n)], ["-", "7"]);

@@ -1,3 +1,4 @@
+/** The table columns for each kind of resource. */
 import { timestampMs } from "@bufbuild/protobuf/wkt";
 import type { Timestamp } from "@bufbuild/protobuf/wkt";
 
@@ -26,10 +27,10 @@ import type { CliIo } from "../io.js";
 import { paint, paintState } from "./paint.js";
 import type { Listing } from "./print.js";
 
-/** Hashes are shown as far as people compare them. */
+/** Generation hashes are abbreviated to this many characters, like Git commit ids. */
 const GENERATION_SHOWN = 12;
 
-export function stateWord(state: NodeState): string {
+export function stateName(state: NodeState): string {
   return enumWord(NodeStateSchema, state);
 }
 
@@ -38,7 +39,7 @@ export function rotationLabel(rotation: string): string {
   return { in: "in rotation", out: "out of rotation" }[rotation] ?? rotation;
 }
 
-export function outcomeWord(outcome: Outcome): string {
+export function outcomeName(outcome: Outcome): string {
   return enumWord(OutcomeSchema, outcome);
 }
 
@@ -46,16 +47,15 @@ export function age(time: Timestamp | undefined, io: CliIo): string {
   return time === undefined ? "-" : formatAge(io.nowMs() - timestampMs(time));
 }
 
-/** An attribute's value: text as it is, the rest as JSON. */
 export function formatValue(value: unknown): string {
   return typeof value === "string" ? value : JSON.stringify(value);
 }
 
-export function generationWord(generation: string): string {
+export function shortGeneration(generation: string): string {
   return generation === "" ? "-" : generation.slice(0, GENERATION_SHOWN);
 }
 
-export const CLUSTERS: Listing<typeof ClusterSummarySchema> = {
+export const CLUSTER_LIST: Listing<typeof ClusterSummarySchema> = {
   schema: ClusterSummarySchema,
   none: "The configuration has no clusters",
   name: (cluster) => cluster.name,
@@ -75,28 +75,28 @@ export const CLUSTERS: Listing<typeof ClusterSummarySchema> = {
   ],
 };
 
-/** "in", or with what put it there where that is not its state: "out (maintenance)", "in (budget)". */
-function rotationWord({ rotation, rotationRule }: Node, io: CliIo): string {
+/** The rotation, plus the rule if an override or safeguard decided it: "out (maintenance)", "in (budget)". */
+function rotationCell({ rotation, rotationRule }: Node, io: CliIo): string {
   const isPlain = ["state", "certain", "new", ""].includes(rotationRule);
   return isPlain ? rotation : paint(`${rotation} (${rotationRule})`, "yellow", io);
 }
 
-export const NODES: Listing<typeof NodeSchema> = {
+export const NODE_LIST: Listing<typeof NodeSchema> = {
   schema: NodeSchema,
   none: "No nodes",
   name: (node) => `${node.cluster}/${node.addr}`,
   columns: (io) => [
     { header: "CLUSTER", value: (node) => node.cluster },
     { header: "ADDR", value: (node) => node.addr },
-    { header: "STATE", value: (node) => paintState(stateWord(node.state), io) },
-    { header: "ROTATION", value: (node) => rotationWord(node, io) },
+    { header: "STATE", value: (node) => paintState(stateName(node.state), io) },
+    { header: "ROTATION", value: (node) => rotationCell(node, io) },
     { header: "ROLE", value: (node) => formatRole(node) || "-" },
     { header: "SINCE", value: (node) => age(node.since, io) },
     { header: "LATENCY", value: (node) => (node.latencyMs === 0 ? "-" : `${node.latencyMs.toFixed(1)}ms`) },
     {
       header: "CAUSE",
       value: (node) =>
-        (stateWord(node.state) === "healthy" && node.rotationReason) || formatCause(node.cause),
+        (stateName(node.state) === "healthy" && node.rotationReason) || formatCause(node.cause),
     },
     {
       header: "DECISION",
@@ -116,7 +116,7 @@ export const NODES: Listing<typeof NodeSchema> = {
   ],
 };
 
-export const CHECKS: Listing<typeof CheckStatusSchema> = {
+export const CHECK_LIST: Listing<typeof CheckStatusSchema> = {
   schema: CheckStatusSchema,
   none: "No health checks",
   name: (check) => `${check.cluster}/${check.addr}/${check.check}`,
@@ -132,7 +132,7 @@ export const CHECKS: Listing<typeof CheckStatusSchema> = {
           : check.observers
               .map(
                 (each) =>
-                  `${paintState(outcomeWord(each.outcome), io)} ${each.consecutive}x by ${each.observer}`,
+                  `${paintState(outcomeName(each.outcome), io)} ${each.consecutive}x by ${each.observer}`,
               )
               .join(", "),
     },
@@ -140,7 +140,7 @@ export const CHECKS: Listing<typeof CheckStatusSchema> = {
       header: "LATENCY",
       value: (check) => {
         const passed = check.observers
-          .filter((each) => each.latencyMs > 0 && ["passed", "degraded"].includes(outcomeWord(each.outcome)))
+          .filter((each) => each.latencyMs > 0 && ["passed", "degraded"].includes(outcomeName(each.outcome)))
           .map((each) => each.latencyMs);
         return passed.length === 0 ? "-" : `${Math.min(...passed).toFixed(1)}ms`;
       },
@@ -153,7 +153,7 @@ export const CHECKS: Listing<typeof CheckStatusSchema> = {
   ],
 };
 
-export const TRIGGERS: Listing<typeof TriggerSchema> = {
+export const TRIGGER_LIST: Listing<typeof TriggerSchema> = {
   schema: TriggerSchema,
   none: "No triggers",
   name: (trigger) => `${trigger.cluster}/${trigger.id}`,
@@ -171,7 +171,7 @@ export const TRIGGERS: Listing<typeof TriggerSchema> = {
   ],
 };
 
-export const FAILOVERS: Listing<typeof FailoverSchema> = {
+export const FAILOVER_LIST: Listing<typeof FailoverSchema> = {
   schema: FailoverSchema,
   none: "No failovers are recorded",
   name: (failover) => failover.id,
@@ -196,7 +196,7 @@ export const FAILOVERS: Listing<typeof FailoverSchema> = {
   ],
 };
 
-export const INCIDENTS: Listing<typeof IncidentSchema> = {
+export const INCIDENT_LIST: Listing<typeof IncidentSchema> = {
   schema: IncidentSchema,
   none: "No incidents",
   name: (incident) => incident.id,
@@ -209,7 +209,7 @@ export const INCIDENTS: Listing<typeof IncidentSchema> = {
   ],
 };
 
-export const RUNS: Listing<typeof RunSchema> = {
+export const RUN_LIST: Listing<typeof RunSchema> = {
   schema: RunSchema,
   none: "No trigger runs",
   name: (run) => run.id,
@@ -233,13 +233,13 @@ export const RUNS: Listing<typeof RunSchema> = {
   ],
 };
 
-export const AGENTS: Listing<typeof AgentSchema> = {
+export const AGENT_LIST: Listing<typeof AgentSchema> = {
   schema: AgentSchema,
   none: "No agents: the coordinators run all health checks",
   name: (agent) => agent.id,
   columns: (io) => [
     { header: "AGENT", value: (agent) => agent.id },
-    { header: "STATE", value: (agent) => `${paintState(agent.state, io)}${drainWord(agent, io)}` },
+    { header: "STATE", value: (agent) => `${paintState(agent.state, io)}${drainSuffix(agent, io)}` },
     { header: "SINCE", value: (agent) => age(agent.since, io) },
     { header: "HOST", value: (agent) => agent.host },
     { header: "NODES", value: nodesOfAgent },
@@ -262,7 +262,7 @@ export const AGENTS: Listing<typeof AgentSchema> = {
   ],
 };
 
-function drainWord({ drain }: Agent, io: CliIo): string {
+function drainSuffix({ drain }: Agent, io: CliIo): string {
   if (drain === undefined) return "";
   return paint(drain.isEmpty ? ", drained" : ", draining", "yellow", io);
 }
@@ -277,8 +277,8 @@ function nodesOfAgent({ nodes, waiting, atOldAddress, addresses }: Agent): strin
   ].join(", ");
 }
 
-/** One proxy in each row (`perProxy`): there may be twenty, and one of them has the trouble. */
-export const BALANCERS: Listing<typeof BalancerSchema> = {
+/** Shows only the first proxy of each row. Pass the rows through `perProxy` to get one row per proxy. */
+export const BALANCER_LIST: Listing<typeof BalancerSchema> = {
   schema: BalancerSchema,
   none: "No load balancers",
   name: (balancer) => balancer.name,
@@ -288,11 +288,11 @@ export const BALANCERS: Listing<typeof BalancerSchema> = {
     { header: "CLUSTERS", value: (balancer) => balancer.clusters.join(","), isWide: true },
     { header: "PROXY", value: ({ proxies: [proxy] }) => proxy?.target ?? "-" },
     { header: "STATE", value: ({ proxies: [proxy] }) => paintState(proxy?.state ?? "none", io) },
-    { header: "DESIRED", value: (balancer) => generationWord(balancer.wantedGeneration) },
-    { header: "APPLIED", value: ({ proxies: [proxy] }) => generationWord(proxy?.acknowledged ?? "") },
+    { header: "DESIRED", value: (balancer) => shortGeneration(balancer.wantedGeneration) },
+    { header: "APPLIED", value: ({ proxies: [proxy] }) => shortGeneration(proxy?.acknowledged ?? "") },
     {
       header: "OBSERVED",
-      value: ({ proxies: [proxy] }) => generationWord(proxy?.observed ?? ""),
+      value: ({ proxies: [proxy] }) => shortGeneration(proxy?.observed ?? ""),
       isWide: true,
     },
     { header: "AGE", value: ({ proxies: [proxy] }) => (proxy === undefined ? "-" : formatAge(proxy.ageMs)) },
@@ -315,15 +315,14 @@ export const BALANCER_STATS: Listing<typeof BalancerSchema> = {
   columns: () => [
     { header: "BALANCER", value: (balancer) => balancer.name },
     { header: "PROXY", value: ({ proxies: [proxy] }) => proxy?.target ?? "-" },
-    { header: "CONNECTIONS", value: ({ proxies: [proxy] }) => countWord(proxy?.health?.connections) },
-    { header: "REQUESTS", value: ({ proxies: [proxy] }) => countWord(proxy?.health?.traffic?.requests) },
-    { header: "ERRORS", value: ({ proxies: [proxy] }) => countWord(proxy?.health?.traffic?.errors) },
+    { header: "CONNECTIONS", value: ({ proxies: [proxy] }) => formatCount(proxy?.health?.connections) },
+    { header: "REQUESTS", value: ({ proxies: [proxy] }) => formatCount(proxy?.health?.traffic?.requests) },
+    { header: "ERRORS", value: ({ proxies: [proxy] }) => formatCount(proxy?.health?.traffic?.errors) },
     { header: "PROBLEM", value: ({ proxies: [proxy] }) => proxy?.health?.problem || (proxy?.error ?? "") },
   ],
 };
 
-/** `-`: nobody can tell. */
-function countWord(count: bigint | undefined): string {
+function formatCount(count: bigint | undefined): string {
   return count === undefined ? "-" : COUNT.format(count);
 }
 

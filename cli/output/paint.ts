@@ -33,7 +33,7 @@ const STYLES: Readonly<Record<string, Style>> = {
   settling: "yellow",
 };
 
-/** States that people read under another name than the one in JSON. */
+/** Display labels for states whose name in JSON is different. */
 const LABELS: Readonly<Record<string, string>> = {
   converged: "in sync",
   answers: "healthy",
@@ -46,14 +46,14 @@ const LABELS: Readonly<Record<string, string>> = {
   over: "resolved",
 };
 
-export function stateLabel(word: string): string {
-  return LABELS[word] ?? word;
+export function stateLabel(state: string): string {
+  return LABELS[state] ?? state;
 }
 
-/** A state's label in its colour; the word stays, so colour is never the only sign. */
-export function paintState(word: string, io: Pick<CliIo, "hasColours">): string {
-  const style = STYLES[word];
-  return style === undefined ? stateLabel(word) : paint(stateLabel(word), style, io);
+/** A state's label in its colour. The label is always printed, so that colour is never the only signal. */
+export function paintState(state: string, io: Pick<CliIo, "hasColours">): string {
+  const style = STYLES[state];
+  return style === undefined ? stateLabel(state) : paint(stateLabel(state), style, io);
 }
 
 export function paint(text: string, style: Style, io: Pick<CliIo, "hasColours">): string {

@@ -7,19 +7,18 @@ import { paintState } from "./paint.js";
 import { printOne } from "./print.js";
 import { formatTable } from "./table.js";
 
-/** Prints the failover checklist of one cluster. */
 export function printReadiness(io: CliIo, format: Format, report: CheckFailoverResponse): void {
   printOne(io, format, {
     schema: CheckFailoverResponseSchema,
     message: report,
     name: report.cluster,
-    forPeople: () => describeReadiness(report, io),
+    toText: () => describeReadiness(report, io),
   });
 }
 
 function describeReadiness(report: CheckFailoverResponse, io: CliIo): string {
   const { cluster, mode, primary, wouldPromote, items } = report;
-  // A cluster of another type has this item and no other.
+  // For a cluster that is not Redis, the checklist has only this item.
   const [only] = items;
   if (items.length === 1 && only?.check === "mode") return `${cluster}: ${only.message}.\n`;
   const count = (result: string): number => items.filter((item) => item.result === result).length;
@@ -35,7 +34,7 @@ function describeReadiness(report: CheckFailoverResponse, io: CliIo): string {
     `Primary: ${primary || "none"}`,
     `Would promote: ${wouldPromote || "none"}`,
     "",
-    // Never shortened: the end of a line says what to do.
+    // No width limit, because truncation would cut off the advice at the end of a line.
     formatTable(["RESULT", "CHECK", "DETAIL"], rows),
   ].join("\n");
 }

@@ -18,16 +18,15 @@ export type Column<Row> = {
 export type Listing<Desc extends DescMessage> = {
   readonly schema: Desc;
   readonly columns: (io: CliIo) => readonly Column<MessageShape<Desc>>[];
-  /** What `-o name` prints, and other commands take. */
+  /** The identifier that `-o name` prints and that other commands accept. */
   readonly name: (row: MessageShape<Desc>) => string;
-  /** Said on standard error when a table would be empty. */
+  /** Printed to standard error instead of an empty table. */
   readonly none: string;
 };
 
-/** Null until it is wanted. */
 let stringify: ((data: Plain) => string) | null = null;
 
-/** To be called before anything is printed as YAML. */
+/** Loads the YAML library. Must be called before anything is printed as YAML. */
 export async function prepareYaml(): Promise<void> {
   ({ stringify } = await import("./yaml.js"));
 }
@@ -37,7 +36,7 @@ function toYaml(data: Plain): string {
   return stringify(data);
 }
 
-/** A list in the wanted format: data on standard output, remarks on standard error. */
+/** Prints a list in the given format. */
 export function printList<Desc extends DescMessage>(
   io: CliIo,
   format: Format,
@@ -74,32 +73,32 @@ export function printList<Desc extends DescMessage>(
   }
 }
 
-/** Tables are shortened for eyes only: not in files and pipes, and not with `-o wide`. */
+/** Tables are truncated only on a terminal, and never with `-o wide`. Null means no limit. */
 export function tableWidth(io: CliIo, format: Format): number | null {
   return io.isTerminal && format === "table" ? io.width : null;
 }
 
-/** One thing: its data as JSON or YAML, its name, or what `forPeople` writes. */
+/** Prints one resource as JSON or YAML, as its name, or as the text from `toText`. */
 export function printOne<Desc extends DescMessage>(
   io: CliIo,
   format: Format,
-  shown: {
+  item: {
     readonly schema: Desc;
     readonly message: MessageShape<Desc>;
     readonly name: string;
-    readonly forPeople: () => string;
+    readonly toText: () => string;
   },
 ): void {
-  if (format === "json" || format === "yaml") printData(io, format, toPlain(shown.schema, shown.message));
-  else if (format === "name") io.out(`${shown.name}\n`);
-  else io.out(shown.forPeople());
+  if (format === "json" || format === "yaml") printData(io, format, toPlain(item.schema, item.message));
+  else if (format === "name") io.out(`${item.name}\n`);
+  else io.out(item.toText());
 }
 
 export function printData(io: CliIo, format: "json" | "yaml", data: Plain): void {
   io.out(format === "json" ? `${JSON.stringify(data, null, 2)}\n` : toYaml(data));
 }
 
-/** One of a stream: a JSON object on one line, or a YAML document. */
+/** Prints one record of a stream: a line of JSON, or a YAML document. */
 export function printStreamed(io: CliIo, format: "json" | "yaml", data: Plain): void {
   io.out(format === "json" ? `${JSON.stringify(data)}\n` : `---\n${toYaml(data)}`);
 }

@@ -34,7 +34,7 @@ test("formatTable() keeps a value with line breaks and control characters on its
   assert.equal(table, "A    B\nx y  bell\\u0007\n");
 });
 
-test("formatTable() shortens the last column only, and only where a terminal's width is given", () => {
+test("formatTable() truncates only the last column, and only if a terminal width is given", () => {
   const rows = [["web", "a cause that is longer than the terminal is wide"]];
 
   assert.match(
@@ -44,7 +44,7 @@ test("formatTable() shortens the last column only, and only where a terminal's w
   assert.match(formatTable(["NAME", "CAUSE"], rows), /terminal is wide\n$/);
 });
 
-test("formatTable() cuts a coloured value without leaving half of a colour behind", () => {
+test("formatTable() truncates a coloured value without leaving a colour code open", () => {
   const table = formatTable(["A"], [[`\u001b[31m${"x".repeat(50)}\u001b[39m`]], 25);
 
   assert.equal(table, `A\n${"x".repeat(24)}…\n`);
@@ -61,6 +61,6 @@ test("formatTable() formats 10,000 rows in one pass", () => {
   assert.ok((user + system) / 1000 < 2_000, `${(user + system) / 1000} ms of CPU`);
 });
 
-test("displayWidth() counts what a terminal draws", () => {
+test("displayWidth() counts terminal columns", () => {
   assert.deepEqual(["", "abc", GREEN, "é", "e\u0301", "→", "鸭"].map(displayWidth), [0, 3, 2, 1, 1, 1, 2]);
 });

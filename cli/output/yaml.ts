@@ -1,2 +1,2 @@
-/** YAML's library takes as long to load as a short command needs: import this file when somebody wants it. */
+/** Import this file lazily: loading the YAML library takes as long as a whole short command. */
 export { parse, stringify } from "yaml";

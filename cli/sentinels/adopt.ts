@@ -8,18 +8,18 @@ import { ClusterduckError, messageOf } from "../../common/errors.js";
 import { printReadiness } from "../output/print-readiness.js";
 import type { CliSession } from "../client/session.js";
 import { policyIn, timeoutsFor, withClusters, withFailover } from "./clusters-yaml.js";
-import type { Found } from "./clusters-yaml.js";
-import { clustersOf, everySentinel } from "./discover.js";
+import type { FoundCluster } from "./clusters-yaml.js";
+import { discoverClusters, connectAll } from "./discover.js";
 import type { Logins } from "./logins.js";
 import { monitorAgain } from "./restore.js";
 import { writeSaved } from "./saved.js";
-import type { Saved } from "./saved.js";
+import type { SavedSettings } from "./saved.js";
 import type { Sentinel } from "./sentinel.js";
 import type { TlsPlan } from "./tls.js";
 
 const POLL_EVERY_MS = 200;
 /** The time that health checks get to reach every node with the generated settings. */
-const SEEN_WITHIN_MS = 30_000;
+const ROLES_TIMEOUT_MS = 30_000;
 
 export type AdoptOptions = {
   readonly addresses: readonly string[];
@@ -36,24 +36,24 @@ export type AdoptOptions = {
 export async function adopt(session: CliSession, options: AdoptOptions): Promise<void> {
   const { control, call, io } = session;
   const { addresses, logins, tls, file } = options;
-  const sentinels = await everySentinel(addresses, logins, tls);
+  const sentinels = await connectAll(addresses, logins, tls);
   try {
-    const saved: Saved = { version: 1, logins, sentinels: [] };
+    const saved: SavedSettings = { version: 1, logins, sentinels: [] };
     for (const sentinel of sentinels)
       saved.sentinels.push({
         address: sentinel.address,
         tls: sentinel.tls,
         watches: [...(await sentinel.monitored())],
       });
-    const found = await clustersOf(sentinels, saved, tls);
+    const clusters = await discoverClusters(sentinels, saved, tls);
     const config = await control.getConfig({}, call);
-    const staged = withClusters(config.yaml, found);
+    const staged = withClusters(config.yaml, clusters);
     const final = withFailover(
       staged,
-      found.map(({ name }) => name),
+      clusters.map(({ name }) => name),
       "auto",
     );
-    for (const cluster of found) io.out(describe(cluster, staged));
+    for (const cluster of clusters) io.out(describe(cluster, staged));
     io.out(`monitored by Sentinel at ${sentinels.map(({ address }) => address).join(", ")}\n`);
     // An invalid final configuration is refused before anything changes.
     await control.applyConfig({ yaml: final, isDryRun: true, ifRevision: config.revision }, call);
@@ -61,7 +61,7 @@ export async function adopt(session: CliSession, options: AdoptOptions): Promise
       io.err("Nothing was done (--dry-run)\n");
       return;
     }
-    await takeOver(session, { sentinels, saved, found, config, staged, final }, options);
+    await takeOver(session, { sentinels, saved, found: clusters, config, staged, final }, options);
     io.err(`The coordinators now handle failover. To undo this, run: duckctl sentinels restore ${file}\n`);
   } finally {
     for (const sentinel of sentinels) sentinel.close();
@@ -70,8 +70,8 @@ export async function adopt(session: CliSession, options: AdoptOptions): Promise
 
 type Takeover = {
   readonly sentinels: readonly Sentinel[];
-  readonly saved: Saved;
-  readonly found: readonly Found[];
+  readonly saved: SavedSettings;
+  readonly found: readonly FoundCluster[];
   /** The configuration before the takeover. */
   readonly config: { readonly yaml: string; readonly revision: bigint };
   /** The configuration with the clusters and `failover: off`. */
@@ -82,7 +82,7 @@ type Takeover = {
 
 async function takeOver(
   session: CliSession,
-  { sentinels, saved, found, config, staged, final }: Takeover,
+  { sentinels, saved, found: clusters, config, staged, final }: Takeover,
   { file, isForced }: AdoptOptions,
 ): Promise<void> {
   const { control, call, io } = session;
@@ -98,8 +98,8 @@ async function takeOver(
       step: `restore revision ${config.revision} of the configuration`,
       run: () => control.applyConfig({ yaml: config.yaml, ifRevision: revision }, undoCall),
     });
-    await withDeadline(systemClock, SEEN_WITHIN_MS, (expired) => untilSeen(session, found, expired));
-    await requireReadiness(session, found, isForced);
+    await withDeadline(systemClock, ROLES_TIMEOUT_MS, (expired) => waitForRoles(session, clusters, expired));
+    await requireReadiness(session, clusters, isForced);
 
     undo.push({
       step: "restore monitoring on the Sentinels",
@@ -128,7 +128,7 @@ async function takeOver(
   }
 }
 
-function describe({ name, nodes, downAfterMs }: Found, yaml: string): string {
+function describe({ name, nodes, downAfterMs }: FoundCluster, yaml: string): string {
   const policy = policyIn(yaml, name);
   const timeouts = Object.entries(timeoutsFor(downAfterMs)).map(([key, value]) =>
     policy[key] === value ? `${key} ${value}` : `${key} ${String(policy[key])} (already configured)`,
@@ -140,9 +140,9 @@ function describe({ name, nodes, downAfterMs }: Found, yaml: string): string {
 }
 
 /** @throws ClusterduckError COMMAND_FAILED */
-async function untilSeen(
+async function waitForRoles(
   { control, call }: CliSession,
-  clusters: readonly Found[],
+  clusters: readonly FoundCluster[],
   expired: AbortSignal,
 ): Promise<void> {
   for (const { name, nodes } of clusters) {
@@ -170,7 +170,7 @@ async function untilSeen(
 /** Prints each cluster's checklist. @throws ClusterduckError CONFLICT if an item fails */
 async function requireReadiness(
   session: CliSession,
-  clusters: readonly Found[],
+  clusters: readonly FoundCluster[],
   isForced: boolean,
 ): Promise<void> {
   const { control, call, io } = session;

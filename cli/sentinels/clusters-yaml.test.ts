@@ -12,7 +12,7 @@ const CACHE = {
   login: { "auth-user": "duck", "auth-pass": "a b" },
 };
 
-test("clusters are added to whatever the configuration says, and their passwords with them", () => {
+test("clusters and their credentials are added to any existing configuration", () => {
   for (const before of [
     "",
     "clusters:\n",
@@ -33,7 +33,7 @@ test("clusters are added to whatever the configuration says, and their passwords
   }
 });
 
-test("a cluster that is there keeps what it says, but for who replaces its primary", () => {
+test("an existing cluster keeps its settings, except for the failover mode", () => {
   const before = withClusters("", [CACHE]).replace("every: 1s", "every: 7s");
 
   assert.equal(withClusters(before.replace("failover: off", "failover: manual"), [CACHE]), before);

@@ -8,9 +8,9 @@ import { formatDuration } from "../../common/text/duration.js";
 import type { Logins } from "./logins.js";
 
 /** A cluster that Sentinels monitor. */
-export type Found = {
+export type FoundCluster = {
   readonly name: string;
-  /** Addresses, the primary's first. */
+  /** Addresses, with the primary first. */
   readonly nodes: readonly string[];
   readonly login: Logins["redis"][string] | undefined;
   readonly tls: TlsOption;
@@ -22,10 +22,10 @@ export type Found = {
 const DOWN_AFTER = { minMs: 100, maxMs: 86_400_000 };
 
 /** Adds the clusters with `failover: off`. An existing cluster keeps its other settings, its own timeouts included. */
-export function withClusters(text: string, found: readonly Found[]): string {
+export function withClusters(text: string, clusters: readonly FoundCluster[]): string {
   const document = editableYaml(text);
   if (!isMap(document.getIn(["clusters"]))) document.setIn(["clusters"], document.createNode({}));
-  for (const { name, nodes, login, tls, downAfterMs } of found) {
+  for (const { name, nodes, login, tls, downAfterMs } of clusters) {
     if (!document.hasIn(["clusters", name])) {
       const { "auth-user": username, "auth-pass": password } = login ?? {};
       const check = {
@@ -51,7 +51,7 @@ export function withClusters(text: string, found: readonly Found[]): string {
   }
   return withFailover(
     document.toString(),
-    found.map(({ name }) => name),
+    clusters.map(({ name }) => name),
     "off",
   );
 }
@@ -64,10 +64,10 @@ export function withFailover(text: string, names: readonly string[], failover: "
 
 /** A cluster's `failover_policy` as it is written, with aliases resolved. */
 export function policyIn(text: string, name: string): Readonly<Record<string, unknown>> {
-  type Written = {
+  type RawConfig = {
     readonly clusters: Record<string, { readonly failover_policy?: Record<string, unknown> }>;
   };
-  return (toData(parseYaml(text)) as Written).clusters[name]?.failover_policy ?? {};
+  return (toData(parseYaml(text)) as RawConfig).clusters[name]?.failover_policy ?? {};
 }
 
 /** Sentinel waits equally long for a busy primary and a dead one. Neither timeout may become shorter than that. */

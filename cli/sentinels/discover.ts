@@ -1,32 +1,32 @@
 /** Finds all Sentinels of a deployment, and the clusters that they monitor. Changes nothing. */
 import { ClusterduckError } from "../../common/errors.js";
 import { formatAddress } from "../../common/model/address.js";
-import type { Found } from "./clusters-yaml.js";
+import type { FoundCluster } from "./clusters-yaml.js";
 import type { Logins } from "./logins.js";
-import type { Saved } from "./saved.js";
+import type { SavedSettings } from "./saved.js";
 import { connectSentinel } from "./sentinel.js";
 import type { Sentinel } from "./sentinel.js";
 import type { TlsPlan } from "./tls.js";
 
 const SENTINEL_DOWN_AFTER_MS = 30_000;
 
-/** The named Sentinels and their peers. One that was left out would undo the next failover. @throws ClusterduckError */
-export async function everySentinel(
+/** Connects to the given Sentinels and all their peers: one that is left out would undo the next failover. */
+export async function connectAll(
   addresses: readonly string[],
   logins: Logins,
   tls: TlsPlan,
 ): Promise<readonly Sentinel[]> {
   const known = new Map<string, Sentinel>();
-  const waiting = [...addresses];
+  const queue = [...addresses];
   try {
-    for (let address = waiting.shift(); address !== undefined; address = waiting.shift()) {
+    for (let address = queue.shift(); address !== undefined; address = queue.shift()) {
       const sentinel = await connectSentinel(address, logins.sentinel, (port) => tls.toSentinel(port));
       if (known.has(sentinel.address)) {
         sentinel.close();
         continue;
       }
       known.set(sentinel.address, sentinel);
-      for (const { name } of await sentinel.monitored()) waiting.push(...(await sentinel.others(name)));
+      for (const { name } of await sentinel.monitored()) queue.push(...(await sentinel.peers(name)));
     }
   } catch (thrown) {
     for (const each of known.values()) each.close();
@@ -36,12 +36,12 @@ export async function everySentinel(
 }
 
 /** @throws ClusterduckError CONFLICT unless all Sentinels agree on a healthy primary; NOT_FOUND */
-export async function clustersOf(
+export async function discoverClusters(
   sentinels: readonly Sentinel[],
-  { sentinels: saved, logins }: Saved,
+  { sentinels: saved, logins }: SavedSettings,
   { toRedis }: TlsPlan,
-): Promise<readonly Found[]> {
-  const found = new Map<string, Found>();
+): Promise<readonly FoundCluster[]> {
+  const found = new Map<string, FoundCluster>();
   for (const [at, { address, watches }] of saved.entries()) {
     for (const { name, host, port, flags, settings } of watches) {
       const primary = formatAddress({ kind: "tcp", host, port });

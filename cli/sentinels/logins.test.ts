@@ -3,7 +3,7 @@ import { test } from "node:test";
 
 import { loginsIn } from "./logins.js";
 
-test("passwords are found in a Sentinel's own file, quoted or not", () => {
+test("passwords are read from sentinel.conf, quoted or not", () => {
   const text = `port 26379
 requirepass "of \\"sentinel\\""
 # sentinel auth-pass cache old

@@ -2,9 +2,9 @@ import { splitArguments } from "../../redis/resp/split-arguments.js";
 
 /** The credentials in sentinel.conf. No Sentinel command reveals them. */
 export type Logins = {
-  /** At the Sentinels themselves, as their clients do. */
+  /** For connecting to the Sentinels. */
   readonly sentinel: { readonly username?: string; readonly password?: string };
-  /** At the Redis servers, by the primary's name, in the words of `SENTINEL SET`. */
+  /** For the Redis servers, by primary name. The keys are the option names of `SENTINEL SET`. */
   readonly redis: Readonly<Record<string, { readonly "auth-user"?: string; readonly "auth-pass"?: string }>>;
 };
 

@@ -3,7 +3,7 @@ import { ClusterduckError } from "../../common/errors.js";
 import type { CliSession } from "../client/session.js";
 import { withFailover } from "./clusters-yaml.js";
 import { readSaved } from "./saved.js";
-import type { Saved } from "./saved.js";
+import type { SavedSettings } from "./saved.js";
 import { connectSentinel } from "./sentinel.js";
 import type { Monitored, Sentinel } from "./sentinel.js";
 
@@ -30,10 +30,10 @@ export async function restore(session: CliSession, file: string): Promise<void> 
   }
 }
 
-/** `primaries` has the present primary by cluster. A cluster that it lacks still has the saved one. */
+/** @param primaries The current primary by cluster. A cluster that is missing gets its saved primary. */
 export async function monitorAgain(
   sentinels: readonly Sentinel[],
-  { sentinels: saved, logins }: Saved,
+  { sentinels: saved, logins }: SavedSettings,
   primaries: ReadonlyMap<string, string>,
 ): Promise<void> {
   for (const [at, { watches }] of saved.entries()) {

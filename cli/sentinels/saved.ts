@@ -28,10 +28,10 @@ const savedSchema = z.object({
   ),
 });
 
-export type Saved = z.infer<typeof savedSchema>;
+export type SavedSettings = z.infer<typeof savedSchema>;
 
 /** Never overwrites a file. @throws ClusterduckError COMMAND_FAILED */
-export async function writeSaved(file: string, saved: Saved): Promise<void> {
+export async function writeSaved(file: string, saved: SavedSettings): Promise<void> {
   try {
     await writeFile(file, `${JSON.stringify(saved, null, 2)}\n`, { mode: 0o600, flag: "wx" });
   } catch (cause) {
@@ -43,7 +43,7 @@ export async function writeSaved(file: string, saved: Saved): Promise<void> {
 }
 
 /** @throws ClusterduckError CONFIG_UNREADABLE */
-export async function readSaved(file: string): Promise<Saved> {
+export async function readSaved(file: string): Promise<SavedSettings> {
   try {
     return savedSchema.parse(JSON.parse(await readFile(file, "utf8")));
   } catch (cause) {

@@ -8,36 +8,35 @@ import { parseAddress, formatAddress } from "../../common/model/address.js";
 import { ClusterduckError, messageOf } from "../../common/errors.js";
 import type { Logins } from "./logins.js";
 
-/** What a Sentinel says of a primary that it watches. */
+/** A primary as `SENTINEL MASTERS` reports it. */
 export type Monitored = {
   readonly name: string;
-  /** Of the primary. */
   readonly host: string;
   readonly port: number;
   readonly quorum: number;
   readonly flags: string;
-  /** As `SENTINEL SET` takes them. */
+  /** Keyed by the option names of `SENTINEL SET`. */
   readonly settings: Readonly<Record<string, string>>;
 };
 
 const SETTINGS = ["down-after-milliseconds", "failover-timeout", "parallel-syncs"];
-const ANSWER_MS = 3_000;
+const REPLY_TIMEOUT_MS = 3_000;
 const TIMED_OUT = Symbol("timed out");
 
 type Fields = ReadonlyMap<string, string>;
 
-/** A running Redis Sentinel. Methods throw ClusterduckError COMMAND_FAILED with what it says, or that it does not answer. */
+/** A connection to a Redis Sentinel. Methods throw COMMAND_FAILED on an error reply or a timeout. */
 export interface Sentinel {
   readonly address: string;
   readonly tls: TlsOption;
   monitored(): Promise<readonly Monitored[]>;
-  /** Addresses. */
+  /** The replicas' addresses. */
   replicas(name: string): Promise<readonly string[]>;
-  /** Addresses of those that watch the same primary. */
-  others(name: string): Promise<readonly string[]>;
-  /** It forgets the primary, and never fails over again. */
+  /** The addresses of the other Sentinels that monitor this primary. */
+  peers(name: string): Promise<readonly string[]>;
+  /** Stops monitoring the primary, and with it this Sentinel's failovers. */
   remove(name: string): Promise<void>;
-  /** It watches the primary again, as it did. */
+  /** Starts monitoring the primary with the given settings. */
   monitor(primary: Monitored, login: Logins["redis"][string] | undefined): Promise<void>;
   close(): void;
 }
@@ -48,13 +47,13 @@ export async function connectSentinel(
   login: Logins["sentinel"],
   tlsAt: (port: number) => TlsOption,
 ): Promise<Sentinel> {
-  const where = parseAddress(text);
-  const address = formatAddress(where);
-  if (where.kind === "unix")
+  const target = parseAddress(text);
+  const address = formatAddress(target);
+  if (target.kind === "unix")
     throw new ClusterduckError("INVALID_ARGUMENT", `Invalid Sentinel address ${address}: expected HOST:PORT`);
-  const tls = tlsAt(where.port);
-  const material = await loadTls(tls, where);
-  const client = new Redis(where.port, where.host, {
+  const tls = tlsAt(target.port);
+  const material = await loadTls(tls, target);
+  const client = new Redis(target.port, target.host, {
     ...login,
     ...(material === undefined ? {} : { tls: material }),
     lazyConnect: true,
@@ -66,11 +65,11 @@ export async function connectSentinel(
   });
   let problem = "";
   client.on("error", (error: Error) => (problem = messageOf(error)));
-  const ask = async (...args: readonly (string | number)[]): Promise<unknown> => {
+  const send = async (...args: readonly (string | number)[]): Promise<unknown> => {
     try {
       const reply = await raceDeadline(
         systemClock,
-        ANSWER_MS,
+        REPLY_TIMEOUT_MS,
         client.call("SENTINEL", ...args.map(String)),
         TIMED_OUT,
       );
@@ -78,28 +77,28 @@ export async function connectSentinel(
       return reply;
     } catch (cause) {
       const isRefused = cause instanceof Error && cause.name === "ReplyError";
-      const says = isRefused
+      const failure = isRefused
         ? `rejected SENTINEL ${args[0]}: ${messageOf(cause)}`
         : `does not respond: ${problem || messageOf(cause)}`;
       const hint = isRefused
         ? "If it needs a password, pass its configuration file with --sentinel-conf FILE"
         : connectionHint(problem, tls);
-      throw new ClusterduckError("COMMAND_FAILED", `Sentinel ${address} ${says}`, { cause, hint });
+      throw new ClusterduckError("COMMAND_FAILED", `Sentinel ${address} ${failure}`, { cause, hint });
     }
   };
   const records = async (...args: readonly string[]): Promise<readonly Fields[]> =>
-    ((await ask(...args)) as readonly (readonly string[])[]).map(fieldsOf);
+    ((await send(...args)) as readonly (readonly string[])[]).map(fieldsOf);
   return {
     address,
     tls,
     monitored: async () => (await records("masters")).map(toMonitored),
-    replicas: async (name) => (await records("replicas", name)).map(placeOf),
-    others: async (name) => (await records("sentinels", name)).map(placeOf),
-    remove: async (name) => void (await ask("remove", name)),
+    replicas: async (name) => (await records("replicas", name)).map(addressOf),
+    peers: async (name) => (await records("sentinels", name)).map(addressOf),
+    remove: async (name) => void (await send("remove", name)),
     monitor: async ({ name, host, port, quorum, settings }, redis) => {
-      await ask("monitor", name, host, port, quorum);
+      await send("monitor", name, host, port, quorum);
       const wanted = Object.entries({ ...settings, ...redis }).flat();
-      if (wanted.length > 0) await ask("set", name, ...wanted);
+      if (wanted.length > 0) await send("set", name, ...wanted);
     },
     close: () => client.disconnect(),
   };
@@ -118,7 +117,7 @@ function fieldsOf(flat: readonly string[]): Fields {
   return new Map(flat.flatMap((field, at) => (at % 2 === 0 ? [[field, flat[at + 1] ?? ""] as const] : [])));
 }
 
-function placeOf(fields: Fields): string {
+function addressOf(fields: Fields): string {
   return formatAddress({ kind: "tcp", host: fields.get("ip") ?? "", port: Number(fields.get("port")) });
 }
 

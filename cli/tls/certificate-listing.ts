@@ -17,7 +17,7 @@ export function printCertificates(io: CliIo, format: Format, found: readonly Fou
       printData(
         io,
         format,
-        found.map((each) => plain(each, wallMs)),
+        found.map((each) => toData(each, wallMs)),
       );
       return;
     case "name":
@@ -52,7 +52,7 @@ function stateOf(certificate: Certificate, wallMs: number): string {
   }
 }
 
-function plain({ file, certificate }: FoundCertificate, wallMs: number) {
+function toData({ file, certificate }: FoundCertificate, wallMs: number) {
   const { identity, hosts, uris, notBeforeMs, notAfterMs, fingerprint, issuer, isAuthority } = certificate;
   return {
     file,
@@ -69,7 +69,7 @@ function plain({ file, certificate }: FoundCertificate, wallMs: number) {
   };
 }
 
-/** All of it, for people. */
+/** Formats all details of a certificate as `Label: value` lines. */
 export function describeFound({ file, certificate }: FoundCertificate, wallMs: number): string {
   const { hosts, uris, notBeforeMs, notAfterMs, fingerprint, issuer } = certificate;
   const [state, left] = [stateOf(certificate, wallMs), remaining(certificate, wallMs)];

@@ -24,10 +24,10 @@ function folder(t: TestContext) {
   };
 }
 
-test("init makes an authority and what one host needs, keys for the owner alone", async (t) => {
+test("init creates a CA and one host's certificates, with keys that only the owner can read", async (t) => {
   const { dir, run, read } = folder(t);
 
-  const answer = await run(
+  const result = await run(
     "tls",
     "init",
     "--cluster",
@@ -39,7 +39,7 @@ test("init makes an authority and what one host needs, keys for the owner alone"
     "10.0.0.1",
   );
 
-  assert.equal(answer.code, 0, answer.err);
+  assert.equal(result.code, 0, result.err);
   assert.deepEqual(readdirSync(dir).sort(), [
     "agent-c1.crt",
     "agent-c1.key",
@@ -56,19 +56,19 @@ test("init makes an authority and what one host needs, keys for the owner alone"
   assert.deepEqual(read("member-c1.crt").identity, { role: "member", name: "c1", cluster: "prod" });
   assert.deepEqual(read("member-c1.crt").hosts, ["c1.example", "10.0.0.1", "localhost", "127.0.0.1", "::1"]);
   assert.deepEqual(read("agent-c1.crt").hosts, []);
-  assert.match(answer.err, /coordinator: \{tls: \{ca: .*member-c1\.key\}\}/);
+  assert.match(result.err, /coordinator: \{tls: \{ca: .*member-c1\.key\}\}/);
 });
 
-test("init by any of its names is for this host and never replaces an authority", async (t) => {
+test("init and gen-tls default to this host's name and never replace a CA", async (t) => {
   const { dir, run, read } = folder(t);
   await run("gen-tls");
   const before = readFileSync(join(dir, "ca.crt"), "utf8");
 
-  const answer = await run("tls", "init");
+  const result = await run("tls", "init");
 
   assert.equal(read(`member-${hostname()}.crt`).identity?.name, hostname());
-  assert.equal(answer.code, 6);
-  assert.match(answer.err, /Cannot create a certificate authority: ".*ca\.key" already exists/);
+  assert.equal(result.code, 6);
+  assert.match(result.err, /Cannot create a certificate authority: ".*ca\.key" already exists/);
   assert.equal(readFileSync(join(dir, "ca.crt"), "utf8"), before);
 
   rmSync(join(dir, "ca.key"));
@@ -79,7 +79,7 @@ test("init by any of its names is for this host and never replaces an authority"
   );
 });
 
-test("issue makes one certificate, and another over it only when told to", async (t) => {
+test("issue creates a certificate, and overwrites one only with --replace", async (t) => {
   const { dir, run, read } = folder(t);
   await run("tls", "init", "--cluster", "prod");
 
@@ -99,7 +99,7 @@ test("issue makes one certificate, and another over it only when told to", async
   assert.equal(read("member-c2.crt").hosts[0], "10.0.0.3");
 });
 
-test("what cannot be issued is refused with the reason", async (t) => {
+test("issue rejects an invalid request with the reason", async (t) => {
   const { dir, run } = folder(t);
 
   assert.match(
@@ -111,12 +111,12 @@ test("what cannot be issued is refused with the reason", async (t) => {
   assert.match((await run("tls", "issue", "agent", "a/b")).err, /expected up to 128 letters/);
   assert.match((await run("tls", "issue", "member", "c2", "--host", "c2:7400")).err, /without a port/);
   rmSync(join(dir, "ca.key"));
-  const answer = await run("tls", "issue", "agent", "a1");
-  assert.match(answer.err, /the CA key ".*ca\.key" does not exist/);
-  assert.equal(answer.code, 3);
+  const result = await run("tls", "issue", "agent", "a1");
+  assert.match(result.err, /the CA key ".*ca\.key" does not exist/);
+  assert.equal(result.code, 3);
 });
 
-test("renew takes what ends soon, keeps holder and hosts, and changes the key", async (t) => {
+test("renew selects certificates that expire soon, keeps their identity and hosts, and replaces the key", async (t) => {
   const { dir, at, run, read } = folder(t);
   await run("tls", "init", "--name", "c1", "--host", "c1.example");
   await run("tls", "issue", "agent", "young", "--lifetime", "800d");
@@ -125,11 +125,11 @@ test("renew takes what ends soon, keeps holder and hosts, and changes the key", 
   const key = readFileSync(join(dir, "member-c1.key"), "utf8");
   assert.match((await run("tls", "renew")).err, /No certificate expires soon/);
 
-  const answer = await at(later, "tls", "renew", "-o", "name");
+  const result = await at(later, "tls", "renew", "-o", "name");
 
   const after = read("member-c1.crt");
   assert.deepEqual(
-    answer.out
+    result.out
       .trim()
       .split("\n")
       .map((file) => file.slice(dir.length + 1)),
@@ -141,7 +141,7 @@ test("renew takes what ends soon, keeps holder and hosts, and changes the key", 
   assert.match((await at(later, "tls", "list")).out, /agent-young\.crt +agent "young" +valid/);
 });
 
-test("the authority is renewed on its own, and what it signed stays good", async (t) => {
+test("renew --authority extends the CA, and the certificates it signed stay valid", async (t) => {
   const { dir, at, run, read } = folder(t);
   await run("tls", "init", "--name", "c1");
   const before = read("ca.crt");
@@ -154,7 +154,7 @@ test("the authority is renewed on its own, and what it signed stays good", async
   assert.equal((await run("tls", "renew", join(dir, "ca.crt"))).code, 2);
 });
 
-test("a renewed file keeps the mode that somebody gave it", async (t) => {
+test("a renewed file keeps its permissions", async (t) => {
   const { dir, run } = folder(t);
   await run("tls", "init", "--name", "c1");
   const { chmodSync } = await import("node:fs");
@@ -166,7 +166,7 @@ test("a renewed file keeps the mode that somebody gave it", async (t) => {
   assert.equal(statSync(join(dir, "agent-c1.key")).mode & 0o777, 0o600);
 });
 
-test("show tells names and end, and what is no certificate", async (t) => {
+test("show prints names and expiry, and rejects a file that is not a certificate", async (t) => {
   const { dir, at, run } = folder(t);
   await run("tls", "init", "--name", "c1", "--host", "c1.example");
   const show = (wallMs: number, ...files: string[]) =>
@@ -184,7 +184,7 @@ test("show tells names and end, and what is no certificate", async (t) => {
   assert.equal((await show(NOW, join(dir, "none.crt"))).code, 3);
 });
 
-test("a lifetime that is too short, or longer than the authority's, is refused with what would work, and makes nothing", async (t) => {
+test("a lifetime that is too short or exceeds the CA's is rejected with a hint, and no file is written", async (t) => {
   const { dir, run, at, read } = folder(t);
   const short = await run("tls", "init", "--lifetime", "0s");
   assert.equal(short.code, 2);
@@ -208,8 +208,8 @@ test("a lifetime that is too short, or longer than the authority's, is refused w
 
   assert.equal((await run("tls", "issue", "client", "alice", "--lifetime", "10m")).code, 0);
   assert.equal(read("client-alice.crt").notAfterMs, NOW + 600_000);
-  // Unasked, it ends with its authority.
-  const unasked = await at(late, "tls", "issue", "client", "bob");
-  assert.equal(unasked.code, 0, unasked.err);
+  // Without --lifetime, the certificate expires with the CA.
+  const byDefault = await at(late, "tls", "issue", "client", "bob");
+  assert.equal(byDefault.code, 0, byDefault.err);
   assert.equal(read("client-bob.crt").notAfterMs, NOW + 3_650 * DAY_MS);
 });

@@ -28,10 +28,10 @@ export type InitOptions = FolderOptions & {
   readonly host?: readonly string[];
 };
 
-/** An authority, and what this host needs of it. */
+/** Creates a CA, and certificates for this host's coordinator, agent and duckctl. */
 export async function initCertificates(io: CliIo, options: InitOptions): Promise<void> {
   const { dir, cluster, name } = options;
-  const { createAuthority, issueCertificate } = await issuing();
+  const { createAuthority, issueCertificate } = await loadIssuer();
   const wallMs = io.nowMs();
   const authority = await createAuthority({ cluster, wallMs });
   const leaves = [
@@ -40,8 +40,8 @@ export async function initCertificates(io: CliIo, options: InitOptions): Promise
     { role: "client", name: "admin" },
   ] as const;
   const files = authorityFiles(dir);
-  // All are made before the first is written: what is refused leaves nothing behind.
-  const made = await Promise.all(
+  // Issue all certificates before writing any file, so that an invalid option leaves nothing behind.
+  const issued = await Promise.all(
     leaves.map(async (identity) => ({
       identity,
       pair: await issueCertificate(authority, {
@@ -58,11 +58,11 @@ export async function initCertificates(io: CliIo, options: InitOptions): Promise
     "a certificate authority",
     "issue certificates from the existing CA with `duckctl tls issue`; hosts that trust it would not trust a new CA",
   );
-  // Left from an authority that is no more: they are worth nothing.
-  for (const { identity, pair } of made) await replacePair(leafFiles(dir, identity), pair);
+  // Existing certificates were signed by a CA that is gone, so they can be overwritten.
+  for (const { identity, pair } of issued) await replacePair(leafFiles(dir, identity), pair);
   printCertificates(io, options.output, await listCertificates(dir));
   if (options.output !== "table" && options.output !== "wide") return;
-  const place = (role: TlsRole, of: string): string => {
+  const tlsSetting = (role: TlsRole, of: string): string => {
     const { cert, key } = leafFiles(dir, { role, name: of });
     return `{ca: ${files.cert}, cert: ${cert}, key: ${key}}`;
   };
@@ -71,8 +71,8 @@ export async function initCertificates(io: CliIo, options: InitOptions): Promise
     [
       "",
       "Add to this host's configuration:",
-      `  coordinator: {tls: ${place("member", name)}}`,
-      `  agent: {tls: ${place("agent", name)}}`,
+      `  coordinator: {tls: ${tlsSetting("member", name)}}`,
+      `  agent: {tls: ${tlsSetting("agent", name)}}`,
       "For duckctl:",
       `  duckctl contexts set ${cluster} --cacert ${files.cert} --cert ${client.cert} --key ${client.key}`,
       `Keep ${files.key} secret: it can sign a certificate for any identity. For other hosts, use: duckctl tls issue`,
@@ -89,24 +89,24 @@ export type IssueOptions = FolderOptions & {
 
 export async function issueOne(
   io: CliIo,
-  who: Omit<TlsIdentity, "cluster">,
+  holder: Omit<TlsIdentity, "cluster">,
   options: IssueOptions,
 ): Promise<void> {
-  const { issueCertificate } = await issuing();
+  const { issueCertificate } = await loadIssuer();
   const authority = await readAuthority(authorityFiles(options.dir));
   const pair = await issueCertificate(authority, {
-    identity: { ...who, cluster: authority.cluster },
-    hosts: hostsOf(who, options.host),
+    identity: { ...holder, cluster: authority.cluster },
+    hosts: hostsOf(holder, options.host),
     wallMs: io.nowMs(),
     ...(options.lifetime === undefined ? {} : { lifetimeMs: options.lifetime }),
   });
-  const files = leafFiles(options.out ?? options.dir, who);
+  const files = leafFiles(options.out ?? options.dir, holder);
   if (options.replace === true) await replacePair(files, pair);
   else {
     await createPair(
       files,
       pair,
-      `a certificate for ${describeIdentity(who)}`,
+      `a certificate for ${describeIdentity(holder)}`,
       `duckctl tls renew ${files.cert}, or --replace`,
     );
   }
@@ -121,10 +121,10 @@ export type RenewOptions = FolderOptions & { readonly all?: true; readonly autho
 
 export async function renewCertificates(
   io: CliIo,
-  named: readonly string[],
+  paths: readonly string[],
   options: RenewOptions,
 ): Promise<void> {
-  const { issueCertificate, renewAuthority } = await issuing();
+  const { issueCertificate, renewAuthority } = await loadIssuer();
   const files = authorityFiles(options.dir);
   const wallMs = io.nowMs();
   let authority: KeyPair = await readAuthority(files);
@@ -133,16 +133,16 @@ export async function renewCertificates(
     authority = await renewAuthority(authority, { wallMs });
     renewed.push({ files, pair: authority });
   }
-  const wanted =
-    named.length > 0
-      ? await Promise.all(named.map((file) => readCertificateFile(file)))
+  const selected =
+    paths.length > 0
+      ? await Promise.all(paths.map((file) => readCertificateFile(file)))
       : options.authority === true && options.all !== true
         ? []
         : (await listCertificates(options.dir)).filter(
             ({ certificate }) =>
               certificate.identity !== null && (options.all === true || isDue(certificate, wallMs)),
           );
-  for (const found of wanted) {
+  for (const found of selected) {
     const { identity, hosts } = renewable(found, authority);
     const pair = await issueCertificate(authority, {
       identity,
@@ -165,7 +165,7 @@ export async function renewCertificates(
   io.err("Copy the new files to the hosts that use them; running programs reload them automatically\n");
 }
 
-/** @throws ClusterduckError INVALID_ARGUMENT for what this authority cannot renew. */
+/** @throws ClusterduckError INVALID_ARGUMENT if this CA cannot renew the certificate. */
 function renewable(
   { file, certificate }: FoundCertificate,
   authority: KeyPair,
@@ -192,21 +192,21 @@ function renewable(
   return { identity, hosts };
 }
 
-/** The key lies beside its certificate. */
+/** The key has the same path as its certificate, with the extension `.key`. */
 function pairOf(file: string): PairFiles {
   return { cert: file, key: `${file.replace(/\.(crt|pem|cert)$/, "")}.key` };
 }
 
-/** @throws ClusterduckError INVALID_ARGUMENT for hosts where they have no use. */
+/** @throws ClusterduckError INVALID_ARGUMENT if hosts are given for a role that does not use them. */
 function hostsOf(
-  who: { readonly role: TlsRole; readonly name: string },
+  holder: { readonly role: TlsRole; readonly name: string },
   given: readonly string[] | undefined,
 ): readonly string[] {
-  if (given === undefined) return defaultHosts(who);
-  return withLoopback(who.role, given);
+  if (given === undefined) return defaultHosts(holder);
+  return withLoopback(holder.role, given);
 }
 
-/** Loaded when it is needed: it takes longer than everything else of duckctl together. */
-function issuing() {
+/** Imported lazily, because it takes longer to load than the rest of duckctl. */
+function loadIssuer() {
   return import("../../common/tls/issue.js");
 }
