@@ -12,9 +12,9 @@ import type { FoundCluster } from "./clusters-yaml.js";
 import { discoverClusters, connectAll } from "./discover.js";
 import type { Logins } from "./logins.js";
 import { monitorAgain } from "./restore.js";
-import { writeSaved } from "./saved.js";
-import type { SavedSettings } from "./saved.js";
-import type { Sentinel } from "./sentinel.js";
+import { writeSaved } from "./saved-settings.js";
+import type { SavedSettings } from "./saved-settings.js";
+import type { Sentinel } from "./sentinel-client.js";
 import type { TlsPlan } from "./tls.js";
 
 const POLL_EVERY_MS = 200;

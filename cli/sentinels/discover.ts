@@ -3,9 +3,9 @@ import { ClusterduckError } from "../../common/errors.js";
 import { formatAddress } from "../../common/model/address.js";
 import type { FoundCluster } from "./clusters-yaml.js";
 import type { Logins } from "./logins.js";
-import type { SavedSettings } from "./saved.js";
-import { connectSentinel } from "./sentinel.js";
-import type { Sentinel } from "./sentinel.js";
+import type { SavedSettings } from "./saved-settings.js";
+import { connectSentinel } from "./sentinel-client.js";
+import type { Sentinel } from "./sentinel-client.js";
 import type { TlsPlan } from "./tls.js";
 
 const SENTINEL_DOWN_AFTER_MS = 30_000;

@@ -2,10 +2,10 @@
 import { ClusterduckError } from "../../common/errors.js";
 import type { CliSession } from "../client/session.js";
 import { withFailover } from "./clusters-yaml.js";
-import { readSaved } from "./saved.js";
-import type { SavedSettings } from "./saved.js";
-import { connectSentinel } from "./sentinel.js";
-import type { Monitored, Sentinel } from "./sentinel.js";
+import { readSaved } from "./saved-settings.js";
+import type { SavedSettings } from "./saved-settings.js";
+import { connectSentinel } from "./sentinel-client.js";
+import type { Monitored, Sentinel } from "./sentinel-client.js";
 
 /** @throws ClusterduckError */
 export async function restore(session: CliSession, file: string): Promise<void> {
