@@ -56,7 +56,7 @@ export class Executor {
   }
 
   /**
-   * @param requester The author of `view.request`.
+   * @param caller The author of `view.request`.
    * @throws ClusterduckError when the action fails. A server that rejects a command is retried with backoff.
    */
   async execute(action: Executable, view: ClusterView, caller: Asker | null): Promise<void> {
