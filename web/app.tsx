@@ -2,73 +2,73 @@ import { useEffect } from "preact/hooks";
 
 import { describeCounts } from "../common/display/node-counts.js";
 import {
-  heardMs,
-  isClosed,
-  isLive,
+  heartbeatMs,
+  needsSignIn,
+  isStreamLive,
   loadProblem,
   nodes,
   nowMs,
   signInProblem,
   status,
-  undecidedSinceMs,
+  noLeaderSinceMs,
 } from "./live/store.js";
 import { ClusterPage } from "./pages/cluster.js";
-import { CoordinatorsPage, pageOf } from "./pages/coordinators.js";
+import { CoordinatorsPage, webUiUrl } from "./pages/coordinators.js";
 import { NodePage, nodeHeadline } from "./pages/node.js";
-import { Now } from "./pages/now.js";
+import { OverviewPage } from "./pages/now.js";
 import { ProxiesPage } from "./pages/proxies.js";
-import { Command } from "./parts/command.js";
-import { Find, openFind } from "./parts/find.js";
-import { SignIn, Who } from "./parts/sign-in.js";
-import { Keys } from "./parts/keys.js";
+import { CliCommand } from "./parts/command.js";
+import { SearchDialog, openSearch } from "./parts/find.js";
+import { SignIn, SessionButton } from "./parts/sign-in.js";
+import { ShortcutHelp } from "./parts/keys.js";
 import { pathTo, route } from "./route.js";
-import type { Route } from "./route.js";
+import type { PageRoute } from "./route.js";
 import { countsOf } from "./words/counts.js";
 import { clockTime } from "./words/time.js";
 
-const PLACES = [
+const NAV_LINKS = [
   { page: "now", path: "/", word: "Overview" },
   { page: "proxies", path: "/proxies", word: "Load balancers & triggers" },
   { page: "coordinators", path: "/coordinators", word: "Coordinators" },
 ] as const;
 
 export function App() {
-  if (isClosed.value) return <SignIn />;
-  const isStale = heardMs.value > 0 && !isLive.value;
-  const undecidedMs = undecidedSinceMs.value;
-  const isUndecided = undecidedMs !== null;
-  // What stands there of the coordinators themselves is new all the same.
-  const isOfTier = route.value.page === "now" || route.value.page === "coordinators";
-  const isOld = isStale || (isUndecided && !isOfTier);
-  const knownMs = isOfTier ? heardMs.value : (undecidedMs ?? heardMs.value);
-  const until = isOld ? `As of ${clockTime(new Date(knownMs).toISOString(), nowMs.value)}: ` : "";
-  const headline = until + headlineOf(route.value);
-  const troubles = status.value?.problems.length ?? 0;
+  if (needsSignIn.value) return <SignIn />;
+  const isStale = heartbeatMs.value > 0 && !isStreamLive.value;
+  const leaderlessMs = noLeaderSinceMs.value;
+  const isLeaderless = leaderlessMs !== null;
+  // These pages report on the coordinators themselves, which stays current without a leader.
+  const isTierPage = route.value.page === "now" || route.value.page === "coordinators";
+  const isOld = isStale || (isLeaderless && !isTierPage);
+  const knownMs = isTierPage ? heartbeatMs.value : (leaderlessMs ?? heartbeatMs.value);
+  const prefix = isOld ? `As of ${clockTime(new Date(knownMs).toISOString(), nowMs.value)}: ` : "";
+  const headline = prefix + headlineOf(route.value);
+  const problemCount = status.value?.problems.length ?? 0;
   useEffect(() => {
-    document.title = `${isStale ? "(not live) " : troubles === 0 ? "" : `(${troubles}) `}clusterduck`;
-  }, [troubles, isStale]);
+    document.title = `${isStale ? "(not live) " : problemCount === 0 ? "" : `(${problemCount}) `}clusterduck`;
+  }, [problemCount, isStale]);
   return (
-    <div class={isOld ? "stale" : isUndecided ? "undecided" : ""}>
+    <div class={isOld ? "stale" : isLeaderless ? "undecided" : ""}>
       <header class="top">
         <a href="/" class="brand">
           <Duck /> clusterduck
         </a>
         <nav aria-label="Pages">
-          {PLACES.map(({ page, path, word }) => (
+          {NAV_LINKS.map(({ page, path, word: label }) => (
             <a key={page} href={path} aria-current={route.value.page === page ? "page" : undefined}>
-              {word}
+              {label}
             </a>
           ))}
         </nav>
-        <Tier />
-        <button type="button" class="quiet" onClick={openFind}>
+        <TierStatus />
+        <button type="button" class="quiet" onClick={openSearch}>
           / search
         </button>
-        <Who />
+        <SessionButton />
       </header>
       <main>
         {isStale && <NotLive />}
-        {isUndecided && !isOfTier && <Undecided />}
+        {isLeaderless && !isTierPage && <NoLeader />}
         {[loadProblem.value, signInProblem.value].map(
           (problem) =>
             problem !== "" && (
@@ -84,22 +84,22 @@ export function App() {
           </nav>
         )}
         <h1>{headline}</h1>
-        {/* How long it has been calm changes each minute, and is no news. */}
+        {/* Screen readers get only the first clause. The rest contains durations that change every minute. */}
         <p class="heard" aria-live="polite">
           {headline.split(/[.,](?:\s|$)/)[0]}
         </p>
         <Page route={route.value} />
       </main>
-      <Find />
-      <Keys />
+      <SearchDialog />
+      <ShortcutHelp />
     </div>
   );
 }
 
-function Page({ route: at }: { readonly route: Route }) {
+function Page({ route: at }: { readonly route: PageRoute }) {
   switch (at.page) {
     case "now":
-      return <Now />;
+      return <OverviewPage />;
     case "proxies":
       return <ProxiesPage />;
     case "coordinators":
@@ -111,7 +111,7 @@ function Page({ route: at }: { readonly route: Route }) {
   }
 }
 
-function headlineOf(at: Route): string {
+function headlineOf(at: PageRoute): string {
   if (status.value === null) return "Loading …";
   const { headline, clusters, coordinators } = status.value;
   if (at.page === "node") return nodeHeadline(at);
@@ -122,10 +122,10 @@ function headlineOf(at: Route): string {
     return `${describeCounts(countsOf(members), cluster.name)}.`;
   }
   if (at.page === "coordinators") {
-    if (undecidedSinceMs.value !== null) return headline;
-    const answering = coordinators.filter(({ state }) => state === "answers").length;
+    if (noLeaderSinceMs.value !== null) return headline;
+    const available = coordinators.filter(({ state }) => state === "answers").length;
     if (coordinators.length === 1) return "The only coordinator is available.";
-    return `${answering} of ${coordinators.length} coordinators ${answering === 1 ? "is" : "are"} available.`;
+    return `${available} of ${coordinators.length} coordinators ${available === 1 ? "is" : "are"} available.`;
   }
   if (at.page === "proxies") {
     const proxies = status.value.balancers.flatMap((balancer) => balancer.proxies);
@@ -137,8 +137,8 @@ function headlineOf(at: Route): string {
   return headline;
 }
 
-/** Who leads, and how fresh all of this is. */
-function Tier() {
+/** The header's status line: the coordinators, the leader, and whether the data is live. */
+function TierStatus() {
   const { coordinators = [], leaderId = "" } = status.value ?? {};
   return (
     <p class="tier">
@@ -148,22 +148,22 @@ function Tier() {
           {id === leaderId && " (leader)"}
         </span>
       ))}
-      {undecidedSinceMs.value !== null && <span class="word down">no leader</span>}
-      <span class={isLive.value ? "" : "word down"}>{isLive.value ? "live" : "not live"}</span>
+      {noLeaderSinceMs.value !== null && <span class="word down">no leader</span>}
+      <span class={isStreamLive.value ? "" : "word down"}>{isStreamLive.value ? "live" : "not live"}</span>
     </p>
   );
 }
 
-/** What is shown ends where knowledge did; somebody else may know more. */
+/** Banner for a lost connection. Links to the other coordinators, which may have newer data. */
 function NotLive() {
   const { coordinators = [], coordinatorId = "" } = status.value ?? {};
   const others = coordinators.filter(({ id, httpAddress }) => id !== coordinatorId && httpAddress !== "");
   return (
     <p role="alert" class="panel not-live">
-      Not live since {clockTime(new Date(heardMs.value).toISOString(), nowMs.value)}: coordinator{" "}
+      Not live since {clockTime(new Date(heartbeatMs.value).toISOString(), nowMs.value)}: coordinator{" "}
       {coordinatorId} is not responding. {others.length > 0 && "Open another coordinator: "}
       {others.map(({ id, httpAddress }) => (
-        <a key={id} href={pageOf(httpAddress)}>
+        <a key={id} href={webUiUrl(httpAddress)}>
           {id}
         </a>
       ))}
@@ -171,12 +171,12 @@ function NotLive() {
   );
 }
 
-/** The coordinator is there, but what it knows of nodes and proxies has ended. */
-function Undecided() {
+/** Banner for a coordinator that responds but has no leader, so that its node and proxy data is stale. */
+function NoLeader() {
   return (
     <div role="alert" class="panel not-live">
       <p>{status.value?.headline}</p>
-      <Command text="duckctl coordinators list" />
+      <CliCommand text="duckctl coordinators list" />
     </div>
   );
 }

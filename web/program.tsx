@@ -1,20 +1,20 @@
 import { render } from "preact";
 
 import { App } from "./app.js";
-import { keepLive } from "./live/link.js";
-import { passTime } from "./live/store.js";
-import { listenToKeys } from "./parts/keys.js";
-import { followLinks } from "./route.js";
-import { signInByAddress } from "./sign-in.js";
+import { syncStore } from "./live/link.js";
+import { advanceClock } from "./live/store.js";
+import { bindShortcuts } from "./parts/keys.js";
+import { startRouter } from "./route.js";
+import { signInFromUrl } from "./sign-in.js";
 
-const place = document.getElementById("page");
-if (place === null) throw new Error("index.html has no #page");
+const root = document.getElementById("page");
+if (root === null) throw new Error("index.html has no #page");
 
-await signInByAddress();
-followLinks();
-listenToKeys();
-setInterval(passTime, 1_000);
-// The coordinator answers while the page is drawn for the first time.
-const living = keepLive();
-render(<App />, place);
-await living;
+await signInFromUrl();
+startRouter();
+bindShortcuts();
+setInterval(advanceClock, 1_000);
+// Entry point of the web UI. The first requests run while the page renders for the first time.
+const syncing = syncStore();
+render(<App />, root);
+await syncing;

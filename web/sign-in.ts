@@ -1,18 +1,18 @@
-import { tell } from "./live/ask.js";
+import { apiSend } from "./live/ask.js";
 import { signInProblem } from "./live/store.js";
-import { messageOf } from "./words/message.js";
+import { apiErrorText } from "./words/message.js";
 
 /**
- * `duckctl dashboard` opens the page with a code that works once. It stands after `#`, which browsers send to nobody, and
- * is gone from the address before anything else happens.
+ * Signs in with the one-time code from `duckctl dashboard`. The code is in the URL fragment, which browsers never send
+ * to a server, and is removed from the address bar first.
  */
-export async function signInByAddress(): Promise<void> {
+export async function signInFromUrl(): Promise<void> {
   const code = /^#code=(.+)$/.exec(location.hash)?.[1];
   if (code === undefined) return;
   history.replaceState(null, "", location.pathname + location.search);
   try {
-    await tell("session", { code: decodeURIComponent(code) });
+    await apiSend("session", { code: decodeURIComponent(code) });
   } catch (thrown) {
-    signInProblem.value = `Sign-in failed: ${messageOf(thrown)}`;
+    signInProblem.value = `Sign-in failed: ${apiErrorText(thrown)}`;
   }
 }

@@ -1,5 +1,5 @@
-/** A refusal of the interface, in its own words (RFC 9457). */
-export class Refusal extends Error {
+/** An error response of the REST API (RFC 9457 problem details). */
+export class ApiError extends Error {
   readonly status: number;
   readonly hint: string;
 
@@ -10,24 +10,24 @@ export class Refusal extends Error {
   }
 }
 
-/** @throws Refusal, or TypeError when nobody answers. */
-export async function ask<Answer>(path: string): Promise<Answer> {
+/** @throws ApiError, or TypeError if the coordinator is unreachable. */
+export async function apiGet<Body>(path: string): Promise<Body> {
   return read(await fetch(`/api/v1/${path}`, { headers: { accept: "application/json" } }));
 }
 
-/** @throws as `ask`. */
-export async function tell<Answer>(path: string, body: object, method = "POST"): Promise<Answer> {
+/** @throws like `apiGet`. */
+export async function apiSend<Body>(path: string, body: object, method = "POST"): Promise<Body> {
   const headers = { "content-type": "application/json" };
   return read(await fetch(`/api/v1/${path}`, { method, headers, body: JSON.stringify(body) }));
 }
 
-async function read<Answer>(response: Response): Promise<Answer> {
-  if (response.ok) return (await response.json()) as Answer;
+async function read<Body>(response: Response): Promise<Body> {
+  if (response.ok) return (await response.json()) as Body;
   const problem = (await response.json().catch(() => ({}))) as {
     detail?: string;
     title?: string;
     hint?: string;
   };
-  const words = problem.detail ?? problem.title ?? `${response.status} ${response.statusText}`;
-  throw new Refusal(response.status, words, problem.hint ?? "");
+  const detail = problem.detail ?? problem.title ?? `${response.status} ${response.statusText}`;
+  throw new ApiError(response.status, detail, problem.hint ?? "");
 }

@@ -1,8 +1,8 @@
 import type { Timestamp } from "@bufbuild/protobuf/wkt";
 
 /**
- * A message of the contract as the interface gives it (`toPlain` in common/wire): whole numbers and words in place of
- * 64-bit integers and enums, times in ISO 8601, null for what is not set.
+ * The JSON form of a protobuf message in the REST API (`toPlain` in common/wire): 64-bit integers are numbers, enums
+ * are strings, timestamps are ISO 8601, and unset fields are null.
  */
 export type Json<Value> = Value extends bigint
   ? number

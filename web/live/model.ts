@@ -8,41 +8,41 @@ import type {
 import type { CloudEvent } from "../../common/events/cloud-event.js";
 import type { Json } from "./json.js";
 
-export type Status = Json<GetStatusResponse>;
-export type Problem = Status["problems"][number];
-export type Cluster = Status["clusters"][number];
-export type Balancer = Status["balancers"][number];
-export type Coordinator = Status["coordinators"][number];
-export type Node = Json<WireNode>;
-export type Run = Json<WireRun>;
-export type Failover = Json<WireFailover>;
+export type StatusJson = Json<GetStatusResponse>;
+export type ProblemJson = StatusJson["problems"][number];
+export type ClusterJson = StatusJson["clusters"][number];
+export type BalancerJson = StatusJson["balancers"][number];
+export type CoordinatorJson = StatusJson["coordinators"][number];
+export type NodeJson = Json<WireNode>;
+export type RunJson = Json<WireRun>;
+export type FailoverJson = Json<WireFailover>;
 export type Event = CloudEvent;
-export type Explanation = Json<ExplainResponse>;
+export type ExplainJson = Json<ExplainResponse>;
 
-/** What a node was from a moment on. */
-export type Change = {
+/** A node's state from the time `at` onward. */
+export type NodeChange = {
   readonly at: string;
   readonly state: string;
-  /** An operator's word on it; empty: none. */
+  /** The operator's override, or empty. */
   readonly overlay: string;
   readonly cutIndex: number;
 };
 
-/** Oldest change first; the first one says what it was where knowledge begins. */
+/** Oldest first. The first entry is the state at the start of the retained history, not a real change. */
 export type History = {
   readonly cluster: string;
   readonly addr: string;
-  readonly changes: readonly Change[];
+  readonly changes: readonly NodeChange[];
 };
 
 export function keyOf({ cluster, addr }: { readonly cluster: string; readonly addr: string }): string {
   return `${cluster}/${addr}`;
 }
 
-/** Whoever looks at the page. */
-export type Session = {
+/** The current user of the web UI. */
+export type UiSession = {
   readonly name: string;
   readonly role: "guest" | "viewer" | "operator" | "admin";
-  /** Null: all. */
+  /** Null means all clusters. */
   readonly clusters: readonly string[] | null;
 };

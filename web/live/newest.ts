@@ -1,14 +1,14 @@
-/** Answers may overtake each other: one is passed on unless that to a later question has been. */
-export function newestOnly(): <Answer>(
-  asked: Promise<Answer>,
-  take: (answer: Answer) => void,
+/** Guards against out-of-order responses: drops a response if that of a later request was already delivered. */
+export function newestOnly(): <Result>(
+  request: Promise<Result>,
+  deliver: (result: Result) => void,
 ) => Promise<void> {
-  let [count, taken] = [0, 0];
-  return async (asked, take) => {
-    const number = ++count;
-    const answer = await asked;
-    if (number < taken) return;
-    taken = number;
-    take(answer);
+  let [count, delivered] = [0, 0];
+  return async (request, deliver) => {
+    const sequence = ++count;
+    const result = await request;
+    if (sequence < delivered) return;
+    delivered = sequence;
+    deliver(result);
   };
 }

@@ -2,83 +2,83 @@ import { batch, computed, signal } from "@preact/signals";
 import type { Signal } from "@preact/signals";
 
 import { keyOf } from "./model.js";
-import type { Change, Event, History, Node, Session, Status } from "./model.js";
+import type { NodeChange, Event, History, NodeJson, UiSession, StatusJson } from "./model.js";
 
-/*
- * What the page knows. Each node has a signal of its own: a change of one paints one row, whatever else is there.
- */
+/* The web UI's state. Each node has its own signal, so that a change to one node re-renders only its row. */
 
-export const status = signal<Status | null>(null);
-export const session = signal<Session>({ name: "", role: "guest", clusters: null });
-export const nodes = signal<ReadonlyMap<string, Signal<Node>>>(new Map());
+export const status = signal<StatusJson | null>(null);
+export const session = signal<UiSession>({ name: "", role: "guest", clusters: null });
+export const nodes = signal<ReadonlyMap<string, Signal<NodeJson>>>(new Map());
 export const histories = signal<ReadonlyMap<string, Signal<History>>>(new Map());
-/** Nobody may look without saying who they are. */
-export const isClosed = signal(false);
-/** Newest log index that is shown. */
+/** True if the coordinator requires sign-in before it shows anything. */
+export const needsSignIn = signal(false);
+/** The latest log index that the store reflects. */
 export const index = signal(0);
-/** Index of the newest run or delivery: what follows a decision comes after it. */
-export const consequenceIndex = signal(0);
-/** How each proxy stands, as one text: what is known of nodes changes with it. */
+/** Log index of the latest trigger run, delivery or failover event. Views of a decision's effects watch it. */
+export const effectsIndex = signal(0);
+/** All proxy states as one string, so that views can refetch when any of them changes. */
 export const proxyStates = computed(() =>
   (status.value?.balancers ?? [])
     .flatMap(({ name, proxies }) => proxies.map(({ target, state }) => `${name} ${target} ${state}`))
     .join(),
 );
-/** Unix milliseconds of the coordinators' clock at which this one was last heard: stands still where nothing is. */
-export const toldMs = signal(Date.now());
-/** The same clock as it goes on, whatever is heard. */
-export const screenMs = signal(Date.now());
-/** Why nothing more was loaded; empty: it was. */
+/** The coordinator's clock in Unix milliseconds. It stops while the connection is lost. */
+export const liveClockMs = signal(Date.now());
+/** The coordinator's clock, extrapolated. It keeps running while the connection is lost. */
+export const clockMs = signal(Date.now());
+/** Why the last load failed, or empty. */
 export const loadProblem = signal("");
-/** Why whoever came to sign in looks on as a guest; empty: nobody does. */
+/** Why the sign-in link failed, or empty. */
 export const signInProblem = signal("");
-/** When the coordinator was last heard; 0: not yet. By this screen's clock. */
-export const heardMs = signal(0);
+/** Time of the last heartbeat by the browser's clock, or 0 before the first. */
+export const heartbeatMs = signal(0);
 
-/** A coordinator tells something each second. */
+/** The coordinator sends a heartbeat every second. */
 const SILENCE_MS = 3_000;
-export const isLive = computed(() => heardMs.value > 0 && tick.value - heardMs.value < SILENCE_MS);
+export const isStreamLive = computed(
+  () => heartbeatMs.value > 0 && tick.value - heartbeatMs.value < SILENCE_MS,
+);
 const tick = signal(Date.now());
 
 /**
- * Since when nobody has decided anything, by the same clock; null: somebody leads, or an election is not over yet. All that
- * is told of nodes and proxies is as old as that.
+ * Since when there has been no leader, by the coordinator's clock. Node and proxy data is that old. Null if there is a
+ * leader, and for the first seconds of an election.
  */
-export const undecidedSinceMs = computed(() => {
+export const noLeaderSinceMs = computed(() => {
   if (status.value === null || status.value.leaderId !== "" || status.value.asOf === null) return null;
   const sinceMs = Date.parse(status.value.asOf);
-  return toldMs.value - sinceMs < SILENCE_MS ? null : sinceMs;
+  return liveClockMs.value - sinceMs < SILENCE_MS ? null : sinceMs;
 });
-/** Up to when all is known, by the same clock: there lanes end, and ages stand still. */
-export const nowMs = computed(() => undecidedSinceMs.value ?? toldMs.value);
-/** What the coordinator's clock is ahead of this screen's. */
-let aheadMs = 0;
+/** The time up to which the data is current, by the coordinator's clock. Timelines and ages stop here. */
+export const nowMs = computed(() => noLeaderSinceMs.value ?? liveClockMs.value);
+/** How far the coordinator's clock is ahead of the browser's. */
+let skewMs = 0;
 
-export function passTime(): void {
+export function advanceClock(): void {
   batch(() => {
     tick.value = Date.now();
-    screenMs.value = tick.value + aheadMs;
-    if (isLive.value || heardMs.value === 0) toldMs.value = screenMs.value;
+    clockMs.value = tick.value + skewMs;
+    if (isStreamLive.value || heartbeatMs.value === 0) liveClockMs.value = clockMs.value;
   });
 }
 
-export function heard(at: string): void {
-  aheadMs = Date.parse(at) - Date.now();
-  heardMs.value = Date.now();
-  passTime();
+export function recordHeartbeat(at: string): void {
+  skewMs = Date.parse(at) - Date.now();
+  heartbeatMs.value = Date.now();
+  advanceClock();
 }
 
-export type Changed = {
+export type StoreUpdate = {
   readonly index: number;
   readonly at: string;
   readonly events: readonly Event[];
-  readonly nodes: readonly Node[];
+  readonly nodes: readonly NodeJson[];
   readonly removed: readonly { readonly cluster: string; readonly addr: string }[];
 };
 
-export function begin(loaded: {
-  readonly status: Status;
-  readonly nodes: readonly Node[];
+export function resetStore(loaded: {
+  readonly status: StatusJson;
+  readonly nodes: readonly NodeJson[];
   readonly histories: readonly History[];
 }): void {
   batch(() => {
@@ -89,12 +89,12 @@ export function begin(loaded: {
   });
 }
 
-export function change({ index: at, at: atIso, events, nodes: touched, removed }: Changed): void {
-  // Told again after a reconnection, or known from the beginning.
+export function applyUpdate({ index: at, at: atIso, events, nodes: touched, removed }: StoreUpdate): void {
+  // Already applied: resent after a reconnect, or included in the initial load.
   if (at <= index.value) return;
   batch(() => {
     index.value = at;
-    if (events.some(({ type }) => /^(run\.|delivery\.|failover$)/.test(type))) consequenceIndex.value = at;
+    if (events.some(({ type }) => /^(run\.|delivery\.|failover$)/.test(type))) effectsIndex.value = at;
     if (removed.length > 0) {
       nodes.value = without(nodes.value, removed.map(keyOf));
       histories.value = without(histories.value, removed.map(keyOf));
@@ -103,17 +103,17 @@ export function change({ index: at, at: atIso, events, nodes: touched, removed }
     for (const node of touched) {
       const known = nodes.value.get(keyOf(node));
       if (known !== undefined) known.value = node;
-      remember(node, { at: atIso, state: node.state, overlay: node.overlay, cutIndex: node.cutIndex });
+      appendHistory(node, { at: atIso, state: node.state, overlay: node.overlay, cutIndex: node.cutIndex });
     }
     if (added.length > 0)
       nodes.value = new Map([...nodes.value, ...added.map((node) => [keyOf(node), signal(node)] as const)]);
   });
 }
 
-/** A day in a tab must not fill memory: what is older than the chart goes. */
+/** Bounds each node's history, so that a tab that stays open does not leak memory. */
 const CHANGES_MAX = 500;
 
-function remember(node: Node, latest: Change): void {
+function appendHistory(node: NodeJson, latest: NodeChange): void {
   const known = histories.value.get(keyOf(node));
   const { cluster, addr } = node;
   if (known === undefined) {

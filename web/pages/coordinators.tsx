@@ -1,15 +1,15 @@
 import { counted } from "../../common/text/plural.js";
-import type { Coordinator } from "../live/model.js";
-import { nowMs, session, status, toldMs } from "../live/store.js";
-import { Command } from "../parts/command.js";
+import type { CoordinatorJson } from "../live/model.js";
+import { nowMs, session, status, liveClockMs } from "../live/store.js";
+import { CliCommand } from "../parts/command.js";
 import { Log } from "../parts/log.js";
 import { Mark } from "../parts/mark.js";
 import { mayChange } from "../parts/may-change.js";
-import { memberWords } from "../words/member.js";
-import { duration } from "../words/time.js";
+import { coordinatorText } from "../words/member.js";
+import { timeSpan } from "../words/time.js";
 import { Problems } from "./now.js";
 
-/** Who decides, who answers, and whose agents are heard. */
+/** The coordinators with their roles and health, the agents, and this coordinator's log. */
 export function CoordinatorsPage() {
   if (status.value === null) return null;
   const { coordinators, agents, coordinatorId, leaderId, problems, term, commitIndex } = status.value;
@@ -25,7 +25,7 @@ export function CoordinatorsPage() {
             key={coordinator.id}
             coordinator={coordinator}
             isThis={coordinator.id === coordinatorId}
-            isLed={leaderId !== ""}
+            hasLeader={leaderId !== ""}
           />
         ))}
       </ul>
@@ -41,7 +41,7 @@ export function CoordinatorsPage() {
                   ? `on ${host} has been disconnected`
                   : `with ${counted(nodes, "local node")} has been connected`}
                 {since !== null && (
-                  <span class="quiet"> for {duration(nowMs.value - Date.parse(since))}</span>
+                  <span class="quiet"> for {timeSpan(nowMs.value - Date.parse(since))}</span>
                 )}
               </p>
               {drain !== null && (
@@ -53,7 +53,7 @@ export function CoordinatorsPage() {
               )}
               {selfDoubt > 0 && <p class="quiet">Overloaded, check timeouts extended: {selfDoubtCause}</p>}
             </div>
-            <Command text="duckctl agents list" />
+            <CliCommand text="duckctl agents list" />
           </li>
         ))}
       </ul>
@@ -65,31 +65,31 @@ export function CoordinatorsPage() {
 function CoordinatorRow({
   coordinator,
   isThis,
-  isLed,
+  hasLeader,
 }: {
-  readonly coordinator: Coordinator;
+  readonly coordinator: CoordinatorJson;
   readonly isThis: boolean;
-  readonly isLed: boolean;
+  readonly hasLeader: boolean;
 }) {
   const { id, state, version, httpAddress, problem } = coordinator;
-  const isThere = state === "answers";
+  const isHealthy = state === "answers";
   return (
     <li>
-      <Mark kind={isThere ? "calm" : state === "unknown" ? "unknown" : "down"} />
+      <Mark kind={isHealthy ? "calm" : state === "unknown" ? "unknown" : "down"} />
       <div>
         <p>
-          {isThis || httpAddress === "" ? <b>{id}</b> : <a href={pageOf(httpAddress)}>{id}</a>}{" "}
-          {memberWords(coordinator, isLed, toldMs.value)}
+          {isThis || httpAddress === "" ? <b>{id}</b> : <a href={webUiUrl(httpAddress)}>{id}</a>}{" "}
+          {coordinatorText(coordinator, hasLeader, liveClockMs.value)}
           <span class="quiet">{`, version ${version}${isThis ? ", serves this page" : ""}`}</span>
         </p>
         {problem !== "" && <p>{problem}</p>}
       </div>
-      <Command text="duckctl coordinators list" />
+      <CliCommand text="duckctl coordinators list" />
     </li>
   );
 }
 
-/** Another coordinator's page, spoken to as this one is. */
-export function pageOf(httpAddress: string): string {
+/** The URL of another coordinator's web UI, with the same scheme as this page. */
+export function webUiUrl(httpAddress: string): string {
   return `${location.protocol}//${httpAddress}/`;
 }

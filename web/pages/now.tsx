@@ -2,41 +2,41 @@ import type { Signal } from "@preact/signals";
 import { counted } from "../../common/text/plural.js";
 
 import { keyOf } from "../live/model.js";
-import type { Cluster, History, Node, Problem } from "../live/model.js";
-import { histories, nodes, nowMs, status, toldMs } from "../live/store.js";
-import { Command } from "../parts/command.js";
+import type { ClusterJson, History, NodeJson, ProblemJson } from "../live/model.js";
+import { histories, nodes, nowMs, status, liveClockMs } from "../live/store.js";
+import { CliCommand } from "../parts/command.js";
 import { RecentFailovers } from "../parts/failovers.js";
 import { Mark } from "../parts/mark.js";
 import { pathTo } from "../route.js";
 import {
   decisionsOf,
-  isKeptOut,
-  joinLanes,
-  judgeCluster,
-  judgeWorst,
-  kindNow,
+  isFlapping,
+  mergeLanes,
+  clusterStateOf,
+  worstStateOf,
+  currentState,
   laneOf,
 } from "../wake/lane.js";
 import type { Span } from "../wake/lane.js";
-import { Wake } from "../wake/wake.js";
-import type { CutMark, Lane } from "../wake/wake.js";
+import { Timeline } from "../wake/wake.js";
+import type { DecisionMark, TimelineLane } from "../wake/wake.js";
 import { countsOf } from "../words/counts.js";
-import { noteOf } from "../words/standing.js";
-import { duration } from "../words/time.js";
+import { laneNote } from "../words/standing.js";
+import { timeSpan } from "../words/time.js";
 
-/** What is broken, since when, and what was done about it; then the last day. */
-export function Now() {
+/** The front page: current problems, recent failovers, and the timeline. */
+export function OverviewPage() {
   const { problems = [], clusters = [], recentFailovers = [] } = status.value ?? {};
   return (
     <>
       <Problems problems={problems} />
       <RecentFailovers failovers={recentFailovers} />
-      {clusters.length > 0 && <Wake lanes={clusters.flatMap(lanesOf)} />}
+      {clusters.length > 0 && <Timeline lanes={clusters.flatMap(lanesOf)} />}
     </>
   );
 }
 
-export function Problems({ problems }: { readonly problems: readonly Problem[] }) {
+export function Problems({ problems }: { readonly problems: readonly ProblemJson[] }) {
   if (problems.length === 0) return null;
   return (
     <ul class="problems">
@@ -47,19 +47,19 @@ export function Problems({ problems }: { readonly problems: readonly Problem[] }
             <p>
               <Subject text={subject} /> {message}
               {since !== null && (
-                <span class="quiet"> (for {duration(toldMs.value - Date.parse(since))})</span>
+                <span class="quiet"> (for {timeSpan(liveClockMs.value - Date.parse(since))})</span>
               )}
             </p>
             {consequence !== "" && <p class="quiet">{consequence}</p>}
           </div>
-          {hint.startsWith("duckctl ") ? <Command text={hint} /> : <span class="quiet hint">{hint}</span>}
+          {hint.startsWith("duckctl ") ? <CliCommand text={hint} /> : <span class="quiet hint">{hint}</span>}
         </li>
       ))}
     </ul>
   );
 }
 
-/** What a problem is about leads there. */
+/** Links a problem's subject to its page. */
 function Subject({ text }: { readonly text: string }) {
   const [kind = "", name = ""] = text.split(" ");
   const [cluster = "", ...addr] = name.split("/");
@@ -79,33 +79,33 @@ function Subject({ text }: { readonly text: string }) {
   );
 }
 
-/** A node that changed so lately is shown by itself, calm or not. Milliseconds. */
-const LATELY_MS = 25 * 60_000;
+/** A node that was unhealthy this recently keeps its own lane, even if it has recovered. */
+const RECENT_MS = 25 * 60_000;
 const SHOWN = 8;
 
-function lanesOf({ name: cluster }: Cluster): readonly Lane[] {
+function lanesOf({ name: cluster }: ClusterJson): readonly TimelineLane[] {
   const members = [...nodes.value.values()].filter(({ value }) => value.cluster === cluster);
-  const [troubled, calm] = [members.filter(isTroubled), members.filter((node) => !isTroubled(node))];
-  const shown = troubled.sort(byTrouble).slice(0, SHOWN);
+  const [troubled, healthy] = [members.filter(isTroubled), members.filter((node) => !isTroubled(node))];
+  const shown = troubled.sort(bySeverity).slice(0, SHOWN);
   const counts = countsOf(members);
-  const own = shown.map(({ value: node }): Lane => ({
+  const nodeLanes = shown.map(({ value: node }): TimelineLane => ({
     key: keyOf(node),
     isHead: false,
     spans: spansOf(node),
-    cuts: cutsOf(node),
+    cuts: latestDecision(node),
     name: (
       <a href={pathTo(node)}>
         <code>{node.addr}</code>
       </a>
     ),
-    note: noteOf(node, nowMs.value),
+    note: laneNote(node, nowMs.value),
   }));
-  const rest = [...troubled.slice(SHOWN), ...calm].map(({ value }) => spansOf(value));
+  const rest = [...troubled.slice(SHOWN), ...healthy].map(({ value }) => spansOf(value));
   return [
     {
       key: cluster,
       isHead: true,
-      cuts: allCuts(own),
+      cuts: mergeDecisions(nodeLanes),
       name: (
         <a href={pathTo({ cluster })}>
           <b>{cluster}</b>
@@ -115,12 +115,12 @@ function lanesOf({ name: cluster }: Cluster): readonly Lane[] {
         shown.length > 0 && counts.nodes > 0
           ? `${counts.healthy} of ${counts.nodes} healthy`
           : counted(members.length, "node"),
-      spans: joinLanes(
+      spans: mergeLanes(
         members.map(({ value }) => spansOf(value)),
-        judgeCluster,
+        clusterStateOf,
       ),
     },
-    ...own,
+    ...nodeLanes,
     ...(shown.length === 0 || rest.length === 0
       ? []
       : [
@@ -130,48 +130,49 @@ function lanesOf({ name: cluster }: Cluster): readonly Lane[] {
             cuts: [],
             note: "",
             name: `${rest.length} more`,
-            spans: joinLanes(rest, judgeWorst),
+            spans: mergeLanes(rest, worstStateOf),
           },
         ]),
   ];
 }
 
-function isTroubled({ value: node }: Signal<Node>): boolean {
-  if (kindNow(node) !== "calm") return true;
-  const changes = historyOf(node)?.changes ?? [];
-  // The first one is where knowledge begins, and nothing that happened.
+function isTroubled({ value: node }: Signal<NodeJson>): boolean {
+  if (currentState(node) !== "calm") return true;
+  const changes = nodeHistory(node)?.changes ?? [];
+  // The first entry is the start of the history, not a change.
   return changes
     .slice(1)
-    .some(({ at, state }) => state !== "healthy" && nowMs.value - Date.parse(at) < LATELY_MS);
+    .some(({ at, state }) => state !== "healthy" && nowMs.value - Date.parse(at) < RECENT_MS);
 }
 
-function byTrouble({ value: left }: Signal<Node>, { value: right }: Signal<Node>): number {
-  const rank = (node: Node): number => ["down", "degraded", "unknown", "held", "calm"].indexOf(kindNow(node));
+function bySeverity({ value: left }: Signal<NodeJson>, { value: right }: Signal<NodeJson>): number {
+  const rank = (node: NodeJson): number =>
+    ["down", "degraded", "unknown", "held", "calm"].indexOf(currentState(node));
   return rank(left) - rank(right) || (left.addr < right.addr ? -1 : 1);
 }
 
-export function historyOf(node: Pick<Node, "cluster" | "addr">): History | undefined {
+export function nodeHistory(node: Pick<NodeJson, "cluster" | "addr">): History | undefined {
   return histories.value.get(keyOf(node))?.value;
 }
 
-export function spansOf(node: Node): readonly Span[] {
-  const history = historyOf(node);
+export function spansOf(node: NodeJson): readonly Span[] {
+  const history = nodeHistory(node);
   const spans = history === undefined ? [] : laneOf(history, nowMs.value);
-  // Histories know states only.
+  // The history has no record of flap damping, so it is applied to the last span only.
   return spans.map((span, at) =>
-    isKeptOut(node) && at === spans.length - 1 ? { ...span, kind: kindNow(node) } : span,
+    isFlapping(node) && at === spans.length - 1 ? { ...span, kind: currentState(node) } : span,
   );
 }
 
-/** Only the newest: the others are in the lane itself, and on the node's own page. */
-function cutsOf(node: Node): readonly CutMark[] {
-  const last = decisionsOf(historyOf(node)).at(-1);
+/** Marks only the latest decision. The node's own page shows all of them. */
+function latestDecision(node: NodeJson): readonly DecisionMark[] {
+  const last = decisionsOf(nodeHistory(node)).at(-1);
   if (last === undefined) return [];
   return [{ index: last.cutIndex, atMs: Date.parse(last.at), href: `${pathTo(node)}?cut=${last.cutIndex}` }];
 }
 
-/** Of a cluster's nodes, oldest first: one that changed several of them is there once. */
-function allCuts(lanes: readonly Lane[]): readonly CutMark[] {
-  const byIndex = new Map(lanes.flatMap(({ cuts }) => cuts.map((cut) => [cut.index, cut] as const)));
+/** The decisions of all lanes, oldest first. A decision that changed several nodes appears once. */
+function mergeDecisions(lanes: readonly TimelineLane[]): readonly DecisionMark[] {
+  const byIndex = new Map(lanes.flatMap(({ cuts }) => cuts.map((mark) => [mark.index, mark] as const)));
   return [...byIndex.values()].sort((left, right) => left.index - right.index);
 }

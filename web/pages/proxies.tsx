@@ -2,29 +2,29 @@ import { useEffect, useState } from "preact/hooks";
 import { APPLY_METHOD_TEXT } from "../../common/text/apply-method.js";
 import { counted } from "../../common/text/plural.js";
 
-import { ask } from "../live/ask.js";
-import type { Balancer, Run } from "../live/model.js";
+import { apiGet } from "../live/ask.js";
+import type { BalancerJson, RunJson } from "../live/model.js";
 import { newestOnly } from "../live/newest.js";
 import { index, nowMs, status } from "../live/store.js";
-import { Command } from "../parts/command.js";
+import { CliCommand } from "../parts/command.js";
 import { Mark } from "../parts/mark.js";
-import type { Kind } from "../wake/lane.js";
-import { clockTime, duration } from "../words/time.js";
+import type { DisplayState } from "../wake/lane.js";
+import { clockTime, timeSpan } from "../words/time.js";
 
-const RUNS = 30;
+const RUNS_SHOWN = 30;
 
-/** What the proxies run, and what the triggers did. */
+/** The sync state of each proxy, and recent trigger runs. */
 export function ProxiesPage() {
-  const [runs, setRuns] = useState<readonly Run[]>([]);
+  const [runs, setRuns] = useState<readonly RunJson[]>([]);
   const [newest] = useState(newestOnly);
-  // Runs begin and end with entries of the log.
+  // Every start and end of a run is a log entry, so refetch when the log index changes.
   useEffect(() => {
-    newest(ask<readonly Run[]>(`runs?limit=${RUNS}`), setRuns).catch(() => undefined);
+    newest(apiGet<readonly RunJson[]>(`runs?limit=${RUNS_SHOWN}`), setRuns).catch(() => undefined);
   }, [index.value]);
   return (
     <>
       {(status.value?.balancers ?? []).map((balancer) => (
-        <BalancerPart key={balancer.name} balancer={balancer} />
+        <BalancerSection key={balancer.name} balancer={balancer} />
       ))}
       {runs.length > 0 && <h2>Trigger runs</h2>}
       <ul class="problems">
@@ -39,14 +39,14 @@ export function ProxiesPage() {
                   {run.cluster}/{run.trigger}
                 </b>{" "}
                 {run.host !== "" && `on ${run.host} `}
-                {endOf(run)}
+                {outcomeText(run)}
                 {run.createdAt !== null && (
                   <span class="quiet"> at {clockTime(run.createdAt, nowMs.value)}</span>
                 )}
               </p>
               {run.outcome === "failed" && run.outputTail !== "" && <pre>{run.outputTail}</pre>}
             </div>
-            <Command text={`duckctl triggers runs ${run.cluster} ${run.trigger}`} />
+            <CliCommand text={`duckctl triggers runs ${run.cluster} ${run.trigger}`} />
           </li>
         ))}
       </ul>
@@ -54,13 +54,17 @@ export function ProxiesPage() {
   );
 }
 
-function endOf({ outcome, exitCode, error, attempts }: Run): string {
-  const again = attempts > 1 ? `, attempt ${attempts}` : "";
-  if (outcome === "failed") return `failed: ${error === "" ? `exit code ${exitCode}` : error}${again}`;
-  return `${outcome}${again}`;
+function outcomeText({ outcome, exitCode, error, attempts }: RunJson): string {
+  const attempt = attempts > 1 ? `, attempt ${attempts}` : "";
+  if (outcome === "failed") return `failed: ${error === "" ? `exit code ${exitCode}` : error}${attempt}`;
+  return `${outcome}${attempt}`;
 }
 
-const KINDS: Readonly<Record<string, Kind>> = { converged: "calm", pending: "unknown", behind: "degraded" };
+const KINDS: Readonly<Record<string, DisplayState>> = {
+  converged: "calm",
+  pending: "unknown",
+  behind: "degraded",
+};
 
 const STATES: Readonly<Record<string, string>> = {
   pending: "is applying a change",
@@ -70,10 +74,10 @@ const STATES: Readonly<Record<string, string>> = {
   unreachable: "is unreachable",
 };
 
-function BalancerPart({
+function BalancerSection({
   balancer: { name, type, clusters, proxies, warnings },
 }: {
-  readonly balancer: Balancer;
+  readonly balancer: BalancerJson;
 }) {
   return (
     <section>
@@ -88,12 +92,12 @@ function BalancerPart({
               <p>
                 <b>{target}</b>{" "}
                 {state === "converged"
-                  ? `is in sync${APPLY_METHOD_TEXT[method] === undefined ? "" : `, applied ${APPLY_METHOD_TEXT[method]} in ${duration(durationMs)}`}`
+                  ? `is in sync${APPLY_METHOD_TEXT[method] === undefined ? "" : `, applied ${APPLY_METHOD_TEXT[method]} in ${timeSpan(durationMs)}`}`
                   : (STATES[state] ?? state)}
                 <span class="quiet">
                   {behindSince === null
-                    ? `, ${duration(ageMs)} ago`
-                    : `, for ${duration(nowMs.value - Date.parse(behindSince))}`}
+                    ? `, ${timeSpan(ageMs)} ago`
+                    : `, for ${timeSpan(nowMs.value - Date.parse(behindSince))}`}
                 </span>
               </p>
               {error !== "" && <p>{error}</p>}
@@ -104,7 +108,7 @@ function BalancerPart({
                 </p>
               )}
             </div>
-            <Command text={`duckctl balancers get ${name}`} />
+            <CliCommand text={`duckctl balancers get ${name}`} />
           </li>
         ))}
       </ul>

@@ -1,19 +1,19 @@
 import { useState } from "preact/hooks";
 
-import { tell } from "../live/ask.js";
-import { messageOf } from "../words/message.js";
+import { apiSend } from "../live/ask.js";
+import { apiErrorText } from "../words/message.js";
 
-/** `duckctl nodes add`, for those who may. */
+/** A form for `duckctl nodes add`. */
 export function AddNode({ cluster }: { readonly cluster: string }) {
-  const [answer, setAnswer] = useState("");
+  const [feedback, setFeedback] = useState("");
   const add = async (form: HTMLFormElement): Promise<void> => {
     const addr = new FormData(form).get("addr") as string;
     try {
-      await tell("nodes", { cluster, addr });
+      await apiSend("nodes", { cluster, addr });
       form.reset();
-      setAnswer(`Added ${addr}. It enters rotation after it passes its health checks.`);
+      setFeedback(`Added ${addr}. It enters rotation after it passes its health checks.`);
     } catch (thrown) {
-      setAnswer(messageOf(thrown));
+      setFeedback(apiErrorText(thrown));
     }
   };
   return (
@@ -26,7 +26,7 @@ export function AddNode({ cluster }: { readonly cluster: string }) {
     >
       <input name="addr" required aria-label="Address of a new node" placeholder="10.0.0.1:8080" />
       <button type="submit">Add node</button>
-      <output>{answer}</output>
+      <output>{feedback}</output>
     </form>
   );
 }

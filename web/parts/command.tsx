@@ -1,7 +1,7 @@
 import { useState } from "preact/hooks";
 
-/** What to type for the same on a terminal; a click copies it. */
-export function Command({ text }: { readonly text: string }) {
+/** Shows the equivalent duckctl command. A click copies it. */
+export function CliCommand({ text }: { readonly text: string }) {
   const [isCopied, setCopied] = useState(false);
   const copy = async (): Promise<void> => {
     await navigator.clipboard.writeText(text);

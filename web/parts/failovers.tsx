@@ -1,19 +1,19 @@
 import { useEffect, useState } from "preact/hooks";
 
 import { formatBackup } from "../../common/display/failover-text.js";
-import { ask } from "../live/ask.js";
-import type { Failover } from "../live/model.js";
+import { apiGet } from "../live/ask.js";
+import type { FailoverJson } from "../live/model.js";
 import { newestOnly } from "../live/newest.js";
-import { consequenceIndex } from "../live/store.js";
+import { effectsIndex } from "../live/store.js";
 import { pathTo } from "../route.js";
-import { offset } from "../words/time.js";
-import { Command } from "./command.js";
+import { timeOffset } from "../words/time.js";
+import { CliCommand } from "./command.js";
 import { Mark } from "./mark.js";
 
 const SHOWN = 5;
 
 /** The failovers of the last day, for the front page. */
-export function RecentFailovers({ failovers }: { readonly failovers: readonly Failover[] }) {
+export function RecentFailovers({ failovers }: { readonly failovers: readonly FailoverJson[] }) {
   if (failovers.length === 0) return null;
   return (
     <section>
@@ -29,24 +29,24 @@ export function RecentFailovers({ failovers }: { readonly failovers: readonly Fa
               {summary.slice(cluster.length)}
               <span class="quiet">{text.slice(summary.length)}</span>
             </p>
-            <Command text={`duckctl failovers show ${id}`} />
+            <CliCommand text={`duckctl failovers show ${id}`} />
           </li>
         ))}
       </ul>
-      {failovers.length > SHOWN && <Command text="duckctl failovers list" />}
+      {failovers.length > SHOWN && <CliCommand text="duckctl failovers list" />}
     </section>
   );
 }
 
 /** The newest changes of a cluster's primary, with their backups and steps. */
 export function Failovers({ cluster }: { readonly cluster: string }) {
-  const [failovers, setFailovers] = useState<readonly Failover[]>([]);
+  const [failovers, setFailovers] = useState<readonly FailoverJson[]>([]);
   const [newest] = useState(newestOnly);
   const load = (): void =>
-    void newest(ask<readonly Failover[]>(`failovers?cluster=${encodeURIComponent(cluster)}`), (all) =>
+    void newest(apiGet<readonly FailoverJson[]>(`failovers?cluster=${encodeURIComponent(cluster)}`), (all) =>
       setFailovers(all.slice(0, SHOWN)),
     ).catch(() => undefined);
-  useEffect(load, [cluster, consequenceIndex.value]);
+  useEffect(load, [cluster, effectsIndex.value]);
   if (failovers.length === 0) return null;
   return (
     <section class="failovers">
@@ -61,7 +61,7 @@ export function Failovers({ cluster }: { readonly cluster: string }) {
           <ul class="plain quiet">
             {steps.map((step) => (
               <li key={step.text}>
-                {step.at !== null && began !== null && offset(Date.parse(step.at) - Date.parse(began))}{" "}
+                {step.at !== null && began !== null && timeOffset(Date.parse(step.at) - Date.parse(began))}{" "}
                 {step.text}
               </li>
             ))}

@@ -3,47 +3,47 @@ import { useEffect, useRef } from "preact/hooks";
 
 import { keyOf } from "../live/model.js";
 import { nodes, status } from "../live/store.js";
-import { go, pathTo } from "../route.js";
+import { navigate, pathTo } from "../route.js";
 
 const isOpen = signal(false);
 const SHOWN = 12;
 
-export function openFind(): void {
+export function openSearch(): void {
   isOpen.value = true;
 }
 
-/** Any cluster or node by a part of its name. */
-export function Find() {
+/** A dialog that finds clusters and nodes by substring. */
+export function SearchDialog() {
   const dialog = useRef<HTMLDialogElement>(null);
-  const wanted = useSignal("");
+  const query = useSignal("");
   useEffect(() => {
     if (isOpen.value) dialog.current?.showModal();
   }, [isOpen.value]);
   const close = (): void => {
     isOpen.value = false;
-    wanted.value = "";
+    query.value = "";
     dialog.current?.close();
   };
-  const places = isOpen.value ? placesLike(wanted.value) : [];
+  const results = isOpen.value ? search(query.value) : [];
   return (
     <dialog ref={dialog} class="find" aria-label="Search" onClose={close}>
       <form
         method="dialog"
         onSubmit={() => {
-          const [first] = places;
+          const [first] = results;
           close();
-          if (first !== undefined) go(first.path);
+          if (first !== undefined) navigate(first.path);
         }}
       >
         <input
           type="search"
           aria-label="Cluster or node"
           placeholder="cluster or node"
-          value={wanted.value}
-          onInput={({ currentTarget }) => (wanted.value = currentTarget.value)}
+          value={query.value}
+          onInput={({ currentTarget }) => (query.value = currentTarget.value)}
         />
         <ul class="plain">
-          {places.map(({ path, name }) => (
+          {results.map(({ path, name }) => (
             <li key={path}>
               <a href={path} onClick={close}>
                 <code>{name}</code>
@@ -56,12 +56,12 @@ export function Find() {
   );
 }
 
-function placesLike(text: string): readonly { readonly path: string; readonly name: string }[] {
-  const wanted = text.trim().toLowerCase();
+function search(text: string): readonly { readonly path: string; readonly name: string }[] {
+  const query = text.trim().toLowerCase();
   const clusters = (status.value?.clusters ?? []).map(({ name }) => ({
     name,
     path: pathTo({ cluster: name }),
   }));
   const members = [...nodes.value.values()].map(({ value }) => ({ name: keyOf(value), path: pathTo(value) }));
-  return [...clusters, ...members].filter(({ name }) => name.toLowerCase().includes(wanted)).slice(0, SHOWN);
+  return [...clusters, ...members].filter(({ name }) => name.toLowerCase().includes(query)).slice(0, SHOWN);
 }

@@ -1,8 +1,8 @@
 import { signal } from "@preact/signals";
 
-import { go, route } from "../route.js";
+import { navigate, route } from "../route.js";
 import { pathTo } from "../route.js";
-import { openFind } from "./find.js";
+import { openSearch } from "./find.js";
 
 const KEYS = [
   ["/", "search"],
@@ -13,12 +13,12 @@ const KEYS = [
   ["?", "show or hide this list"],
 ] as const;
 
-const STORED = "clusterduck-keys";
-const areOn = signal(localStorage.getItem(STORED) !== "off");
+const STORAGE_KEY = "clusterduck-keys";
+const areEnabled = signal(localStorage.getItem(STORAGE_KEY) !== "off");
 const isListOpen = signal(false);
 
-/** Letters as keys, for those who want them. Tab reaches everything without. */
-export function Keys() {
+/** The list of single-key shortcuts. They can be turned off; Tab reaches everything without them. */
+export function ShortcutHelp() {
   if (!isListOpen.value) return null;
   return (
     <aside class="panel keys" aria-label="Keyboard shortcuts">
@@ -35,10 +35,10 @@ export function Keys() {
       <label>
         <input
           type="checkbox"
-          checked={areOn.value}
+          checked={areEnabled.value}
           onChange={({ currentTarget: { checked } }) => {
-            areOn.value = checked;
-            localStorage.setItem(STORED, checked ? "on" : "off");
+            areEnabled.value = checked;
+            localStorage.setItem(STORAGE_KEY, checked ? "on" : "off");
           }}
         />{" "}
         Enable keyboard shortcuts
@@ -47,28 +47,28 @@ export function Keys() {
   );
 }
 
-export function listenToKeys(): void {
+export function bindShortcuts(): void {
   addEventListener("keydown", (event) => {
     const isTyping =
       event.target instanceof HTMLElement && event.target.matches("input, select, textarea, dialog *");
     if (isTyping || event.ctrlKey || event.metaKey || event.altKey) return;
     if (event.key === "?") isListOpen.value = !isListOpen.value;
-    else if (!areOn.value || !act(event.key)) return;
+    else if (!areEnabled.value || !runShortcut(event.key)) return;
     event.preventDefault();
   });
 }
 
-function act(key: string): boolean {
+function runShortcut(key: string): boolean {
   switch (key) {
     case "/":
-      (document.querySelector<HTMLInputElement>("[data-find]") ?? { focus: openFind }).focus();
+      (document.querySelector<HTMLInputElement>("[data-find]") ?? { focus: openSearch }).focus();
       return true;
     case "j":
     case "k":
-      step(key === "j" ? 1 : -1);
+      moveFocus(key === "j" ? 1 : -1);
       return true;
     case "u":
-      go(route.value.page === "node" ? pathTo({ cluster: route.value.cluster }) : "/");
+      navigate(route.value.page === "node" ? pathTo({ cluster: route.value.cluster }) : "/");
       return true;
     case "c":
       (document.activeElement?.closest("li") ?? document)
@@ -80,8 +80,8 @@ function act(key: string): boolean {
   }
 }
 
-/** From one line's link to the next one's. */
-function step(by: number): void {
+/** Moves the focus to the next or previous list item's link. */
+function moveFocus(by: number): void {
   const links = [...document.querySelectorAll<HTMLElement>("main li a")];
   const at = links.indexOf(document.activeElement as HTMLElement);
   links[Math.min(links.length - 1, Math.max(0, at + by))]?.focus();

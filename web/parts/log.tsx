@@ -3,22 +3,24 @@ import { useEffect, useState } from "preact/hooks";
 import { logWords, roundedNumber } from "../../common/logging/log-format.js";
 import { clockTime } from "../words/time.js";
 
-const LINES = 500;
+const LINES_MAX = 500;
 const KINDS: Readonly<Record<string, string>> = { error: "down", warn: "degraded" };
 
 type Line = { readonly number: number; readonly text: string };
 
-/** What this page's coordinator writes in its log, newest first, for as long as it is open. */
+/** The log of the coordinator that serves this page, newest first. It streams only while expanded. */
 export function Log({ id }: { readonly id: string }) {
   const [isOpen, setOpen] = useState(false);
   const [lines, setLines] = useState<readonly Line[]>([]);
   useEffect(() => {
     if (!isOpen) return;
     const source = new EventSource("/api/v1/log");
-    // Whoever comes again hears the newest lines again.
+    // The coordinator resends its recent lines after a reconnect.
     source.onopen = () => setLines([]);
     source.onmessage = ({ data }: MessageEvent<string>) =>
-      setLines((known) => [{ number: (known[0]?.number ?? 0) + 1, text: data }, ...known].slice(0, LINES));
+      setLines((known) =>
+        [{ number: (known[0]?.number ?? 0) + 1, text: data }, ...known].slice(0, LINES_MAX),
+      );
     return () => {
       source.close();
       setLines([]);
@@ -37,9 +39,9 @@ export function Log({ id }: { readonly id: string }) {
 }
 
 function LogLine({ text }: { readonly text: string }) {
-  const words = logWords(text);
-  if (words === null) return <li>{text}</li>;
-  const { time, level, event, fields } = words;
+  const entry = logWords(text);
+  if (entry === null) return <li>{text}</li>;
+  const { time, level, event, fields } = entry;
   return (
     <li title={text}>
       <time dateTime={time} class="quiet">
@@ -51,26 +53,26 @@ function LogLine({ text }: { readonly text: string }) {
         .filter(([, value]) => value !== "")
         .map(([name, value]) => (
           <span key={name} class="field">
-            <span class="quiet">{sayName(name)}</span> {sayValue(value)}
+            <span class="quiet">{fieldLabel(name)}</span> {fieldText(value)}
           </span>
         ))}
     </li>
   );
 }
 
-/** `agent_id` and `commitMs` alike. */
-function sayName(name: string): string {
+/** Turns `agent_id` into "agent id" and `commitMs` into "commit ms". */
+function fieldLabel(name: string): string {
   return name.replaceAll(/_|(?=[A-Z])/g, " ").toLowerCase();
 }
 
-function sayValue(value: unknown): string {
-  if (Array.isArray(value)) return value.map(sayValue).join("; ");
+function fieldText(value: unknown): string {
+  if (Array.isArray(value)) return value.map(fieldText).join("; ");
   if (typeof value === "number") return roundedNumber(value);
   if (typeof value !== "object" || value === null) return String(value);
   const { message, hint } = value as { readonly message?: unknown; readonly hint?: unknown };
-  // An error's code and stack are for programs and their authors.
+  // Show only an error's message and hint, not its code and stack.
   if (typeof message === "string") return typeof hint === "string" ? `${message}. Hint: ${hint}` : message;
   return Object.entries(value)
-    .map(([name, part]) => `${sayName(name)} ${sayValue(part)}`)
+    .map(([name, part]) => `${fieldLabel(name)} ${fieldText(part)}`)
     .join(", ");
 }

@@ -1,6 +1,6 @@
-import type { Kind } from "../wake/lane.js";
+import type { DisplayState } from "../wake/lane.js";
 
-/** A state's shape: colours alone are not for everybody. */
-export function Mark({ kind }: { readonly kind: Kind }) {
+/** An icon with one shape per state, for users who cannot tell the colours apart. */
+export function Mark({ kind }: { readonly kind: DisplayState }) {
   return <i class={`mark ${kind}`} aria-hidden="true" />;
 }

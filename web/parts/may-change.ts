@@ -1,6 +1,6 @@
-import type { Session } from "../live/model.js";
+import type { UiSession } from "../live/model.js";
 
-/** Whether buttons are worth showing; the coordinator asks again. */
-export function mayChange({ role, clusters }: Session, cluster: string): boolean {
+/** Whether to show controls that change this cluster. The coordinator enforces the permission itself. */
+export function mayChange({ role, clusters }: UiSession, cluster: string): boolean {
   return (role === "operator" || role === "admin") && (clusters === null || clusters.includes(cluster));
 }

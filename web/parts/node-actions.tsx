@@ -1,13 +1,13 @@
 import { useRef, useState } from "preact/hooks";
 
-import { tell } from "../live/ask.js";
-import type { Node } from "../live/model.js";
+import { apiSend } from "../live/ask.js";
+import type { NodeJson } from "../live/model.js";
 import { nodes, session } from "../live/store.js";
-import { messageOf } from "../words/message.js";
-import { Command } from "./command.js";
+import { apiErrorText } from "../words/message.js";
+import { CliCommand } from "./command.js";
 import { mayChange } from "./may-change.js";
 
-/** What an operator can say of a node, in `duckctl`'s words. */
+/** The actions on a node, keyed by their `duckctl nodes` subcommand. */
 const ACTIONS = {
   drain: { word: "Drain", takesOut: true },
   maintenance: { word: "Maintenance", takesOut: true },
@@ -18,18 +18,18 @@ const ACTIONS = {
 } as const;
 type Action = keyof typeof ACTIONS;
 
-const ENDS = [
+const DURATIONS = [
   { word: "until enabled again", ms: 0 },
   { word: "for 30 minutes", ms: 1_800_000 },
   { word: "for 2 hours", ms: 7_200_000 },
   { word: "for 1 day", ms: 86_400_000 },
 ] as const;
 
-/** Asks for a reason and an end; and for the cluster's name where over half of it would be out. */
-export function NodeActions({ node, path }: { readonly node: Node; readonly path: string }) {
+/** The action buttons. Taking a node out of rotation prompts for a reason, a duration and confirmation. */
+export function NodeActions({ node, path }: { readonly node: NodeJson; readonly path: string }) {
   const dialog = useRef<HTMLDialogElement>(null);
   const [action, setAction] = useState<Action>("drain");
-  const [answer, setAnswer] = useState("");
+  const [output, setOutput] = useState("");
   const { cluster, addr, overlay } = node;
   const offered = (Object.keys(ACTIONS) as Action[]).filter(
     (each) => (each === "enable") === (overlay !== "") || each === "remove",
@@ -38,32 +38,32 @@ export function NodeActions({ node, path }: { readonly node: Node; readonly path
     return (
       <p class="tools">
         {offered.map((each) => (
-          <Command key={each} text={`duckctl nodes ${each} ${cluster} ${addr}`} />
+          <CliCommand key={each} text={`duckctl nodes ${each} ${cluster} ${addr}`} />
         ))}
       </p>
     );
   }
   const act = async (chosen: Action, form: HTMLFormElement | null): Promise<void> => {
-    const said = form === null ? null : new FormData(form);
-    // A node that is removed has no reason and no end.
-    const words =
+    const data = form === null ? null : new FormData(form);
+    // A removal has no reason or duration.
+    const body =
       chosen === "remove"
         ? {}
-        : { reason: said?.get("reason") ?? "", durationMs: Number(said?.get("end") ?? 0) };
+        : { reason: data?.get("reason") ?? "", durationMs: Number(data?.get("end") ?? 0) };
     try {
-      await tell(`${path}/${chosen}`, words);
-      setAnswer("");
+      await apiSend(`${path}/${chosen}`, body);
+      setOutput("");
     } catch (thrown) {
-      setAnswer(messageOf(thrown));
+      setOutput(apiErrorText(thrown));
     }
   };
   const check = async (): Promise<void> => {
-    setAnswer("Checking …");
+    setOutput("Checking …");
     try {
-      const observations = await tell<readonly Observation[]>(`${path}/check`, {});
-      setAnswer(observations.map(wordsOf).join("; "));
+      const observations = await apiSend<readonly Observation[]>(`${path}/check`, {});
+      setOutput(observations.map(observationText).join("; "));
     } catch (thrown) {
-      setAnswer(messageOf(thrown));
+      setOutput(apiErrorText(thrown));
     }
   };
   const begin = (chosen: Action): void => {
@@ -81,7 +81,7 @@ export function NodeActions({ node, path }: { readonly node: Node; readonly path
           {ACTIONS[each].word}
         </button>
       ))}
-      <output>{answer}</output>
+      <output>{output}</output>
       <dialog ref={dialog} aria-labelledby="action-title">
         <form method="dialog" onSubmit={({ currentTarget }) => void act(action, currentTarget)}>
           <h2 id="action-title">
@@ -96,16 +96,16 @@ export function NodeActions({ node, path }: { readonly node: Node; readonly path
               <label>
                 Duration
                 <select name="end">
-                  {ENDS.map(({ word, ms }) => (
+                  {DURATIONS.map(({ word: label, ms }) => (
                     <option key={ms} value={ms}>
-                      {word}
+                      {label}
                     </option>
                   ))}
                 </select>
               </label>
             </>
           )}
-          {takesMost(node) && (
+          {leavesUnderHalf(node) && (
             <label>
               This leaves fewer than half of the nodes of {cluster} in rotation. Type the cluster name to
               confirm
@@ -136,11 +136,11 @@ type Observation = {
   readonly latencyMs: number;
 };
 
-function wordsOf({ check, outcome, reason, latencyMs }: Observation): string {
+function observationText({ check, outcome, reason, latencyMs }: Observation): string {
   return `${check}: ${outcome}${reason === "" ? ` in ${latencyMs.toFixed(1)} ms` : ` (${reason})`}`;
 }
 
-function takesMost({ cluster, active }: Node): boolean {
+function leavesUnderHalf({ cluster, active }: NodeJson): boolean {
   const members = [...nodes.value.values()].filter(({ value }) => value.cluster === cluster);
   const left = members.filter(({ value }) => value.active).length - (active ? 1 : 0);
   return active && left * 2 < members.length;

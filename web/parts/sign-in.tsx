@@ -1,11 +1,11 @@
 import { useRef, useState } from "preact/hooks";
 
-import { tell } from "../live/ask.js";
+import { apiSend } from "../live/ask.js";
 import { session } from "../live/store.js";
-import { messageOf } from "../words/message.js";
-import { Command } from "./command.js";
+import { apiErrorText } from "../words/message.js";
+import { CliCommand } from "./command.js";
 
-/** Where nobody may look without saying who they are. */
+/** Replaces the whole UI if the coordinator does not allow anonymous viewing. */
 export function SignIn() {
   return (
     <main>
@@ -15,12 +15,12 @@ export function SignIn() {
   );
 }
 
-/** Who looks at the page, and the way to be somebody else. */
-export function Who() {
+/** The sign-in or sign-out button in the header. */
+export function SessionButton() {
   const dialog = useRef<HTMLDialogElement>(null);
   const { name, role } = session.value;
   const signOut = async (): Promise<void> => {
-    await tell("session", {}, "DELETE").catch(() => undefined);
+    await apiSend("session", {}, "DELETE").catch(() => undefined);
     location.reload();
   };
   if (role !== "guest") {
@@ -53,15 +53,15 @@ export function Who() {
   );
 }
 
-/** For a phone, once in thirty days. */
+/** Signs in with an access token, for devices without duckctl such as a phone. */
 function TokenForm() {
   const [problem, setProblem] = useState("");
   const signIn = async (form: HTMLFormElement): Promise<void> => {
     try {
-      await tell("session", { code: new FormData(form).get("code") });
+      await apiSend("session", { code: new FormData(form).get("code") });
       location.reload();
     } catch (thrown) {
-      setProblem(messageOf(thrown));
+      setProblem(apiErrorText(thrown));
     }
   };
   return (
@@ -85,10 +85,11 @@ function TokenForm() {
       </form>
       {problem !== "" && <p role="alert">{problem}</p>}
       <p>
-        To create an access token: <Command text="duckctl access create NAME --role viewer" />
+        To create an access token: <CliCommand text="duckctl access create NAME --role viewer" />
       </p>
       <p>
-        To sign in without a token, run this on the coordinator's host: <Command text="duckctl dashboard" />
+        To sign in without a token, run this on the coordinator's host:{" "}
+        <CliCommand text="duckctl dashboard" />
       </p>
     </>
   );

@@ -1,32 +1,32 @@
 import { formatCause } from "../../common/display/cause-text.js";
-import type { Balancer, Event, Explanation } from "../live/model.js";
+import type { BalancerJson, Event, ExplainJson } from "../live/model.js";
 import { nowMs } from "../live/store.js";
-import type { Kind } from "../wake/lane.js";
-import { consequencesOf } from "../words/consequences.js";
-import { clockTime, offset } from "../words/time.js";
+import type { DisplayState } from "../wake/lane.js";
+import { decisionEffects } from "../words/consequences.js";
+import { clockTime, timeOffset } from "../words/time.js";
 
-type Cut = Explanation["cuts"][number];
-type Ballot = Cut["transitions"][number]["ballots"][number];
+type Decision = ExplainJson["cuts"][number];
+type Ballot = Decision["transitions"][number]["ballots"][number];
 
-/** One decision, whole. All times count from it. */
-export function Verdict({
-  cut,
-  followers,
+/** One decision with its health checks, votes and effects. Times are relative to the decision. */
+export function DecisionPanel({
+  cut: decision,
+  events,
   balancers,
 }: {
-  readonly cut: Cut;
-  readonly followers: readonly Event[];
-  readonly balancers: readonly Balancer[];
+  readonly cut: Decision;
+  readonly events: readonly Event[];
+  readonly balancers: readonly BalancerJson[];
 }) {
-  const [transition] = cut.transitions;
-  if (transition === undefined || cut.decidedAt === null) return null;
+  const [transition] = decision.transitions;
+  if (transition === undefined || decision.decidedAt === null) return null;
   const { to, cause, ballots } = transition;
-  const consequences = consequencesOf(followers, {
-    decidedAt: cut.decidedAt,
+  const effects = decisionEffects(events, {
+    decidedAt: decision.decidedAt,
     cluster: transition.node?.cluster ?? "",
     balancers: balancers.map(({ name }) => name),
   });
-  const kind: Kind = to === "healthy" ? "calm" : to === "down" || to === "degraded" ? to : "unknown";
+  const kind: DisplayState = to === "healthy" ? "calm" : to === "down" || to === "degraded" ? to : "unknown";
   return (
     <article class={`panel verdict ${kind}`}>
       <header>
@@ -34,13 +34,13 @@ export function Verdict({
           <b class={`word ${kind}`}>{to}</b>: {formatCause(cause)}
         </p>
         <code class="quiet">
-          decision {cut.index}, {clockTime(cut.decidedAt, nowMs.value)}
+          decision {decision.index}, {clockTime(decision.decidedAt, nowMs.value)}
         </code>
       </header>
       <Column title="Health checks">
         {evidenceOf(ballots).map(
           ({ observer, check, outcome, reason, ageMs, isConclusive, isAbstaining }) => (
-            <Line key={`${observer} ${check}`} time={offset(-ageMs)}>
+            <Line key={`${observer} ${check}`} time={timeOffset(-ageMs)}>
               {observer}: {reason === "" ? outcome : reason}
               {isConclusive && <b> (conclusive)</b>}
               {isAbstaining && " (not counted: observer overloaded)"}
@@ -57,9 +57,9 @@ export function Verdict({
           </Line>
         ))}
       </Column>
-      <Column title="Effects" none={consequences.length === 0 ? "None recorded" : ""}>
-        {consequences.map(({ ms, text }) => (
-          <Line key={text} time={offset(ms)}>
+      <Column title="Effects" none={effects.length === 0 ? "None recorded" : ""}>
+        {effects.map(({ ms, text }) => (
+          <Line key={text} time={timeOffset(ms)}>
             {text}
           </Line>
         ))}
@@ -74,7 +74,7 @@ function Column({
   children,
 }: {
   readonly title: string;
-  /** What stands there instead of lines. */
+  /** Text to show instead of the lines, if not empty. */
   readonly none?: string;
   readonly children: preact.ComponentChildren;
 }) {
@@ -95,7 +95,7 @@ function Line({ time, children }: { readonly time: string; readonly children: pr
   );
 }
 
-/** Each voter has its own copy of what an observer said: the newest one counts. */
+/** Each vote carries its own copy of an observation. Keeps the newest per observer and check. */
 function evidenceOf(ballots: readonly Ballot[]): Ballot["evidence"] {
   const known = new Map<string, Ballot["evidence"][number]>();
   for (const each of ballots.flatMap(({ evidence }) => evidence)) {

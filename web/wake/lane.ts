@@ -1,12 +1,12 @@
-import type { Change, History, Node } from "../live/model.js";
+import type { NodeChange, History, NodeJson } from "../live/model.js";
 
-/** What a lane shows of a while. From calm to worst. */
-export const KINDS = ["calm", "held", "unknown", "degraded", "down"] as const;
-export type Kind = (typeof KINDS)[number];
+/** Display states, best first; also CSS class names. "calm" is healthy, "held" is set aside by an override. */
+export const DISPLAY_STATES = ["calm", "held", "unknown", "degraded", "down"] as const;
+export type DisplayState = (typeof DISPLAY_STATES)[number];
 
-export type Span = { readonly fromMs: number; readonly toMs: number; readonly kind: Kind };
+export type Span = { readonly fromMs: number; readonly toMs: number; readonly kind: DisplayState };
 
-export function kindOf({ state, overlay }: Pick<Change, "state" | "overlay">): Kind {
+export function displayStateOf({ state, overlay }: Pick<NodeChange, "state" | "overlay">): DisplayState {
   if (overlay !== "" && overlay !== "spare") return "held";
   switch (state) {
     case "healthy":
@@ -19,31 +19,31 @@ export function kindOf({ state, overlay }: Pick<Change, "state" | "overlay">): K
   }
 }
 
-/** Healthy, and without traffic all the same: it has come back too often to be trusted. */
-export function isKeptOut({
+/** Whether flap damping keeps a healthy node out of rotation. */
+export function isFlapping({
   state,
   overlay,
   rotationRule,
-}: Pick<Node, "state" | "overlay" | "rotationRule">): boolean {
+}: Pick<NodeJson, "state" | "overlay" | "rotationRule">): boolean {
   return overlay === "" && state === "healthy" && rotationRule === "damping";
 }
 
-/** What a node is now, by what is done about its state, too. */
-export function kindNow(node: Pick<Node, "state" | "overlay" | "rotationRule">): Kind {
-  return isKeptOut(node) ? "degraded" : kindOf(node);
+/** A node's current display state. A node under flap damping is shown as degraded. */
+export function currentState(node: Pick<NodeJson, "state" | "overlay" | "rotationRule">): DisplayState {
+  return isFlapping(node) ? "degraded" : displayStateOf(node);
 }
 
-/** One node over time. Begins where knowledge does. */
+/** Converts a node's history to spans, merging neighbours with the same display state. */
 export function laneOf({ changes }: Pick<History, "changes">, nowMs: number): readonly Span[] {
   const spans: Span[] = [];
   changes.forEach((change, at) => {
     const next = changes[at + 1];
-    // Before the first verdict there is nothing to show.
-    if (spans.length === 0 && next !== undefined && kindOf(change) === "unknown") return;
+    // Skip the time before the first verdict.
+    if (spans.length === 0 && next !== undefined && displayStateOf(change) === "unknown") return;
     const span = {
       fromMs: Date.parse(change.at),
       toMs: next === undefined ? nowMs : Date.parse(next.at),
-      kind: kindOf(change),
+      kind: displayStateOf(change),
     };
     const last = spans.at(-1);
     if (last?.kind === span.kind) spans[spans.length - 1] = { ...last, toMs: span.toMs };
@@ -52,8 +52,8 @@ export function laneOf({ changes }: Pick<History, "changes">, nowMs: number): re
   return spans;
 }
 
-/** The changes that coordinators voted on: an operator's word on a node is none, nor is where knowledge begins. */
-export function decisionsOf(history: Pick<History, "changes"> | undefined): readonly Change[] {
+/** The changes that were decisions, without overrides and without the history's first entry. */
+export function decisionsOf(history: Pick<History, "changes"> | undefined): readonly NodeChange[] {
   const { changes = [] } = history ?? {};
   return changes.filter(({ cutIndex }, at) => {
     const before = changes[at - 1];
@@ -61,10 +61,10 @@ export function decisionsOf(history: Pick<History, "changes"> | undefined): read
   });
 }
 
-/** Several nodes as one lane: at each moment what `judge` makes of how many there are of each kind. */
-export function joinLanes(
+/** Merges several lanes into one. `combine` maps the number of nodes in each state to the merged state. */
+export function mergeLanes(
   lanes: readonly (readonly Span[])[],
-  judge: (counts: Readonly<Record<Kind, number>>) => Kind,
+  combine: (counts: Readonly<Record<DisplayState, number>>) => DisplayState,
 ): readonly Span[] {
   const steps = lanes
     .flat()
@@ -73,13 +73,13 @@ export function joinLanes(
       { atMs: toMs, kind, by: -1 },
     ])
     .sort((left, right) => left.atMs - right.atMs);
-  const counts: Record<Kind, number> = { calm: 0, held: 0, unknown: 0, degraded: 0, down: 0 };
+  const counts: Record<DisplayState, number> = { calm: 0, held: 0, unknown: 0, degraded: 0, down: 0 };
   const spans: Span[] = [];
   steps.forEach(({ atMs, kind, by }, at) => {
     counts[kind] += by;
     const toMs = steps[at + 1]?.atMs;
     if (toMs === undefined || toMs === atMs) return;
-    const span = { fromMs: atMs, toMs, kind: judge(counts) };
+    const span = { fromMs: atMs, toMs, kind: combine(counts) };
     const last = spans.at(-1);
     if (last?.kind === span.kind && last.toMs === span.fromMs) spans[spans.length - 1] = { ...last, toMs };
     else spans.push(span);
@@ -87,15 +87,15 @@ export function joinLanes(
   return spans;
 }
 
-/** A cluster is down when nobody serves, and degraded when somebody does not who should. */
-export function judgeCluster(counts: Readonly<Record<Kind, number>>): Kind {
+/** A cluster is down if no node is up and some are down, and degraded if any node is degraded or down. */
+export function clusterStateOf(counts: Readonly<Record<DisplayState, number>>): DisplayState {
   const { calm, held, unknown, degraded, down } = counts;
   if (calm + degraded === 0 && down > 0) return "down";
   if (degraded + down > 0) return "degraded";
   return calm > 0 || held + unknown === 0 ? "calm" : held > 0 ? "held" : "unknown";
 }
 
-/** Of nodes that are calm now: whatever any of them has been. */
-export function judgeWorst(counts: Readonly<Record<Kind, number>>): Kind {
-  return KINDS.findLast((kind) => counts[kind] > 0) ?? "calm";
+/** The worst state of any node. Used for the lane that summarizes the remaining nodes. */
+export function worstStateOf(counts: Readonly<Record<DisplayState, number>>): DisplayState {
+  return DISPLAY_STATES.findLast((kind) => counts[kind] > 0) ?? "calm";
 }

@@ -1,13 +1,12 @@
-/** The last minute is the widest: "now" and "again?" need no choice of a range. */
+/** A logarithmic time axis. It shows the last minute in detail and the whole day, without a range selector. */
 const DAY_MS = 86_400_000;
 const HOUR_MS = 3_600_000;
 const NEAR_MS = 20_000;
 
 export type Scale = {
   readonly spanMs: number;
-  /** Part of the width, 0 to 1, at which something of this age stands. */
+  /** The horizontal position for an age, from 0 (oldest) to 1 (now). */
   readonly at: (ageMs: number) => number;
-  /** Ages that are worth a line, and how they are called. */
   readonly ticks: readonly { readonly ageMs: number; readonly word: string }[];
 };
 
@@ -21,14 +20,14 @@ const TICKS = [
 ];
 
 export const LAST_DAY = scaleOf(DAY_MS);
-/** For screens that are held in a hand. */
+/** For narrow screens. */
 export const LAST_HOUR = scaleOf(HOUR_MS);
 
 function scaleOf(spanMs: number): Scale {
-  const whole = Math.log1p(spanMs / NEAR_MS);
+  const logSpan = Math.log1p(spanMs / NEAR_MS);
   return {
     spanMs,
-    at: (ageMs) => 1 - Math.log1p(Math.min(Math.max(ageMs, 0), spanMs) / NEAR_MS) / whole,
+    at: (ageMs) => 1 - Math.log1p(Math.min(Math.max(ageMs, 0), spanMs) / NEAR_MS) / logSpan,
     ticks: TICKS.filter(({ ageMs }) => ageMs <= spanMs),
   };
 }

@@ -2,31 +2,31 @@ import type { ComponentChildren } from "preact";
 import { useEffect, useRef, useState } from "preact/hooks";
 import { counted } from "../../common/text/plural.js";
 
-import { nowMs, screenMs } from "../live/store.js";
+import { nowMs, clockMs } from "../live/store.js";
 import type { Span } from "./lane.js";
 import { LAST_DAY, LAST_HOUR } from "./scale.js";
 import type { Scale } from "./scale.js";
 
-/** The moment of a decision, drawn upright through the lanes that it changed. */
-export type CutMark = { readonly index: number; readonly atMs: number; readonly href: string };
+/** A decision, drawn as a vertical line through the lanes that it changed. */
+export type DecisionMark = { readonly index: number; readonly atMs: number; readonly href: string };
 
-export type Lane = {
+export type TimelineLane = {
   readonly key: string;
   readonly name: ComponentChildren;
   readonly note: string;
-  /** A cluster's own line stands out. */
+  /** True for a cluster's summary lane, which is emphasized and carries the decision labels. */
   readonly isHead: boolean;
   readonly spans: readonly Span[];
-  readonly cuts: readonly CutMark[];
+  readonly cuts: readonly DecisionMark[];
 };
 
 const HEIGHT = 28;
-const SHORTEST = 3;
-/** A cut's label stands before its mark, where there is room for it. */
+const BAR_MIN_PX = 3;
+/** Pixels between a decision's label and its mark. */
 const GAP = 8;
-const CHARACTER = 6;
-/** How much of a lane each kind fills, and from where. */
-const BLOCKS = {
+const CHAR_WIDTH = 6;
+/** The vertical position and height of each display state's bar, in pixels. */
+const BARS = {
   calm: { y: 21, height: 3 },
   held: { y: 15, height: 9 },
   unknown: { y: 15, height: 9 },
@@ -34,10 +34,10 @@ const BLOCKS = {
   down: { y: 4, height: 20 },
 } as const;
 
-/** Quiet is still water. The last minute is the widest. */
-export function Wake({ lanes }: { readonly lanes: readonly Lane[] }) {
-  const field = useRef<HTMLDivElement>(null);
-  const width = useWidth(field);
+/** Node states over time, one lane per row, on a logarithmic time axis. */
+export function Timeline({ lanes }: { readonly lanes: readonly TimelineLane[] }) {
+  const axis = useRef<HTMLDivElement>(null);
+  const width = useWidth(axis);
   const scale = innerWidth < 600 ? LAST_HOUR : LAST_DAY;
   return (
     <section class="wake" aria-labelledby="wake-title">
@@ -53,10 +53,10 @@ export function Wake({ lanes }: { readonly lanes: readonly Lane[] }) {
         <li class="axis" aria-hidden="true">
           <span class="name" />
           <span class="note" />
-          <div ref={field} class="strip">
-            {scale.ticks.map(({ ageMs, word }) => (
-              <span key={word} style={{ left: `${scale.at(ageMs) * 100}%` }}>
-                {word}
+          <div ref={axis} class="strip">
+            {scale.ticks.map(({ ageMs, word: label }) => (
+              <span key={label} style={{ left: `${scale.at(ageMs) * 100}%` }}>
+                {label}
               </span>
             ))}
           </div>
@@ -66,44 +66,44 @@ export function Wake({ lanes }: { readonly lanes: readonly Lane[] }) {
   );
 }
 
-/** One lane alone, as in a list. */
+/** The SVG chart of one lane. */
 export function Strip({
-  lane: { spans, cuts, isHead },
+  lane: { spans, cuts: marks, isHead },
   scale,
   width,
 }: {
-  readonly lane: Pick<Lane, "spans" | "cuts" | "isHead">;
+  readonly lane: Pick<TimelineLane, "spans" | "cuts" | "isHead">;
   readonly scale: Scale;
   readonly width: number;
 }) {
-  // Where nothing is heard any more, a lane ends and time goes on.
-  const x = (atMs: number): number => scale.at(screenMs.value - atMs) * width;
-  const begin = screenMs.value - scale.spanMs;
-  const labelled = isHead ? labelsOf(cuts, x) : new Set();
+  // Uses the running clock, so that a gap opens at the right while the data is stale.
+  const x = (atMs: number): number => scale.at(clockMs.value - atMs) * width;
+  const begin = clockMs.value - scale.spanMs;
+  const labelled = isHead ? labelsOf(marks, x) : new Set();
   return (
     <svg
       class="strip"
       width={width}
       height={HEIGHT}
-      role={cuts.length === 0 ? "img" : "group"}
-      aria-label={wordsOf(spans, nowMs.value)}
+      role={marks.length === 0 ? "img" : "group"}
+      aria-label={altText(spans, nowMs.value)}
     >
       {spans
         .filter(({ toMs }) => toMs > begin)
         .map(({ fromMs, toMs, kind }) => {
           const left = x(fromMs);
-          const span = Math.max(SHORTEST, x(toMs) - left);
+          const span = Math.max(BAR_MIN_PX, x(toMs) - left);
           return (
             <rect
               key={fromMs}
               class={kind}
-              x={Math.min(left, width - SHORTEST)}
+              x={Math.min(left, width - BAR_MIN_PX)}
               width={span}
-              {...BLOCKS[kind]}
+              {...BARS[kind]}
             />
           );
         })}
-      {cuts
+      {marks
         .filter(({ atMs }) => atMs > begin)
         .map(({ index, atMs, href }) => {
           const label = labelOf(index);
@@ -123,17 +123,17 @@ export function Strip({
   );
 }
 
-function labelOf(cut: number): string {
-  return `decision ${cut}`;
+function labelOf(index: number): string {
+  return `decision ${index}`;
 }
 
-/** Which cuts have room for their label: the newest first, for that is what people ask about. */
-function labelsOf(cuts: readonly CutMark[], x: (atMs: number) => number): ReadonlySet<number> {
+/** Selects the decisions whose labels fit without overlapping. The newest has priority. */
+function labelsOf(marks: readonly DecisionMark[], x: (atMs: number) => number): ReadonlySet<number> {
   const labelled = new Set<number>();
   let free = Number.POSITIVE_INFINITY;
-  for (const { index, atMs } of [...cuts].reverse()) {
+  for (const { index, atMs } of [...marks].reverse()) {
     const end = x(atMs) - GAP;
-    const start = end - labelOf(index).length * CHARACTER;
+    const start = end - labelOf(index).length * CHAR_WIDTH;
     if (start < 0 || end > free) continue;
     labelled.add(index);
     free = start - GAP;
@@ -141,14 +141,14 @@ function labelsOf(cuts: readonly CutMark[], x: (atMs: number) => number): Readon
   return labelled;
 }
 
-/** For those who hear it: what was not calm, newest first. */
-function wordsOf(spans: readonly Span[], now: number): string {
-  const troubles = spans
+/** The text alternative for screen readers: the last five unhealthy spans, newest first. */
+function altText(spans: readonly Span[], now: number): string {
+  const unhealthy = spans
     .filter(({ kind }) => kind !== "calm")
     .slice(-5)
     .reverse();
-  if (troubles.length === 0) return "healthy throughout";
-  return troubles
+  if (unhealthy.length === 0) return "healthy throughout";
+  return unhealthy
     .map(({ fromMs, toMs, kind }) => {
       const age = counted(Math.round((now - fromMs) / 60_000), "minute");
       const state = kind === "held" ? "set aside" : kind;
@@ -157,10 +157,10 @@ function wordsOf(spans: readonly Span[], now: number): string {
     .join(", ");
 }
 
-function useWidth(field: { readonly current: HTMLElement | null }): number {
+function useWidth(axis: { readonly current: HTMLElement | null }): number {
   const [width, setWidth] = useState(0);
   useEffect(() => {
-    const element = field.current;
+    const element = axis.current;
     if (element === null) return;
     const observer = new ResizeObserver(() => setWidth(element.clientWidth));
     observer.observe(element);

@@ -2,9 +2,9 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 
 import type { Event } from "../live/model.js";
-import { consequencesOf } from "./consequences.js";
+import { decisionEffects } from "./consequences.js";
 
-test("a proxy is followed until it has taken a decision, and no further", () => {
+test("a proxy is tracked until it has applied a decision, and no longer", () => {
   const at = (seconds: number): string => new Date(seconds * 1_000).toISOString();
   const happened = [
     [1, "quick", "converged"],
@@ -23,7 +23,7 @@ test("a proxy is followed until it has taken a decision, and no further", () => 
       }) as unknown as Event,
   );
 
-  assert.deepEqual(consequencesOf(events, { decidedAt: at(0), cluster: "web", balancers: ["edge"] }), [
+  assert.deepEqual(decisionEffects(events, { decidedAt: at(0), cluster: "web", balancers: ["edge"] }), [
     { ms: 1_000, text: "edge on quick applied the change" },
     { ms: 5_000, text: "edge on stuck failed to apply the change" },
     { ms: 90_000, text: "edge on stuck applied the change" },

@@ -1,7 +1,7 @@
 import type { Event } from "../live/model.js";
 
-/** How long after a decision something may still be called its consequence. Milliseconds. */
-const FOLLOWS_MS = 60_000;
+/** An event counts as an effect of a decision only within this time. */
+const WINDOW_MS = 60_000;
 
 const DELIVERIES: Readonly<Record<string, string>> = {
   "delivery.late": "has not responded",
@@ -14,30 +14,30 @@ type Decision = {
   readonly cluster: string;
   readonly balancers: readonly string[];
 };
-/** `ms`: after the decision. */
-type Consequence = { readonly ms: number; readonly text: string };
+/** `ms` is the time since the decision. */
+type Effect = { readonly ms: number; readonly text: string };
 
 /**
- * What triggers and proxies made of a decision. A proxy that had trouble is followed until it has taken it, however late.
- * @param events since the decision, oldest first.
+ * How triggers and proxies reacted to a decision. A failing proxy is tracked until it is in sync, however late.
+ * @param events The events since the decision, oldest first.
  */
-export function consequencesOf(
+export function decisionEffects(
   events: readonly Pick<Event, "type" | "time" | "data">[],
   { decidedAt, cluster, balancers }: Decision,
-): readonly Consequence[] {
+): readonly Effect[] {
   const firstMs = new Map<string, number>();
-  /** By proxy, the type of the last event that was told of it. */
-  const told = new Map<string, string>();
+  /** The type of the last event recorded for each proxy. */
+  const lastType = new Map<string, string>();
   for (const { type, time, data } of events) {
     const ms = Date.parse(time) - Date.parse(decidedAt);
-    const tell = (text: string): unknown => firstMs.set(text, firstMs.get(text) ?? ms);
-    if (type === "run.finished" && data.cluster === cluster && ms <= FOLLOWS_MS) tell(data.message);
+    const record = (text: string): unknown => firstMs.set(text, firstMs.get(text) ?? ms);
+    if (type === "run.finished" && data.cluster === cluster && ms <= WINDOW_MS) record(data.message);
     const { balancer = "", target = "" } = data as { readonly balancer?: string; readonly target?: string };
     const proxy = `${balancer} on ${target}`;
-    const isOpen = told.has(proxy) ? told.get(proxy) !== "delivery.converged" : ms <= FOLLOWS_MS;
+    const isOpen = lastType.has(proxy) ? lastType.get(proxy) !== "delivery.converged" : ms <= WINDOW_MS;
     if (!(type in DELIVERIES && balancers.includes(balancer) && isOpen)) continue;
-    told.set(proxy, type);
-    tell(`${proxy} ${DELIVERIES[type]}`);
+    lastType.set(proxy, type);
+    record(`${proxy} ${DELIVERIES[type]}`);
   }
   return [...firstMs].map(([text, ms]) => ({ ms, text }));
 }

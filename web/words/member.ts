@@ -1,4 +1,4 @@
-import type { Coordinator } from "../live/model.js";
+import type { CoordinatorJson } from "../live/model.js";
 import { clockTime } from "./time.js";
 
 const STATES: Readonly<Record<string, string>> = {
@@ -9,22 +9,22 @@ const STATES: Readonly<Record<string, string>> = {
   unknown: "status unknown",
 };
 
-/** What a coordinator does, or that it is gone: whoever is missing follows nobody. */
-export function memberWords(
-  { role, state, lastHeardAt }: Pick<Coordinator, "role" | "state" | "lastHeardAt">,
-  isLed: boolean,
+/** Describes a coordinator's role and health. An unreachable coordinator is not given a role. */
+export function coordinatorText(
+  { role, state, lastHeardAt }: Pick<CoordinatorJson, "role" | "state" | "lastHeardAt">,
+  hasLeader: boolean,
   nowMs: number,
 ): string {
   if (state === "missing")
     return `is unreachable${lastHeardAt === null ? "" : `, last seen ${clockTime(lastHeardAt, nowMs)}`}`;
-  if (!isLed && state === "unknown") return "has not responded yet";
-  const does =
+  if (!hasLeader && state === "unknown") return "has not responded yet";
+  const roleText =
     role === "leader"
       ? "is the leader"
       : role === "learner"
         ? "is a learner (catching up)"
-        : isLed
+        : hasLeader
           ? "is a follower"
           : "is waiting for a leader election";
-  return state === "answers" ? does : `${does}, ${STATES[state] ?? state}`;
+  return state === "answers" ? roleText : `${roleText}, ${STATES[state] ?? state}`;
 }

@@ -1,8 +1,8 @@
-import { Refusal } from "../live/ask.js";
+import { ApiError } from "../live/ask.js";
 
-/** What went wrong, in the coordinator's words where it has answered. */
-export function messageOf(thrown: unknown): string {
-  if (thrown instanceof Refusal)
+/** The coordinator's error message, or a generic one if it did not respond. */
+export function apiErrorText(thrown: unknown): string {
+  if (thrown instanceof ApiError)
     return thrown.hint === "" ? thrown.message : `${thrown.message}. Hint: ${thrown.hint}`;
   return "The coordinator is not responding. If you requested a change, check whether it was applied.";
 }

@@ -1,12 +1,12 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
-import { kindNow } from "../wake/lane.js";
-import { ageOf, noteOf, standingOf } from "./standing.js";
+import { currentState } from "../wake/lane.js";
+import { labelAge, laneNote, nodeLabel } from "./standing.js";
 
 const NOW_MS = Date.parse("2026-03-05T03:10:00");
 const before = (minutes: number): string => new Date(NOW_MS - minutes * 60_000).toISOString();
-const WELL = {
+const HEALTHY = {
   state: "healthy",
   overlay: "",
   since: before(1),
@@ -15,22 +15,22 @@ const WELL = {
   rotationUntil: null,
 };
 
-test("a healthy node that is kept out is not called calm or healthy, and says until when", () => {
-  const keptOut = { ...WELL, rotationRule: "damping", rotationUntil: before(-3) };
+test("a healthy node under flap damping is labelled as flapping, with the end time", () => {
+  const damped = { ...HEALTHY, rotationRule: "damping", rotationUntil: before(-3) };
 
   assert.deepEqual(
-    [standingOf(keptOut), ageOf(keptOut, NOW_MS), kindNow(keptOut)],
+    [nodeLabel(damped), labelAge(damped, NOW_MS), currentState(damped)],
     ["flapping", "9 min", "degraded"],
   );
-  assert.equal(noteOf(keptOut, NOW_MS), "flapping, out until 03:13:00");
-  assert.equal(noteOf({ ...keptOut, rotationUntil: null }, NOW_MS), "flapping for 9 min");
+  assert.equal(laneNote(damped, NOW_MS), "flapping, out until 03:13:00");
+  assert.equal(laneNote({ ...damped, rotationUntil: null }, NOW_MS), "flapping for 9 min");
 });
 
-test("other nodes are called by an operator's word, or by their state", () => {
+test("other nodes are labelled with their override or their state", () => {
   assert.deepEqual(
-    [standingOf(WELL), noteOf(WELL, NOW_MS), kindNow(WELL)],
+    [nodeLabel(HEALTHY), laneNote(HEALTHY, NOW_MS), currentState(HEALTHY)],
     ["healthy", "healthy for 1 min", "calm"],
   );
-  assert.equal(noteOf({ ...WELL, overlay: "drain" }, NOW_MS), "drain for 9 min");
-  assert.equal(noteOf({ ...WELL, state: "down", rotationRule: "damping" }, NOW_MS), "down for 1 min");
+  assert.equal(laneNote({ ...HEALTHY, overlay: "drain" }, NOW_MS), "drain for 9 min");
+  assert.equal(laneNote({ ...HEALTHY, state: "down", rotationRule: "damping" }, NOW_MS), "down for 1 min");
 });

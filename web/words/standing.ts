@@ -1,28 +1,28 @@
-import type { Node } from "../live/model.js";
-import { isKeptOut } from "../wake/lane.js";
-import { clockTime, duration } from "./time.js";
+import type { NodeJson } from "../live/model.js";
+import { isFlapping } from "../wake/lane.js";
+import { clockTime, timeSpan } from "./time.js";
 
-type Standing = Pick<
-  Node,
+type LabelFields = Pick<
+  NodeJson,
   "state" | "overlay" | "since" | "rotationRule" | "rotationSince" | "rotationUntil"
 >;
 
-/** What a node is called: by an operator's word, or that it gets nothing though it is well, or by its state. */
-export function standingOf(node: Standing): string {
-  return node.overlay !== "" ? node.overlay : isKeptOut(node) ? "flapping" : node.state;
+/** A node's label: its override, else "flapping" under flap damping, else its state. */
+export function nodeLabel(node: LabelFields): string {
+  return node.overlay !== "" ? node.overlay : isFlapping(node) ? "flapping" : node.state;
 }
 
-/** For how long it is what it is called. */
-export function ageOf(node: Standing, nowMs: number): string {
-  const atIso = node.overlay !== "" || isKeptOut(node) ? node.rotationSince : node.since;
-  return atIso === null ? "" : duration(nowMs - Date.parse(atIso));
+/** How long the node has had its current label. */
+export function labelAge(node: LabelFields, nowMs: number): string {
+  const atIso = node.overlay !== "" || isFlapping(node) ? node.rotationSince : node.since;
+  return atIso === null ? "" : timeSpan(nowMs - Date.parse(atIso));
 }
 
-/** Of a node that is or was in trouble, in as few words as there is room for. */
-export function noteOf(node: Standing, nowMs: number): string {
-  if (isKeptOut(node) && node.rotationUntil !== null)
+/** The short note beside a node's timeline lane. */
+export function laneNote(node: LabelFields, nowMs: number): string {
+  if (isFlapping(node) && node.rotationUntil !== null)
     return `flapping, out until ${clockTime(node.rotationUntil, nowMs)}`;
-  const word = standingOf(node);
-  const age = ageOf(node, nowMs);
-  return age === "" ? word : `${word} for ${age}`;
+  const label = nodeLabel(node);
+  const age = labelAge(node, nowMs);
+  return age === "" ? label : `${label} for ${age}`;
 }

@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
-import { duration, offset } from "./time.js";
+import { timeSpan, timeOffset } from "./time.js";
 
-test("a while is said as one would say it", () => {
+test("durations are rounded to readable units", () => {
   const cases: readonly (readonly [number, string])[] = [
     [14, "14 ms"],
     [230, "0.2 s"],
@@ -14,6 +14,6 @@ test("a while is said as one would say it", () => {
     [12 * 86_400_000 + 3_600_000, "12 days"],
     [-5, "0 ms"],
   ];
-  for (const [ms, words] of cases) assert.equal(duration(ms), words);
-  assert.deepEqual([offset(-14), offset(170)], ["−14 ms", "+0.2 s"]);
+  for (const [ms, expected] of cases) assert.equal(timeSpan(ms), expected);
+  assert.deepEqual([timeOffset(-14), timeOffset(170)], ["−14 ms", "+0.2 s"]);
 });
