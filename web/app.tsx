@@ -15,16 +15,16 @@ import {
 import { ClusterPage } from "./pages/cluster.js";
 import { CoordinatorsPage, webUiUrl } from "./pages/coordinators.js";
 import { NodePage, nodeHeadline } from "./pages/node.js";
-import { OverviewPage } from "./pages/now.js";
+import { OverviewPage } from "./pages/overview.js";
 import { ProxiesPage } from "./pages/proxies.js";
-import { CliCommand } from "./parts/command.js";
-import { SearchDialog, openSearch } from "./parts/find.js";
-import { SignIn, SessionButton } from "./parts/sign-in.js";
-import { ShortcutHelp } from "./parts/keys.js";
+import { CliCommand } from "./components/cli-command.js";
+import { SearchDialog, openSearch } from "./components/search.js";
+import { SignIn, SessionButton } from "./components/sign-in.js";
+import { ShortcutHelp } from "./components/shortcuts.js";
 import { pathTo, route } from "./route.js";
 import type { PageRoute } from "./route.js";
-import { countsOf } from "./words/counts.js";
-import { clockTime } from "./words/time.js";
+import { countsOf } from "./text/counts.js";
+import { clockTime } from "./text/time.js";
 
 const NAV_LINKS = [
   { page: "now", path: "/", word: "Overview" },

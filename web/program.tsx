@@ -1,9 +1,9 @@
 import { render } from "preact";
 
 import { App } from "./app.js";
-import { syncStore } from "./live/link.js";
+import { syncStore } from "./live/event-stream.js";
 import { advanceClock } from "./live/store.js";
-import { bindShortcuts } from "./parts/keys.js";
+import { bindShortcuts } from "./components/shortcuts.js";
 import { startRouter } from "./route.js";
 import { signInFromUrl } from "./sign-in.js";
 

@@ -1,6 +1,6 @@
-import { apiSend } from "./live/ask.js";
+import { apiSend } from "./live/api.js";
 import { signInProblem } from "./live/store.js";
-import { apiErrorText } from "./words/message.js";
+import { apiErrorText } from "./text/error-text.js";
 
 /**
  * Signs in with the one-time code from `duckctl dashboard`. The code is in the URL fragment, which browsers never send

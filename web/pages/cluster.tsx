@@ -6,17 +6,17 @@ import { formatCause } from "../../common/display/cause-text.js";
 import { formatRole } from "../../common/display/role-text.js";
 import type { NodeJson } from "../live/model.js";
 import { nodes, nowMs, session } from "../live/store.js";
-import { AddNode } from "../parts/add-node.js";
-import { CliCommand } from "../parts/command.js";
-import { Failovers } from "../parts/failovers.js";
-import { Mark } from "../parts/mark.js";
-import { mayChange } from "../parts/may-change.js";
+import { AddNode } from "../components/add-node.js";
+import { CliCommand } from "../components/cli-command.js";
+import { Failovers } from "../components/failovers.js";
+import { Mark } from "../components/mark.js";
+import { mayChange } from "../components/may-change.js";
 import { pathTo } from "../route.js";
-import { DISPLAY_STATES, isFlapping, currentState } from "../wake/lane.js";
-import { LAST_DAY, LAST_HOUR } from "../wake/scale.js";
-import { Strip } from "../wake/wake.js";
-import { labelAge, nodeLabel } from "../words/standing.js";
-import { spansOf } from "./now.js";
+import { DISPLAY_STATES, isFlapping, currentState } from "../timeline/lane.js";
+import { LAST_DAY, LAST_HOUR } from "../timeline/scale.js";
+import { Strip } from "../timeline/timeline.js";
+import { labelAge, nodeLabel } from "../text/node-label.js";
+import { spansOf } from "./overview.js";
 
 /** Row heights in pixels. They must match style.css, where narrow screens use two lines per row. */
 const ROW_HEIGHT = { wide: 36, narrow: 60 };

@@ -1,13 +1,13 @@
 import { counted } from "../../common/text/plural.js";
 import type { CoordinatorJson } from "../live/model.js";
 import { nowMs, session, status, liveClockMs } from "../live/store.js";
-import { CliCommand } from "../parts/command.js";
-import { Log } from "../parts/log.js";
-import { Mark } from "../parts/mark.js";
-import { mayChange } from "../parts/may-change.js";
-import { coordinatorText } from "../words/member.js";
-import { timeSpan } from "../words/time.js";
-import { Problems } from "./now.js";
+import { CliCommand } from "../components/cli-command.js";
+import { Log } from "../components/log.js";
+import { Mark } from "../components/mark.js";
+import { mayChange } from "../components/may-change.js";
+import { coordinatorText } from "../text/coordinator-status.js";
+import { timeSpan } from "../text/time.js";
+import { Problems } from "./overview.js";
 
 /** The coordinators with their roles and health, the agents, and this coordinator's log. */
 export function CoordinatorsPage() {

@@ -2,14 +2,14 @@ import { useEffect, useState } from "preact/hooks";
 import { APPLY_METHOD_TEXT } from "../../common/text/apply-method.js";
 import { counted } from "../../common/text/plural.js";
 
-import { apiGet } from "../live/ask.js";
+import { apiGet } from "../live/api.js";
 import type { BalancerJson, RunJson } from "../live/model.js";
 import { newestOnly } from "../live/newest.js";
 import { index, nowMs, status } from "../live/store.js";
-import { CliCommand } from "../parts/command.js";
-import { Mark } from "../parts/mark.js";
-import type { DisplayState } from "../wake/lane.js";
-import { clockTime, timeSpan } from "../words/time.js";
+import { CliCommand } from "../components/cli-command.js";
+import { Mark } from "../components/mark.js";
+import type { DisplayState } from "../timeline/lane.js";
+import { clockTime, timeSpan } from "../text/time.js";
 
 const RUNS_SHOWN = 30;
 

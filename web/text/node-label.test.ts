@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
-import { currentState } from "../wake/lane.js";
-import { labelAge, laneNote, nodeLabel } from "./standing.js";
+import { currentState } from "../timeline/lane.js";
+import { labelAge, laneNote, nodeLabel } from "./node-label.js";
 
 const NOW_MS = Date.parse("2026-03-05T03:10:00");
 const before = (minutes: number): string => new Date(NOW_MS - minutes * 60_000).toISOString();

@@ -1,10 +1,10 @@
 import { useRef, useState } from "preact/hooks";
 
-import { apiSend } from "../live/ask.js";
+import { apiSend } from "../live/api.js";
 import type { NodeJson } from "../live/model.js";
 import { nodes, session } from "../live/store.js";
-import { apiErrorText } from "../words/message.js";
-import { CliCommand } from "./command.js";
+import { apiErrorText } from "../text/error-text.js";
+import { CliCommand } from "./cli-command.js";
 import { mayChange } from "./may-change.js";
 
 /** The actions on a node, keyed by their `duckctl nodes` subcommand. */

@@ -1,4 +1,4 @@
-import { ApiError } from "../live/ask.js";
+import { ApiError } from "../live/api.js";
 
 /** The coordinator's error message, or a generic one if it did not respond. */
 export function apiErrorText(thrown: unknown): string {

@@ -1,5 +1,5 @@
 import type { NodeJson } from "../live/model.js";
-import { isFlapping } from "../wake/lane.js";
+import { isFlapping } from "../timeline/lane.js";
 import { clockTime, timeSpan } from "./time.js";
 
 type LabelFields = Pick<

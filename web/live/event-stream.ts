@@ -1,6 +1,6 @@
-import { ApiError, apiGet } from "./ask.js";
+import { ApiError, apiGet } from "./api.js";
 import type { History, NodeJson, UiSession, StatusJson } from "./model.js";
-import { apiErrorText } from "../words/message.js";
+import { apiErrorText } from "../text/error-text.js";
 import * as store from "./store.js";
 
 /*

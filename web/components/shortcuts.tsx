@@ -2,7 +2,7 @@ import { signal } from "@preact/signals";
 
 import { navigate, route } from "../route.js";
 import { pathTo } from "../route.js";
-import { openSearch } from "./find.js";
+import { openSearch } from "./search.js";
 
 const KEYS = [
   ["/", "search"],

@@ -1,13 +1,13 @@
 import { useEffect, useState } from "preact/hooks";
 
 import { formatBackup } from "../../common/display/failover-text.js";
-import { apiGet } from "../live/ask.js";
+import { apiGet } from "../live/api.js";
 import type { FailoverJson } from "../live/model.js";
 import { newestOnly } from "../live/newest.js";
 import { effectsIndex } from "../live/store.js";
 import { pathTo } from "../route.js";
-import { timeOffset } from "../words/time.js";
-import { CliCommand } from "./command.js";
+import { timeOffset } from "../text/time.js";
+import { CliCommand } from "./cli-command.js";
 import { Mark } from "./mark.js";
 
 const SHOWN = 5;

@@ -4,9 +4,9 @@ import { counted } from "../../common/text/plural.js";
 import { keyOf } from "../live/model.js";
 import type { ClusterJson, History, NodeJson, ProblemJson } from "../live/model.js";
 import { histories, nodes, nowMs, status, liveClockMs } from "../live/store.js";
-import { CliCommand } from "../parts/command.js";
-import { RecentFailovers } from "../parts/failovers.js";
-import { Mark } from "../parts/mark.js";
+import { CliCommand } from "../components/cli-command.js";
+import { RecentFailovers } from "../components/failovers.js";
+import { Mark } from "../components/mark.js";
 import { pathTo } from "../route.js";
 import {
   decisionsOf,
@@ -16,13 +16,13 @@ import {
   worstStateOf,
   currentState,
   laneOf,
-} from "../wake/lane.js";
-import type { Span } from "../wake/lane.js";
-import { Timeline } from "../wake/wake.js";
-import type { DecisionMark, TimelineLane } from "../wake/wake.js";
-import { countsOf } from "../words/counts.js";
-import { laneNote } from "../words/standing.js";
-import { timeSpan } from "../words/time.js";
+} from "../timeline/lane.js";
+import type { Span } from "../timeline/lane.js";
+import { Timeline } from "../timeline/timeline.js";
+import type { DecisionMark, TimelineLane } from "../timeline/timeline.js";
+import { countsOf } from "../text/counts.js";
+import { laneNote } from "../text/node-label.js";
+import { timeSpan } from "../text/time.js";
 
 /** The front page: current problems, recent failovers, and the timeline. */
 export function OverviewPage() {

@@ -1,7 +1,7 @@
 import { useEffect, useState } from "preact/hooks";
 
 import { logWords, roundedNumber } from "../../common/logging/log-format.js";
-import { clockTime } from "../words/time.js";
+import { clockTime } from "../text/time.js";
 
 const LINES_MAX = 500;
 const KINDS: Readonly<Record<string, string>> = { error: "down", warn: "degraded" };

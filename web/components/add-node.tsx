@@ -1,7 +1,7 @@
 import { useState } from "preact/hooks";
 
-import { apiSend } from "../live/ask.js";
-import { apiErrorText } from "../words/message.js";
+import { apiSend } from "../live/api.js";
+import { apiErrorText } from "../text/error-text.js";
 
 /** A form for `duckctl nodes add`. */
 export function AddNode({ cluster }: { readonly cluster: string }) {

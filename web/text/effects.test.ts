@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 
 import type { Event } from "../live/model.js";
-import { decisionEffects } from "./consequences.js";
+import { decisionEffects } from "./effects.js";
 
 test("a proxy is tracked until it has applied a decision, and no longer", () => {
   const at = (seconds: number): string => new Date(seconds * 1_000).toISOString();

@@ -1,9 +1,9 @@
 import { useRef, useState } from "preact/hooks";
 
-import { apiSend } from "../live/ask.js";
+import { apiSend } from "../live/api.js";
 import { session } from "../live/store.js";
-import { apiErrorText } from "../words/message.js";
-import { CliCommand } from "./command.js";
+import { apiErrorText } from "../text/error-text.js";
+import { CliCommand } from "./cli-command.js";
 
 /** Replaces the whole UI if the coordinator does not allow anonymous viewing. */
 export function SignIn() {

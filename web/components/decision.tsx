@@ -1,9 +1,9 @@
 import { formatCause } from "../../common/display/cause-text.js";
 import type { BalancerJson, Event, ExplainJson } from "../live/model.js";
 import { nowMs } from "../live/store.js";
-import type { DisplayState } from "../wake/lane.js";
-import { decisionEffects } from "../words/consequences.js";
-import { clockTime, timeOffset } from "../words/time.js";
+import type { DisplayState } from "../timeline/lane.js";
+import { decisionEffects } from "../text/effects.js";
+import { clockTime, timeOffset } from "../text/time.js";
 
 type Decision = ExplainJson["cuts"][number];
 type Ballot = Decision["transitions"][number]["ballots"][number];

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
-import { coordinatorText } from "./member.js";
+import { coordinatorText } from "./coordinator-status.js";
 
 test("a coordinator is called a follower only if it is reachable and there is a leader", () => {
   const nowMs = Date.parse("2026-03-05T03:10:00");
