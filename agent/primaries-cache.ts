@@ -1,6 +1,6 @@
 import { isDeepStrictEqual } from "node:util";
 
-import { isOlder } from "../appliers/file/newest-wins.js";
+import { isOlderToken } from "../appliers/file/newest-wins.js";
 import type { Clock } from "../common/async/clock.js";
 import type { Fencing } from "../common/model/delivery.js";
 import { KnownClusters, withoutProgress } from "../sentinel/known-clusters.js";
@@ -41,7 +41,7 @@ export class PrimariesTold {
 
   /** Ignores a report that is older than the last one, so clients never go back. Returns whether `kept` changed. */
   take({ position, ...told }: PrimariesSnapshot): boolean {
-    if (isOlder(position, this.#position)) return false;
+    if (isOlderToken(position, this.#position)) return false;
     const before = this.#kept;
     this.#position = position;
     this.clusters.update(told.clusters);

@@ -4,17 +4,17 @@ import type { ApplyOutcome, Bundle, ProxyHealth } from "../common/model/delivery
 
 export type { ApplyOutcome, Bundle, Fencing, ProxyHealth, RenderedFile } from "../common/model/delivery.js";
 
-/** One proxy on this host. Validates, writes, reloads, reads back and, when that fails, puts the last good one back. */
+/** Manages one proxy on this host: validates, writes, reloads and verifies, and rolls back on failure. */
 export interface Applier {
-  /** Never throws for what the proxy or the disk does: that is an outcome with an error. One at a time per proxy. */
+  /** Proxy and disk failures are reported in the outcome, never thrown. Updates of one proxy run one at a time. */
   apply(bundle: Bundle, signal: AbortSignal): Promise<ApplyOutcome>;
-  /** What is on disk and what the proxy runs, without changing anything. */
+  /** Returns the generation on disk (applied) and the one that the proxy runs (observed). Changes neither. */
   observe(): Promise<{ appliedGeneration: string; observedGeneration: string; error: string }>;
-  /** How the proxy itself is doing. Never throws. */
+  /** Checks the health of the proxy itself. Never throws. */
   health(): Promise<ProxyHealth>;
 }
 
-/** A proxy on this host, and what our file holds of its configuration. */
+/** A proxy on this host. `mode` says whether clusterduck writes the main file, an included file or marker blocks. */
 export type ProxyFile = {
   readonly kind: ProxyKind;
   readonly balancer: string;
@@ -22,9 +22,8 @@ export type ProxyFile = {
   readonly mode: "file" | "include" | "marker";
 };
 
-/** What the applier of one kind works with. */
 export type ApplierOptions = Omit<ProxyFile, "kind"> & {
-  /** Directory for what must survive a restart: fencing, the last good file. */
+  /** Directory for state that must survive a restart, such as the fencing token and the last good file. */
   readonly stateDir: string;
   readonly clock: Clock;
 };

@@ -6,16 +6,16 @@ import { createHaproxyApplier } from "./haproxy/applier.js";
 import { createNginxApplier } from "./nginx/applier.js";
 import { createTemplateApplier } from "./template/applier.js";
 
-type Create = (options: ApplierOptions) => Applier;
+type CreateApplier = (options: ApplierOptions) => Applier;
 
-const APPLIERS: Readonly<Record<ProxyKind, Create>> = {
+const APPLIERS: Readonly<Record<ProxyKind, CreateApplier>> = {
   envoy: createEnvoyApplier,
   haproxy: createHaproxyApplier,
   nginx: createNginxApplier,
   template: createTemplateApplier,
 };
 
-/** Appliers of every kind of proxy; what must survive a restart stands in `stateDir`. */
+/** Returns a factory of appliers for every kind of proxy. They persist their state in `stateDir`. */
 export function createAppliers(options: {
   readonly stateDir: string;
   readonly clock: Clock;

@@ -7,13 +7,13 @@ import { formatDuration } from "../common/text/duration.js";
 import { messageOf } from "../common/errors.js";
 import { runCommand } from "../common/process/run-command.js";
 import type { ReloadContext, ReloadOutcome } from "./file/driver.js";
-import { pidIn } from "./file/process-table.js";
-import { describeFailure } from "./file/user-command.js";
+import { parsePidFile } from "./file/process-table.js";
+import { describeCommandFailure } from "./file/user-command.js";
 
 const POLL_MS = 5;
 const OUTPUT_BYTES = 4_096;
 
-/** Makes a proxy take the new file by its signal or a command; a new worker process is the proof. */
+/** Reloads a proxy with a signal or a shell command, and verifies the reload by waiting for a new worker. */
 export async function reloadByProcess(
   kind: ProxyKind,
   config: Exclude<ReloadConfig, { kind: "master" }>,
@@ -32,7 +32,7 @@ export async function reloadByProcess(
 
 async function reloadBySignal(
   kind: ProxyKind,
-  { path, timeoutMs = WORKER_MS }: Extract<ReloadConfig, { kind: "pidFile" }>,
+  { path, timeoutMs = NEW_WORKER_TIMEOUT_MS }: Extract<ReloadConfig, { kind: "pidFile" }>,
   context: ReloadContext,
 ): Promise<ReloadOutcome> {
   const { title, reloadSignal } = PROXY_RULES[kind];
@@ -43,9 +43,9 @@ async function reloadBySignal(
       problem: `Cannot read pid file "${path}": ${messageOf(text)}; check that ${title} is running`,
     };
   }
-  const pid = pidIn(text);
+  const pid = parsePidFile(text);
   if (!(pid > 1)) return { kind: "notRunning", problem: `Pid file "${path}" contains no process ID` };
-  const before = await context.worker();
+  const oldWorker = await context.worker();
   try {
     process.kill(pid, reloadSignal ?? "SIGHUP");
   } catch (thrown) {
@@ -54,7 +54,7 @@ async function reloadBySignal(
       ? { kind: "notRunning", problem }
       : { kind: "rejected", problem };
   }
-  return proveByWorker(title, before, timeoutMs, context);
+  return awaitNewWorker(title, oldWorker, timeoutMs, context);
 }
 
 async function reloadByCommand(
@@ -62,7 +62,7 @@ async function reloadByCommand(
   config: Extract<ReloadConfig, { kind: "command" }>,
   context: ReloadContext,
 ): Promise<ReloadOutcome> {
-  const before = await context.worker();
+  const oldWorker = await context.worker();
   const env = Object.fromEntries(
     Object.entries(process.env).filter((entry): entry is [string, string] => entry[1] !== undefined),
   );
@@ -74,32 +74,33 @@ async function reloadByCommand(
     outputBytes: OUTPUT_BYTES,
   });
   if (outcome.kind === "exited" && outcome.code === 0)
-    return proveByWorker(title, before, Math.max(WORKER_MS, config.timeoutMs), context);
+    return awaitNewWorker(title, oldWorker, Math.max(NEW_WORKER_TIMEOUT_MS, config.timeoutMs), context);
   const output =
     outcome.output.trim() === "" ? "" : `: ${outcome.output.trim().split("\n").slice(-3).join("; ")}`;
-  const failure = describeFailure(outcome, config.timeoutMs, "reload.timeout");
+  const failure = describeCommandFailure(outcome, config.timeoutMs, "reload.timeout");
   return { kind: "rejected", problem: `Reload command "${config.command}" ${failure}${output}` };
 }
 
-/** How long a worker of a signalled or commanded reload may take to show, unless `reload.timeout` says otherwise. */
-const WORKER_MS = 5_000;
+/** How long to wait for the new worker after a signal or command. `reload.timeout` can raise it. */
+const NEW_WORKER_TIMEOUT_MS = 5_000;
 
-async function proveByWorker(
+async function awaitNewWorker(
   title: string,
-  before: string | null,
+  oldWorker: string | null,
   timeoutMs: number,
   { settleMs = 0, ...context }: ReloadContext,
 ): Promise<ReloadOutcome> {
-  if (before === null) {
-    const isThere = (await context.worker()) !== null;
-    return { kind: "reloaded", isProven: isThere };
+  if (oldWorker === null) {
+    const hasWorker = (await context.worker()) !== null;
+    return { kind: "reloaded", isProven: hasWorker };
   }
   return withDeadline(context.clock, timeoutMs, async (expired) => {
     while (!expired.aborted) {
-      const now = await context.worker();
-      if (now !== null && now !== before) {
+      const worker = await context.worker();
+      if (worker !== null && worker !== oldWorker) {
         if (settleMs > 0) await context.clock.sleep(settleMs);
-        if (settleMs === 0 || (await context.worker()) === now) return { kind: "reloaded", isProven: true };
+        if (settleMs === 0 || (await context.worker()) === worker)
+          return { kind: "reloaded", isProven: true };
       }
       await context.clock.sleep(POLL_MS);
     }

@@ -3,9 +3,12 @@ import { test } from "node:test";
 
 import { systemClock } from "../common/async/clock.js";
 import { proxyTarget } from "../test/support/haproxy-views.js";
-import { driverOf } from "./haproxy/applier.js";
+import { createHaproxyDriver } from "./haproxy/applier.js";
 
-const { withServers } = driverOf({ target: proxyTarget({ path: "/haproxy.cfg" }), clock: systemClock });
+const { withServers } = createHaproxyDriver({
+  target: proxyTarget({ path: "/haproxy.cfg" }),
+  clock: systemClock,
+});
 
 test("server lines change in the blocks that both files have, and nothing else does", () => {
   assert.ok(withServers !== null);

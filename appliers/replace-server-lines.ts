@@ -6,13 +6,13 @@ const SERVER_LINES = /^[ \t]*server[ \t].*\n/gm;
  */
 export function replaceServerLines(text: string, wanted: string, block: RegExp): string {
   const lines = new Map(
-    [...wanted.matchAll(block)].map(([found, name = ""]) => [name, found.match(SERVER_LINES)?.join("")]),
+    [...wanted.matchAll(block)].map(([section, name = ""]) => [name, section.match(SERVER_LINES)?.join("")]),
   );
-  return text.replaceAll(block, (found: string, name: string) => {
+  return text.replaceAll(block, (section: string, name: string) => {
     let rest = lines.get(name);
-    if (rest === undefined) return found;
+    if (rest === undefined) return section;
     // All servers go where the first one was, because nginx requires some directives before them and others after.
-    return found.replaceAll(SERVER_LINES, () => {
+    return section.replaceAll(SERVER_LINES, () => {
       const here = rest ?? "";
       rest = "";
       return here;

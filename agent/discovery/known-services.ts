@@ -1,4 +1,4 @@
-import { isOlder } from "../../appliers/file/newest-wins.js";
+import { isOlderToken } from "../../appliers/file/newest-wins.js";
 import type { Fencing } from "../../common/model/delivery.js";
 import { NO_SERVICES } from "../../common/model/services.js";
 import type { ServiceNode, ServiceNodes, Services } from "../../common/model/services.js";
@@ -41,7 +41,7 @@ export class KnownServices {
   /** False: nothing is otherwise. Coordinators that are behind are not heard: programs never go back. */
   take({ position, services }: Omit<KeptServices, "indexes">): boolean {
     const before = this.#kept;
-    if (before !== null && isOlder(position, before.position)) return false;
+    if (before !== null && isOlderToken(position, before.position)) return false;
     const indexes = new Map<string, number>();
     const next = new Map<string, ServiceNodes>();
     let isNews = before === null || before.services.size !== services.size;

@@ -1,7 +1,7 @@
 import type { Applier, ApplyOutcome, Bundle, Fencing } from "../../appliers/applier.js";
 import type { ProxyKind } from "../../common/config/model.js";
 import { PROXY_RULES } from "../../common/config/proxy-kinds.js";
-import { isOlder } from "../../appliers/file/newest-wins.js";
+import { isOlderToken } from "../../appliers/file/newest-wins.js";
 import type { Clock } from "../../common/async/clock.js";
 import { messageOf } from "../../common/errors.js";
 import type { LogFields, Logger } from "../../common/logging/logger.js";
@@ -147,7 +147,7 @@ export class Applies {
       return;
     }
     const newest = this.#fencing.get(bundle.balancer);
-    if (newest !== undefined && isOlder(bundle.fencing, newest)) {
+    if (newest !== undefined && isOlderToken(bundle.fencing, newest)) {
       this.#refuse(
         bundle,
         `the update (${describe(bundle.fencing)}) is older than one already received (${describe(newest)})`,

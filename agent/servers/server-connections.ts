@@ -1,6 +1,6 @@
 /** The TCP side of a supervised server: whether it accepts connections, and draining them before a stop. */
 import { connect } from "node:net";
-import { portUse } from "../../appliers/file/connections.js";
+import { readPortUsage } from "../../appliers/file/connections.js";
 import type { Clock } from "../../common/async/clock.js";
 import { formatDuration } from "../../common/text/duration.js";
 import type { Logger } from "../../common/logging/logger.js";
@@ -42,7 +42,7 @@ export async function drainServer(drain: Drain, hurry: AbortSignal): Promise<voi
 }
 
 async function connectionsTo(addr: string): Promise<number> {
-  return (await portUse([{ host: "", port: portOf(addr) }]))?.connections ?? 0;
+  return (await readPortUsage([{ host: "", port: portOf(addr) }]))?.connections ?? 0;
 }
 
 export function portOf(addr: string): number {

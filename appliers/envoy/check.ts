@@ -4,33 +4,33 @@ import type { JsonObject } from "../../common/config/model.js";
 import type { EnvoyResources } from "../../common/model/envoy-resources.js";
 import { runCommand } from "../../common/process/run-command.js";
 import type { Validation } from "../file/driver.js";
-import { timedOut } from "../file/user-command.js";
+import { describeCommandTimeout } from "../file/user-command.js";
 
 const OUTPUT_BYTES = 16_384;
 
 /**
- * Lets Envoy's own program judge a rendering, where it is on this host. Nodes are typed values of ours: as long as nothing else
- * changes, what has passed need not wait for the program again.
+ * Validates a rendering with `envoy --mode validate`, if Envoy is installed on this host. Endpoints are generated from
+ * typed values, so a change of endpoints alone skips validation.
  */
-export function createCheck(
+export function createEnvoyValidator(
   program: string,
   timeoutMs: number,
 ): (path: string, signal: AbortSignal) => Promise<Validation> {
-  let passed = "";
+  let lastValidText = "";
   return async (path, signal) => {
     const resources = JSON.parse(await readFile(path, "utf8")) as EnvoyResources;
     const text = JSON.stringify(staticConfig({ ...resources, endpoints: [] }));
-    if (text === passed) return { kind: "valid", warnings: [] };
-    // Envoy goes by the end of a file's name.
+    if (text === lastValidText) return { kind: "valid", warnings: [] };
+    // Envoy chooses the parser by the file extension.
     const file = `${path}.json`;
     await writeFile(file, text, { mode: 0o600 });
-    const validation = await judge(program, file, timeoutMs, signal).finally(() => unlink(file));
-    if (validation.kind === "valid") passed = text;
+    const validation = await runValidation(program, file, timeoutMs, signal).finally(() => unlink(file));
+    if (validation.kind === "valid") lastValidText = text;
     return validation;
   };
 }
 
-async function judge(
+async function runValidation(
   program: string,
   file: string,
   timeoutMs: number,
@@ -56,7 +56,7 @@ async function judge(
       return { kind: "valid", warnings: [warning] };
     }
     case "timedOut":
-      return invalid(`"${program} --mode validate" ${timedOut(timeoutMs, "validate_timeout")}`);
+      return invalid(`"${program} --mode validate" ${describeCommandTimeout(timeoutMs, "validate_timeout")}`);
     case "killed":
       return invalid(`"${program} --mode validate" was killed by ${outcome.signal}`);
     case "aborted":
@@ -64,21 +64,21 @@ async function judge(
   }
 }
 
-/** Everything in one file, which Envoy can judge as a whole: it does not look into files that others name. */
+/** Converts xDS resources to one static configuration, because Envoy's validation does not read referenced files. */
 export function staticConfig(resources: EnvoyResources): JsonObject {
-  const named = (list: readonly JsonObject[], key: string) =>
+  const indexBy = (list: readonly JsonObject[], key: string) =>
     new Map(list.map((each) => [each[key], each] as const));
-  const endpoints = named(resources.endpoints, "cluster_name");
-  const routes = named(resources.routes, "name");
+  const endpoints = indexBy(resources.endpoints, "cluster_name");
+  const routes = indexBy(resources.routes, "name");
   const clusters = resources.clusters.map(({ eds_cluster_config: eds, ...cluster }) => {
     const { name = "" } = cluster;
     if (eds === undefined) return cluster;
     return { ...cluster, type: "STATIC", load_assignment: endpoints.get(name) ?? { cluster_name: name } };
   });
-  // Those for gRPC's own clients are nothing to an Envoy.
+  // API listeners are for proxyless gRPC clients, not for Envoy.
   const listeners = resources.listeners.filter((each) => !("api_listener" in each));
   const text = JSON.stringify({ clusters, listeners }, (key, value: JsonObject) => {
-    // Without it a secret is one of the file's own.
+    // Without `sds_config`, the name refers to a static secret.
     if (key === "sds_config") return undefined;
     const rds = (value as JsonObject | null)?.["rds"] as JsonObject | undefined;
     if (rds === undefined) return value;

@@ -4,13 +4,13 @@ import { test } from "node:test";
 import { envoyConfig } from "../../test/support/envoy-golden.js";
 import { clusterSlice, nodeSlice, viewOf } from "../../test/support/haproxy-views.js";
 import { renderEnvoy } from "../../coordinator/render/envoy/render.js";
-import { partsOf, withNodes } from "./parts.js";
+import { toXdsFiles, withEndpoints } from "./parts.js";
 
 const place = { path: "/etc/envoy/envoy.yaml", balancer: "edge" };
 
-test("a node's change is a change of one file, and what is named comes before what names it", () => {
-  const before = partsOf(renderWith("in"), place);
-  const after = partsOf(renderWith("out"), place);
+test("a node change alters one file, and each file is written before it is referenced", () => {
+  const before = toXdsFiles(renderWith("in"), place);
+  const after = toXdsFiles(renderWith("out"), place);
 
   const changed = after.flat().filter(({ text }, at) => before.flat()[at]?.text !== text);
 
@@ -28,10 +28,10 @@ test("a node's change is a change of one file, and what is named comes before wh
   assert.equal(written.size, 6);
 });
 
-test("the nodes of a rendering go into an earlier one, which keeps all else", () => {
+test("withEndpoints replaces the endpoints of an earlier rendering and keeps the rest", () => {
   const good = renderWith("in");
 
-  const text = withNodes(good, renderWith("out", { algorithm: "leastconn" }));
+  const text = withEndpoints(good, renderWith("out", { algorithm: "leastconn" }));
 
   assert.equal(text, renderWith("out"));
 });

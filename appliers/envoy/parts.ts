@@ -4,86 +4,89 @@ import type { JsonObject, JsonValue } from "../../common/config/model.js";
 import { TYPES, anyOf, formatForPeople } from "../../common/model/envoy-resources.js";
 import type { EnvoyResources, Kind } from "../../common/model/envoy-resources.js";
 
-/** One of the files that an Envoy reads. */
-export type Part = {
+export type XdsFile = {
   readonly path: string;
   readonly text: string;
-  /** Envoy shows it as the `version_text` of what it took from the file; empty: it reads this one at its start only. */
+  /**
+   * Envoy reports it as `version_text` once the file is loaded. Empty for the bootstrap file, which is read only at
+   * startup.
+   */
   readonly version: string;
 };
 
-/** Where the parts are, beside the file that Envoy is started with. */
-export function folderOf(path: string): string {
+/** The directory of the resource files, next to the bootstrap file `path`. */
+export function xdsFolderOf(path: string): string {
   return `${path}.d`;
 }
 
 /**
- * A rendering as the files that an Envoy reads by itself: `path`, which it is started with, names two lists, and these name
- * the rest. In steps: what is named has to be there before what names it. Each cluster's nodes stand in a file of their own, so that a node's change replaces one
- * small file, and Envoy keeps the cluster with its connections. Pure.
+ * Splits a rendering into the files of file-based xDS. The bootstrap file `path` references the CDS and LDS files,
+ * which reference the rest. Each cluster has its own EDS file, so a node change replaces one small file and Envoy keeps
+ * the cluster's connections. Pure.
+ * @returns Groups in write order: a file must exist before it is referenced.
  */
-export function partsOf(
+export function toXdsFiles(
   text: string,
   { path, balancer }: { path: string; balancer: string },
-): readonly (readonly Part[])[] {
-  const placeOf = (file: string): string => `${folderOf(path)}/${file}.json`;
+): readonly (readonly XdsFile[])[] {
+  const pathOf = (file: string): string => `${xdsFolderOf(path)}/${file}.json`;
   const sourceOf = (file: string): JsonObject => ({
-    path_config_source: { path: placeOf(file) },
+    path_config_source: { path: pathOf(file) },
     resource_api_version: "V3",
   });
-  // What was rendered says "from whoever told you this", which is a file here.
+  // The rendering refers to the xDS server as its config source. Replace each such source with a file.
   const resources = JSON.parse(text, (_key, value: JsonValue): JsonValue => {
     if (typeof value !== "object" || value === null || Array.isArray(value)) return value;
     const { name, route_config_name: route, ...rest } = value as JsonObject;
     if ("eds_cluster_config" in rest)
-      return { ...value, eds_cluster_config: { eds_config: sourceOf(fileOf("endpoints", name)) } };
-    if ("sds_config" in rest) return { ...value, sds_config: sourceOf(fileOf("secrets", name)) };
-    return route === undefined ? value : { ...value, config_source: sourceOf(fileOf("routes", route)) };
+      return { ...value, eds_cluster_config: { eds_config: sourceOf(fileNameOf("endpoints", name)) } };
+    if ("sds_config" in rest) return { ...value, sds_config: sourceOf(fileNameOf("secrets", name)) };
+    return route === undefined ? value : { ...value, config_source: sourceOf(fileNameOf("routes", route)) };
   }) as EnvoyResources;
 
-  const partOf = (kind: Kind, file: string, list: readonly JsonObject[]): Part => {
+  const toFile = (kind: Kind, file: string, list: readonly JsonObject[]): XdsFile => {
     const typed = list.map((each) => anyOf(TYPES[kind], each));
     const version = createHash("sha256").update(JSON.stringify(typed)).digest("hex").slice(0, 16);
     return {
-      path: placeOf(file),
+      path: pathOf(file),
       text: formatForPeople({ version_info: version, resources: typed }),
       version,
     };
   };
   const { clusters, endpoints, listeners, routes, secrets, admin } = resources;
-  const start = {
+  const bootstrap = {
     node: { id: balancer, cluster: balancer },
     ...(admin === undefined ? {} : { admin: { address: admin } }),
     dynamic_resources: { cds_config: sourceOf("clusters"), lds_config: sourceOf("listeners") },
   };
   return [
     [
-      ...endpoints.map((each) => partOf("endpoints", fileOf("endpoints", each["cluster_name"]), [each])),
-      ...routes.map((each) => partOf("routes", fileOf("routes", each["name"]), [each])),
-      ...secrets.map((each) => partOf("secrets", fileOf("secrets", each["name"]), [each])),
+      ...endpoints.map((each) => toFile("endpoints", fileNameOf("endpoints", each["cluster_name"]), [each])),
+      ...routes.map((each) => toFile("routes", fileNameOf("routes", each["name"]), [each])),
+      ...secrets.map((each) => toFile("secrets", fileNameOf("secrets", each["name"]), [each])),
     ],
-    [partOf("clusters", "clusters", clusters)],
-    [partOf("listeners", "listeners", listeners)],
-    [{ path, text: formatForPeople(start), version: "" }],
+    [toFile("clusters", "clusters", clusters)],
+    [toFile("listeners", "listeners", listeners)],
+    [{ path, text: formatForPeople(bootstrap), version: "" }],
   ];
 }
 
 /** File names have at most 255 bytes, including ".json" and the additions of `stageFile`. */
 const FILE_LENGTH_MAX = 233;
 
-function fileOf(kind: "endpoints" | "routes" | "secrets", name: JsonValue | undefined): string {
+function fileNameOf(kind: "endpoints" | "routes" | "secrets", name: JsonValue | undefined): string {
   const file = `${kind}-${encodeURIComponent(typeof name === "string" ? name : "")}`;
   if (file.length <= FILE_LENGTH_MAX) return file;
   return `${kind}-@${createHash("sha256").update(file).digest("hex")}`;
 }
 
-/** Whether a file in the folder of the parts is of a resource, which may be gone. */
-export function isOfResource(file: string): boolean {
+/** Whether a file name belongs to a single EDS, RDS or SDS resource. */
+export function isResourceFile(file: string): boolean {
   return /^(endpoints|routes|secrets)-.*\.json$/.test(file);
 }
 
-/** A rendering with the nodes of another one, for the clusters that both have. Pure. */
-export function withNodes(good: string, wanted: string): string {
+/** Returns the rendering `good` with the endpoints of `wanted`, for the clusters that both contain. Pure. */
+export function withEndpoints(good: string, wanted: string): string {
   const [old, next] = [good, wanted].map((text) => JSON.parse(text) as EnvoyResources) as [
     EnvoyResources,
     EnvoyResources,
@@ -93,7 +96,7 @@ export function withNodes(good: string, wanted: string): string {
   return formatForPeople({
     ...old,
     clusters: old.clusters.map((each) => {
-      // Nodes with names stand in their cluster.
+      // A cluster with DNS names has its endpoints inline instead of in EDS.
       const assignment = assignments.get(each["name"]);
       return assignment === undefined || each["load_assignment"] === undefined
         ? each

@@ -1,41 +1,41 @@
 import { ClusterduckError, messageOf } from "../../common/errors.js";
 import type { Applier, ApplierOptions, ApplyOutcome, Bundle } from "../applier.js";
-import { changeProxy } from "./change.js";
-import { compose } from "./desired.js";
-import { canAsk } from "./driver.js";
+import { updateProxy } from "./change.js";
+import { composeFile } from "./desired.js";
+import { canQuery } from "./driver.js";
 import type { ProxyDriver } from "./driver.js";
-import { healthWatch } from "./health.js";
+import { createProxyHealthCheck } from "./health.js";
 import { fileOwner } from "./file-owner.js";
-import { managedFiles, pathsOf, placeProblem } from "./managed-files.js";
-import { memoryBase, memoryStore } from "./memory.js";
-import type { ApplierMemory } from "./memory.js";
-import { isOlder, newestWins } from "./newest-wins.js";
-import type { Result } from "./change-parts.js";
+import { managedFiles, pathsOf, pathMismatchOf } from "./managed-files.js";
+import { statePathPrefix, applierStateStore } from "./memory.js";
+import type { ApplierState } from "./memory.js";
+import { isOlderToken, createApplyQueue } from "./newest-wins.js";
+import type { AttemptResult } from "./change-parts.js";
 import { isRunningStructure, parseDiskState } from "./disk-state.js";
 import { updateServersOnly } from "./servers-only.js";
 
-/** A check names all that is wrong at once, or in a few steps. */
-const TRIES_MAX = 5;
+/** The validator reports all errors in one run or in a few, so a few attempts are enough. */
+const ATTEMPTS_MAX = 5;
 
 /**
- * Applies bundles to one proxy that reads a file. The order of things: what needs no reload is done first, over a socket,
- * because it takes a millisecond; then the file is validated and replaced; then the proxy is reloaded, if
- * anything changed that only a reload can change; then it is read back.
+ * Applies bundles to one proxy that is configured by a file. The steps of an update: 1. change servers through the
+ * runtime API, which takes a millisecond; 2. validate and replace the file; 3. reload, if the change requires it; 4.
+ * read the running state back.
  */
 export function createFileApplier(proxy: ProxyDriver, options: ApplierOptions): Applier {
   const { balancer, target, clock } = options;
-  const base = memoryBase(proxy.kind, options.stateDir, balancer, target);
-  const store = memoryStore(base, target.path);
+  const base = statePathPrefix(proxy.kind, options.stateDir, balancer, target);
+  const store = applierStateStore(base, target.path);
   const files = managedFiles(target, base);
   const owners = pathsOf(target).map((path) => fileOwner(path, options.stateDir, clock));
   const reloads = { lastMs: null as number | null };
 
   async function execute(bundle: Bundle, signal: AbortSignal): Promise<ApplyOutcome> {
     const startedMs = clock.monotonicMs();
-    let result: Result;
+    let result: AttemptResult;
     try {
       result = await attempt(bundle, signal);
-      for (let tries = 1; tries < TRIES_MAX && isWorthAnother(result, signal); tries++)
+      for (let tries = 1; tries < ATTEMPTS_MAX && shouldRetry(result, signal); tries++)
         result = await attempt(bundle, signal);
     } catch (thrown) {
       const onDisk = await observe().catch(() => null);
@@ -56,31 +56,31 @@ export function createFileApplier(proxy: ProxyDriver, options: ApplierOptions): 
     };
   }
 
-  function isWorthAnother({ method }: Result, signal: AbortSignal): boolean {
-    return method === "refused" && !signal.aborted && proxy.mayGoFurther?.() === true;
+  function shouldRetry({ method }: AttemptResult, signal: AbortSignal): boolean {
+    return method === "refused" && !signal.aborted && proxy.canRetry?.() === true;
   }
 
-  async function attempt(bundle: Bundle, signal: AbortSignal): Promise<Result> {
-    const memory = { ...(await store.load()), files: bundle.files.flatMap(({ name }) => name ?? []) };
-    if (isOlder(bundle.fencing, memory.fencing)) {
-      const { term, index } = memory.fencing;
+  async function attempt(bundle: Bundle, signal: AbortSignal): Promise<AttemptResult> {
+    const stored = { ...(await store.load()), files: bundle.files.flatMap(({ name }) => name ?? []) };
+    if (isOlderToken(bundle.fencing, stored.fencing)) {
+      const { term, index } = stored.fencing;
       const message = `Cannot apply generation ${bundle.generation} (term ${bundle.fencing.term}, index ${bundle.fencing.index}): a newer update (term ${term}, index ${index}) was already applied`;
       throw new ClusterduckError("CONFLICT", message);
     }
-    const misplaced = placeProblem(bundle.files, target);
+    const misplaced = pathMismatchOf(bundle.files, target);
     if (misplaced !== null) {
       const message = `Cannot apply generation ${bundle.generation} to load balancer "${balancer}": ${misplaced}`;
       throw new ClusterduckError("CONFLICT", message);
     }
     for (const owner of owners) {
-      const rival = await owner.claim();
-      if (rival !== null) throw new ClusterduckError("CONFLICT", rival);
+      const conflict = await owner.claim();
+      if (conflict !== null) throw new ClusterduckError("CONFLICT", conflict);
     }
-    const onDisk = await files.read(memory.files).catch(async (thrown: unknown) => {
-      await bringWithoutFile(bundle, memory);
+    const onDisk = await files.read(stored.files).catch(async (thrown: unknown) => {
+      await reconcileWithoutFile(bundle, stored);
       throw thrown;
     });
-    const desired = compose(bundle, onDisk, target.path, memory, proxy);
+    const desired = composeFile(bundle, onDisk, target.path, stored, proxy);
     if (desired.kind === "refused") throw new ClusterduckError("CONFLICT", desired.problem);
     const preemption = queue.preemption();
     const tools = {
@@ -93,57 +93,57 @@ export function createFileApplier(proxy: ProxyDriver, options: ApplierOptions): 
       preemption,
       hasNewer: () => queue.hasNewer(),
     };
-    const change = { bundle, memory, onDisk, desired, signal };
-    const result = await changeProxy(tools, change);
+    const job = { bundle, stored, onDisk, desired, signal };
+    const result = await updateProxy(tools, job);
     const isRejected = result.method === "refused" || result.method === "restored";
-    return isRejected ? updateServersOnly(tools, change, result) : result;
+    return isRejected ? updateServersOnly(tools, job, result) : result;
   }
 
-  /** Whatever is wrong with the file: a server that died gets no traffic. Lines within a user's file need that file. */
-  async function bringWithoutFile(bundle: Bundle, memory: ApplierMemory): Promise<void> {
+  /** Takes dead servers out of rotation even if the file is unreadable. Marker mode cannot work without the file. */
+  async function reconcileWithoutFile(bundle: Bundle, stored: ApplierState): Promise<void> {
     if (options.mode === "marker") return;
-    const desired = compose(bundle, null, target.path, memory, proxy);
-    if (desired.kind === "composed") await proxy.link.bring(desired.facts.servers, []);
+    const desired = composeFile(bundle, null, target.path, stored, proxy);
+    if (desired.kind === "composed") await proxy.link.reconcile(desired.facts.servers, []);
   }
 
   async function observe(): ReturnType<Applier["observe"]> {
     try {
       for (const owner of owners) await owner.renew();
-      const memory = await store.load();
-      const onDisk = await files.read(memory.files);
-      const owned = options.mode === "marker" || memory.adopted !== null ? "markers" : "all";
+      const stored = await store.load();
+      const onDisk = await files.read(stored.files);
+      const owned = options.mode === "marker" || stored.adopted !== null ? "markers" : "all";
       if (onDisk === null) return { appliedGeneration: "", observedGeneration: "", error: "" };
 
-      const disk = parseDiskState(onDisk, owned, memory, proxy);
+      const disk = parseDiskState(onDisk, owned, stored, proxy);
       const appliedGeneration = disk.generation;
-      const sight = await proxy.link.look(disk.servers);
-      if (!canAsk(sight)) {
-        // It cannot be asked, so what we know of it counts: we may have been ended between writing and reloading.
-        const isOwed = target.reload.kind !== "none" && memory.loaded?.checksum !== disk.checksum;
+      const status = await proxy.link.inspect(disk.servers);
+      if (!canQuery(status)) {
+        // The proxy cannot be queried, so use the stored state. The process may have died between write and reload.
+        const isReloadPending = target.reload.kind !== "none" && stored.loaded?.checksum !== disk.checksum;
         const error =
           disk.error ||
-          (isOwed ? `"${target.path}" was written, but the proxy has not been reloaded yet` : "");
+          (isReloadPending ? `"${target.path}" was written, but the proxy has not been reloaded yet` : "");
         return { appliedGeneration, observedGeneration: "", error };
       }
-      if (sight.kind === "unseen") {
-        // A change has told of it already, as a warning; nothing else is wrong as long as the proxy runs.
-        const outage = await proxy.processes?.outageOf(sight, memory.loaded?.master ?? null);
-        const isTold = memory.loaded?.checksum === disk.checksum && memory.loaded.worker === null;
-        const error = isTold && outage?.master != null ? disk.error : sight.problem;
+      if (status.kind === "unknown") {
+        // The last update already warned about the missing socket. It is not an error while the master is running.
+        const outage = await proxy.processes?.outageOf(status, stored.loaded?.master ?? null);
+        const wasReported = stored.loaded?.checksum === disk.checksum && stored.loaded.worker === null;
+        const error = wasReported && outage?.master != null ? disk.error : status.problem;
         return { appliedGeneration, observedGeneration: "", error };
       }
-      const isCurrent = isRunningStructure(disk.structure, sight, memory, disk);
+      const isCurrent = isRunningStructure(disk.structure, status, stored, disk);
       return {
         appliedGeneration,
-        observedGeneration: isCurrent ? appliedGeneration : (sight.running.marker ?? ""),
-        error: disk.error === "" && !sight.isMatched ? sight.difference : disk.error,
+        observedGeneration: isCurrent ? appliedGeneration : (status.running.marker ?? ""),
+        error: disk.error === "" && !status.isMatched ? status.difference : disk.error,
       };
     } catch (thrown) {
       return { appliedGeneration: "", observedGeneration: "", error: messageOf(thrown) };
     }
   }
 
-  const queue = newestWins({ clock, quietMs: target.quietMs, quietMaxMs: target.quietMaxMs, execute });
+  const queue = createApplyQueue({ clock, quietMs: target.quietMs, quietMaxMs: target.quietMaxMs, execute });
   return {
     apply: async (bundle, signal) => {
       proxy.beginUpdate?.();
@@ -151,6 +151,6 @@ export function createFileApplier(proxy: ProxyDriver, options: ApplierOptions): 
       return { ...outcome, warnings: [...(proxy.warnings?.() ?? []), ...outcome.warnings] };
     },
     observe: () => queue.whenIdle(observe),
-    health: healthWatch(proxy, options),
+    health: createProxyHealthCheck(proxy, options),
   };
 }

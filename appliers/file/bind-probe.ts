@@ -9,8 +9,8 @@ import type { Endpoint } from "./driver.js";
  */
 
 /**
- * Tries to listen on each endpoint whose port `current` has nowhere; the first that fails, in words. A port that it has at
- * another address is held by the proxy itself, and only the proxy can tell whether it may move.
+ * Tries to listen on each endpoint with a new port, and returns the first error or null. Ports in `current` are skipped
+ * even if the address differs, because the proxy itself holds them.
  */
 export async function probeNewBinds(
   next: readonly Endpoint[],
@@ -37,7 +37,7 @@ function tryListen({ host, port }: Endpoint): Promise<string | null> {
       } else if (error.code === "EADDRNOTAVAIL") {
         resolve(`Cannot bind ${where}: this host has no such address`);
       } else {
-        // A port that only root may bind says nothing about the proxy, which may be root.
+        // Other errors are inconclusive: the proxy may be allowed to bind a privileged port that this process may not.
         resolve(null);
       }
     });

@@ -1,87 +1,87 @@
 import type { Clock } from "../../common/async/clock.js";
 import type { ProxyTargetConfig } from "../../common/config/model.js";
 import type { ApplyOutcome, Bundle } from "../applier.js";
-import type { Desired } from "./desired.js";
-import type { ProxyDriver, Sight, SocketOutage } from "./driver.js";
+import type { DesiredFile } from "./desired.js";
+import type { ProxyDriver, RuntimeStatus, SocketOutage } from "./driver.js";
 import type { ManagedFiles } from "./managed-files.js";
-import type { ApplierMemory, MemoryStore } from "./memory.js";
+import type { ApplierState, ApplierStateStore } from "./memory.js";
 
-/* What writing the file and loading it share: what they work with, what they remember and what they answer. */
+/* Types and helpers shared by the two phases of an update: writing the file and reloading the proxy. */
 
-export type Result = Pick<
+export type AttemptResult = Pick<
   ApplyOutcome,
   "method" | "appliedGeneration" | "observedGeneration" | "error" | "warnings"
 >;
 
-export type ChangeTools = {
+export type ApplyTools = {
   readonly target: ProxyTargetConfig;
   readonly files: ManagedFiles;
-  readonly store: MemoryStore;
+  readonly store: ApplierStateStore;
   readonly proxy: ProxyDriver;
   readonly clock: Clock;
-  /** When this process last reloaded, monotonic milliseconds. */
+  /** Monotonic time of the last reload by this process. */
   readonly reloads: { lastMs: number | null };
   readonly hasNewer: () => boolean;
   /** Aborts when a newer bundle has a new primary. */
   readonly preemption: AbortSignal;
 };
 
-export type Change = {
+export type ApplyJob = {
   readonly bundle: Bundle;
-  readonly memory: ApplierMemory;
+  readonly stored: ApplierState;
   readonly onDisk: string | null;
-  readonly desired: Extract<Desired, { kind: "composed" }>;
+  readonly desired: Extract<DesiredFile, { kind: "composed" }>;
   readonly signal: AbortSignal;
 };
 
 /** The file may contain secrets, and a proxy reads it as root or through the group of its directory. */
 export const NEW_FILE_MODE = 0o640;
 
-/** Keeps that the proxy took this content, and from whom we know. */
-export async function remember(
-  tools: ChangeTools,
-  change: Change,
+/** Stores that the proxy has loaded the desired file, and which worker and master run it. */
+export async function storeLoaded(
+  tools: ApplyTools,
+  job: ApplyJob,
   validated: string,
-  sight: Sight,
+  status: RuntimeStatus,
   outage: SocketOutage | null = null,
 ): Promise<void> {
-  const { memory, bundle, desired } = change;
+  const { stored, bundle, desired } = job;
   const loaded = {
     checksum: desired.checksum,
     structure: desired.facts.structure,
-    ...(await processesOf(tools, sight, outage)),
+    ...(await processesOf(tools, status, outage)),
   };
-  const next = { ...memory, fencing: bundle.fencing, validated, loaded, adopted: adoptedOf(change) };
-  if (JSON.stringify(next) !== JSON.stringify(memory)) await tools.store.save(next);
+  const next = { ...stored, fencing: bundle.fencing, validated, loaded, adopted: adoptedChecksumsOf(job) };
+  if (JSON.stringify(next) !== JSON.stringify(stored)) await tools.store.save(next);
 }
 
-export function adoptedOf({ desired, memory }: Change): string[] | null {
-  return desired.adopted === null ? memory.adopted : [...desired.adopted];
+export function adoptedChecksumsOf({ desired, stored }: ApplyJob): string[] | null {
+  return desired.adopted === null ? stored.adopted : [...desired.adopted];
 }
 
 /** The worker and master to store with the loaded file. */
 export async function processesOf(
-  { proxy }: ChangeTools,
-  sight: Sight,
+  { proxy }: ApplyTools,
+  status: RuntimeStatus,
   outage: SocketOutage | null,
-): Promise<Pick<NonNullable<ApplierMemory["loaded"]>, "worker" | "master">> {
-  if (sight.kind === "unseen") return { worker: null, master: outage?.master ?? null };
-  const { worker } = sight.running;
+): Promise<Pick<NonNullable<ApplierState["loaded"]>, "worker" | "master">> {
+  if (status.kind === "unknown") return { worker: null, master: outage?.master ?? null };
+  const { worker } = status.running;
   return { worker, master: (await proxy.processes?.masterToStore(worker)) ?? null };
 }
 
-export function done(
+export function appliedResult(
   bundle: Bundle,
-  method: Result["method"],
-  sight: Sight,
+  method: AttemptResult["method"],
+  status: RuntimeStatus,
   isCurrent: boolean,
   warnings: readonly string[],
-): Result {
-  const observedGeneration = isCurrent && sight.kind === "seen" ? bundle.generation : "";
-  const notes = sight.kind === "seen" && sight.note !== "" ? [...warnings, sight.note] : warnings;
+): AttemptResult {
+  const observedGeneration = isCurrent && status.kind === "known" ? bundle.generation : "";
+  const notes = status.kind === "known" && status.note !== "" ? [...warnings, status.note] : warnings;
   return { method, appliedGeneration: bundle.generation, observedGeneration, error: "", warnings: notes };
 }
 
-export function nothing(error: string): Result {
+export function refusedResult(error: string): AttemptResult {
   return { method: "refused", appliedGeneration: "", observedGeneration: "", error, warnings: [] };
 }

@@ -4,36 +4,36 @@ import type { Bundle } from "../applier.js";
 import { PROXY_RULES } from "../../common/config/proxy-kinds.js";
 import { textOf } from "../../common/model/file-texts.js";
 import { generationOf } from "../../common/model/generation.js";
-import type { ConfigurationFacts, ProxyDriver } from "./driver.js";
+import type { ParsedProxyConfig, ProxyDriver } from "./driver.js";
 import { encodeFile } from "./file-bytes.js";
 import { readBundleBlocks, replaceBlocks } from "./marker-block.js";
-import type { ApplierMemory } from "./memory.js";
+import type { ApplierState } from "./memory.js";
 
-/** The file that a bundle asks for. */
-export type Desired =
+/** The file content that a bundle should produce, or the reason why the bundle cannot be applied. */
+export type DesiredFile =
   | {
       readonly kind: "composed";
       readonly text: string;
       readonly checksum: string;
-      readonly facts: ConfigurationFacts;
+      readonly facts: ParsedProxyConfig;
       readonly owned: "all" | "markers";
       readonly adopted: readonly string[] | null;
     }
   | { readonly kind: "refused"; readonly problem: string };
 
-// Everything below blank except tab, newline and carriage return: no configuration needs it.
-const CONTROL = /[\u0000-\u0008\u000b\u000c\u000e-\u001f\u007f]/;
+// Control characters other than tab, newline and carriage return. No configuration needs them.
+const CONTROL_CHARACTER = /[\u0000-\u0008\u000b\u000c\u000e-\u001f\u007f]/;
 
-type Reader = Pick<ProxyDriver, "kind" | "read" | "forHost">;
+type TextDriver = Pick<ProxyDriver, "kind" | "read" | "forHost">;
 
-/** Composes the new content from a bundle and what stands on disk (null: no file). Pure. */
-export function compose(
+/** Builds the new file content from a bundle and the current content, which is null if there is no file. Pure. */
+export function composeFile(
   bundle: Bundle,
   onDisk: string | null,
   path: string,
-  memory: ApplierMemory,
-  proxy: Reader,
-): Desired {
+  stored: ApplierState,
+  proxy: TextDriver,
+): DesiredFile {
   const [file] = bundle.files;
   if (file === undefined)
     return refused(`Cannot apply the update to load balancer "${bundle.balancer}": it contains no file`);
@@ -42,10 +42,10 @@ export function compose(
   if (generationOf(text) !== bundle.generation) {
     return refused(`Cannot apply generation ${bundle.generation}: the content does not match this hash`);
   }
-  if (bundle.files.some((each) => CONTROL.test(each.text))) {
+  if (bundle.files.some((each) => CONTROL_CHARACTER.test(each.text))) {
     return refused(`Cannot apply generation ${bundle.generation}: the content contains control characters`);
   }
-  if (file.role === "config") return composed(proxy.forHost(text), "all", null, proxy);
+  if (file.role === "config") return toDesiredFile(proxy.forHost(text), "all", null, proxy);
 
   if (onDisk === null) {
     return refused(
@@ -54,20 +54,20 @@ export function compose(
   }
   const replacement = replaceBlocks(onDisk, readBundleBlocks(proxy.forHost(text)), {
     generation: bundle.generation,
-    adopted: memory.adopted,
+    adopted: stored.adopted,
   });
   if (replacement.kind === "refused") {
     return refused(`Cannot update the marker block in "${path}": ${replacement.problem}`);
   }
-  return composed(replacement.text, "markers", replacement.adopted, proxy);
+  return toDesiredFile(replacement.text, "markers", replacement.adopted, proxy);
 }
 
-export function composed(
+export function toDesiredFile(
   text: string,
   owned: "all" | "markers",
   adopted: readonly string[] | null,
-  proxy: Reader,
-): Extract<Desired, { kind: "composed" }> {
+  proxy: TextDriver,
+): Extract<DesiredFile, { kind: "composed" }> {
   return {
     kind: "composed",
     text,
@@ -78,7 +78,7 @@ export function composed(
   };
 }
 
-function refused(problem: string): Desired {
+function refused(problem: string): DesiredFile {
   return { kind: "refused", problem };
 }
 

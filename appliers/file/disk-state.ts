@@ -1,11 +1,11 @@
 /* What the file on disk contains, and whether the running proxy has loaded it. */
 import { generationOf, markerOf } from "../../common/model/generation.js";
 import { checksumOf } from "./desired.js";
-import type { ConfigurationFacts, ProxyDriver, Sight } from "./driver.js";
-import { editOf, findBlocks } from "./marker-block.js";
-import type { ApplierMemory } from "./memory.js";
+import type { ParsedProxyConfig, ProxyDriver, RuntimeStatus } from "./driver.js";
+import { manualEditError, findBlocks } from "./marker-block.js";
+import type { ApplierState } from "./memory.js";
 
-export type DiskState = ConfigurationFacts & {
+export type DiskState = ParsedProxyConfig & {
   readonly owned: "all" | "markers";
   readonly checksum: string;
   /** Empty unless all marker blocks are intact and of the same generation. */
@@ -17,7 +17,7 @@ export type DiskState = ConfigurationFacts & {
 export function parseDiskState(
   text: string,
   owned: DiskState["owned"],
-  memory: ApplierMemory,
+  memory: ApplierState,
   proxy: ProxyDriver,
 ): DiskState {
   const version =
@@ -29,13 +29,13 @@ export function parseDiskState(
 
 function generationOfBlocks(
   text: string,
-  { adopted }: ApplierMemory,
+  { adopted }: ApplierState,
 ): Pick<DiskState, "generation" | "error"> {
   const search = findBlocks(text);
   if (search.kind === "broken") return { generation: "", error: search.problem };
   const generations = new Set<string>();
   for (const block of search.blocks) {
-    const edit = editOf(block, adopted);
+    const edit = manualEditError(block, adopted);
     if (edit !== null) return { generation: "", error: edit };
     generations.add(block.header?.generation ?? "");
   }
@@ -46,12 +46,12 @@ function generationOfBlocks(
 /** Whether the proxy runs `structure` with the wanted servers, so that it needs no reload. `disk` is null without a file. */
 export function isRunningStructure(
   structure: string,
-  sight: Sight,
-  { loaded }: ApplierMemory,
+  status: RuntimeStatus,
+  { loaded }: ApplierState,
   disk: DiskState | null,
 ): boolean {
-  if (sight.kind === "unseen" || !sight.isMatched) return false;
-  const { worker, marker, isYoungerThanFile } = sight.running;
+  if (status.kind === "unknown" || !status.isMatched) return false;
+  const { worker, marker, isYoungerThanFile } = status.running;
   // The evidence, strongest first. This applier saw the same worker load a file:
   if (loaded !== null && loaded.worker !== null && loaded.worker === worker)
     return loaded.structure === structure;

@@ -4,8 +4,8 @@ import type { ProcessId } from "../../common/process/processes.js";
 import type { LeavingServers, ProxyTraffic } from "../../common/model/delivery.js";
 
 /*
- * What is particular to a kind of proxy while its file is changed. All else, from the order's fencing to putting the
- * last good file back, is the same for each and stands beside this file.
+ * The operations that differ between kinds of proxy. The rest of an update, from the fencing check to the rollback, is
+ * shared and implemented in this folder.
  */
 
 export type ProxyDriver = {
@@ -14,58 +14,55 @@ export type ProxyDriver = {
   readonly processes?: ProxyProcesses;
   /** Permissions of a new file. Default: `NEW_FILE_MODE`. */
   readonly newFileMode?: number;
-  /** `markers`: only lines between the markers are ours. */
-  readonly read: (text: string, owned: "all" | "markers") => ConfigurationFacts;
-  /** Adds what only this host can know to what was rendered for many. */
+  /** Parses a file. With `markers`, clusterduck manages only the lines inside marker blocks. */
+  readonly read: (text: string, owned: "all" | "markers") => ParsedProxyConfig;
+  /** Adapts rendered text, which is the same for all hosts, to this host. */
   readonly forHost: (text: string) => string;
-  /** Takes that away again: the hash of what remains is the generation. */
+  /** The inverse of `forHost`. The hash of its result is the generation. */
   readonly asRendered: (text: string) => string;
-  /** Whether the last check found what `forHost` leaves out from now on, so that another try gets further. Left out: never. */
-  readonly mayGoFurther?: () => boolean;
+  /** Whether the last validation found lines that `forHost` will now omit, so that a retry may succeed. */
+  readonly canRetry?: () => boolean;
   /** Called when a bundle arrives, before it is queued. */
   readonly beginUpdate?: () => void;
-  /** What `forHost` has left out, for the outcome of the update. */
+  /** Warnings about what `forHost` omitted, for the outcome of the update. */
   readonly warnings?: () => readonly string[];
-  /** The text `good` with the servers of `wanted` and nothing else of it. Null: nobody knows them. */
+  /** Returns the text `good` with the servers of `wanted`. Null if the driver cannot identify servers. */
   readonly withServers: ((good: string, wanted: string) => string) | null;
-  /** Lets the proxy's own program judge a file before it replaces the old one. */
+  /** Validates the staged file with the proxy's own binary. */
   readonly validate: (temporaryPath: string, signal: AbortSignal) => Promise<Validation>;
-  /** Where a file makes the proxy listen, as far as that can be tried. */
+  /** The listen addresses in a file that can be probed. */
   readonly endpoints: (text: string) => readonly Endpoint[];
   /**
-   * What the running proxy has done; null: it cannot be asked, or does not count. One that stands still does not answer.
+   * Queries the traffic counters. Null if the proxy has none or cannot be queried. Hangs if the proxy hangs.
    * @throws ClusterduckError UNREACHABLE or TIMED_OUT.
    */
   readonly traffic: (() => Promise<RunningTraffic | null>) | null;
-  /** Servers in use from which the proxy gets no answer; null, or left out: it cannot be asked. @throws as `traffic`. */
+  /** Lists the servers in rotation that do not respond to the proxy. Optional. @throws Like `traffic`. */
   readonly unanswered?: (() => Promise<readonly string[]>) | null;
-  /** As in `ProxyHealth`; null, or left out: it cannot be asked. @throws as `traffic`. */
+  /** See `ProxyHealth.leaving`. Optional. @throws Like `traffic`. */
   readonly leaving?: (() => Promise<LeavingServers>) | null;
   /** What the operator should check if the proxy reports another generation after a reload. */
   readonly wrongFileHint?: string;
-  /** Makes the proxy take the new file, and waits until that is proven where it can be. */
+  /** Reloads the proxy and, where possible, waits until the reload is verified. */
   readonly reload: (context: ReloadContext, outage: SocketOutage | null) => Promise<ReloadOutcome>;
 };
 
-/** A server line of ours, split into what can be changed in the running proxy and what cannot. */
+/** The parts of a managed server line that matter to the runtime API. */
 export type OwnedServer = {
   readonly backend: string;
   readonly name: string;
   readonly address: string;
-  /** Null: the line says none, so the proxy's default (or the user's) holds. */
+  /** Null if the line sets no weight, so the default of the proxy or the user applies. */
   readonly weight: number | null;
   readonly isDisabled: boolean;
-  /** Its clients stay with it until it is marked down; absent: each request may go elsewhere. */
+  /** Clients stay connected to this server until it is marked down. If absent, each request is balanced separately. */
   readonly isBound?: true;
 };
 
-export type ConfigurationFacts = {
-  /** Empty where nothing can be changed but by a reload. */
+export type ParsedProxyConfig = {
+  /** Empty if the proxy has no runtime API, so that every change needs a reload. */
   readonly servers: readonly OwnedServer[];
-  /**
-   * Hash of everything that only a reload can change. Equal structure means that a text validated before stands for
-   * this one.
-   */
+  /** Hash of everything that only a reload can change. Files with the same structure need only one validation. */
   readonly structure: string;
 };
 
@@ -74,7 +71,7 @@ export type Validation =
   | { readonly kind: "invalid"; readonly problem: string };
 
 export type RunningTraffic = {
-  /** Who has counted: others begin anew. */
+  /** The worker that the counters belong to. A new worker starts from zero. */
   readonly worker: string;
   readonly connections: number;
   readonly traffic: ProxyTraffic;
@@ -82,16 +79,16 @@ export type RunningTraffic = {
 
 export type Endpoint = { readonly host: string; readonly port: number };
 
-/** The running proxy, as far as it can be asked and told without a reload. */
+/** Queries and updates the running proxy without a reload. */
 export interface ProxyLink {
-  look(wanted: readonly OwnedServer[]): Promise<Sight>;
+  inspect(wanted: readonly OwnedServer[]): Promise<RuntimeStatus>;
   /**
-   * Brings states and weights to the wanted ones, and takes servers that stand in `before` alone out of service; then
-   * looks again. Needs no reload, so it is also the first thing done before one: fence first, then switch.
-   * @param before What the proxy last had, as far as that is known.
+   * Sets the wanted server states and weights, disables servers that are only in `before`, and inspects again. Also
+   * runs before a reload, so that removed servers lose their traffic first.
+   * @param before The servers of the previous file, if known.
    */
-  bring(wanted: readonly OwnedServer[], before: readonly OwnedServer[]): Promise<Sight>;
-  /** Identity of the running worker; null when it cannot be asked. */
+  reconcile(wanted: readonly OwnedServer[], before: readonly OwnedServer[]): Promise<RuntimeStatus>;
+  /** Identifies the running worker. Null if the proxy cannot be queried. */
   worker(): Promise<string | null>;
 }
 
@@ -100,7 +97,7 @@ export interface ProxyProcesses {
   /** The master to store in case the socket disappears later; null if it is unknown or not needed. */
   masterToStore(worker: string | null): Promise<ProcessId | null>;
   /** Null unless the proxy could not be queried because its socket is gone. */
-  outageOf(sight: Sight, storedMaster: ProcessId | null): Promise<SocketOutage | null>;
+  outageOf(status: RuntimeStatus, storedMaster: ProcessId | null): Promise<SocketOutage | null>;
   /** Resumes suspended workers that `worker` has replaced. Returns a warning for each one that it may not signal. */
   resumeOldWorkers(worker: string | null): Promise<readonly string[]>;
 }
@@ -115,55 +112,58 @@ export type SocketOutage = {
   readonly unverifiedError: string;
 };
 
-export type Sight =
+/** The result of querying the running proxy. */
+export type RuntimeStatus =
   | {
-      readonly kind: "seen";
+      readonly kind: "known";
       readonly running: {
-        /** Process id and start time, so that a reused process id is no proof; null when it does not say. */
+        /** Process ID plus start time, because process IDs are reused. Null if the proxy does not report them. */
         readonly worker: string | null;
-        /** Generation that the running proxy shows; empty when it runs none of ours, null when it never shows one. */
+        /**
+         * The generation marker that the proxy reports. Empty if its file has none; null if it cannot report markers.
+         */
         readonly marker: string | null;
-        /** It began after the file was written, so it has read what stands there. */
+        /** The worker started after the file was written, so it has loaded the current content. */
         readonly isYoungerThanFile: boolean;
       };
-      /** Every wanted server is there, with the wanted state and weight. */
+      /** Every wanted server exists and has the wanted state and weight. */
       readonly isMatched: boolean;
-      /** What stands between, for people; empty when matched. */
+      /** A description of the mismatch. Empty if `isMatched`. */
       readonly difference: string;
-      /** Commands that were given to get here. */
+      /** The number of runtime API commands that were sent. */
       readonly commands: number;
-      /** What an operator should mend although it worked; empty when there is nothing. */
+      /** A warning for the operator, or empty. */
       readonly note: string;
     }
   | {
-      readonly kind: "unseen";
+      readonly kind: "unknown";
       readonly problem: string;
       /**
-       * `noWay`: nothing says how to ask it. `socketGone`: nobody answers on its socket, so it is away, or only the
-       * socket is.
+       * `notConfigured`: there is no way to query the proxy. `socketGone`: the control socket is missing or refuses
+       * connections, although the proxy may still be running.
        */
-      readonly why: "noWay" | "socketGone" | "failed";
+      readonly why: "notConfigured" | "socketGone" | "failed";
     };
 
-export function canAsk(sight: Sight): boolean {
-  return sight.kind === "seen" || sight.why !== "noWay";
+export function canQuery(status: RuntimeStatus): boolean {
+  return status.kind === "known" || status.why !== "notConfigured";
 }
 
 export type ReloadOutcome =
-  /** The proxy took the file, or (`isProven` false) was told to and cannot be asked. */
+  /** The proxy loaded the file. If `isProven` is false, the reload was requested but cannot be verified. */
   | { readonly kind: "reloaded"; readonly isProven: boolean }
-  /** It runs on with what it had. */
+  /** The proxy keeps running its previous configuration. */
   | { readonly kind: "rejected"; readonly problem: string }
-  /** Nobody is there to reload: a proxy that starts later reads the new file. */
+  /** The proxy will read the new file when it starts. */
   | { readonly kind: "notRunning"; readonly problem: string }
   | { readonly kind: "skipped" };
 
 export type ReloadContext = {
   readonly clock: Clock;
-  /** Ends the wait for a master that does not answer yet; a reload that was begun is seen through. */
+  /** Aborts the wait for an unresponsive master. A reload that has started is always completed. */
   readonly signal: AbortSignal;
-  /** Identity of the worker that runs now; null when it cannot be known. */
+  /** Identifies the current worker. Null if it is unknown. */
   readonly worker: () => Promise<string | null>;
-  /** How long a new worker must last to be a proof. Milliseconds. Default: 0. */
+  /** How long a new worker must stay alive to verify the reload. Default: 0. */
   readonly settleMs?: number;
 };

@@ -7,7 +7,7 @@ import { systemClock } from "../../common/async/clock.js";
 import { temporaryFolder } from "../../test/support/at-end.js";
 import { fileOwner, isManagedElsewhere } from "./file-owner.js";
 
-test("of many that claim a file at the same moment one has it, and the others are told who", async (t) => {
+test("exactly one of several concurrent claims succeeds, and the others get a conflict error", async (t) => {
   const folder = await temporaryFolder(t, "duck-owner-");
   for (let round = 0; round < 100; round++) {
     const path = join(folder, `${round}.cfg`);
@@ -15,7 +15,7 @@ test("of many that claim a file at the same moment one has it, and the others ar
       fileOwner(path, join(folder, String(at)), systemClock),
     );
 
-    // Some look while others have just written.
+    // Stagger the claims so that reads and writes interleave.
     const answers = await Promise.all(
       owners.map(async (owner, at) => {
         for (let turns = (at * round) % 7; turns > 0; turns--) await stat(folder);
@@ -23,13 +23,13 @@ test("of many that claim a file at the same moment one has it, and the others ar
       }),
     );
 
-    const told = answers.filter((answer) => answer !== null);
-    assert.equal(told.length, 4, `round ${round}`);
-    assert.ok(told.every(isManagedElsewhere), told.join("\n"));
+    const conflicts = answers.filter((answer) => answer !== null);
+    assert.equal(conflicts.length, 4, `round ${round}`);
+    assert.ok(conflicts.every(isManagedElsewhere), conflicts.join("\n"));
   }
 });
 
-test("a claim that says nothing, as a full disk leaves one, is in nobody's way", async (t) => {
+test("an empty claim file, as left by a full disk, does not block a new claim", async (t) => {
   const folder = await temporaryFolder(t, "duck-owner-");
   const path = join(folder, "a.cfg");
   await writeFile(join(folder, ".a.cfg.clusterduck-owner"), "");

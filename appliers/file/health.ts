@@ -5,78 +5,79 @@ import { CONFIG_DEFAULTS } from "../../common/config/defaults.js";
 import { raceDeadline } from "../../common/async/deadline.js";
 import type { ProxyHealth, ProxyTraffic } from "../../common/model/delivery.js";
 import type { ApplierOptions } from "../applier.js";
-import { portUse } from "./connections.js";
+import { readPortUsage } from "./connections.js";
 import type { ProxyDriver, RunningTraffic } from "./driver.js";
 import { readOrNull } from "./replace-file.js";
-import { complaintOf } from "./user-command.js";
+import { runUserCommand } from "./user-command.js";
 
-/** Fewer requests say little. */
+/** An error rate over fewer requests is not significant. */
 const REQUESTS_MIN = 20;
-/** Shares of failed requests: more than the first is a collapse, unless there were more than the second before. */
-const COLLAPSED = 0.5;
-const CALM = 0.1;
-/** However slow the command is, it is asked several times while changed settings are watched. Milliseconds. */
+/** An error rate of at least the first value is a spike, if the previous rate was at most the second. */
+const SPIKE_ERROR_RATE = 0.5;
+const NORMAL_ERROR_RATE = 0.1;
+/** Even a slow health command must run several times while a rollout is watched. */
 const COMMAND_PAUSE_MAX_MS = 5_000;
 
 /**
- * A proxy tells what it has done within a millisecond; one that takes this long stands still. Asked each second, it has been
- * silent for two by then. Milliseconds.
+ * A proxy normally responds within a millisecond, so one that takes this long hangs. With one query per second, it has
+ * then been silent for two seconds.
  */
-const SILENCE_MS = 1_000;
-/** For how long nobody may be there to be asked. Milliseconds. */
-const GONE_MS = 2_000;
+const RESPONSE_TIMEOUT_MS = 1_000;
+/** How long queries may fail, as they do during a restart, before the proxy counts as silent. */
+const RESTART_GRACE_MS = 2_000;
 
 /**
- * Looks at a proxy itself: whether it answers, whether somebody listens where its file says, whether most requests fail
- * since its workers began, and what the user's own command says. Cheap enough for every second. Never throws.
+ * Returns a health check of the proxy itself: whether it responds, still listens on its ports, has an error spike since
+ * its last reload, and passes the user's health command. Cheap enough to run every second. Never throws.
  */
-export function healthWatch(
+export function createProxyHealthCheck(
   proxy: ProxyDriver,
   { target, clock }: Pick<ApplierOptions, "target" | "clock">,
 ): () => Promise<ProxyHealth> {
   let newest: RunningTraffic | null = null;
-  /** Of the workers before these. */
-  let former: ProxyTraffic | null = null;
-  let heardMs: number | null = null;
+  /** The counters of the previous worker. */
+  let previous: ProxyTraffic | null = null;
+  let respondedAtMs: number | null = null;
   let silentSinceMs: number | null = null;
-  const heard = new Set<number>();
+  const openedPorts = new Set<number>();
 
-  async function ask(): Promise<RunningTraffic | null> {
+  async function queryTraffic(): Promise<RunningTraffic | null> {
     if (proxy.traffic === null) return null;
-    const askedMs = clock.monotonicMs();
+    const queriedAtMs = clock.monotonicMs();
     const traffic = proxy.traffic().catch(() => "gone" as const);
-    const running = await raceDeadline(clock, SILENCE_MS, traffic, "silent");
+    const running = await raceDeadline(clock, RESPONSE_TIMEOUT_MS, traffic, "silent");
     if (running === "gone") {
-      // One that was never there has yet to start, and one that begins anew is there again in a moment.
-      if (heardMs !== null && clock.monotonicMs() - heardMs >= GONE_MS) silentSinceMs ??= heardMs;
+      // Tolerate a proxy that has not started yet, and a short restart.
+      if (respondedAtMs !== null && clock.monotonicMs() - respondedAtMs >= RESTART_GRACE_MS)
+        silentSinceMs ??= respondedAtMs;
       return null;
     }
     if (running === "silent") {
-      silentSinceMs ??= heardMs ?? askedMs;
+      silentSinceMs ??= respondedAtMs ?? queriedAtMs;
       return null;
     }
     silentSinceMs = null;
-    heardMs = clock.monotonicMs();
+    respondedAtMs = clock.monotonicMs();
     return running;
   }
 
-  const lookAtPorts = rarely(clock, async () => {
+  const checkPorts = throttleByCost(clock, async () => {
     const text = await readOrNull(target.path).catch(() => null);
     const endpoints = proxy.endpoints(text ?? "");
-    const use = endpoints.length === 0 ? null : await portUse(endpoints);
-    if (use === null) return { lost: [], connections: null };
-    const deaf = new Set(use.deaf);
-    const lost = use.deaf.filter((port) => heard.has(port));
-    for (const { port } of endpoints) if (!deaf.has(port)) heard.add(port);
-    return { lost, connections: use.connections };
+    const usage = endpoints.length === 0 ? null : await readPortUsage(endpoints);
+    if (usage === null) return { lost: [], connections: null };
+    const closed = new Set(usage.notListening);
+    const lost = usage.notListening.filter((port) => openedPorts.has(port));
+    for (const { port } of endpoints) if (!closed.has(port)) openedPorts.add(port);
+    return { lost, connections: usage.connections };
   });
-  const complain = rarely(
+  const runHealthCommand = throttleByCost(
     clock,
-    // Before the first file there is nothing to judge, and the complaint would outlast it.
+    // Skip the command until the file exists. Its failure would be cached beyond the first write.
     async () =>
       target.health === "" || !existsSync(target.path)
         ? ""
-        : complaintOf({
+        : runUserCommand({
             command: target.health,
             timeoutMs: target.healthTimeoutMs ?? CONFIG_DEFAULTS.balancer.healthTimeoutMs,
             setting: "health_timeout",
@@ -85,21 +86,25 @@ export function healthWatch(
   );
 
   return async () => {
-    const [running, { lost, connections }, complaint] = await Promise.all([ask(), lookAtPorts(), complain()]);
-    if (running !== null && newest !== null && running.worker !== newest.worker) former = newest.traffic;
+    const [running, { lost, connections }, commandError] = await Promise.all([
+      queryTraffic(),
+      checkPorts(),
+      runHealthCommand(),
+    ]);
+    if (running !== null && newest !== null && running.worker !== newest.worker) previous = newest.traffic;
     newest = running ?? newest;
-    // Whoever stands still is not asked again.
+    // Skip further queries if the proxy did not respond.
     const unanswered = running === null ? [] : await (proxy.unanswered?.().catch(() => []) ?? []);
     const leaving = running === null ? null : await (proxy.leaving?.().catch(() => null) ?? null);
     const problems = [
       lost.length === 0
         ? ""
         : `the proxy stopped listening on ${lost.length === 1 ? "port" : "ports"} ${lost.join(", ")}`,
-      running === null || former === null ? "" : collapseOf(former, running.traffic),
-      complaint === "" ? "" : `health command "${target.health}" ${complaint}`,
+      running === null || previous === null ? "" : describeErrorSpike(previous, running.traffic),
+      commandError === "" ? "" : `health command "${target.health}" ${commandError}`,
     ];
     return {
-      problem: problems.filter((words) => words !== "").join("; "),
+      problem: problems.filter((problem) => problem !== "").join("; "),
       unanswered,
       silentSinceMs,
       traffic: running?.traffic ?? null,
@@ -109,35 +114,35 @@ export function healthWatch(
   };
 }
 
-/** Nobody should notice that he is watched. */
-const SHARE_MAX = 0.01;
+/** The share of time that a throttled probe may take, so that its load is negligible. */
+const DUTY_CYCLE_MAX = 0.01;
 
 /**
- * Looks only as often as that takes a hundredth of the time; until then what was seen last stands. `pauseMaxMs`: for what
- * somebody may wait for, also on a busy host.
+ * Caches the result of `probe` so that it runs for at most 1% of the time.
+ * @param pauseMaxMs Limits the age of the result, for probes that a caller waits on even if the host is busy.
  */
-export function rarely<Seen>(
+export function throttleByCost<Result>(
   clock: Pick<Clock, "monotonicMs">,
-  look: () => Promise<Seen>,
+  probe: () => Promise<Result>,
   pauseMaxMs = Infinity,
-): () => Promise<Seen> {
-  let seen: Promise<Seen> | null = null;
+): () => Promise<Result> {
+  let cached: Promise<Result> | null = null;
   let dueMs = -Infinity;
   return async () => {
-    const beganMs = clock.monotonicMs();
-    if (seen !== null && beganMs < dueMs) return seen;
+    const startedMs = clock.monotonicMs();
+    if (cached !== null && startedMs < dueMs) return cached;
     dueMs = Infinity;
-    seen = look().finally(() => {
+    cached = probe().finally(() => {
       const endedMs = clock.monotonicMs();
-      dueMs = endedMs + Math.min(pauseMaxMs, (endedMs - beganMs) / SHARE_MAX);
+      dueMs = endedMs + Math.min(pauseMaxMs, (endedMs - startedMs) / DUTY_CYCLE_MAX);
     });
-    return seen;
+    return cached;
   };
 }
 
-/** Why the newer traffic shows that the proxy serves no more, as it did before; empty when it does not. */
-export function collapseOf(before: ProxyTraffic, now: ProxyTraffic): string {
-  const hadCalm = before.requests > 0 && before.errors <= before.requests * CALM;
-  if (!hadCalm || now.requests < REQUESTS_MIN || now.errors < now.requests * COLLAPSED) return "";
+/** Describes a spike in the error rate between two sets of counters. Empty if there is none. */
+export function describeErrorSpike(before: ProxyTraffic, now: ProxyTraffic): string {
+  const wasHealthy = before.requests > 0 && before.errors <= before.requests * NORMAL_ERROR_RATE;
+  if (!wasHealthy || now.requests < REQUESTS_MIN || now.errors < now.requests * SPIKE_ERROR_RATE) return "";
   return `${now.errors} of ${now.requests} requests failed after the change, compared with ${before.errors} of ${before.requests} before`;
 }

@@ -6,16 +6,16 @@ import { generationOf, markerOf } from "../../common/model/generation.js";
 import { bundleFixture } from "../../test/support/delivery-fixtures.js";
 import { proxyTarget } from "../../test/support/haproxy-views.js";
 import { managedFiles } from "./managed-files.js";
-import type { MemoryStore } from "./memory.js";
-import { compose } from "./desired.js";
-import { load } from "./load.js";
-import type { ProxyDriver, ProxyLink, Sight } from "./driver.js";
-import { driverOf } from "../haproxy/applier.js";
+import type { ApplierStateStore } from "./memory.js";
+import { composeFile } from "./desired.js";
+import { reloadAndVerify } from "./load.js";
+import type { ProxyDriver, ProxyLink, RuntimeStatus } from "./driver.js";
+import { createHaproxyDriver } from "../haproxy/applier.js";
 
 const text = "global\n  setenv CD_GEN 0123\n\ndefaults\n  mode http\n";
 const generation = generationOf(text);
 
-test("an old worker that still answers after the reload is not taken for the new one", async () => {
+test("an old worker that still responds after the reload is not mistaken for the new one", async () => {
   const result = await reloadInto(markerOf(generation));
 
   assert.deepEqual([result.error, result.method, result.observedGeneration], ["", "reload", generation]);
@@ -39,7 +39,7 @@ async function reloadInto(newMarker: string, overrides: Partial<ProxyDriver> = {
     path: "/x.cfg",
     reload: { kind: "command", command: "true", timeoutMs: 5_000 },
   });
-  const memory = {
+  const stored = {
     version: 1 as const,
     path: target.path,
     fencing: { term: 0, index: 0 },
@@ -48,25 +48,25 @@ async function reloadInto(newMarker: string, overrides: Partial<ProxyDriver> = {
     adopted: null,
     files: [],
   };
-  const old = sightOf("1@1", "older");
-  const looks = [old, old, sightOf("2@2", newMarker)];
+  const old = statusOf("1@1", "older");
+  const statuses = [old, old, statusOf("2@2", newMarker)];
   const workers = ["1@1", "2@2"];
   const link: ProxyLink = {
-    look: async () => old,
-    bring: async () => looks.shift() ?? old,
+    inspect: async () => old,
+    reconcile: async () => statuses.shift() ?? old,
     worker: async () => workers.shift() ?? "2@2",
   };
-  const proxy = { ...driverOf({ target, clock: systemClock }), link, ...overrides };
-  const desired = compose(bundle, null, target.path, memory, proxy);
+  const proxy = { ...createHaproxyDriver({ target, clock: systemClock }), link, ...overrides };
+  const desired = composeFile(bundle, null, target.path, stored, proxy);
   assert.equal(desired.kind, "composed");
-  const store: MemoryStore = {
-    load: async () => memory,
+  const store: ApplierStateStore = {
+    load: async () => stored,
     save: async () => undefined,
     loadLastGood: async () => null,
     saveLastGood: async () => undefined,
   };
 
-  return load(
+  return reloadAndVerify(
     {
       target,
       files: managedFiles(target, "/x"),
@@ -77,14 +77,14 @@ async function reloadInto(newMarker: string, overrides: Partial<ProxyDriver> = {
       hasNewer: () => false,
       preemption: new AbortController().signal,
     },
-    { bundle, memory, onDisk: null, desired, signal: new AbortController().signal },
-    { validated: "", warnings: [], sight: old, before: [], outage: null },
+    { bundle, stored, onDisk: null, desired, signal: new AbortController().signal },
+    { validated: "", warnings: [], status: old, before: [], outage: null },
   );
 }
 
-function sightOf(worker: string, marker: string): Sight {
+function statusOf(worker: string, marker: string): RuntimeStatus {
   return {
-    kind: "seen",
+    kind: "known",
     running: { worker, marker, isYoungerThanFile: false },
     isMatched: true,
     difference: "",

@@ -1,142 +1,156 @@
 import { PROXY_RULES } from "../../common/config/proxy-kinds.js";
 import { markerOf } from "../../common/model/generation.js";
 import { withAnySignal } from "../../common/async/any-signal.js";
-import { NEW_FILE_MODE, adoptedOf, done, nothing, processesOf, remember } from "./change-parts.js";
-import type { Change, ChangeTools, Result } from "./change-parts.js";
+import {
+  NEW_FILE_MODE,
+  adoptedChecksumsOf,
+  appliedResult,
+  refusedResult,
+  processesOf,
+  storeLoaded,
+} from "./change-parts.js";
+import type { ApplyJob, ApplyTools, AttemptResult } from "./change-parts.js";
 import { checksumOf } from "./desired.js";
 import { parseDiskState } from "./disk-state.js";
-import { canAsk } from "./driver.js";
-import type { OwnedServer, ReloadOutcome, Sight, SocketOutage } from "./driver.js";
+import { canQuery } from "./driver.js";
+import type { OwnedServer, ReloadOutcome, RuntimeStatus, SocketOutage } from "./driver.js";
 
-/** How long an old worker may still answer on the control socket after the new one has; and how often to ask again. */
-const TOGETHER_MS = 2_000;
-const TOGETHER_POLL_MS = 10;
+/** How long the old worker may still respond on the control socket after the new one has started. */
+const WORKER_OVERLAP_MS = 2_000;
+const WORKER_POLL_MS = 10;
 
-export type Loading = {
+export type PendingReload = {
   readonly validated: string;
   readonly warnings: readonly string[];
-  readonly sight: Sight;
+  readonly status: RuntimeStatus;
   readonly before: readonly OwnedServer[];
   readonly outage: SocketOutage | null;
 };
 
-/** Reloads, proves it, and puts the last good file back when the proxy rejects the new one. */
-export async function load(tools: ChangeTools, change: Change, loading: Loading): Promise<Result> {
+/** Reloads the proxy and verifies the result. Restores the last good file if the proxy rejects the new one. */
+export async function reloadAndVerify(
+  tools: ApplyTools,
+  job: ApplyJob,
+  pending: PendingReload,
+): Promise<AttemptResult> {
   const { target, proxy, store } = tools;
-  const { bundle, desired } = change;
+  const { bundle, desired } = job;
   const { title } = PROXY_RULES[proxy.kind];
-  if (!(await waitForTurn(tools, change))) {
+  if (!(await awaitRateLimit(tools, job))) {
     const problem = "The reload was skipped because a newer update arrived or clusterduck is stopping";
-    return { ...nothing(problem), appliedGeneration: bundle.generation, warnings: loading.warnings };
+    return { ...refusedResult(problem), appliedGeneration: bundle.generation, warnings: pending.warnings };
   }
-  const outcome = await reloadNow(tools, change.signal, loading.outage);
+  const outcome = await reloadNow(tools, job.signal, pending.outage);
   if (outcome.kind === "skipped") {
-    const result = done(bundle, "unchanged", loading.sight, false, loading.warnings);
-    return canAsk(loading.sight) ? { ...result, error: notYetLoaded(title, loading.sight, target) } : result;
+    const result = appliedResult(bundle, "unchanged", pending.status, false, pending.warnings);
+    return canQuery(pending.status)
+      ? { ...result, error: notLoadedError(title, pending.status, target) }
+      : result;
   }
   if (outcome.kind === "notRunning") {
     return {
-      ...nothing(outcome.problem),
+      ...refusedResult(outcome.problem),
       appliedGeneration: bundle.generation,
       method: "reload",
-      warnings: loading.warnings,
+      warnings: pending.warnings,
     };
   }
-  if (outcome.kind === "rejected") return restore(tools, change, loading, outcome.problem);
+  if (outcome.kind === "rejected") return restore(tools, job, pending, outcome.problem);
 
-  // A server state file, or a command given before, may differ from what the file says.
-  const sight = await bringNewWorker(tools, change, loading.sight);
-  if (sight.kind === "unseen" && loading.outage !== null) {
-    return loadedDuringOutage(tools, change, { ...loading, outage: loading.outage }, outcome.isProven);
+  // Reconcile again: a server state file or an earlier runtime command may override the file.
+  const status = await reconcileNewWorker(tools, job, pending.status);
+  if (status.kind === "unknown" && pending.outage !== null) {
+    return loadedDuringOutage(tools, job, { ...pending, outage: pending.outage }, outcome.isProven);
   }
-  if (sight.kind === "unseen" && canAsk(sight)) {
-    return restore(tools, change, loading, `${title} does not respond after the reload: ${sight.problem}`);
+  if (status.kind === "unknown" && canQuery(status)) {
+    return restore(tools, job, pending, `${title} does not respond after the reload: ${status.problem}`);
   }
-  const isOurs =
+  const isOwnFile =
     desired.owned === "markers" ||
-    sight.kind === "unseen" ||
-    sight.running.marker === null ||
-    sight.running.marker === markerOf(bundle.generation);
-  const isCurrent = sight.kind === "seen" && sight.isMatched && isOurs;
-  if (isCurrent || !canAsk(sight)) {
-    await Promise.all([remember(tools, change, loading.validated, sight), store.saveLastGood(desired.text)]);
+    status.kind === "unknown" ||
+    status.running.marker === null ||
+    status.running.marker === markerOf(bundle.generation);
+  const isCurrent = status.kind === "known" && status.isMatched && isOwnFile;
+  if (isCurrent || !canQuery(status)) {
+    await Promise.all([storeLoaded(tools, job, pending.validated, status), store.saveLastGood(desired.text)]);
   }
   const suspended =
-    sight.kind === "seen" ? await proxy.processes?.resumeOldWorkers(sight.running.worker) : [];
-  const warnings = [...loading.warnings, ...(suspended ?? [])];
-  const result = done(bundle, "reload", sight, isCurrent, warnings);
-  if (!isOurs) {
+    status.kind === "known" ? await proxy.processes?.resumeOldWorkers(status.running.worker) : [];
+  const warnings = [...pending.warnings, ...(suspended ?? [])];
+  const result = appliedResult(bundle, "reload", status, isCurrent, warnings);
+  if (!isOwnFile) {
     const hint = proxy.wrongFileHint === undefined ? "" : `; ${proxy.wrongFileHint}`;
     const error = `${title} reloaded, but did not load this file${hint}`;
     return { ...result, error };
   }
-  if (sight.kind === "seen" && !isCurrent) {
+  if (status.kind === "known" && !isCurrent) {
     return {
       ...result,
-      error: `${title} reloaded, but its running configuration differs from the file: ${sight.difference}`,
+      error: `${title} reloaded, but its running configuration differs from the file: ${status.difference}`,
     };
   }
-  return outcome.isProven || canAsk(sight)
+  return outcome.isProven || canQuery(status)
     ? result
     : {
         ...result,
         warnings: [
           ...result.warnings,
-          `The reload cannot be verified: ${sight.kind === "unseen" ? sight.problem : ""}`,
+          `The reload cannot be verified: ${status.kind === "unknown" ? status.problem : ""}`,
         ],
       };
 }
 
-/** Old and new worker share the control socket for a moment, and either may answer. */
-async function bringNewWorker(
-  { proxy: { link }, clock }: ChangeTools,
-  { desired }: Change,
-  before: Sight,
-): Promise<Sight> {
-  const oldWorker = before.kind === "seen" ? before.running.worker : null;
-  const deadlineMs = clock.monotonicMs() + TOGETHER_MS;
+/** Retries until the new worker responds, because both workers briefly share the control socket. */
+async function reconcileNewWorker(
+  { proxy: { link }, clock }: ApplyTools,
+  { desired }: ApplyJob,
+  before: RuntimeStatus,
+): Promise<RuntimeStatus> {
+  const oldWorker = before.kind === "known" ? before.running.worker : null;
+  const deadlineMs = clock.monotonicMs() + WORKER_OVERLAP_MS;
   for (;;) {
-    const sight = await link.bring(desired.facts.servers, []);
-    const isOld = sight.kind === "seen" && oldWorker !== null && sight.running.worker === oldWorker;
-    if (!isOld || clock.monotonicMs() >= deadlineMs) return sight;
-    await clock.sleep(TOGETHER_POLL_MS);
+    const status = await link.reconcile(desired.facts.servers, []);
+    const isOld = status.kind === "known" && oldWorker !== null && status.running.worker === oldWorker;
+    if (!isOld || clock.monotonicMs() >= deadlineMs) return status;
+    await clock.sleep(WORKER_POLL_MS);
   }
 }
 
-/** With `reload: none` only an operator makes a proxy take a file. */
-function notYetLoaded(title: string, sight: Sight, { path }: ChangeTools["target"]): string {
-  const why = sight.kind === "unseen" ? sight.problem : sight.difference || "it is running an older version";
+/** The error for `reload: none`, where the operator has to reload the proxy. */
+function notLoadedError(title: string, status: RuntimeStatus, { path }: ApplyTools["target"]): string {
+  const why =
+    status.kind === "unknown" ? status.problem : status.difference || "it is running an older version";
   return `"${path}" was written, but ${title} has not loaded it (${why}); reload ${title} manually, because "reload" is set to none`;
 }
 
-/** Neither before the reload nor after it could the proxy be asked: its processes are the proof, or there is none. */
+/** The control socket was gone both before and after the reload, so only the process table can verify it. */
 async function loadedDuringOutage(
-  tools: ChangeTools,
-  change: Change,
-  { validated, warnings, sight, outage }: Loading & { readonly outage: SocketOutage },
+  tools: ApplyTools,
+  job: ApplyJob,
+  { validated, warnings, status, outage }: PendingReload & { readonly outage: SocketOutage },
   isProven: boolean,
-): Promise<Result> {
-  await remember(tools, change, validated, sight, outage);
-  const result = done(change.bundle, "reload", sight, false, warnings);
+): Promise<AttemptResult> {
+  await storeLoaded(tools, job, validated, status, outage);
+  const result = appliedResult(job.bundle, "reload", status, false, warnings);
   if (!isProven) return { ...result, error: outage.unverifiedError };
-  await tools.store.saveLastGood(change.desired.text);
+  await tools.store.saveLastGood(job.desired.text);
   return { ...result, warnings: [...warnings, outage.warning] };
 }
 
-/** Keeps to the rate; false when a newer bundle has come meanwhile, which then reloads for both. */
-async function waitForTurn(
-  { target, clock, reloads, hasNewer, preemption }: ChangeTools,
-  { bundle, signal }: Change,
+/** Enforces the reload rate limit. False if cancelled, or if a newer bundle arrived, whose reload covers this one. */
+async function awaitRateLimit(
+  { target, clock, reloads, hasNewer, preemption }: ApplyTools,
+  { bundle, signal }: ApplyJob,
 ): Promise<boolean> {
   const dueMs = reloads.lastMs === null ? 0 : reloads.lastMs + target.reloadEveryMs;
-  const restMs = dueMs - clock.monotonicMs();
-  if (restMs <= 0 || bundle.hasNewPrimary === true) return true;
-  await withAnySignal([signal, preemption], (either) => clock.sleep(restMs, either));
+  const waitMs = dueMs - clock.monotonicMs();
+  if (waitMs <= 0 || bundle.hasNewPrimary === true) return true;
+  await withAnySignal([signal, preemption], (either) => clock.sleep(waitMs, either));
   return !signal.aborted && !hasNewer();
 }
 
 async function reloadNow(
-  { proxy, clock, reloads }: ChangeTools,
+  { proxy, clock, reloads }: ApplyTools,
   signal: AbortSignal,
   outage: SocketOutage | null,
 ): Promise<ReloadOutcome> {
@@ -145,53 +159,53 @@ async function reloadNow(
 }
 
 async function restore(
-  tools: ChangeTools,
-  change: Change,
-  loading: Loading,
+  tools: ApplyTools,
+  job: ApplyJob,
+  pending: PendingReload,
   problem: string,
-): Promise<Result> {
+): Promise<AttemptResult> {
   const { files, store, proxy } = tools;
-  const { desired, memory, onDisk } = change;
-  const warnings = loading.warnings;
-  const good = await lastGoodOf(tools, change);
+  const { desired, stored, onDisk } = job;
+  const warnings = pending.warnings;
+  const good = await lastGoodOf(tools, job);
   if (good === null || good === desired.text) {
     const error = `${problem}; there is no previous file to restore`;
-    return { ...nothing(error), appliedGeneration: change.bundle.generation, method: "reload", warnings };
+    return { ...refusedResult(error), appliedGeneration: job.bundle.generation, method: "reload", warnings };
   }
   const staged = await files.stage(good, tools.proxy.newFileMode ?? NEW_FILE_MODE);
   await staged.commit();
-  // The master waits with a dead configuration until it gets a good one.
-  const outcome = await reloadNow(tools, change.signal, loading.outage);
-  // The old file knows nothing of what was decided since: what can be had without a reload still holds.
-  const sight = await proxy.link.bring(desired.facts.servers, loading.before);
-  const { checksum, structure, generation } = parseDiskState(good, desired.owned, memory, proxy);
+  // After a failed reload, the master keeps the broken configuration until it is reloaded with a good one.
+  const outcome = await reloadNow(tools, job.signal, pending.outage);
+  // The restored file has stale servers, so apply the wanted ones again through the runtime API.
+  const status = await proxy.link.reconcile(desired.facts.servers, pending.before);
+  const { checksum, structure, generation } = parseDiskState(good, desired.owned, stored, proxy);
   const loaded =
     outcome.kind === "reloaded"
-      ? { checksum, structure, ...(await processesOf(tools, sight, loading.outage)) }
-      : memory.loaded;
-  // Adopted lines may stand in the file again, so what was known of them stays known.
+      ? { checksum, structure, ...(await processesOf(tools, status, pending.outage)) }
+      : stored.loaded;
+  // The restored file may contain adopted lines again, so keep their checksums.
   await store.save({
-    ...memory,
-    fencing: change.bundle.fencing,
+    ...stored,
+    fencing: job.bundle.fencing,
     validated: "",
     loaded,
-    adopted: adoptedOf(change),
+    adopted: adoptedChecksumsOf(job),
   });
   const what = good === onDisk ? "the previous file" : "the last working file";
   return {
-    ...nothing(`${problem}; ${what} was restored`),
+    ...refusedResult(`${problem}; ${what} was restored`),
     appliedGeneration: generation,
     method: "restored",
     warnings,
   };
 }
 
-/** In a user's own file only what we just replaced may come back: everything else in it is the user's. */
+/** Picks the file to restore. In marker mode only the content just replaced is safe, because the user owns the rest. */
 async function lastGoodOf(
-  { store }: ChangeTools,
-  { onDisk, memory, desired }: Change,
+  { store }: ApplyTools,
+  { onDisk, stored, desired }: ApplyJob,
 ): Promise<string | null> {
   if (desired.owned === "markers") return onDisk;
-  if (onDisk !== null && memory.loaded?.checksum === checksumOf(onDisk)) return onDisk;
+  if (onDisk !== null && stored.loaded?.checksum === checksumOf(onDisk)) return onDisk;
   return (await store.loadLastGood()) ?? onDisk;
 }

@@ -37,13 +37,13 @@ test("replacing twice gives the same text", () => {
   assert.equal(replaced(once.text, once.adopted).text, once.text);
 });
 
-test("a named block takes its cluster, and several blocks are all filled", () => {
+test("a named block gets the servers of its cluster, and all blocks are filled", () => {
   const { text } = replaced("#<servers web>\n#</servers>\n#<servers>\n#</servers>\n");
 
   assert.equal(text.split("server a 10.0.0.1:80").length, 3);
 });
 
-test("a person's edit inside is refused, and an emptied block is taken back", () => {
+test("a manually edited block is refused, and is filled again once it is emptied", () => {
   const first = replaced("#<servers>\n#</servers>\n");
   const edited = first.text.replace("10.0.0.1", "10.0.0.9");
 
@@ -52,14 +52,14 @@ test("a person's edit inside is refused, and an emptied block is taken back", ()
   assert.equal(replaced("#<servers>\n#</servers>\n", first.adopted).text, first.text);
 });
 
-test("lines of a file that was never ours are taken over, also when they are put back later", () => {
+test("existing lines are adopted on the first write, and again if they are restored later", () => {
   const original = "#<servers>\nserver seed 10.0.0.7:80\n#</servers>\n";
   const first = replaced(original);
 
   assert.equal(replaced(original, first.adopted).text, first.text);
 });
 
-test("broken markers are refused with what would work", () => {
+test("broken markers are refused with a hint on how to fix them", () => {
   assert.match(problemOf("backend x\n"), /no marker block; add the lines/);
   assert.match(problemOf("#<servers>\n#<servers>\n#</servers>\n"), /line 2 opens a marker block inside/);
   assert.match(problemOf("#<servers>\n"), /line 1 has no closing "#<\/servers>"/);
@@ -76,7 +76,7 @@ test("broken markers are refused with what would work", () => {
   assert.match(problemOf("#<servers web>\n#</servers>\n", null, two), /no marker block for cluster "api"/);
 });
 
-test("whatever stands outside the markers stays byte for byte", () => {
+test("text outside the markers is preserved byte for byte", () => {
   const noise = fc.string({ unit: "binary" }).filter((text) => !text.includes("#<"));
   fc.assert(
     fc.property(noise, noise, noise, (before, inside, after) => {

@@ -3,10 +3,9 @@ import { createHash } from "node:crypto";
 import { counted } from "../../common/text/plural.js";
 
 /*
- * The seed's marker blocks: in the user's own file, only the lines between `#<servers>` (or
- * `#<servers CLUSTER>`) and `#</servers>` are ours. The first of them is a header with a checksum over the
- * others, so that a person's edit inside is noticed and not overwritten. Nothing outside is touched: not a
- * byte, not a line ending.
+ * Marker blocks: in a user's file, clusterduck manages only the lines between `#<servers>` (or `#<servers CLUSTER>`)
+ * and `#</servers>`. The first of them is a header with a checksum of the others, so that manual edits are detected
+ * instead of overwritten. Everything outside the markers is preserved byte for byte.
  */
 
 export type Marker = { readonly kind: "open"; readonly cluster: string | null } | { readonly kind: "close" };
@@ -26,30 +25,27 @@ export function isHeaderLine(line: string): boolean {
   return HEADER.test(line);
 }
 
-/** One block as it stands in a file. */
-export type FoundBlock = {
+export type MarkerBlock = {
   readonly cluster: string | null;
-  /** Line number of the opening marker, from 1. */
+  /** Line number of the opening marker, starting at 1. */
   readonly lineNumber: number;
-  /** What the header says; null without a header. */
   readonly header: { readonly generation: string; readonly checksum: string } | null;
-  /** Checksum of the lines that are there now. */
+  /** Checksum of the block's current lines. */
   readonly checksum: string;
   readonly isEmpty: boolean;
   readonly indentation: string;
   readonly lineEnding: string;
-  /** Positions in the text: first byte after the opening line, first byte of the closing line. */
+  /** Offsets of the block's content: from the end of the opening line to the start of the closing line. */
   readonly start: number;
   readonly end: number;
 };
 
 export type BlockSearch =
-  | { readonly kind: "found"; readonly blocks: readonly FoundBlock[] }
+  | { readonly kind: "found"; readonly blocks: readonly MarkerBlock[] }
   | { readonly kind: "broken"; readonly problem: string };
 
-/** Finds the blocks of a file, in order. */
 export function findBlocks(text: string): BlockSearch {
-  const blocks: FoundBlock[] = [];
+  const blocks: MarkerBlock[] = [];
   let open: { line: string; number: number; cluster: string | null; start: number; body: string[] } | null =
     null;
   let position = 0;
@@ -93,7 +89,7 @@ function broken(problem: string): BlockSearch {
 function blockOf(
   open: { line: string; number: number; cluster: string | null; start: number; body: string[] },
   end: number,
-): FoundBlock {
+): MarkerBlock {
   const header = HEADER.exec(open.body[0] ?? "");
   const lines = (header === null ? open.body : open.body.slice(1)).filter((line) => line !== "");
   return {
@@ -109,12 +105,12 @@ function blockOf(
   };
 }
 
-/** Indentation and line endings may change without anybody having edited anything. */
+/** Takes trimmed lines, so that a change of indentation or line endings does not count as an edit. */
 function checksumOf(lines: readonly string[]): string {
   return createHash("sha256").update(lines.join("\n")).digest("hex").slice(0, 16);
 }
 
-/** Reads the text of a bundle with role `servers`: the server lines of each cluster. */
+/** Parses the text of a bundle with role `servers` into the server lines of each cluster. */
 export function readBundleBlocks(text: string): ReadonlyMap<string, readonly string[]> {
   const clusters = new Map<string, string[]>();
   let lines: string[] | null = null;
@@ -133,9 +129,9 @@ export type Replacement =
   | { readonly kind: "refused"; readonly problem: string };
 
 /**
- * Puts new server lines into a file. Lines without our header are taken over when nobody else can have
- * meant them to stay: in a file that we never wrote, when they are empty, or when they are what we took
- * over before (`adopted`, from an earlier call; null: never).
+ * Replaces the server lines in all marker blocks. A block without a header is adopted (overwritten) only if it is
+ * empty, if clusterduck has never written the file, or if the same lines were adopted before.
+ * @param options.adopted Checksums returned by the previous call. Null if the file was never written.
  */
 export function replaceBlocks(
   text: string,
@@ -151,7 +147,7 @@ export function replaceBlocks(
   for (const block of search.blocks) {
     const cluster = clusterOf(block, wanted);
     if (cluster.kind === "refused") return cluster;
-    const problem = editOf(block, options.adopted);
+    const problem = manualEditError(block, options.adopted);
     if (problem !== null) return { kind: "refused", problem };
     if (block.header === null) adopted.add(block.checksum);
     filled.add(cluster.name);
@@ -174,7 +170,7 @@ export function replaceBlocks(
 }
 
 function clusterOf(
-  block: FoundBlock,
+  block: MarkerBlock,
   wanted: ReadonlyMap<string, readonly string[]>,
 ):
   | { readonly kind: "named"; readonly name: string }
@@ -191,8 +187,8 @@ function clusterOf(
   return { kind: "refused", problem };
 }
 
-/** What a person did to a block, if anything; null when it is ours to replace. */
-export function editOf(block: FoundBlock, adopted: readonly string[] | null): string | null {
+/** Returns an error if the block was edited by hand, or null if it may be overwritten. */
+export function manualEditError(block: MarkerBlock, adopted: readonly string[] | null): string | null {
   if (block.isEmpty) return null;
   if (block.header !== null && block.header.checksum === block.checksum) return null;
   if (block.header === null && (adopted === null || adopted.includes(block.checksum))) return null;
@@ -202,7 +198,7 @@ export function editOf(block: FoundBlock, adopted: readonly string[] | null): st
   );
 }
 
-function contentOf(block: FoundBlock, lines: readonly string[], generation: string): string {
+function contentOf(block: MarkerBlock, lines: readonly string[], generation: string): string {
   const header = `# clusterduck generation ${generation} checksum ${checksumOf(lines)}: edit outside the markers only`;
   return [header, ...lines].map((line) => `${block.indentation}${line}${block.lineEnding}`).join("");
 }

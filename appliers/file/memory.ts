@@ -6,48 +6,47 @@ import type { ProxyKind, ProxyTargetConfig } from "../../common/config/model.js"
 import { ClusterduckError, messageOf } from "../../common/errors.js";
 import { readOrNull, stageFile } from "./replace-file.js";
 
-/** What an applier must not forget when its process restarts. */
-const memorySchema = z.object({
+/** The state file of an applier, which survives restarts. The field names are stored on disk. */
+const stateSchema = z.object({
   version: z.literal(1),
-  /** File it is about: another path starts anew. */
+  /** The managed file. If the path changes, everything except `fencing` is reset. */
   path: z.string(),
-  /** Newest order accepted; older ones are refused. */
+  /** The fencing token of the newest accepted update. Older updates are rejected. */
   fencing: z.object({ term: z.number(), index: z.number() }),
-  /**
-   * The content that the proxy is known to have taken. A file with another checksum is a reload that is
-   * still owed, whoever wrote it and whenever we stopped.
-   */
+  /** The content that the proxy is known to have loaded. If the file's checksum differs, a reload is pending. */
   loaded: z
     .object({
       checksum: z.string(),
       structure: z.string(),
-      /** The worker that was seen to run it; null when it could not be asked. */
+      /** The worker that ran this content. Null if the proxy could not be queried. */
       worker: z.string().nullable(),
-      /** That worker's master, for when the proxy can no longer be asked; null when it is not known. */
+      /** That worker's master, in case the control socket disappears. Null if unknown. */
       master: z.object({ pid: z.number(), start: z.string(), boot: z.string() }).nullable().default(null),
     })
     .nullable(),
-  /** What the validator has passed last: structure, program and files beside ours; empty: nothing. */
+  /** The key of the last successful validation (see `validationKey`). Empty if there is none. */
   validated: z.string(),
-  /** Marker mode: checksums of the lines that were taken over from the user's file; null: none ever. */
+  /** Marker mode: checksums of the user's blocks that were overwritten. Null before the first write. */
   adopted: z.array(z.string()).nullable(),
-  /** Of several files, the names of those that were ordered last; empty: one, or none yet. */
+  /** The file names in the last bundle. Empty for a single unnamed file, and before the first bundle. */
   files: z.array(z.string()).default([]),
 });
 
-export type ApplierMemory = Readonly<z.infer<typeof memorySchema>>;
+export type ApplierState = Readonly<z.infer<typeof stateSchema>>;
 
-export interface MemoryStore {
-  load(): Promise<ApplierMemory>;
+export interface ApplierStateStore {
+  load(): Promise<ApplierState>;
   /** @throws ClusterduckError DISK_FAILED. */
-  save(memory: ApplierMemory): Promise<void>;
-  /** The last content that the proxy took, for putting it back. */
+  save(state: ApplierState): Promise<void>;
+  /** The last content that the proxy loaded, for rollbacks. */
   loadLastGood(): Promise<string | null>;
   saveLastGood(text: string): Promise<void>;
 }
 
-/** How the paths of all begin that is kept of a balancer's file, or of its several `files`: one is no earlier form of the other. */
-export function memoryBase(
+/**
+ * The path prefix of an applier's state files. Single-file and multi-file targets are incompatible, so theirs differ.
+ */
+export function statePathPrefix(
   kind: ProxyKind,
   stateDir: string,
   balancer: string,
@@ -56,9 +55,9 @@ export function memoryBase(
   return join(stateDir, kind, `${encodeURIComponent(balancer)}${files === undefined ? "" : "+files"}`);
 }
 
-export function memoryStore(base: string, path: string): MemoryStore {
+export function applierStateStore(base: string, path: string): ApplierStateStore {
   const lastGoodPath = `${base}.clusterduck-last-good`;
-  const empty: ApplierMemory = {
+  const empty: ApplierState = {
     version: 1,
     path,
     fencing: { term: 0, index: 0 },
@@ -71,19 +70,19 @@ export function memoryStore(base: string, path: string): MemoryStore {
     load: async () => {
       const text = await readOrNull(`${base}.json`);
       if (text === null) return empty;
-      const memory = parseState(memorySchema, text);
-      // Damaged: forgetting costs one reload; refusing to work would cost the routing.
-      if (memory === null) return empty;
-      return memory.path === path ? memory : { ...empty, fencing: memory.fencing };
+      const state = parseStateFile(stateSchema, text);
+      // Discard a corrupt state file: that costs one reload, whereas failing would block all routing updates.
+      if (state === null) return empty;
+      return state.path === path ? state : { ...empty, fencing: state.fencing };
     },
-    save: (memory) => writeState(`${base}.json`, JSON.stringify(memory)),
+    save: (state) => writeStateFile(`${base}.json`, JSON.stringify(state)),
     loadLastGood: () => readOrNull(lastGoodPath),
-    saveLastGood: (text) => writeState(lastGoodPath, text),
+    saveLastGood: (text) => writeStateFile(lastGoodPath, text),
   };
 }
 
-/** Null: damaged. */
-export function parseState<Data>(schema: z.ZodType<Data>, text: string): Data | null {
+/** Null if the text is corrupt. */
+export function parseStateFile<Data>(schema: z.ZodType<Data>, text: string): Data | null {
   try {
     return schema.safeParse(JSON.parse(text)).data ?? null;
   } catch {
@@ -91,8 +90,8 @@ export function parseState<Data>(schema: z.ZodType<Data>, text: string): Data | 
   }
 }
 
-/** Keeps a file of our own. @throws ClusterduckError DISK_FAILED. */
-export async function writeState(path: string, text: string): Promise<void> {
+/** Atomically writes a private state file. @throws ClusterduckError DISK_FAILED. */
+export async function writeStateFile(path: string, text: string): Promise<void> {
   try {
     await mkdir(dirname(path), { recursive: true, mode: 0o700 });
   } catch (thrown) {

@@ -3,38 +3,38 @@ import { readdir, readFile, stat } from "node:fs/promises";
 import { basename } from "node:path";
 
 /**
- * Whether a file is mounted somewhere by itself, as containers like to have it. Whoever has it so would go on reading
- * the old file when a new one takes its place. Only root gets to know that of others' processes.
+ * Whether the file itself is bind-mounted somewhere, as is common with containers. Such a mount keeps showing the old
+ * file after a rename. Only root can see the mounts of other users' processes.
  */
-export async function isMountedAlone(path: string): Promise<boolean> {
+export async function isBindMounted(path: string): Promise<boolean> {
   const file = await stat(path).catch(() => null);
-  for (const pid of file === null ? [] : await viewers()) {
+  for (const pid of file === null ? [] : await pidPerMountNamespace()) {
     for (const line of (await readFile(`/proc/${pid}/mountinfo`, "utf8").catch(() => "")).split("\n")) {
-      const [, , , source = "", place = ""] = line.split(" ").map(unescaped);
-      if (basename(source) !== basename(path) && place !== path) continue;
-      const there = await stat(`/proc/${pid}/root${place}`).catch(() => null);
-      if (there?.ino === file?.ino && there?.dev === file?.dev) return true;
+      const [, , , source = "", mountPoint = ""] = line.split(" ").map(unescapeOctal);
+      if (basename(source) !== basename(path) && mountPoint !== path) continue;
+      const mounted = await stat(`/proc/${pid}/root${mountPoint}`).catch(() => null);
+      if (mounted?.ino === file?.ino && mounted?.dev === file?.dev) return true;
     }
   }
   return false;
 }
 
-/** A process for each different view of the file system; none where there is no /proc. */
-async function viewers(): Promise<Iterable<string>> {
-  const byView = new Map<string, string>();
+/** Returns one process ID per mount namespace, or none without /proc. */
+async function pidPerMountNamespace(): Promise<Iterable<string>> {
+  const byNamespace = new Map<string, string>();
   const pids = (await readdir("/proc").catch(() => [])).filter((name) => /^\d+$/.test(name));
   for (const pid of ["self", ...pids.sort((left, right) => Number(left) - Number(right))]) {
     try {
-      const view = readlinkSync(`/proc/${pid}/ns/mnt`);
-      // This one or the oldest, which stays.
-      byView.set(view, byView.get(view) ?? pid);
+      const namespace = readlinkSync(`/proc/${pid}/ns/mnt`);
+      // Prefer this process, then the lowest ID, because those are the least likely to exit.
+      byNamespace.set(namespace, byNamespace.get(namespace) ?? pid);
     } catch {
-      // It has ended, or is somebody else's.
+      // The process has exited or belongs to another user.
     }
   }
-  return byView.values();
+  return byNamespace.values();
 }
 
-function unescaped(text: string): string {
+function unescapeOctal(text: string): string {
   return text.replaceAll(/\\(\d{3})/g, (_, code: string) => String.fromCharCode(Number.parseInt(code, 8)));
 }

@@ -6,11 +6,11 @@ import type { Clock } from "../../common/async/clock.js";
 import { VirtualClock } from "../../test/support/virtual-clock.js";
 import { bundleFixture, outcomeOf } from "../../test/support/delivery-fixtures.js";
 import type { Bundle } from "../applier.js";
-import { newestWins } from "./newest-wins.js";
+import { createApplyQueue } from "./newest-wins.js";
 
 const signal = new AbortController().signal;
 
-test("changes that can wait are joined, and all who asked get the newest one's outcome", async () => {
+test("non-urgent updates are coalesced, and every caller gets the outcome of the newest", async () => {
   const { queue, executed } = harness({ quietMs: 20, quietMaxMs: 200 });
 
   const outcomes = await Promise.all([1, 2, 3].map((index) => queue.submit(bundle(index), signal)));
@@ -19,7 +19,7 @@ test("changes that can wait are joined, and all who asked get the newest one's o
   assert.deepEqual(new Set(outcomes.map((each) => each.wantedGeneration)), new Set(["g3"]));
 });
 
-test("a removal ends the wait", async () => {
+test("an urgent update ends the debounce wait", async () => {
   const { queue, executed } = harness({ quietMs: 60_000, quietMaxMs: 60_000 });
 
   void queue.submit(bundle(1), signal);
@@ -28,7 +28,7 @@ test("a removal ends the wait", async () => {
   assert.deepEqual(executed, ["g2"]);
 });
 
-test("changes that never end do not wait beyond the maximum", async () => {
+test("a continuous stream of updates waits no longer than the maximum", async () => {
   const clock = new VirtualClock();
   const { queue, executed } = harness({ quietMs: 40, quietMaxMs: 100, clock });
 
@@ -48,7 +48,7 @@ test("an older bundle that arrives late does not replace the newer one", async (
   assert.deepEqual(executed, ["g5"]);
 });
 
-test("one change at a time: what comes meanwhile is made after it, and only its newest", async () => {
+test("updates run one at a time, and only the newest of those waiting is applied", async () => {
   let open: () => void = () => undefined;
   const gate = new Promise<void>((resolve) => (open = resolve));
   const { queue, executed } = harness({ quietMs: 0, quietMaxMs: 0, gate });
@@ -65,7 +65,7 @@ test("one change at a time: what comes meanwhile is made after it, and only its 
 
 test("a new primary preempts the running change, and stays marked when a later bundle replaces it", async () => {
   const seen: string[] = [];
-  const queue = newestWins({
+  const queue = createApplyQueue({
     clock: systemClock,
     quietMs: 0,
     quietMaxMs: 0,
@@ -91,7 +91,7 @@ function harness(options: {
   readonly clock?: Clock;
 }) {
   const executed: string[] = [];
-  const queue = newestWins({
+  const queue = createApplyQueue({
     clock: systemClock,
     ...options,
     execute: async (wanted) => {

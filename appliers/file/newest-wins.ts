@@ -2,28 +2,28 @@ import type { Clock } from "../../common/async/clock.js";
 import { withAnySignal } from "../../common/async/any-signal.js";
 import type { ApplyOutcome, Bundle, Fencing } from "../applier.js";
 
-export type NewestWinsOptions = {
+export type ApplyQueueOptions = {
   readonly clock: Clock;
-  /** Milliseconds without a further bundle before a change that can wait is made. */
+  /** Debounce time: a non-urgent bundle is applied once no further bundle has arrived for this long. */
   readonly quietMs: number;
-  /** But no longer than this since the first one. */
+  /** The longest total debounce time, counted from the first bundle. */
   readonly quietMaxMs: number;
   readonly execute: (bundle: Bundle, signal: AbortSignal) => Promise<ApplyOutcome>;
 };
 
-/** One change at a time; what arrives meanwhile is joined into the next, and only the newest is made. */
-export interface NewestWins {
+/** Applies one bundle at a time. Bundles that arrive in the meantime are coalesced, and only the newest is applied. */
+export interface ApplyQueue {
   /** Resolves with the outcome of this bundle, or of the newer one that replaced it. */
   submit(bundle: Bundle, signal: AbortSignal): Promise<ApplyOutcome>;
-  /** Runs when no change is being made. */
+  /** Runs `read` between two updates. */
   whenIdle<Result>(read: () => Promise<Result>): Promise<Result>;
-  /** Whether a bundle waits that is newer than the one being made. */
+  /** Whether another bundle is waiting behind the current one. */
   hasNewer(): boolean;
-  /** Aborts when a bundle with a new primary is waiting, so that the change being made stops waiting for its reload. */
+  /** Aborts when a bundle with a new primary is waiting, so that the current update stops waiting for its reload. */
   preemption(): AbortSignal;
 }
 
-type Waiting = {
+type PendingUpdate = {
   bundle: Bundle;
   isUrgent: boolean;
   readonly firstMs: number;
@@ -32,8 +32,8 @@ type Waiting = {
   readonly resolvers: ((outcome: ApplyOutcome) => void)[];
 };
 
-export function newestWins({ clock, quietMs, quietMaxMs, execute }: NewestWinsOptions): NewestWins {
-  let waiting: Waiting | null = null;
+export function createApplyQueue({ clock, quietMs, quietMaxMs, execute }: ApplyQueueOptions): ApplyQueue {
+  let waiting: PendingUpdate | null = null;
   let isRunning = false;
   let chain: Promise<unknown> = Promise.resolve();
   let wake: AbortController | null = null;
@@ -47,30 +47,30 @@ export function newestWins({ clock, quietMs, quietMaxMs, execute }: NewestWinsOp
 
   async function drain(): Promise<void> {
     for (;;) {
-      await untilQuiet();
-      const taken = await exclusively(async () => {
-        const now = waiting;
+      await debounce();
+      const didApply = await exclusively(async () => {
+        const next = waiting;
         waiting = null;
-        if (now === null) return false;
+        if (next === null) return false;
         // The bundle with the new primary may have been replaced by a later one.
-        const bundle = preemption.signal.aborted ? { ...now.bundle, hasNewPrimary: true } : now.bundle;
+        const bundle = preemption.signal.aborted ? { ...next.bundle, hasNewPrimary: true } : next.bundle;
         preemption = new AbortController();
-        const outcome = await execute(bundle, now.signal);
-        for (const resolve of now.resolvers) resolve(outcome);
+        const outcome = await execute(bundle, next.signal);
+        for (const resolve of next.resolvers) resolve(outcome);
         return true;
       });
-      if (!taken || waiting === null) break;
+      if (!didApply || waiting === null) break;
     }
     isRunning = false;
   }
 
-  async function untilQuiet(): Promise<void> {
+  async function debounce(): Promise<void> {
     while (waiting !== null && !waiting.isUrgent && !waiting.signal.aborted) {
       const dueMs = Math.min(waiting.lastMs + quietMs, waiting.firstMs + quietMaxMs);
-      const restMs = dueMs - clock.monotonicMs();
-      if (restMs <= 0) return;
+      const waitMs = dueMs - clock.monotonicMs();
+      if (waitMs <= 0) return;
       wake = new AbortController();
-      await withAnySignal([wake.signal, waiting.signal], (signal) => clock.sleep(restMs, signal));
+      await withAnySignal([wake.signal, waiting.signal], (signal) => clock.sleep(waitMs, signal));
     }
   }
 
@@ -88,7 +88,7 @@ export function newestWins({ clock, quietMs, quietMaxMs, execute }: NewestWinsOp
             resolvers: [resolve],
           };
         } else {
-          if (!isOlder(bundle.fencing, waiting.bundle.fencing)) {
+          if (!isOlderToken(bundle.fencing, waiting.bundle.fencing)) {
             waiting.bundle = bundle;
             waiting.signal = signal;
           }
@@ -108,6 +108,6 @@ export function newestWins({ clock, quietMs, quietMaxMs, execute }: NewestWinsOp
   };
 }
 
-export function isOlder(fencing: Fencing, than: Fencing): boolean {
+export function isOlderToken(fencing: Fencing, than: Fencing): boolean {
   return fencing.term < than.term || (fencing.term === than.term && fencing.index < than.index);
 }

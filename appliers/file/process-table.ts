@@ -4,15 +4,15 @@ import { identify } from "../../common/process/processes.js";
 import type { ProcessId } from "../../common/process/processes.js";
 
 /*
- * Proxies as the process table shows them: what proves a reload where a proxy cannot be asked. Linux; elsewhere, or
- * where /proc is closed to us, nothing is known.
+ * Reads processes from /proc, to verify the reload of a proxy that cannot be queried. Results are empty if /proc is
+ * missing or not readable.
  */
 
-/** Linux counts process times in hundredths for everybody, whatever the kernel uses inside. */
+/** USER_HZ: /proc reports times in hundredths of a second, regardless of the kernel's tick rate. */
 export const TICKS_PER_SEC = 100;
 
-/** The process id that a pid file begins with; NaN when it holds none. A master may list its workers behind itself. */
-export function pidIn(text: string): number {
+/** Parses the first process ID of a pid file, or returns NaN. Worker IDs may follow the master's. */
+export function parsePidFile(text: string): number {
   return Number(/^\s*(\d+)/.exec(text)?.[1]);
 }
 
@@ -21,23 +21,25 @@ export async function childrenOf(pid: number): Promise<readonly number[]> {
   return children.filter((child) => child !== "").map(Number);
 }
 
-/** What a process calls itself, its arguments too; empty when there is none. */
-export async function commandOf(pid: number): Promise<string> {
+/** The command line of a process, or empty if the process does not exist. */
+export async function commandLineOf(pid: number): Promise<string> {
   return Number.isSafeInteger(pid) ? (await readOrEmpty(`/proc/${pid}/cmdline`)).replaceAll("\0", " ") : "";
 }
 
-/** When a process began, Unix milliseconds by today's clock; counted from our own start, which a container knows too. */
-export function startedMs({ start }: ProcessId): number {
+/**
+ * A process's start in Unix milliseconds. Computed relative to this process's start, which also works in containers.
+ */
+export function processStartMs({ start }: ProcessId): number {
   const ownTicks = Number(identify(process.pid)?.start);
   return Date.now() - performance.now() + ((Number(start) - ownTicks) * 1_000) / TICKS_PER_SEC;
 }
 
-/** Whether none of a master's workers goes on. */
-export async function hasStopped(master: number): Promise<boolean> {
-  const workers = (await Promise.all((await childrenOf(master)).map(readStat))).filter(
+/** Whether the master has workers and all of them are suspended. */
+export async function areWorkersSuspended(master: number): Promise<boolean> {
+  const workers = (await Promise.all((await childrenOf(master)).map(readProcessStat))).filter(
     (each) => each !== null,
   );
-  return workers.length > 0 && workers.every(({ isStopped }) => isStopped);
+  return workers.length > 0 && workers.every(({ isSuspended }) => isSuspended);
 }
 
 export type ProcessStat = {
@@ -45,14 +47,14 @@ export type ProcessStat = {
   readonly name: string;
   readonly parent: number;
   readonly startTicks: number;
-  readonly isEnding: boolean;
-  /** By SIGSTOP, or a debugger. */
-  readonly isStopped: boolean;
+  readonly isDead: boolean;
+  /** Suspended by SIGSTOP or a debugger. */
+  readonly isSuspended: boolean;
 };
 
-export async function readStat(pid: number): Promise<ProcessStat | null> {
+export async function readProcessStat(pid: number): Promise<ProcessStat | null> {
   if (!Number.isSafeInteger(pid) || pid < 2) return null;
-  // The name stands in parentheses and may hold anything, parentheses too.
+  // The name is in parentheses and may itself contain any character, including parentheses.
   const match = /^\d+ \((.*)\) (.*)$/s.exec(await readOrEmpty(`/proc/${pid}/stat`));
   if (match === null) return null;
   const [state = "", parent = "", ...rest] = (match[2] ?? "").split(" ");
@@ -62,12 +64,11 @@ export async function readStat(pid: number): Promise<ProcessStat | null> {
     name: match[1] ?? "",
     parent: Number(parent),
     startTicks,
-    isEnding: ["Z", "X", "x"].includes(state),
-    isStopped: ["T", "t"].includes(state),
+    isDead: ["Z", "X", "x"].includes(state),
+    isSuspended: ["T", "t"].includes(state),
   };
 }
 
-/** Files that are gone, or closed to us, are empty. */
 export function readOrEmpty(path: string): Promise<string> {
   return readFile(path, "utf8").catch(() => "");
 }

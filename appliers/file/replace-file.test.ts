@@ -52,7 +52,7 @@ test("a replaced file keeps its ACL and extended attributes, and gets nothing fr
   assert.equal(await readFile(shared, "utf8"), "new");
 });
 
-test("a discarded file leaves nothing behind, nor does one that a crash left", async (t) => {
+test("discarding a staged file leaves no temporary file, including one left by a crash", async (t) => {
   const dir = await temporaryFolder(t);
   const path = join(dir, "x.cfg");
 
@@ -63,7 +63,7 @@ test("a discarded file leaves nothing behind, nor does one that a crash left", a
   assert.deepEqual(await readdir(dir), []);
 });
 
-test("a link that somebody has put in the draft's place is not followed", async (t) => {
+test("a symbolic link at the temporary path is not followed", async (t) => {
   const dir = await temporaryFolder(t);
   const other = join(dir, "other");
   await writeFile(other, "kept");
@@ -86,7 +86,7 @@ test("a symbolic link stays and its target is replaced", async (t) => {
   assert.equal(await readFile(join(dir, "real.cfg"), "utf8"), "new");
 });
 
-test("a symbolic link to a file that is missing stays, and the file is made where it leads", async (t) => {
+test("a dangling symbolic link is kept, and its target is created", async (t) => {
   const dir = await temporaryFolder(t);
   await symlink("real.cfg", join(dir, "link.cfg"));
 
@@ -96,7 +96,7 @@ test("a symbolic link to a file that is missing stays, and the file is made wher
   assert.equal(await readFile(join(dir, "real.cfg"), "utf8"), "new");
 });
 
-test("a pipe in the file's place is refused rather than read for ever, and a link to itself is named", async (t) => {
+test("a pipe is refused instead of being read forever, and a symbolic link loop is reported", async (t) => {
   const dir = await temporaryFolder(t);
   execFileSync("mkfifo", [join(dir, "pipe")]);
   await symlink("loop", join(dir, "loop"));
@@ -105,7 +105,7 @@ test("a pipe in the file's place is refused rather than read for ever, and a lin
   await assert.rejects(readOrNull(join(dir, "loop")), /the symbolic link forms a loop/);
 });
 
-test("a place that cannot be written or read is named, with what would work", async (t) => {
+test("read and write errors name the path and suggest a fix", async (t) => {
   const dir = await temporaryFolder(t);
 
   await assert.rejects(stageFile(join(dir, "missing", "x.cfg"), "new", 0o640), {
@@ -118,7 +118,7 @@ test("a place that cannot be written or read is named, with what would work", as
   });
 });
 
-test("a file that is mounted by itself is written in place", async (t) => {
+test("a bind-mounted file is written in place", async (t) => {
   if (process.getuid?.() !== 0) {
     t.skip("to mount a file needs root");
     return;

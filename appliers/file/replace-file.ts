@@ -4,31 +4,31 @@ import { basename, dirname, join, resolve } from "node:path";
 import { ClusterduckError, messageOf } from "../../common/errors.js";
 import { copyExtendedAttributes, copyOwner } from "./file-attributes.js";
 import { decodeFile, encodeFile } from "./file-bytes.js";
-import { isMountedAlone } from "./mounted-alone.js";
+import { isBindMounted } from "./mounted-alone.js";
 
-/** A new content that stands beside the old one, on disk, until it replaces it. */
+/** New content in a temporary file, ready to replace the real file atomically. */
 export type StagedFile = {
   /** In the same directory, so that the replacement is one rename. */
   readonly temporaryPath: string;
   readonly warnings: readonly string[];
-  /** @throws ClusterduckError DISK_FAILED; the old file is then still there. */
+  /** @throws ClusterduckError DISK_FAILED. The old file then remains in place. */
   commit(): Promise<void>;
   discard(): Promise<void>;
 };
 
-/** Reads a file in any encoding, as `decodeFile` does; null when there is none. @throws ClusterduckError DISK_FAILED. */
+/** Reads a file with `decodeFile`. Null if it does not exist. @throws ClusterduckError DISK_FAILED. */
 export async function readOrNull(path: string): Promise<string | null> {
   try {
-    const found = await stat(path);
-    // Reading from a pipe or a device may never end.
-    if (!found.isFile() && !found.isDirectory())
+    const stats = await stat(path);
+    // Reading a pipe or a device could block forever.
+    if (!stats.isFile() && !stats.isDirectory())
       throw new Error("it is not a regular file; remove it, or change the path");
     return decodeFile(await readFile(path));
   } catch (thrown) {
     if (hasCode(thrown, "ENOENT")) return null;
     throw new ClusterduckError(
       "DISK_FAILED",
-      `Cannot read "${path}": ${messageOf(thrown)}${whatHelps(path, thrown)}`,
+      `Cannot read "${path}": ${messageOf(thrown)}${hintFor(path, thrown)}`,
       { cause: thrown },
     );
   }
@@ -47,20 +47,20 @@ export async function stageFile(
   { isPrivate = false }: { readonly isPrivate?: boolean } = {},
 ): Promise<StagedFile> {
   try {
-    return await stage(await realPlaceOf(path), text, modeWhenNew, isPrivate);
+    return await stage(await resolveLinks(path), text, modeWhenNew, isPrivate);
   } catch (thrown) {
-    throw failure(path, thrown);
+    throw toWriteError(path, thrown);
   }
 }
 
-/** Where a path leads, also when nothing stands there yet. */
-export async function realPlaceOf(path: string): Promise<string> {
+/** Resolves symbolic links like `realpath`, but also if the target does not exist yet. */
+export async function resolveLinks(path: string): Promise<string> {
   try {
     return await realpath(path);
   } catch (thrown) {
     if (!hasCode(thrown, "ENOENT")) throw thrown;
     const link = await readlink(path).catch(() => null);
-    return link === null ? path : realPlaceOf(resolve(dirname(path), link));
+    return link === null ? path : resolveLinks(resolve(dirname(path), link));
   }
 }
 
@@ -71,7 +71,7 @@ async function stage(
   isPrivate: boolean,
 ): Promise<StagedFile> {
   const directory = dirname(target);
-  // One writer per file, so one name: what a crash left behind is replaced, not collected.
+  // Each file has one writer, so a fixed name is safe, and leftovers from crashes do not accumulate.
   const temporaryPath = join(directory, `.${basename(target)}.clusterduck-new`);
   const old = await stat(target).catch(() => null);
   const warnings: string[] = [];
@@ -98,7 +98,7 @@ async function stage(
         await syncDirectory(directory);
       } catch (thrown) {
         await unlink(temporaryPath).catch(() => undefined);
-        throw failure(target, thrown);
+        throw toWriteError(target, thrown);
       }
     },
     discard: async () => {
@@ -107,25 +107,25 @@ async function stage(
   };
 }
 
-/** Replaces a file by another one that stands beside it. */
+/** Renames `from` to `to`, or overwrites `to` in place if it is bind-mounted. */
 export async function moveOver(from: string, to: string): Promise<void> {
-  if (!(await isMountedAlone(to))) return rename(from, to);
+  if (!(await isBindMounted(to))) return rename(from, to);
   await overwrite(to, await readFile(from));
   await unlink(from);
 }
 
-/** Not at once as a whole: whoever reads it in this moment sees a part. What was there comes back when it fails. */
+/** Not atomic: a concurrent reader may see partial content. Restores the old content on failure. */
 async function overwrite(path: string, bytes: Buffer): Promise<void> {
   const old = await readFile(path);
   try {
-    await fill(path, bytes);
+    await writeInPlace(path, bytes);
   } catch (thrown) {
-    await fill(path, old);
+    await writeInPlace(path, old);
     throw thrown;
   }
 }
 
-async function fill(path: string, bytes: Buffer): Promise<void> {
+async function writeInPlace(path: string, bytes: Buffer): Promise<void> {
   const file = await open(path, "r+");
   try {
     await file.writeFile(bytes);
@@ -145,16 +145,16 @@ export async function syncDirectory(path: string): Promise<void> {
   }
 }
 
-export function failure(path: string, thrown: unknown): ClusterduckError {
+export function toWriteError(path: string, thrown: unknown): ClusterduckError {
   if (thrown instanceof ClusterduckError) return thrown;
   const problem = ["EACCES", "EPERM", "EROFS"].some((code) => hasCode(thrown, code))
     ? `${messageOf(thrown)}; clusterduck needs write permission for the file's directory`
-    : `${messageOf(thrown)}${whatHelps(path, thrown)}`;
+    : `${messageOf(thrown)}${hintFor(path, thrown)}`;
   return new ClusterduckError("DISK_FAILED", `Cannot write "${path}": ${problem}`, { cause: thrown });
 }
 
-/** To follow the system's words; empty when there is nothing to add. */
-function whatHelps(path: string, thrown: unknown): string {
+/** A hint to append to the system's error message, or empty. */
+function hintFor(path: string, thrown: unknown): string {
   if (hasCode(thrown, "ELOOP")) return "; the symbolic link forms a loop, point it to a file";
   if (hasCode(thrown, "EISDIR")) return "; the path is a directory, give the path of a file";
   if (hasCode(thrown, "ENOENT") || hasCode(thrown, "ENOTDIR"))

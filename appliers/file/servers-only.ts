@@ -1,33 +1,37 @@
 import { generationOf, withMarker } from "../../common/model/generation.js";
-import type { Change, ChangeTools, Result } from "./change-parts.js";
-import { changeProxy } from "./change.js";
-import { checksumOf, composed } from "./desired.js";
+import type { ApplyJob, ApplyTools, AttemptResult } from "./change-parts.js";
+import { updateProxy } from "./change.js";
+import { checksumOf, toDesiredFile } from "./desired.js";
 
 /**
  * The fallback after the proxy has rejected a file: puts the wanted servers into the last file that it accepted, so that
  * one wrong option does not block failover. The rejection in `result` remains the error.
  */
-export async function updateServersOnly(tools: ChangeTools, change: Change, result: Result): Promise<Result> {
+export async function updateServersOnly(
+  tools: ApplyTools,
+  job: ApplyJob,
+  result: AttemptResult,
+): Promise<AttemptResult> {
   const { files, store, proxy } = tools;
   const { withServers } = proxy;
-  // Lines within a user's file have no other structure to go into, and a newer change brings newer servers.
-  if (withServers === null || change.desired.owned === "markers") return result;
-  if (change.signal.aborted || tools.hasNewer() || proxy.mayGoFurther?.() === true) return result;
+  // Marker blocks contain only servers, so they have no fallback. A newer update would supersede this one anyway.
+  if (withServers === null || job.desired.owned === "markers") return result;
+  if (job.signal.aborted || tools.hasNewer() || proxy.canRetry?.() === true) return result;
 
-  const [memory, onDisk] = await Promise.all([store.load(), files.read(change.memory.files)]);
-  const isLoaded = onDisk !== null && memory.loaded?.checksum === checksumOf(onDisk);
+  const [stored, onDisk] = await Promise.all([store.load(), files.read(job.stored.files)]);
+  const isLoaded = onDisk !== null && stored.loaded?.checksum === checksumOf(onDisk);
   // A proxy that started after we wrote its first file has no recorded reload, but that file passed validation.
-  const firstFile = memory.validated === "" ? null : onDisk;
+  const firstFile = stored.validated === "" ? null : onDisk;
   const good = isLoaded ? onDisk : ((await store.loadLastGood()) ?? firstFile);
   if (good === null) return result;
-  const unmarked = withServers(good, change.desired.text);
+  const unmarked = withServers(good, job.desired.text);
   const generation = generationOf(proxy.asRendered(unmarked));
-  const servers = await changeProxy(tools, {
-    ...change,
-    bundle: { ...change.bundle, generation, mustReload: false },
-    memory,
+  const servers = await updateProxy(tools, {
+    ...job,
+    bundle: { ...job.bundle, generation, mustReload: false },
+    stored,
     onDisk,
-    desired: composed(withMarker(unmarked, generation), "all", null, proxy),
+    desired: toDesiredFile(withMarker(unmarked, generation), "all", null, proxy),
   });
   if (servers.error !== "") {
     const error = `${result.error}; updating the servers in the last working configuration also failed: ${servers.error}`;

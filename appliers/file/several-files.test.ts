@@ -23,16 +23,16 @@ async function open(t: TestContext, folder?: string) {
   };
 }
 
-test("several files are judged in one folder, by name, and then replaced together", async (t) => {
+test("several files are staged by name in one folder for validation, and then replaced together", async (t) => {
   const { folder, files, texts, left } = await open(t);
   await writeFile(join(folder, "a"), "same");
   await writeFile(join(folder, "b"), "old");
 
   const staged = await files.stage(joinTexts({ a: "same", b: "new", c: "more" }), 0o644);
-  const judged = await Promise.all(
+  const stagedTexts = await Promise.all(
     ["a", "b", "c"].map((name) => readFile(join(staged.temporaryPath, name), "utf8")),
   );
-  assert.deepEqual(judged, ["same", "new", "more"]);
+  assert.deepEqual(stagedTexts, ["same", "new", "more"]);
   assert.deepEqual(await texts(), { a: "same", b: "old", c: null });
   await staged.commit();
 
@@ -40,7 +40,7 @@ test("several files are judged in one folder, by name, and then replaced togethe
   assert.deepEqual(await left(), []);
 });
 
-test("what was there before can be put back, also that a file was not there; others are left alone", async (t) => {
+test("restoring the previous state also deletes new files, and leaves unrelated files alone", async (t) => {
   const { folder, files, texts } = await open(t);
   await writeFile(join(folder, "a"), "old");
   const before = await files.read(["a", "b"]);
@@ -53,7 +53,7 @@ test("what was there before can be put back, also that a file was not there; oth
   assert.deepEqual(await texts(), { a: "old", b: null, c: "a person's" });
 });
 
-test("when one of the files cannot be replaced, those before it come back", async (t) => {
+test("if one file cannot be replaced, the files replaced before it are restored", async (t) => {
   const { folder, files, texts, left } = await open(t);
   await writeFile(join(folder, "a"), "old");
   await writeFile(join(folder, "b"), "old");
@@ -66,7 +66,7 @@ test("when one of the files cannot be replaced, those before it come back", asyn
   assert.deepEqual(await left(), []);
 });
 
-test("a disk that is full at any step leaves the files that were there", async (t) => {
+test("a full disk at any step leaves the old files in place", async (t) => {
   if (process.getuid?.() !== 0) {
     t.skip("to mount a file system needs root");
     return;
@@ -79,7 +79,7 @@ test("a disk that is full at any step leaves the files that were there", async (
   const wanted = joinTexts({ a: "new", b: "n".repeat(9_000), c: "n".repeat(9_000) });
   let refusals = 0;
 
-  // Each time a page more is free: first the first file does not fit, in the end the journal.
+  // Each round frees one more page, so the failure moves from the first file to the journal.
   for (let pages = 0; ; pages++) {
     await writeFile(join(folder, "room"), "x".repeat(4_096 * pages));
     disk.fill();
@@ -102,7 +102,7 @@ test("a disk that is full at any step leaves the files that were there", async (
   assert.equal(await files.read([]), wanted);
 });
 
-test("after an end at any step the files are those of one generation", async (t) => {
+test("after a crash at any step, all files belong to the same generation", async (t) => {
   const { folder, files, texts } = await open(t);
   const [old, wanted] = [joinTexts({ a: "old", b: "old" }), joinTexts({ a: "new", b: "new", c: "new" })];
   const seen = { old: 0, mixed: 0, new: 0 };
@@ -110,26 +110,26 @@ test("after an end at any step the files are those of one generation", async (t)
   for (let step = 1; seen.new === 0; step++) {
     await rm(join(folder, "c"), { force: true });
     await (await files.stage(old, 0o644)).commit();
-    const ending = endAtStep(t, step);
+    const crash = crashAtStep(t, step);
     const replacing = files.stage(wanted, 0o644).then((staged) => staged.commit());
-    const hasEnded = await Promise.race([ending.ended, replacing.then(() => false)]);
-    ending.restore();
+    const hasCrashed = await Promise.race([crash.ended, replacing.then(() => false)]);
+    crash.restore();
     const onDisk = await Promise.all(["a", "b"].map((name) => readFile(join(folder, name), "utf8")));
     if (new Set(onDisk).size > 1) seen.mixed++;
 
     const after = await texts();
-    if (hasEnded && after["a"] === "old")
+    if (hasCrashed && after["a"] === "old")
       assert.deepEqual(after, { a: "old", b: "old", c: null }, `step ${step}`);
     else assert.deepEqual(after, { a: "new", b: "new", c: "new" }, `step ${step}`);
-    if (hasEnded) seen.old++;
+    if (hasCrashed) seen.old++;
     else seen.new++;
   }
 
   assert.ok(seen.old > 20 && seen.mixed > 1, JSON.stringify(seen));
 });
 
-/** As `kill -9` before the nth step on the disk: neither that nor anything after it happens. */
-function endAtStep(
+/** Simulates `kill -9` before the nth disk operation: that operation and all later ones never run. */
+function crashAtStep(
   t: TestContext,
   last: number,
 ): { readonly ended: Promise<true>; readonly restore: () => void } {

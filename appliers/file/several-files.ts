@@ -5,76 +5,78 @@ import * as z from "zod";
 import { ClusterduckError, messageOf } from "../../common/errors.js";
 import { joinTexts, splitTexts } from "../../common/model/file-texts.js";
 import { copyExtendedAttributes } from "./file-attributes.js";
-import { parseState, writeState } from "./memory.js";
+import { parseStateFile, writeStateFile } from "./memory.js";
 import {
-  failure,
+  toWriteError,
   hasCode,
   moveOver,
   readOrNull,
-  realPlaceOf,
+  resolveLinks,
   stageFile,
   syncDirectory,
 } from "./replace-file.js";
 import type { StagedFile } from "./replace-file.js";
 
 /*
- * No file system replaces several files at once. So the old ones are kept beside them, a journal says that they are being
- * replaced, and whoever finds that journal, after a crash or a failure, puts them back: the program still runs with them.
+ * Replaces several files all or nothing, which no file system does atomically. The old files are kept as backups and a
+ * journal marks the replacement as in progress. After a crash or failure, the journal is used to restore the old files,
+ * which the proxy is still running.
  */
 
 type Replacement = {
   readonly place: string;
-  /** Null: the file goes. */
+  /** Null if the file is to be deleted. */
   readonly staged: StagedFile | null;
   readonly isNew: boolean;
 };
 
+/** `place` is the file's path with symbolic links resolved. The field names are stored on disk. */
 const journalSchema = z.array(z.object({ place: z.string(), isNew: z.boolean() }));
 type Journal = readonly Pick<Replacement, "place" | "isNew">[];
 
-/** Keeps files of several places, by name. `base`: as in `managedFiles`. */
+/** Implements `ManagedFiles` for several named paths. `base` is the path prefix of the journal. */
 export function severalFiles(paths: Readonly<Record<string, string>>, base: string) {
   const journalPath = `${base}.clusterduck-replacing`;
   const folder = `${base}.clusterduck-new`;
 
   async function recover(): Promise<void> {
     const text = await readOrNull(journalPath);
-    // Damaged: the files stay as they are, and are compared with what is wanted as ever.
-    if (text !== null) await putBack(parseState(journalSchema, text) ?? []);
+    // If the journal is corrupt, leave the files as they are. The next update compares them with the desired content.
+    if (text !== null) await rollBack(parseStateFile(journalSchema, text) ?? []);
   }
 
-  async function putBack(journal: Journal): Promise<void> {
+  async function rollBack(journal: Journal): Promise<void> {
     for (const { place, isNew } of journal) {
       try {
         if (isNew) await unlink(place);
-        else await moveOver(oldOf(place), place);
+        else await moveOver(backupPathOf(place), place);
       } catch (thrown) {
-        // It was put back already, or its turn had not come.
-        if (!hasCode(thrown, "ENOENT")) throw failure(place, thrown);
+        // ENOENT: the file was already restored, or was never replaced.
+        if (!hasCode(thrown, "ENOENT")) throw toWriteError(place, thrown);
       }
     }
-    await end(journal);
+    await finalize(journal);
   }
 
-  /** From here on the files stand as they are. */
-  async function end(journal: Journal): Promise<void> {
+  /** Makes the current files final by deleting the journal and the backups. */
+  async function finalize(journal: Journal): Promise<void> {
     for (const directory of new Set(journal.map(({ place }) => dirname(place))))
       await syncDirectory(directory);
     await rm(journalPath, { force: true });
     await syncDirectory(dirname(journalPath));
-    for (const { place } of journal) await unlink(oldOf(place)).catch(() => undefined);
+    for (const { place } of journal) await unlink(backupPathOf(place)).catch(() => undefined);
   }
 
   async function replace(replacements: readonly Replacement[]): Promise<void> {
-    for (const { place, isNew } of replacements) if (!isNew) await keepOld(place);
+    for (const { place, isNew } of replacements) if (!isNew) await backUp(place);
     const journal = replacements.map(({ place, isNew }) => ({ place, isNew }));
-    await writeState(journalPath, JSON.stringify(journal));
+    await writeStateFile(journalPath, JSON.stringify(journal));
     try {
       for (const { place, staged } of replacements) await (staged === null ? unlink(place) : staged.commit());
-      await end(journal);
+      await finalize(journal);
     } catch (thrown) {
-      await putBack(journal).catch((second: unknown) => {
-        const problem = `${messageOf(thrown)}; restoring the previous files also failed and will be retried: ${messageOf(second)}`;
+      await rollBack(journal).catch((rollbackError: unknown) => {
+        const problem = `${messageOf(thrown)}; restoring the previous files also failed and will be retried: ${messageOf(rollbackError)}`;
         throw new ClusterduckError("DISK_FAILED", problem, { cause: thrown });
       });
       throw thrown;
@@ -105,16 +107,16 @@ export function severalFiles(paths: Readonly<Record<string, string>>, base: stri
         const texts = splitTexts(joined);
         for (const [name, path] of Object.entries(paths)) {
           const text = texts[name];
-          // Not of these files: it stays as it is.
+          // The bundle does not include this file, so leave it alone.
           if (text === undefined) continue;
-          const [place, old] = [await realPlaceOf(path), await readOrNull(path)];
+          const [place, old] = [await resolveLinks(path), await readOrNull(path)];
           const staged = text === null || text === old ? null : await stageFile(path, text, modeWhenNew);
           if (text !== old) replacements.push({ place, staged, isNew: old === null });
           if (text !== null) await symlink(staged?.temporaryPath ?? place, join(folder, name));
         }
       } catch (thrown) {
         await discard();
-        throw failure(folder, thrown);
+        throw toWriteError(folder, thrown);
       }
       return {
         temporaryPath: folder,
@@ -132,18 +134,18 @@ export function severalFiles(paths: Readonly<Record<string, string>>, base: stri
   };
 }
 
-function oldOf(place: string): string {
+function backupPathOf(place: string): string {
   return join(dirname(place), `.${basename(place)}.clusterduck-old`);
 }
 
-/** As another name of the same file, which needs no space; a copy where the file system has no such thing. */
-async function keepOld(place: string): Promise<void> {
-  const old = oldOf(place);
+/** Backs up a file with a hard link, which needs no space, or with a copy if hard links are not supported. */
+async function backUp(place: string): Promise<void> {
+  const old = backupPathOf(place);
   try {
     await unlink(old).catch(() => undefined);
     await link(place, old).catch(() => copyWithAttributes(place, old));
   } catch (thrown) {
-    throw failure(place, thrown);
+    throw toWriteError(place, thrown);
   }
 }
 

@@ -7,7 +7,6 @@ import type { CommandOutcome } from "../../common/process/run-command.js";
 const OUTPUT_BYTES = 4_096;
 
 export type UserCommand = {
-  /** For the shell. */
   readonly command: string;
   readonly env?: Readonly<Record<string, string>>;
   readonly timeoutMs: number;
@@ -16,8 +15,8 @@ export type UserCommand = {
   readonly signal?: AbortSignal;
 };
 
-/** What a user's own command has to say against something: nothing when it exits with 0, else how it ended and its last words. */
-export async function complaintOf({
+/** Runs a user's shell command. Returns "" on exit code 0, and otherwise the failure and the last lines of output. */
+export async function runUserCommand({
   command,
   env,
   timeoutMs,
@@ -33,11 +32,11 @@ export async function complaintOf({
     ...(signal === undefined ? {} : { signal }),
   });
   if (outcome.kind === "exited" && outcome.code === 0) return "";
-  const words = outcome.output.trim().split("\n").slice(-3).join("; ");
-  return `${describeFailure(outcome, timeoutMs, setting)}${words && `: ${words}`}`;
+  const lastLines = outcome.output.trim().split("\n").slice(-3).join("; ");
+  return `${describeCommandFailure(outcome, timeoutMs, setting)}${lastLines && `: ${lastLines}`}`;
 }
 
-export function timedOut(timeoutMs: number, setting: string): string {
+export function describeCommandTimeout(timeoutMs: number, setting: string): string {
   return `timed out after ${formatDuration(timeoutMs)} (the limit is set by ${setting})`;
 }
 
@@ -48,12 +47,12 @@ export function validateTimeoutOf({
 }
 
 /** How a command failed, as a predicate to follow its name. */
-export function describeFailure(outcome: CommandOutcome, timeoutMs: number, setting: string): string {
+export function describeCommandFailure(outcome: CommandOutcome, timeoutMs: number, setting: string): string {
   switch (outcome.kind) {
     case "exited":
       return `exited with code ${outcome.code}`;
     case "timedOut":
-      return timedOut(timeoutMs, setting);
+      return describeCommandTimeout(timeoutMs, setting);
     case "killed":
       return `was killed by ${outcome.signal}`;
     case "aborted":

@@ -15,18 +15,21 @@ import { askTraffic } from "./traffic.js";
 import { unansweredWatch } from "./unanswered.js";
 import { validateConfiguration } from "./validate.js";
 
-/** Ends where the next section begins. */
+/** Matches a `backend` or `listen` section up to the start of the next section. */
 const BACKEND = /^(?:backend|listen)[ \t]+(\S+)(?:[ \t].*)?\n(?:(?![a-z]|[ \t]*(?:backend|listen)\b).*\n)*/gm;
 
 /** From 3.1 on, HAProxy forks the new worker before it reads the file. A worker that fails exits within this time. */
 const SETTLE_MS = 500;
 
-/** Applies bundles to one HAProxy: what its runtime API can change needs no reload. */
+/** Applier for one HAProxy. Changes that the runtime API supports need no reload. */
 export function createHaproxyApplier(options: ApplierOptions): Applier {
-  return createFileApplier(driverOf(options), options);
+  return createFileApplier(createHaproxyDriver(options), options);
 }
 
-export function driverOf({ target, clock }: Pick<ApplierOptions, "target" | "clock">): ProxyDriver {
+export function createHaproxyDriver({
+  target,
+  clock,
+}: Pick<ApplierOptions, "target" | "clock">): ProxyDriver {
   const refused = new RefusedServers(clock);
   const { reload } = target;
   const channel = channelTo(target);
@@ -38,7 +41,7 @@ export function driverOf({ target, clock }: Pick<ApplierOptions, "target" | "clo
     read: readConfiguration,
     forHost: (text) => withStatsSocket(refused.without(text), target.statsSocket),
     asRendered: (text) => withoutHostLine(withRefused(text)),
-    mayGoFurther: () => refused.hasNews,
+    canRetry: () => refused.hasNews,
     beginUpdate: () => refused.begin(),
     warnings: () => refused.warnings,
     withServers: (good, wanted) => replaceServerLines(good, wanted, BACKEND),

@@ -8,7 +8,7 @@
 import { createHash } from "node:crypto";
 
 import { GENERATION_VARIABLE } from "../../common/model/generation.js";
-import type { ConfigurationFacts, Endpoint, OwnedServer } from "../file/driver.js";
+import type { ParsedProxyConfig, Endpoint, OwnedServer } from "../file/driver.js";
 import { isHeaderLine, readMarker } from "../file/marker-block.js";
 
 const SECTIONS = new Set(
@@ -22,7 +22,7 @@ const SECTIONS = new Set(
  * Reads a HAProxy file. `markers`: only lines inside marker blocks are ours; `all`: every server line. The structure
  * is the whole text without the weight, the IP address and `disabled` of our own server lines.
  */
-export function readConfiguration(text: string, owned: "all" | "markers"): ConfigurationFacts {
+export function readConfiguration(text: string, owned: "all" | "markers"): ParsedProxyConfig {
   const hash = createHash("sha256");
   const servers: OwnedServer[] = [];
   let section = "";

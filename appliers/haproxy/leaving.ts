@@ -1,7 +1,7 @@
 import type { ProxyTargetConfig } from "../../common/config/model.js";
 import type { Clock } from "../../common/async/clock.js";
 import type { LeavingServers } from "../../common/model/delivery.js";
-import { rarely } from "../file/health.js";
+import { throttleByCost } from "../file/health.js";
 import { ask } from "./cli.js";
 import type { RuntimeChannel } from "./cli.js";
 import { oldWorkersIn } from "./master-reload.js";
@@ -22,7 +22,7 @@ export function leavingWatch(
   { reload }: Pick<ProxyTargetConfig, "reload">,
   clock: Pick<Clock, "monotonicMs">,
 ): () => Promise<LeavingServers> {
-  return rarely(
+  return throttleByCost(
     clock,
     async () => {
       const askedMs = clock.monotonicMs();

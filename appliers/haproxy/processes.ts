@@ -6,7 +6,13 @@ import type { ReloadConfig } from "../../common/config/model.js";
 import { identify, isRunning } from "../../common/process/processes.js";
 import type { ProcessId } from "../../common/process/processes.js";
 import type { ProxyProcesses } from "../file/driver.js";
-import { TICKS_PER_SEC, childrenOf, pidIn, readOrEmpty, readStat } from "../file/process-table.js";
+import {
+  TICKS_PER_SEC,
+  childrenOf,
+  parsePidFile,
+  readOrEmpty,
+  readProcessStat,
+} from "../file/process-table.js";
 import type { ProcessStat } from "../file/process-table.js";
 
 /** HAProxy passes its stats socket from worker to worker, so a deleted socket stays missing after a reload. */
@@ -25,9 +31,9 @@ export function haproxyProcesses(reload: ReloadConfig): ProxyProcesses {
     // With a pid file or a master socket, the master can be found at any time.
     masterToStore: async (worker) => (reload.kind === "command" ? masterOf(worker) : null),
     outageOf: async (sight, storedMaster) => {
-      if (sight.kind === "seen" || sight.why !== "socketGone") return null;
+      if (sight.kind === "known" || sight.why !== "socketGone") return null;
       const master =
-        reload.kind === "pidFile" ? identify(pidIn(await readOrEmpty(reload.path))) : storedMaster;
+        reload.kind === "pidFile" ? identify(parsePidFile(await readOrEmpty(reload.path))) : storedMaster;
       return {
         master: master !== null && isRunning(master) ? master : null,
         warning: `${sight.problem}; HAProxy is running, but every change needs a reload until you ${SOCKET_REMEDY}`,
@@ -47,17 +53,17 @@ export async function processOf(worker: string | null): Promise<ProcessId | null
 /** Null if the worker is not a process of this host, or has no master. */
 export async function masterOf(worker: string | null): Promise<ProcessId | null> {
   const found = await findWorker(worker);
-  const master = found === null ? null : await readStat(found.parent);
+  const master = found === null ? null : await readProcessStat(found.parent);
   // Without master-worker mode the parent is the init process, or a shell.
   return master === null || master.name !== found?.name ? null : identify(master.pid);
 }
 
 /** Identifies a master's newest worker without the runtime API; null if it has none. */
 export async function newestWorkerOf(master: ProcessId): Promise<string | null> {
-  const own = await readStat(master.pid);
-  const [newest] = (await Promise.all((await childrenOf(master.pid)).map(readStat)))
+  const own = await readProcessStat(master.pid);
+  const [newest] = (await Promise.all((await childrenOf(master.pid)).map(readProcessStat)))
     .filter((child) => child !== null)
-    .filter((child) => child.name === own?.name && !child.isEnding)
+    .filter((child) => child.name === own?.name && !child.isDead)
     .sort((left, right) => right.startTicks - left.startTicks);
   return newest === undefined ? null : `process ${newest.pid} ${newest.startTicks}`;
 }
@@ -66,10 +72,10 @@ export async function newestWorkerOf(master: ProcessId): Promise<string | null> 
 async function resumeOldWorkers(worker: string | null): Promise<readonly string[]> {
   const newest = await findWorker(worker);
   if (newest === null) return [];
-  const siblings = await Promise.all((await childrenOf(newest.parent)).map(readStat));
+  const siblings = await Promise.all((await childrenOf(newest.parent)).map(readProcessStat));
   return siblings.flatMap((other) => {
     const isOldWorker = other?.name === newest.name && other.pid !== newest.pid;
-    if (!isOldWorker || !other.isStopped) return [];
+    if (!isOldWorker || !other.isSuspended) return [];
     try {
       process.kill(other.pid, "SIGCONT");
       return [];
@@ -81,7 +87,7 @@ async function resumeOldWorkers(worker: string | null): Promise<readonly string[
 
 async function findWorker(worker: string | null): Promise<ProcessStat | null> {
   const [pid = "", startSec = ""] = worker?.split("@") ?? [];
-  const found = await readStat(Number(pid));
+  const found = await readProcessStat(Number(pid));
   if (found === null || startSec === "") return null;
   const bootSec = Number(/^btime (\d+)$/m.exec(await readOrEmpty("/proc/stat"))?.[1]);
   const laterSec = bootSec + found.startTicks / TICKS_PER_SEC - Number(startSec);

@@ -37,7 +37,7 @@ test("servers that are to get nothing more are taken out before anybody looks at
     ...["server was-out 10.0.0.4:80 disabled", "server new 10.0.0.6:80 disabled"],
   );
 
-  await createProxyLink(proxyTarget({ path: join(folder, "haproxy.cfg"), statsSocket })).bring(
+  await createProxyLink(proxyTarget({ path: join(folder, "haproxy.cfg"), statsSocket })).reconcile(
     wanted,
     before,
   );

@@ -2,9 +2,9 @@
 import type { ProxyTargetConfig, ReloadConfig } from "../../common/config/model.js";
 import { identify } from "../../common/process/processes.js";
 import { ClusterduckError, messageOf } from "../../common/errors.js";
-import type { OwnedServer, ProxyLink, Sight } from "../file/driver.js";
-import { pidIn, readOrEmpty } from "../file/process-table.js";
-import { offerSockets } from "./chroot.js";
+import type { OwnedServer, ProxyLink, RuntimeStatus } from "../file/driver.js";
+import { parsePidFile, readOrEmpty } from "../file/process-table.js";
+import { linkSocketsIntoChroot } from "./chroot.js";
 import { ask, channelTo, masterChannel } from "./cli.js";
 import type { RuntimeChannel } from "./cli.js";
 import { oldWorkersIn } from "./master-reload.js";
@@ -28,11 +28,14 @@ export function createProxyLink(target: ProxyTargetConfig): ProxyLink {
     const { result: running, note } = await withFallback(channel, fallback, (each) =>
       inspect(each, backends),
     );
-    await offerSockets(running.worker, wanted);
+    await linkSocketsIntoChroot(running.worker, wanted);
     return { running, note, ...planRuntime(wanted, running) };
   };
 
-  const update = async (wanted: readonly OwnedServer[], before: readonly OwnedServer[]): Promise<Sight> => {
+  const update = async (
+    wanted: readonly OwnedServer[],
+    before: readonly OwnedServer[],
+  ): Promise<RuntimeStatus> => {
     const { commands: removals, removed, toDisconnect } = planRemovals(wanted, before);
     if (reload.kind === "master" && toDisconnect.length > 0)
       void disconnectInOldWorkers(reload.socket, toDisconnect);
@@ -46,8 +49,8 @@ export function createProxyLink(target: ProxyTargetConfig): ProxyLink {
   };
 
   return {
-    look: (wanted) => read(wanted, []).then((reading) => sightOf(reading, 0), failureOf),
-    bring: (wanted, before) => update(wanted, before).catch(failureOf),
+    inspect: (wanted) => read(wanted, []).then((reading) => sightOf(reading, 0), failureOf),
+    reconcile: (wanted, before) => update(wanted, before).catch(failureOf),
     worker: async () => (await read([], []).catch(() => null))?.running.worker ?? null,
   };
 }
@@ -56,16 +59,24 @@ export function createProxyLink(target: ProxyTargetConfig): ProxyLink {
 type Reading = RuntimePlan & { readonly running: RunningProxy; readonly note: string };
 
 /** @param response What HAProxy answered to the last commands; empty if it accepted them. */
-function sightOf({ running, note, commands, obstacles }: Reading, sentCount: number, response = ""): Sight {
+function sightOf(
+  { running, note, commands, obstacles }: Reading,
+  sentCount: number,
+  response = "",
+): RuntimeStatus {
   const differences = [...obstacles, ...commands.map((command) => `not applied: ${command}`)];
   const isMatched = differences.length === 0;
   if (!isMatched && response !== "") differences.unshift(response);
   const difference = differences.slice(0, 3).join("; ");
-  return { kind: "seen", running, isMatched, difference, commands: sentCount, note };
+  return { kind: "known", running, isMatched, difference, commands: sentCount, note };
 }
 
-function failureOf(thrown: unknown): Sight {
-  return { kind: "unseen", problem: messageOf(thrown), why: isUnreachable(thrown) ? "socketGone" : "failed" };
+function failureOf(thrown: unknown): RuntimeStatus {
+  return {
+    kind: "unknown",
+    problem: messageOf(thrown),
+    why: isUnreachable(thrown) ? "socketGone" : "failed",
+  };
 }
 
 /** Repeats `work` through the master socket if the stats socket is gone. @throws ClusterduckError. */
@@ -109,14 +120,14 @@ async function disconnectInOldWorkers(masterSocket: string, servers: readonly Ow
 
 /** Without a socket, only the pid file can show that HAProxy has exited. */
 function linkWithoutSocket(reload: ReloadConfig): ProxyLink {
-  const look = async (): Promise<Sight> => {
+  const look = async (): Promise<RuntimeStatus> => {
     if (reload.kind === "pidFile") {
       // A missing or empty pid file proves nothing, because a reload rewrites it.
-      const pid = pidIn(await readOrEmpty(reload.path));
+      const pid = parsePidFile(await readOrEmpty(reload.path));
       const problem = `HAProxy is not running: process ${pid} (pid file "${reload.path}") has exited`;
-      if (pid > 1 && identify(pid) === null) return { kind: "unseen", problem, why: "failed" };
+      if (pid > 1 && identify(pid) === null) return { kind: "unknown", problem, why: "failed" };
     }
-    return { kind: "unseen", problem: "configure a stats socket or master socket", why: "noWay" };
+    return { kind: "unknown", problem: "configure a stats socket or master socket", why: "notConfigured" };
   };
-  return { look, bring: look, worker: async () => null };
+  return { inspect: look, reconcile: look, worker: async () => null };
 }

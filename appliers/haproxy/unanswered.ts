@@ -1,6 +1,6 @@
 import type { RuntimeChannel } from "./cli.js";
 import type { Clock } from "../../common/async/clock.js";
-import { rarely } from "../file/health.js";
+import { throttleByCost } from "../file/health.js";
 import { readStats } from "./stats.js";
 
 /** Attempts to connect. */
@@ -19,7 +19,7 @@ export function unansweredWatch(
   channel: RuntimeChannel,
   clock: Pick<Clock, "monotonicMs">,
 ): () => Promise<readonly string[]> {
-  const avoided = rarely(clock, async () =>
+  const avoided = throttleByCost(clock, async () =>
     readStats(await channel.run([`show stat -1 ${SERVERS} -1`]))
       .filter(isAvoided)
       .map(nameOf),

@@ -5,7 +5,7 @@ import { resolve } from "node:path";
 import { runCommand } from "../../common/process/run-command.js";
 import type { Validation } from "../file/driver.js";
 import { hasCode } from "../file/replace-file.js";
-import { timedOut, validateTimeoutOf } from "../file/user-command.js";
+import { describeCommandTimeout, validateTimeoutOf } from "../file/user-command.js";
 import type { RefusedServers } from "./refused-servers.js";
 import { surroundingsOf } from "./surroundings.js";
 
@@ -75,7 +75,7 @@ export async function validateConfiguration(options: {
     case "timedOut":
       return {
         kind: "invalid",
-        problem: `"${program} -c" ${timedOut(validateTimeoutOf(options), "validate_timeout")}`,
+        problem: `"${program} -c" ${describeCommandTimeout(validateTimeoutOf(options), "validate_timeout")}`,
       };
     case "killed":
       return { kind: "invalid", problem: `"${program} -c" was killed by ${outcome.signal}` };

@@ -4,7 +4,7 @@ import type { ProxyTargetConfig } from "../../common/config/model.js";
 import type { Applier, ApplierOptions } from "../applier.js";
 import { createFileApplier } from "../file/applier.js";
 import type {
-  ConfigurationFacts,
+  ParsedProxyConfig,
   Endpoint,
   ProxyDriver,
   ReloadContext,
@@ -51,7 +51,7 @@ function driverOf(options: ApplierOptions, unknown: () => ReadonlySet<string>): 
     read: readConfiguration,
     forHost: (text) => lines.forHost(halfClose.forHost(withoutNames(text, unknown()))),
     asRendered: (text) => lines.asRendered(halfClose.asRendered(withNames(text))),
-    mayGoFurther: () => halfClose.needsRetry,
+    canRetry: () => halfClose.needsRetry,
     withServers: (good, wanted) => replaceServerLines(good, wanted, UPSTREAM),
     validate: async (temporaryPath, signal) => {
       const validation = await checkAlone(target, temporaryPath, signal);
@@ -81,7 +81,7 @@ async function reload(target: ProxyTargetConfig, context: ReloadContext): Promis
   return reloadByProcess("nginx", way, context);
 }
 
-function readConfiguration(text: string): ConfigurationFacts {
+function readConfiguration(text: string): ParsedProxyConfig {
   const lines = text.split("\n").filter((line) => !isHeaderLine(line.trim()));
   return {
     servers: [],

@@ -3,7 +3,7 @@ import { readFile, realpath } from "node:fs/promises";
 import type { ProxyTargetConfig } from "../../common/config/model.js";
 import { runCommand } from "../../common/process/run-command.js";
 import type { Validation } from "../file/driver.js";
-import { timedOut, validateTimeoutOf } from "../file/user-command.js";
+import { describeCommandTimeout, validateTimeoutOf } from "../file/user-command.js";
 import { isWhole } from "./host-lines.js";
 import { prefixOf } from "./process-link.js";
 
@@ -86,7 +86,9 @@ async function check(
         `Cannot run "${program}" to validate the configuration: ${outcome.error}; install nginx or set "program"`,
       );
     case "timedOut":
-      return invalid(`"${program} ${args[0]}" ${timedOut(validateTimeoutOf(target), "validate_timeout")}`);
+      return invalid(
+        `"${program} ${args[0]}" ${describeCommandTimeout(validateTimeoutOf(target), "validate_timeout")}`,
+      );
     case "killed":
       return invalid(`"${program} ${args[0]}" was killed by ${outcome.signal}`);
     case "aborted":

@@ -5,8 +5,14 @@ import { identify } from "../../common/process/processes.js";
 import { ClusterduckError } from "../../common/errors.js";
 import { runCommand } from "../../common/process/run-command.js";
 import type { ApplierOptions } from "../applier.js";
-import type { ProxyLink, Sight } from "../file/driver.js";
-import { childrenOf, commandOf, hasStopped, pidIn, startedMs } from "../file/process-table.js";
+import type { ProxyLink, RuntimeStatus } from "../file/driver.js";
+import {
+  childrenOf,
+  commandLineOf,
+  areWorkersSuspended,
+  parsePidFile,
+  processStartMs,
+} from "../file/process-table.js";
 
 /*
  * nginx tells nobody what it runs, and a listener of ours that would tell keeps it from starting after a crash: it never
@@ -23,22 +29,22 @@ const TOLERANCE_MS = 500;
 type PidSource = Pick<ApplierOptions["target"], "reload" | "path" | "extraFiles">;
 
 export function createProcessLink({ target, mode }: Pick<ApplierOptions, "target" | "mode">): ProxyLink {
-  const look = async (): Promise<Sight> => {
+  const inspect = async (): Promise<RuntimeStatus> => {
     const pidFile = await pidFileOf(target);
-    const master = pidIn(await readFile(pidFile, "utf8").catch(() => ""));
-    const command = await commandOf(master);
+    const master = parsePidFile(await readFile(pidFile, "utf8").catch(() => ""));
+    const command = await commandLineOf(master);
     const worker = command.startsWith(MASTER) ? await workerOf(master) : null;
     if (worker === null) {
       const isKnown = target.reload.kind === "pidFile";
       const problem = isKnown
         ? `nginx is not running: no nginx process matches pid file "${pidFile}"`
         : `no nginx process matches pid file "${pidFile}"; set reload: { pid_file: FILE }`;
-      return { kind: "unseen", problem, why: isKnown ? "failed" : "noWay" };
+      return { kind: "unknown", problem, why: isKnown ? "failed" : "notConfigured" };
     }
     const writtenMs = (await stat(target.path).catch(() => null))?.ctimeMs ?? Infinity;
     const difference = mode === "file" ? await otherFileOf(command, target) : "";
     return {
-      kind: "seen",
+      kind: "known",
       running: {
         worker: worker.id,
         marker: null,
@@ -51,11 +57,11 @@ export function createProcessLink({ target, mode }: Pick<ApplierOptions, "target
     };
   };
   return {
-    look,
-    bring: look,
+    inspect,
+    reconcile: inspect,
     worker: async () => {
-      const sight = await look();
-      return sight.kind === "seen" ? sight.running.worker : null;
+      const sight = await inspect();
+      return sight.kind === "known" ? sight.running.worker : null;
     },
   };
 }
@@ -65,8 +71,8 @@ export function createProcessLink({ target, mode }: Pick<ApplierOptions, "target
  * was built with.
  */
 export async function prefixOf(target: PidSource): Promise<string | null> {
-  const master = pidIn(await readFile(await pidFileOf(target), "utf8").catch(() => ""));
-  const command = await commandOf(master);
+  const master = parsePidFile(await readFile(await pidFileOf(target), "utf8").catch(() => ""));
+  const command = await commandLineOf(master);
   const given = /^nginx: master process .* -p ?(\S+)/.exec(command)?.[1];
   if (given === undefined) return null;
   return resolve(await readlink(`/proc/${master}/cwd`).catch(() => "/"), given);
@@ -78,13 +84,13 @@ export async function prefixOf(target: PidSource): Promise<string | null> {
  */
 export async function askAlive(target: PidSource): Promise<null> {
   const pidFile = await pidFileOf(target);
-  const master = pidIn(await readFile(pidFile, "utf8").catch(() => ""));
-  if (!(await commandOf(master)).startsWith(MASTER))
+  const master = parsePidFile(await readFile(pidFile, "utf8").catch(() => ""));
+  if (!(await commandLineOf(master)).startsWith(MASTER))
     throw new ClusterduckError(
       "UNREACHABLE",
       `nginx is not running: no nginx process matches pid file "${pidFile}"`,
     );
-  return (await hasStopped(master)) ? new Promise(() => undefined) : null;
+  return (await areWorkersSuspended(master)) ? new Promise(() => undefined) : null;
 }
 
 /** The one that reloads go to; else what nginx's own file says. */
@@ -100,7 +106,7 @@ async function pidFileOf({ reload, path, extraFiles }: PidSource): Promise<strin
  */
 async function workerOf(master: number): Promise<{ readonly id: string; readonly startedMs: number } | null> {
   const found = await Promise.all(
-    (await childrenOf(master)).map(async (pid) => ({ pid, command: await commandOf(pid) })),
+    (await childrenOf(master)).map(async (pid) => ({ pid, command: await commandLineOf(pid) })),
   );
   const current = found.filter(
     ({ command }) => command.startsWith("nginx: worker process") && !command.includes("shutting down"),
@@ -110,7 +116,7 @@ async function workerOf(master: number): Promise<{ readonly id: string; readonly
     (left, right) => Number(left.start) - Number(right.start) || left.pid - right.pid,
   );
   if (oldest === undefined) return null;
-  return { id: `${oldest.pid} ${oldest.start}`, startedMs: startedMs(oldest) };
+  return { id: `${oldest.pid} ${oldest.start}`, startedMs: processStartMs(oldest) };
 }
 
 /** Says so when nginx was started with another file than ours; empty when it was not, or nobody can tell. */

@@ -2,15 +2,15 @@ import { createHash } from "node:crypto";
 
 import type { Applier, ApplierOptions } from "../applier.js";
 import { createFileApplier } from "../file/applier.js";
-import type { Sight, Validation } from "../file/driver.js";
+import type { RuntimeStatus, Validation } from "../file/driver.js";
 import { reloadByProcess } from "../reload-by-process.js";
-import { complaintOf, validateTimeoutOf } from "../file/user-command.js";
+import { runUserCommand, validateTimeoutOf } from "../file/user-command.js";
 import { writtenByModule } from "./written-by-module.js";
 
-const UNSEEN: Sight = {
-  kind: "unseen",
+const UNSEEN: RuntimeStatus = {
+  kind: "unknown",
   problem: "clusterduck cannot query the program that reads a template file",
-  why: "noWay",
+  why: "notConfigured",
 };
 
 /** Keeps a file for any program: the user's commands judge it and make the program take it, and exit code 0 is success. */
@@ -22,7 +22,7 @@ export function createTemplateApplier(options: ApplierOptions): Applier {
       kind: "template",
       // The program that reads the file may run as any user.
       newFileMode: 0o644,
-      link: { look: async () => UNSEEN, bring: async () => UNSEEN, worker: async () => null },
+      link: { inspect: async () => UNSEEN, reconcile: async () => UNSEEN, worker: async () => null },
       read: (text) => ({ servers: [], structure: createHash("sha256").update(text).digest("hex") }),
       forHost: (text) => text,
       asRendered: (text) => text,
@@ -49,7 +49,7 @@ async function judge(
   signal: AbortSignal,
 ): Promise<Validation> {
   if (check === "") return { kind: "valid", warnings: [] };
-  const complaint = await complaintOf({
+  const complaint = await runUserCommand({
     command: check,
     env: where,
     timeoutMs,

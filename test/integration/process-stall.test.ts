@@ -11,7 +11,7 @@ import type { TestContext } from "node:test";
 import { ObservationBuffer } from "../../agent/stream/observation-buffer.js";
 import { StreamSession } from "../../agent/stream/stream-session.js";
 import type { SessionOptions } from "../../agent/stream/stream-session.js";
-import { askEnvoy } from "../../appliers/envoy/admin.js";
+import { queryEnvoy } from "../../appliers/envoy/admin.js";
 import { ask } from "../../appliers/haproxy/cli.js";
 import { lookOnce } from "../../checks/schedule/look-once.js";
 import { startCallDeadline } from "../../cli/client/deadline.js";
@@ -111,7 +111,7 @@ test("a stall does not expire a request to Envoy", async (t) => {
   const clock = useVirtualTime(t);
   const { addr } = await silentPeer(t, createHttpServer());
 
-  assert.match(await outcomeAfterStall(clock, 2_000, askEnvoy(addr)), /no response within 2000 ms/);
+  assert.match(await outcomeAfterStall(clock, 2_000, queryEnvoy(addr)), /no response within 2000 ms/);
 });
 
 test("a stall does not expire a webhook", async (t) => {

@@ -2,7 +2,7 @@ import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { readFile } from "node:fs/promises";
 
-import { childrenOf, commandOf } from "../../appliers/file/process-table.js";
+import { childrenOf, commandLineOf } from "../../appliers/file/process-table.js";
 import { until } from "./until.js";
 
 export type NginxServer = {
@@ -39,7 +39,7 @@ export async function startNginx(options: {
   const pid = child.pid ?? 0;
   const workers = async (): Promise<readonly number[]> => {
     const all = await Promise.all(
-      (await childrenOf(pid)).map(async (worker) => ({ worker, command: await commandOf(worker) })),
+      (await childrenOf(pid)).map(async (worker) => ({ worker, command: await commandLineOf(worker) })),
     );
     return all.flatMap(({ worker, command }) => (/worker process\s*$/.test(command) ? worker : []));
   };

@@ -3,7 +3,7 @@ import { ClusterduckError } from "../../../common/errors.js";
 import { bindService } from "../../../common/grpc/service.js";
 import type { BoundService, CallContext } from "../../../common/grpc/service.js";
 import type { ProxyHealth, ProxyTraffic } from "../../../common/model/delivery.js";
-import { collapseOf } from "../../../appliers/file/health.js";
+import { describeErrorSpike } from "../../../appliers/file/health.js";
 import { LoadReportingService } from "../../../proto/gen/envoy/service/load_stats/v3/lrs_pb.js";
 import type { LoadStatsRequest } from "../../../proto/gen/envoy/service/load_stats/v3/lrs_pb.js";
 import { assertIsNamed } from "./node-name.js";
@@ -45,7 +45,7 @@ export class EnvoyLoadReports {
     const { requests, errors } = newest;
     const recent = { requests: requests - before.requests, errors: errors - before.errors };
     return {
-      problem: collapseOf(before, recent),
+      problem: describeErrorSpike(before, recent),
       unanswered: [],
       silentSinceMs: null,
       traffic: { requests, errors },
