@@ -1,6 +1,6 @@
 import { isDeepStrictEqual } from "node:util";
 
-import { isOlderToken } from "../appliers/file/newest-wins.js";
+import { isOlderToken } from "../appliers/file/apply-queue.js";
 import type { Clock } from "../common/async/clock.js";
 import type { Fencing } from "../common/model/delivery.js";
 import { KnownClusters, withoutProgress } from "../sentinel/known-clusters.js";

@@ -1,4 +1,4 @@
-import { isOlderToken } from "../../appliers/file/newest-wins.js";
+import { isOlderToken } from "../../appliers/file/apply-queue.js";
 import type { Fencing } from "../../common/model/delivery.js";
 import { NO_SERVICES } from "../../common/model/services.js";
 import type { ServiceNode, ServiceNodes, Services } from "../../common/model/services.js";

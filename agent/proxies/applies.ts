@@ -1,7 +1,7 @@
 import type { Applier, ApplyOutcome, Bundle, Fencing } from "../../appliers/applier.js";
 import type { ProxyKind } from "../../common/config/model.js";
 import { PROXY_RULES } from "../../common/config/proxy-kinds.js";
-import { isOlderToken } from "../../appliers/file/newest-wins.js";
+import { isOlderToken } from "../../appliers/file/apply-queue.js";
 import type { Clock } from "../../common/async/clock.js";
 import { messageOf } from "../../common/errors.js";
 import type { LogFields, Logger } from "../../common/logging/logger.js";

@@ -6,9 +6,9 @@ import type { Applier, ApplierOptions } from "../applier.js";
 import { createFileApplier } from "../file/applier.js";
 import type { Endpoint } from "../file/driver.js";
 import { validateTimeoutOf } from "../file/user-command.js";
-import { createEnvoyValidator } from "./check.js";
-import { createFileXds } from "./hand-over.js";
-import { xdsFolderOf, withEndpoints } from "./parts.js";
+import { createEnvoyValidator } from "./validate.js";
+import { createFileXds } from "./file-xds.js";
+import { xdsFolderOf, withEndpoints } from "./xds-files.js";
 
 /**
  * Applier for an Envoy that uses file-based xDS instead of a gRPC stream. The managed file is `rendered.json`. A

@@ -1,16 +1,16 @@
 import { ClusterduckError, messageOf } from "../../common/errors.js";
 import type { Applier, ApplierOptions, ApplyOutcome, Bundle } from "../applier.js";
-import { updateProxy } from "./change.js";
-import { composeFile } from "./desired.js";
+import { updateProxy } from "./update-proxy.js";
+import { composeFile } from "./desired-file.js";
 import { canQuery } from "./driver.js";
 import type { ProxyDriver } from "./driver.js";
 import { createProxyHealthCheck } from "./health.js";
 import { fileOwner } from "./file-owner.js";
 import { managedFiles, pathsOf, pathMismatchOf } from "./managed-files.js";
-import { statePathPrefix, applierStateStore } from "./memory.js";
-import type { ApplierState } from "./memory.js";
-import { isOlderToken, createApplyQueue } from "./newest-wins.js";
-import type { AttemptResult } from "./change-parts.js";
+import { statePathPrefix, applierStateStore } from "./applier-state.js";
+import type { ApplierState } from "./applier-state.js";
+import { isOlderToken, createApplyQueue } from "./apply-queue.js";
+import type { AttemptResult } from "./apply-job.js";
 import { isRunningStructure, parseDiskState } from "./disk-state.js";
 import { updateServersOnly } from "./servers-only.js";
 

@@ -1,9 +1,9 @@
 /* What the file on disk contains, and whether the running proxy has loaded it. */
 import { generationOf, markerOf } from "../../common/model/generation.js";
-import { checksumOf } from "./desired.js";
+import { checksumOf } from "./desired-file.js";
 import type { ParsedProxyConfig, ProxyDriver, RuntimeStatus } from "./driver.js";
 import { manualEditError, findBlocks } from "./marker-block.js";
-import type { ApplierState } from "./memory.js";
+import type { ApplierState } from "./applier-state.js";
 
 export type DiskState = ParsedProxyConfig & {
   readonly owned: "all" | "markers";

@@ -4,7 +4,7 @@ import { basename, dirname, join, resolve } from "node:path";
 import { ClusterduckError, messageOf } from "../../common/errors.js";
 import { copyExtendedAttributes, copyOwner } from "./file-attributes.js";
 import { decodeFile, encodeFile } from "./file-bytes.js";
-import { isBindMounted } from "./mounted-alone.js";
+import { isBindMounted } from "./bind-mount.js";
 
 /** New content in a temporary file, ready to replace the real file atomically. */
 export type StagedFile = {

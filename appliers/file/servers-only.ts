@@ -1,7 +1,7 @@
 import { generationOf, withMarker } from "../../common/model/generation.js";
-import type { ApplyJob, ApplyTools, AttemptResult } from "./change-parts.js";
-import { updateProxy } from "./change.js";
-import { checksumOf, toDesiredFile } from "./desired.js";
+import type { ApplyJob, ApplyTools, AttemptResult } from "./apply-job.js";
+import { updateProxy } from "./update-proxy.js";
+import { checksumOf, toDesiredFile } from "./desired-file.js";
 
 /**
  * The fallback after the proxy has rejected a file: puts the wanted servers into the last file that it accepted, so that

@@ -5,7 +5,7 @@ import * as z from "zod";
 import { ClusterduckError, messageOf } from "../../common/errors.js";
 import { joinTexts, splitTexts } from "../../common/model/file-texts.js";
 import { copyExtendedAttributes } from "./file-attributes.js";
-import { parseStateFile, writeStateFile } from "./memory.js";
+import { parseStateFile, writeStateFile } from "./applier-state.js";
 import {
   toWriteError,
   hasCode,

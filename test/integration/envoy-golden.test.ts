@@ -10,7 +10,7 @@ import { loadEncoder } from "../../coordinator/deliver/envoy/encode.js";
 import { snapshotOf } from "../../coordinator/deliver/envoy/snapshot.js";
 import { KINDS } from "../../common/model/envoy-resources.js";
 import type { EnvoyResources } from "../../common/model/envoy-resources.js";
-import { staticConfig } from "../../appliers/envoy/check.js";
+import { staticConfig } from "../../appliers/envoy/validate.js";
 import { temporaryFolder } from "../support/at-end.js";
 import { ENVOY_GOLDEN, envoyGoldenViews } from "../support/envoy-golden.js";
 import { createTlsTier } from "../support/tls.js";

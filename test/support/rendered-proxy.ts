@@ -4,7 +4,7 @@ import { writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import type { TestContext } from "node:test";
 
-import { staticConfig } from "../../appliers/envoy/check.js";
+import { staticConfig } from "../../appliers/envoy/validate.js";
 import { hostLines } from "../../appliers/nginx/host-lines.js";
 import type { EnvoyResources } from "../../common/model/envoy-resources.js";
 import type { BalancerView } from "../../coordinator/render/balancer-view.js";

@@ -5,7 +5,7 @@ import { connect } from "node:net";
 import { join } from "node:path";
 import type { TestContext } from "node:test";
 
-import { staticConfig } from "../../../appliers/envoy/check.js";
+import { staticConfig } from "../../../appliers/envoy/validate.js";
 import { hostLines } from "../../../appliers/nginx/host-lines.js";
 import type { BalancerConfig } from "../../../common/config/model.js";
 import type { EnvoyResources } from "../../../common/model/envoy-resources.js";

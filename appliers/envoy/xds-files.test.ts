@@ -4,7 +4,7 @@ import { test } from "node:test";
 import { envoyConfig } from "../../test/support/envoy-golden.js";
 import { clusterSlice, nodeSlice, viewOf } from "../../test/support/haproxy-views.js";
 import { renderEnvoy } from "../../coordinator/render/envoy/render.js";
-import { toXdsFiles, withEndpoints } from "./parts.js";
+import { toXdsFiles, withEndpoints } from "./xds-files.js";
 
 const place = { path: "/etc/envoy/envoy.yaml", balancer: "edge" };
 

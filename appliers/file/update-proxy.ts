@@ -5,18 +5,12 @@ import type { ProxyTargetConfig } from "../../common/config/model.js";
 import { counted } from "../../common/text/plural.js";
 import { withAnySignal } from "../../common/async/any-signal.js";
 import { probeNewBinds } from "./bind-probe.js";
-import {
-  NEW_FILE_MODE,
-  adoptedChecksumsOf,
-  appliedResult,
-  refusedResult,
-  storeLoaded,
-} from "./change-parts.js";
-import type { ApplyJob, ApplyTools, AttemptResult } from "./change-parts.js";
+import { NEW_FILE_MODE, adoptedChecksumsOf, appliedResult, refusedResult, storeLoaded } from "./apply-job.js";
+import type { ApplyJob, ApplyTools, AttemptResult } from "./apply-job.js";
 import { isRunningStructure, parseDiskState } from "./disk-state.js";
 import { canQuery } from "./driver.js";
 import type { RuntimeStatus, SocketOutage, Validation } from "./driver.js";
-import { reloadAndVerify } from "./load.js";
+import { reloadAndVerify } from "./reload.js";
 
 /** Well above the validation time of the largest known file (10,000 servers: 1.1 s). */
 const SLOW_VALIDATION_MS = 5_000;

@@ -9,8 +9,8 @@ import type { ProxyLink, ReloadContext, ReloadOutcome, RuntimeStatus } from "../
 import { readOrNull, stageFile } from "../file/replace-file.js";
 import { queryEnvoy } from "./admin.js";
 import type { EnvoyAdminStatus } from "./admin.js";
-import { xdsFolderOf, isResourceFile, toXdsFiles } from "./parts.js";
-import type { XdsFile } from "./parts.js";
+import { xdsFolderOf, isResourceFile, toXdsFiles } from "./xds-files.js";
+import type { XdsFile } from "./xds-files.js";
 
 /** Envoy reads a file within milliseconds, but a listener may have to wait for its certificate. */
 const LOAD_TIMEOUT_MS = 5_000;

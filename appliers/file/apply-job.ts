@@ -1,10 +1,10 @@
 import type { Clock } from "../../common/async/clock.js";
 import type { ProxyTargetConfig } from "../../common/config/model.js";
 import type { ApplyOutcome, Bundle } from "../applier.js";
-import type { DesiredFile } from "./desired.js";
+import type { DesiredFile } from "./desired-file.js";
 import type { ProxyDriver, RuntimeStatus, SocketOutage } from "./driver.js";
 import type { ManagedFiles } from "./managed-files.js";
-import type { ApplierState, ApplierStateStore } from "./memory.js";
+import type { ApplierState, ApplierStateStore } from "./applier-state.js";
 
 /* Types and helpers shared by the two phases of an update: writing the file and reloading the proxy. */
 

@@ -7,7 +7,7 @@ import { generationOf } from "../../common/model/generation.js";
 import type { ParsedProxyConfig, ProxyDriver } from "./driver.js";
 import { encodeFile } from "./file-bytes.js";
 import { readBundleBlocks, replaceBlocks } from "./marker-block.js";
-import type { ApplierState } from "./memory.js";
+import type { ApplierState } from "./applier-state.js";
 
 /** The file content that a bundle should produce, or the reason why the bundle cannot be applied. */
 export type DesiredFile =

@@ -6,7 +6,7 @@ import type { Clock } from "../../common/async/clock.js";
 import { VirtualClock } from "../../test/support/virtual-clock.js";
 import { bundleFixture, outcomeOf } from "../../test/support/delivery-fixtures.js";
 import type { Bundle } from "../applier.js";
-import { createApplyQueue } from "./newest-wins.js";
+import { createApplyQueue } from "./apply-queue.js";
 
 const signal = new AbortController().signal;
 

@@ -6,9 +6,9 @@ import { generationOf, markerOf } from "../../common/model/generation.js";
 import { bundleFixture } from "../../test/support/delivery-fixtures.js";
 import { proxyTarget } from "../../test/support/haproxy-views.js";
 import { managedFiles } from "./managed-files.js";
-import type { ApplierStateStore } from "./memory.js";
-import { composeFile } from "./desired.js";
-import { reloadAndVerify } from "./load.js";
+import type { ApplierStateStore } from "./applier-state.js";
+import { composeFile } from "./desired-file.js";
+import { reloadAndVerify } from "./reload.js";
 import type { ProxyDriver, ProxyLink, RuntimeStatus } from "./driver.js";
 import { createHaproxyDriver } from "../haproxy/applier.js";
 

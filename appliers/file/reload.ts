@@ -8,9 +8,9 @@ import {
   refusedResult,
   processesOf,
   storeLoaded,
-} from "./change-parts.js";
-import type { ApplyJob, ApplyTools, AttemptResult } from "./change-parts.js";
-import { checksumOf } from "./desired.js";
+} from "./apply-job.js";
+import type { ApplyJob, ApplyTools, AttemptResult } from "./apply-job.js";
+import { checksumOf } from "./desired-file.js";
 import { parseDiskState } from "./disk-state.js";
 import { canQuery } from "./driver.js";
 import type { OwnedServer, ReloadOutcome, RuntimeStatus, SocketOutage } from "./driver.js";
