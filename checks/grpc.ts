@@ -23,7 +23,7 @@ const METHOD = "/grpc.health.v1.Health/Check";
 const MAX_MESSAGE_BYTES = 64 * 1024;
 
 type CallResult = {
-  readonly found: HealthCheckResponse;
+  readonly response: HealthCheckResponse;
   /** Null without TLS, and for a certificate that failed verification: grpc-js does not expose it. */
   readonly certificateEndMs: number | null;
 };
@@ -74,7 +74,7 @@ class GrpcCheck implements HealthCheck {
     }
     const { service } = this.#options;
     try {
-      const { found: response, certificateEndMs } = await this.#call(client, signal);
+      const { response, certificateEndMs } = await this.#call(client, signal);
       this.#keepOrClose(client);
       if (reused === null && certificateEndMs === null) void this.#readCertificateExpiry();
       const latencyMs = this.#clock.monotonicMs() - startedAtMs;
@@ -147,7 +147,7 @@ class GrpcCheck implements HealthCheck {
           else if (response === undefined) reject(new Error("the health service sent no response"));
           else
             resolve({
-              found: response,
+              response,
               certificateEndMs: certificateEnd(call.getAuthContext()?.sslPeerCertificate),
             });
         },

@@ -11,13 +11,13 @@ type UntimedObservation = Observation extends infer Case
     : never
   : never;
 
-export function evaluateServingStatus(found: ServingStatus, service: string): UntimedObservation {
-  if (found === ServingStatus.SERVING) return { outcome: "passed" };
+export function evaluateServingStatus(servingStatus: ServingStatus, service: string): UntimedObservation {
+  if (servingStatus === ServingStatus.SERVING) return { outcome: "passed" };
   const subject = service === "" ? "the server" : `service "${service}"`;
   const problem =
-    found === ServingStatus.SERVICE_UNKNOWN
+    servingStatus === ServingStatus.SERVICE_UNKNOWN
       ? "is not registered (SERVICE_UNKNOWN)"
-      : `reports ${ServingStatus[found]}`;
+      : `reports ${ServingStatus[servingStatus]}`;
   return { outcome: "failed", reason: "notServing", detail: `${subject} ${problem}` };
 }
 

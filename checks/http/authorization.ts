@@ -4,11 +4,11 @@ import type { Clock } from "../../common/async/clock.js";
 import { ClusterduckError, messageOf } from "../../common/errors.js";
 import { readSecret } from "../../common/tls/client-options.js";
 
-/** A rotated secret counts after this many milliseconds at the latest. */
-const LOOK_AGAIN_MS = 2_000;
+/** How often a secret file is checked for changes. */
+const RECHECK_MS = 2_000;
 
-/** The Authorization header of the next request; undefined: none. */
-export type Authorization = () => string | undefined | Promise<string>;
+/** Returns the Authorization header for the next request, or undefined if none is configured. */
+export type AuthorizationSource = () => string | undefined | Promise<string>;
 
 export type AuthorizationOptions = {
   readonly basic_auth?: BasicAuth | undefined;
@@ -16,13 +16,13 @@ export type AuthorizationOptions = {
 };
 
 /**
- * Makes the Authorization header. Secrets from files are read again when the file changes.
- * The result throws ClusterduckError CONFIG_UNREADABLE while a file cannot be read or is empty.
+ * A secret file is read again when it changes. The returned function rejects with ClusterduckError CONFIG_UNREADABLE
+ * while the file is unreadable or empty.
  */
-export function createAuthorization(options: AuthorizationOptions, clock: Clock): Authorization {
+export function createAuthorization(options: AuthorizationOptions, clock: Clock): AuthorizationSource {
   const { basic_auth: basic, bearer_token_file: tokenFile } = options;
   if (tokenFile !== undefined) {
-    const token = secretFile(tokenFile, "bearer_token_file", clock);
+    const token = secretFileReader(tokenFile, "bearer_token_file", clock);
     return async () => `Bearer ${await token()}`;
   }
   if (basic === undefined) return () => undefined;
@@ -30,7 +30,7 @@ export function createAuthorization(options: AuthorizationOptions, clock: Clock)
     const header = basicHeader(basic.username, basic.password ?? "");
     return () => header;
   }
-  const password = secretFile(basic.password_file, "basic_auth.password_file", clock);
+  const password = secretFileReader(basic.password_file, "basic_auth.password_file", clock);
   return async () => basicHeader(basic.username, await password());
 }
 
@@ -38,25 +38,25 @@ function basicHeader(username: string, password: string): string {
   return `Basic ${Buffer.from(`${username}:${password}`).toString("base64")}`;
 }
 
-function secretFile(path: string, option: string, clock: Clock): () => Promise<string> {
-  let known: { readonly secret: string; readonly version: string } | null = null;
-  let lookedAtMs = Number.NEGATIVE_INFINITY;
+function secretFileReader(path: string, option: string, clock: Clock): () => Promise<string> {
+  let cached: { readonly secret: string; readonly version: string } | null = null;
+  let checkedAtMs = Number.NEGATIVE_INFINITY;
   return async () => {
-    if (known !== null && clock.monotonicMs() - lookedAtMs < LOOK_AGAIN_MS) return known.secret;
+    if (cached !== null && clock.monotonicMs() - checkedAtMs < RECHECK_MS) return cached.secret;
     const version = await versionOf(path, option);
-    if (known?.version !== version) {
+    if (cached?.version !== version) {
       const secret = (await readSecret(path, option)).trim();
-      // What no header can carry would otherwise be refused by the HTTP client without naming the file.
+      // The HTTP client would also reject an invalid header value, but without naming the file.
       if (!/^[\u0020-\u007e\u0080-\u00ff]+$/.test(secret)) {
         throw new ClusterduckError(
           "CONFIG_UNREADABLE",
           `Cannot use ${option} "${path}": expected one line of text`,
         );
       }
-      known = { secret, version };
+      cached = { secret, version };
     }
-    lookedAtMs = clock.monotonicMs();
-    return known.secret;
+    checkedAtMs = clock.monotonicMs();
+    return cached.secret;
   };
 }
 

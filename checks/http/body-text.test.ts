@@ -1,17 +1,17 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { brotliCompressSync, deflateRawSync, deflateSync, gzipSync } from "node:zlib";
-import { textOfBody } from "./body-text.js";
+import { decodeBody } from "./body-text.js";
 
 const MAX_BYTES = 1_000;
 
 function read(body: Buffer, { encoding = "", contentType = "", isTruncated = false } = {}) {
   const head = { status: 200, location: null, encoding, contentType, isSized: true };
-  return textOfBody({ head, body, isTruncated }, MAX_BYTES);
+  return decodeBody({ head, body, isTruncated }, MAX_BYTES);
 }
 const plain = (text: string, isTruncated = false) => ({ kind: "text", text, isTruncated });
 
-test("a compressed body is read in every coding that servers send unasked, also twice", () => {
+test("a body is decompressed in every common coding, including two nested codings", () => {
   const text = '{"status":"ok"}';
   const coded: readonly (readonly [string, Buffer])[] = [
     ["gzip", gzipSync(text)],
@@ -25,16 +25,16 @@ test("a compressed body is read in every coding that servers send unasked, also 
   for (const [encoding, body] of coded) assert.deepEqual(read(body, { encoding }), plain(text), encoding);
 });
 
-test("a body that is not compressed as its header says is read as it is, and an empty one is empty", () => {
+test("a body with a wrong Content-Encoding is read unchanged, and an empty body stays empty", () => {
   assert.deepEqual(read(Buffer.from("ok"), { encoding: "gzip" }), plain("ok"));
   assert.deepEqual(read(Buffer.alloc(0), { encoding: "gzip" }), plain(""));
 });
 
-test("of a compressed body that was cut the beginning is read, and none grows without end", () => {
+test("a truncated compressed body is partly decoded, and the decompressed size is limited", () => {
   const long = Array.from({ length: 3_000 }, (_, line) => String(line * 7919)).join("\n");
-  const cut = gzipSync(long).subarray(0, 400);
+  const truncated = gzipSync(long).subarray(0, 400);
 
-  const beginning = read(cut, { encoding: "gzip", isTruncated: true });
+  const beginning = read(truncated, { encoding: "gzip", isTruncated: true });
 
   assert.ok(beginning.kind === "text" && beginning.text.length > 100 && long.startsWith(beginning.text));
   assert.deepEqual(
@@ -44,7 +44,7 @@ test("of a compressed body that was cut the beginning is read, and none grows wi
   assert.deepEqual(read(gzipSync("x".repeat(5_000_000)), { encoding: "gzip" }), plain("", true));
 });
 
-test("a coding that nobody here reads is named, unless it is none", () => {
+test("an unsupported coding is reported, unless the body is plain text", () => {
   const zstd = Buffer.from("28b52ffd0002110000", "hex");
   assert.deepEqual(read(zstd, { encoding: "zstd" }), { kind: "unknownCoding", coding: "zstd" });
   for (const encoding of ["none", "UTF-8"])
@@ -53,7 +53,7 @@ test("a coding that nobody here reads is named, unless it is none", () => {
   assert.deepEqual(read(latin, { encoding: "ISO-8859-1" }), plain("Gr\u00fc\u00dfe"));
 });
 
-test("text is read in the character set that it has, whatever is declared", () => {
+test("text is decoded in its actual character set, even if the declaration is wrong", () => {
   const german = "Gr\u00fc\u00dfe";
   const latin = Buffer.from(german, "latin1");
   const cases: readonly (readonly [body: Buffer, contentType: string])[] = [
@@ -75,6 +75,6 @@ test("text is read in the character set that it has, whatever is declared", () =
   assert.deepEqual(read(japanese), plain('<meta charset="shift_jis">\u30c6'));
 });
 
-test("a text that was cut within a character is still UTF-8", () => {
+test("text truncated in the middle of a character is still read as UTF-8", () => {
   assert.deepEqual(read(Buffer.from("ab\u20ac").subarray(0, 4), { isTruncated: true }), plain("ab", true));
 });

@@ -1,52 +1,56 @@
 import { brotliDecompressSync, constants, gunzipSync, inflateRawSync, inflateSync } from "node:zlib";
-import type { AnswerHead } from "./exchange.js";
+import type { HttpResponseHead } from "./exchange.js";
 
 export type BodyText =
   | { readonly kind: "text"; readonly text: string; readonly isTruncated: boolean }
   | { readonly kind: "unknownCoding"; readonly coding: string };
 
-/** Of text that is compressed further than this, only the size is told: it may be a bomb. */
+/** Guards against compression bombs: a body that expands beyond this multiple of `max_body` is discarded. */
 const EXPANSION_MAX = 16;
 const META_BYTES = 1024;
 const LOOKS_LIKE_ASCII = /^(?:utf-16|iso-2022)/i;
-const DECLARED = /(?:charset|encoding)\s*=\s*["']?([\w.:-]+)/i;
+const CHARSET_DECLARATION = /(?:charset|encoding)\s*=\s*["']?([\w.:-]+)/i;
 
 /**
- * The text of a body in whatever coding and character set the server chose. Without an Accept-Encoding any coding
- * is right (RFC 9110, section 12.5.3), and some servers hold compressed files only.
- * @param maxBytes `max_body`, which also holds for what comes out.
+ * Decompresses and decodes a response body. Without Accept-Encoding, the server may use any coding (RFC 9110, section
+ * 12.5.3), and some servers have only compressed files.
+ * @param maxBytes `max_body`, which also limits the decompressed body.
  */
-export function textOfBody(
-  answer: { readonly head: AnswerHead; readonly body: Buffer; readonly isTruncated: boolean },
+export function decodeBody(
+  response: { readonly head: HttpResponseHead; readonly body: Buffer; readonly isTruncated: boolean },
   maxBytes: number,
 ): BodyText {
-  let { body, isTruncated } = answer;
-  const codings = answer.head.encoding.toLowerCase().split(/[\s,]+/);
+  let { body, isTruncated } = response;
+  const codings = response.head.encoding.toLowerCase().split(/[\s,]+/);
   for (const coding of codings.reverse()) {
     if (coding === "" || coding === "identity" || body.length === 0) continue;
     const decode = DECODERS[coding];
     if (decode === undefined) {
-      // Some say "none" there, or the character set.
+      // Some servers send "none" or a character set as the coding.
       if ([coding, "utf-8"].some((charset) => decodeAs(charset, body) !== null)) continue;
       return { kind: "unknownCoding", coding };
     }
     try {
       body = decode(body, maxBytes * EXPANSION_MAX);
     } catch (thrown) {
-      if (!isTooLarge(thrown)) break; // A header that is not true: the body is what it is.
+      if (!isTooLarge(thrown)) break; // The header is wrong, so use the body as it is.
       return { kind: "text", text: "", isTruncated: true };
     }
   }
   isTruncated ||= body.length > maxBytes;
-  return { kind: "text", text: decodeText(body.subarray(0, maxBytes), answer.head.contentType), isTruncated };
+  return {
+    kind: "text",
+    text: decodeText(body.subarray(0, maxBytes), response.head.contentType),
+    isTruncated,
+  };
 }
 
 type Decoder = (body: Buffer, maxOutputLength: number) => Buffer;
 
-// The end may be missing: of a long body only the beginning was read.
+// The flush mode accepts truncated input, since only the start of a long body is read.
 const gunzip: Decoder = (body, maxOutputLength) =>
   gunzipSync(body, { maxOutputLength, finishFlush: constants.Z_SYNC_FLUSH });
-/** Half of the world's servers leave out the two bytes that the name promises. */
+/** Many servers send raw deflate data without the two-byte zlib header. */
 const inflate: Decoder = (body, maxOutputLength) =>
   (((body[0] ?? 0) & 0x0f) === 8 ? inflateSync : inflateRawSync)(body, {
     maxOutputLength,
@@ -65,28 +69,29 @@ function isTooLarge(thrown: unknown): boolean {
 }
 
 /**
- * What is UTF-8 by its bytes is UTF-8, whatever the server declares of all its files. Then what the header says, what
- * the document says of itself, and Latin, in which everything is text.
+ * Valid UTF-8 is read as UTF-8, because servers often declare one character set for all files. The fallbacks are the
+ * Content-Type header, the document's own declaration, and Latin-1, which accepts any bytes.
  */
 function decodeText(bytes: Buffer, contentType: string): string {
-  const declared = DECLARED.exec(contentType)?.[1] ?? "";
-  const marked = bytes[0] === 0xff && bytes[1] === 0xfe ? "utf-16le" : "utf-16be";
-  const isMarked = marked === "utf-16le" || (bytes[0] === 0xfe && bytes[1] === 0xff);
-  // Those whose bytes are ASCII to whoever does not know.
-  const first = isMarked ? marked : LOOKS_LIKE_ASCII.test(declared) ? declared : "utf-8";
-  const ofItself = (): string => DECLARED.exec(bytes.toString("latin1", 0, META_BYTES))?.[1] ?? "";
+  const declared = CHARSET_DECLARATION.exec(contentType)?.[1] ?? "";
+  const bomCharset = bytes[0] === 0xff && bytes[1] === 0xfe ? "utf-16le" : "utf-16be";
+  const hasBom = bomCharset === "utf-16le" || (bytes[0] === 0xfe && bytes[1] === 0xff);
+  // UTF-16 and ISO-2022 can pass for valid UTF-8, so they are tried first if marked or declared.
+  const first = hasBom ? bomCharset : LOOKS_LIKE_ASCII.test(declared) ? declared : "utf-8";
+  const documentCharset = (): string =>
+    CHARSET_DECLARATION.exec(bytes.toString("latin1", 0, META_BYTES))?.[1] ?? "";
   return (
     decodeAs(first, bytes) ??
     decodeAs(declared, bytes) ??
-    decodeAs(ofItself(), bytes) ??
+    decodeAs(documentCharset(), bytes) ??
     bytes.toString("latin1")
   );
 }
 
-/** Null: the name is unknown, or the bytes are no text in it. */
+/** Null if the character set is unknown or the bytes are invalid in it. */
 function decodeAs(charset: string, bytes: Buffer): string | null {
   try {
-    // A stream may end within a character: the rest was not read.
+    // `stream` allows a truncated body to end in the middle of a character.
     return new TextDecoder(charset, { fatal: true }).decode(bytes, { stream: true });
   } catch {
     return null;

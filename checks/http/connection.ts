@@ -1,9 +1,9 @@
 import type { Clock } from "../../common/async/clock.js";
-import type { Dialled } from "./dial.js";
-import type { BodyLimits, Exchange } from "./exchange.js";
+import type { DialResult } from "./dial.js";
+import type { BodyLimits, ExchangeResult } from "./exchange.js";
 
-/** We close this much before the idle time that a server announces (`Keep-Alive: timeout=5`). Milliseconds. */
-export const ANNOUNCED_MARGIN_MS = 500;
+/** An idle connection is closed this long before the server's Keep-Alive timeout. */
+export const KEEP_ALIVE_MARGIN_MS = 500;
 export const MAX_HEADER_BYTES = 16_384;
 
 export type HttpVersion = "1.1" | "2" | "auto";
@@ -12,33 +12,30 @@ export type ConnectionOptions = {
   readonly isTls: boolean;
   readonly version: HttpVersion;
   readonly clock: Clock;
-  /** Connects. `onBytes` gets what is received, and keeps nothing of it; null: the socket is read as a stream. */
-  readonly dial: (signal: AbortSignal, onBytes: ((bytes: Buffer) => void) | null) => Promise<Dialled>;
-  /** The server closed the connection while nothing was asked, without having said so before. */
-  readonly onLost: (answers: number) => void;
+  /** Connects. `onBytes` receives the data and must not retain the buffer. If null, read the socket as a stream. */
+  readonly dial: (signal: AbortSignal, onBytes: ((bytes: Buffer) => void) | null) => Promise<DialResult>;
+  /** Called when the server unexpectedly closes the idle connection. */
+  readonly onLost: (responseCount: number) => void;
 };
 
 export type HttpRequest = {
   readonly method: string;
   readonly path: string;
-  /** Names in lower case. */
+  /** Header names are in lower case. */
   readonly headers: Readonly<Record<string, string>>;
   readonly body: string | null;
 };
 
-/**
- * One connection to a node, one request at a time. It is made when first needed and made again when it
- * was closed; `close()` ends it for good.
- */
+/** A connection to a node, with one request at a time. It connects and reconnects on demand until `close()`. */
 export interface HttpConnection {
   readonly isClosed: boolean;
-  /** How often it was made, successfully or not: a change between two moments tells that it was made anew. */
-  readonly sockets: number;
-  /** Answers that came over the present socket. From the first on, the server may close it at any moment. */
+  /** Number of connection attempts. Callers compare two readings to detect a reconnect. */
+  readonly connectCount: number;
+  /** Responses received on the current socket. After the first, the server may close it at any time. */
   readonly answers: number;
-  /** When the certificate ends that the peer showed last, Unix milliseconds. */
+  /** Expiry of the server's most recent certificate, in Unix milliseconds. */
   readonly certificateEndMs: number | null;
-  /** Sends a request and reads its answer. Never throws; closes the connection when cut short. */
-  exchange(request: HttpRequest, limits: BodyLimits, signal: AbortSignal): Promise<Exchange>;
+  /** Sends a request and reads the response. Never throws. Closes the connection on abort or truncation. */
+  exchange(request: HttpRequest, limits: BodyLimits, signal: AbortSignal): Promise<ExchangeResult>;
   close(): void;
 }

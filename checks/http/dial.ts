@@ -6,67 +6,70 @@ import type { Address } from "../../common/model/address.js";
 import { sharedReads } from "../../common/net/shared-reads.js";
 import { certificateEnd, loadTls } from "../../common/tls/client-options.js";
 import { sniOf } from "./target.js";
-import type { Target } from "./target.js";
+import type { HttpTarget } from "./target.js";
 
 export type DialOptions = {
-  /** Where the connection goes. */
   readonly address: Address;
-  /** Whose name is asked for and verified. */
-  readonly target: Target;
+  /** Provides the name for SNI and certificate verification. */
+  readonly target: HttpTarget;
   readonly tls: TlsOption | undefined;
-  /** Protocols offered by ALPN, the preferred first. */
+  /** Protocols offered by ALPN, in order of preference. */
   readonly alpn: readonly string[];
 };
 
-export type Dialled = {
+export type DialResult = {
   readonly socket: Socket;
-  /** When the peer's certificate ends, Unix milliseconds; null without TLS. */
+  /** Expiry of the server's certificate in Unix milliseconds. Null without TLS. */
   readonly certificateEndMs: number | null;
 };
 
 /**
- * Connects to the node, with TLS when the target has it. Files are read for each connection, and no TLS
- * session is resumed: a renewed or exchanged certificate must be seen. `onBytes` gets what is received and keeps
- * nothing of it; without it the socket is read as a stream.
+ * Connects to the node, with TLS if the target uses it. TLS files are read for each connection and sessions are never
+ * resumed, so that a replaced certificate is noticed. For `onBytes`, see `ConnectionOptions.dial`.
  * @throws the socket's error, the signal's reason, or ClusterduckError CONFIG_UNREADABLE.
  */
 export async function dial(
   options: DialOptions,
   signal: AbortSignal,
   onBytes: ((bytes: Buffer) => void) | null = null,
-): Promise<Dialled> {
+): Promise<DialResult> {
   const { address, target } = options;
-  const where = address.kind === "unix" ? { path: address.path } : { host: address.host, port: address.port };
+  const endpoint =
+    address.kind === "unix" ? { path: address.path } : { host: address.host, port: address.port };
   if (!target.isTls) {
-    const socket = connectPlain(onBytes === null ? where : { ...where, onread: sharedReads(onBytes) });
+    const socket = connectPlain(onBytes === null ? endpoint : { ...endpoint, onread: sharedReads(onBytes) });
     socket.setNoDelay(true);
-    await established(socket, "connect", signal);
+    await waitForConnect(socket, "connect", signal);
     return { socket, certificateEndMs: null };
   }
   const material = await loadTls(options.tls ?? true, address);
   signal.throwIfAborted();
   const servername = sniOf(target);
   const socket = connectTls({
-    ...where,
+    ...endpoint,
     ...material,
-    // Explicit, as the material's name is that of the address: empty means no SNI.
+    // Overrides the name in `material`, which is that of the address. An empty string disables SNI.
     servername: servername ?? "",
     checkServerIdentity: (_host, certificate) => checkServerIdentity(target.certificateName, certificate),
     ALPNProtocols: [...options.alpn],
   });
   socket.setNoDelay(true);
   if (onBytes !== null) socket.on("data", onBytes);
-  await established(socket, "secureConnect", signal);
+  await waitForConnect(socket, "secureConnect", signal);
   return { socket, certificateEndMs: certificateEnd(socket.getPeerCertificate()) };
 }
 
-function established(socket: Socket, event: "connect" | "secureConnect", signal: AbortSignal): Promise<void> {
+function waitForConnect(
+  socket: Socket,
+  event: "connect" | "secureConnect",
+  signal: AbortSignal,
+): Promise<void> {
   return new Promise((resolve, reject) => {
     const settle = (error: unknown) => {
       signal.removeEventListener("abort", onAbort);
       socket.off(event, onReady).off("error", settle).off("close", onClose);
       if (error === null) return resolve();
-      // A late error of a socket that nobody holds any more must not end the process.
+      // A late error on the abandoned socket must not crash the process.
       socket.on("error", () => undefined).destroy();
       reject(error instanceof Error ? error : new Error("aborted", { cause: error }));
     };

@@ -1,97 +1,95 @@
-/** What an answer says before its body. */
-export type AnswerHead = {
+/** The parts of a response's status line and headers that a check uses. */
+export type HttpResponseHead = {
   readonly status: number;
   readonly location: string | null;
-  /** Codings of the body in the order in which they were applied: `gzip`, `br, gzip`; empty: none. */
+  /** The body's codings in the order they were applied, such as `br, gzip`. Empty if there are none. */
   readonly encoding: string;
-  /** As in Content-Type; empty: not said. */
+  /** Empty if the header is missing. */
   readonly contentType: string;
-  /** Whether it says beforehand how long the body is. */
+  /** Whether Content-Length determines the length of the body. */
   readonly isSized: boolean;
 };
 
-/** What came of one request. */
-export type Exchange =
+/** The result of one HTTP request. */
+export type ExchangeResult =
   | {
       readonly kind: "answered";
-      readonly head: AnswerHead;
-      /** At most `maxBodyBytes`; empty unless the body was wanted. */
+      readonly head: HttpResponseHead;
+      /** At most `maxBodyBytes`. Empty unless `isBodyWanted` was set. */
       readonly body: Buffer;
-      /** There was more. */
       readonly isTruncated: boolean;
     }
-  | { readonly kind: "broken"; readonly error: unknown; readonly hasAnswerBegun: boolean }
-  | { readonly kind: "aborted"; readonly phase: Phase; readonly bytesRead: number };
+  | { readonly kind: "broken"; readonly error: unknown; readonly hasResponseStarted: boolean }
+  | { readonly kind: "aborted"; readonly phase: ExchangePhase; readonly bytesRead: number };
 
-export type Phase = "connecting" | "waiting" | "reading";
+export type ExchangePhase = "connecting" | "waiting" | "reading";
 
 export type BodyLimits = {
   readonly isBodyWanted: boolean;
-  /** Reading stops here, wanted or not. */
+  /** Reading stops after this many bytes, even if the body is discarded. */
   readonly maxBodyBytes: number;
 };
 
 const EMPTY = Buffer.alloc(0);
 
-/** What has been seen of one exchange so far; tells its end once, and keeps no more of a body than was allowed. */
+/** Collects the response to one request, within the body limits, and reports the result exactly once. */
 export class ExchangeState {
   readonly #limits: BodyLimits;
-  readonly #settle: (exchange: Exchange) => void;
-  #phase: Phase = "connecting";
-  #head: AnswerHead = { status: 0, location: null, encoding: "", contentType: "", isSized: false };
+  readonly #settle: (exchange: ExchangeResult) => void;
+  #phase: ExchangePhase = "connecting";
+  #head: HttpResponseHead = { status: 0, location: null, encoding: "", contentType: "", isSized: false };
   #chunks: Buffer[] = [];
   #bytesRead = 0;
   #isSettled = false;
 
-  constructor(limits: BodyLimits, settle: (exchange: Exchange) => void) {
+  constructor(limits: BodyLimits, settle: (exchange: ExchangeResult) => void) {
     this.#limits = limits;
     this.#settle = settle;
   }
 
-  /** Connected, and the request is on its way. */
-  isSent(): void {
+  onSent(): void {
     this.#phase = "waiting";
   }
 
-  /** The headers of the answer have come. */
-  begin(head: AnswerHead): void {
+  onHead(head: HttpResponseHead): void {
     this.#phase = "reading";
     this.#head = head;
   }
 
-  /** Takes a part of the body, which belongs to the caller again afterwards. */
-  take(chunk: Buffer): void {
-    const room = this.#limits.maxBodyBytes - this.#bytesRead;
+  /** Copies the chunk, so the caller may reuse its buffer. */
+  onBody(chunk: Buffer): void {
+    const remainingBytes = this.#limits.maxBodyBytes - this.#bytesRead;
     this.#bytesRead += chunk.length;
-    if (this.#limits.isBodyWanted && room > 0) this.#chunks.push(Buffer.from(chunk.subarray(0, room)));
-    if (chunk.length > room) this.#answered(true);
+    if (this.#limits.isBodyWanted && remainingBytes > 0)
+      this.#chunks.push(Buffer.from(chunk.subarray(0, remainingBytes)));
+    if (chunk.length > remainingBytes) this.#complete(true);
   }
 
   end(): void {
-    this.#answered(false);
+    this.#complete(false);
   }
 
-  break(error: unknown, hasAnswerBegun: boolean): void {
-    this.#finish({ kind: "broken", error, hasAnswerBegun });
+  fail(error: unknown, hasResponseStarted: boolean): void {
+    this.#finish({ kind: "broken", error, hasResponseStarted });
   }
 
   abort(): void {
-    // A stream of events or of music ends when its listener goes.
+    // An endless body, such as an event or audio stream, is no timeout if the check ignores the body.
     const isStream = this.#bytesRead > 0 && !this.#head.isSized;
-    if (isStream && !this.#limits.isBodyWanted) return this.#answered(true);
+    if (isStream && !this.#limits.isBodyWanted) return this.#complete(true);
     this.#finish({ kind: "aborted", phase: this.#phase, bytesRead: this.#bytesRead });
   }
 
-  get phase(): Phase {
+  get phase(): ExchangePhase {
     return this.#phase;
   }
 
-  #answered(isTruncated: boolean): void {
+  #complete(isTruncated: boolean): void {
     const body = this.#chunks.length === 0 ? EMPTY : Buffer.concat(this.#chunks);
     this.#finish({ kind: "answered", head: this.#head, body, isTruncated });
   }
 
-  #finish(exchange: Exchange): void {
+  #finish(exchange: ExchangeResult): void {
     if (this.#isSettled) return;
     this.#isSettled = true;
     this.#chunks = [];

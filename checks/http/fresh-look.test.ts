@@ -1,59 +1,59 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { Observation, Reason } from "../../common/model/observation.js";
-import { countRun, endLook, initialFreshLook, judgeFreshLook } from "./fresh-look.js";
-import type { FreshLook } from "./fresh-look.js";
+import { countRun, finishFreshProbe, initialFreshProbe, evaluateFreshProbe } from "./fresh-look.js";
+import type { FreshProbeState } from "./fresh-look.js";
 
-const START: FreshLook = { runs: 0, isUnderWay: false, failures: 0, last: null };
+const START: FreshProbeState = { runs: 0, isInFlight: false, failures: 0, last: null };
 const PASSED: Observation = { outcome: "passed", latencyMs: 1 };
 const failed = (reason: Reason): Observation => ({ outcome: "failed", reason, detail: "why", latencyMs: 1 });
 
-/** The look after so many failures in a row. */
-function after(reason: Reason, failures: number): FreshLook {
-  let look = START;
-  for (let count = 0; count < failures; count++) look = endLook(look, failed(reason));
-  return look;
+/** The probe state after this many consecutive failures. */
+function afterFailures(reason: Reason, failures: number): FreshProbeState {
+  let probe = START;
+  for (let count = 0; count < failures; count++) probe = finishFreshProbe(probe, failed(reason));
+  return probe;
 }
 
-test("a look is due every so many runs, one at a time", () => {
-  let look = START;
+test("a probe is due every N runs, and only one is in flight", () => {
+  let probe = START;
   const due: boolean[] = [];
   for (let run = 0; run < 7; run++) {
-    const counted = countRun(look, 3);
+    const counted = countRun(probe, 3);
     due.push(counted.isDue);
-    look = run === 3 ? endLook(counted.look, PASSED) : counted.look;
+    probe = run === 3 ? finishFreshProbe(counted.probe, PASSED) : counted.probe;
   }
 
   assert.deepEqual(due, [false, false, true, false, false, true, false]);
 });
 
-test("a failing look is repeated in every run until it passes", () => {
-  const failing = after("timedOut", 1);
+test("a failed probe is repeated on every run until it passes", () => {
+  const failing = afterFailures("timedOut", 1);
 
   assert.equal(countRun(failing, 100).isDue, true);
-  assert.equal(countRun(endLook(failing, PASSED), 100).isDue, false);
+  assert.equal(countRun(finishFreshProbe(failing, PASSED), 100).isDue, false);
 });
 
-test("loss warns before it degrades; a closed listener fails at once", () => {
-  assert.equal(judgeFreshLook(START).kind, "nothing");
-  assert.equal(judgeFreshLook(after("timedOut", 2)).kind, "warn");
-  assert.equal(judgeFreshLook(after("timedOut", 3)).kind, "degraded");
-  assert.equal(judgeFreshLook(after("refused", 1)).kind, "failed");
-  assert.equal(judgeFreshLook(endLook(after("refused", 5), PASSED)).kind, "nothing");
+test("timeouts warn before they degrade, and a refused connection fails immediately", () => {
+  assert.equal(evaluateFreshProbe(START).kind, "nothing");
+  assert.equal(evaluateFreshProbe(afterFailures("timedOut", 2)).kind, "warn");
+  assert.equal(evaluateFreshProbe(afterFailures("timedOut", 3)).kind, "degraded");
+  assert.equal(evaluateFreshProbe(afterFailures("refused", 1)).kind, "failed");
+  assert.equal(evaluateFreshProbe(finishFreshProbe(afterFailures("refused", 5), PASSED)).kind, "nothing");
 });
 
-test("what the observer could not judge changes nothing", () => {
-  const look = after("timedOut", 2);
+test("an inconclusive probe changes nothing", () => {
+  const probe = afterFailures("timedOut", 2);
 
   assert.deepEqual(
-    endLook(look, { outcome: "inconclusive", reason: "internal", detail: "", latencyMs: 0 }),
-    look,
+    finishFreshProbe(probe, { outcome: "inconclusive", reason: "internal", detail: "", latencyMs: 0 }),
+    probe,
   );
 });
 
-test("checks made together look at different runs", () => {
+test("checks created together probe on different runs", () => {
   const phases = new Set(
-    Array.from({ length: 50 }, (_, index) => initialFreshLook(20, `web/10.0.0.${index}:80`).runs),
+    Array.from({ length: 50 }, (_, index) => initialFreshProbe(20, `web/10.0.0.${index}:80`).runs),
   );
 
   assert.ok(phases.size > 10, `${phases.size} phases`);

@@ -1,13 +1,12 @@
 import type { Observation } from "../../common/model/observation.js";
 import { observationOfError } from "../socket-errors.js";
 
-/** The node answers, but does not speak what the check asks for. */
+/** The node responded, but not in the protocol that the check expects. */
 export class ProtocolError extends Error {
   override readonly name = "ProtocolError";
   readonly code = "PROTOCOL";
 }
 
-/** The node's headers do not end where those of any service do. */
 export class HeadersTooLargeError extends Error {
   override readonly name = "HeadersTooLargeError";
   readonly code = "HPE_HEADER_OVERFLOW";
@@ -17,7 +16,7 @@ export class HeadersTooLargeError extends Error {
   }
 }
 
-/** The node closed the connection in an orderly way before its answer had ended. */
+/** The node closed the connection cleanly before the response was complete. */
 export class PeerClosedError extends Error {
   override readonly name = "PeerClosedError";
   readonly code = "ERR_SOCKET_CLOSED";
@@ -27,7 +26,7 @@ export class PeerClosedError extends Error {
   }
 }
 
-/** The observation of a failed exchange: what sockets say, and what HTTP/2 and our own rules add. */
+/** Like `observationOfError`, but also classifies HTTP parser and HTTP/2 errors. */
 export function observationOfHttpError(error: unknown, latencyMs: number): Observation {
   const code = codeOf(error);
   // undici's parser errors have no code of their own.
@@ -38,7 +37,6 @@ export function observationOfHttpError(error: unknown, latencyMs: number): Obser
   return observationOfError(error, latencyMs);
 }
 
-/** The peer closed or reset the connection before anything of the answer came. */
 export function isClosedByPeer(error: unknown): boolean {
   return [
     "ERR_SOCKET_CLOSED",

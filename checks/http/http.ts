@@ -9,24 +9,29 @@ import type { HealthCheck, CheckContext } from "../check.js";
 import { CertificateCheck } from "../certificate.js";
 import { parseOptions } from "../parse-options.js";
 import { createAuthorization } from "./authorization.js";
-import type { Authorization } from "./authorization.js";
+import type { AuthorizationSource } from "./authorization.js";
 import type { HttpConnection, HttpRequest } from "./connection.js";
-import { Connections } from "./connections.js";
+import { HttpConnectionPool } from "./connections.js";
 import { dial } from "./dial.js";
-import type { BodyLimits, Exchange } from "./exchange.js";
-import { countRun, endLook, initialFreshLook, judgeFreshLook } from "./fresh-look.js";
-import type { FreshJudgement, FreshLook } from "./fresh-look.js";
+import type { BodyLimits, ExchangeResult } from "./exchange.js";
+import { countRun, finishFreshProbe, initialFreshProbe, evaluateFreshProbe } from "./fresh-look.js";
+import type { FreshProbeResult, FreshProbeState } from "./fresh-look.js";
 import { isClosedByPeer, observationOfHttpError } from "./http-errors.js";
-import { compileExpectation, judgeAnswer, observationOf } from "./judge.js";
-import type { Expectation } from "./judge.js";
-import { hasNoRoom, onOnlyConnection, onSecondConnection, trialMs, UNTRIED_ROOM } from "./room.js";
-import { reachOf, redirectedTarget, targetOf } from "./target.js";
-import type { Target } from "./target.js";
+import { compileExpectation, evaluateResponse, toHttpObservation } from "./judge.js";
+import type { HttpExpectation } from "./judge.js";
+import {
+  blocksOtherClients,
+  onOnlyConnection,
+  onSecondConnection,
+  probeTimeoutMs,
+  UNTESTED_CAPACITY,
+} from "./room.js";
+import { connectAddressOf, redirectedTarget, httpTargetOf } from "./target.js";
+import type { HttpTarget } from "./target.js";
 
 /**
- * Checks a node by an HTTP request over a connection that stays open. Now and then a new connection is
- * tried beside it (fresh-look.ts).
- * @throws ClusterduckError CONFIG_INVALID
+ * The `http` check: sends a request over a persistent connection, and periodically also over a new one
+ * (fresh-probe.ts). @throws ClusterduckError CONFIG_INVALID
  */
 export function createHttpCheck(context: CheckContext, clock: Clock = systemClock): HealthCheck {
   return new HttpCheck(context, parseOptions(httpOptions, context.config), clock);
@@ -36,14 +41,14 @@ class HttpCheck implements HealthCheck {
   readonly #options: HttpOptions;
   readonly #clock: Clock;
   readonly #timeoutMs: number;
-  readonly #target: Target;
-  readonly #expectation: Expectation;
-  readonly #authorization: Authorization;
+  readonly #target: HttpTarget;
+  readonly #expectation: HttpExpectation;
+  readonly #authorization: AuthorizationSource;
   readonly #request: HttpRequest;
   readonly #limits: BodyLimits;
-  readonly #connections: Connections;
-  #freshLook: FreshLook;
-  #room = UNTRIED_ROOM;
+  readonly #pool: HttpConnectionPool;
+  #freshProbe: FreshProbeState;
+  #capacity = UNTESTED_CAPACITY;
   readonly #certificate: CertificateCheck;
   #factsStatus = 0;
   #facts: Facts = {};
@@ -53,8 +58,8 @@ class HttpCheck implements HealthCheck {
     this.#options = options;
     this.#clock = clock;
     this.#timeoutMs = config.timeoutMs;
-    const target = targetOf(options.url, options.tls, address);
-    const reach = reachOf(options.url, context.reach);
+    const target = httpTargetOf(options.url, options.tls, address);
+    const connectAddress = connectAddressOf(options.url, context.reach);
     this.#target = target;
     this.#expectation = compileExpectation(options);
     this.#authorization = createAuthorization(options, clock);
@@ -64,76 +69,77 @@ class HttpCheck implements HealthCheck {
     this.#limits = { isBodyWanted: body !== null, maxBodyBytes };
     const version = options.http_version;
     const alpn = version === "1.1" ? ["http/1.1"] : version === "2" ? ["h2"] : ["h2", "http/1.1"];
-    this.#connections = new Connections(
+    this.#pool = new HttpConnectionPool(
       {
         isTls: target.isTls,
         version,
         clock,
-        dial: (signal, onBytes) => dial({ address: reach, target, tls: options.tls, alpn }, signal, onBytes),
+        dial: (signal, onBytes) =>
+          dial({ address: connectAddress, target, tls: options.tls, alpn }, signal, onBytes),
       },
       onConnectionLost,
     );
     this.#certificate = new CertificateCheck(options.certificate_expiry_days, clock);
-    this.#freshLook = initialFreshLook(options.fresh_every, nodeKey(node));
+    this.#freshProbe = initialFreshProbe(options.fresh_every, nodeKey(node));
   }
 
   async run(signal: AbortSignal): Promise<Observation> {
     const every = this.#options.fresh_every;
-    // Each run on a connection of its own leaves no old connection to compare with.
-    if (every === 1 || hasNoRoom(this.#room)) return this.#lookAlone(signal);
-    const { look, isDue } = countRun(this.#freshLook, every);
-    this.#freshLook = look;
-    if (this.#certificate.takeReconnect()) this.#connections.dropIdle();
-    const connection = this.#connections.take();
-    const socketsBefore = connection.sockets;
-    // Beside an old connection only: a new one is a fresh look itself.
-    if (isDue && connection.answers > 0) void this.#lookAfresh();
-    else if (isDue) this.#freshLook = { ...look, isUnderWay: false };
-    const observation = await this.#look(connection, signal);
-    if (connection.sockets !== socketsBefore) this.#room = onOnlyConnection(this.#room, observation);
-    if (this.#room.isGivingWay) this.#connections.drop(connection);
-    else this.#connections.give(connection);
-    // From now on we keep one. Whether others are served beside it is seen at once: the next run may be far.
-    const isUntried = every > 0 && !this.#room.isProven && !this.#room.isGivingWay;
-    if (isUntried && this.#connections.hasIdle && !this.#freshLook.isUnderWay) {
-      this.#freshLook = { ...this.#freshLook, isUnderWay: true };
-      void this.#lookAfresh(observation.latencyMs);
+    // With a new connection for every run, fresh probes are unnecessary.
+    if (every === 1 || blocksOtherClients(this.#capacity)) return this.#checkWithoutKeepAlive(signal);
+    const { probe, isDue } = countRun(this.#freshProbe, every);
+    this.#freshProbe = probe;
+    if (this.#certificate.takeReconnect()) this.#pool.dropIdle();
+    const connection = this.#pool.acquire();
+    const socketsBefore = connection.connectCount;
+    // If this run opens a connection anyway, it serves as the probe.
+    if (isDue && connection.answers > 0) void this.#runFreshProbe();
+    else if (isDue) this.#freshProbe = { ...probe, isInFlight: false };
+    const observation = await this.#checkOn(connection, signal);
+    if (connection.connectCount !== socketsBefore)
+      this.#capacity = onOnlyConnection(this.#capacity, observation);
+    if (this.#capacity.isYielding) this.#pool.drop(connection);
+    else this.#pool.release(connection);
+    // We now hold an idle connection. Test immediately whether it blocks other clients: the next run may be far off.
+    const isUntested = every > 0 && !this.#capacity.isProven && !this.#capacity.isYielding;
+    if (isUntested && this.#pool.hasIdle && !this.#freshProbe.isInFlight) {
+      this.#freshProbe = { ...this.#freshProbe, isInFlight: true };
+      void this.#runFreshProbe(observation.latencyMs);
     }
     return observation;
   }
 
   close(): void {
-    this.#connections.close();
+    this.#pool.close();
   }
 
-  async #lookAlone(signal: AbortSignal): Promise<Observation> {
-    const connection = this.#connections.fresh();
-    const observation = await this.#look(connection, signal);
-    this.#connections.drop(connection);
-    if (!hasNoRoom(this.#room) || observation.outcome !== "passed") return observation;
-    return { ...observation, warnings: [...(observation.warnings ?? []), NO_ROOM] };
+  async #checkWithoutKeepAlive(signal: AbortSignal): Promise<Observation> {
+    const connection = this.#pool.create();
+    const observation = await this.#checkOn(connection, signal);
+    this.#pool.drop(connection);
+    if (!blocksOtherClients(this.#capacity) || observation.outcome !== "passed") return observation;
+    return { ...observation, warnings: [...(observation.warnings ?? []), NO_CAPACITY_WARNING] };
   }
 
-  /** Tries a new connection in the background, within a time of its own; it then replaces the oldest. */
-  async #lookAfresh(latencyMs = this.#timeoutMs): Promise<void> {
-    const connection = this.#connections.fresh();
+  /** Probes in the background with its own timeout. A working connection replaces the oldest idle one. */
+  async #runFreshProbe(latencyMs = this.#timeoutMs): Promise<void> {
+    const connection = this.#pool.create();
     const timeout = new AbortController();
-    const cancel = this.#clock.deadline(trialMs(this.#room, latencyMs, this.#timeoutMs), () =>
+    const cancel = this.#clock.deadline(probeTimeoutMs(this.#capacity, latencyMs, this.#timeoutMs), () =>
       timeout.abort(),
     );
     let isConnected = true;
-    const observation = await this.#look(connection, timeout.signal, () => (isConnected = false));
+    const observation = await this.#checkOn(connection, timeout.signal, () => (isConnected = false));
     cancel();
-    this.#freshLook = endLook(this.#freshLook, observation);
-    // Served beside one that is still held, or else it proves nothing.
-    if (this.#connections.hasIdle) this.#room = onSecondConnection(this.#room, observation, isConnected);
-    if (this.#room.isGivingWay) this.#connections.dropIdle();
-    if (observation.outcome === "passed" || observation.outcome === "degraded")
-      this.#connections.adopt(connection);
-    else this.#connections.drop(connection);
+    this.#freshProbe = finishFreshProbe(this.#freshProbe, observation);
+    // The result shows spare capacity only if we still hold another connection.
+    if (this.#pool.hasIdle) this.#capacity = onSecondConnection(this.#capacity, observation, isConnected);
+    if (this.#capacity.isYielding) this.#pool.dropIdle();
+    if (observation.outcome === "passed" || observation.outcome === "degraded") this.#pool.adopt(connection);
+    else this.#pool.drop(connection);
   }
 
-  async #look(
+  async #checkOn(
     connection: HttpConnection,
     signal: AbortSignal,
     onConnectTimeout?: () => void,
@@ -149,28 +155,32 @@ class HttpCheck implements HealthCheck {
     } catch (thrown) {
       return observationOfHttpError(thrown, elapsedMs());
     }
-    const socketsBefore = connection.sockets;
-    let result = await this.#ask(connection, request, signal);
-    if (isKeepAliveRace(result, connection)) result = await this.#ask(connection, request, signal);
+    const socketsBefore = connection.connectCount;
+    let result = await this.#send(connection, request, signal);
+    if (isKeepAliveRace(result, connection)) result = await this.#send(connection, request, signal);
     if (result.kind === "aborted" && result.phase === "connecting") onConnectTimeout?.();
-    // A new connection speaks for itself: doubts about new connections are no evidence against it.
-    const isNew = connection.sockets !== socketsBefore;
-    const fresh = isNew ? NO_DOUBT : judgeFreshLook(this.#freshLook);
+    // Earlier failed probes do not count against a run that made a new connection itself.
+    const isNew = connection.connectCount !== socketsBefore;
+    const fresh = isNew ? NO_PROBE_FAILURE : evaluateFreshProbe(this.#freshProbe);
     const observation = this.#observe(result, connection, { fresh, latencyMs: elapsedMs() });
-    // And one that works answers them.
-    if (isNew && this.#freshLook.last !== null && observation.outcome !== "failed") {
-      this.#freshLook = endLook(this.#freshLook, observation);
+    // A working new connection clears those failures.
+    if (isNew && this.#freshProbe.last !== null && observation.outcome !== "failed") {
+      this.#freshProbe = finishFreshProbe(this.#freshProbe, observation);
     }
     return observation;
   }
 
-  /** Asks, and follows redirects on the same node. */
-  #ask(connection: HttpConnection, request: HttpRequest, signal: AbortSignal): Promise<Exchange> {
+  /** Sends the request and follows redirects on the same node. */
+  #send(connection: HttpConnection, request: HttpRequest, signal: AbortSignal): Promise<ExchangeResult> {
     if (this.#options.redirects === 0) return connection.exchange(request, this.#limits, signal);
-    return this.#follow(connection, request, signal);
+    return this.#sendWithRedirects(connection, request, signal);
   }
 
-  async #follow(connection: HttpConnection, first: HttpRequest, signal: AbortSignal): Promise<Exchange> {
+  async #sendWithRedirects(
+    connection: HttpConnection,
+    first: HttpRequest,
+    signal: AbortSignal,
+  ): Promise<ExchangeResult> {
     const { redirects } = this.#options;
     let request = first;
     let target = this.#target;
@@ -186,7 +196,7 @@ class HttpCheck implements HealthCheck {
     }
   }
 
-  /** The same object as long as the status stays: thousands of answers a second say the same. */
+  /** Reuses the object while the status is unchanged, which saves thousands of allocations per second. */
   #factsOf(status: number): Facts {
     if (status !== this.#factsStatus) {
       this.#factsStatus = status;
@@ -196,18 +206,18 @@ class HttpCheck implements HealthCheck {
   }
 
   #observe(
-    result: Exchange,
+    result: ExchangeResult,
     connection: HttpConnection,
-    { fresh, latencyMs }: { readonly fresh: FreshJudgement; readonly latencyMs: number },
+    { fresh, latencyMs }: { readonly fresh: FreshProbeResult; readonly latencyMs: number },
   ): Observation {
     if (result.kind === "aborted") {
       const detail = DETAIL_OF_PHASE[result.phase](result.bytesRead);
       return { outcome: "failed", reason: "timedOut", detail, latencyMs };
     }
     if (result.kind === "broken") return observationOfHttpError(result.error, latencyMs);
-    const judgement = judgeAnswer(result, this.#expectation, this.#target.path);
-    const isOutvoted = judgement.outcome !== "failed" && fresh.kind === "failed";
-    const observation = observationOf(isOutvoted ? { ...fresh, outcome: "failed" } : judgement, {
+    const evaluation = evaluateResponse(result, this.#expectation, this.#target.path);
+    const isFailedByProbe = evaluation.outcome !== "failed" && fresh.kind === "failed";
+    const observation = toHttpObservation(isFailedByProbe ? { ...fresh, outcome: "failed" } : evaluation, {
       latencyMs,
       slowMs: this.#options.slow,
       warnings: fresh.kind === "warn" ? [fresh.text] : [],
@@ -218,10 +228,9 @@ class HttpCheck implements HealthCheck {
   }
 }
 
-/** For people; `fresh_every: 1` is how they say that they know. */
-const NO_ROOM =
+const NO_CAPACITY_WARNING =
   "the server handles no other client while the health check keeps a connection open, so each check now uses a new connection. Set fresh_every: 1 to remove this warning";
-const NO_DOUBT: FreshJudgement = { kind: "nothing" };
+const NO_PROBE_FAILURE: FreshProbeResult = { kind: "nothing" };
 
 const DETAIL_OF_PHASE = {
   connecting: () => "timed out while connecting",
@@ -230,13 +239,13 @@ const DETAIL_OF_PHASE = {
 } as const;
 
 /**
- * The server closed an idle connection just when we used it. That is its right (RFC 9112, section 9.3)
- * and says nothing about its health, so the run asks once more, over a new connection.
+ * The server closed an idle connection just as we used it. RFC 9112, section 9.3 allows that, and it says nothing about
+ * the node's health, so the run retries once on a new connection.
  */
-function isKeepAliveRace(result: Exchange, connection: HttpConnection): boolean {
+function isKeepAliveRace(result: ExchangeResult, connection: HttpConnection): boolean {
   return (
     result.kind === "broken" &&
-    !result.hasAnswerBegun &&
+    !result.hasResponseStarted &&
     connection.answers > 0 &&
     !connection.isClosed &&
     isClosedByPeer(result.error)
@@ -247,7 +256,7 @@ function isRedirect(status: number): boolean {
   return [301, 302, 303, 307, 308].includes(status);
 }
 
-/** As browsers do: 303 always, 301 and 302 after a POST, ask again with GET and without a body. */
+/** Like a browser, switches to GET without a body after a 303, or after a 301 or 302 in response to POST. */
 function redirectedMethod(
   request: { readonly method: string; readonly body: string | null },
   status: number,
@@ -256,7 +265,7 @@ function redirectedMethod(
   return becomesGet ? { method: "GET", body: null } : { method: request.method, body: request.body };
 }
 
-function headersOf(options: HttpOptions, target: Target): Readonly<Record<string, string>> {
+function headersOf(options: HttpOptions, target: HttpTarget): Readonly<Record<string, string>> {
   const headers: Record<string, string> = { host: target.host, "user-agent": "clusterduck", accept: "*/*" };
   for (const [name, value] of Object.entries(options.headers)) headers[name.toLowerCase()] = value;
   return headers;

@@ -1,111 +1,111 @@
 import type { Socket } from "node:net";
 import { abortHandlerOf } from "../abort-handler.js";
 import { HttpResponseParser } from "./response-parser.js";
-import { ANNOUNCED_MARGIN_MS } from "./connection.js";
+import { KEEP_ALIVE_MARGIN_MS } from "./connection.js";
 import type { ConnectionOptions, HttpConnection, HttpRequest } from "./connection.js";
 import { ExchangeState } from "./exchange.js";
-import type { BodyLimits, Exchange } from "./exchange.js";
+import type { BodyLimits, ExchangeResult } from "./exchange.js";
 import { codeOf, PeerClosedError } from "./http-errors.js";
 
-/** A request whose answer is awaited. */
-type Look = {
+type PendingRequest = {
   readonly request: HttpRequest;
   readonly state: ExchangeState;
   readonly reader: HttpResponseParser;
 };
 
-/** HTTP/1.1 as thin as a check needs it: one request at a time, no queue, no pool, no retry. */
+/** A minimal HTTP/1.1 client for checks: one request at a time, without a queue, pool or retries. */
 export class Http1Connection implements HttpConnection {
   readonly #options: ConnectionOptions;
   isClosed = false;
-  /** Ends the attempt to connect that is under way. */
+  /** Aborts the connection attempt in flight. */
   #connecting: AbortController | null = null;
   #socket: Socket | null = null;
-  #look: Look | null = null;
-  #answersOnSocket = 0;
-  #sockets = 0;
-  /** Until when the server has promised to keep the connection although nothing is asked; null: no word of it. */
-  #keptUntilMs: number | null = null;
+  #pending: PendingRequest | null = null;
+  #responseCount = 0;
+  #connectCount = 0;
+  /** When the server's Keep-Alive timeout expires, in monotonic milliseconds. Null if it sent none. */
+  #keepAliveUntilMs: number | null = null;
   certificateEndMs: number | null = null;
 
   constructor(options: ConnectionOptions) {
     this.#options = options;
   }
 
-  get sockets(): number {
-    return this.#sockets;
+  get connectCount(): number {
+    return this.#connectCount;
   }
 
   get answers(): number {
-    return this.#answersOnSocket;
+    return this.#responseCount;
   }
 
-  exchange(request: HttpRequest, limits: BodyLimits, signal: AbortSignal): Promise<Exchange> {
+  exchange(request: HttpRequest, limits: BodyLimits, signal: AbortSignal): Promise<ExchangeResult> {
     return new Promise((resolve) => {
       const abort = abortHandlerOf(signal);
       const state = new ExchangeState(limits, (exchange) => {
         abort.handle = null;
-        this.#look = null;
-        if (exchange.kind === "answered") this.#answersOnSocket++;
-        else this.#drop();
-        const isCutShort =
+        this.#pending = null;
+        if (exchange.kind === "answered") this.#responseCount++;
+        else this.#destroySocket();
+        const isIncomplete =
           exchange.kind === "aborted" || (exchange.kind === "answered" && exchange.isTruncated);
-        if (isCutShort) this.close();
+        if (isIncomplete) this.close();
         resolve(exchange);
       });
       if (signal.aborted) return state.abort();
-      if (this.isClosed) return state.break(checkClosed(), false);
+      if (this.isClosed) return state.fail(stoppedError(), false);
       abort.handle = () => state.abort();
-      this.#ask(request, state);
+      this.#start(request, state);
     });
   }
 
   close(): void {
     if (this.isClosed) return;
     this.isClosed = true;
-    this.#connecting?.abort(checkClosed());
-    this.#drop();
-    this.#look?.state.break(checkClosed(), this.#look.reader.hasStarted);
+    this.#connecting?.abort(stoppedError());
+    this.#destroySocket();
+    this.#pending?.state.fail(stoppedError(), this.#pending.reader.hasStarted);
   }
 
-  #ask(request: HttpRequest, state: ExchangeState): void {
-    const reader = new HttpResponseParser(request.method, {
+  #start(request: HttpRequest, state: ExchangeState): void {
+    const parser = new HttpResponseParser(request.method, {
       onHead: (head, keepAliveMs) => {
-        this.#keptUntilMs = keepAliveMs === null ? null : this.#options.clock.monotonicMs() + keepAliveMs;
-        state.begin(head);
+        this.#keepAliveUntilMs =
+          keepAliveMs === null ? null : this.#options.clock.monotonicMs() + keepAliveMs;
+        state.onHead(head);
       },
-      onBody: (bytes) => state.take(bytes),
+      onBody: (bytes) => state.onBody(bytes),
       onEnd: (isReusable) => {
-        if (!isReusable) this.#drop();
+        if (!isReusable) this.#destroySocket();
         state.end();
       },
     });
-    const look = { request, state, reader };
-    this.#look = look;
-    // So near to its announced end the server may close it while the request travels.
-    if (this.#socket !== null && this.#isNearEnd()) this.#drop();
-    if (this.#socket !== null) return this.#send(this.#socket, look);
+    const pending = { request, state, reader: parser };
+    this.#pending = pending;
+    // This close to its Keep-Alive timeout, the server may close the socket while the request is in transit.
+    if (this.#socket !== null && this.#isKeepAliveExpiring()) this.#destroySocket();
+    if (this.#socket !== null) return this.#send(this.#socket, pending);
     this.#connect().then(
       (socket) => {
-        if (this.#look === look) this.#send(socket, look);
-        else this.#drop();
+        if (this.#pending === pending) this.#send(socket, pending);
+        else this.#destroySocket();
       },
       (error: unknown) => {
-        if (this.#look === look) state.break(error, false);
+        if (this.#pending === pending) state.fail(error, false);
       },
     );
   }
 
-  #send(socket: Socket, { request, state }: Look): void {
-    state.isSent();
+  #send(socket: Socket, { request, state }: PendingRequest): void {
+    state.onSent();
     socket.write(bytesOf(request));
   }
 
   async #connect(): Promise<Socket> {
-    this.#sockets++;
-    this.#answersOnSocket = 0;
-    this.#keptUntilMs = null;
-    // Whom bytes belong to: those of a socket that was given up are nobody's.
+    this.#connectCount++;
+    this.#responseCount = 0;
+    this.#keepAliveUntilMs = null;
+    // Lets the callback ignore data from a socket that has been replaced.
     let current: Socket | null = null;
     const connecting = new AbortController();
     this.#connecting = connecting;
@@ -123,47 +123,47 @@ export class Http1Connection implements HttpConnection {
   }
 
   #onBytes(bytes: Buffer): void {
-    const look = this.#look;
-    // Nobody asked: what came would be taken for the next answer.
-    if (look === null) return this.#lose();
+    const pending = this.#pending;
+    // Unsolicited data would be mistaken for the next response.
+    if (pending === null) return this.#onIdleLoss();
     try {
-      look.reader.push(bytes);
+      pending.reader.push(bytes);
     } catch (error) {
-      look.state.break(error, true);
-      // The answer was whole, and more followed.
-      this.#drop();
+      pending.state.fail(error, true);
+      // Needed if extra data followed a complete response: the exchange has then already succeeded.
+      this.#destroySocket();
     }
   }
 
   #onClosed(socket: Socket, error: Error | null): void {
     if (socket !== this.#socket) return;
-    const look = this.#look;
-    if (look === null) return this.#lose();
-    this.#drop();
+    const pending = this.#pending;
+    if (pending === null) return this.#onIdleLoss();
+    this.#destroySocket();
     try {
-      // Servers that never read the question, such as scripts of inetd, end their answer with a reset.
-      if ((error === null || codeOf(error) === "ECONNRESET") && look.reader.close()) return;
-      look.state.break(error ?? new PeerClosedError(), look.reader.hasStarted);
+      // Servers that never read the request, such as inetd scripts, end their response with a reset.
+      if ((error === null || codeOf(error) === "ECONNRESET") && pending.reader.close()) return;
+      pending.state.fail(error ?? new PeerClosedError(), pending.reader.hasStarted);
     } catch (thrown) {
-      look.state.break(thrown, true);
+      pending.state.fail(thrown, true);
     }
   }
 
-  /** The connection is gone while nothing was asked; that is news unless it was announced. */
-  #lose(): void {
+  /** Drops the idle socket, and reports the loss unless the Keep-Alive timeout explains it. */
+  #onIdleLoss(): void {
     if (this.#socket === null) return;
-    this.#drop();
-    if (!this.isClosed && !this.#isNearEnd()) this.#options.onLost(this.#answersOnSocket);
+    this.#destroySocket();
+    if (!this.isClosed && !this.#isKeepAliveExpiring()) this.#options.onLost(this.#responseCount);
   }
 
-  #isNearEnd(): boolean {
+  #isKeepAliveExpiring(): boolean {
     return (
-      this.#keptUntilMs !== null &&
-      this.#options.clock.monotonicMs() > this.#keptUntilMs - ANNOUNCED_MARGIN_MS
+      this.#keepAliveUntilMs !== null &&
+      this.#options.clock.monotonicMs() > this.#keepAliveUntilMs - KEEP_ALIVE_MARGIN_MS
     );
   }
 
-  #drop(): void {
+  #destroySocket(): void {
     this.#socket?.destroy();
     this.#socket = null;
   }
@@ -171,12 +171,12 @@ export class Http1Connection implements HttpConnection {
 
 const MAY_HAVE_BODY: ReadonlySet<string> = new Set(["POST", "PUT", "PATCH"]);
 
-/** A check asks the same again and again. */
+/** Caches the bytes of a request, because a check sends the same one on every run. */
 const encoded = new WeakMap<HttpRequest, Buffer>();
 
 function bytesOf(request: HttpRequest): Buffer {
-  const known = encoded.get(request);
-  if (known !== undefined) return known;
+  const cached = encoded.get(request);
+  if (cached !== undefined) return cached;
   const bytes = encode(request);
   encoded.set(request, bytes);
   return bytes;
@@ -186,11 +186,11 @@ function encode({ method, path, headers, body }: HttpRequest): Buffer {
   let head = `${method} ${path} HTTP/1.1\r\n`;
   for (const name in headers) head += `${name}: ${headers[name]}\r\n`;
   const content = Buffer.from(body ?? "");
-  // Whoever may send a body says that there is none (RFC 9110, section 8.6).
+  // These methods send Content-Length even without a body (RFC 9110, section 8.6).
   if (body !== null || MAY_HAVE_BODY.has(method)) head += `content-length: ${content.length}\r\n`;
   return Buffer.concat([Buffer.from(`${head}\r\n`, "latin1"), content]);
 }
 
-function checkClosed(): Error {
+function stoppedError(): Error {
   return new Error("the health check was stopped");
 }

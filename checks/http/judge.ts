@@ -6,14 +6,13 @@ import type { Facts, Observation, Reason } from "../../common/model/observation.
 import { Pattern, SEARCHED_CHARACTERS } from "../../common/text/pattern.js";
 import { counted } from "../../common/text/plural.js";
 import { formatDuration } from "../../common/text/duration.js";
-import { textOfBody } from "./body-text.js";
-import type { Exchange } from "./exchange.js";
+import { decodeBody } from "./body-text.js";
+import type { ExchangeResult } from "./exchange.js";
 
-/** An answer as far as it was read. */
-type Answer = Extract<Exchange, { readonly kind: "answered" }>;
+type CompletedExchange = Extract<ExchangeResult, { readonly kind: "answered" }>;
 
-/** What an answer must be, prepared once per check. */
-export type Expectation = {
+/** The status and body that an HTTP check expects, compiled once from its options. */
+export type HttpExpectation = {
   readonly isPassing: (status: number) => boolean;
   readonly isDegraded: (status: number) => boolean;
   readonly statusText: string;
@@ -29,7 +28,7 @@ type BodyExpectation = {
   readonly json: readonly JsonMatcher[];
 };
 
-export type Judgement =
+export type HttpEvaluation =
   | { readonly outcome: "passed" }
   | {
       readonly outcome: "degraded" | "failed" | "inconclusive";
@@ -39,12 +38,12 @@ export type Judgement =
 
 type StatusRule = HttpOptions["status"][number];
 
-export function compileExpectation(options: HttpOptions): Expectation {
+export function compileExpectation(options: HttpOptions): HttpExpectation {
   const body =
     typeof options.expect_body === "string" ? { contains: options.expect_body } : options.expect_body;
   return {
-    isPassing: statusTest(options.status),
-    isDegraded: statusTest(options.degraded_status ?? []),
+    isPassing: statusMatcher(options.status),
+    isDegraded: statusMatcher(options.degraded_status ?? []),
     statusText: options.status.join(", "),
     maxBodyBytes: options.max_body,
     body:
@@ -60,8 +59,8 @@ export function compileExpectation(options: HttpOptions): Expectation {
   };
 }
 
-/** `200`, `200-299` or `2xx`. */
-function statusTest(rules: readonly StatusRule[]): (status: number) => boolean {
+/** A rule is `200`, `200-299` or `2xx`. */
+function statusMatcher(rules: readonly StatusRule[]): (status: number) => boolean {
   const ranges = rules.map((rule) => {
     const text = String(rule);
     if (text.endsWith("xx")) return [Number(text[0]) * 100, Number(text[0]) * 100 + 99] as const;
@@ -70,16 +69,20 @@ function statusTest(rules: readonly StatusRule[]): (status: number) => boolean {
   return (status) => ranges.some(([low, high]) => status >= low && status <= high);
 }
 
-/** Judges an answer by status, then by body. A status that degrades makes the body irrelevant. */
-export function judgeAnswer(answer: Answer, expectation: Expectation, path: string): Judgement {
-  const { status, location } = answer.head;
+/** Evaluates the status, then the body. The body is ignored if the status is in `degraded_status`. */
+export function evaluateResponse(
+  response: CompletedExchange,
+  expectation: HttpExpectation,
+  path: string,
+): HttpEvaluation {
+  const { status, location } = response.head;
   if (expectation.isDegraded(status)) {
     return { outcome: "degraded", reason: "badStatus", detail: `status ${status}` };
   }
   if (!expectation.isPassing(status)) {
-    const target = location === null ? "" : ` to ${brief(withoutQuery(location))}`;
+    const target = location === null ? "" : ` to ${quote(withoutQuery(location))}`;
     // A client error is often a typo in `url`.
-    const checked = status >= 400 && status < 500 ? ` for ${brief(withoutQuery(path))}` : "";
+    const checked = status >= 400 && status < 500 ? ` for ${quote(withoutQuery(path))}` : "";
     return {
       outcome: "failed",
       reason: "badStatus",
@@ -88,7 +91,7 @@ export function judgeAnswer(answer: Answer, expectation: Expectation, path: stri
   }
   return expectation.body === null
     ? { outcome: "passed" }
-    : judgeBody(answer, expectation.body, expectation.maxBodyBytes);
+    : evaluateBody(response, expectation.body, expectation.maxBodyBytes);
 }
 
 /** A query string may hold credentials. */
@@ -96,17 +99,22 @@ function withoutQuery(url: string): string {
   return url.replace(/\?.*/s, "");
 }
 
-function judgeBody(answer: Answer, expected: BodyExpectation, maxBodyBytes: number): Judgement {
-  const read = textOfBody(answer, maxBodyBytes);
-  if (read.kind === "unknownCoding") {
-    const detail = `cannot decode a body with Content-Encoding ${brief(read.coding)}. Add headers: { accept-encoding: identity } to the check`;
+function evaluateBody(
+  response: CompletedExchange,
+  expected: BodyExpectation,
+  maxBodyBytes: number,
+): HttpEvaluation {
+  const decoded = decodeBody(response, maxBodyBytes);
+  if (decoded.kind === "unknownCoding") {
+    const detail = `cannot decode a body with Content-Encoding ${quote(decoded.coding)}. Add headers: { accept-encoding: identity } to the check`;
     return { outcome: "inconclusive", reason: "protocol", detail };
   }
-  const { text, isTruncated } = read;
-  const asksForWhole = expected.notContains !== null || expected.equals !== null || expected.json.length > 0;
-  const problem = isTruncated && asksForWhole ? "" : problemOfBody(text, expected);
+  const { text, isTruncated } = decoded;
+  const needsWholeBody =
+    expected.notContains !== null || expected.equals !== null || expected.json.length > 0;
+  const problem = isTruncated && needsWholeBody ? "" : problemOfBody(text, expected);
   if (problem === null) return { outcome: "passed" };
-  // What is missing may stand in the part that was not read.
+  // The expected content may be in the part that was not read.
   if (isTruncated) {
     return {
       outcome: "failed",
@@ -119,15 +127,15 @@ function judgeBody(answer: Answer, expected: BodyExpectation, maxBodyBytes: numb
 
 function problemOfBody(text: string, expected: BodyExpectation): string | null {
   const { contains, notContains, equals, regex, json } = expected;
-  const found = `body is ${brief(text)}`;
+  const actual = `body is ${quote(text)}`;
   if (contains !== null && !text.includes(contains))
-    return `${found}, expected it to contain ${brief(contains)}`;
+    return `${actual}, expected it to contain ${quote(contains)}`;
   if (notContains !== null && text.includes(notContains))
-    return `${found}, expected it not to contain ${brief(notContains)}`;
-  if (equals !== null && text.trim() !== equals.trim()) return `${found}, expected ${brief(equals)}`;
+    return `${actual}, expected it not to contain ${quote(notContains)}`;
+  if (equals !== null && text.trim() !== equals.trim()) return `${actual}, expected ${quote(equals)}`;
   if (regex !== null && !regex.test(text)) {
     const where = text.length > SEARCHED_CHARACTERS ? ` in its first ${SEARCHED_CHARACTERS} characters` : "";
-    return `${found}, expected it to match ${brief(regex.source)}${where}`;
+    return `${actual}, expected it to match ${quote(regex.source)}${where}`;
   }
   return json.length === 0 ? null : problemOfJson(text, json);
 }
@@ -137,7 +145,7 @@ function problemOfJson(text: string, matchers: readonly JsonMatcher[]): string |
   try {
     document = JSON.parse(text);
   } catch (thrown) {
-    return `body ${brief(text)} is not JSON: ${messageOf(thrown).slice(0, 120)}`;
+    return `body ${quote(text)} is not JSON: ${messageOf(thrown).slice(0, 120)}`;
   }
   for (const matcher of matchers) {
     const mismatch = jsonMismatch(document, matcher);
@@ -146,15 +154,15 @@ function problemOfJson(text: string, matchers: readonly JsonMatcher[]): string |
   return null;
 }
 
-/** At most 80 characters, quoted: it comes from anywhere and ends up in messages. */
-function brief(text: string): string {
+/** Quotes untrusted text for a message, truncated to 80 characters. */
+function quote(text: string): string {
   return JSON.stringify(text.length > 80 ? `${text.slice(0, 79)}…` : text);
 }
 
-/** The observation of a judged answer, with what else is to be said of the node. */
-export function observationOf(
-  judgement: Judgement,
-  circumstances: {
+/** Builds the observation from an evaluated response, its latency and other findings about the node. */
+export function toHttpObservation(
+  evaluation: HttpEvaluation,
+  findings: {
     readonly latencyMs: number;
     readonly slowMs: number | undefined;
     readonly warnings: readonly string[];
@@ -162,12 +170,12 @@ export function observationOf(
     readonly facts?: Facts;
   },
 ): Observation {
-  const { latencyMs, slowMs, warnings, degradation } = circumstances;
-  const facts = circumstances.facts === undefined ? {} : { facts: circumstances.facts };
-  if (judgement.outcome === "failed" || judgement.outcome === "inconclusive")
-    return { ...judgement, latencyMs, ...facts };
+  const { latencyMs, slowMs, warnings, degradation } = findings;
+  const facts = findings.facts === undefined ? {} : { facts: findings.facts };
+  if (evaluation.outcome === "failed" || evaluation.outcome === "inconclusive")
+    return { ...evaluation, latencyMs, ...facts };
   const extra = warnings.length === 0 ? { latencyMs, ...facts } : { latencyMs, ...facts, warnings };
-  if (judgement.outcome === "degraded") return { ...judgement, ...extra };
+  if (evaluation.outcome === "degraded") return { ...evaluation, ...extra };
   if (degradation !== null) return { outcome: "degraded", ...degradation, ...extra };
   if (slowMs !== undefined && latencyMs > slowMs) {
     const detail = `the response took ${Math.round(latencyMs)} ms (slow: ${formatDuration(slowMs)})`;

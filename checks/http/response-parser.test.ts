@@ -4,19 +4,19 @@ import { HttpResponseParser } from "./response-parser.js";
 import { HeadersTooLargeError, ProtocolError } from "./http-errors.js";
 import { fc } from "../../test/support/properties.js";
 
-type Seen = {
+type ParseResult = {
   status: number;
   location: string | null;
   keepAliveMs: number | null;
   body: string;
-  /** Null: the answer has not ended. */
+  /** Null if the response is incomplete. */
   isReusable: boolean | null;
   problem: string;
 };
 
-/** What is read of chunks of an answer; `isClosed`: the server closes after the last. */
-function read(chunks: readonly Buffer[], { method = "GET", isClosed = false } = {}): Seen {
-  const seen: Seen = {
+/** Parses the chunks of a response. With `isClosed`, the server closes the connection after the last one. */
+function parse(chunks: readonly Buffer[], { method = "GET", isClosed = false } = {}): ParseResult {
+  const result: ParseResult = {
     status: 0,
     location: null,
     keepAliveMs: null,
@@ -24,40 +24,40 @@ function read(chunks: readonly Buffer[], { method = "GET", isClosed = false } = 
     isReusable: null,
     problem: "",
   };
-  const reader = new HttpResponseParser(method, {
-    onHead: ({ status, location }, keepAliveMs) => Object.assign(seen, { status, location, keepAliveMs }),
-    onBody: (bytes) => (seen.body += bytes.toString("latin1")),
-    onEnd: (isReusable) => (seen.isReusable = isReusable),
+  const parser = new HttpResponseParser(method, {
+    onHead: ({ status, location }, keepAliveMs) => Object.assign(result, { status, location, keepAliveMs }),
+    onBody: (bytes) => (result.body += bytes.toString("latin1")),
+    onEnd: (isReusable) => (result.isReusable = isReusable),
   });
   const shared = Buffer.alloc(64 * 1024);
   try {
     for (const chunk of chunks) {
-      // As a socket does: the next chunk overwrites this one.
+      // Like a socket with a shared read buffer: the next chunk overwrites this one.
       chunk.copy(shared);
-      reader.push(shared.subarray(0, chunk.length));
+      parser.push(shared.subarray(0, chunk.length));
       shared.fill(0x78, 0, chunk.length);
     }
-    if (isClosed) reader.close();
+    if (isClosed) parser.close();
   } catch (thrown) {
     assert.ok(thrown instanceof ProtocolError || thrown instanceof HeadersTooLargeError, String(thrown));
-    seen.problem = `${thrown.name}: ${thrown.message}`;
+    result.problem = `${thrown.name}: ${thrown.message}`;
   }
-  return seen;
+  return result;
 }
 
-function cut(text: string, cuts: readonly number[]): readonly Buffer[] {
+function splitAt(text: string, offsets: readonly number[]): readonly Buffer[] {
   const bytes = Buffer.from(text, "latin1");
-  const bounds = [...new Set([0, ...cuts.map((at) => at % (bytes.length + 1)), bytes.length])];
+  const bounds = [...new Set([0, ...offsets.map((at) => at % (bytes.length + 1)), bytes.length])];
   bounds.sort((a, b) => a - b);
   return bounds.slice(1).map((end, index) => bytes.subarray(bounds[index], end));
 }
 
-const anyCuts = fc.array(fc.nat(), { maxLength: 12 });
+const anyOffsets = fc.array(fc.nat(), { maxLength: 12 });
 const anyBody = fc.oneof(
   fc.string({ unit: fc.constantFrom("a", "\r", "\n", "0", "\r\n\r\n", "HTTP/1.1 "), maxLength: 60 }),
 );
 
-/** A body as each framing writes it. */
+/** Writes a body in each of the three framings. */
 const FRAMINGS = {
   sized: (body: string) => `Content-Length: ${body.length}\r\n\r\n${body}`,
   chunked: (body: string) => {
@@ -70,15 +70,17 @@ const FRAMINGS = {
 };
 
 for (const [name, frame] of Object.entries(FRAMINGS)) {
-  test(`an answer whose body is framed as ${name} is read as it was sent, however it is cut`, () => {
+  test(`a body framed as ${name} is parsed correctly, however the bytes are split`, () => {
     fc.assert(
-      fc.property(anyBody, fc.integer({ min: 200, max: 203 }), anyCuts, (body, status, cuts) => {
+      fc.property(anyBody, fc.integer({ min: 200, max: 203 }), anyOffsets, (body, status, offsets) => {
         const interim = "HTTP/1.1 103 Early Hints\r\nlink: x\r\n\r\n";
         const head = `HTTP/1.1 ${status} OK\r\nKeep-Alive: timeout=5, max=7\r\nLocation: /a:b\r\n`;
 
-        const seen = read(cut(interim + head + frame(body), cuts), { isClosed: name === "untilClose" });
+        const result = parse(splitAt(interim + head + frame(body), offsets), {
+          isClosed: name === "untilClose",
+        });
 
-        assert.deepEqual(seen, {
+        assert.deepEqual(result, {
           status,
           location: "/a:b",
           keepAliveMs: 5_000,
@@ -92,10 +94,9 @@ for (const [name, frame] of Object.entries(FRAMINGS)) {
 }
 
 /**
- * Odd answers that curl 7.88 and HAProxy 2.6 take, or at least one of them: each says `ok` with status 200. Libraries
- * refuse most of them.
+ * Malformed responses that curl 7.88 or HAProxy 2.6 accepts as status 200 with the body `ok`. Libraries reject most.
  */
-const ODD_ANSWERS: Readonly<Record<string, string>> = {
+const MALFORMED_RESPONSES: Readonly<Record<string, string>> = {
   "lines end with LF alone": "HTTP/1.1 200 OK\nContent-Length: 2\n\nok",
   "the empty line ends with LF alone": "HTTP/1.1 200 OK\r\nContent-Length: 2\r\n\nok",
   "only the empty line ends with CRLF": "HTTP/1.1 200 OK\nContent-Length: 2\n\r\nok",
@@ -130,11 +131,11 @@ function chunked(header: string, body: string): string {
   return `HTTP/1.1 200 OK\r\n${header}Transfer-Encoding: Chunked\r\n\r\n${body}`;
 }
 
-for (const [name, answer] of Object.entries(ODD_ANSWERS)) {
-  test(`an odd answer is an answer, however it is cut: ${name}`, () => {
+for (const [name, response] of Object.entries(MALFORMED_RESPONSES)) {
+  test(`a malformed response is accepted, however the bytes are split: ${name}`, () => {
     fc.assert(
-      fc.property(anyCuts, (cuts) => {
-        const { status, body, isReusable } = read(cut(answer, cuts));
+      fc.property(anyOffsets, (offsets) => {
+        const { status, body, isReusable } = parse(splitAt(response, offsets));
 
         assert.deepEqual({ status, body, isReusable }, { status: 200, body: "ok", isReusable: true });
       }),
@@ -143,45 +144,45 @@ for (const [name, answer] of Object.entries(ODD_ANSWERS)) {
   });
 }
 
-test("answers that have no body end with their headers, whatever those announce", () => {
+test("responses to HEAD and with status 204 or 304 end after the headers, despite Content-Length", () => {
   const ok = "HTTP/1.1 200 OK\r\nContent-Length: 9\r\n\r\n";
 
-  assert.equal(read([Buffer.from(ok)], { method: "HEAD" }).isReusable, true);
+  assert.equal(parse([Buffer.from(ok)], { method: "HEAD" }).isReusable, true);
   for (const status of [204, 304]) {
-    assert.equal(read([Buffer.from(ok.replace("200", String(status)))]).isReusable, true);
+    assert.equal(parse([Buffer.from(ok.replace("200", String(status)))]).isReusable, true);
   }
 });
 
-test("a connection is kept as its version and its headers say", () => {
-  const kept = (head: string): boolean | null =>
-    read([Buffer.from(`${head}\r\nContent-Length: 0\r\n\r\n`)]).isReusable;
+test("the HTTP version and the Connection header decide whether a connection is reusable", () => {
+  const isReusable = (head: string): boolean | null =>
+    parse([Buffer.from(`${head}\r\nContent-Length: 0\r\n\r\n`)]).isReusable;
 
-  assert.equal(kept("HTTP/1.1 200 OK"), true);
-  assert.equal(kept("HTTP/1.1 200"), true);
-  assert.equal(kept("HTTP/1.1 200 OK\r\nconnection: Close"), false);
-  assert.equal(kept("HTTP/1.1 200 OK\r\nConnection: x-hop, close"), false);
-  assert.equal(kept("HTTP/1.0 200 OK"), false);
-  assert.equal(kept("HTTP/1.0 200 OK\r\nConnection: keep-alive"), true);
+  assert.equal(isReusable("HTTP/1.1 200 OK"), true);
+  assert.equal(isReusable("HTTP/1.1 200"), true);
+  assert.equal(isReusable("HTTP/1.1 200 OK\r\nconnection: Close"), false);
+  assert.equal(isReusable("HTTP/1.1 200 OK\r\nConnection: x-hop, close"), false);
+  assert.equal(isReusable("HTTP/1.0 200 OK"), false);
+  assert.equal(isReusable("HTTP/1.0 200 OK\r\nConnection: keep-alive"), true);
 });
 
-test("headers may end with the connection, for want of an empty line", () => {
-  // patroni/patroni 1569: an answer to OPTIONS.
-  const { status, isReusable } = read([Buffer.from("HTTP/1.0 200 OK\r\n")], { isClosed: true });
+test("a close ends the headers if the empty line is missing", () => {
+  // Patroni responds to OPTIONS like this (patroni/patroni issue 1569).
+  const { status, isReusable } = parse([Buffer.from("HTTP/1.0 200 OK\r\n")], { isClosed: true });
 
   assert.deepEqual([status, isReusable], [200, false]);
   assert.match(
-    read([Buffer.from("HTTP/1.0 200 OK\r\nno\r\n")], { isClosed: true }).problem,
+    parse([Buffer.from("HTTP/1.0 200 OK\r\nno\r\n")], { isClosed: true }).problem,
     /invalid HTTP header/,
   );
 });
 
-test("an answer cut short by a close has not ended", () => {
+test("a response truncated by a close is incomplete", () => {
   for (const text of ["HTTP/1.1 200 OK", "HTTP/1.1 200 OK\r\nContent-Length: 5\r\n\r\nfour"]) {
-    assert.equal(read([Buffer.from(text)], { isClosed: true }).isReusable, null);
+    assert.equal(parse([Buffer.from(text)], { isClosed: true }).isReusable, null);
   }
 });
 
-test("what is no answer is refused, however it is cut, and without waiting for more of it", () => {
+test("an invalid response is rejected without waiting for more data, however the bytes are split", () => {
   const ok = "HTTP/1.1 200 OK\r\n";
   const bad: Readonly<Record<string, RegExp>> = {
     "SSH-2.0-OpenSSH_9.2\r\n": /^ProtocolError: .*not HTTP/,
@@ -202,8 +203,8 @@ test("what is no answer is refused, however it is cut, and without waiting for m
   };
   for (const [text, expected] of Object.entries(bad)) {
     fc.assert(
-      fc.property(anyCuts, (cuts) => {
-        assert.match(read(cut(text, cuts)).problem, expected);
+      fc.property(anyOffsets, (offsets) => {
+        assert.match(parse(splitAt(text, offsets)).problem, expected);
       }),
       { numRuns: 25 },
     );

@@ -1,10 +1,10 @@
 import { MAX_HEADER_BYTES } from "./connection.js";
-import type { AnswerHead } from "./exchange.js";
+import type { HttpResponseHead } from "./exchange.js";
 import { HeadersTooLargeError, ProtocolError } from "./http-errors.js";
 
 export type HttpResponseEvents = {
   /** `keepAliveMs` is the server's idle timeout from the Keep-Alive header, or null if it sent none. */
-  onHead(head: AnswerHead, keepAliveMs: number | null): void;
+  onHead(head: HttpResponseHead, keepAliveMs: number | null): void;
   onBody(bytes: Buffer): void;
   /** `isReusable`: another request may follow on this connection. */
   onEnd(isReusable: boolean): void;

@@ -1,48 +1,52 @@
 import type { Observation } from "../../common/model/observation.js";
 
-/** Looks in a row that went well only once we had closed ours: fewer may be pauses of a busy service. */
-const OBSTRUCTIONS_TO_BELIEVE = 3;
-const TRIAL_MIN_MS = 300;
+/** Consecutive times that closing our connection must help. Fewer could be pauses of a busy service. */
+const BLOCKED_COUNT_MIN = 3;
+const PROBE_TIMEOUT_MIN_MS = 300;
 
 /**
- * Whether a service has room for a connection that a check keeps. Some serve one at a time, or as many as they have
- * threads: while a few observers hold theirs, nobody else is served.
+ * Detects services that a check's persistent connection blocks. Some serve one connection at a time, or one per thread,
+ * so a few observers can lock out all clients.
  */
-export type Room = {
-  /** Somebody else was served while we held one. */
+export type ConnectionCapacity = {
+  /** A second connection was served while we held one. */
   readonly isProven: boolean;
-  /** A new connection was not served, so ours is closed to see whether that helps. */
-  readonly isGivingWay: boolean;
-  readonly obstructions: number;
+  /** A second connection was not served, so ours is closed to test whether that helps. */
+  readonly isYielding: boolean;
+  readonly blockedCount: number;
 };
 
-export const UNTRIED_ROOM: Room = { isProven: false, isGivingWay: false, obstructions: 0 };
+export const UNTESTED_CAPACITY: ConnectionCapacity = { isProven: false, isYielding: false, blockedCount: 0 };
 
-/** How long to wait for an answer to a second connection. Short at first: whoever has no room for it keeps others waiting, too. */
-export function trialMs(room: Room, latencyMs: number, timeoutMs: number): number {
-  return room.isProven ? timeoutMs : Math.min(timeoutMs, Math.max(TRIAL_MIN_MS, 20 * latencyMs));
+/** The timeout for a second connection. Short at first, because a blocked service makes real clients wait too. */
+export function probeTimeoutMs(capacity: ConnectionCapacity, latencyMs: number, timeoutMs: number): number {
+  return capacity.isProven ? timeoutMs : Math.min(timeoutMs, Math.max(PROBE_TIMEOUT_MIN_MS, 20 * latencyMs));
 }
 
 /**
- * Takes what a new connection saw while an old one was held.
- * @param isConnected False if the timeout came while connecting. That may be packet loss, and says nothing about capacity.
+ * Records the result of a new connection while another was held.
+ * @param isConnected False if the attempt timed out while connecting, which may be packet loss, not capacity.
  */
-export function onSecondConnection(room: Room, observation: Observation, isConnected: boolean): Room {
-  if (observation.outcome === "inconclusive") return room;
-  if (observation.outcome !== "failed") return { isProven: true, isGivingWay: false, obstructions: 0 };
-  // Whoever served two before and refuses now has another trouble than us.
+export function onSecondConnection(
+  capacity: ConnectionCapacity,
+  observation: Observation,
+  isConnected: boolean,
+): ConnectionCapacity {
+  if (observation.outcome === "inconclusive") return capacity;
+  if (observation.outcome !== "failed") return { isProven: true, isYielding: false, blockedCount: 0 };
+  // If the service handled two connections before, a refusal or connect timeout has another cause.
   const isWaiting = observation.reason === "timedOut" && isConnected;
-  return { ...room, isGivingWay: !room.isProven || isWaiting };
+  return { ...capacity, isYielding: !capacity.isProven || isWaiting };
 }
 
-/** Takes what a new connection saw while none was held. */
-export function onOnlyConnection(room: Room, observation: Observation): Room {
-  if (!room.isGivingWay || observation.outcome === "inconclusive") return room;
-  const isHelped = observation.outcome !== "failed";
-  return { isProven: false, isGivingWay: false, obstructions: isHelped ? room.obstructions + 1 : 0 };
+/** Records the result of a new connection while no other was held. */
+export function onOnlyConnection(capacity: ConnectionCapacity, observation: Observation): ConnectionCapacity {
+  if (!capacity.isYielding || observation.outcome === "inconclusive") return capacity;
+  const didClosingHelp = observation.outcome !== "failed";
+  return { isProven: false, isYielding: false, blockedCount: didClosingHelp ? capacity.blockedCount + 1 : 0 };
 }
 
-/** Ours was in the way: from now on each look has a connection of its own, which ends with it. */
-export function hasNoRoom(room: Room): boolean {
-  return room.obstructions >= OBSTRUCTIONS_TO_BELIEVE;
+/** Whether a persistent connection blocks the service. Each run then opens and closes its own. */
+export function blocksOtherClients(capacity: ConnectionCapacity): boolean {
+  return capacity.blockedCount >= BLOCKED_COUNT_MIN;
 }

@@ -3,24 +3,24 @@ import type { TlsOption } from "../../common/config/checks/parts.js";
 import { formatAddress, publicHost } from "../../common/model/address.js";
 import type { Address } from "../../common/model/address.js";
 
-/** Whom to ask for what. Where to connect is `reachOf`. */
-export type Target = {
+/** The request target and TLS identity of an HTTP check. `connectAddressOf` decides where to connect. */
+export type HttpTarget = {
   readonly isTls: boolean;
-  /** Path and query as sent. */
+  /** Includes the query string. */
   readonly path: string;
   /** The Host header (`:authority` in HTTP/2). */
   readonly host: string;
-  /** The name or IP address that the certificate must be for, and, when it is a name, the SNI. */
+  /** The name or IP address that the certificate must match. A name is also sent as SNI. */
   readonly certificateName: string;
 };
 
 const SECURE = new Set(["https:", "wss:"]);
 
 /**
- * Reads `url`: a path (host and certificate are then those of the node's address; TLS when the option
- * `tls` is given) or a whole URL. The schema has checked it.
+ * Parses the validated option `url`, which is a full URL or a path. For a path, the host and certificate name come from
+ * the node's address, and the option `tls` enables TLS.
  */
-export function targetOf(url: string, tls: TlsOption | undefined, address: Address): Target {
+export function httpTargetOf(url: string, tls: TlsOption | undefined, address: Address): HttpTarget {
   const serverName = typeof tls === "object" ? tls.server_name : undefined;
   if (!url.startsWith("/")) {
     const parsed = new URL(url);
@@ -42,19 +42,16 @@ export function targetOf(url: string, tls: TlsOption | undefined, address: Addre
 }
 
 /**
- * Where to connect: the node itself, whatever host a URL names; but a port that stands in the URL counts, as many services
- * tell of their health on a port of its own.
+ * A check always connects to the node, whatever host the URL names. An explicit port in the URL is used, because many
+ * services have a separate health port.
  */
-export function reachOf(url: string, node: Address): Address {
+export function connectAddressOf(url: string, node: Address): Address {
   const port = /^\w+:\/\/[^/?#]*:(\d+)(?:[/?#]|$)/.exec(url)?.[1];
   return port === undefined || node.kind === "unix" ? node : { ...node, port: Number(port) };
 }
 
-/**
- * Where a redirect leads, or null when it leaves the node: another host or scheme is another service,
- * and its health says nothing about this one.
- */
-export function redirectedTarget(target: Target, location: string): Target | null {
+/** The target of a redirect, or null for another host or scheme, whose health says nothing about this node. */
+export function redirectedTarget(target: HttpTarget, location: string): HttpTarget | null {
   const scheme = target.isTls ? "https" : "http";
   const base = `${scheme}://${target.host}${target.path}`;
   if (!URL.canParse(location, base)) return null;
@@ -63,7 +60,7 @@ export function redirectedTarget(target: Target, location: string): Target | nul
   return { ...target, path: parsed.pathname + parsed.search };
 }
 
-/** The default port is left out, as clients do; some servers compare the header by letters. */
+/** Omits the default port like other clients, because some servers compare the Host header literally. */
 function hostOf(address: Address, isTls: boolean): string {
   if (address.kind === "unix") return "localhost";
   const plain = { ...address, host: publicHost(address.host) };
@@ -76,6 +73,6 @@ function bareHost(hostname: string): string {
 }
 
 /** The SNI of a target: never an IP address (RFC 6066, section 3). */
-export function sniOf(target: Target): string | undefined {
+export function sniOf(target: HttpTarget): string | undefined {
   return isIP(target.certificateName) === 0 ? target.certificateName : undefined;
 }

@@ -1,17 +1,17 @@
 import type { Socket } from "node:net";
 import type { Client, Dispatcher } from "undici";
-import { ANNOUNCED_MARGIN_MS, MAX_HEADER_BYTES } from "./connection.js";
+import { KEEP_ALIVE_MARGIN_MS, MAX_HEADER_BYTES } from "./connection.js";
 import type { ConnectionOptions, HttpConnection, HttpRequest } from "./connection.js";
 import { ExchangeState } from "./exchange.js";
-import type { BodyLimits, Exchange } from "./exchange.js";
+import type { BodyLimits, ExchangeResult } from "./exchange.js";
 import { codeOf, ProtocolError } from "./http-errors.js";
 
-/** We outlast any idle time that a server does not announce: whether it closes is what we want to see. */
+/** Longer than any server's idle timeout, so that the check notices when the server closes the connection. */
 const IDLE_MAX_MS = 24 * 60 * 60 * 1000;
 
 /**
- * HTTP/2, or whichever version TLS chooses. The client is loaded when the first such check runs: most agents
- * have none, and it costs megabytes.
+ * A connection for HTTP/2 or a version negotiated by ALPN. undici is imported on first use, because it costs megabytes
+ * of memory and most agents never need it.
  */
 export class UndiciConnection implements HttpConnection {
   readonly #options: ConnectionOptions;
@@ -19,8 +19,8 @@ export class UndiciConnection implements HttpConnection {
   #client: Client | null = null;
   #socket: Socket | null = null;
   #isBusy = false;
-  #answersOnSocket = 0;
-  #sockets = 0;
+  #responseCount = 0;
+  #connectCount = 0;
   certificateEndMs: number | null = null;
 
   constructor(options: ConnectionOptions) {
@@ -31,19 +31,19 @@ export class UndiciConnection implements HttpConnection {
     return this.#closing.signal.aborted;
   }
 
-  get sockets(): number {
-    return this.#sockets;
+  get connectCount(): number {
+    return this.#connectCount;
   }
 
   get answers(): number {
-    return this.#answersOnSocket;
+    return this.#responseCount;
   }
 
-  async exchange(request: HttpRequest, limits: BodyLimits, signal: AbortSignal): Promise<Exchange> {
+  async exchange(request: HttpRequest, limits: BodyLimits, signal: AbortSignal): Promise<ExchangeResult> {
     this.#isBusy = true;
     this.#client ??= await this.#createClient();
     const client = this.#client;
-    const result = await new Promise<Exchange>((resolve) => {
+    const result = await new Promise<ExchangeResult>((resolve) => {
       const state = new ExchangeState(limits, (exchange) => {
         signal.removeEventListener("abort", onAbort);
         resolve(exchange);
@@ -57,11 +57,11 @@ export class UndiciConnection implements HttpConnection {
       try {
         client.dispatch(request, handlerFor(state));
       } catch (error) {
-        state.break(error, false);
+        state.fail(error, false);
       }
     });
     this.#isBusy = false;
-    if (result.kind === "answered") this.#answersOnSocket++;
+    if (result.kind === "answered") this.#responseCount++;
     if (result.kind === "aborted" || (result.kind === "answered" && result.isTruncated)) this.close();
     return result;
   }
@@ -74,7 +74,7 @@ export class UndiciConnection implements HttpConnection {
   }
 
   async #createClient(): Promise<Client> {
-    // Its exports by name are there from source, but not in the bundles of dist/.
+    // Named exports work when running from source, but not in the bundles in dist/.
     const { default: undici } = await import("undici");
     const { isTls, onLost } = this.#options;
     const client = new undici.Client(isTls ? "https://node" : "http://node", {
@@ -91,25 +91,25 @@ export class UndiciConnection implements HttpConnection {
       bodyTimeout: 0,
       keepAliveTimeout: IDLE_MAX_MS,
       keepAliveMaxTimeout: IDLE_MAX_MS,
-      keepAliveTimeoutThreshold: ANNOUNCED_MARGIN_MS,
+      keepAliveTimeoutThreshold: KEEP_ALIVE_MARGIN_MS,
       maxHeaderSize: MAX_HEADER_BYTES,
       // The check itself is the ping.
       pingInterval: 0,
     });
     client.on("disconnect", (_origin, _targets, error) => {
-      // UND_ERR_INFO is our own doing: announced idle time over, or `Connection: close` obeyed.
+      // UND_ERR_INFO means that undici closed it: after the Keep-Alive timeout or `Connection: close`.
       if (this.#isBusy || this.isClosed || codeOf(error) === "UND_ERR_INFO") return;
-      onLost(this.#answersOnSocket);
+      onLost(this.#responseCount);
     });
     if (this.isClosed) client.destroy().catch(() => undefined);
     return client;
   }
 
   async #connect(): Promise<Socket> {
-    this.#sockets++;
+    this.#connectCount++;
     const { socket, certificateEndMs } = await this.#options.dial(this.#closing.signal, null);
     this.#socket = socket;
-    this.#answersOnSocket = 0;
+    this.#responseCount = 0;
     this.certificateEndMs = certificateEndMs;
     if (this.#options.version !== "2") return socket;
     if (!this.#options.isTls) return Object.assign(socket, { alpnProtocol: "h2" });
@@ -119,15 +119,15 @@ export class UndiciConnection implements HttpConnection {
   }
 }
 
-/** What undici reads of an answer, told to the exchange. */
+/** Forwards undici's response events to the exchange. */
 function handlerFor(state: ExchangeState): Dispatcher.DispatchHandler {
   return {
-    onRequestStart: () => state.isSent(),
+    onRequestStart: () => state.onSent(),
     onResponseStart: (_controller, status, headers) => {
-      // Interim answers come here too.
+      // Skip interim (1xx) responses.
       if (status < 200) return;
       const first = (name: string) => [headers[name]].flat()[0];
-      state.begin({
+      state.onHead({
         status,
         location: first("location") ?? null,
         encoding: [headers["content-encoding"] ?? ""].flat().join(),
@@ -135,8 +135,8 @@ function handlerFor(state: ExchangeState): Dispatcher.DispatchHandler {
         isSized: first("content-length") !== undefined,
       });
     },
-    onResponseData: (_controller, chunk) => state.take(chunk),
+    onResponseData: (_controller, chunk) => state.onBody(chunk),
     onResponseEnd: () => state.end(),
-    onResponseError: (_controller, error) => state.break(error, state.phase === "reading"),
+    onResponseError: (_controller, error) => state.fail(error, state.phase === "reading"),
   };
 }

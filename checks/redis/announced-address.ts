@@ -9,7 +9,7 @@ const REFRESH_EVERY_MS = 10_000;
 /** Reads `replica-announce-ip` and `replica-announce-port`, which a server's own INFO does not show. */
 export class AnnouncedAddress {
   readonly #clock: Clock;
-  readonly #known = new WeakMap<RedisConnection, { readonly facts: Facts; readonly expiresAtMs: number }>();
+  readonly #cache = new WeakMap<RedisConnection, { readonly facts: Facts; readonly expiresAtMs: number }>();
 
   constructor(clock: Clock) {
     this.#clock = clock;
@@ -19,23 +19,23 @@ export class AnnouncedAddress {
   async facts(connection: RedisConnection): Promise<Facts> {
     if (connection.isBrief) return {};
     const nowMs = this.#clock.monotonicMs();
-    const known = this.#known.get(connection);
-    if (known !== undefined && nowMs < known.expiresAtMs) return known.facts;
+    const cached = this.#cache.get(connection);
+    if (cached !== undefined && nowMs < cached.expiresAtMs) return cached.facts;
     try {
-      const facts = factsIn(await connection.send("CONFIG", ["GET", "replica-announce-*"]));
-      this.#known.set(connection, { facts, expiresAtMs: nowMs + REFRESH_EVERY_MS });
+      const facts = parseFacts(await connection.send("CONFIG", ["GET", "replica-announce-*"]));
+      this.#cache.set(connection, { facts, expiresAtMs: nowMs + REFRESH_EVERY_MS });
       return facts;
     } catch (thrown) {
       if (!(thrown instanceof ReplyError)) throw thrown;
-      // CONFIG is often forbidden or renamed. Asking once per connection keeps the server's ACL log quiet.
+      // CONFIG is often forbidden or renamed. Trying only once per connection keeps the ACL log quiet.
       if (/^(NOPERM|ERR) /.test(thrown.message))
-        this.#known.set(connection, { facts: {}, expiresAtMs: Infinity });
-      return known?.facts ?? {};
+        this.#cache.set(connection, { facts: {}, expiresAtMs: Infinity });
+      return cached?.facts ?? {};
     }
   }
 }
 
-function factsIn(reply: unknown): Facts {
+function parseFacts(reply: unknown): Facts {
   const parts: readonly unknown[] = Array.isArray(reply) ? reply : [];
   const facts: Record<string, string> = {};
   for (const name of ["replica-announce-ip", "replica-announce-port"]) {

@@ -7,10 +7,10 @@ import type { Observation } from "../../common/model/observation.js";
 import type { HealthCheck, CheckContext } from "../check.js";
 import { CertificateCheck } from "../certificate.js";
 import { createAuthorization } from "../http/authorization.js";
-import type { Authorization } from "../http/authorization.js";
+import type { AuthorizationSource } from "../http/authorization.js";
 import { codeOf, isClosedByPeer, observationOfHttpError } from "../http/http-errors.js";
-import { observationOf } from "../http/judge.js";
-import { reachOf, targetOf } from "../http/target.js";
+import { toHttpObservation } from "../http/judge.js";
+import { connectAddressOf, httpTargetOf } from "../http/target.js";
 import { parseOptions } from "../parse-options.js";
 import { compileFlow } from "./flow.js";
 import type { Flow, FlowResult } from "./flow.js";
@@ -34,7 +34,7 @@ class WebsocketCheck implements HealthCheck {
   readonly #clock: Clock;
   readonly #certificate: CertificateCheck;
   readonly #flow: Flow;
-  readonly #authorization: Authorization;
+  readonly #authorization: AuthorizationSource;
   readonly #session: Omit<SessionOptions, "headers">;
   readonly #headers: Readonly<Record<string, string>>;
   readonly #running = new Set<AbortController>();
@@ -47,10 +47,10 @@ class WebsocketCheck implements HealthCheck {
     this.#certificate = new CertificateCheck(options.certificate_expiry_days, clock);
     this.#flow = compileFlow(options);
     this.#authorization = createAuthorization(options, clock);
-    const target = targetOf(options.url, options.tls, context.address);
+    const target = httpTargetOf(options.url, options.tls, context.address);
     this.#headers = headersOf(options, target.host);
     this.#session = {
-      address: reachOf(options.url, context.reach),
+      address: connectAddressOf(options.url, context.reach),
       target,
       tls: options.tls,
       // WebSocket over HTTP/2 is another protocol (RFC 8441), which hardly any server speaks.
@@ -137,7 +137,7 @@ class WebsocketCheck implements HealthCheck {
 
   #observe(result: FlowResult, certificateEndMs: number | null, latencyMs: number): Observation {
     const circumstances = { latencyMs, slowMs: this.#options.slow, warnings: [], degradation: null };
-    return this.#certificate.apply(observationOf(result, circumstances), certificateEndMs);
+    return this.#certificate.apply(toHttpObservation(result, circumstances), certificateEndMs);
   }
 }
 
