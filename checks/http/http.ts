@@ -11,21 +11,21 @@ import { parseOptions } from "../parse-options.js";
 import { createAuthorization } from "./authorization.js";
 import type { AuthorizationSource } from "./authorization.js";
 import type { HttpConnection, HttpRequest } from "./connection.js";
-import { HttpConnectionPool } from "./connections.js";
+import { HttpConnectionPool } from "./connection-pool.js";
 import { dial } from "./dial.js";
 import type { BodyLimits, ExchangeResult } from "./exchange.js";
-import { countRun, finishFreshProbe, initialFreshProbe, evaluateFreshProbe } from "./fresh-look.js";
-import type { FreshProbeResult, FreshProbeState } from "./fresh-look.js";
+import { countRun, finishFreshProbe, initialFreshProbe, evaluateFreshProbe } from "./fresh-probe.js";
+import type { FreshProbeResult, FreshProbeState } from "./fresh-probe.js";
 import { isClosedByPeer, observationOfHttpError } from "./http-errors.js";
-import { compileExpectation, evaluateResponse, toHttpObservation } from "./judge.js";
-import type { HttpExpectation } from "./judge.js";
+import { compileExpectation, evaluateResponse, toHttpObservation } from "./expectation.js";
+import type { HttpExpectation } from "./expectation.js";
 import {
   blocksOtherClients,
   onOnlyConnection,
   onSecondConnection,
   probeTimeoutMs,
   UNTESTED_CAPACITY,
-} from "./room.js";
+} from "./connection-capacity.js";
 import { connectAddressOf, redirectedTarget, httpTargetOf } from "./target.js";
 import type { HttpTarget } from "./target.js";
 

@@ -9,7 +9,7 @@ import { CertificateCheck } from "../certificate.js";
 import { createAuthorization } from "../http/authorization.js";
 import type { AuthorizationSource } from "../http/authorization.js";
 import { codeOf, isClosedByPeer, observationOfHttpError } from "../http/http-errors.js";
-import { toHttpObservation } from "../http/judge.js";
+import { toHttpObservation } from "../http/expectation.js";
 import { connectAddressOf, httpTargetOf } from "../http/target.js";
 import { parseOptions } from "../parse-options.js";
 import { compileFlow } from "./flow.js";

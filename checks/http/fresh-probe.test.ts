@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { Observation, Reason } from "../../common/model/observation.js";
-import { countRun, finishFreshProbe, initialFreshProbe, evaluateFreshProbe } from "./fresh-look.js";
-import type { FreshProbeState } from "./fresh-look.js";
+import { countRun, finishFreshProbe, initialFreshProbe, evaluateFreshProbe } from "./fresh-probe.js";
+import type { FreshProbeState } from "./fresh-probe.js";
 
 const START: FreshProbeState = { runs: 0, isInFlight: false, failures: 0, last: null };
 const PASSED: Observation = { outcome: "passed", latencyMs: 1 };

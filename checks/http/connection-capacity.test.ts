@@ -1,7 +1,12 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { Observation } from "../../common/model/observation.js";
-import { blocksOtherClients, onOnlyConnection, onSecondConnection, UNTESTED_CAPACITY } from "./room.js";
+import {
+  blocksOtherClients,
+  onOnlyConnection,
+  onSecondConnection,
+  UNTESTED_CAPACITY,
+} from "./connection-capacity.js";
 
 const passed: Observation = { outcome: "passed", latencyMs: 1 };
 const failed = (reason: "timedOut" | "refused"): Observation => ({
