@@ -2,7 +2,7 @@ import { isDeepStrictEqual } from "node:util";
 
 import { isOlderToken } from "../appliers/file/apply-queue.js";
 import type { Clock } from "../common/async/clock.js";
-import type { Fencing } from "../common/model/delivery.js";
+import type { FencingToken } from "../common/model/delivery.js";
 import { KnownClusters, withoutProgress } from "../sentinel/known-clusters.js";
 import { reachableFrom } from "../sentinel/records.js";
 import type { SentinelTier } from "../sentinel/records.js";
@@ -27,7 +27,7 @@ export class PrimariesTold {
   /** By coordinator ID: since when a Sentinel client could see that its stream is lost. */
   readonly #lostAtMs = new Map<string, number>();
   #kept: KeptPrimaries;
-  #position: Fencing = { term: 0, index: 0 };
+  #position: FencingToken = { term: 0, index: 0 };
 
   constructor(kept: KeptPrimaries, clock: Pick<Clock, "monotonicMs">) {
     this.#kept = kept;

@@ -4,7 +4,7 @@ import { open, rm } from "node:fs/promises";
 import type { FileHandle } from "node:fs/promises";
 import { join } from "node:path";
 import { once } from "node:events";
-import type { ScheduleStats, SelfDoubt } from "../checks/schedule.js";
+import type { ScheduleStats, ObserverOverload } from "../checks/schedule.js";
 import { systemClock } from "../common/async/clock.js";
 import { withDeadline } from "../common/async/deadline.js";
 import { ClusterduckError, messageOf } from "../common/errors.js";
@@ -24,7 +24,7 @@ export type AgentStatus = {
   readonly nodes: number;
   /** `tainted` is the former name of `stalls`. Scripts still read it. */
   readonly checks: ScheduleStats & { readonly tainted: number };
-  readonly selfDoubt: SelfDoubt;
+  readonly selfDoubt: ObserverOverload;
   readonly proxies: readonly ProxyState[];
   readonly servers: readonly ServerState[];
 };

@@ -2,7 +2,13 @@ import type { Clock } from "../common/async/clock.js";
 import type { ProxyKind, ProxyTargetConfig } from "../common/config/model.js";
 import type { ApplyOutcome, Bundle, ProxyHealth } from "../common/model/delivery.js";
 
-export type { ApplyOutcome, Bundle, Fencing, ProxyHealth, RenderedFile } from "../common/model/delivery.js";
+export type {
+  ApplyOutcome,
+  Bundle,
+  FencingToken,
+  ProxyHealth,
+  RenderedFile,
+} from "../common/model/delivery.js";
 
 /** Manages one proxy on this host: validates, writes, reloads and verifies, and rolls back on failure. */
 export interface Applier {

@@ -1,8 +1,8 @@
 import type { CheckConfig } from "../common/config/model.js";
-import type { ScheduledNode, SelfDoubt } from "../common/model/assignment.js";
+import type { ScheduledNode, ObserverOverload } from "../common/model/assignment.js";
 import type { Observation, ObservationReport } from "../common/model/observation.js";
 
-export type { ScheduledNode, SelfDoubt } from "../common/model/assignment.js";
+export type { ScheduledNode, ObserverOverload } from "../common/model/assignment.js";
 
 export type ScheduleStats = {
   readonly checks: number;
@@ -28,7 +28,7 @@ export interface Schedule {
   runOnce(node: ScheduledNode, check: CheckConfig): Promise<Observation>;
   /** The latest report of every check, however old. Sent first to a newly connected coordinator. */
   latest(): readonly ObservationReport[];
-  selfDoubt(): SelfDoubt;
+  selfDoubt(): ObserverOverload;
   stats(): ScheduleStats;
   close(): void;
 }

@@ -1,7 +1,7 @@
 import type { MessageInitShape } from "@bufbuild/protobuf";
 
 import { CONFIG_DEFAULTS } from "../common/config/defaults.js";
-import type { Fencing } from "../common/model/delivery.js";
+import type { FencingToken } from "../common/model/delivery.js";
 import { fromName, fromUint64, invalid, toUint64 } from "../common/wire/values.js";
 import type {
   Primaries,
@@ -18,7 +18,7 @@ import type { SentinelPeer } from "./records.js";
 /** The state that coordinators send to an agent, so that it gives Sentinel clients the same replies. */
 export type PrimariesSnapshot = {
   /** The log position of this state. */
-  readonly position: Fencing;
+  readonly position: FencingToken;
   readonly clusters: readonly MasterGroup[];
   readonly sentinels: readonly SentinelPeer[];
   readonly quorum: number;

@@ -61,7 +61,7 @@ export class DnsForwarder {
     let pending = this.#pending.get(key);
     if (this.#waiting >= WAITING_MAX || (pending === undefined && this.#pending.size >= PENDING_MAX)) {
       const message = "Too many forwarded DNS queries are waiting for a response; new ones get SERVFAIL";
-      this.#log.tell("full", "dns.forwarding_overloaded", { message });
+      this.#log.warn("full", "dns.forwarding_overloaded", { message });
       return null;
     }
     if (pending === undefined) {
@@ -100,7 +100,7 @@ export class DnsForwarder {
         const address = formatAddress({ kind: "tcp", ...recursor });
         const hint =
           "Check that the recursor is reachable, and that it does not forward queries back to this agent";
-        this.#log.tell(address, "dns.recursor_failed", {
+        this.#log.warn(address, "dns.recursor_failed", {
           recursor: address,
           reason: messageOf(thrown),
           hint,

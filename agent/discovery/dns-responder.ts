@@ -107,12 +107,12 @@ export class DnsResponder {
     const message = "A DNS query for a name outside .duck was refused";
     const hint =
       "If other lookups on this host fail, set agent.recursors or send only .duck queries to the agent";
-    this.#log.tell("no recursors", "dns.query_refused", { client, message, hint });
+    this.#log.warn("no recursors", "dns.query_refused", { client, message, hint });
   }
 
   /** Throttled by event, not by client, because client addresses can be forged. */
   #warn(event: string, client: string, message: string): void {
     const hint = "If the client is yours, add its network to agent.dns_trusted_clients";
-    this.#log.tell(event, event, { client, message, hint });
+    this.#log.warn(event, event, { client, message, hint });
   }
 }

@@ -1,12 +1,12 @@
 import { isOlderToken } from "../../appliers/file/apply-queue.js";
-import type { Fencing } from "../../common/model/delivery.js";
+import type { FencingToken } from "../../common/model/delivery.js";
 import { NO_SERVICES } from "../../common/model/services.js";
 import type { ServiceNode, ServiceNodes, Services } from "../../common/model/services.js";
 import { isSameNodes } from "../../common/wire/services.js";
 
 /** What is answered after a restart, before a coordinator has spoken. */
 export type KeptServices = {
-  readonly position: Fencing;
+  readonly position: FencingToken;
   readonly services: Services;
   /** As `indexOf` gives them. Key: cluster. */
   readonly indexes: ReadonlyMap<string, number>;

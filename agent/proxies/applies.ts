@@ -1,11 +1,11 @@
-import type { Applier, ApplyOutcome, Bundle, Fencing } from "../../appliers/applier.js";
+import type { Applier, ApplyOutcome, Bundle, FencingToken } from "../../appliers/applier.js";
 import type { ProxyKind } from "../../common/config/model.js";
 import { PROXY_RULES } from "../../common/config/proxy-kinds.js";
 import { isOlderToken } from "../../appliers/file/apply-queue.js";
 import type { Clock } from "../../common/async/clock.js";
 import { messageOf } from "../../common/errors.js";
 import type { LogFields, Logger } from "../../common/logging/logger.js";
-import { Trouble } from "../../common/logging/failure-log-throttle.js";
+import { FailureLogThrottle } from "../../common/logging/failure-log-throttle.js";
 import { decodeBundle, decodeBundleHeader } from "../../common/wire/bundle.js";
 import type { BundleHeader } from "../../common/wire/bundle.js";
 import type { Apply } from "../../proto/gen/clusterduck/v1/agent_pb.js";
@@ -39,10 +39,10 @@ export class Applies {
   #proxies: ReadonlyMap<string, DeclaredProxy>;
   /** Orders under way. Key: balancer. */
   readonly #busy = new Map<string, number>();
-  readonly #fencing = new Map<string, Fencing>();
+  readonly #fencing = new Map<string, FencingToken>();
   readonly #states = new Map<string, ProxyState>();
   /** An order that fails is repeated: what is wrong is logged once. Key: balancer. */
-  readonly #troubles = new Map<string, Trouble>();
+  readonly #troubles = new Map<string, FailureLogThrottle>();
 
   constructor(options: AppliesOptions) {
     this.#options = options;
@@ -192,7 +192,7 @@ export class Applies {
   /** `problem`: empty when all went well. */
   #log(balancer: string, problem: string, fields: LogFields): void {
     const { logger, clock } = this.#options;
-    const trouble = this.#troubles.get(balancer) ?? new Trouble(clock);
+    const trouble = this.#troubles.get(balancer) ?? new FailureLogThrottle(clock);
     this.#troubles.set(balancer, trouble);
     if (problem === "") {
       logger.info("proxy.applied", { ...fields, ...trouble.recovered() });
@@ -231,6 +231,6 @@ function refusalOf(bundle: BundleHeader, error: string): ApplyOutcome {
   };
 }
 
-function describe(fencing: Fencing): string {
+function describe(fencing: FencingToken): string {
   return `term ${fencing.term}, index ${fencing.index}`;
 }

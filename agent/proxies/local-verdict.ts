@@ -1,7 +1,7 @@
 /** What an agent says of a node by itself when a HAProxy asks it: the tier's decision counts, while there is one. */
 import type { CheckConfig } from "../../common/config/model.js";
 import { ABSTAIN_LEVEL, freshnessMs } from "../../common/model/assignment.js";
-import type { ScheduledNode, SelfDoubt } from "../../common/model/assignment.js";
+import type { ScheduledNode, ObserverOverload } from "../../common/model/assignment.js";
 import { isSilence } from "../../common/model/observation.js";
 import type { ObservationReport } from "../../common/model/observation.js";
 
@@ -18,7 +18,7 @@ export type OwnSight = {
   readonly reports: readonly ObservationReport[];
   /** Some coordinator is there, and has a leader. */
   readonly isTierDeciding: boolean;
-  readonly selfDoubt: SelfDoubt;
+  readonly selfDoubt: ObserverOverload;
   /** Monotonic milliseconds, as in the reports. */
   readonly nowMs: number;
 };

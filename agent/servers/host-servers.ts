@@ -5,7 +5,7 @@ import type { AgentConfig } from "../../common/config/model.js";
 import { isRunning } from "../../common/process/processes.js";
 import { messageOf } from "../../common/errors.js";
 import type { Logger } from "../../common/logging/logger.js";
-import { KEEPER_CHECK } from "../../common/model/assignment.js";
+import { PROCESS_CHECK } from "../../common/model/assignment.js";
 import type { Observation, ObservationReport } from "../../common/model/observation.js";
 import type { ServerNote } from "./server-notes.js";
 import { ServerNotes } from "./server-notes.js";
@@ -69,7 +69,7 @@ export class HostServers {
     while (!signal.aborted) {
       this.#look();
       // No change of a file tells that a server has ended whose keeper is gone, or stands still.
-      await clock.sleep(KEEPER_CHECK.everyMs, signal);
+      await clock.sleep(PROCESS_CHECK.everyMs, signal);
     }
   }
 
@@ -92,7 +92,7 @@ export class HostServers {
     const before = this.#reports.get(name);
     return {
       node: { cluster, addr },
-      check: KEEPER_CHECK.id,
+      check: PROCESS_CHECK.id,
       observation: hasProcessExited ? EXITED : RUNS,
       consecutive: before?.hasProcessExited === hasProcessExited ? before.consecutive + 1 : 1,
       refusals: 0,

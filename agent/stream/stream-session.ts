@@ -8,7 +8,7 @@ import type {
   HelloSchema,
   LeaseRequestSchema,
 } from "../../proto/gen/clusterduck/v1/agent_pb.js";
-import type { SelfDoubt } from "../../checks/schedule.js";
+import type { ObserverOverload } from "../../checks/schedule.js";
 import type { Clock } from "../../common/async/clock.js";
 import { formatDuration } from "../../common/text/duration.js";
 import { ClusterduckError } from "../../common/errors.js";
@@ -42,7 +42,7 @@ export type SessionOptions = {
   readonly hello: MessageInitShape<typeof HelloSchema>;
   readonly buffer: ObservationBuffer;
   readonly heartbeat: () => {
-    readonly selfDoubt: SelfDoubt;
+    readonly selfDoubt: ObserverOverload;
     readonly checks: number;
     readonly latenessP99Ms: number;
     readonly fileTrouble: FileTrouble | null;

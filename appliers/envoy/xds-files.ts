@@ -1,8 +1,8 @@
 import { createHash } from "node:crypto";
 
 import type { JsonObject, JsonValue } from "../../common/config/model.js";
-import { TYPES, anyOf, formatForPeople } from "../../common/model/envoy-resources.js";
-import type { EnvoyResources, Kind } from "../../common/model/envoy-resources.js";
+import { XDS_TYPES, packAny, formatEnvoyJson } from "../../common/model/envoy-resources.js";
+import type { EnvoyResources, XdsKind } from "../../common/model/envoy-resources.js";
 
 export type XdsFile = {
   readonly path: string;
@@ -44,12 +44,12 @@ export function toXdsFiles(
     return route === undefined ? value : { ...value, config_source: sourceOf(fileNameOf("routes", route)) };
   }) as EnvoyResources;
 
-  const toFile = (kind: Kind, file: string, list: readonly JsonObject[]): XdsFile => {
-    const typed = list.map((each) => anyOf(TYPES[kind], each));
+  const toFile = (kind: XdsKind, file: string, list: readonly JsonObject[]): XdsFile => {
+    const typed = list.map((each) => packAny(XDS_TYPES[kind], each));
     const version = createHash("sha256").update(JSON.stringify(typed)).digest("hex").slice(0, 16);
     return {
       path: pathOf(file),
-      text: formatForPeople({ version_info: version, resources: typed }),
+      text: formatEnvoyJson({ version_info: version, resources: typed }),
       version,
     };
   };
@@ -67,7 +67,7 @@ export function toXdsFiles(
     ],
     [toFile("clusters", "clusters", clusters)],
     [toFile("listeners", "listeners", listeners)],
-    [{ path, text: formatForPeople(bootstrap), version: "" }],
+    [{ path, text: formatEnvoyJson(bootstrap), version: "" }],
   ];
 }
 
@@ -93,7 +93,7 @@ export function withEndpoints(good: string, wanted: string): string {
   ];
   const endpoints = new Map(next.endpoints.map((each) => [each["cluster_name"], each]));
   const assignments = new Map(next.clusters.map((each) => [each["name"], each["load_assignment"]]));
-  return formatForPeople({
+  return formatEnvoyJson({
     ...old,
     clusters: old.clusters.map((each) => {
       // A cluster with DNS names has its endpoints inline instead of in EDS.

@@ -1,6 +1,6 @@
 import type { Clock } from "../../common/async/clock.js";
 import { withAnySignal } from "../../common/async/any-signal.js";
-import type { ApplyOutcome, Bundle, Fencing } from "../applier.js";
+import type { ApplyOutcome, Bundle, FencingToken } from "../applier.js";
 
 export type ApplyQueueOptions = {
   readonly clock: Clock;
@@ -108,6 +108,6 @@ export function createApplyQueue({ clock, quietMs, quietMaxMs, execute }: ApplyQ
   };
 }
 
-export function isOlderToken(fencing: Fencing, than: Fencing): boolean {
+export function isOlderToken(fencing: FencingToken, than: FencingToken): boolean {
   return fencing.term < than.term || (fencing.term === than.term && fencing.index < than.index);
 }

@@ -2,7 +2,7 @@ import { createHash } from "node:crypto";
 
 import type { Bundle } from "../applier.js";
 import { PROXY_RULES } from "../../common/config/proxy-kinds.js";
-import { textOf } from "../../common/model/file-texts.js";
+import { combinedText } from "../../common/model/file-texts.js";
 import { generationOf } from "../../common/model/generation.js";
 import type { ParsedProxyConfig, ProxyDriver } from "./driver.js";
 import { encodeFile } from "./file-bytes.js";
@@ -38,7 +38,7 @@ export function composeFile(
   if (file === undefined)
     return refused(`Cannot apply the update to load balancer "${bundle.balancer}": it contains no file`);
   // Replaces unpaired surrogates, which `encodeFile` would write as raw bytes.
-  const text = Buffer.from(textOf(bundle.files)).toString();
+  const text = Buffer.from(combinedText(bundle.files)).toString();
   if (generationOf(text) !== bundle.generation) {
     return refused(`Cannot apply generation ${bundle.generation}: the content does not match this hash`);
   }

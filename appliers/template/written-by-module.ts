@@ -3,7 +3,7 @@ import type { JsonValue, ModuleConfig } from "../../common/config/model.js";
 import { callModule } from "../../common/extension/run-module.js";
 import { inheritedEnvironment } from "../../common/system/inherited-environment.js";
 import type { RenderedFile } from "../../common/model/delivery.js";
-import { textOf } from "../../common/model/file-texts.js";
+import { combinedText } from "../../common/model/file-texts.js";
 import { generationOf } from "../../common/model/generation.js";
 import type { Applier, ApplierOptions } from "../applier.js";
 
@@ -31,7 +31,7 @@ export function writtenByModule(
   return {
     apply: async (bundle, signal) => {
       const startedMs = clock.monotonicMs();
-      const writing = write(module, textOf(bundle.files), signal);
+      const writing = write(module, combinedText(bundle.files), signal);
       const turn = before.then(() => writing);
       before = turn.catch(() => undefined);
       const written = await turn;
@@ -49,7 +49,7 @@ export function writtenByModule(
           durationMs: clock.monotonicMs() - startedMs,
         };
       }
-      const generation = generationOf(textOf(written));
+      const generation = generationOf(combinedText(written));
       const mine = (newest = { ordered: bundle.generation, written: generation });
       const outcome = await files.apply({ ...bundle, files: written, generation }, signal);
       return { ...outcome, wantedGeneration: bundle.generation, ...asOrdered(outcome, mine) };

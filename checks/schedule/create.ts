@@ -7,7 +7,7 @@ import { nodeKey } from "../../common/model/node.js";
 import type { Observation, ObservationReport } from "../../common/model/observation.js";
 import type { Random } from "../../common/async/random.js";
 import type { HealthCheck, CheckContext } from "../check.js";
-import type { Schedule, ScheduledNode, ScheduleStats, SelfDoubt } from "../schedule.js";
+import type { Schedule, ScheduledNode, ScheduleStats, ObserverOverload } from "../schedule.js";
 import { spreadMs } from "./cadence.js";
 import { RecentHistogram } from "./histogram.js";
 import { hostOf, isLocalHost, readLocalHosts } from "./local-hosts.js";
@@ -78,7 +78,7 @@ class WheelSchedule implements Schedule {
   readonly #pulse = wheelEntry(() => this.#onPulse());
   readonly #selfCheck = wheelEntry(() => this.#onSelfCheck());
   #pulseDueMs = 0;
-  #doubt: SelfDoubt = NO_DOUBT;
+  #doubt: ObserverOverload = NO_DOUBT;
   #runs = 0;
   #stalls = 0;
   #isClosed = false;
@@ -161,7 +161,7 @@ class WheelSchedule implements Schedule {
     return [...this.#watches.values()].flatMap((watch) => (watch.last === null ? [] : [watch.last]));
   }
 
-  selfDoubt(): SelfDoubt {
+  selfDoubt(): ObserverOverload {
     return this.#doubt;
   }
 

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { ABSTAIN_LEVEL } from "../../common/model/assignment.js";
-import type { SelfDoubt } from "../../common/model/assignment.js";
+import type { ObserverOverload } from "../../common/model/assignment.js";
 import type { ObservationReport } from "../../common/model/observation.js";
 import { LossWatch } from "./losses.js";
 import { NO_DOUBT, stepSelfDoubt, type DoubtSigns } from "./self-doubt.js";
@@ -9,8 +9,8 @@ import { parseCpuPressure } from "./self-doubt-source.js";
 
 const CALM: DoubtSigns = { loopDelayP99Ms: 2, cpuPressure: 10, canaryMs: 1, massLoss: null };
 
-function stepTimes(times: number, signs: DoubtSigns, from = NO_DOUBT): SelfDoubt {
-  return Array.from({ length: times }).reduce<SelfDoubt>((doubt) => stepSelfDoubt(doubt, signs), from);
+function stepTimes(times: number, signs: DoubtSigns, from = NO_DOUBT): ObserverOverload {
+  return Array.from({ length: times }).reduce<ObserverOverload>((doubt) => stepSelfDoubt(doubt, signs), from);
 }
 
 test("being late makes patient, a step at a time; hearing nobody makes abstain at once", () => {

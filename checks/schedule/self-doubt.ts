@@ -1,5 +1,5 @@
 import { ABSTAIN_LEVEL } from "../../common/model/assignment.js";
-import type { SelfDoubt } from "../schedule.js";
+import type { ObserverOverload } from "../schedule.js";
 
 /** However busy we are: four timeouts without a byte are no longer our own lateness. */
 const BUSY_MAX = 3;
@@ -32,14 +32,18 @@ export const SELF_DOUBT_DEFAULTS: SelfDoubtRules = {
   pressedLoopDelayMs: 35,
 };
 
-export const NO_DOUBT: SelfDoubt = { level: 0, cause: "", loopDelayP99Ms: 0, cpuPressure: -1 };
+export const NO_DOUBT: ObserverOverload = { level: 0, cause: "", loopDelayP99Ms: 0, cpuPressure: -1 };
 
 /**
  * One step up while we are late, one step down while nothing speaks against us: the local health multiplier
  * of Lifeguard (Dadgar, Phillips, Currey, 2018), fed by what we see of ourselves instead of missed acks.
  * Where we may hear nobody at all, patience does not help: that is the highest level at once.
  */
-export function stepSelfDoubt(doubt: SelfDoubt, signs: DoubtSigns, rules = SELF_DOUBT_DEFAULTS): SelfDoubt {
+export function stepSelfDoubt(
+  doubt: ObserverOverload,
+  signs: DoubtSigns,
+  rules = SELF_DOUBT_DEFAULTS,
+): ObserverOverload {
   const deaf = signs.canaryMs === Infinity ? "the loopback self-test got no response" : signs.massLoss;
   const causes = [...busyCauses(signs, rules), ...(deaf === null ? [] : [deaf])];
   const busyLevel = causes.length > 0 ? Math.min(BUSY_MAX, doubt.level + 1) : Math.max(0, doubt.level - 1);

@@ -1,6 +1,6 @@
 /** Helpers for deciding whether to retry a call to the coordinators, and for waiting before the retry. */
 import { ClusterduckError } from "../../common/errors.js";
-import { isAnswer } from "../../common/grpc/status.js";
+import { isServerError } from "../../common/grpc/status.js";
 
 const RECONNECT_DELAY_MS = 500;
 
@@ -18,7 +18,7 @@ export function isTransientError(thrown: unknown): boolean {
  */
 export function isNoLeaderError(thrown: unknown): thrown is ClusterduckError {
   if (!(thrown instanceof ClusterduckError)) return false;
-  return thrown.code === "NOT_LEADER" || (thrown.code === "UNREACHABLE" && isAnswer(thrown));
+  return thrown.code === "NOT_LEADER" || (thrown.code === "UNREACHABLE" && isServerError(thrown));
 }
 
 /** Waits for the reconnect delay. Resolves early if `signal` aborts. */

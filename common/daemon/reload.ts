@@ -16,7 +16,7 @@ import type { ProcessId } from "../process/processes.js";
  * before it sends the signal, and the daemon writes a response file next to it.
  */
 
-export type ReloadWish = {
+export type ReloadConsent = {
   /** The operator passed --yes, which allows changes that remove clusters or most of their nodes. */
   readonly isAgreed: boolean;
 };
@@ -28,7 +28,7 @@ type ReloadResponse =
 const REQUEST_FILE = /^reload-([0-9a-f]+)\.ask$/;
 const POLL_INTERVAL_MS = 50;
 
-export type ReloadRequest = ReloadWish & {
+export type ReloadRequest = ReloadConsent & {
   readonly program: string;
   readonly process: ProcessId;
   readonly stateDir: string;
@@ -101,7 +101,7 @@ export async function requestReload(request: ReloadRequest): Promise<readonly st
  */
 export async function handleReloadRequests(
   stateDir: string,
-  reload: (options: ReloadWish) => Promise<readonly string[]>,
+  reload: (consent: ReloadConsent) => Promise<readonly string[]>,
 ): Promise<void> {
   const requests = takeRequests(stateDir);
   // One confirmation is enough, because all requests are about the same file.
@@ -117,7 +117,7 @@ export async function handleReloadRequests(
   for (const { id } of requests) writeResponse(join(stateDir, `reload-${id}.answer`), result);
 }
 
-function takeRequests(stateDir: string): readonly (ReloadWish & { readonly id: string })[] {
+function takeRequests(stateDir: string): readonly (ReloadConsent & { readonly id: string })[] {
   let names: readonly string[];
   try {
     names = readdirSync(stateDir);

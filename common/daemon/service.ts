@@ -8,7 +8,7 @@ import { claimPidFile } from "./pid-file.js";
 import type { PidFile } from "./pid-file.js";
 import { warnIfInit } from "../process/processes.js";
 import { handleReloadRequests } from "./reload.js";
-import type { ReloadWish } from "./reload.js";
+import type { ReloadConsent } from "./reload.js";
 import { handleSignals } from "./signals.js";
 import type { StopSignal } from "./signals.js";
 import { createServiceManager } from "./systemd.js";
@@ -31,7 +31,7 @@ export type ServiceOptions = {
    * Reloads the configuration and resolves to notes for the operator. Calls never overlap. An error is sent to the
    * `reload` command, and the callback must log it itself.
    */
-  readonly onReload: (options: ReloadWish) => Promise<readonly string[]>;
+  readonly onReload: (options: ReloadConsent) => Promise<readonly string[]>;
   readonly clock?: Clock;
 };
 

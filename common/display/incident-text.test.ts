@@ -1,14 +1,14 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { shortCause, incidentText } from "./incident-text.js";
-import type { Casualty, IncidentNews } from "../model/incident.js";
+import type { AffectedCluster, IncidentReport } from "../model/incident.js";
 
 const SINCE_MS = Date.UTC(2026, 0, 1, 3, 7);
 const BEGAN = "The incident began at 03:07:00 UTC.";
 const THREE = "10.0.0.1:80, 10.0.0.2:80 and 10.0.0.3:80 in web";
 
 test("the title and text are right for any number of nodes and clusters, with or without a primary", () => {
-  const cases: readonly (readonly [readonly Casualty[], string, string])[] = [
+  const cases: readonly (readonly [readonly AffectedCluster[], string, string])[] = [
     [
       [affectedCluster("web", 1, 1)],
       "web: 1 of 1 node down",
@@ -96,14 +96,14 @@ test("a cause is shown in plain words, without the system error", () => {
   for (const [cause, expected] of Object.entries(causes)) assert.equal(shortCause(cause), expected);
 });
 
-function textOf(clusters: readonly Casualty[], overrides: Partial<IncidentNews> = {}) {
+function textOf(clusters: readonly AffectedCluster[], overrides: Partial<IncidentReport> = {}) {
   const [first, ...others] = clusters;
   assert.ok(first !== undefined);
   const report = { id: "1", phase: "opened", sinceMs: SINCE_MS, untilMs: null, acknowledged: null } as const;
   return incidentText({ ...report, clusters: [first, ...others], ...overrides }, SINCE_MS + 300_000);
 }
 
-function affectedCluster(name: string, nodes: number, lost: number): Casualty {
+function affectedCluster(name: string, nodes: number, lost: number): AffectedCluster {
   const examples = Array.from({ length: Math.min(lost, 3) }, (_, at) => ({
     addr: `10.0.0.${at + 1}:80`,
     state: "down" as const,

@@ -1,7 +1,7 @@
 /** The wording of an incident, shared by notifications, events, trigger variables and `duckctl incidents`. */
 import { formatCause } from "./cause-text.js";
 import { formatSpan } from "../text/duration.js";
-import type { Casualty, IncidentNews, LostNode } from "../model/incident.js";
+import type { AffectedCluster, IncidentReport, UnhealthyNode } from "../model/incident.js";
 import { describeCounts } from "./node-counts.js";
 import { counted } from "../text/plural.js";
 import { andList } from "../text/name-list.js";
@@ -18,7 +18,7 @@ export type IncidentText = {
 const NAMED_MAX = 4;
 
 /** @param nowMs Unix milliseconds. */
-export function incidentText(report: IncidentNews, nowMs: number): IncidentText {
+export function incidentText(report: IncidentReport, nowMs: number): IncidentText {
   const { phase, sinceMs, untilMs, clusters, acknowledged, aside } = report;
   const names = shortList(clusters.map(({ name }) => name));
   // Only the incident has a start time: its nodes may have failed later.
@@ -79,7 +79,7 @@ export function shortList(names: readonly string[]): string {
 }
 
 /** `2 of 5 nodes down`, `1 of 3 nodes down, no primary` */
-function summaryOf(clusters: readonly Casualty[]): string {
+function summaryOf(clusters: readonly AffectedCluster[]): string {
   const total = (field: "nodes" | "lost"): number => clusters.reduce((sum, each) => sum + each[field], 0);
   const down = clusters.flatMap(({ examples }) => examples).filter(({ state }) => state === "down");
   // Only the examples have a known state: the other nodes may be degraded.
@@ -91,8 +91,8 @@ function summaryOf(clusters: readonly Casualty[]): string {
 }
 
 function perCluster(
-  clusters: readonly Casualty[],
-  describe: (cluster: Casualty) => string,
+  clusters: readonly AffectedCluster[],
+  describe: (cluster: AffectedCluster) => string,
   verb: "are" | "were" = "are",
 ): readonly string[] {
   if (clusters.length <= NAMED_MAX) return clusters.map(describe);
@@ -103,7 +103,7 @@ function perCluster(
   ];
 }
 
-function clusterStatus(cluster: Casualty, isOneOfSeveral: boolean): string {
+function clusterStatus(cluster: AffectedCluster, isOneOfSeveral: boolean): string {
   const { name, nodes, lost, healthy, lacksPrimary } = cluster;
   if (lost === 0) return `${name} has no healthy primary`;
   const failed = failedNodes(cluster, ["is", "are"]);
@@ -116,14 +116,17 @@ function clusterStatus(cluster: Casualty, isOneOfSeveral: boolean): string {
   return `${failed}. ${left}${lacksPrimary ? ". There is no healthy primary" : ""}`;
 }
 
-function clusterPeak(cluster: Casualty): string {
+function clusterPeak(cluster: AffectedCluster): string {
   return cluster.lost === 0
     ? `${cluster.name} had no healthy primary`
     : failedNodes(cluster, ["was", "were"]);
 }
 
 /** `A and B in web are down (refused); C is degraded (slow); 7 more nodes are unhealthy` */
-function failedNodes({ name, lost, examples }: Casualty, [is, are]: readonly [string, string]): string {
+function failedNodes(
+  { name, lost, examples }: AffectedCluster,
+  [is, are]: readonly [string, string],
+): string {
   const addrsByCondition = new Map<string, readonly string[]>();
   for (const node of examples) {
     const condition = conditionOf(node);
@@ -138,7 +141,7 @@ function failedNodes({ name, lost, examples }: Casualty, [is, are]: readonly [st
   return clauses.join("; ");
 }
 
-function conditionOf({ state, cause }: LostNode): string {
+function conditionOf({ state, cause }: UnhealthyNode): string {
   // The cause of a node that flap damping holds back describes its last successful check.
   if (state !== "down" && state !== "degraded") return "out of rotation (flapping)";
   return cause === "" ? state : `${state} (${shortCause(cause)})`;

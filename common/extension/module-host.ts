@@ -28,11 +28,11 @@ type ModuleProcess = {
   readonly abort: AbortController;
   readonly sinceMs: number;
   /** Null while the module is loading. */
-  line: ModuleChannel | null;
+  channel: ModuleChannel | null;
   /** When a ping first went unanswered, or null if the process is responsive. */
   silentSinceMs: number | null;
   /** Why the process is exiting. Empty if unknown. */
-  why: string;
+  exitReason: string;
 };
 
 /**
@@ -68,7 +68,7 @@ export class ModuleHost {
     const id = (this.#lastCallId += 1);
     return new Promise((resolve) => {
       const onAbort = (): void => {
-        this.#running?.line?.send({ kind: "abort", id });
+        this.#running?.channel?.send({ kind: "abort", id });
         this.#settle(id, { kind: "failed", error: "no response within the timeout", code: "ETIMEDOUT" });
       };
       const settle = (result: HostResult): void => {
@@ -79,7 +79,7 @@ export class ModuleHost {
       this.#pending.set(id, { call: { id, ...call }, settle, cancelTimer });
       signal.addEventListener("abort", onAbort, { once: true });
       if (this.#running === null) this.#start();
-      else this.#running.line?.send({ kind: "call", id, ...call });
+      else this.#running.channel?.send({ kind: "call", id, ...call });
     });
   }
 
@@ -93,9 +93,9 @@ export class ModuleHost {
     const running: ModuleProcess = {
       abort: new AbortController(),
       sinceMs,
-      line: null,
+      channel: null,
       silentSinceMs: null,
-      why: "",
+      exitReason: "",
     };
     this.#running = running;
     void runModule({
@@ -105,17 +105,17 @@ export class ModuleHost {
       outputBytes: OUTPUT_BYTES,
       signal: running.abort.signal,
       onMessage: (message, channel) => {
-        if (message.kind === "broken") running.why = message.error;
+        if (message.kind === "broken") running.exitReason = message.error;
         else this.#onMessage(message, channel);
       },
-    }).then((command) => this.#onExit(running.why || describeModuleExit(command)));
+    }).then((command) => this.#onExit(running.exitReason || describeModuleExit(command)));
   }
 
   #onMessage(message: Exclude<FromModule, { kind: "broken" }>, channel: ModuleChannel): void {
     if (this.#running !== null) this.#running.silentSinceMs = null;
     switch (message.kind) {
       case "ready":
-        if (this.#running !== null) this.#running.line = channel;
+        if (this.#running !== null) this.#running.channel = channel;
         for (const { call } of this.#pending.values()) channel.send({ kind: "call", ...call });
         return;
       case "pong":
@@ -131,20 +131,20 @@ export class ModuleHost {
     const pending = this.#pending.get(id);
     if (pending === undefined) return;
     pending.cancelTimer = this.#clock.deadline(pingAfterMs, () => this.#onSilent(id));
-    this.#running?.line?.send({ kind: "ping", id });
+    this.#running?.channel?.send({ kind: "ping", id });
   }
 
   /** The module has missed a ping: it is hung or still loading. */
   #onSilent(id: number): void {
     const running = this.#running;
-    const isStarting = running?.line === null;
+    const isStarting = running?.channel === null;
     const error = isStarting ? "it is still loading" : "it is not responding";
     this.#settle(id, { kind: "broken", error });
     if (running === null) return;
     const nowMs = this.#clock.monotonicMs();
     const sinceMs = isStarting ? running.sinceMs : (running.silentSinceMs ??= nowMs);
     if (nowMs - sinceMs < (isStarting ? LOAD_TIMEOUT_MS : HANG_MS)) return;
-    running.why = error;
+    running.exitReason = error;
     running.abort.abort();
   }
 

@@ -8,7 +8,7 @@ import { authorise } from "./authorise.js";
 import { tokenOf } from "./caller.js";
 import type { TokenAuthenticator, CallTransport } from "./caller.js";
 import { callerCertificate } from "./caller-identity.js";
-import type { HeldMessages } from "./held-messages.js";
+import type { BufferLimiter } from "./held-messages.js";
 import { daemonRefusal, untriedSocket } from "./plain-port.js";
 import type { BoundService } from "./service.js";
 import { methodPath } from "./service.js";
@@ -32,7 +32,7 @@ export type AuthInterceptorOptions = {
 /** Authenticates and authorizes each call from its metadata, before any request message is read. */
 export function authInterceptor(
   transport: CallTransport,
-  held: HeldMessages,
+  limiter: BufferLimiter,
   options: AuthInterceptorOptions,
 ): ServerInterceptor {
   const { services, logger, readToken } = options;
@@ -80,7 +80,7 @@ export function authInterceptor(
     });
     const certificate = caller === null ? "no clusterduck identity" : describeIdentity(caller);
     if (denied === null) return certificate;
-    refusalLog.tell(`${certificate} ${service}`, "tls.denied", {
+    refusalLog.warn(`${certificate} ${service}`, "tls.denied", {
       from: call.getPeer(),
       certificate,
       service,
@@ -96,12 +96,12 @@ export function authInterceptor(
         const isRefused = name instanceof ClusterduckError;
         callMetadata = metadata;
         // A refused stream also stays open for as long as the client wants, so it is tracked too.
-        held.watch(metadata, call, isRefused ? "refused" : name);
+        limiter.watch(metadata, call, isRefused ? "refused" : name);
         if (isRefused) call.sendStatus(grpcStatus(name));
         else next(metadata);
       })
       .withOnReceiveMessage((message: Uint8Array, next) => {
-        if (!method.requestStream) held.onOnlyRequest(callMetadata, message);
+        if (!method.requestStream) limiter.onSingleRequest(callMetadata, message);
         next(message);
       })
       .build();

@@ -17,13 +17,13 @@ import { GrpcConnection } from "./connection.js";
 import type { CallOptions, ServiceClient } from "./service.js";
 import { methodPath } from "./service.js";
 import { errorFromStatus, statusFromHeaders } from "./status.js";
-import type { Status } from "./status.js";
+import type { GrpcStatus } from "./status.js";
 import {
-  explainPlain,
+  explainPlaintext,
   explainTls,
-  strangerConnector,
+  unverifiedConnector,
   tlsConnector,
-  trustingConnector,
+  caOnlyConnector,
 } from "./tls-connector.js";
 import { TransportError } from "./transport-error.js";
 import { writeOne } from "./write-one.js";
@@ -90,8 +90,8 @@ export function createGrpcClient<S extends DescService>(
       : authority === undefined
         ? null
         : authority === null
-          ? strangerConnector()
-          : trustingConnector(address, authority);
+          ? unverifiedConnector()
+          : caOnlyConnector(address, authority);
   const open = connector?.open ?? options.open;
   const connection = new GrpcConnection(address, {
     connectMs: options.connectMs ?? CONNECT_MS,
@@ -114,7 +114,7 @@ export function createGrpcClient<S extends DescService>(
         address,
         service: desc.typeName,
       });
-      return tls === null ? explainPlain(error, address) : explainTls(error, address, tls);
+      return tls === null ? explainPlaintext(error, address) : explainTls(error, address, tls);
     },
   };
   const stubs = desc.methods.map((method) => [method.localName, methodStub(server, method)]);
@@ -173,7 +173,7 @@ async function* responsesOf(
   const { address, connection, errorOf } = server;
   if (signal?.aborted === true) throw cancelled(address, signal);
   let stream: ClientHttp2Stream | null = null;
-  let status: Status | null = null;
+  let status: GrpcStatus | null = null;
   // Aborts when the call is cancelled or times out, with the error to throw.
   const abandoned = new AbortController();
   const cancel = () => abandoned.abort(cancelled(address, signal));
@@ -202,7 +202,7 @@ async function* responsesOf(
     abandoned.signal.addEventListener("abort", () => endCall(call, abandoned.signal.reason));
     void writeAll(call, method, requests);
     for await (const bytes of messagesOf(call, server)) yield decode(method.output, bytes, address);
-    const ended = status as Status | null;
+    const ended = status as GrpcStatus | null;
     if (ended?.code !== "OK") throw errorOf(ended ?? new Error("Connection dropped"), true);
   } catch (thrown) {
     if (abandoned.signal.aborted) throw abandoned.signal.reason as ClusterduckError;

@@ -20,7 +20,7 @@ import { createGrpcClient } from "./client.js";
 import { createGrpcServer } from "./server.js";
 import type { CallContext, ServiceHandlers } from "./service.js";
 import { bindService } from "./service.js";
-import { isAnswer } from "./status.js";
+import { isServerError } from "./status.js";
 import { isUnsent } from "./unsent.js";
 
 type ControlHandlers = ServiceHandlers<typeof ControlService>;
@@ -427,7 +427,7 @@ test("a call counts as unsent only if there was no connection, whatever its erro
     },
   });
   const outcomeOf = (call: Promise<unknown>): Promise<unknown> =>
-    call.catch((thrown: ClusterduckError) => [thrown.code, isUnsent(thrown), isAnswer(thrown)]);
+    call.catch((thrown: ClusterduckError) => [thrown.code, isUnsent(thrown), isServerError(thrown)]);
   const absent = createGrpcClient(ControlService, `127.0.0.1:${await freePort()}`);
   t.after(() => absent.close());
 

@@ -10,18 +10,18 @@ import type { ServerDuplexStream, sendUnaryData } from "@grpc/grpc-js";
 import { grpcFrame } from "../../test/fuzz/raw-grpc-client.js";
 import { silentLogger } from "../logging/logger.js";
 import { authInterceptor } from "./auth-interceptor.js";
-import { HeldMessages } from "./held-messages.js";
+import { BufferLimiter } from "./held-messages.js";
 
 const MIB = 1024 * 1024;
 const WHOLE = grpcFrame(Buffer.alloc(MIB));
 const HALF = grpcFrame(Buffer.alloc(MIB), 2 * MIB);
 
-const GREED: Readonly<Record<string, (from: ClientHttp2Session) => readonly ClientHttp2Stream[]>> = {
+const MISBEHAVIOURS: Readonly<Record<string, (from: ClientHttp2Session) => readonly ClientHttp2Stream[]>> = {
   "begins messages and ends none": (from) => times(5, () => send(from, "take", HALF)),
   "sends requests and does not end their calls": (from) => times(5, () => send(from, "take", WHOLE)),
   "sends to a handler that does not read": (from) => [send(from, "talk", ...times(5, () => WHOLE))],
-  "takes no answers": (from) => times(5, () => send(from, "give").pause()),
-  "takes none of the answers that wait behind another": (from) => times(2, () => send(from, "flood").pause()),
+  "reads no responses": (from) => times(5, () => send(from, "give").pause()),
+  "lets responses queue up": (from) => times(2, () => send(from, "flood").pause()),
   "leaves calls open that were refused": (from) =>
     times(300, () =>
       from.request({ ...headersOf("take"), "grpc-encoding": "gzip" }).on("error", () => undefined),
@@ -29,36 +29,44 @@ const GREED: Readonly<Record<string, (from: ClientHttp2Session) => readonly Clie
   "opens calls without end": (from) => times(300, () => send(from, "take")),
 };
 
-for (const [words, begin] of Object.entries(GREED))
-  test(`whoever ${words} loses them, and others go on`, { timeout: 60_000 }, async (t) => {
-    const port = await serve(t, new HeldMessages(4.5 * MIB));
-    const slow = send(session(t, port, "127.0.0.2"), "take", HALF);
+for (const [behaviour, begin] of Object.entries(MISBEHAVIOURS))
+  test(
+    `a client that ${behaviour} has its calls reset, and other clients are not affected`,
+    { timeout: 60_000 },
+    async (t) => {
+      const port = await serve(t, new BufferLimiter(4.5 * MIB));
+      const slow = send(session(t, port, "127.0.0.2"), "take", HALF);
 
-    const calls = begin(session(t, port, "127.0.0.1"));
+      const calls = begin(session(t, port, "127.0.0.1"));
 
-    const code = await Promise.race(
-      calls.map((call) => new Promise((resolve) => call.once("error", () => resolve(call.rstCode)))),
-    );
-    assert.equal(code, constants.NGHTTP2_ENHANCE_YOUR_CALM);
-    slow.end(Buffer.alloc(MIB));
-    const [headers] = (await once(slow, "trailers")) as [IncomingHttpHeaders];
-    assert.equal(headers["grpc-status"], "0");
-  });
+      const code = await Promise.race(
+        calls.map((call) => new Promise((resolve) => call.once("error", () => resolve(call.rstCode)))),
+      );
+      assert.equal(code, constants.NGHTTP2_ENHANCE_YOUR_CALM);
+      slow.end(Buffer.alloc(MIB));
+      const [headers] = (await once(slow, "trailers")) as [IncomingHttpHeaders];
+      assert.equal(headers["grpc-status"], "0");
+    },
+  );
 
-test("a message that comes byte by byte counts with what its pieces cost", { timeout: 60_000 }, async (t) => {
-  const from = session(t, await serve(t, new HeldMessages(MIB / 16)), "127.0.0.1");
-  const call = send(from, "take", grpcFrame(Buffer.alloc(0), MIB));
-  const closed = once(call, "error");
+test(
+  "a message that arrives byte by byte is charged for the overhead of its chunks",
+  { timeout: 60_000 },
+  async (t) => {
+    const from = session(t, await serve(t, new BufferLimiter(MIB / 16)), "127.0.0.1");
+    const call = send(from, "take", grpcFrame(Buffer.alloc(0), MIB));
+    const closed = once(call, "error");
 
-  for (let count = 0; count < 1_000 && !call.destroyed; count++)
-    await new Promise((resolve) => call.write("x", resolve));
+    for (let count = 0; count < 1_000 && !call.destroyed; count++)
+      await new Promise((resolve) => call.write("x", resolve));
 
-  await closed;
-  assert.equal(call.rstCode, constants.NGHTTP2_ENHANCE_YOUR_CALM);
-});
+    await closed;
+    assert.equal(call.rstCode, constants.NGHTTP2_ENHANCE_YOUR_CALM);
+  },
+);
 
-test("nothing is unpacked: a few bytes would become many", async (t) => {
-  const from = session(t, await serve(t, new HeldMessages()), "127.0.0.1");
+test("a compressed request is refused without being decompressed", async (t) => {
+  const from = session(t, await serve(t, new BufferLimiter()), "127.0.0.1");
   const packed = gzipSync(Buffer.alloc(MIB));
 
   const call = from.request({ ...headersOf("take"), "grpc-encoding": "gzip" }).on("error", () => undefined);
@@ -68,14 +76,17 @@ test("nothing is unpacked: a few bytes would become many", async (t) => {
   assert.match(decodeURI(String(headers["grpc-message"])), /Compressed requests are not supported/);
 });
 
-/** `take` answers with nothing. The others are streams that read nothing: `give` writes a large answer, `flood` three. */
-async function serve(t: TestContext, held: HeldMessages): Promise<number> {
+/**
+ * `take` is unary and returns an empty response. The streams read nothing: `give` writes one large response, `flood`
+ * three.
+ */
+async function serve(t: TestContext, limiter: BufferLimiter): Promise<number> {
   const open = { refusalOf: () => null, admit: () => undefined };
   const server = new Server({
-    interceptors: [authInterceptor("port", held, { ...open, logger: silentLogger, services: [] })],
+    interceptors: [authInterceptor("port", limiter, { ...open, logger: silentLogger, services: [] })],
   });
   const writing = (count: number) => (call: ServerDuplexStream<Buffer, Buffer>) => {
-    held.onStream(call);
+    limiter.onStream(call);
     call.read(0);
     times(count, () => call.write(Buffer.alloc(MIB)));
   };

@@ -9,9 +9,9 @@ import {
 } from "../../proto/gen/clusterduck/v1/control_pb.js";
 import { IntroduceRequestSchema } from "../../proto/gen/clusterduck/v1/tier_pb.js";
 import { DeltaDiscoveryRequestSchema } from "../../proto/gen/envoy/service/discovery/v3/ads_pb.js";
-import { readRequest } from "./read-request.js";
+import { decodeRequest } from "./read-request.js";
 
-/** Four bytes say how long the content is, which is always the same. */
+/** The bytes of repeated content in each request. Lengths are encoded as four-byte varints. */
 const SIZE = 4_000_000;
 const fieldOf = (tag: number, content: Buffer): Buffer => {
   const length = Array.from(
@@ -30,15 +30,15 @@ for (const [what, desc, bytes] of [
   ["fields that nobody knows", GetStatusRequestSchema, many(0x78, 1)],
   ["coordinators", IntroduceRequestSchema, fieldOf(0x0a, many(0x1a, 0))],
 ] as const satisfies readonly (readonly [string, DescMessage, Buffer])[]) {
-  test(`readRequest() refuses millions of ${what} before it makes anything of them`, () => {
-    assert.throws(() => readRequest(desc, bytes), {
+  test(`decodeRequest() refuses millions of ${what} before it decodes them`, () => {
+    assert.throws(() => decodeRequest(desc, bytes), {
       code: "INVALID_ARGUMENT",
       message: /has more than 100000 fields/,
     });
   });
 }
 
-test("readRequest() takes ten thousand nodes with attributes, and long texts", () => {
+test("decodeRequest() accepts 10,000 nodes with attributes, and long strings", () => {
   const nodes = Array.from({ length: 10_000 }, (_, at) => ({
     node: { cluster: "web", addr: `10.0.${at >> 8}.${at & 255}:8080` },
     attributes: { comment: "rack 7" },
@@ -47,5 +47,5 @@ test("readRequest() takes ten thousand nodes with attributes, and long texts", (
     message: { case: "hello", value: { agentId: "a1", host: "h".repeat(SIZE), nodes } },
   });
 
-  assert.deepEqual(readRequest(ConnectRequestSchema, toBinary(ConnectRequestSchema, message)), message);
+  assert.deepEqual(decodeRequest(ConnectRequestSchema, toBinary(ConnectRequestSchema, message)), message);
 });

@@ -3,61 +3,61 @@ import type { DescMessage, Message } from "@bufbuild/protobuf";
 import { BinaryReader, WireType } from "@bufbuild/protobuf/wire";
 import { ClusterduckError } from "../errors.js";
 
-/** Ten thousand nodes with some attributes have fewer. */
-const PARTS_MAX = 100_000;
-/** A part has two bytes at least: what is shorter need not be counted. */
-const COUNTED_FROM_BYTES = 2 * PARTS_MAX;
-/** Numbers in a list cost less than other parts: so many bytes of them count as one. */
+/** Enough for 10,000 nodes with a few attributes each. */
+const FIELDS_MAX = 100_000;
+/** A field takes at least two bytes, so a shorter message cannot exceed the limit. */
+const COUNTED_FROM_BYTES = 2 * FIELDS_MAX;
+/** Packed numbers are cheap to decode, so this many bytes of them count as one field. */
 const NUMBERS_BYTES = 16;
 
-/** What somebody asks. @throws ClusterduckError INVALID_ARGUMENT for bytes that are no such message, or one of too many parts. */
-export function readRequest(desc: DescMessage, bytes: Uint8Array): Message {
+/** Decodes an untrusted request. @throws ClusterduckError INVALID_ARGUMENT if it is malformed or too complex. */
+export function decodeRequest(desc: DescMessage, bytes: Uint8Array): Message {
   try {
-    if (bytes.length > COUNTED_FROM_BYTES) assertFewParts(desc, bytes);
+    if (bytes.length > COUNTED_FROM_BYTES) assertFieldLimit(desc, bytes);
     return fromBinary(desc, bytes);
   } catch (cause) {
-    const why = cause instanceof TooManyParts ? `has more than ${PARTS_MAX} fields` : "is malformed";
+    const why = cause instanceof TooManyFields ? `has more than ${FIELDS_MAX} fields` : "is malformed";
     throw new ClusterduckError("INVALID_ARGUMENT", `Cannot read a ${desc.name}: the message ${why}`, {
       cause,
     });
   }
 }
 
-class TooManyParts extends Error {}
+class TooManyFields extends Error {}
 
 /**
- * Four megabytes may be two million empty messages, and whoever makes objects of them does nothing else for seconds. So they
- * are counted first, which takes milliseconds.
+ * Four megabytes can hold two million empty messages, and decoding them would block the event loop for seconds.
+ * Counting the fields first takes milliseconds.
  */
-function assertFewParts(desc: DescMessage, bytes: Uint8Array): void {
+function assertFieldLimit(desc: DescMessage, bytes: Uint8Array): void {
   const reader = new BinaryReader(bytes);
-  let parts = 0;
-  const count = (contents: Contents, end: number): void => {
+  let fieldCount = 0;
+  const count = (layout: Layout, end: number): void => {
     while (reader.pos < end) {
       const [number, type] = reader.tag();
       if (type === WireType.StartGroup) throw new Error("Our messages have no groups");
-      const inner = type === WireType.LengthDelimited ? contents(number) : "value";
+      const inner = type === WireType.LengthDelimited ? layout(number) : "value";
       if (typeof inner === "string") {
         const { length } = reader.skip(type, number);
-        if (inner === "numbers") parts += length / NUMBERS_BYTES;
+        if (inner === "numbers") fieldCount += length / NUMBERS_BYTES;
       } else {
         const length = reader.uint32();
         count(inner, reader.pos + length);
       }
-      if (++parts > PARTS_MAX) throw new TooManyParts();
+      if (++fieldCount > FIELDS_MAX) throw new TooManyFields();
     }
   };
-  count(contentsOf(desc), bytes.length);
+  count(layoutOf(desc), bytes.length);
 }
 
-/** What stands in the field of a message that has this number. */
-type Contents = (number: number) => Contents | "numbers" | "value";
+/** Maps a field number to the field's content: a nested message, packed numbers or a single value. */
+type Layout = (number: number) => Layout | "numbers" | "value";
 
-function contentsOf({ fields }: DescMessage): Contents {
+function layoutOf({ fields }: DescMessage): Layout {
   return (number) => {
     const field = fields.find((each) => each.number === number);
-    const message = field?.message === undefined ? "value" : contentsOf(field.message);
-    // An entry of a map is a message with a key and a value.
+    const message = field?.message === undefined ? "value" : layoutOf(field.message);
+    // A map entry is a message whose field 2 is the value.
     if (field?.fieldKind === "map") return (part) => (part === 2 ? message : "value");
     const isText = field?.scalar === ScalarType.STRING || field?.scalar === ScalarType.BYTES;
     return field?.fieldKind === "list" && message === "value" && !isText ? "numbers" : message;

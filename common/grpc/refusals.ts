@@ -1,30 +1,30 @@
 import { shortened } from "../text/truncate.js";
 import type { Logger } from "../logging/logger.js";
 
-/** Whoever is refused comes back for ever: the same refusal is told once in this time, milliseconds. */
-const TOLD_EVERY_MS = 60_000;
-const TOLD_MAX = 1_000;
-/** It may be made of what somebody has sent. */
+/** Refused clients retry forever, so each refusal is logged once per interval. */
+const LOG_INTERVAL_MS = 60_000;
+const KEYS_MAX = 1_000;
+/** A key may contain untrusted input. */
 const KEY_MAX_CHARS = 500;
 
-/** Logs what was refused, each only now and then. */
+/** Rate-limited logging of refused requests. */
 export class RefusalLog {
   readonly #logger: Logger;
   readonly #nowMs: () => number;
-  readonly #told = new Map<string, number>();
+  readonly #loggedAtMs = new Map<string, number>();
 
   constructor(logger: Logger, nowMs: () => number = () => performance.now()) {
     this.#logger = logger;
     this.#nowMs = nowMs;
   }
 
-  /** @param sign What makes it the same again. */
-  tell(sign: string, event: string, fields: Readonly<Record<string, unknown>>): void {
-    const key = shortened(sign, KEY_MAX_CHARS);
+  /** @param dedupeKey Refusals with the same key count as repeats. */
+  warn(dedupeKey: string, event: string, fields: Readonly<Record<string, unknown>>): void {
+    const key = shortened(dedupeKey, KEY_MAX_CHARS);
     const nowMs = this.#nowMs();
-    if (nowMs - (this.#told.get(key) ?? Number.NEGATIVE_INFINITY) < TOLD_EVERY_MS) return;
-    if (this.#told.size >= TOLD_MAX) this.#told.clear();
-    this.#told.set(key, nowMs);
+    if (nowMs - (this.#loggedAtMs.get(key) ?? Number.NEGATIVE_INFINITY) < LOG_INTERVAL_MS) return;
+    if (this.#loggedAtMs.size >= KEYS_MAX) this.#loggedAtMs.clear();
+    this.#loggedAtMs.set(key, nowMs);
     this.#logger.warn(event, fields);
   }
 }

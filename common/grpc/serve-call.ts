@@ -1,4 +1,4 @@
-/** From grpc-js's calls to our handlers, and back. */
+/** Adapts the service handlers, which use promises and async iterables, to the call objects of grpc-js. */
 import type { EventEmitter } from "node:events";
 import type { Readable } from "node:stream";
 import { Metadata } from "@grpc/grpc-js";
@@ -22,10 +22,10 @@ import { USER_KEY, callerWithoutToken, tokenOf } from "./caller.js";
 import type { TokenAuthenticator, CallTransport } from "./caller.js";
 import { untriedSocket } from "./plain-port.js";
 import { callerCertificate } from "./caller-identity.js";
-import type { HeldMessages } from "./held-messages.js";
+import type { BufferLimiter } from "./held-messages.js";
 import type { CallContext } from "./service.js";
 import { methodPath } from "./service.js";
-import { readRequest } from "./read-request.js";
+import { decodeRequest } from "./read-request.js";
 import { statusFromError } from "./status.js";
 import { writeOne } from "./write-one.js";
 
@@ -38,8 +38,8 @@ export type ServeOptions = {
   readonly readToken: TokenAuthenticator | undefined;
   readonly socketPath?: (() => string | null) | undefined;
   readonly onSent: (who: Caller, bytes: number) => void;
-  readonly held: Pick<HeldMessages, "onStream">;
-  /** Takes streams in both directions as they are, in place of their handlers. */
+  readonly held: Pick<BufferLimiter, "onStream">;
+  /** If set, receives bidirectional streams undecoded, instead of their handlers. */
   readonly onCall?: ((call: RawCall) => void) | undefined;
 };
 
@@ -51,20 +51,22 @@ export type RawCall = {
 };
 
 type Bytes = Uint8Array;
-type Init = Record<string, unknown>;
+type MessageFields = Record<string, unknown>;
 
-/** Our handler in the shape that grpc-js calls. */
-export function serve(method: DescMethod, handler: unknown, options: ServeOptions): UntypedHandleCall {
+export function toGrpcHandler(
+  method: DescMethod,
+  handler: unknown,
+  options: ServeOptions,
+): UntypedHandleCall {
   switch (method.methodKind) {
     case "unary":
       return (call: ServerUnaryCall<Bytes, Bytes>, callback: sendUnaryData<Bytes>) => {
-        const run = handler as (request: Message, context: CallContext) => Promise<Init>;
+        const run = handler as (request: Message, context: CallContext) => Promise<MessageFields>;
         const context = contextOf(call, options);
-        // Settled inside: a rejection has become the callback's error.
         void Promise.resolve()
-          .then(() => run(readRequest(method.input, call.request), context))
-          .then(async (answer) => {
-            const message = asBuffer(await encodeInSlices(method.output, answer));
+          .then(() => run(decodeRequest(method.input, call.request), context))
+          .then(async (response) => {
+            const message = asBuffer(await encodeInSlices(method.output, response));
             options.onSent(context.who, message.length);
             callback(null, message);
           })
@@ -72,9 +74,9 @@ export function serve(method: DescMethod, handler: unknown, options: ServeOption
       };
     case "server_streaming":
       return (call: ServerWritableStream<Bytes, Bytes>) => {
-        const run = handler as (request: Message, context: CallContext) => AsyncIterable<Init>;
+        const run = handler as (request: Message, context: CallContext) => AsyncIterable<MessageFields>;
         void respond(call, method, options, (context) =>
-          run(readRequest(method.input, call.request), context),
+          run(decodeRequest(method.input, call.request), context),
         );
       };
     case "bidi_streaming":
@@ -91,7 +93,7 @@ export function serve(method: DescMethod, handler: unknown, options: ServeOption
         const run = handler as (
           requests: AsyncIterable<Message>,
           context: CallContext,
-        ) => AsyncIterable<Init>;
+        ) => AsyncIterable<MessageFields>;
         void respond(call, method, options, (context) =>
           run(requestsOf(call, method, context.signal), context),
         );
@@ -101,16 +103,16 @@ export function serve(method: DescMethod, handler: unknown, options: ServeOption
   }
 }
 
-type Responding = ServerWritableStream<Bytes, Bytes> | ServerDuplexStream<Bytes, Bytes>;
+type StreamingCall = ServerWritableStream<Bytes, Bytes> | ServerDuplexStream<Bytes, Bytes>;
 
-/** Writes what the handler yields, one message at a time, then the status. Never throws. */
+/** Writes the handler's messages with back pressure, then the status. Never throws. */
 async function respond(
-  call: Responding,
+  call: StreamingCall,
   method: DescMethod,
   options: ServeOptions,
-  run: (context: CallContext) => AsyncIterable<Init>,
+  run: (context: CallContext) => AsyncIterable<MessageFields>,
 ): Promise<void> {
-  // Not AbortSignal.any: Node 20 remembers every signal that ever came of one that stays.
+  // Not AbortSignal.any: in Node.js 20 the long-lived `stopping` would retain every derived signal.
   const ending = new AbortController();
   if (options.stopping.aborted) ending.abort(options.stopping.reason);
   const context = contextOf(call, options, ending);
@@ -121,9 +123,9 @@ async function respond(
   };
   options.stopping.addEventListener("abort", stop, { once: true });
   try {
-    for await (const answer of run(context)) {
+    for await (const response of run(context)) {
       if (signal.aborted) break;
-      const message = asBuffer(encodeResponse(method.output, answer));
+      const message = asBuffer(encodeResponse(method.output, response));
       options.onSent(context.who, message.length);
       await writeOne(call, message, signal);
     }
@@ -135,16 +137,16 @@ async function respond(
   }
 }
 
-/** Ends quietly when the caller goes away: the context's signal tells that. */
+/** Ends without an error when the caller disconnects. The context's signal reports that. */
 async function* requestsOf(
   call: ServerDuplexStream<Bytes, Bytes>,
   method: DescMethod,
   signal: AbortSignal,
 ): AsyncGenerator<Message> {
   try {
-    // Leaving the loop must not destroy the call: a status has to follow.
+    // Leaving the loop must not destroy the call, because a status must still be sent.
     for await (const bytes of (call as Readable).iterator({ destroyOnReturn: false })) {
-      yield readRequest(method.input, bytes as Bytes);
+      yield decodeRequest(method.input, bytes as Bytes);
     }
   } catch (thrown) {
     if (!signal.aborted) throw thrown;
@@ -152,8 +154,8 @@ async function* requestsOf(
 }
 
 function contextOf(
-  call: ServerUnaryCall<Bytes, Bytes> | Responding,
-  { way, readToken, socketPath }: ServeOptions,
+  call: ServerUnaryCall<Bytes, Bytes> | StreamingCall,
+  { way: transport, readToken, socketPath }: ServeOptions,
   controller = new AbortController(),
 ): CallContext {
   (call as EventEmitter).once("cancelled", () => controller.abort());
@@ -161,26 +163,26 @@ function contextOf(
   const { signal } = controller;
   const from = call.getPeer();
   const token = readToken === undefined ? null : tokenOf(call.metadata);
-  // A token may come over a connection whose certificate nobody has signed.
+  // With a token, the connection's certificate may be unverified, so it is ignored.
   const certificate = token === null ? callerCertificate(call) : null;
   const identity = certificate?.identity ?? null;
   const user = String(call.metadata.get(USER_KEY)[0] ?? "unknown").slice(0, USER_MAX_CHARS);
   const who =
     token === null || readToken === undefined
-      ? callerWithoutToken(way, identity, { from, user })
-      : { ...whoseToken(() => readToken(token, from)), from: way === "socket" ? "" : from };
+      ? callerWithoutToken(transport, identity, { from, user })
+      : { ...callerOrGuest(() => readToken(token, from)), from: transport === "socket" ? "" : from };
   const context = { signal, caller: describeCaller(who), identity, who };
-  if (way === "port" && token === null)
+  if (transport === "port" && token === null)
     return { ...context, untriedSocket: untriedSocket(call.metadata, socketPath?.() ?? null) };
   if (certificate === null || identity === null) return context;
-  // Whoever has made a certificate itself may have written anything into it.
+  // The names in a self-signed certificate prove nothing.
   const certifiedHosts = isOwnMade(certificate) ? [] : [identity.name, ...certificate.hosts];
   const { fingerprint, notBeforeMs, notAfterMs } = certificate;
   return { ...context, certificate: { fingerprint, notBeforeMs, notAfterMs }, certifiedHosts };
 }
 
-/** The gate has let it in; should it have ended since, it is nobody's. */
-function whoseToken(read: () => Omit<Caller, "from">): Omit<Caller, "from"> {
+/** The interceptor accepted the token. If it has expired or been revoked since, the caller is a guest. */
+function callerOrGuest(read: () => Omit<Caller, "from">): Omit<Caller, "from"> {
   try {
     return read();
   } catch {
@@ -188,7 +190,7 @@ function whoseToken(read: () => Omit<Caller, "from">): Omit<Caller, "from"> {
   }
 }
 
-function fail(call: Responding, thrown: unknown, method: DescMethod, options: ServeOptions): void {
+function fail(call: StreamingCall, thrown: unknown, method: DescMethod, options: ServeOptions): void {
   call.emit("error", statusOf(thrown, method, options));
 }
 
@@ -197,7 +199,7 @@ function statusOf(thrown: unknown, method: DescMethod, options: ServeOptions): E
   return Object.assign(new Error(error.message), grpcStatus(error));
 }
 
-/** What a handler has thrown, as its caller hears of it. A bug is logged. */
+/** Converts a handler's exception to the error that the caller gets. Logs unexpected errors. */
 export function errorForCaller(thrown: unknown, { name }: DescMethod, logger: Logger): ClusterduckError {
   if (thrown instanceof ClusterduckError) return thrown;
   logger.error("grpc.handler_failed", { method: name, error: thrown });
@@ -216,8 +218,8 @@ export function grpcStatus(error: ClusterduckError): StatusObject {
 }
 
 /**
- * What grpc-js wants to know of a service. Messages pass as bytes: they are decoded where a malformed one
- * can be answered with words, not inside grpc-js, which says only that it failed.
+ * The service definition for grpc-js. Messages pass through as bytes, because grpc-js would report a malformed message
+ * without saying what is wrong.
  */
 export function grpcServiceDefinition(desc: DescService): ServiceDefinition {
   return Object.fromEntries(
@@ -236,7 +238,7 @@ export function grpcServiceDefinition(desc: DescService): ServiceDefinition {
   );
 }
 
-/** Without a copy. */
+/** Does not copy. */
 function asBuffer(bytes: Uint8Array): Buffer {
   return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength);
 }

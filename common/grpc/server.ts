@@ -12,107 +12,104 @@ import type { TokenAuthenticator, CallTransport } from "./caller.js";
 import { authInterceptor } from "./auth-interceptor.js";
 import type { AuthInterceptorOptions } from "./auth-interceptor.js";
 import { healthService } from "./health.js";
-import { HeldMessages } from "./held-messages.js";
+import { BufferLimiter } from "./held-messages.js";
 import type { BoundService } from "./service.js";
-import { grpcServiceDefinition, serve } from "./serve-call.js";
+import { grpcServiceDefinition, toGrpcHandler } from "./serve-call.js";
 import type { ServeOptions } from "./serve-call.js";
 import { listenAtSocket } from "./socket-listener.js";
 import type { SocketListener } from "./socket-listener.js";
 import { createTlsListener } from "./tls-listener.js";
-import type { StreamTaker, TlsListenOptions, TlsListener, Vouch } from "./tls-listener.js";
+import type { StreamOffloader, TlsListenOptions, TlsListener, VouchCheck } from "./tls-listener.js";
 
 export type GrpcServerOptions = {
   readonly listen: ListenConfig;
   readonly logger: Logger;
   readonly services: readonly BoundService[];
-  /** Null or left out: none, and then it listens on loopback only. */
+  /** Without TLS, the server may listen only on loopback. */
   readonly tls?: TlsSource | null;
   /**
-   * Takes calls at a unix socket too, which stands for the port on this host. Without TLS the port then is only for
-   * services that operators call, and whoever has no token is a guest to them. Default: no.
+   * Also listen on a control socket, the local equivalent of the port. Without TLS the port then serves only operator
+   * services, and callers without a token are guests. Default: false.
    */
   readonly hasSocket?: boolean;
-  /** Whether a certificate that no authority has signed is as good as if one had. Left out: none is. */
-  readonly vouchFor?: Vouch;
-  /** Every agent has a connection here: with TLS, most of the files that the process may open are for this port. Default: no. */
+  /** Accepts specific certificates that the CA has not signed. Default: none. */
+  readonly vouchFor?: VouchCheck;
+  /** All agents connect to this port, so with TLS it may use most of the open file limit. Default: false. */
   readonly isForFleet?: boolean;
-  /** With TLS: who may serve agents' streams in this server's place. Left out: nobody. */
-  readonly streams?: StreamTaker | undefined;
-  /** Left out: tokens are nothing here. */
+  /** With TLS, takes over the connections that carry agent streams. */
+  readonly streams?: StreamOffloader | undefined;
+  /** If omitted, access tokens are ignored. */
   readonly readToken?: TokenAuthenticator;
-  /** Told of every answer to a caller, in bytes. */
+  /** Called with the size of every response. */
   readonly onSent?: (who: Caller, bytes: number) => void;
-  /** Largest message taken, bytes. Default: 4 MiB. */
+  /** The largest request accepted. Default: 4 MiB. */
   readonly messageBytesMax?: number;
-  /** An idle connection is asked whether it lives after this long, milliseconds. Default: 10 s. */
+  /** The interval of keepalive pings. Default: 10 s. */
   readonly keepaliveMs?: number;
 };
 
 export type GrpcServer = {
-  /** `host:port`, with the port that port 0 became. */
+  /** `host:port`, with the actual port if 0 was requested. */
   readonly address: string;
   readonly port: number;
-  /** Ends streams with STOPPING, lets other calls finish for `graceMs`, then cuts them off. */
+  /** Ends streams with STOPPING, gives other calls `graceMs` to finish, then closes their connections. */
   close(graceMs?: number): Promise<void>;
 };
 
 const MESSAGE_BYTES_MAX = 4 * 1024 * 1024;
-/**
- * Calls at one time over one connection. Each may hold a message that is almost complete; whoever has more to ask waits for an
- * answer, as HTTP/2 clients do by themselves.
- */
+/** Concurrent calls per connection, each of which may buffer a whole message. Clients queue further calls. */
 const STREAMS_MAX = 100;
 const KEEPALIVE_MS = 10_000;
 const GRACE_MS = 2_000;
 
 /**
- * Starts a gRPC server with a health service beside the given ones. With TLS every caller shows a certificate, and
- * each service takes those of its own callers only; the health service takes all.
- * @throws ClusterduckError LISTEN_FAILED when the address cannot be had, or is beyond loopback without TLS.
+ * Starts a gRPC server with the given services and the health service. With TLS, each service accepts only its listed
+ * certificate roles, and the health service accepts all roles.
+ * @throws ClusterduckError LISTEN_FAILED if binding fails, or for a non-loopback address without TLS.
  */
 export async function createGrpcServer(options: GrpcServerOptions): Promise<GrpcServer> {
   const { listen, logger } = options;
   const tls = options.tls ?? null;
   assertMayListen(listen, tls !== null);
-  quietenGrpc();
+  silenceGrpcLogs();
   const stopping = new AbortController();
-  // Every stream listens, and Node would take more than ten for a leak and say so.
+  // Every stream adds a listener, and Node.js warns about more than ten.
   setMaxListeners(0, stopping.signal);
   let listener: TlsListener | null = null;
   let socket: SocketListener | null = null;
-  const gates = {
+  const authOptions = {
     ...options,
     socketPath: () => socket?.path ?? null,
     refusalOf: (peer: string) => listener?.refusalOf(peer) ?? null,
     admit: (peer: string) => listener?.admit(peer),
   };
-  const server = makeServer(gates, stopping.signal, tls === null ? "port" : "tls");
-  const local = options.hasSocket !== true ? null : makeServer(gates, stopping.signal, "socket");
+  const server = makeServer(authOptions, stopping.signal, tls === null ? "port" : "tls");
+  const socketServer = options.hasSocket !== true ? null : makeServer(authOptions, stopping.signal, "socket");
 
   if (tls !== null) {
     const { vouchFor = () => false, isForFleet = false, streams } = options;
     listener = createTlsListener(server, { tls, logger, vouchFor, isForFleet, streams });
   }
   const openSocket = async (port: number): Promise<SocketListener | null> => {
-    if (local === null) return null;
+    if (socketServer === null) return null;
     try {
       return await listenAtSocket(
-        local,
+        socketServer,
         () => socketPathsFor({ host: listen.host, port }),
         listen.controlGroup ?? null,
       );
     } catch (thrown) {
       if (tls === null) {
-        // That the port is taken tells more.
+        // "Address in use" is the more helpful error.
         if (listen.port !== 0) await assertCanListen(listen);
         throw thrown;
       }
-      // Certificates lead in as well.
+      // Not fatal with TLS, because clients can use certificates.
       logger.warn("grpc.no_socket", { error: thrown });
       return null;
     }
   };
-  // Before the port, where others can know that: whoever found only the port would be a guest there.
+  // Open the socket first if the port is known: a client that found only the port would be a guest.
   if (listen.port !== 0) socket = await openSocket(listen.port);
   let port: number;
   try {
@@ -120,7 +117,7 @@ export async function createGrpcServer(options: GrpcServerOptions): Promise<Grpc
     if (listen.port === 0) socket = await openSocket(port);
   } catch (thrown) {
     socket?.close();
-    socket?.cut();
+    socket?.destroyConnections();
     server.forceShutdown();
     throw thrown;
   }
@@ -133,8 +130,10 @@ export async function createGrpcServer(options: GrpcServerOptions): Promise<Grpc
       socket?.close();
       listener?.close();
       await Promise.all([
-        shutDown(server, graceMs, () => listener?.cut()),
-        ...(local === null ? [] : [shutDown(local, graceMs, () => socket?.cut())]),
+        shutDown(server, graceMs, () => listener?.destroyConnections()),
+        ...(socketServer === null
+          ? []
+          : [shutDown(socketServer, graceMs, () => socket?.destroyConnections())]),
       ]);
     },
   };
@@ -145,19 +144,19 @@ export type RelayServer = Pick<TlsListener, "take"> & { close(): Promise<void> }
 type RelayOptions = Pick<ServerOptions, "services" | "messageBytesMax" | "onCall"> &
   Pick<TlsListenOptions, "tls" | "logger" | "vouchFor" | "inquire">;
 
-/** A server for connections that another process has accepted. It lets in whom that one would. */
+/** A server for connections that another process has accepted. It authenticates callers in the same way. */
 export function createRelayServer(options: RelayOptions): RelayServer {
-  quietenGrpc();
-  const gates = {
+  silenceGrpcLogs();
+  const authOptions = {
     ...options,
     refusalOf: (peer: string) => listener.refusalOf(peer),
     admit: () => undefined,
   };
-  const server = makeServer(gates, new AbortController().signal, "tls");
+  const server = makeServer(authOptions, new AbortController().signal, "tls");
   const listener: TlsListener = createTlsListener(server, { ...options, isForFleet: true });
   return {
     take: (socket) => listener.take(socket),
-    close: () => shutDown(server, GRACE_MS, () => listener.cut()),
+    close: () => shutDown(server, GRACE_MS, () => listener.destroyConnections()),
   };
 }
 
@@ -165,10 +164,10 @@ type ServerOptions = AuthInterceptorOptions &
   Pick<GrpcServerOptions, "onSent" | "messageBytesMax" | "keepaliveMs"> &
   Pick<ServeOptions, "onCall">;
 
-function makeServer(options: ServerOptions, stopping: AbortSignal, way: CallTransport): Server {
+function makeServer(options: ServerOptions, stopping: AbortSignal, transport: CallTransport): Server {
   const { logger, services } = options;
   const keepaliveMs = options.keepaliveMs ?? KEEPALIVE_MS;
-  const held = new HeldMessages();
+  const limiter = new BufferLimiter();
   const server = new Server({
     "grpc.max_receive_message_length": options.messageBytesMax ?? MESSAGE_BYTES_MAX,
     "grpc.max_send_message_length": -1,
@@ -176,14 +175,23 @@ function makeServer(options: ServerOptions, stopping: AbortSignal, way: CallTran
     "grpc.keepalive_time_ms": keepaliveMs,
     "grpc.keepalive_timeout_ms": keepaliveMs,
     "grpc.enable_channelz": 0,
-    interceptors: [authInterceptor(way, held, options)],
+    interceptors: [authInterceptor(transport, limiter, options)],
   });
   for (const { desc, handlers } of [...services, healthService(services)]) {
     const { readToken, socketPath, onCall, onSent = () => undefined } = options;
-    const serving = { logger, stopping, way, readToken, socketPath, onSent, onCall, held };
+    const serveOptions = {
+      logger,
+      stopping,
+      way: transport,
+      readToken,
+      socketPath,
+      onSent,
+      onCall,
+      held: limiter,
+    };
     const implementation = desc.methods.map((method) => [
       method.localName,
-      serve(method, handlers[method.localName], serving),
+      toGrpcHandler(method, handlers[method.localName], serveOptions),
     ]);
     server.addService(
       grpcServiceDefinition(desc),
@@ -193,12 +201,12 @@ function makeServer(options: ServerOptions, stopping: AbortSignal, way: CallTran
   return server;
 }
 
-function shutDown(server: Server, graceMs: number, cut: () => void): Promise<void> {
+function shutDown(server: Server, graceMs: number, destroyConnections: () => void): Promise<void> {
   return new Promise<void>((resolve) => {
     const timer = setTimeout(() => {
       server.forceShutdown();
-      cut();
-      // Not left to grpc-js: it waits for ever for a session that was just breaking off.
+      destroyConnections();
+      // grpc-js would wait forever for a session that was already closing.
       resolve();
     }, graceMs);
     server.tryShutdown(() => {
@@ -217,9 +225,9 @@ async function bindTls(listener: TlsListener, { host, port }: ListenConfig): Pro
   }
 }
 
-/** For whoever listens much later, and should say at once that it cannot. @throws ClusterduckError LISTEN_FAILED */
+/** Lets a server that starts later fail early. @throws ClusterduckError LISTEN_FAILED */
 export async function assertCanListen(listen: ListenConfig): Promise<void> {
-  quietenGrpc();
+  silenceGrpcLogs();
   const server = new Server();
   try {
     await bind(server, listen);
@@ -255,7 +263,7 @@ function hostPort(host: string, port: number): string {
   return host.includes(":") ? `[${host}]:${port}` : `${host}:${port}`;
 }
 
-/** grpc-js also prints what it throws; we log it once, as our own event, unless somebody asked for its trace. */
-function quietenGrpc(): void {
+/** grpc-js prints errors that are also logged as events. Silence it unless GRPC_VERBOSITY is set. */
+function silenceGrpcLogs(): void {
   if (process.env["GRPC_VERBOSITY"] === undefined) setLogVerbosity(logVerbosity.NONE);
 }

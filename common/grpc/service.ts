@@ -3,19 +3,18 @@ import type { Certificate } from "../tls/certificate.js";
 import type { TlsIdentity, TlsRole } from "../tls/identity.js";
 import type { DescMethod, DescService, MessageInitShape, MessageShape } from "@bufbuild/protobuf";
 
-/** What a handler knows of the call it serves. */
 export type CallContext = {
-  /** Aborts when the caller goes away, the call is answered, or the server stops. */
+  /** Aborts when the caller disconnects, the call ends, or the server stops. */
   readonly signal: AbortSignal;
-  /** The caller, for the record: its address, with its name before it when a certificate tells that. */
+  /** A description of `who` for logs, with its name and address. */
   readonly caller: string;
-  /** Who the caller's certificate says it is; null without TLS, and for whoever shows a token instead. */
+  /** The identity in the caller's certificate. Null without TLS, or if the caller used a token. */
   readonly identity: TlsIdentity | null;
-  /** What an authority says in the caller's certificate of where it is: its name, and hosts. Left out: nothing. */
+  /** The name and hosts in the caller's certificate. Empty or absent unless a CA has signed it. */
   readonly certifiedHosts?: readonly string[];
-  /** Of the certificate that the caller shows; left out: none. */
+  /** The caller's certificate, if it authenticated with one. */
   readonly certificate?: Pick<Certificate, "fingerprint" | "notBeforeMs" | "notAfterMs">;
-  /** The caller, and what it may. */
+  /** The authenticated caller and its permissions. */
   readonly who: Caller;
   /** Path of the control socket, if the caller is a guest that has not tried it. */
   readonly untriedSocket?: string | null;
@@ -23,7 +22,7 @@ export type CallContext = {
 
 export type CallOptions = {
   readonly signal?: AbortSignal;
-  /** The whole call, milliseconds; for streams leave it out. */
+  /** The deadline for the whole call. Omit it for streams. */
   readonly timeoutMs?: number;
 };
 
@@ -49,33 +48,29 @@ type ClientMethod<M extends DescMethod> = M["methodKind"] extends "unary"
       : never;
 
 /**
- * One function per method, named as in the descriptor (`getStatus`). A thrown ClusterduckError reaches
- * the caller as it is. A stream's next message is asked for only when the last one has left, so a slow
- * reader slows its writer down; a stream must end soon after `context.signal` aborts.
+ * One function per method, named as in the descriptor (`getStatus`). A thrown ClusterduckError reaches the caller
+ * unchanged. A stream's next message is pulled only after the previous one was sent (back pressure), and a stream must
+ * end soon after `context.signal` aborts.
  */
 export type ServiceHandlers<S extends DescService> = {
   readonly [K in keyof S["method"]]: Handler<S["method"][K]>;
 };
 
-/** The same methods from the caller's side. They throw ClusterduckError, with the server's code, message and hint. */
+/** The client's methods. They throw ClusterduckError with the server's code, message and hint. */
 export type ServiceClient<S extends DescService> = {
   readonly [K in keyof S["method"]]: ClientMethod<S["method"][K]>;
 };
 
-/** A service with its handlers, as `createGrpcServer` takes them. */
 export type BoundService = {
   readonly desc: DescService;
   readonly handlers: Readonly<Record<string, unknown>>;
-  /** Whose certificates may call it, where there is TLS; `anybody`: it needs none, and judges each call itself. */
+  /** With TLS, the certificate roles that may call it. `anybody` means that the handlers authenticate each call. */
   readonly callers: readonly TlsRole[] | "anybody";
-  /** Methods, as the handlers are named, that the holder of the server's own certificate may call too. */
+  /** The methods that the server's own certificate may also call, whatever its role. */
   readonly forSelf: readonly string[];
 };
 
-/**
- * @param callers Whose certificates may call it; nobody's unless they are named.
- * @param forSelf Methods that the holder of the server's own certificate may call whatever its role.
- */
+/** Pairs a service with its handlers for `createGrpcServer`. By default, no certificate may call it. */
 export function bindService<S extends DescService>(
   desc: S,
   handlers: ServiceHandlers<S>,

@@ -11,7 +11,7 @@ import { until } from "../../test/support/until.js";
 import { connectionTo, removeDeadSockets } from "../net/dead-sockets.js";
 import { listenAtSocket } from "./socket-listener.js";
 
-test("whoever comes second, from another network namespace, takes the next name; a third is told", async (t) => {
+test("a second listener takes the next path, and a third one fails", async (t) => {
   const folder = await temporaryFolder(t);
   const paths = ["7400.sock", "7400.4026532239.sock"].map((name) => join(folder, name));
 
@@ -29,7 +29,7 @@ test("whoever comes second, from another network namespace, takes the next name;
   );
 });
 
-test("what killed programs have left is removed; whoever listens, and whoever is about to, keeps its own", async (t) => {
+test("old stale sockets are removed, while live, recent and unrelated sockets stay", async (t) => {
   const folder = await temporaryFolder(t);
   const listener = await listenAtSocket(new Server(), () => [join(folder, "7401.sock")], null);
   const names = [
@@ -39,7 +39,7 @@ test("what killed programs have left is removed; whoever listens, and whoever is
     "7404.sock",
     "haproxy.sock",
   ];
-  for (const name of names) await leaveDead(join(folder, name));
+  for (const name of names) await leaveStaleSocket(join(folder, name));
   const longAgo = new Date(Date.now() - 3_600_000);
   for (const name of ["7401.sock", ...names]) {
     if (name !== "7404.sock") utimesSync(join(folder, name), longAgo, longAgo);
@@ -59,10 +59,10 @@ test("what killed programs have left is removed; whoever listens, and whoever is
   );
 });
 
-test("a dead socket that a neighbour removes at the same moment keeps nobody from listening", async (t) => {
+test("listening succeeds if another process removes the stale socket at the same time", async (t) => {
   const folder = await temporaryFolder(t);
   const path = join(folder, "7400.sock");
-  await leaveDead(path);
+  await leaveStaleSocket(path);
 
   const listening = listenAtSocket(new Server(), () => [path], null);
   rmSync(path);
@@ -70,7 +70,7 @@ test("a dead socket that a neighbour removes at the same moment keeps nobody fro
   (await listening).close();
 });
 
-test("two who come at the same moment both have a socket", async (t) => {
+test("two listeners that start concurrently get different sockets", async (t) => {
   const folder = await temporaryFolder(t);
   const paths = ["7400.sock", "7400.4026532239.sock"].map((name) => join(folder, name));
 
@@ -80,7 +80,7 @@ test("two who come at the same moment both have a socket", async (t) => {
   assert.deepEqual(new Set(listeners.map(({ path }) => path)), new Set(paths));
 });
 
-test("a socket that is removed, with its folder, is there again for its owner alone", async (t) => {
+test("a socket whose directory is removed is recreated with mode 0600", async (t) => {
   const folder = join(await temporaryFolder(t), "sockets");
   const path = join(folder, "7400.sock");
   const paths = () => {
@@ -127,8 +127,8 @@ test("a deleted socket is recreated under its previous name, even if the first n
   assert.equal(existsSync(shared), false);
 });
 
-/** As SIGKILL does: under another name it is not found by whoever would remove it. */
-async function leaveDead(path: string): Promise<void> {
+/** Leaves a stale socket, as SIGKILL does. The rename keeps `close` from removing it. */
+async function leaveStaleSocket(path: string): Promise<void> {
   const server = createServer().listen(`${path}.new`);
   await once(server, "listening");
   renameSync(`${path}.new`, path);

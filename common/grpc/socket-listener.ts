@@ -12,24 +12,21 @@ import { fileIdentity, markNamespace, unmarkNamespace } from "../net/socket-name
 
 export type SocketListener = {
   readonly path: string;
-  /** Takes no new connections, and removes the socket; connections that there are stay. */
+  /** Stops listening and removes the socket file. Open connections stay. */
   close(): void;
-  /** Breaks off those that there are. */
-  cut(): void;
+  destroyConnections(): void;
 };
 
-/** For its owner alone, from the moment that it is there. */
-const OWNER_ONLY = 0o177;
-const GROUP_TOO = 0o660;
-const LOOK_EVERY_MS = 1_000;
+/** A umask, so that the socket is created with mode 0600. */
+const OWNER_ONLY_UMASK = 0o177;
+const GROUP_MODE = 0o660;
+const CHECK_INTERVAL_MS = 1_000;
 
 /**
- * Takes connections at a unix socket for a gRPC server, from its owner and, if named, a group. One that a killed
- * program has left there is replaced. Its own is made again when it is gone: whoever cleans /tmp, or a neighbour who
- * cleared it away as dead, would otherwise leave the owner a guest until the next start.
- * @param paths Makes their folder. The first one that nobody else answers at is taken.
- * @param group Its name or number; null: none.
- * @throws ClusterduckError LISTEN_FAILED
+ * Serves gRPC on a Unix socket that its owner and, optionally, a group can open. A stale socket is replaced. A deleted
+ * socket (by a /tmp cleaner, for example) is recreated, or local clients would be guests until a restart.
+ * @param paths Creates the directory and returns the candidates. The first one not in use is taken.
+ * @param group A group name or id. @throws ClusterduckError LISTEN_FAILED
  */
 export async function listenAtSocket(
   server: Server,
@@ -44,16 +41,16 @@ export async function listenAtSocket(
     socket.once("close", () => sockets.delete(socket)).on("error", () => undefined);
     injector.injectConnection(socket);
   });
-  // A connection that cannot be taken, for want of descriptors, is the caller's loss alone.
+  // A failed accept, such as EMFILE, affects only that client.
   acceptor.on("error", () => undefined);
   let path = "";
-  /** Of the file that `acceptor` is bound to; null while it is closed. */
+  /** Identifies the file that `acceptor` is bound to. Null while it is closed. */
   let identity: string | null = null;
   const close = (): void => {
     if (identity === null) return;
     unmarkNamespace(path, identity);
     if (fileIdentity(path) === identity) acceptor.close();
-    else closeKeeping(acceptor, path);
+    else closeWithoutUnlink(acceptor, path);
     identity = null;
   };
   const open = async (): Promise<void> => {
@@ -65,7 +62,7 @@ export async function listenAtSocket(
       markNamespace(path);
       if (gid === null) return;
       chownSync(path, -1, gid);
-      chmodSync(path, GROUP_TOO);
+      chmodSync(path, GROUP_MODE);
     } catch (cause) {
       close();
       if (cause instanceof ClusterduckError) throw cause;
@@ -80,19 +77,19 @@ export async function listenAtSocket(
     }
   };
   await open();
-  // Hundreds take their time, and are in nobody's way.
+  // Not awaited: hundreds of stale sockets take a while to check, and do no harm meanwhile.
   void removeDeadSockets(dirname(path)).catch(() => undefined);
   let isClosed = false;
-  const keep = async (): Promise<void> => {
+  const recreateIfMissing = async (): Promise<void> => {
     if (identity === null || fileIdentity(path) !== identity) {
       close();
-      // Where it fails, the next look tries again.
+      // A failure is retried at the next check.
       await open().catch(() => undefined);
     }
     if (isClosed) close();
     else timer.refresh();
   };
-  const timer = setTimeout(() => void keep(), LOOK_EVERY_MS).unref();
+  const timer = setTimeout(() => void recreateIfMissing(), CHECK_INTERVAL_MS).unref();
   return {
     get path() {
       return path;
@@ -102,19 +99,19 @@ export async function listenAtSocket(
       clearTimeout(timer);
       close();
     },
-    cut: () => {
+    destroyConnections: () => {
       for (const socket of sockets) socket.destroy();
     },
   };
 }
 
 /** Closing a server removes whatever is at its path. When that is another coordinator's socket, it is put back. */
-function closeKeeping(acceptor: NetServer, path: string): void {
-  const aside = `${path}.${randomUUID()}`;
+function closeWithoutUnlink(acceptor: NetServer, path: string): void {
+  const backupPath = `${path}.${randomUUID()}`;
   try {
-    linkSync(path, aside);
+    linkSync(path, backupPath);
     acceptor.close();
-    renameSync(aside, path);
+    renameSync(backupPath, path);
   } catch {
     // Nothing is at the path, or its owner recreates it.
     if (acceptor.listening) acceptor.close();
@@ -123,20 +120,20 @@ function closeKeeping(acceptor: NetServer, path: string): void {
 
 async function listenAtFirstFree(acceptor: NetServer, paths: readonly string[]): Promise<string> {
   for (const path of paths) {
-    if (await isAnswered(path)) continue;
+    if (await isInUse(path)) continue;
     try {
       await listen(acceptor, path);
       return path;
     } catch (thrown) {
-      // Somebody in another network namespace was faster.
+      // A process in another network namespace bound it first.
       if ((thrown as NodeJS.ErrnoException).code !== "EADDRINUSE") throw thrown;
     }
   }
   throw new Error("another coordinator is listening there");
 }
 
-/** Whether somebody is there; a socket that nobody listens on is removed. */
-async function isAnswered(path: string): Promise<boolean> {
+/** Whether a process listens at `path`. Removes a stale socket. */
+async function isInUse(path: string): Promise<boolean> {
   const identity = fileIdentity(path);
   const connection = await connectionTo(path);
   // A full backlog, or another user's socket.
@@ -151,12 +148,12 @@ async function isAnswered(path: string): Promise<boolean> {
 
 async function listen(acceptor: NetServer, path: string): Promise<void> {
   const listening = once(acceptor, "listening");
-  // Node makes the socket before `listen` returns: it never is there for more people than it should be.
-  const before = process.umask(OWNER_ONLY);
+  // Node.js creates the socket file synchronously in `listen`, so the umask applies to it.
+  const previousUmask = process.umask(OWNER_ONLY_UMASK);
   try {
     acceptor.listen(path);
   } finally {
-    process.umask(before);
+    process.umask(previousUmask);
   }
   await listening;
 }
@@ -165,8 +162,8 @@ async function listen(acceptor: NetServer, path: string): Promise<void> {
 function groupId(group: string): number {
   if (/^\d{1,10}$/.test(group)) return Number(group);
   const lines = readFileSync("/etc/group", "utf8").split("\n");
-  const found = lines.map((line) => line.split(":")).find(([name]) => name === group)?.[2];
-  if (found !== undefined) return Number(found);
+  const gid = lines.map((line) => line.split(":")).find(([name]) => name === group)?.[2];
+  if (gid !== undefined) return Number(gid);
   throw new ClusterduckError("LISTEN_FAILED", `Group "${group}" is not in /etc/group`, {
     hint: "Set coordinator.control_group to an existing group name or a numeric group ID",
   });

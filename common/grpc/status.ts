@@ -1,3 +1,4 @@
+/** Converts between ClusterduckError and gRPC statuses. */
 import type { IncomingHttpHeaders } from "node:http2";
 import type { ErrorCode } from "../errors.js";
 import { ClusterduckError, messageOf } from "../errors.js";
@@ -52,20 +53,19 @@ const CODE_OF: Readonly<Record<ErrorCode, Code>> = {
 };
 
 const CODE_KEY = "duck-code";
-/** Binary, as gRPC metadata are ASCII and hints are not. */
+/** Binary, because other gRPC metadata must be ASCII. */
 const HINT_KEY = "duck-hint-bin";
-/** HTTP/2 peers refuse headers beyond some kilobytes. */
+/** HTTP/2 peers refuse headers of more than a few kilobytes. */
 const MESSAGE_MAX_CHARS = 2_000;
 
-/** How a call ended, as its server says. */
-export type Status = {
+export type GrpcStatus = {
   readonly code: Code;
   readonly details: string;
-  /** Null: the server's gRPC speaks, and no coordinator of ours. */
+  /** The clusterduck error in the trailers. Null if the status came from the gRPC layer or a foreign server. */
   readonly own: { readonly code: ErrorCode; readonly hint: string | null } | null;
 };
 
-/** A ClusterduckError as a gRPC status: the nearest code for other tools, the exact one and the hint in the trailers. */
+/** The nearest gRPC code is for third-party clients. The exact code and the hint go into the trailers. */
 export function statusFromError(error: ClusterduckError): {
   readonly code: number;
   readonly details: string;
@@ -79,15 +79,15 @@ export function statusFromError(error: ClusterduckError): {
   };
 }
 
-/** Null: these headers hold none. */
-export function statusFromHeaders(headers: IncomingHttpHeaders): Status | null {
-  const written = textOf(headers["grpc-status"]);
-  if (written === null) return null;
+/** Returns null if the headers contain no status. */
+export function statusFromHeaders(headers: IncomingHttpHeaders): GrpcStatus | null {
+  const code = textOf(headers["grpc-status"]);
+  if (code === null) return null;
   const own = textOf(headers[CODE_KEY]);
   const hint = textOf(headers[HINT_KEY]);
   return {
-    code: CODES[Number(written)] ?? "UNKNOWN",
-    details: decoded(textOf(headers["grpc-message"]) ?? ""),
+    code: CODES[Number(code)] ?? "UNKNOWN",
+    details: percentDecode(textOf(headers["grpc-message"]) ?? ""),
     own:
       own !== null && Object.hasOwn(CODE_OF, own)
         ? { code: own as ErrorCode, hint: hint === null ? null : Buffer.from(hint, "base64").toString() }
@@ -99,7 +99,7 @@ function textOf(header: string | string[] | undefined): string | null {
   return typeof header === "string" ? header : null;
 }
 
-function decoded(text: string): string {
+function percentDecode(text: string): string {
   try {
     return decodeURIComponent(text);
   } catch {
@@ -108,7 +108,7 @@ function decoded(text: string): string {
 }
 
 /**
- * What a call to `address` threw, as a ClusterduckError; one that the server sent comes back as it was.
+ * Converts the failure of a call to `address`. An error that the server sent keeps its code, message and hint.
  * @param isSent Whether the request was written to a connection.
  */
 export function errorFromStatus(thrown: unknown, address: string, isSent: boolean): ClusterduckError {
@@ -119,23 +119,23 @@ export function errorFromStatus(thrown: unknown, address: string, isSent: boolea
       cause: thrown,
     });
   }
-  if (thrown.own === null) return translate(thrown, address);
+  if (thrown.own === null) return fromForeignStatus(thrown, address);
   const { code, hint } = thrown.own;
   return new ClusterduckError(code, thrown.details, { cause: thrown, ...(hint === null ? {} : { hint }) });
 }
 
-/** Whether these are a coordinator's own words, and not ours about a call that found none. */
-export function isAnswer(error: ClusterduckError): boolean {
+/** Whether a clusterduck server returned this error, as opposed to the gRPC layer or the local client. */
+export function isServerError(error: ClusterduckError): boolean {
   return isStatus(error.cause) && error.cause.own !== null;
 }
 
-/** Whether the server that was called has no such service, or no such method of it. */
-export function isUnknownCall(error: ClusterduckError): boolean {
-  return isStatus(error.cause) && error.cause.code === "UNIMPLEMENTED" && !isAnswer(error);
+/** Whether the server does not implement the service or method. */
+export function isUnimplemented(error: ClusterduckError): boolean {
+  return isStatus(error.cause) && error.cause.code === "UNIMPLEMENTED" && !isServerError(error);
 }
 
-/** What gRPC itself says, in our words. */
-function translate(thrown: Status, address: string): ClusterduckError {
+/** Converts a status that has no clusterduck error code. */
+function fromForeignStatus(thrown: GrpcStatus, address: string): ClusterduckError {
   const options = { cause: thrown, isSent: true, reason: "other" } as const;
   switch (thrown.code) {
     case "UNAVAILABLE":
@@ -165,11 +165,11 @@ function translate(thrown: Status, address: string): ClusterduckError {
   }
 }
 
-function isStatus(thrown: unknown): thrown is Status {
+function isStatus(thrown: unknown): thrown is GrpcStatus {
   return typeof thrown === "object" && thrown !== null && "own" in thrown && "details" in thrown;
 }
 
-/** Half a character (a lone surrogate) makes grpc-js throw while it encodes the status. */
+/** A lone surrogate makes grpc-js throw while it encodes the status. */
 function wellFormed(text: string): string {
   return Buffer.from(text).toString();
 }

@@ -1,3 +1,4 @@
+/** Opens a gRPC client's TLS connections, verifies the coordinator, and explains TLS failures. */
 import { isIP } from "node:net";
 import { checkServerIdentity, connect } from "node:tls";
 import type { ConnectionOptions, PeerCertificate, TLSSocket } from "node:tls";
@@ -12,9 +13,9 @@ import { RENEW, complaintOfTime, issueCommand } from "../tls/words.js";
 import { TransportError } from "./transport-error.js";
 
 /**
- * What a gRPC client connects with: at every connection the certificates that are the newest then.
- * @param member Name in the server's certificate. Left out: any member's.
- * @param protocols Offered by ALPN beside HTTP/2.
+ * Mutual TLS. Each new connection uses the current certificates.
+ * @param member The coordinator id that the server's certificate must have. Default: any coordinator.
+ * @param protocols Offered by ALPN in addition to HTTP/2.
  */
 export function tlsConnector(
   address: string,
@@ -30,8 +31,8 @@ export function tlsConnector(
   );
 }
 
-/** For whoever shows a token and has no certificate. @param ca PEM text of whom to trust. */
-export function trustingConnector(address: string, ca: string): TlsConnector {
+/** TLS without a client certificate, for callers with a token. @param ca The trusted CA, in PEM. */
+export function caOnlyConnector(address: string, ca: string): TlsConnector {
   return connectorWith(
     { address, member: undefined },
     () => ({ ca, minVersion: "TLSv1.3" }),
@@ -39,8 +40,8 @@ export function trustingConnector(address: string, ca: string): TlsConnector {
   );
 }
 
-/** For whoever does not know yet whom to trust. */
-export function strangerConnector(): TlsConnector {
+/** TLS without verification, for a client that has no CA certificate yet. */
+export function unverifiedConnector(): TlsConnector {
   return {
     open: (to) =>
       connect({ ...to, ALPNProtocols: ["h2"], servername: "clusterduck", rejectUnauthorized: false }),
@@ -50,18 +51,18 @@ export function strangerConnector(): TlsConnector {
 
 export type TlsConnector = {
   readonly open: (to: Address) => TLSSocket;
-  /** Of the server's certificate, at the newest connection; empty before the first. */
+  /** The server certificate's fingerprint on the latest connection. Empty before the first. */
   readonly serverFingerprint: () => string;
 };
 
-/** @param tier Whose coordinators are meant; null: those that the authority has made certificates for. */
+/** @param tier The installation that the server must belong to. Null accepts any that the CA has signed. */
 function connectorWith(
-  { address, member }: Pick<Called, "address" | "member">,
+  { address, member }: Pick<Target, "address" | "member">,
   context: () => ConnectionOptions,
   tier: () => string | null,
   tls: TlsSource | null = null,
 ): TlsConnector {
-  let seen = "";
+  let lastFingerprint = "";
   return {
     open: (to) => {
       const host = to.kind === "tcp" ? to.host : "localhost";
@@ -69,67 +70,67 @@ function connectorWith(
         ...to,
         ALPNProtocols: ["h2"],
         ...context(),
-        // SNI knows no IP addresses (RFC 6066), and Node warns of them: any name will do, we compare names ourselves.
+        // SNI does not allow IP addresses (RFC 6066). Any name will do, because `checkServer` checks the host.
         servername: isIP(host) === 0 ? host : "clusterduck",
         checkServerIdentity: (_name, certificate) => {
-          seen = shownCertificate(certificate.raw).fingerprint;
-          return serverProblem({ address, host, member }, certificate, tier());
+          lastFingerprint = shownCertificate(certificate.raw).fingerprint;
+          return checkServer({ address, host, member }, certificate, tier());
         },
       });
       if (tls !== null)
         socket.once("secureConnect", () => endWithCertificate(socket, tls, { onEnd: () => undefined }));
       return socket;
     },
-    serverFingerprint: () => seen,
+    serverFingerprint: () => lastFingerprint,
   };
 }
 
-type Called = { readonly address: string; readonly host: string; readonly member: string | undefined };
+type Target = { readonly address: string; readonly host: string; readonly member: string | undefined };
 
 /**
- * Only a member of our tier, under the host name that we called: an agent's certificate makes no coordinator. Where
- * one member is meant, only that one: a certificate may be for several hosts, and its holder votes once.
+ * The server must be a coordinator of this installation, with a certificate for the host that was called. If `member`
+ * is set, the name must match too: a certificate can cover several hosts, but must vote only once.
  */
-function serverProblem(
-  { address, host, member }: Called,
+function checkServer(
+  { address, host, member }: Target,
   given: PeerCertificate,
   cluster: string | null,
 ): ClusterduckError | undefined {
   const { identity, commonName, hosts } = shownCertificate(given.raw);
-  const distrust = (why: string, hint: string): ClusterduckError =>
+  const untrusted = (why: string, hint: string): ClusterduckError =>
     new ClusterduckError("UNAUTHENTICATED", `Cannot trust ${address}: ${why}`, { hint });
   if (identity?.role !== "member") {
-    const whose = identity === null ? JSON.stringify(commonName) : describeIdentity(identity);
-    return distrust(
-      `its certificate is for ${whose}, not for a coordinator`,
+    const subject = identity === null ? JSON.stringify(commonName) : describeIdentity(identity);
+    return untrusted(
+      `its certificate is for ${subject}, not for a coordinator`,
       `Check the address, or issue a member certificate for the coordinator: ${issueCommand("member")}`,
     );
   }
   const who = describeIdentity(identity);
   if (cluster !== null && identity.cluster !== cluster)
-    return distrust(
+    return untrusted(
       `it is ${who} of "${identity.cluster}", not of "${cluster}"`,
       "Check the address: this coordinator belongs to a different installation",
     );
   if (member !== undefined && identity.name !== member)
-    return distrust(
+    return untrusted(
       `its certificate is for ${who}, but coordinator "${member}" was expected`,
       "Correct the coordinator's address (duckctl coordinators list), or give each coordinator its own certificate",
     );
   if (checkServerIdentity(host, given) === undefined) return undefined;
-  return distrust(
+  return untrusted(
     `the certificate of ${who} is valid for ${hosts.join(", ") || "no host"}, not for ${host}`,
     `Connect with one of these names, or issue a new certificate: duckctl tls issue member ${identity.name} --host ${host} --replace`,
   );
 }
 
-/** What a failed call over TLS amounts to, with the names of our files, as its message should have them. */
+/** Rewrites the error of a TLS call to name the local files involved and the remedy. */
 export function explainTls(error: ClusterduckError, address: string, tls: TlsSource): ClusterduckError {
   const cert = nameOf(tls.config, "cert");
   if (error.code === "UNAUTHENTICATED" || error.code === "PERMISSION_DENIED") {
-    // The coordinator speaks of the certificate that it was shown.
+    // The server's message is about this client's certificate.
     const what = error.code === "UNAUTHENTICATED" ? "rejected" : "does not allow this request with";
-    return refused(
+    return authError(
       `${address} ${what} the certificate ${cert}: ${error.message}`,
       error,
       error.hint,
@@ -137,26 +138,26 @@ export function explainTls(error: ClusterduckError, address: string, tls: TlsSou
     );
   }
   if (!(error instanceof TransportError) || error.code !== "UNREACHABLE") return error;
-  const distrust = (why: string, hint: string): ClusterduckError =>
-    refused(`Cannot trust ${address}: ${why}`, error, hint);
+  const untrusted = (why: string, hint: string): ClusterduckError =>
+    authError(`Cannot trust ${address}: ${why}`, error, hint);
   switch (error.reason) {
     case "certificateExpired":
-      return distrust(
+      return untrusted(
         "its certificate or its CA certificate has expired",
         `Run ${RENEW} on the host that has the CA key, then copy the new files to the coordinator`,
       );
     case "certificateNotYetValid":
-      return distrust(
+      return untrusted(
         "its certificate is not valid yet",
         "Compare the clocks of the two hosts: one of them is wrong",
       );
     case "unknownIssuer":
-      return distrust(
+      return untrusted(
         `its certificate is not signed by a CA in ${nameOf(tls.config, "ca")}`,
         "Use the coordinators' ca.crt as the CA file; `duckctl tls show FILE` shows a certificate's issuer",
       );
     case "wrongPurpose":
-      return distrust(
+      return untrusted(
         "its certificate is not a coordinator certificate",
         `Issue a member certificate for the coordinator: ${issueCommand("member")}`,
       );
@@ -166,17 +167,21 @@ export function explainTls(error: ClusterduckError, address: string, tls: TlsSou
         "Configure certificates on the coordinator (coordinator.tls), or connect without certificates",
       );
     default: {
-      const own = complaintOfTime(tls.material.own, tls.wallMs());
-      // Whoever refuses us without a word probably does it for this.
-      return own === null
+      const validityProblem = complaintOfTime(tls.material.own, tls.wallMs());
+      // If the client's own certificate is outside its validity period, that is the likely cause.
+      return validityProblem === null
         ? error
-        : refused(`Cannot connect to ${address} with ${cert}: ${own.message}`, error, own.hint);
+        : authError(
+            `Cannot connect to ${address} with ${cert}: ${validityProblem.message}`,
+            error,
+            validityProblem.hint,
+          );
     }
   }
 }
 
-/** A coordinator with TLS breaks off whoever speaks none. */
-export function explainPlain(error: ClusterduckError, address: string): ClusterduckError {
+/** Adds a hint for a client without TLS, because a server with TLS just closes its connection. */
+export function explainPlaintext(error: ClusterduckError, address: string): ClusterduckError {
   if (!(error instanceof TransportError) || error.isSent || error.reason !== "closed") return error;
   return error.explained(
     `Cannot reach ${address}: the server closed the connection immediately`,
@@ -184,7 +189,7 @@ export function explainPlain(error: ClusterduckError, address: string): Clusterd
   );
 }
 
-function refused(
+function authError(
   message: string,
   cause: ClusterduckError,
   hint: string | undefined,

@@ -19,62 +19,61 @@ import { complaintOfPeer } from "../tls/words.js";
 import { RefusalLog } from "./refusals.js";
 
 export type TlsListener = {
-  /** Resolves with the port that port 0 became. @throws the listening socket's error */
+  /** Resolves to the bound port. @throws the listening socket's error */
   listen(at: ListenConfig): Promise<number>;
-  /** A connection that was accepted elsewhere. */
+  /** Serves a connection that another process has accepted. */
   take(socket: Socket): void;
-  /** Why nothing may be done over this connection, which then ends; null: its certificate is good. Peers are named as grpc-js does. */
+  /**
+   * The error for a peer (`address:port`) with a bad certificate, whose connection then closes. Null if it is valid.
+   */
   refusalOf(peer: string): ClusterduckError | null;
-  /** A connection without a good certificate stays, for calls with a token; all others are refused on it as before. */
+  /** Keeps a peer's connection open because it sent a valid token. Its calls without a token are still refused. */
   admit(peer: string): void;
-  /** Takes no new connections; those that there are stay. */
+  /** Stops listening. Open connections stay. */
   close(): void;
-  /** Breaks off those that there are. */
-  cut(): void;
+  destroyConnections(): void;
 };
 
-/** Whether somebody is who a certificate says, though no authority has signed it. Asked again as long as it is connected. */
-export type Vouch = (certificate: Vouched) => boolean;
-export type Vouched = Pick<Certificate, "identity" | "fingerprint" | "notBeforeMs" | "notAfterMs">;
+/** Whether to trust a certificate that the CA has not signed. Rechecked while the peer is connected. */
+export type VouchCheck = (certificate: CertificateSummary) => boolean;
+export type CertificateSummary = Pick<Certificate, "identity" | "fingerprint" | "notBeforeMs" | "notAfterMs">;
 
-/** Serves connections that are for an agent's stream, from their handshake on. */
-export interface StreamTaker {
-  /** Whether it is worth finding out what a connection is for. */
-  isWilling(): boolean;
-  /** False: it leaves it to the listener. @param clientHello All that was read of it. */
+/** Takes over connections for agent streams before their TLS handshake. */
+export interface StreamOffloader {
+  /** Whether it can take connections now. If not, the ClientHello is not inspected. */
+  isAccepting(): boolean;
+  /** Returns false to leave the connection to the listener. @param clientHello The bytes read so far. */
   take(socket: Socket, clientHello: Uint8Array): boolean;
 }
 
 export type TlsListenOptions = {
-  readonly vouchFor: Vouch;
+  readonly vouchFor: VouchCheck;
   readonly isForFleet: boolean;
-  /** Resolves when `vouchFor` can tell. Left out: it always can. */
-  readonly inquire?: (certificate: Vouched) => Promise<void>;
-  readonly streams?: StreamTaker | undefined;
+  /** Loads the data that `vouchFor` needs for this certificate, if that is asynchronous. */
+  readonly inquire?: (certificate: CertificateSummary) => Promise<void>;
+  readonly streams?: StreamOffloader | undefined;
   readonly tls: TlsView;
   readonly logger: Logger;
 };
 
-/** A caller that takes longer to shake hands, milliseconds, is gone or means no good. */
 const HANDSHAKE_TIMEOUT_MS = 10_000;
-/** Strangers that may show a token, or hear why they are refused, at one time. */
-const REFUSED_MAX = 16;
-/** How long a stranger may take to ask and to hear it, milliseconds. */
-const REFUSED_MS = 5_000;
-/** How long after it was told, milliseconds: a new connection may have a better certificate. */
-const TOLD_MS = 500;
+/** The most connections without a valid certificate that may be open and not yet authenticated by a token. */
+const UNAUTHENTICATED_MAX = 16;
+/** How long such a connection may stay open without making a call. */
+const UNAUTHENTICATED_IDLE_MS = 5_000;
+/** How long it stays open after a call was refused. The client may reconnect with a renewed certificate. */
+const CLOSE_AFTER_REFUSAL_MS = 500;
 
 /**
- * Takes TLS connections for a gRPC server. The listener is ours rather than grpc-js's, which swallows what goes
- * wrong in a handshake. A connection with a bad certificate is let in just so far that every call on it is
- * answered with what is wrong: TLS itself would only break it off.
+ * Accepts TLS connections for a gRPC server, because the listener of grpc-js hides handshake errors. A connection with
+ * a bad certificate is accepted briefly so that its calls fail with an explanation, which a TLS alert cannot carry.
  */
 export function createTlsListener(server: Server, options: TlsListenOptions): TlsListener {
   const { tls, logger, vouchFor, inquire, streams } = options;
   const injector = server.createConnectionInjector(ServerCredentials.createInsecure());
   const refusals = new Map<string, Refusal>();
   const refusalLog = new RefusalLog(logger);
-  const acceptor = createServer({
+  const tlsServer = createServer({
     ...serverOptions(tls.material),
     requestCert: true,
     rejectUnauthorized: false,
@@ -82,43 +81,43 @@ export function createTlsListener(server: Server, options: TlsListenOptions): Tl
     ALPNProtocols: ["h2"],
   });
 
-  const front = createTcpServer();
-  const port = (): number | undefined => (front.address() as AddressInfo | null)?.port;
-  limitConnections(front, {
+  const tcpServer = createTcpServer();
+  const port = (): number | undefined => (tcpServer.address() as AddressInfo | null)?.port;
+  limitConnections(tcpServer, {
     isForFleet: options.isForFleet,
     onFull: (message) => {
       const hint = "If these are agents, raise the open file limit (LimitNOFILE or ulimit -n)";
-      refusalLog.tell("full", "grpc.connection_refused", { port: port(), message, hint });
+      refusalLog.warn("full", "grpc.connection_refused", { port: port(), message, hint });
     },
   });
 
-  front.on("connection", (socket) => {
+  tcpServer.on("connection", (socket) => {
     if (socket.on("error", () => undefined).destroyed) return;
-    if (streams?.isWilling() !== true) return void acceptor.emit("connection", socket);
+    if (streams?.isAccepting() !== true) return void tlsServer.emit("connection", socket);
     readClientHello(socket, HANDSHAKE_TIMEOUT_MS, (clientHello) => {
       if (offersStream(clientHello) && streams.take(socket, clientHello)) return;
       socket.unshift(clientHello);
-      acceptor.emit("connection", socket);
+      tlsServer.emit("connection", socket);
     });
   });
 
-  const tell = (
+  const logRefusal = (
     socket: { readonly remoteAddress?: string | undefined },
     fields: Readonly<Record<string, unknown>>,
   ): void => {
     const from = socket.remoteAddress ?? "unknown";
-    refusalLog.tell(from, "tls.refused", { from, ...fields, ca: nameOf(tls.config, "ca") });
+    refusalLog.warn(from, "tls.refused", { from, ...fields, ca: nameOf(tls.config, "ca") });
   };
 
   const sockets = new Set<TLSSocket>();
-  const letIn = async (socket: TLSSocket): Promise<void> => {
+  const onSecureConnection = async (socket: TLSSocket): Promise<void> => {
     sockets.add(socket);
     socket.once("close", () => sockets.delete(socket)).on("error", () => undefined);
     const certificate = socket.authorized ? null : certificateOf(socket);
     if (certificate !== null && inquire !== undefined) await inquire(certificate);
     if (socket.destroyed) return;
     const isVouchedFor = certificate !== null && vouchFor(certificate);
-    // What Node says of it is what grpc-js goes by.
+    // grpc-js trusts this flag.
     if (isVouchedFor) socket.authorized = true;
     const refusal = refusalFor(socket, certificate, tls.wallMs());
     if (refusal === null) {
@@ -132,61 +131,70 @@ export function createTlsListener(server: Server, options: TlsListenOptions): Tl
         ...(isVouchedFor ? { vouchFor } : {}),
       });
     } else {
-      tell(socket, { certificate: refusal.certificate, error: refusal.error });
+      logRefusal(socket, { certificate: refusal.certificate, error: refusal.error });
       const peer = `${socket.remoteAddress ?? ""}:${socket.remotePort ?? ""}`;
-      let timer = setTimeout(() => socket.destroy(), REFUSED_MS);
-      let isTold = false;
-      const endSoon = (): void => {
-        if (isTold) return;
-        isTold = true;
+      let timer = setTimeout(() => socket.destroy(), UNAUTHENTICATED_IDLE_MS);
+      let isTimerFinal = false;
+      const closeSoon = (): void => {
+        if (isTimerFinal) return;
+        isTimerFinal = true;
         clearTimeout(timer);
-        timer = setTimeout(() => socket.destroy(), TOLD_MS);
+        timer = setTimeout(() => socket.destroy(), CLOSE_AFTER_REFUSAL_MS);
       };
       let isAdmitted = false;
       const admit = (): void => {
-        isAdmitted = isTold = true;
+        isAdmitted = isTimerFinal = true;
         clearTimeout(timer);
       };
       const from = socket.remoteAddress ?? "";
-      const cut = (): void => void socket.destroy();
-      refusals.set(peer, { error: refusal.error, from, cut, endSoon, admit, isAdmitted: () => isAdmitted });
+      const destroy = (): void => void socket.destroy();
+      refusals.set(peer, {
+        error: refusal.error,
+        from,
+        destroyConnections: destroy,
+        closeSoon,
+        admit,
+        isAdmitted: () => isAdmitted,
+      });
       socket.once("close", () => {
         clearTimeout(timer);
         refusals.delete(peer);
       });
       const waiting = [...refusals.values()].filter((each) => !each.isAdmitted());
-      if (waiting.length > REFUSED_MAX) longestOfMost(waiting)?.cut();
+      if (waiting.length > UNAUTHENTICATED_MAX) chooseEviction(waiting)?.destroyConnections();
     }
     injector.injectConnection(socket);
   };
-  acceptor.on("secureConnection", (socket) => {
-    letIn(socket).catch((thrown: unknown) => {
-      // Anybody gets this far, with any certificate: it may cost the connection, and no more.
-      tell(socket, { reason: messageOf(thrown) });
+  tlsServer.on("secureConnection", (socket) => {
+    onSecureConnection(socket).catch((thrown: unknown) => {
+      // Any peer with any certificate gets this far, so an error must affect only its connection.
+      logRefusal(socket, { reason: messageOf(thrown) });
       socket.destroy();
     });
   });
-  acceptor.on("tlsClientError", (error, socket) => tell(socket, { reason: wordsFor(error) }));
-  const unsubscribe = tls.onChange((material) => acceptor.setSecureContext(serverOptions(material)));
+  tlsServer.on("tlsClientError", (error, socket) =>
+    logRefusal(socket, { reason: describeHandshakeError(error) }),
+  );
+  const unsubscribe = tls.onChange((material) => tlsServer.setSecureContext(serverOptions(material)));
 
   return {
     listen: async (at) => {
-      await once(front.listen(at), "listening");
-      front.on("error", (error) => logger.error("tls.listener_failed", { error }));
+      await once(tcpServer.listen(at), "listening");
+      tcpServer.on("error", (error) => logger.error("tls.listener_failed", { error }));
       return port() ?? at.port;
     },
-    take: (socket) => void front.emit("connection", socket),
+    take: (socket) => void tcpServer.emit("connection", socket),
     refusalOf: (peer) => {
       const refusal = refusals.get(peer);
-      refusal?.endSoon();
+      refusal?.closeSoon();
       return refusal?.error ?? null;
     },
     admit: (peer) => refusals.get(peer)?.admit(),
     close: () => {
       unsubscribe();
-      front.close();
+      tcpServer.close();
     },
-    cut: () => {
+    destroyConnections: () => {
       for (const socket of sockets) socket.destroy();
     },
   };
@@ -194,19 +202,19 @@ export function createTlsListener(server: Server, options: TlsListenOptions): Tl
 
 type Refusal = {
   readonly error: ClusterduckError;
-  /** Its address. */
+  /** The peer's IP address. */
   readonly from: string;
-  readonly cut: () => void;
-  readonly endSoon: () => void;
+  readonly destroyConnections: () => void;
+  readonly closeSoon: () => void;
   readonly admit: () => void;
   readonly isAdmitted: () => boolean;
 };
 
 /**
- * Who has waited longest of the address that has most of them: somebody with a token, which comes with the first call, is not shut
- * out by others.
+ * Chooses the connection to evict: the oldest one of the address that has the most. A flood from one address then
+ * cannot lock out a client with a token.
  */
-function longestOfMost(waiting: readonly Refusal[]): Refusal | undefined {
+function chooseEviction(waiting: readonly Refusal[]): Refusal | undefined {
   const countOf = (from: string): number => waiting.filter((each) => each.from === from).length;
   const most = Math.max(...waiting.map(({ from }) => countOf(from)));
   return waiting.find(({ from }) => countOf(from) === most);
@@ -229,12 +237,12 @@ function refusalFor(
 }
 
 function certificateOf(socket: TLSSocket): Certificate | null {
-  // Node gives an empty object where there is no certificate.
+  // Node.js returns an empty object if there is no certificate.
   const { raw } = socket.getPeerCertificate() as { readonly raw?: Buffer };
   return raw === undefined ? null : shownCertificate(raw);
 }
 
-function wordsFor(error: Error): string {
+function describeHandshakeError(error: Error): string {
   const { code } = error as NodeJS.ErrnoException;
   if (
     code === "ERR_SSL_HTTP_REQUEST" ||

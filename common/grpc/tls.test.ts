@@ -36,7 +36,7 @@ after(() => {
 
 type Seen = { context: CallContext | null };
 
-/** A control service that answers with what it knows of its caller, and an agent service that echoes. */
+/** Starts a control service that records its call context, and an agent service that echoes. */
 async function start(t: TestContext, config: TlsConfig, role: TlsRole = "member") {
   const lines: string[] = [];
   const logger = createLogger({
@@ -96,7 +96,7 @@ async function callWith(
   return client.call.getConfig({}, { timeoutMs: 10_000 });
 }
 
-/** The error of a call that has to fail. */
+/** The error of a call that must fail. */
 async function refusal(call: Promise<unknown>): Promise<ClusterduckError> {
   try {
     await call;
@@ -107,7 +107,7 @@ async function refusal(call: Promise<unknown>): Promise<ClusterduckError> {
   assert.fail("the call was answered");
 }
 
-test("a client of the tier is let in, and the handler knows who it is", async (t) => {
+test("a client certificate of the installation is accepted, and the handler gets its identity", async (t) => {
   const { server, seen } = await start(t, await tier.issue("member", "c1"));
   const files = await tier.issue("client", "admin");
 
@@ -115,11 +115,11 @@ test("a client of the tier is let in, and the handler knows who it is", async (t
   assert.deepEqual(seen.context?.identity, { role: "client", name: "admin", cluster: "test" });
   assert.match(seen.context.caller, /^client "admin" at 127\.0\.0\.1:\d+$/);
 
-  // By name as well: that is what its certificate is for.
+  // The server's certificate also covers the host name.
   await callWith(t, server.address.replace("127.0.0.1", "localhost"), { files });
 });
 
-test("a stranger whose certificate has no name, or an address that is none, is refused like any other", async (t) => {
+test("an untrusted certificate without a name or with a malformed address is refused like any other", async (t) => {
   const { server } = await start(t, await tier.issue("member", "c1"));
   const make = "req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -keyout -";
 
@@ -135,10 +135,10 @@ test("a stranger whose certificate has no name, or an address that is none, is r
   }
 });
 
-test("each kind of wrong certificate of a caller is refused with what is wrong and what helps", async (t) => {
+test("each kind of invalid client certificate is refused with a reason and a hint", async (t) => {
   const { server, events } = await start(t, await tier.issue("member", "c1"));
-  const strange = await foreign.issue("client", "mallory");
-  appendFileSync(strange.ca, tier.ca);
+  const foreignFiles = await foreign.issue("client", "mallory");
+  appendFileSync(foreignFiles.ca, tier.ca);
   const cases: readonly {
     readonly files: TlsConfig;
     readonly role?: TlsRole;
@@ -160,7 +160,7 @@ test("each kind of wrong certificate of a caller is refused with what is wrong a
       hint: /clocks/,
     },
     {
-      files: strange,
+      files: foreignFiles,
       of: foreign,
       code: "UNAUTHENTICATED",
       message:
@@ -192,15 +192,15 @@ test("each kind of wrong certificate of a caller is refused with what is wrong a
     assert.ok(error.message.includes(`${what} the certificate "${files.cert}"`), error.message);
     assert.match(error.hint ?? "", hint);
   }
-  const told = events().map(({ event, certificate }) => `${String(event)} ${String(certificate)}`);
-  assert.ok(told.includes('tls.refused client "old"'), told.join("\n"));
+  const logged = events().map(({ event, certificate }) => `${String(event)} ${String(certificate)}`);
+  assert.ok(logged.includes('tls.refused client "old"'), logged.join("\n"));
   assert.ok(
-    told.includes('tls.denied agent "a1"') && told.includes('tls.denied member "c2"'),
-    told.join("\n"),
+    logged.includes('tls.denied agent "a1"') && logged.includes('tls.denied member "c2"'),
+    logged.join("\n"),
   );
 });
 
-test("each kind of wrong certificate of a coordinator is refused by who calls it", async (t) => {
+test("the client refuses each kind of invalid coordinator certificate", async (t) => {
   const files = await tier.issue("client", "admin");
   const cases: readonly (readonly [files: TlsConfig, role: TlsRole, message: RegExp, hint: RegExp])[] = [
     [
@@ -251,7 +251,7 @@ test("each kind of wrong certificate of a coordinator is refused by who calls it
   }
 });
 
-test("who speaks no TLS, and who finds none, is told so", async (t) => {
+test("the error says so if only one side uses TLS", async (t) => {
   const { server, events } = await start(t, await tier.issue("member", "c1"));
   const plain = createGrpcClient(ControlService, server.address);
   t.after(() => plain.close());
@@ -272,7 +272,7 @@ test("who speaks no TLS, and who finds none, is told so", async (t) => {
   assert.match(other.message, /the server does not use TLS/);
 });
 
-test("without a certificate no method answers, health included, and the connection ends by itself", async (t) => {
+test("without a certificate every method is refused, including health, and the server closes the connection", async (t) => {
   const { server } = await start(t, await tier.issue("member", "c1"));
   const raw = new Client(server.address, credentials.createSsl(Buffer.from(tier.ca)), {
     "grpc.ssl_target_name_override": "localhost",
@@ -307,9 +307,9 @@ test("without a certificate no method answers, health included, and the connecti
   await once(idle, "close");
 });
 
-test("strangers cannot hold more than a few connections, and friends are served meanwhile", async (t) => {
+test("unauthenticated clients can hold only a few connections, and valid clients are still served", async (t) => {
   const { server } = await start(t, await tier.issue("member", "c1"));
-  const strangers = Array.from({ length: 40 }, () =>
+  const unauthenticated = Array.from({ length: 40 }, () =>
     connectTls({
       port: server.port,
       host: "127.0.0.1",
@@ -320,10 +320,11 @@ test("strangers cannot hold more than a few connections, and friends are served 
       .on("error", () => undefined)
       .resume(),
   );
-  t.after(() => strangers.forEach((socket) => socket.destroy()));
+  t.after(() => unauthenticated.forEach((socket) => socket.destroy()));
   let closed = 0;
   const enough = new Promise<void>((resolve) => {
-    for (const socket of strangers) socket.once("close", () => (++closed >= 24 ? resolve() : undefined));
+    for (const socket of unauthenticated)
+      socket.once("close", () => (++closed >= 24 ? resolve() : undefined));
   });
 
   await callWith(t, server.address, { files: await tier.issue("client", "admin") });
@@ -332,7 +333,7 @@ test("strangers cannot hold more than a few connections, and friends are served 
   assert.ok(closed >= 24);
 });
 
-test("strangers from one address do not keep those of another from being heard", async (t) => {
+test("unauthenticated connections from one address do not lock out another address", async (t) => {
   const { server } = await start(t, await tier.issue("member", "c1"));
   const open = (localAddress: string) =>
     connectTls({
@@ -343,10 +344,10 @@ test("strangers from one address do not keep those of another from being heard",
       servername: "localhost",
       ALPNProtocols: ["h2"],
     }).on("error", () => undefined);
-  const strangers = Array.from({ length: 16 }, () => open("127.0.0.1").resume());
-  t.after(() => strangers.forEach((socket) => socket.destroy()));
-  // A server has done its part of a handshake when it answers.
-  await Promise.all(strangers.map((socket) => once(socket, "session")));
+  const unauthenticated = Array.from({ length: 16 }, () => open("127.0.0.1").resume());
+  t.after(() => unauthenticated.forEach((socket) => socket.destroy()));
+  // The session ticket shows that the server has finished the handshake.
+  await Promise.all(unauthenticated.map((socket) => once(socket, "session")));
 
   const session = connectHttp2("https://localhost", { createConnection: () => open("127.0.0.2") });
   t.after(() => session.destroy());
@@ -361,7 +362,7 @@ test("strangers from one address do not keep those of another from being heard",
   assert.equal(headers["grpc-status"], String(status.UNAUTHENTICATED));
 });
 
-test("bytes that are no TLS at all do not disturb the server", async (t) => {
+test("bytes that are not TLS do not disturb the server", async (t) => {
   const { server } = await start(t, await tier.issue("member", "c1"));
   const socket = connect(server.port, "127.0.0.1").on("error", () => undefined);
   socket.end("GET / HTTP/1.1\r\nhost: x\r\n\r\n");
@@ -371,7 +372,7 @@ test("bytes that are no TLS at all do not disturb the server", async (t) => {
   await callWith(t, server.address, { files: await tier.issue("client", "admin") });
 });
 
-test("new certificates are shown to new connections, and open streams go on while their authority is trusted", async (t) => {
+test("new connections get the reloaded certificate, and open streams continue while their CA is trusted", async (t) => {
   const memberFiles = await tier.issue("member", "c1");
   const { server, tls } = await start(t, memberFiles);
   const agentTls = await tier.open(await tier.issue("agent", "a1"), "agent");
@@ -390,7 +391,7 @@ test("new certificates are shown to new connections, and open streams go on whil
   const answers = agent.call.connect(requests())[Symbol.asyncIterator]();
   await answers.next();
 
-  // The other authority now vouches for the coordinator, which trusts both; the agent trusts the first one still.
+  // The coordinator now has a certificate from the other CA and trusts both. The agent still trusts the first.
   const member = { role: "member", name: "c1", cluster: "test" } as const;
   await foreign.replace(memberFiles, member, { ca: `${foreign.ca}${tier.ca}` });
   assert.equal(await tls.reload(), true);
@@ -408,7 +409,7 @@ test("new certificates are shown to new connections, and open streams go on whil
   assert.match(old.message, /not signed by a CA/);
 });
 
-test("a client that stays connects again with the certificate that is the newest then", async (t) => {
+test("a long-lived client reconnects with its renewed certificate", async (t) => {
   const { server, seen } = await start(t, await tier.issue("member", "c1"));
   const files = await tier.issue("client", "admin", { wallMs: Date.now() - 10 * DAY_MS });
   const tls = await tier.open(files, "client");
@@ -430,14 +431,14 @@ test("a client that stays connects again with the certificate that is the newest
   assert.equal(seen.context.identity?.name, "admin");
 });
 
-test("a token lets in without a certificate, and makes no false one good", async (t) => {
+test("a token authenticates without a valid certificate, and an untrusted certificate is ignored", async (t) => {
   const { server, seen } = await start(t, await tier.issue("member", "c1"));
-  // Whoever has a token may write whatever it likes into a certificate of its own.
+  // A token holder can present a certificate with any content.
   const forged = await foreign.issue("client", "root");
   const [cert, key] = await Promise.all([readFile(forged.cert), readFile(forged.key)]);
   const client = new Client(server.address, credentials.createSsl(Buffer.from(tier.ca), key, cert));
   t.after(() => client.close());
-  const ask = (authorization: string | null) =>
+  const callWithHeader = (authorization: string | null) =>
     new Promise<number>((resolve) => {
       const metadata = new Metadata();
       if (authorization !== null) metadata.set("authorization", authorization);
@@ -448,11 +449,11 @@ test("a token lets in without a certificate, and makes no false one good", async
       );
     });
 
-  assert.equal(await ask("Bearer good"), status.OK);
+  assert.equal(await callWithHeader("Bearer good"), status.OK);
   assert.equal(seen.context?.identity, null);
   assert.deepEqual([seen.context?.who.name, seen.context?.who.role], ['token "phone"', "viewer"]);
   // Over the same connection.
-  assert.equal(await ask(null), status.UNAUTHENTICATED);
-  assert.equal(await ask("Bearer bad"), status.UNAUTHENTICATED);
-  assert.equal(await ask("Bearer good"), status.OK);
+  assert.equal(await callWithHeader(null), status.UNAUTHENTICATED);
+  assert.equal(await callWithHeader("Bearer bad"), status.UNAUTHENTICATED);
+  assert.equal(await callWithHeader("Bearer good"), status.OK);
 });

@@ -1,6 +1,6 @@
 import { ClusterduckError } from "../errors.js";
 
-/** Why a call got no answer. */
+/** Why a call got no response. */
 export type TransportReason =
   | "refused"
   | "unknownHost"
@@ -18,7 +18,7 @@ export type TransportReason =
   | "other";
 
 type TransportFailure = {
-  /** False: there was no connection, so the request never left this process. */
+  /** False if there was no connection, so that the request never left this process. */
   readonly isSent: boolean;
   readonly reason: TransportReason;
 };

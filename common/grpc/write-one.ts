@@ -1,9 +1,6 @@
 import type { Writable } from "node:stream";
 
-/**
- * Resolves when the message has left for the network, or the call has ended: a writer that waits for it
- * never has more than one message in memory, and goes at its reader's pace.
- */
+/** Resolves when the message has been flushed or the call has ended. Awaiting it gives back pressure. */
 export function writeOne(call: Pick<Writable, "write">, bytes: Buffer, ended: AbortSignal): Promise<void> {
   if (ended.aborted) return Promise.resolve();
   return new Promise((resolve) => {

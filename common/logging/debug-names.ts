@@ -1,7 +1,7 @@
 /**
- * Which parts a `DEBUG` value selects. Names are separated by commas or spaces, `*` stands for anything,
- * a leading `-` excludes and wins. `health:*` selects `health` itself too; the program as a whole has
- * the empty name, which only `*` selects.
+ * Matches logger names against a `DEBUG` value. Patterns are separated by commas or spaces, `*` is a wildcard, and a
+ * leading `-` excludes and takes precedence. `health:*` also matches `health`. The root logger has the empty name,
+ * which only `*` matches.
  */
 export function debugSelector(text: string): (name: string) => boolean {
   const words = text.split(/[\s,]+/).filter((word) => word !== "" && word !== "-");

@@ -1,42 +1,41 @@
 import type { Clock } from "../async/clock.js";
 
-/** How long it has lasted, and how many attempts have failed. */
-export type TroubleSoFar = { readonly failedForMs: number; readonly attempts: number };
+export type FailureStreak = { readonly failedForMs: number; readonly attempts: number };
 
-/** A trouble that goes on is told again after this long, so that a log that was rotated still tells of it. */
+/** An ongoing failure is logged again at this interval, so that it still appears after a log rotation. */
 const REMINDER_MS = 600_000;
 
 /**
- * Decides when something that is tried again and again is worth a log line: when it starts to fail, when the
- * reason changes, rarely while it lasts, and when it is over.
+ * Decides when to log a repeatedly failing operation: at the first failure, when the reason changes, periodically while
+ * it lasts, and at recovery.
  */
-export class Trouble {
+export class FailureLogThrottle {
   readonly #clock: Pick<Clock, "monotonicMs">;
-  #began: { readonly atMs: number; attempts: number; reason: string; toldMs: number } | null = null;
+  #streak: { readonly atMs: number; attempts: number; reason: string; loggedAtMs: number } | null = null;
 
   constructor(clock: Pick<Clock, "monotonicMs">) {
     this.#clock = clock;
   }
 
-  /** Another attempt has failed; null: that is known already. */
-  failed(reason: string): TroubleSoFar | null {
+  /** Records a failed attempt. Returns null if it should not be logged. */
+  failed(reason: string): FailureStreak | null {
     const nowMs = this.#clock.monotonicMs();
-    if (this.#began === null) {
-      this.#began = { atMs: nowMs, attempts: 1, reason, toldMs: nowMs };
+    if (this.#streak === null) {
+      this.#streak = { atMs: nowMs, attempts: 1, reason, loggedAtMs: nowMs };
       return { failedForMs: 0, attempts: 1 };
     }
-    this.#began.attempts++;
-    if (reason === this.#began.reason && nowMs - this.#began.toldMs < REMINDER_MS) return null;
-    this.#began.reason = reason;
-    this.#began.toldMs = nowMs;
-    return { failedForMs: nowMs - this.#began.atMs, attempts: this.#began.attempts };
+    this.#streak.attempts++;
+    if (reason === this.#streak.reason && nowMs - this.#streak.loggedAtMs < REMINDER_MS) return null;
+    this.#streak.reason = reason;
+    this.#streak.loggedAtMs = nowMs;
+    return { failedForMs: nowMs - this.#streak.atMs, attempts: this.#streak.attempts };
   }
 
-  /** It works; what there was to get over, or null. */
-  recovered(): TroubleSoFar | null {
-    if (this.#began === null) return null;
-    const { atMs, attempts } = this.#began;
-    this.#began = null;
+  /** Records a success. Returns the failures that it ends, or null if there were none. */
+  recovered(): FailureStreak | null {
+    if (this.#streak === null) return null;
+    const { atMs, attempts } = this.#streak;
+    this.#streak = null;
     return { failedForMs: this.#clock.monotonicMs() - atMs, attempts };
   }
 }

@@ -1,43 +1,43 @@
-/** A line of a log as people read it, on a terminal and on the page. */
-export type LogWords = {
+/** A JSON log line prepared for display in a terminal or the web UI. */
+export type ParsedLogLine = {
   readonly time: string;
   readonly level: string;
   /** What happened: `node state changed`. */
   readonly event: string;
-  /** What varies, in the order of the line. */
+  /** The other fields, in their original order. */
   readonly fields: readonly (readonly [name: string, value: unknown])[];
 };
 
-/** Keys that every line has. */
-const HEAD = new Set(["level", "time", "program", "part", "event"]);
-/** What people tell contents apart by. */
-const HASH_SHOWN = 12;
+/** Keys that are not listed as fields. */
+const STANDARD_KEYS = new Set(["level", "time", "program", "part", "event"]);
+/** Hashes are shortened to this many digits. */
+const HASH_DIGITS = 12;
 
-/** Null: no JSON object, so no line of ours. */
-export function logWords(json: string): LogWords | null {
+/** Returns null if the line is not a JSON object. */
+export function parseLogLine(json: string): ParsedLogLine | null {
   const line = parse(json);
   if (line === null) return null;
   const { level, time, event } = line;
   return {
     time: String(time),
     level: typeof level === "string" ? level : "info",
-    event: (typeof event === "string" ? event : fieldWords(event))
+    event: (typeof event === "string" ? event : formatLogField(event))
       .replaceAll(/[._]/g, " ")
       .replace(/^cut\b/, "decision"),
     fields: Object.entries(line).filter(
-      ([key]) => !HEAD.has(key) && !(key === "level_" && "feature_level" in line),
+      ([key]) => !STANDARD_KEYS.has(key) && !(key === "level_" && "feature_level" in line),
     ),
   };
 }
 
-/** Bare where nothing can be misread; quoted like JSON otherwise, which also disarms control characters. */
-export function fieldWords(value: unknown): string {
-  if (typeof value === "string" && /^[0-9a-f]{64}$/.test(value)) return value.slice(0, HASH_SHOWN);
+/** Simple strings are printed bare. Others are quoted as JSON, which also escapes control characters. */
+export function formatLogField(value: unknown): string {
+  if (typeof value === "string" && /^[0-9a-f]{64}$/.test(value)) return value.slice(0, HASH_DIGITS);
   if (typeof value === "number") return roundedNumber(value);
-  if (Array.isArray(value)) return `[${value.map(fieldWords).join("; ")}]`;
+  if (Array.isArray(value)) return `[${value.map(formatLogField).join("; ")}]`;
   if (typeof value === "object" && value !== null) {
     return Object.entries(value)
-      .map(([key, each]) => `${key}=${fieldWords(each)}`)
+      .map(([key, each]) => `${key}=${formatLogField(each)}`)
       .join(" ");
   }
   if (typeof value === "string" && /^[\p{L}\p{N}_.:/@%+[\]-]+$/u.test(value)) return value;

@@ -1,8 +1,8 @@
-/** Characters of all lines together: one that names thousands of nodes is long. */
+/** The limit for all lines together, in characters. A line that lists thousands of nodes is long. */
 const SIZE_MAX = 1_000_000;
 const LINES_MAX = 500;
 
-/** The newest lines of a program's log, for whoever follows it from elsewhere. */
+/** Buffers a program's latest log lines for remote readers. */
 export class LogTail {
   #lines: string[] = [];
   #size = 0;
@@ -15,36 +15,36 @@ export class LogTail {
     this.#size += text.length;
     while (this.#lines.length > LINES_MAX || this.#size > SIZE_MAX)
       this.#size -= this.#lines.shift()?.length ?? 0;
-    for (const take of this.#followers) take(text);
+    for (const listener of this.#followers) listener(text);
   }
 
   get lines(): readonly string[] {
     return this.#lines;
   }
 
-  /** The lines that there are, then each new one, until `signal` aborts or its reader has fallen too far behind. */
+  /** Yields the buffered lines, then new ones, until `signal` aborts or the reader falls too far behind. */
   async *read(signal: AbortSignal): AsyncGenerator<string> {
-    const waiting = [...this.#lines];
+    const queue = [...this.#lines];
     let wake: () => void = () => undefined;
-    const end = this.follow((line) => {
-      waiting.push(line);
+    const unsubscribe = this.follow((line) => {
+      queue.push(line);
       wake();
     });
     signal.addEventListener("abort", () => wake(), { once: true });
     try {
-      while (!signal.aborted && waiting.length <= 2 * LINES_MAX) {
-        const line = waiting.shift();
+      while (!signal.aborted && queue.length <= 2 * LINES_MAX) {
+        const line = queue.shift();
         if (line !== undefined) yield line;
         else await new Promise<void>((resolve) => (wake = resolve));
       }
     } finally {
-      end();
+      unsubscribe();
     }
   }
 
-  /** Each new line, until the returned function is called. */
-  follow(take: (line: string) => void): () => void {
-    this.#followers.add(take);
-    return () => void this.#followers.delete(take);
+  /** Subscribes to new lines. The returned function unsubscribes. */
+  follow(listener: (line: string) => void): () => void {
+    this.#followers.add(listener);
+    return () => void this.#followers.delete(listener);
   }
 }

@@ -38,7 +38,7 @@ test("a line is JSON with the level as a word, an ISO time, the program, the par
   );
 });
 
-test("a field cannot overwrite what every line has, and no key stands twice", () => {
+test("a field cannot overwrite a standard key, and no key appears twice", () => {
   const { logger, lines, parsed } = record();
 
   logger.child("a").child("b").warn("x.y", { level: "fatal", event: "z", part: "c" });
@@ -69,7 +69,7 @@ test("an expected error is logged by message and code, a bug with its stack", ()
   assert.match(String((parsed()[1]?.["error"] as { stack: string }).stack), /logger\.test/);
 });
 
-test("what gRPC told of as the cause stands there in words", () => {
+test("a gRPC status as a cause is logged by its details, or else its code", () => {
   const { logger, parsed } = record();
 
   for (const details of ["read ECONNRESET", ""]) {
@@ -114,7 +114,7 @@ test("a DEBUG value of * selects everything, and exclusions win", () => {
   assert.equal(debugSelector("ra.t")("raft"), false);
 });
 
-test("a level above info silences info, yet DEBUG still opens its part", () => {
+test("a level above info silences info, except in loggers that DEBUG selects", () => {
   const { logger, parsed } = record({ level: "warn", debug: "raft" });
 
   logger.info("quiet");
@@ -126,7 +126,7 @@ test("a level above info silences info, yet DEBUG still opens its part", () => {
   );
 });
 
-test("lines for people stay on one line whatever the fields hold", () => {
+test("a text line stays on one line whatever its fields contain", () => {
   const { logger, lines } = record({ isForPeople: true, hasColours: false });
 
   logger.child("health").warn("node.state_changed", { node: "[::1]:80", detail: 'a "b"\n\u001b[31mred' });
@@ -170,7 +170,7 @@ test("logging into a closed pipe does not end the program", () => {
   assert.equal(stdout, "alive\n");
 });
 
-test("a text that somebody else may have written without end is cut", () => {
+test("very long strings are truncated", () => {
   const { logger, lines } = record();
   const long = "x".repeat(1_000_000);
 

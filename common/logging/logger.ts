@@ -6,20 +6,20 @@ import { ClusterduckError, messageOf } from "../errors.js";
 import { debugSelector } from "./debug-names.js";
 
 /**
- * One event, one line, when something changes. `event` is a stable name (`node.state_changed`), what
- * varies goes into `fields`, with units in their names.
- * `error`: someone must act; `warn`: it may become an error; `info`: a change; `debug`: detail.
+ * Structured logging with one line per event. `event` is a stable name (`node.state_changed`). Variable data goes into
+ * `fields`, with units in their names. Use `error` if an operator must act, `warn` for what may become an error, `info`
+ * for a change, and `debug` for detail.
  */
 export interface Logger {
   debug(event: string, fields?: LogFields): void;
   info(event: string, fields?: LogFields): void;
   warn(event: string, fields?: LogFields): void;
   error(event: string, fields?: LogFields): void;
-  /** Whether `debug` writes: ask before computing costly fields. */
+  /** Check this before computing expensive debug fields. */
   isDebugEnabled(): boolean;
-  /** A logger of a part: `child("health").child("verdict")` is named `health:verdict`. */
+  /** A component's logger: `child("health").child("verdict")` is named `health:verdict`. */
   child(name: string): Logger;
-  /** The newest lines of all parts, as JSON. */
+  /** The latest lines of the whole program, as JSON. */
   readonly tail: LogTail;
 }
 
@@ -29,29 +29,26 @@ export type LogLevel = "debug" | "info" | "warn" | "error";
 export type LoggerOptions = {
   /** `duck-agent`, `duck-coordinator`, `duckctl`. */
   readonly program: string;
-  /** The least level written. Default: info. */
+  /** The minimum level. Default: info. */
   readonly level?: LogLevel;
-  /**
-   * Names of parts whose debug lines are written, as in the environment variable DEBUG:
-   * `*`, `raft,health:*`, `*,-raft`. Default: that variable.
-   */
+  /** The loggers that write debug lines, such as `*`, `raft,health:*` or `*,-raft`. Default: $DEBUG. */
   readonly debug?: string;
   /** Takes whole lines, each with its newline. Default: stderr. */
   readonly write?: (line: string) => void;
-  /** Lines for people rather than JSON. Default: what DUCK_LOG_FORMAT says, else whether stderr is a terminal. */
+  /** Write text instead of JSON. Default: DUCK_LOG_FORMAT, or else whether stderr is a terminal. */
   readonly isForPeople?: boolean;
-  /** Colours in lines for people. Default: what the terminal and NO_COLOR say. */
+  /** Colours in text lines. Default: detected from the terminal and NO_COLOR. */
   readonly hasColours?: boolean;
 };
 
-/** Of one text in a line. */
+/** The limit for each string field. */
 const TEXT_MAX_CHARS = 10_000;
-/** Keys that every line has; a field of the same name gets an underscore behind it. */
+/** A field with one of these names gets a trailing underscore. */
 const RESERVED = new Set(["level", "time", "program", "part", "event"]);
 
 /**
- * Makes the logger of a program. Writes synchronously, so that a crash loses no line.
- * @throws ClusterduckError INVALID_ARGUMENT for a DUCK_LOG_FORMAT that there is not.
+ * Creates a program's root logger. It writes synchronously, so that a crash loses no line.
+ * @throws ClusterduckError INVALID_ARGUMENT for an invalid DUCK_LOG_FORMAT.
  */
 export function createLogger(options: LoggerOptions): Logger {
   const isTerminal = options.write === undefined && process.stderr.isTTY;
@@ -88,13 +85,13 @@ function wantsText(isTerminal: boolean): boolean {
   );
 }
 
-type Rules = {
+type SharedSettings = {
   readonly isSelected: (name: string) => boolean;
   readonly baseLevel: LogLevel;
   readonly tail: LogTail;
 };
 
-function wrap(target: pino.Logger, name: string, rules: Rules): Logger {
+function wrap(target: pino.Logger, name: string, settings: SharedSettings): Logger {
   return {
     debug: (event, fields) => {
       if (target.isLevelEnabled("debug")) target.debug(lineOf(event, fields));
@@ -103,26 +100,26 @@ function wrap(target: pino.Logger, name: string, rules: Rules): Logger {
     warn: (event, fields) => target.warn(lineOf(event, fields)),
     error: (event, fields) => target.error(lineOf(event, fields)),
     isDebugEnabled: () => target.isLevelEnabled("debug"),
-    tail: rules.tail,
+    tail: settings.tail,
     child: (part) => {
       const path = name === "" ? part : `${name}:${part}`;
-      const level = rules.isSelected(path) ? "debug" : rules.baseLevel;
-      // The part is a field of each line, not a pino binding: a binding of a child's child repeats the key.
-      return wrap(target.child({}, { level }), path, rules);
+      const level = settings.isSelected(path) ? "debug" : settings.baseLevel;
+      // The name is added to each line, because nested pino bindings would repeat the key.
+      return wrap(target.child({}, { level }), path, settings);
     },
   };
 
   function lineOf(event: string, fields: LogFields | undefined): Record<string, unknown> {
     const line: Record<string, unknown> = name === "" ? { event } : { part: name, event };
     for (const [key, value] of Object.entries(fields ?? {})) {
-      line[RESERVED.has(key) ? `${key}_` : key] = plain(value);
+      line[RESERVED.has(key) ? `${key}_` : key] = toLogValue(value);
     }
     return line;
   }
 }
 
-function plain(value: unknown): unknown {
-  return value instanceof Error ? describeError(value) : shown(value);
+function toLogValue(value: unknown): unknown {
+  return value instanceof Error ? describeError(value) : limitLength(value);
 }
 
 function describeError(error: Error): Record<string, unknown> {
@@ -130,23 +127,23 @@ function describeError(error: Error): Record<string, unknown> {
   const { cause } = error;
   const hint = (error as { hint?: unknown }).hint;
   return {
-    message: shown(messageOf(error)),
+    message: limitLength(messageOf(error)),
     ...(typeof code === "string" ? { code } : {}),
-    ...(typeof hint === "string" ? { hint: shown(hint) } : {}),
-    // Errors with a code are expected ones and explain themselves; the rest is a bug that needs its stack.
-    ...(typeof code === "string" ? {} : { stack: shown(error.stack) }),
-    ...(cause === undefined ? {} : { cause: shown(messageOf(cause)) }),
+    ...(typeof hint === "string" ? { hint: limitLength(hint) } : {}),
+    // An error with a code is expected. Any other is a bug and needs its stack.
+    ...(typeof code === "string" ? {} : { stack: limitLength(error.stack) }),
+    ...(cause === undefined ? {} : { cause: limitLength(messageOf(cause)) }),
   };
 }
 
-/** It may quote what somebody has sent, and that would fill the disk. */
-function shown(value: unknown): unknown {
+/** A string may quote untrusted input, which could fill the disk. */
+function limitLength(value: unknown): unknown {
   return typeof value === "string" ? shortened(value, TEXT_MAX_CHARS) : value;
 }
 
 function stderrWriter(): (line: string) => void {
   const destination = pino.destination({ dest: 2, sync: true });
-  // Nobody reads our log any more: that must not end the program.
+  // A closed stderr must not crash the program.
   destination.on("error", () => undefined);
   return (line) => void destination.write(line);
 }
@@ -162,7 +159,7 @@ export const silentLogger: Logger = {
   tail: new LogTail(),
 };
 
-/** For a process whose lines another one writes: errors among the fields become plain data. Details are left out. */
+/** For a process whose parent writes its log. Errors become plain data, and debug lines are dropped. */
 export function forwardingLogger(
   forward: (level: LogLevel, event: string, fields: LogFields) => void,
 ): Logger {
@@ -172,7 +169,7 @@ export function forwardingLogger(
       forward(
         level,
         event,
-        Object.fromEntries(Object.entries(fields).map(([key, value]) => [key, plain(value)])),
+        Object.fromEntries(Object.entries(fields).map(([key, value]) => [key, toLogValue(value)])),
       );
   const logger: Logger = {
     ...silentLogger,

@@ -19,13 +19,13 @@ test("two spellings of an address give one canonical text", () => {
   }
 });
 
-test("a node's address has to lead somebody there", () => {
+test("a wildcard address is refused for a node", () => {
   assert.equal(nodeAddress("Web.Example:80"), "web.example:80");
   for (const text of ["0.0.0.0:80", "[::]:80", "[0:0::0]:80"])
     assert.throws(() => nodeAddress(text), /cannot connect to a wildcard address; use .*127\.0\.0\.1:80/);
 });
 
-test("addresses that cannot stand in a proxy's configuration are refused", () => {
+test("addresses that are unsafe or invalid in a proxy's configuration are refused", () => {
   const refused = [
     "",
     "host",

@@ -6,17 +6,17 @@ export type Address =
   | { readonly kind: "tcp"; readonly host: string; readonly port: number }
   | { readonly kind: "unix"; readonly path: string };
 
-/** A closing dot says that the name is whole: a resolver then adds nothing to it. */
+/** A trailing dot marks a fully qualified name, to which the resolver adds no search domain. */
 const HOST = /^[A-Za-z0-9_]([A-Za-z0-9_.-]{0,251}[A-Za-z0-9_])?\.?$/;
 const IPV6_ZONE = /^[A-Za-z0-9_.-]+$/;
 /** No spaces, quotes or control characters: addresses end up in proxies' configuration files. */
 const UNIX_PATH = /^\/[A-Za-z0-9_.\-/]+$/;
-/** What the kernel takes. Bytes, without the closing zero. */
+/** The kernel's limit in bytes, without the terminating NUL. */
 const UNIX_PATH_MAX = 107;
 
 /**
- * Reads `host:port`, `[v6]:port`, `tcp://host:port`, `unix:/path` or `/path`.
- * @throws ClusterduckError INVALID_ARGUMENT that names the value and what would work.
+ * Parses `host:port`, `[v6]:port`, `tcp://host:port`, `unix:/path` or `/path`.
+ * @throws ClusterduckError INVALID_ARGUMENT
  */
 export function parseAddress(text: string): Address {
   const path = text.startsWith("unix://") ? text.slice(7) : text.startsWith("unix:") ? text.slice(5) : text;
@@ -40,12 +40,12 @@ export function parseAddress(text: string): Address {
   return { kind: "tcp", host, port };
 }
 
-/** Names mean the same in either case. */
+/** Host names are case-insensitive. */
 function hostName(name: string): string | null {
   return HOST.test(name) ? name.toLowerCase() : null;
 }
 
-/** One spelling of each IPv6 address. Source: RFC 5952. */
+/** The canonical form of an IPv6 address. Source: RFC 5952. */
 function shortestIpv6(text: string): string | null {
   const [digits = "", zone, ...rest] = text.split("%");
   if (rest.length > 0 || (zone !== undefined && !IPV6_ZONE.test(zone)) || !ipaddr.IPv6.isValid(digits))
@@ -54,29 +54,23 @@ function shortestIpv6(text: string): string | null {
   return zone === undefined ? shortest : `${shortest}%${zone}`;
 }
 
-/**
- * A host as others know it, for certificates and requests: without the zone of a link-local address (`%eth0`), which means
- * something on this host only, and without a name's closing dot.
- */
+/** A host for certificates and requests: without an IPv6 zone (`%eth0`), which is local, or a trailing dot. */
 export function publicHost(host: string): string {
   return host.replace(/%.*|\.$/, "");
 }
 
-/** The canonical text of an address: what nodes are keyed by. */
+/** The canonical form of an address. Nodes are keyed by it. */
 export function formatAddress(address: Address): string {
   if (address.kind === "unix") return `unix:${address.path}`;
   return address.host.includes(":") ? `[${address.host}]:${address.port}` : `${address.host}:${address.port}`;
 }
 
-/** `parseAddress` and `formatAddress` in one: two spellings of an address give one text. Host names become lower case. */
+/** Normalizes an address, so that equivalent spellings compare equal. */
 export function canonicalAddress(text: string): string {
   return formatAddress(parseAddress(text));
 }
 
-/**
- * The canonical text of a node's address, which has to lead somebody there: proxies take 0.0.0.0 for the address that
- * their client asked for.
- */
+/** Like `canonicalAddress`, but rejects wildcards: to a proxy, 0.0.0.0 means the address that its client called. */
 export function nodeAddress(text: string): string {
   const address = parseAddress(text);
   if (address.kind === "tcp" && /^(0\.0\.0\.0|::)$/.test(address.host))

@@ -1,7 +1,7 @@
 import type { NodeRef, NodeRole, NodeState } from "./node.js";
 import type { Outcome, Reason } from "./observation.js";
 
-/** One observer's last word on one check, as a voter knew it. Kept in the log so that `explain` needs no other source. */
+/** An observer's latest result of one check, as the voter saw it. Stored in the log for `duckctl explain`. */
 export type BallotEvidence = {
   /** Agent id, or `coordinator:ID` for a coordinator's own probe. */
   readonly observer: string;
@@ -20,16 +20,16 @@ export type BallotEvidence = {
   readonly isAbstaining: boolean;
 };
 
-/** What one coordinator believes of one node, and why. */
+/** One coordinator's vote on one node, with its evidence. */
 export type Ballot = {
   readonly voter: string;
   readonly verdict: NodeState;
-  /** The rule that led to the verdict, in words. */
+  /** A description of the rule that produced the verdict. */
   readonly rule: string;
   readonly evidence: readonly BallotEvidence[];
 };
 
-/** One node's change inside a cut. */
+/** One node's state change within a decision. */
 export type Transition = {
   readonly node: NodeRef;
   /** The node's epoch when the vote was cast: a node removed and added again is another node. */
@@ -37,15 +37,15 @@ export type Transition = {
   readonly from: NodeState;
   readonly to: NodeState;
   readonly cause: string;
-  /** Dead for certain: exempt from budgets, and not routed to even in panic. */
+  /** The failure is certain: the node is exempt from the removal budget and gets no traffic even in panic mode. */
   readonly isConclusive: boolean;
-  /** Absent: not known, and then what was known stays. */
+  /** Absent if unknown. The previous role is then kept. */
   readonly role?: NodeRole;
-  /** Why it serves none of the traffic that its cluster's checks ask for, though it is well; empty: it does. */
+  /** Why the node gets no traffic although it is healthy, such as its Redis role. Empty if it is not on standby. */
   readonly standby?: string;
-  /** Where its name leads, an IP address; absent: it has none, or where is not known, and then what was known stays. */
+  /** The IP address that the node's host name resolves to. If absent, the previous value is kept. */
   readonly ip?: string;
-  /** Of the agent beside it; absent: none is known. */
+  /** The zone of the node's local agent, if known. */
   readonly zone?: string;
   readonly ballots: readonly Ballot[];
 };

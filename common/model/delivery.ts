@@ -1,73 +1,74 @@
 import type { ProxyKind } from "../config/model.js";
 
-/** A rendered configuration on its way to one proxy. */
+/** A rendered configuration to be applied to one proxy. */
 export type Bundle = {
   readonly balancer: string;
   readonly kind: ProxyKind;
-  /** Content hash of the files: what the proxy should run. */
+  /** The content hash of the files. */
   readonly generation: string;
   readonly files: readonly RenderedFile[];
-  /** The log position that ordered it; older ones are refused. */
-  readonly fencing: Fencing;
-  /** A node was removed or failed over: do not wait for further changes. */
+  /** The fencing token. A bundle with an older one is refused. */
+  readonly fencing: FencingToken;
+  /** A node was removed or failed over, so the bundle is applied without debouncing. */
   readonly isUrgent: boolean;
   /** A frontend with `role: primary` has a new server. Writes fail until it is applied, so `reload_every` does not delay it. */
   readonly hasNewPrimary?: boolean;
-  /** Somebody wants the proxy to read its file anew, also where nothing has changed. */
+  /** Reload the proxy even if nothing has changed. */
   readonly mustReload?: boolean;
 };
 
 export type RenderedFile = {
   /** `config`: the whole file or include file. `servers`: the lines for the seed's marker block. */
   readonly role: "config" | "servers";
-  /** Which one, of several that are replaced together; left out: the only one. */
+  /** The file's name, if several files are replaced together. */
   readonly name?: string;
   readonly text: string;
 };
 
-export type Fencing = { readonly term: number; readonly index: number };
+/** A fencing token: the position of the log entry that caused an order. */
+export type FencingToken = { readonly term: number; readonly index: number };
 
 export type ApplyOutcome = {
   readonly balancer: string;
   readonly wantedGeneration: string;
-  /** On disk now. */
+  /** The generation on disk. */
   readonly appliedGeneration: string;
-  /** Seen in the running proxy; empty when it cannot be asked. */
+  /** The generation that the running proxy reports. Empty if it cannot be queried. */
   readonly observedGeneration: string;
-  /** Empty when all went well. */
+  /** Empty on success. */
   readonly error: string;
   readonly warnings: readonly string[];
   readonly method: "reload" | "runtime" | "unchanged" | "restored" | "refused";
   readonly durationMs: number;
-  readonly fencing: Fencing;
+  readonly fencing: FencingToken;
 };
 
-/** How a proxy itself is doing, whatever it has taken. */
+/** The health of a running proxy, independent of its generation. */
 export type ProxyHealth = {
-  /** Why it does not serve as it should; empty: nothing is known to be wrong. */
+  /** Empty if no problem is known. */
   readonly problem: string;
-  /** Servers in use from which it gets no answer, by its own names. */
+  /** The servers in use that do not respond to the proxy, by its own names for them. */
   readonly unanswered: readonly string[];
-  /** When it was last heard, before it gave no answer any more; monotonic milliseconds. Null: it does, or cannot be asked. */
+  /** When an unresponsive proxy last responded, in monotonic time. Null if it responds or cannot be queried. */
   readonly silentSinceMs: number | null;
-  /** What it has done since its workers began; null where nobody can tell. */
+  /** Counters since its workers started. Null if unknown. */
   readonly traffic: ProxyTraffic | null;
-  /** Of clients, open now; null where nobody can tell. */
+  /** Open client connections. Null if unknown. */
   readonly connections: number | null;
-  /** Left out: nobody can tell. */
+  /** Absent if unknown. */
   readonly leaving?: LeavingServers;
 };
 
-/** Servers that get nothing new. */
+/** The servers that get no new traffic. */
 export type LeavingServers = {
-  /** Open to them, by the proxy's own names; those without any are left out. */
+  /** Open connections by the proxy's server name. Servers without any are omitted. */
   readonly connections: Readonly<Record<string, number>>;
-  /** When the proxy was asked, monotonic milliseconds: where it has many servers, that is seldom. */
+  /** When the proxy was queried, in monotonic time. A proxy with many servers is queried rarely. */
   readonly askedMs: number;
 };
 
 export type ProxyTraffic = {
   readonly requests: number;
-  /** Answered with 5xx by whomever, or never brought to a node. */
+  /** Requests that got a 5xx response from the proxy or a node, or never reached a node. */
   readonly errors: number;
 };

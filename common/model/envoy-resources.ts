@@ -1,11 +1,11 @@
 import type { JsonObject, JsonValue } from "../config/model.js";
 
-/** In the order in which an Envoy has to get them: what is referred to comes before what refers to it. */
-export const KINDS = ["clusters", "endpoints", "listeners", "routes", "secrets"] as const;
-export type Kind = (typeof KINDS)[number];
+/** In the order that Envoy must receive them in. */
+export const XDS_KINDS = ["clusters", "endpoints", "listeners", "routes", "secrets"] as const;
+export type XdsKind = (typeof XDS_KINDS)[number];
 
-/** As Envoy's protocol names the kinds. */
-export const TYPES: Readonly<Record<Kind, string>> = {
+/** The xDS type name of each kind. */
+export const XDS_TYPES: Readonly<Record<XdsKind, string>> = {
   clusters: "envoy.config.cluster.v3.Cluster",
   endpoints: "envoy.config.endpoint.v3.ClusterLoadAssignment",
   listeners: "envoy.config.listener.v3.Listener",
@@ -14,38 +14,38 @@ export const TYPES: Readonly<Record<Kind, string>> = {
 };
 
 /**
- * What an Envoy is given, by type, each in Envoy's canonical JSON and sorted by name. Endpoints are named after their
- * cluster, routes after the cluster that they lead to, and secrets after their file.
+ * Envoy's resources by kind, in canonical JSON and sorted by name. Endpoints and routes are named after their cluster,
+ * and secrets after their file.
  */
-export type EnvoyResources = Readonly<Record<Kind, readonly JsonObject[]>> & {
-  /** Where an Envoy with files is to answer people: an `Address`. */
+export type EnvoyResources = Readonly<Record<XdsKind, readonly JsonObject[]>> & {
+  /** The admin interface's `Address`, for an Envoy that is configured with files. */
   readonly admin?: JsonObject;
 };
 
-export const TYPE_PREFIX = "type.googleapis.com/";
+export const TYPE_URL_PREFIX = "type.googleapis.com/";
 
-/** A `google.protobuf.Any`, in a place that takes extensions. */
-export function anyOf(type: string, fields: JsonObject): JsonObject {
-  return { "@type": `${TYPE_PREFIX}${type}`, ...fields };
+/** Builds a `google.protobuf.Any`, as Envoy's extension points require. */
+export function packAny(type: string, fields: JsonObject): JsonObject {
+  return { "@type": `${TYPE_URL_PREFIX}${type}`, ...fields };
 }
 
 /** Wide enough for one endpoint. */
 const LINE_LENGTH = 200;
 
-/** JSON for people: what fits on a line stands on one, so that a node is a line of a diff. */
-export function formatForPeople(value: JsonObject): string {
+/** Pretty-prints JSON, keeping each value that fits on one line, so that a node is one line in a diff. */
+export function formatEnvoyJson(value: JsonObject): string {
   return `${format(value, "")}\n`;
 }
 
-/** Of ten thousand endpoints most are the objects of the last time. */
-const written = new WeakMap<object, { readonly indent: string; readonly text: string }>();
+/** Most endpoint objects are unchanged between renders, so their text is cached. */
+const formatCache = new WeakMap<object, { readonly indent: string; readonly text: string }>();
 
 function formatItem(value: JsonValue, indent: string): string {
   if (typeof value !== "object" || value === null) return JSON.stringify(value);
-  const before = written.get(value);
-  if (before?.indent === indent) return before.text;
+  const cached = formatCache.get(value);
+  if (cached?.indent === indent) return cached.text;
   const text = format(value, indent);
-  written.set(value, { indent, text });
+  formatCache.set(value, { indent, text });
   return text;
 }
 

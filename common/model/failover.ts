@@ -1,14 +1,13 @@
 /**
- * Who is recorded as having asked for a primary where nobody had chosen one before. That is no failover: nobody has
- * waited for it, and the next one need not wait.
+ * The `by` of a record that chose a cluster's first primary. That is not a failover, so it does not delay the next one.
  */
-export const FIRST_CHOICE = "first choice";
+export const BY_FIRST_CHOICE = "first choice";
 
 /** The `by` of a record that automatic failover made. */
-export const AUTOMATIC = "failover: auto";
+export const BY_AUTO_FAILOVER = "failover: auto";
 
 /** The `by` of a record made when the live topology was taken over, after a restore or a manual change. */
-export const ADOPTED = "adopted";
+export const BY_ADOPTION = "adopted";
 
 /**
  * - `failover`: a replica replaced a primary that was lost.
@@ -25,17 +24,17 @@ export type FailoverReport = {
   readonly cluster: string;
   readonly kind: FailoverKind;
   readonly outcome: "under way" | "done" | "undone";
-  /** The previous primary. Null: none is known. */
+  /** The previous primary, or null if it is unknown. */
   readonly from: string | null;
   readonly to: string;
   /** When the change ended, or when it began if it is under way. Unix milliseconds. */
   readonly atMs: number;
-  /** How long writes were unavailable. Null: unknown. */
+  /** How long writes were unavailable, or null if that is unknown. */
   readonly pauseMs: number | null;
-  /** Empty: none was recorded. */
+  /** Empty if none was recorded. */
   readonly reason: string;
   readonly note: string;
-  /** Bytes of the replication stream that the new primary never received. Null: unknown. */
+  /** Bytes of the replication stream that the new primary never received, or null if that is unknown. */
   readonly lostBytes: number | null;
   /** Datasets that were saved before their servers were resynchronised. Oldest first. */
   readonly backups: readonly {

@@ -1,52 +1,52 @@
 import type { NodeState } from "./node.js";
 
-/** Why somebody is told of an incident. */
+/** The reason for a notification about an incident. */
 export type IncidentPhase =
   | "opened"
-  /** More is lost than was told, or nobody is left. */
+  /** More nodes have failed since the last notification, or no healthy node is left. */
   | "worse"
-  /** For a while nobody has said that they look after it. */
+  /** The incident was not acknowledged in time. */
   | "unacknowledged"
   | "acknowledged"
   | "over";
 
-/** How a cluster stands. Nodes that operators have set aside do not count. */
-export type Casualty = {
+/** An incident's impact on one cluster. Nodes that are set aside are not counted. */
+export type AffectedCluster = {
   readonly name: string;
   readonly nodes: number;
-  /** Of these, how many are not well, or kept out for having failed too often. */
+  /** How many of `nodes` are unhealthy or held back by flap damping. */
   readonly lost: number;
-  /** Of `nodes`, as the status counts them. Absent in older records. */
+  /** How many of `nodes` are healthy, as `countNodes` defines it. Absent in older records. */
   readonly healthy?: number;
-  /** The first few of those. */
-  readonly examples: readonly LostNode[];
-  /** Its nodes say who replicates from whom, and nobody takes writes. */
+  /** The first few of the `lost` nodes. */
+  readonly examples: readonly UnhealthyNode[];
+  /** The cluster is replicated and has no healthy primary. */
   readonly lacksPrimary: boolean;
 };
 
-export type LostNode = { readonly addr: string; readonly state: NodeState; readonly cause: string };
+export type UnhealthyNode = { readonly addr: string; readonly state: NodeState; readonly cause: string };
 
-/** Somebody looks after it. `untilMs`: Unix milliseconds; null: until it is over. */
+/** `untilMs` is in Unix milliseconds. Null means until the incident is resolved. */
 export type Acknowledgement = {
   readonly by: string;
   readonly atMs: number;
   readonly untilMs: number | null;
 };
 
-/** What an action is told of an incident. Times in Unix milliseconds. */
-export type IncidentNews = {
+/** An incident as it is reported to actions. Times are Unix milliseconds. */
+export type IncidentReport = {
   readonly id: string;
   readonly phase: IncidentPhase;
   readonly sinceMs: number;
-  /** Since when all is well; null: something is not. */
+  /** When the last node recovered, or null while the incident is ongoing. */
   readonly untilMs: number | null;
-  /** As they stand, those that are not well; when it is over, as each stood at its worst. */
-  readonly clusters: readonly [Casualty, ...Casualty[]];
+  /** The unhealthy clusters. In phase `over`, each cluster at its worst point. */
+  readonly clusters: readonly [AffectedCluster, ...AffectedCluster[]];
   readonly acknowledged: Acknowledgement | null;
-  /** The cluster that it began with, also where that is well or gone by now; absent in older records. */
+  /** The cluster in which the incident began, even if it has recovered or was removed. Absent in older records. */
   readonly began?: string;
   /** When its first message was created. Unlike the id, it differs between installations. Absent in older records. */
   readonly firstReportedMs?: number;
-  /** When it is over: how many nodes are not well, and do not count because operators have set them aside. Left out: none. */
+  /** In phase `over`, how many nodes are still unhealthy but set aside. Absent if there are none. */
   readonly aside?: number;
 };

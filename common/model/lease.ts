@@ -28,7 +28,7 @@ export type Activity = "responsive" | "busy" | "stopped" | "stuck" | "gone" | "u
 
 export type Liveness = {
   readonly activity: Activity;
-  /** Time since the server last responded. Null: it never has. */
+  /** Time since the server last responded, or null if it never has. */
   readonly silentMs: number | null;
   readonly isProcessVisible: boolean;
 };
@@ -44,7 +44,7 @@ export type FencingReport = {
 export type GuardedNode = FencingReport & { readonly node: NodeRef };
 
 export type LeaseResponse = {
-  /** By the agent's clock. Zero: the message is unsolicited. */
+  /** When the agent sent its request, by its own clock. Zero if the message is unsolicited. */
   readonly askedAtMs: number;
   readonly granted: readonly NodeRef[];
   readonly refused: readonly NodeRef[];

@@ -1,4 +1,4 @@
-/** How many of so many voters are more than half of them. */
+/** The smallest number that is more than half of `voters`. */
 export function majorityOf(voters: number): number {
   return Math.floor(voters / 2) + 1;
 }

@@ -5,7 +5,7 @@ export const EXPIRY_FACT = "certificate_expires";
 
 export const EXPIRY_WARNING_DAYS = 14;
 
-/** A check's `certificate_expiry_days`. A number only warns. 0: never. */
+/** A check's `certificate_expiry_days`. A plain number only warns, and 0 disables the warning. */
 export type ExpiryDays = number | { readonly warn: number; readonly degrade: number };
 
 export const DAY_MS = 86_400_000;

@@ -1,60 +1,60 @@
-/** What the tier has committed about a node. */
+/** A node's state as the coordinators have committed it. */
 export type NodeState = "unknown" | "healthy" | "degraded" | "down";
 
-/** An operator's word, above any verdict. */
+/** An operator's override, which takes precedence over the node's state. */
 export type OverlayKind = "disabled" | "drain" | "maintenance" | "spare";
 
 export type Overlay = {
   readonly kind: OverlayKind;
   readonly reason: string;
-  /** Leader's time (Unix milliseconds) at which the overlay ends by itself; null: never. */
+  /** When the override expires, in Unix milliseconds by the leader's clock. Null if it does not. */
   readonly untilMs: number | null;
-  /** The agent whose host is emptied: whoever gives that back ends this too. Left out: it is about the node alone. */
+  /** The agent id, if the override comes from draining a host. It ends when that drain ends. */
   readonly host?: string;
 };
 
-/** What a replicated service says that a node is. */
+/** The replication role that a node reports. */
 export type NodeRole = "primary" | "replica";
 
-/** Whether traffic goes to a node: what is done about its state. */
+/** Whether a node gets traffic, and the rule that decided it. */
 export type Rotation = {
   readonly place: "in" | "draining" | "out";
   readonly rule: RotationRule;
-  /** Leader's stamp of when it came to this place, Unix milliseconds. */
+  /** When `place` last changed, in Unix milliseconds by the leader's clock. */
   readonly sinceMs: number;
 };
 
 export type RotationRule =
-  /** As its state says. */
+  /** The place follows from the node's state. */
   | "state"
-  /** Out: dead for certain. */
+  /** Out: its failure is conclusive. */
   | "certain"
   /** Out: it has never been healthy. */
   | "new"
-  /** An operator's word, or a spare. */
+  /** An operator's override applies, or the node is a spare. */
   | "overlay"
-  /** Out: well, but in a role that its cluster does not ask for. */
+  /** Out: healthy, but in a role that its cluster does not route to. */
   | "standby"
-  /** In, though it is down or degraded: the removal budget is used up. */
+  /** In, although unhealthy: the removal budget is used up. */
   | "budget"
-  /** In, though it is down or degraded: others left a moment ago, and it may follow soon. */
+  /** In, although unhealthy: removals are rate-limited, and other nodes have just left. */
   | "pace"
-  /** In, though it is down or degraded: so is most of its cluster. */
+  /** In, although unhealthy: most of the cluster is unhealthy too (panic mode). */
   | "panic"
-  /** Out, though it is healthy: it has failed too often lately. */
+  /** Out, although healthy: flap damping holds it back. */
   | "damping";
 
-/** Free attributes of a node (weight, maxconn, cookie, backup, ...), as the user wrote them. */
+/** A node's user-defined attributes, such as weight, maxconn, cookie or backup. */
 export type NodeAttributes = Readonly<Record<string, string | number | boolean>>;
 
 export type NodeRef = { readonly cluster: string; readonly addr: string };
 
-/** `cluster/addr`, unique: cluster names hold no slash. */
+/** `cluster/addr`. Unique, because cluster names cannot contain a slash. */
 export type NodeKey = string;
 
 export function nodeKey(node: NodeRef): NodeKey {
   return `${node.cluster}/${node.addr}`;
 }
 
-/** Where a node came from: only nodes of the file follow the file. */
+/** How a node was added. Applying a configuration file changes only `file` nodes. */
 export type NodeSource = "file" | "api" | "agent";

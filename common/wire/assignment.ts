@@ -5,7 +5,7 @@ import type {
   AssignedNodeSchema,
 } from "../../proto/gen/clusterduck/v1/agent_pb.js";
 import type { CheckConfig, CheckType, ClusterType } from "../config/model.js";
-import type { Guard, ScheduledNode } from "../model/assignment.js";
+import type { FencingPolicy, ScheduledNode } from "../model/assignment.js";
 import { fromDuration, fromName, fromNodeRef, fromUint64, invalid, toUint64 } from "./values.js";
 
 type NodeInit = MessageInitShape<typeof AssignedNodeSchema>;
@@ -49,7 +49,7 @@ export function decodeNode(wire: AssignedNode | undefined): ScheduledNode {
   };
 }
 
-function decodeGuard({ others, peers }: NonNullable<AssignedNode["guard"]>): Guard {
+function decodeGuard({ others, peers }: NonNullable<AssignedNode["guard"]>): FencingPolicy {
   const read = (addr: string): string => fromName(addr, "the address of a fenced node's peer");
   return { others: others.map(read), ...(peers.length === 0 ? {} : { peers: peers.map(read) }) };
 }

@@ -6,7 +6,7 @@ import type {
   Services as WireServices,
   ServicesSchema,
 } from "../../proto/gen/clusterduck/v1/agent_pb.js";
-import type { Fencing } from "../model/delivery.js";
+import type { FencingToken } from "../model/delivery.js";
 import type { ServiceNode, ServiceNodes, Services } from "../model/services.js";
 import { fromName, fromUint64, toUint64 } from "./values.js";
 
@@ -15,7 +15,7 @@ type Message = MessageInitShape<typeof ServicesSchema>;
 const NO_NODES: ServiceNodes = new Map();
 
 /** What an agent must be told to know `after`. `before` null: it knows nothing. */
-export function encodeServices(position: Fencing, before: Services | null, after: Services): Message {
+export function encodeServices(position: FencingToken, before: Services | null, after: Services): Message {
   const known = before ?? new Map<string, ServiceNodes>();
   const changed = [...after].flatMap(([cluster, nodes]) => {
     const old = known.get(cluster);
@@ -43,7 +43,7 @@ export function saysSomething({ isFull, changed, removed }: Message): boolean {
 export function decodeServices(
   before: Services,
   wire: WireServices,
-): { readonly position: Fencing; readonly services: Services } {
+): { readonly position: FencingToken; readonly services: Services } {
   const services = new Map(wire.isFull ? [] : before);
   for (const cluster of wire.removed) services.delete(cluster);
   for (const change of wire.changed) {

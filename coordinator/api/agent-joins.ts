@@ -4,7 +4,7 @@ import { ClusterduckError, messageOf } from "../../common/errors.js";
 import type { Clock } from "../../common/async/clock.js";
 import { bindService } from "../../common/grpc/service.js";
 import type { BoundService } from "../../common/grpc/service.js";
-import type { Vouched } from "../../common/grpc/tls-listener.js";
+import type { CertificateSummary } from "../../common/grpc/tls-listener.js";
 import { createTokenCommand, verifyJoinToken } from "../../common/auth/join-token.js";
 import type { JoinToken } from "../../common/auth/join-token.js";
 import { isLoopbackHost } from "../../common/net/loopback.js";
@@ -115,7 +115,7 @@ export function agentJoins(options: AgentJoinsOptions): BoundService {
 /** For who takes connections: an agent that has joined is as good as one with a certificate of the authority. */
 export function isJoinedAgent(
   state: Pick<StateView, "joinedAgents">,
-  certificate: Vouched,
+  certificate: CertificateSummary,
   wallMs: number,
 ): boolean {
   const { identity, fingerprint } = certificate;

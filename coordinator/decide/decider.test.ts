@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { KEEPER_CHECK } from "../../common/model/assignment.js";
+import { PROCESS_CHECK } from "../../common/model/assignment.js";
 import type { Transition } from "../../common/model/cut.js";
 import { nodeKey } from "../../common/model/node.js";
 import type { NodeState } from "../../common/model/node.js";
@@ -312,7 +312,7 @@ test("without checks, a server is down from its exit until its agent says that i
   const record = { source: "agent", declaredBy: "a1" } as const;
   const it = bench({ agent: "a1", record, cluster: { checks: [], passWithoutChecks: true } });
   const tell = (hasProcessExited: boolean, atMs: number): void => {
-    const word = { check: KEEPER_CHECK.id, hasProcessExited };
+    const word = { check: PROCESS_CHECK.id, hasProcessExited };
     it.decider.reports("a1", [aReport(NODE, hasProcessExited ? REFUSED : PASSED, atMs, word)], atMs);
   };
 

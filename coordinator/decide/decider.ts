@@ -4,7 +4,7 @@
  */
 import type { ClusterConfig } from "../../common/config/model.js";
 import { freshnessMs } from "../../common/model/assignment.js";
-import type { ScheduledNode, SelfDoubt } from "../../common/model/assignment.js";
+import type { ScheduledNode, ObserverOverload } from "../../common/model/assignment.js";
 import type { Transition } from "../../common/model/cut.js";
 import { nodeKey } from "../../common/model/node.js";
 import type { NodeKey, NodeRef } from "../../common/model/node.js";
@@ -92,7 +92,7 @@ export class Decider {
     }
   }
 
-  heartbeat(observer: string, doubt: Pick<SelfDoubt, "level" | "cause">): void {
+  heartbeat(observer: string, doubt: Pick<ObserverOverload, "level" | "cause">): void {
     if (this.#knowledge.doubts(observer, doubt.level, doubt.cause)) this.#touchNodesOf(observer);
   }
 

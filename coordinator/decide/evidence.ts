@@ -1,5 +1,5 @@
 /** Weighs one observer's last word on one check: does it count now, and what does it say? */
-import { ABSTAIN_LEVEL, freshnessMs, stretch } from "../../common/model/assignment.js";
+import { ABSTAIN_LEVEL, freshnessMs, timeoutFactor } from "../../common/model/assignment.js";
 import type { CheckConfig } from "../../common/config/model.js";
 import type { BallotEvidence } from "../../common/model/cut.js";
 import type { NodeRole } from "../../common/model/node.js";
@@ -48,7 +48,7 @@ export type Evidence = {
 
 /** When the next word must have arrived: one missed turn is forgiven. */
 export function overdueMs(check: CheckConfig, doubtLevel: number): number {
-  return (2 * check.everyMs + check.timeoutMs) * stretch(doubtLevel);
+  return (2 * check.everyMs + check.timeoutMs) * timeoutFactor(doubtLevel);
 }
 
 export function weigh(

@@ -1,6 +1,6 @@
 /** Puts together what was heard of one node, and judges it. */
 import type { CheckConfig, ClusterConfig } from "../../common/config/model.js";
-import { KEEPER_CHECK, freshnessMs } from "../../common/model/assignment.js";
+import { PROCESS_CHECK, freshnessMs } from "../../common/model/assignment.js";
 import { nodeKey } from "../../common/model/node.js";
 import type { NodeRecord } from "../state/model.js";
 import { toBallotEvidence, weigh } from "./evidence.js";
@@ -35,7 +35,7 @@ export class NodeJudge {
         record.state === "down" &&
         declaredBy !== null &&
         (!this.#knowledge.observer(declaredBy).isConnected ||
-          this.#isExpected(declaredBy, KEEPER_CHECK, evidence, knownSinceMs, nowMs));
+          this.#isExpected(declaredBy, PROCESS_CHECK, evidence, knownSinceMs, nowMs));
       const isPassing = cluster.passWithoutChecks;
       return { evidence, verdict: judgeUnchecked(evidence, { isPassing, isReturnAwaited }) };
     }
@@ -73,7 +73,7 @@ export class NodeJudge {
     agent = this.#world.agentBeside(record),
   ): readonly Evidence[] {
     const heard = this.#knowledge.of(nodeKey(record));
-    const checks = cluster.checks.length > 0 ? cluster.checks : [KEEPER_CHECK];
+    const checks = cluster.checks.length > 0 ? cluster.checks : [PROCESS_CHECK];
     const found: Evidence[] = [];
     for (const [id, byCheck] of heard) {
       const role = this.#roleOf(id, agent);

@@ -3,7 +3,7 @@ import type {
   ApplierFactory,
   ApplyOutcome,
   Bundle,
-  Fencing,
+  FencingToken,
   ProxyHealth,
 } from "../../appliers/applier.js";
 import type { Clock } from "../../common/async/clock.js";
@@ -11,9 +11,9 @@ import type { BalancerConfig } from "../../common/config/model.js";
 import { updateTimeoutOf } from "../../common/config/update-timeout.js";
 import { assertNever } from "../../common/errors.js";
 import type { Logger } from "../../common/logging/logger.js";
-import { shownText } from "../../common/model/file-texts.js";
+import { displayText } from "../../common/model/file-texts.js";
 import type { Random } from "../../common/async/random.js";
-import { Trouble } from "../../common/logging/failure-log-throttle.js";
+import { FailureLogThrottle } from "../../common/logging/failure-log-throttle.js";
 import type { Replica } from "../replica/replica.js";
 import type { ReplicatedLog } from "../log/replicated-log.js";
 import type { Fleet } from "../fleet/fleet.js";
@@ -98,7 +98,7 @@ export class BalancerDelivery {
     return {
       name: this.#config.name,
       wantedGeneration: rendered?.generation ?? "",
-      config: shownText(rendered?.files ?? []),
+      config: displayText(rendered?.files ?? []),
       warnings: [
         ...(this.#waitsFor === "" ? [] : [this.#waitsFor]),
         ...(unclaimed === "" ? [] : [unclaimed]),
@@ -225,7 +225,7 @@ export class BalancerDelivery {
     logger.info("render.changed", { balancer, generation, routable, index: fencing.index, isUrgent });
   }
 
-  #renew(fencing: Fencing): void {
+  #renew(fencing: FencingToken): void {
     this.#configured.renew(fencing);
     this.#former?.renew(fencing);
   }
@@ -295,7 +295,7 @@ export class BalancerDelivery {
 
   #newTarget(name: string): Target {
     const { clock, random, takeReport } = this.#parts;
-    const trouble = new Trouble(clock);
+    const trouble = new FailureLogThrottle(clock);
     const target: Target = new Target({
       target: name,
       clock,
@@ -329,7 +329,7 @@ export class BalancerDelivery {
     return log.leadership().isLeader && fleet.apply(agentId, bundle);
   }
 
-  #settled(line: LedgerLine, trouble: Trouble): void {
+  #settled(line: LedgerLine, trouble: FailureLogThrottle): void {
     const { logger, recorder } = this.#parts;
     const { name: balancer } = this.#config;
     const { target, wantedGeneration, appliedGeneration, method, durationMs, state, error } = line;
@@ -362,7 +362,7 @@ export class BalancerDelivery {
   }
 
   /** The leader's term counts from its election on, which may be before its first entry is applied. */
-  #fencing(): Fencing {
+  #fencing(): FencingToken {
     const { term, index } = this.#parts.replica.state;
     const { isLeader, term: leading } = this.#parts.log.leadership();
     return { term: isLeader ? Math.max(term, leading) : term, index };

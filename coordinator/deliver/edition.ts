@@ -1,4 +1,4 @@
-import type { Bundle, Fencing } from "../../appliers/applier.js";
+import type { Bundle, FencingToken } from "../../appliers/applier.js";
 import type { BalancerConfig } from "../../common/config/model.js";
 import { frontendOf } from "../render/balancer-view.js";
 import type { Rendering } from "../render/rendering.js";
@@ -14,7 +14,11 @@ export class Edition {
   refusals: readonly string[] = [];
 
   /** Takes the newest rendering; tells whether that is news for proxies, or for people. */
-  take(rendering: Rendering, settings: BalancerConfig, fencing: Fencing): "same" | "changed" | "refused" {
+  take(
+    rendering: Rendering,
+    settings: BalancerConfig,
+    fencing: FencingToken,
+  ): "same" | "changed" | "refused" {
     if (rendering.kind === "refused") {
       const { problems } = rendering;
       const isNews = problems.join() !== this.refusals.join();
@@ -38,7 +42,7 @@ export class Edition {
   }
 
   /** The same order, at a newer position: of a new leader, or for proxies that had another edition since. */
-  renew(fencing: Fencing): void {
+  renew(fencing: FencingToken): void {
     if (this.bundle !== null) this.bundle = { ...this.bundle, fencing };
   }
 }

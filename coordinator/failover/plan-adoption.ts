@@ -1,5 +1,5 @@
 /** Adopts an existing primary without promoting it: at bootstrap, and after external role changes. */
-import { ADOPTED, FIRST_CHOICE } from "../../common/model/failover.js";
+import { BY_ADOPTION, BY_FIRST_CHOICE } from "../../common/model/failover.js";
 import { firstPrimary } from "./bootstrap.js";
 import { compareData } from "./replication-history.js";
 import { planRecord } from "./plan-promotion.js";
@@ -22,7 +22,7 @@ export function planBootstrap(view: ClusterView): FailoverAction {
   if (choice.kind === "undecided") return wait(choice.problem);
   const { problem, retryAtMs = 0 } = serverAt(view, choice.addr)?.attempts ?? {};
   if (view.nowMs < retryAtMs) return problem == null ? wait() : wait(problem);
-  return planRecord(view, { addr: choice.addr, by: FIRST_CHOICE, reason: choice.reason });
+  return planRecord(view, { addr: choice.addr, by: BY_FIRST_CHOICE, reason: choice.reason });
 }
 
 /** Adopts another primary if the live topology contradicts the record. Null if the record is correct. */
@@ -41,14 +41,15 @@ export function planAdoption(view: ClusterView, primary: ServerView): FailoverAc
     if (action !== null) return action;
   }
   // Agents register nodes one by one, so an empty server may have been chosen before the one with data.
-  if (view.record?.by !== FIRST_CHOICE || !isServing(view, primary) || primary.status.keys > 0) return null;
+  if (view.record?.by !== BY_FIRST_CHOICE || !isServing(view, primary) || primary.status.keys > 0)
+    return null;
   const [withData, second] = view.servers.filter(
     ({ isForeign, status }) => isForeign && status?.role === "primary" && status.keys > 0,
   );
   if (withData === undefined || second !== undefined) return null;
   return planRecord(view, {
     addr: withData.addr,
-    by: FIRST_CHOICE,
+    by: BY_FIRST_CHOICE,
     reason: `the only node with data (${primary.addr} was empty)`,
   });
 }
@@ -79,5 +80,5 @@ function planAfterRestore(view: ClusterView, primary: ServerView): FailoverActio
 }
 
 function adopt(view: ClusterView, { addr }: ServerView, reason: string): FailoverAction {
-  return planRecord(view, { addr, by: ADOPTED, reason });
+  return planRecord(view, { addr, by: BY_ADOPTION, reason });
 }

@@ -1,5 +1,5 @@
 /** Which server becomes the primary when the committed one is lost, restarted or fenced. */
-import { AUTOMATIC } from "../../common/model/failover.js";
+import { BY_AUTO_FAILOVER } from "../../common/model/failover.js";
 import { timeWords } from "../../common/text/time-format.js";
 import {
   canHoldLease,
@@ -178,7 +178,11 @@ export function planRejectingPrimary(view: ClusterView, primary: LiveServer): Fa
   );
   if (best === undefined || view.wallMs < view.cooldownUntilMs) return null;
   const reason = `${primary.addr} rejected writes because it cannot save its data`;
-  return { kind: "switchover", from: primary.addr, choice: { addr: best.addr, by: AUTOMATIC, reason } };
+  return {
+    kind: "switchover",
+    from: primary.addr,
+    choice: { addr: best.addr, by: BY_AUTO_FAILOVER, reason },
+  };
 }
 
 function promote(view: ClusterView, server: ServerView, reason: string): FailoverAction {
@@ -192,7 +196,7 @@ function promote(view: ClusterView, server: ServerView, reason: string): Failove
   const { problem, retryAtMs } = server.attempts;
   if (nowMs < retryAtMs)
     return { kind: "wait", problems: problem === null ? [] : [problem], untilMs: retryAtMs };
-  return planPromotion(view, { addr: server.addr, by: AUTOMATIC, reason });
+  return planPromotion(view, { addr: server.addr, by: BY_AUTO_FAILOVER, reason });
 }
 
 /** A replica that is only slow may turn out to be the best one. */

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
-import { AUTOMATIC } from "../../common/model/failover.js";
+import { BY_AUTO_FAILOVER } from "../../common/model/failover.js";
 import { someEvidence } from "../../test/support/failover-views.js";
 import { termBeyond } from "../log/storage/restore-snapshot.js";
 import type { EventRecord } from "../state/model.js";
@@ -12,7 +12,7 @@ const NOW_MS = 10_000_000;
 
 function record(to: string, agoMs: number, isDone = true): PrimaryRecord {
   const end = { atMs: NOW_MS - agoMs, isDone, note: "", pauseMs: null };
-  return { id: "7", cluster: "cache", from: null, to, by: AUTOMATIC, beganAtMs: 0, end };
+  return { id: "7", cluster: "cache", from: null, to, by: BY_AUTO_FAILOVER, beganAtMs: 0, end };
 }
 
 test("the cooldown doubles with each automatic failover, until an hour has passed", () => {

@@ -1,6 +1,6 @@
 /** Derives the cooldown, the former primary and restores from a cluster's failover records. Pure. */
 import { backoffMs } from "../../common/async/backoff.js";
-import { AUTOMATIC } from "../../common/model/failover.js";
+import { BY_AUTO_FAILOVER } from "../../common/model/failover.js";
 import { TERM_JUMP } from "../log/storage/restore-snapshot.js";
 import type { FailoverRecord, StateView } from "../state/model.js";
 import type { PrimaryRecord } from "../state/failover/primary.js";
@@ -22,7 +22,7 @@ export function cooldownUntilMs(records: readonly FailoverRecord[], nowMs: numbe
   const done = records.filter(({ end }) => end?.isDone === true);
   // Resuming a fenced primary does not count as a failover.
   const times = done
-    .filter(({ by, to }, at) => by === AUTOMATIC && to !== done[at - 1]?.to)
+    .filter(({ by, to }, at) => by === BY_AUTO_FAILOVER && to !== done[at - 1]?.to)
     .map(({ end }) => end?.atMs ?? 0)
     .filter((atMs) => nowMs - atMs < HOUR_MS);
   const last = times.at(-1);

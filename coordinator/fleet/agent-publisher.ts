@@ -151,7 +151,7 @@ export class AgentPublisher {
     if (unconfirmed.length > 0) {
       const message = `Agent "${id}" claims to be on the host of ${listed(unconfirmed)}, but neither its source address nor its certificate confirms that`;
       const hint = `duckctl tls issue agent ${id} --host ADDRESS --replace, where ADDRESS is the address of these nodes`;
-      this.#refusals.tell(message, "agent.place_not_shown", { agent: id, message, hint });
+      this.#refusals.warn(message, "agent.place_not_shown", { agent: id, message, hint });
     }
     return agent.nextAssignment(this.#plan.workOf(id), this.#options.replica.state.index);
   }

@@ -1,6 +1,6 @@
 import { decodeFileTrouble } from "../../common/wire/file-trouble.js";
 import type { FileTrouble } from "../../common/config/file-trouble.js";
-import type { ScheduledNode, SelfDoubt } from "../../checks/schedule.js";
+import type { ScheduledNode, ObserverOverload } from "../../checks/schedule.js";
 import { nodeKey } from "../../common/model/node.js";
 import type { NodeKey } from "../../common/model/node.js";
 import type { ProxyHealth } from "../../common/model/delivery.js";
@@ -22,7 +22,7 @@ import type { AgentHello } from "./agent-hello.js";
 const PROBE_SLACK_MS = 5_000;
 /** Replaced ones that are remembered: an agent may be restarted every few seconds for weeks. */
 const BOOTS_MAX = 100;
-const SURE: SelfDoubt = { level: 0, cause: "", loopDelayP99Ms: 0, cpuPressure: -1 };
+const SURE: ObserverOverload = { level: 0, cause: "", loopDelayP99Ms: 0, cpuPressure: -1 };
 
 /** What this coordinator remembers of one agent, over its connections and restarts. */
 export class FleetAgent {
@@ -30,7 +30,7 @@ export class FleetAgent {
   connection: AgentConnection | null = null;
   lostCause = "";
   hasGoneSilent = false;
-  selfDoubt: SelfDoubt = SURE;
+  selfDoubt: ObserverOverload = SURE;
   fileTrouble: FileTrouble | null = null;
   proxyHealth: ReadonlyMap<string, ProxyHealth> = new Map();
   /** As in `AgentSession`. */

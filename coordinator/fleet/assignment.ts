@@ -2,7 +2,7 @@ import { isDeepStrictEqual } from "node:util";
 import type { ScheduledNode } from "../../checks/schedule.js";
 import { Grouped } from "../state/grouped.js";
 import { formatAddress, parseAddress } from "../../common/model/address.js";
-import type { Guard } from "../../common/model/assignment.js";
+import type { FencingPolicy } from "../../common/model/assignment.js";
 import { nodeKey } from "../../common/model/node.js";
 import type { NodeKey, NodeRef } from "../../common/model/node.js";
 import { isLoopbackHost } from "../../common/net/loopback.js";
@@ -191,7 +191,7 @@ function undeclaredByHost(nodes: PlanState["nodes"]): Map<string, NodeKey[]> {
 }
 
 /** Where the primary is known and replaced unattended: with nobody to take over, there is nothing to guard against. */
-function guardOf(state: PlanState, record: NodeRecord): Guard | null {
+function guardOf(state: PlanState, record: NodeRecord): FencingPolicy | null {
   const cluster = clusterConfig(state, record.cluster);
   // One that never joined has its own data, and perhaps its own clients: nothing is done to it.
   if (record.hasJoined !== true || cluster?.failover !== "auto") return null;

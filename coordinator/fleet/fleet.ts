@@ -1,6 +1,6 @@
 import type { FileTrouble } from "../../common/config/file-trouble.js";
 import type { ApplyOutcome, Bundle } from "../../appliers/applier.js";
-import type { ScheduledNode, SelfDoubt } from "../../checks/schedule.js";
+import type { ScheduledNode, ObserverOverload } from "../../checks/schedule.js";
 import type { GuardedNode, LeaseResponse } from "../../common/model/lease.js";
 import type { ProxyHealth } from "../../common/model/delivery.js";
 import type { NodeKey, NodeRef } from "../../common/model/node.js";
@@ -32,7 +32,7 @@ export type AgentSession = {
   readonly hasGoneSilent?: boolean;
   /** Monotonic milliseconds of this coordinator. */
   readonly lastHeartbeatMs: number;
-  readonly selfDoubt: SelfDoubt;
+  readonly selfDoubt: ObserverOverload;
   /** What it says to be wrong with its configuration file; null or left out: nothing. */
   readonly fileTrouble?: FileTrouble | null;
   /** That it is connected with; left out: it shows none. */
@@ -56,7 +56,7 @@ export type AgentSession = {
 export type FleetListener = {
   /** Reports with `takenAtMs` already moved to this coordinator's monotonic clock (receipt minus age). */
   readonly onReports?: (agentId: string, reports: readonly ObservationReport[]) => void;
-  readonly onHeartbeat?: (agentId: string, selfDoubt: SelfDoubt) => void;
+  readonly onHeartbeat?: (agentId: string, selfDoubt: ObserverOverload) => void;
   readonly onFound?: (session: AgentSession) => void;
   readonly onLost?: (session: AgentSession, cause: string) => void;
   readonly onApplied?: (agentId: string, outcome: ApplyOutcome) => void;

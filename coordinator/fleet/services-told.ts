@@ -1,5 +1,5 @@
 import { sharedResponse } from "../../common/grpc/encode-response.js";
-import type { Fencing } from "../../common/model/delivery.js";
+import type { FencingToken } from "../../common/model/delivery.js";
 import type { Services } from "../../common/model/services.js";
 import { digestOf, encodeServices, saysSomething } from "../../common/wire/services.js";
 import { mayKnow } from "./may-declare.js";
@@ -31,7 +31,7 @@ export class ServicesTold {
   }
 
   /** The message that brings the agent to `all`, as far as it may know them; null: it is there. */
-  next(position: Fencing, all: Services): Response | null {
+  next(position: FencingToken, all: Services): Response | null {
     if (all === this.#newest) return null;
     this.#newest = all;
     const services = this.#visible(all);
@@ -56,7 +56,7 @@ const responses = new WeakMap<
 >();
 const NOTHING = {};
 
-function responseOf(position: Fencing, before: Services | null, after: Services): Response | null {
+function responseOf(position: FencingToken, before: Services | null, after: Services): Response | null {
   const made = responses.get(after) ?? new WeakMap();
   responses.set(after, made);
   const known = made.get(before ?? NOTHING);

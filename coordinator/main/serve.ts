@@ -4,7 +4,7 @@ import type { FileTrouble } from "../../common/config/file-trouble.js";
 import { CONFIG_LIMITS } from "../../common/config/defaults.js";
 import { parseConfigAside } from "../../common/config/parse-aside.js";
 import { createGrpcServer } from "../../common/grpc/server.js";
-import type { Vouched } from "../../common/grpc/tls-listener.js";
+import type { CertificateSummary } from "../../common/grpc/tls-listener.js";
 import type { BoundService } from "../../common/grpc/service.js";
 import { localAddresses } from "../../common/net/host-identity.js";
 import { VERSION } from "../../common/version.js";
@@ -123,7 +123,7 @@ export async function serve(parts: ServeParts, closers: Closers): Promise<Served
   });
   const entrance = {
     logger: logger.child("grpc"),
-    vouchFor: (certificate: Vouched) => isJoinedAgent(replica.state, certificate, clock.wallMs()),
+    vouchFor: (certificate: CertificateSummary) => isJoinedAgent(replica.state, certificate, clock.wallMs()),
     // What a file may say, duckctl may apply.
     messageBytesMax: CONFIG_LIMITS.fileBytes + MESSAGE_FRAME_BYTES,
   };

@@ -3,7 +3,7 @@ import { resolve } from "node:path";
 import { systemClock } from "../../common/async/clock.js";
 import { parseConfigAside } from "../../common/config/parse-aside.js";
 import { readConfigText } from "../../common/config/read-file.js";
-import type { ReloadWish } from "../../common/daemon/reload.js";
+import type { ReloadConsent } from "../../common/daemon/reload.js";
 import { enterService } from "../../common/daemon/service.js";
 import { ClusterduckError } from "../../common/errors.js";
 import type { Logger } from "../../common/logging/logger.js";
@@ -115,7 +115,7 @@ type Reload = ServiceRequest & {
 /** @returns What whoever asked should know. @throws ClusterduckError with the reason, which is logged. */
 async function reload(
   { program, logger, hasAgent, source, coordinator, started }: Reload,
-  wish: ReloadWish,
+  wish: ReloadConsent,
 ): Promise<readonly string[]> {
   try {
     const file = await source.read();

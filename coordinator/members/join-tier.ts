@@ -1,6 +1,6 @@
 import { ClusterduckError } from "../../common/errors.js";
 import type { ErrorCode } from "../../common/errors.js";
-import { isAnswer } from "../../common/grpc/status.js";
+import { isServerError } from "../../common/grpc/status.js";
 import { networkIdentity } from "../../common/net/host-identity.js";
 import type { TlsSource } from "../../common/tls/source.js";
 import type { JoinResponse } from "../../proto/gen/clusterduck/v1/tier_pb.js";
@@ -127,7 +127,7 @@ async function askToJoin(options: AskOptions): Promise<JoinResponse> {
       } catch (thrown) {
         if (!(thrown instanceof ClusterduckError) || !MAY_BE_BETTER_ELSEWHERE.has(thrown.code)) throw thrown;
         // It runs, so naming another one is not what helps.
-        const runs = isAnswer(thrown);
+        const runs = isServerError(thrown);
         problems.push(runs ? `${address} responded: ${thrown.message}` : thrown.message);
         hint = thrown.hint ?? hint;
       }

@@ -212,7 +212,7 @@ export class TierPassphrase {
     options: { readonly hint: string; readonly code?: "OVERLOADED" } = { hint: HINT },
   ): ClusterduckError {
     const { code = "NOT_ADMITTED", hint } = options;
-    this.#refusals.tell(`${caller.id} ${message.slice(0, 60)}`, "tier.not_admitted", {
+    this.#refusals.warn(`${caller.id} ${message.slice(0, 60)}`, "tier.not_admitted", {
       coordinator: caller.id,
       from,
       message,

@@ -3,7 +3,7 @@ import type { Clock } from "../../common/async/clock.js";
 import { ClusterduckError } from "../../common/errors.js";
 import type { ErrorCode } from "../../common/errors.js";
 import { createGrpcClient } from "../../common/grpc/client.js";
-import { isUnknownCall } from "../../common/grpc/status.js";
+import { isUnimplemented } from "../../common/grpc/status.js";
 import { STRANGERS_BYTES_MAX, pinnedAuthority } from "../../common/tls/pinned-authority.js";
 import { VERSION } from "../../common/version.js";
 import { EnrollService } from "../../proto/gen/clusterduck/v1/enroll_pb.js";
@@ -70,7 +70,7 @@ export async function findContact(addresses: readonly string[], fingerprint: str
 
 function explain(thrown: unknown, address: string): unknown {
   if (!(thrown instanceof ClusterduckError)) return thrown;
-  if (thrown.cause instanceof ClusterduckError && isUnknownCall(thrown.cause)) {
+  if (thrown.cause instanceof ClusterduckError && isUnimplemented(thrown.cause)) {
     return new ClusterduckError(
       "INVALID_ARGUMENT",
       `Cannot join through ${address}: it is not the Raft port of a coordinator that has ca_key set`,

@@ -3,7 +3,12 @@ import type { BalancerConfig, ReplicatedConfig } from "../../common/config/model
 import type { EventType } from "../../common/events/catalogue.js";
 import type { Transition } from "../../common/model/cut.js";
 import type { FailoverReport } from "../../common/model/failover.js";
-import type { Acknowledgement, Casualty, IncidentNews, IncidentPhase } from "../../common/model/incident.js";
+import type {
+  Acknowledgement,
+  AffectedCluster,
+  IncidentReport,
+  IncidentPhase,
+} from "../../common/model/incident.js";
 import type {
   NodeAttributes,
   NodeKey,
@@ -308,7 +313,7 @@ export type TriggerEventData = {
   readonly node:
     | (NodeRef & { readonly from: NodeState; readonly to: NodeState; readonly cause: string })
     | null;
-  readonly incident?: IncidentNews;
+  readonly incident?: IncidentReport;
   /** For `failover` and `primary`. Absent in older records. */
   readonly failover?: FailoverReport;
   readonly certificate?: CertificateReport;
@@ -449,7 +454,7 @@ export type IncidentRecord = {
   readonly id: string;
   readonly openedAtMs: number;
   /** As each stood at its worst; the first is the one that it began with. */
-  readonly clusters: readonly [Casualty, ...Casualty[]];
+  readonly clusters: readonly [AffectedCluster, ...AffectedCluster[]];
   /** Null: something is not well. */
   readonly wellSinceMs: number | null;
   /** Null: it is not over. */

@@ -3,7 +3,7 @@ import { test } from "node:test";
 
 import { systemClock } from "../../common/async/clock.js";
 import type { ActionConfig, ShellAction, TriggerConfig } from "../../common/config/model.js";
-import type { IncidentNews } from "../../common/model/incident.js";
+import type { IncidentReport } from "../../common/model/incident.js";
 import type { RunRecord } from "../state/model.js";
 import { environmentOf, eventJson, eventVariables } from "./environment.js";
 import { runShell } from "../../triggers/actions/shell.js";
@@ -93,7 +93,7 @@ test("an agent passes on all that a command on a coordinator is told", () => {
   const node = { cluster: "web", addr: "a", from: "healthy", to: "down", cause: "refused" } as const;
 
   const lost = { name: "web", nodes: 2, lost: 1, examples: [], lacksPrimary: false };
-  const incident: IncidentNews = {
+  const incident: IncidentReport = {
     id: "7",
     phase: "opened",
     sinceMs: 1_000,

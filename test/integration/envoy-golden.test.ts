@@ -8,7 +8,7 @@ import { promisify } from "node:util";
 
 import { loadEncoder } from "../../coordinator/deliver/envoy/encode.js";
 import { snapshotOf } from "../../coordinator/deliver/envoy/snapshot.js";
-import { KINDS } from "../../common/model/envoy-resources.js";
+import { XDS_KINDS } from "../../common/model/envoy-resources.js";
 import type { EnvoyResources } from "../../common/model/envoy-resources.js";
 import { staticConfig } from "../../appliers/envoy/validate.js";
 import { temporaryFolder } from "../support/at-end.js";
@@ -39,7 +39,7 @@ for (const name of Object.keys(envoyGoldenViews)) {
     assert.equal(stderr, "");
     const encode = await loadEncoder();
     const snapshot = snapshotOf("g", text, null);
-    for (const kind of KINDS)
+    for (const kind of XDS_KINDS)
       for (const resource of snapshot.resources[kind].values()) assert.ok(encode(kind, resource).length > 0);
   });
 }

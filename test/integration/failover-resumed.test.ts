@@ -7,7 +7,7 @@ import { Redis } from "ioredis";
 import { systemClock } from "../../common/async/clock.js";
 import { parseConfigText } from "../../common/config/load.js";
 import { createLogger } from "../../common/logging/logger.js";
-import { AUTOMATIC } from "../../common/model/failover.js";
+import { BY_AUTO_FAILOVER } from "../../common/model/failover.js";
 import { FailoverManager } from "../../coordinator/failover/failover-manager.js";
 import type { FailoverOptions } from "../../coordinator/failover/failover-manager.js";
 import { encodeCommand } from "../../coordinator/state/codec.js";
@@ -125,7 +125,7 @@ test("a replica needs no backup when the promoted node was fenced before the nex
   await until(() => inSync().length === 2, "both replicas are recorded as in sync");
   await firstLeader.close();
   await one.replicaof("127.0.0.1", 0);
-  propose({ type: "beginFailover", cluster: "cache", from: null, to: next.addr }, AUTOMATIC);
+  propose({ type: "beginFailover", cluster: "cache", from: null, to: next.addr }, BY_AUTO_FAILOVER);
   await two.replicaof("NO", "ONE");
   await two.set("between", "1");
   // Its agent fences it. The second promotion makes Redis forget the old primary's replication ID.

@@ -1,6 +1,6 @@
 /** Builds the input of the failover planner. The defaults describe a healthy primary "a:1" with replicas in sync. */
 import { CONFIG_DEFAULTS } from "../../common/config/defaults.js";
-import { AUTOMATIC } from "../../common/model/failover.js";
+import { BY_AUTO_FAILOVER } from "../../common/model/failover.js";
 import type { AgentView, ClusterView, ServerView } from "../../coordinator/failover/view.js";
 import type { ReplicationEvidence } from "../../coordinator/state/model.js";
 import type { ServerStatus } from "../../redis/status.js";
@@ -104,7 +104,7 @@ export function aView(servers: readonly ServerView[], changes: Partial<ClusterVi
     wallMs: NOW_MS,
     servers,
     primary: servers.find(({ addr }) => addr === "a:1"),
-    record: { id: "1", cluster: "cache", from: null, to: "a:1", by: AUTOMATIC, beganAtMs: 0, end },
+    record: { id: "1", cluster: "cache", from: null, to: "a:1", by: BY_AUTO_FAILOVER, beganAtMs: 0, end },
     mayBeRestored: false,
     formerPrimary: null,
     underWay: undefined,

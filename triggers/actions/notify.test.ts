@@ -9,7 +9,7 @@ import type { TestContext } from "node:test";
 import { systemClock } from "../../common/async/clock.js";
 import type { NotifyAction } from "../../common/config/model.js";
 import type { FailoverReport } from "../../common/model/failover.js";
-import type { IncidentNews, IncidentPhase } from "../../common/model/incident.js";
+import type { IncidentReport, IncidentPhase } from "../../common/model/incident.js";
 import { formatAddress } from "../../common/model/address.js";
 import { temporaryFolder } from "../../test/support/at-end.js";
 import { freePort } from "../../test/support/free-port.js";
@@ -75,7 +75,7 @@ test("any URL gets the event and the words for it", async (t) => {
 
   await run({ ...COMMON, via: "url", url }, "opened");
 
-  const body = received[0]?.body as { title: string; type: string; incident: IncidentNews };
+  const body = received[0]?.body as { title: string; type: string; incident: IncidentReport };
   assert.deepEqual([body.title, body.type, body.incident.id], ["web: 1 of 3 nodes down", "incident", "41"]);
 });
 
@@ -187,7 +187,7 @@ test("every receiver gets the failover sentence, and no alert stays open", async
 
 function run(action: NotifyAction, phase: IncidentPhase, atMs = SINCE_MS + 300_000) {
   const example = { addr: "10.0.0.1:80", state: "down", cause: "<refused>" } as const;
-  const incident: IncidentNews = {
+  const incident: IncidentReport = {
     id: "41",
     phase,
     sinceMs: SINCE_MS,

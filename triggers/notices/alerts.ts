@@ -1,7 +1,7 @@
 /** Notices as alerts of Alertmanager's API v2. Pure. */
 import { certificateText } from "../../common/display/certificate-text.js";
 import { callerName, incidentText } from "../../common/display/incident-text.js";
-import type { IncidentNews } from "../../common/model/incident.js";
+import type { IncidentReport } from "../../common/model/incident.js";
 import { expiryDay } from "../../common/model/node-certificate.js";
 import type { CertificateReport } from "../../common/model/node-certificate.js";
 import type { Notice } from "./notice.js";
@@ -50,7 +50,7 @@ export function alertOf(notice: Notice, configured: Labels, nowMs: number): Aler
 
 /** The labels stay the same from the first message about an incident to the last. */
 export function incidentAlert(
-  incident: IncidentNews,
+  incident: IncidentReport,
   { cluster, atMs }: Pick<Notice, "cluster" | "atMs">,
   configured: Labels,
 ): Alert {

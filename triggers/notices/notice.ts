@@ -2,7 +2,7 @@ import { certificateText } from "../../common/display/certificate-text.js";
 import { failoverText, failoverTitle } from "../../common/display/failover-text.js";
 import { shortList, shortCause, incidentText } from "../../common/display/incident-text.js";
 import type { FailoverReport } from "../../common/model/failover.js";
-import type { IncidentNews } from "../../common/model/incident.js";
+import type { IncidentReport } from "../../common/model/incident.js";
 import type { CertificateReport } from "../../common/model/node-certificate.js";
 import { counted } from "../../common/text/plural.js";
 
@@ -16,7 +16,7 @@ export type Notice = {
   /** Unix milliseconds. */
   readonly atMs: number;
   /** Null: nothing that lasts. */
-  readonly incident: IncidentNews | null;
+  readonly incident: IncidentReport | null;
   /** Set when the notice reports a change of the primary. That change is already over. */
   readonly failover?: FailoverReport;
   /** Set when the notice reports that certificates of nodes expire, or were renewed. */
@@ -41,7 +41,7 @@ type ToldEvent = {
   readonly activeAddrs: readonly string[];
   readonly allAddrs: readonly string[];
   readonly node: { readonly addr: string; readonly to: string; readonly cause: string } | null;
-  readonly incident?: IncidentNews;
+  readonly incident?: IncidentReport;
   readonly failover?: FailoverReport;
   readonly certificate?: CertificateReport;
   /** The words for a test. */

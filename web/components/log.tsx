@@ -1,6 +1,6 @@
 import { useEffect, useState } from "preact/hooks";
 
-import { logWords, roundedNumber } from "../../common/logging/log-format.js";
+import { parseLogLine, roundedNumber } from "../../common/logging/log-format.js";
 import { clockTime } from "../text/time.js";
 
 const LINES_MAX = 500;
@@ -39,7 +39,7 @@ export function Log({ id }: { readonly id: string }) {
 }
 
 function LogLine({ text }: { readonly text: string }) {
-  const entry = logWords(text);
+  const entry = parseLogLine(text);
   if (entry === null) return <li>{text}</li>;
   const { time, level, event, fields } = entry;
   return (

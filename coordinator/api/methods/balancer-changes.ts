@@ -1,6 +1,6 @@
 import type { MessageInitShape } from "@bufbuild/protobuf";
 
-import { shownText } from "../../../common/model/file-texts.js";
+import { displayText } from "../../../common/model/file-texts.js";
 import type { BalancerChangeSchema } from "../../../proto/gen/clusterduck/v1/control_pb.js";
 import { priceOf } from "../../deliver/price.js";
 import { renderBalancer } from "../../render/render.js";
@@ -39,5 +39,5 @@ export function balancerChanges(
 const PATIENCE = /^[ \t]*(?:hard-stop-after|worker_shutdown_timeout)\s+([^\s;]+)/m;
 
 function textOf(rendering: Rendering): string {
-  return rendering.kind === "refused" ? "" : shownText(rendering.files);
+  return rendering.kind === "refused" ? "" : displayText(rendering.files);
 }

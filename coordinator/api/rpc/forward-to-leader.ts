@@ -3,7 +3,7 @@ import type { DescMethod, Message } from "@bufbuild/protobuf";
 import { randomUUID } from "node:crypto";
 import { ClusterduckError } from "../../../common/errors.js";
 import type { ControlMethod } from "../../../common/grpc/control-methods.js";
-import { readRequest } from "../../../common/grpc/read-request.js";
+import { decodeRequest } from "../../../common/grpc/read-request.js";
 import type { BoundService, CallContext } from "../../../common/grpc/service.js";
 import { ControlService, GetStatusResponseSchema } from "../../../proto/gen/clusterduck/v1/control_pb.js";
 import type { GetStatusResponse } from "../../../proto/gen/clusterduck/v1/control_pb.js";
@@ -110,7 +110,7 @@ export function answerForwarded(
     // For the record: who asked is the word of the one that passes it on, but who that is, its certificate says.
     const asker = `${caller} via ${from}`;
     const who = { ...context.who, clusters: clusters.length === 0 ? null : clusters };
-    const answer = await handler(readRequest(method.input, request), { ...context, caller: asker, who });
+    const answer = await handler(decodeRequest(method.input, request), { ...context, caller: asker, who });
     return { response: toBinary(method.output, create(method.output, answer)) };
   };
 }

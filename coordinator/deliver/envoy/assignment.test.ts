@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { fromBinary, toJson } from "@bufbuild/protobuf";
 
 import type { JsonObject } from "../../../common/config/model.js";
-import { TYPES } from "../../../common/model/envoy-resources.js";
+import { XDS_TYPES } from "../../../common/model/envoy-resources.js";
 import { loadEncoder, loadTypes } from "./encode.js";
 import { snapshotOf } from "./snapshot.js";
 import type { Snapshot } from "./snapshot.js";
@@ -12,7 +12,7 @@ const HEALTHY = "HEALTHY";
 
 test("endpoints that are written again and again say each time what they should", async () => {
   const [encode, registry] = await Promise.all([loadEncoder(), loadTypes()]);
-  const type = registry.getMessage(TYPES.endpoints);
+  const type = registry.getMessage(XDS_TYPES.endpoints);
   assert.ok(type !== undefined);
   const endpoint = (port: number, health = HEALTHY): JsonObject => ({
     endpoint: { address: { socketAddress: { address: "10.0.0.1", portValue: port } } },

@@ -4,13 +4,13 @@ import type { JsonValue, Registry } from "@bufbuild/protobuf";
 import { FileDescriptorSetSchema } from "@bufbuild/protobuf/wkt";
 
 import type { JsonObject } from "../../../common/config/model.js";
-import { TYPES } from "../../../common/model/envoy-resources.js";
-import type { Kind } from "../../../common/model/envoy-resources.js";
+import { XDS_TYPES } from "../../../common/model/envoy-resources.js";
+import type { XdsKind } from "../../../common/model/envoy-resources.js";
 import { assignmentBytes } from "./assignment.js";
 import type { Resource } from "./snapshot.js";
 
 /** The bytes of a resource; made once, however many Envoys get it. @throws when the JSON is none of its type. */
-export type Encode = (kind: Kind, resource: Resource) => Uint8Array;
+export type Encode = (kind: XdsKind, resource: Resource) => Uint8Array;
 
 let loading: Promise<Encode> | null = null;
 
@@ -33,7 +33,7 @@ async function load(): Promise<Encode> {
     if (before !== undefined) return before;
     const { json, knownEndpoints } = resource;
     const bytes =
-      kind === "endpoints" ? assignmentBytes(json, knownEndpoints, toBytes) : toBytes(TYPES[kind], json);
+      kind === "endpoints" ? assignmentBytes(json, knownEndpoints, toBytes) : toBytes(XDS_TYPES[kind], json);
     known.set(resource, bytes);
     return bytes;
   };

@@ -9,7 +9,7 @@ import type { MessageInitShape } from "@bufbuild/protobuf";
 import { ADMIN_GRANT } from "../../../common/auth/roles.js";
 import type { BalancerConfig } from "../../../common/config/model.js";
 import type { BoundService, ServiceHandlers } from "../../../common/grpc/service.js";
-import { TYPES, TYPE_PREFIX } from "../../../common/model/envoy-resources.js";
+import { XDS_TYPES, TYPE_URL_PREFIX } from "../../../common/model/envoy-resources.js";
 import { DeltaDiscoveryRequestSchema } from "../../../proto/gen/envoy/service/discovery/v3/ads_pb.js";
 import type { AggregatedDiscoveryService } from "../../../proto/gen/envoy/service/discovery/v3/ads_pb.js";
 import { LoadStatsRequestSchema } from "../../../proto/gen/envoy/service/load_stats/v3/lrs_pb.js";
@@ -111,7 +111,7 @@ async function refuse(
   const [{ handlers }] = envoys.services as readonly [BoundService];
   const { deltaAggregatedResources } = handlers as ServiceHandlers<typeof AggregatedDiscoveryService>;
   const ask = (request: MessageInitShape<typeof DeltaDiscoveryRequestSchema>) =>
-    create(DeltaDiscoveryRequestSchema, { typeUrl: TYPE_PREFIX + TYPES.clusters, ...request });
+    create(DeltaDiscoveryRequestSchema, { typeUrl: TYPE_URL_PREFIX + XDS_TYPES.clusters, ...request });
   let acknowledge: (nonce: string) => void = () => undefined;
   const answered = new Promise<string>((resolve) => (acknowledge = resolve));
   const requests = async function* () {

@@ -20,8 +20,8 @@ import type {
 } from "../../../proto/gen/envoy/service/discovery/v3/ads_pb.js";
 import type { ReplicatedLog } from "../../log/replicated-log.js";
 import type { Replica } from "../../replica/replica.js";
-import { KINDS, TYPES, TYPE_PREFIX } from "../../../common/model/envoy-resources.js";
-import type { Kind } from "../../../common/model/envoy-resources.js";
+import { XDS_KINDS, XDS_TYPES, TYPE_URL_PREFIX } from "../../../common/model/envoy-resources.js";
+import type { XdsKind } from "../../../common/model/envoy-resources.js";
 import { FORGOTTEN_MS, NOT_CONNECTED } from "../../state/proxies/deliveries.js";
 import { committedLine } from "../ledger.js";
 import type { LedgerLine } from "../ledger.js";
@@ -187,7 +187,7 @@ export class EnvoyService {
     form: Form,
     requests: AsyncIterable<Request>,
     context: CallContext,
-    read: (request: Request, kind: Kind) => SubscriptionRequest,
+    read: (request: Request, kind: XdsKind) => SubscriptionRequest,
     write: (answer: Answer, encode: Encode) => Response,
   ): AsyncGenerator<Response> {
     const iterator = requests[Symbol.asyncIterator]();
@@ -199,7 +199,7 @@ export class EnvoyService {
     context.signal.addEventListener("abort", onGone, { once: true });
     if (context.signal.aborted) onGone();
     const take = (request: Request): void => {
-      const kind = KINDS.find((each) => request.typeUrl === TYPE_PREFIX + TYPES[each]);
+      const kind = XDS_KINDS.find((each) => request.typeUrl === TYPE_URL_PREFIX + XDS_TYPES[each]);
       // What else it may ask for nobody has, and it waits for none of that.
       if (kind !== undefined) stream.request(read(request, kind));
     };
@@ -249,7 +249,7 @@ export class EnvoyService {
       if (!isClient) this.#assertHasRoom(cluster, id);
     } catch (thrown) {
       // It asks again twice a second, for as long as it takes.
-      this.#refusals.tell(`${id} ${cluster}`, "envoy.refused", {
+      this.#refusals.warn(`${id} ${cluster}`, "envoy.refused", {
         balancer: cluster,
         proxy: id,
         from: context.caller,
@@ -402,12 +402,12 @@ function refusalIn(detail: { readonly message: string } | undefined): string | n
   return detail === undefined ? null : fromText(detail.message);
 }
 
-function readWhole(request: DiscoveryRequest, kind: Kind): SubscriptionRequest {
+function readWhole(request: DiscoveryRequest, kind: XdsKind): SubscriptionRequest {
   const { responseNonce: nonce, errorDetail, resourceNames: names } = request;
   return { kind, nonce, error: refusalIn(errorDetail), names, dropped: [], held: {} };
 }
 
-function readChanges(request: DeltaDiscoveryRequest, kind: Kind): SubscriptionRequest {
+function readChanges(request: DeltaDiscoveryRequest, kind: XdsKind): SubscriptionRequest {
   return {
     kind,
     nonce: request.responseNonce,
@@ -422,7 +422,7 @@ function writeWhole(
   { kind, nonce, generation, resources }: Answer,
   encode: Encode,
 ): MessageInitShape<typeof DiscoveryResponseSchema> {
-  const typeUrl = TYPE_PREFIX + TYPES[kind];
+  const typeUrl = TYPE_URL_PREFIX + XDS_TYPES[kind];
   return {
     versionInfo: markerOf(generation),
     resources: resources.map((resource) => ({ typeUrl, value: encode(kind, resource) })),
@@ -435,7 +435,7 @@ function writeChanges(
   { kind, nonce, generation, resources, removed }: Answer,
   encode: Encode,
 ): MessageInitShape<typeof DeltaDiscoveryResponseSchema> {
-  const typeUrl = TYPE_PREFIX + TYPES[kind];
+  const typeUrl = TYPE_URL_PREFIX + XDS_TYPES[kind];
   return {
     systemVersionInfo: markerOf(generation),
     resources: resources.map((resource) => ({

@@ -2,7 +2,7 @@ import { createHash } from "node:crypto";
 
 import type { JsonObject } from "../../../common/config/model.js";
 import type { KnownEndpoints } from "./assignment.js";
-import type { EnvoyResources, Kind } from "../../../common/model/envoy-resources.js";
+import type { EnvoyResources, XdsKind } from "../../../common/model/envoy-resources.js";
 
 export type Resource = {
   readonly name: string;
@@ -20,13 +20,13 @@ export type Resource = {
 /** Everything that the Envoys of one balancer should have. */
 export type Snapshot = {
   readonly generation: string;
-  readonly resources: Readonly<Record<Kind, ReadonlyMap<string, Resource>>>;
+  readonly resources: Readonly<Record<XdsKind, ReadonlyMap<string, Resource>>>;
 };
 
 /** Takes a rendering apart. What is as it was in `before` stays the same object, so that it is encoded once. */
 export function snapshotOf(generation: string, text: string, before: Snapshot | null): Snapshot {
   const rendered = JSON.parse(text) as EnvoyResources;
-  const collect = (kind: Kind): ReadonlyMap<string, Resource> =>
+  const collect = (kind: XdsKind): ReadonlyMap<string, Resource> =>
     new Map(
       rendered[kind].map((json) => {
         const name = [json["name"], json["cluster_name"]].find((each) => typeof each === "string") ?? "";

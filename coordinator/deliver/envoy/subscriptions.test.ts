@@ -2,8 +2,8 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 
 import type { JsonObject } from "../../../common/config/model.js";
-import { KINDS } from "../../../common/model/envoy-resources.js";
-import type { Kind } from "../../../common/model/envoy-resources.js";
+import { XDS_KINDS } from "../../../common/model/envoy-resources.js";
+import type { XdsKind } from "../../../common/model/envoy-resources.js";
 import { snapshotOf } from "./snapshot.js";
 import type { Snapshot } from "./snapshot.js";
 import { Subscriptions } from "./subscriptions.js";
@@ -31,19 +31,19 @@ class Client {
   /** Why it refuses a resource, by kind and name. */
   readonly refuses = new Map<string, string>();
   /** What it has, by kind and name. */
-  readonly has: Record<Kind, Map<string, string>> = emptyWorld();
+  readonly has: Record<XdsKind, Map<string, string>> = emptyWorld();
   readonly #form: Form;
-  readonly #nonces = new Map<Kind, string>();
+  readonly #nonces = new Map<XdsKind, string>();
 
   constructor(form: Form, before?: Client) {
     this.#form = form;
     this.stream = new Subscriptions(form);
-    if (before !== undefined) for (const kind of KINDS) this.has[kind] = new Map(before.has[kind]);
+    if (before !== undefined) for (const kind of XDS_KINDS) this.has[kind] = new Map(before.has[kind]);
   }
 
   /** The first requests of a stream: with what it has from earlier ones. */
   open(): this {
-    for (const kind of KINDS) {
+    for (const kind of XDS_KINDS) {
       const isWild = kind === "clusters" || kind === "listeners";
       if (!isWild && this.has[kind].size === 0) continue;
       const held = this.#form === "changes" ? Object.fromEntries(this.has[kind]) : {};
@@ -84,7 +84,7 @@ class Client {
     else this.#send(kind, { error: bad });
   }
 
-  #follow(kind: Kind, added: readonly string[], gone: readonly string[]): void {
+  #follow(kind: XdsKind, added: readonly string[], gone: readonly string[]): void {
     const wanted = new Set(this.has[kind].keys());
     const fresh = added.filter((name) => !wanted.has(name));
     const dropped = gone.map((name) => name.split("@")[0] ?? name).filter((name) => wanted.has(name));
@@ -93,7 +93,7 @@ class Client {
     if (fresh.length + dropped.length > 0) this.#send(kind, { names: fresh, dropped });
   }
 
-  #send(kind: Kind, request: Partial<SubscriptionRequest>): void {
+  #send(kind: XdsKind, request: Partial<SubscriptionRequest>): void {
     const isWild = kind === "clusters" || kind === "listeners";
     const all = isWild ? [] : [...this.has[kind].keys()];
     this.stream.request({
@@ -109,9 +109,9 @@ class Client {
   }
 }
 
-const FOLLOWS: Readonly<Partial<Record<Kind, Kind>>> = { clusters: "endpoints", listeners: "routes" };
+const FOLLOWS: Readonly<Partial<Record<XdsKind, XdsKind>>> = { clusters: "endpoints", listeners: "routes" };
 
-function emptyWorld(): Record<Kind, Map<string, string>> {
+function emptyWorld(): Record<XdsKind, Map<string, string>> {
   return {
     clusters: new Map(),
     endpoints: new Map(),

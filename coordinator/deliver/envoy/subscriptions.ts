@@ -1,8 +1,8 @@
 import { dirname } from "node:path";
 
 import type { JsonObject } from "../../../common/config/model.js";
-import { KINDS } from "../../../common/model/envoy-resources.js";
-import type { Kind } from "../../../common/model/envoy-resources.js";
+import { XDS_KINDS } from "../../../common/model/envoy-resources.js";
+import type { XdsKind } from "../../../common/model/envoy-resources.js";
 import { counted } from "../../../common/text/plural.js";
 import { invalid } from "../../../common/wire/values.js";
 import type { Resource, Snapshot } from "./snapshot.js";
@@ -14,7 +14,7 @@ import type { Resource, Snapshot } from "./snapshot.js";
 export type Form = "changes" | "all";
 
 export type SubscriptionRequest = {
-  readonly kind: Kind;
+  readonly kind: XdsKind;
   /** Of the answer that this one acknowledges, or refuses; empty: of none. */
   readonly nonce: string;
   /** Why the answer was refused; null: it was not. */
@@ -28,7 +28,7 @@ export type SubscriptionRequest = {
 };
 
 export type Answer = {
-  readonly kind: Kind;
+  readonly kind: XdsKind;
   readonly nonce: string;
   readonly generation: string;
   readonly resources: readonly Resource[];
@@ -60,8 +60,8 @@ const NAMES_SIZE_MAX = 2 * 1024 * 1024;
 /** What a name costs beside its characters. */
 const NAME_SIZE = 50;
 
-const HAS_WILDCARD: ReadonlySet<Kind> = new Set(["clusters", "listeners"]);
-const FOLLOWERS: Readonly<Partial<Record<Kind, Kind>>> = { clusters: "endpoints", listeners: "routes" };
+const HAS_WILDCARD: ReadonlySet<XdsKind> = new Set(["clusters", "listeners"]);
+const FOLLOWERS: Readonly<Partial<Record<XdsKind, XdsKind>>> = { clusters: "endpoints", listeners: "routes" };
 
 /**
  * What one Envoy has subscribed to on one stream, and what it is to be sent next. Pure: whoever owns it has the stream,
@@ -69,7 +69,7 @@ const FOLLOWERS: Readonly<Partial<Record<Kind, Kind>>> = { clusters: "endpoints"
  */
 export class Subscriptions {
   readonly #form: Form;
-  readonly #subscriptions = new Map<Kind, Subscription>();
+  readonly #subscriptions = new Map<XdsKind, Subscription>();
   #wanted: Snapshot | null = null;
   #nonce = 0;
   #acknowledged = "";
@@ -149,7 +149,7 @@ export class Subscriptions {
   next(): Answer | null {
     const wanted = this.#wanted;
     if (wanted === null) return null;
-    for (const kind of KINDS) {
+    for (const kind of XDS_KINDS) {
       const answer = this.#additions(kind, wanted);
       if (answer !== null) return answer;
     }
@@ -159,7 +159,7 @@ export class Subscriptions {
     return answer;
   }
 
-  #additions(kind: Kind, wanted: Snapshot): Answer | null {
+  #additions(kind: XdsKind, wanted: Snapshot): Answer | null {
     const subscription = this.#subscriptions.get(kind);
     if (subscription === undefined || subscription.unanswered.length >= UNANSWERED_MAX) return null;
     const { sent, due, refused } = subscription;
@@ -195,7 +195,7 @@ export class Subscriptions {
     return this.#answer(kind, subscription, wanted, { resources: [...asked, ...kept], removed: gone });
   }
 
-  #removals(kind: Kind, wanted: Snapshot): Answer | null {
+  #removals(kind: XdsKind, wanted: Snapshot): Answer | null {
     const subscription = this.#subscriptions.get(kind);
     if (subscription === undefined || subscription.unanswered.length >= UNANSWERED_MAX) return null;
     const there = wanted.resources[kind];
@@ -206,7 +206,7 @@ export class Subscriptions {
   }
 
   /** A changed cluster takes no traffic until its endpoints have come after it, and a listener none without its routes. */
-  #followUp(kind: Kind, changed: readonly Resource[]): void {
+  #followUp(kind: XdsKind, changed: readonly Resource[]): void {
     const following = FOLLOWERS[kind];
     const subscription = following === undefined ? undefined : this.#subscriptions.get(following);
     if (subscription === undefined) return;
@@ -214,7 +214,7 @@ export class Subscriptions {
   }
 
   #answer(
-    kind: Kind,
+    kind: XdsKind,
     subscription: Subscription,
     { generation }: Snapshot,
     { resources, removed }: Pick<Answer, "resources" | "removed">,
@@ -277,7 +277,12 @@ function settle(subscription: Subscription, { nonce, error }: SubscriptionReques
   subscription.unanswered = unanswered.slice(at + 1);
 }
 
-function ask(subscription: Subscription, kind: Kind, names: ReadonlySet<string>, wasWildcard: boolean): void {
+function ask(
+  subscription: Subscription,
+  kind: XdsKind,
+  names: ReadonlySet<string>,
+  wasWildcard: boolean,
+): void {
   subscription.isWildcard = HAS_WILDCARD.has(kind) && (wasWildcard || names.has("*"));
   subscription.names = new Set([...names].filter((name) => name !== "*"));
 }

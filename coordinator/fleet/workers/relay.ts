@@ -3,7 +3,7 @@ import { ClusterduckError } from "../../../common/errors.js";
 import type { RawCall } from "../../../common/grpc/serve-call.js";
 import { createRelayServer } from "../../../common/grpc/server.js";
 import type { RelayServer } from "../../../common/grpc/server.js";
-import type { Vouched } from "../../../common/grpc/tls-listener.js";
+import type { CertificateSummary } from "../../../common/grpc/tls-listener.js";
 import { forwardingLogger } from "../../../common/logging/logger.js";
 import { readMaterial } from "../../../common/tls/material.js";
 import type { TlsMaterial } from "../../../common/tls/material.js";
@@ -112,7 +112,7 @@ export class Relay {
     this.#server?.take(socket);
   }
 
-  #inquire({ identity, fingerprint, notBeforeMs, notAfterMs }: Vouched): Promise<void> {
+  #inquire({ identity, fingerprint, notBeforeMs, notAfterMs }: CertificateSummary): Promise<void> {
     const waiting = this.#inquiries.get(fingerprint) ?? [];
     this.#inquiries.set(fingerprint, waiting);
     this.#batcher.add(["inquiry", { identity, fingerprint, notBeforeMs, notAfterMs }]);

@@ -1,6 +1,6 @@
 import { ClusterduckError } from "../../../common/errors.js";
 import { encodeResponse } from "../../../common/grpc/encode-response.js";
-import { readRequest } from "../../../common/grpc/read-request.js";
+import { decodeRequest } from "../../../common/grpc/read-request.js";
 import { errorForCaller } from "../../../common/grpc/serve-call.js";
 import type { CallContext } from "../../../common/grpc/service.js";
 import type { Logger } from "../../../common/logging/logger.js";
@@ -85,7 +85,7 @@ export class RelayedCall {
       const next = this.#unread.shift();
       if (next !== undefined) {
         if (next.isAwaited) this.#batcher.add(["taken", this.#id]);
-        yield readRequest(METHOD.input, next.bytes) as ConnectRequest;
+        yield decodeRequest(METHOD.input, next.bytes) as ConnectRequest;
       } else if (this.#hasEnded) return;
       else await new Promise<void>((resolve) => (this.#wakeReader = resolve));
     }

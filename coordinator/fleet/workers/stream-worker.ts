@@ -3,7 +3,7 @@ import type { Socket } from "node:net";
 import { systemClock } from "../../../common/async/clock.js";
 import { RunningTime } from "../../../common/async/deadline.js";
 import { ClusterduckError } from "../../../common/errors.js";
-import type { Vouch, Vouched } from "../../../common/grpc/tls-listener.js";
+import type { VouchCheck, CertificateSummary } from "../../../common/grpc/tls-listener.js";
 import type { Logger } from "../../../common/logging/logger.js";
 import { exitOf, forkHelper } from "../../../common/process/child.js";
 import type { TlsView } from "../../../common/tls/source.js";
@@ -15,7 +15,7 @@ import type { FromWorker, ToWorker } from "./words.js";
 export type WorkerOptions = {
   readonly serve: ServeAgent;
   readonly tls: TlsView;
-  readonly vouchFor: Vouch;
+  readonly vouchFor: VouchCheck;
   readonly messageBytesMax: number;
   readonly logger: Logger;
 };
@@ -36,7 +36,7 @@ export class StreamWorker {
   readonly #batcher = new Batcher<ToWorker>((words) => void this.#child.send(words, () => undefined));
   readonly #calls = new Map<number, RelayedCall>();
   /** By fingerprint. */
-  readonly #vouched = new Map<string, Vouched>();
+  readonly #vouched = new Map<string, CertificateSummary>();
   readonly #waiting: { readonly socket: Socket; readonly clientHello: Uint8Array }[] = [];
   #phase: keyof typeof SILENCE_MAX_SECONDS = "starting";
   readonly #time = new RunningTime(systemClock, LOOK_EVERY_MS);
@@ -135,7 +135,7 @@ export class StreamWorker {
     }
   }
 
-  #vouch(certificate: Vouched): void {
+  #vouch(certificate: CertificateSummary): void {
     const isGood = this.#options.vouchFor(certificate);
     if (isGood) this.#vouched.set(certificate.fingerprint, certificate);
     else this.#vouched.delete(certificate.fingerprint);

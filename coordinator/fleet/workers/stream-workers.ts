@@ -2,7 +2,7 @@ import type { Socket } from "node:net";
 import { availableParallelism } from "node:os";
 import type { Clock } from "../../../common/async/clock.js";
 import { messageOf } from "../../../common/errors.js";
-import type { StreamTaker } from "../../../common/grpc/tls-listener.js";
+import type { StreamOffloader } from "../../../common/grpc/tls-listener.js";
 import { Supervisor } from "../../../common/process/supervisor.js";
 import { StreamWorker } from "./stream-worker.js";
 import type { WorkerOptions } from "./stream-worker.js";
@@ -27,7 +27,7 @@ export function workersFor(agents: number, processors = availableParallelism()):
  * Processes that take the streams of a large fleet off the thread that decides. Each is started with its first connection.
  * Why they are no threads: docs/decisions/stream-workers.md.
  */
-export class StreamWorkers implements StreamTaker {
+export class StreamWorkers implements StreamOffloader {
   readonly #options: StreamWorkersOptions;
   readonly #workers = new Set<StreamWorker>();
   readonly #supervisor: Supervisor;
@@ -38,7 +38,7 @@ export class StreamWorkers implements StreamTaker {
     this.#supervisor = new Supervisor(RESTARTS, options.clock);
   }
 
-  isWilling(): boolean {
+  isAccepting(): boolean {
     return this.#options.wanted() > 0;
   }
 

@@ -2,7 +2,7 @@
 import type { TlsConfig } from "../../../common/config/model.js";
 import type { ErrorCode } from "../../../common/errors.js";
 import type { CallContext } from "../../../common/grpc/service.js";
-import type { Vouched } from "../../../common/grpc/tls-listener.js";
+import type { CertificateSummary } from "../../../common/grpc/tls-listener.js";
 import type { LogFields, LogLevel } from "../../../common/logging/logger.js";
 
 /** Of a stream, as it is on the wire. `isAwaited`: no other follows before it is `taken`. */
@@ -34,7 +34,7 @@ export type FromWorker =
   | readonly ["ready"]
   /** A connection has ended. */
   | readonly ["closed"]
-  | readonly ["inquiry", Vouched]
+  | readonly ["inquiry", CertificateSummary]
   | readonly ["call", call: number, Omit<CallContext, "signal">]
   | Message
   | Taken

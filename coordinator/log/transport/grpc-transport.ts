@@ -202,7 +202,7 @@ class Transport implements GrpcTransport {
     const stream = await accepting.catch((thrown: unknown) => {
       if (thrown instanceof IncarnationMismatch) this.#refused.record(thrown);
       else if (thrown instanceof ClusterduckError && thrown.code === "PERMISSION_DENIED")
-        this.#refusalLog.tell(thrown.message, "raft.outsider_refused", {
+        this.#refusalLog.warn(thrown.message, "raft.outsider_refused", {
           from: context.caller,
           error: thrown,
         });

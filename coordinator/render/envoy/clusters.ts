@@ -6,7 +6,7 @@ import type { BalancerView, ClusterSlice } from "../balancer-view.js";
 import { balanceOf, seconds } from "./balance.js";
 import type { Balance } from "./balance.js";
 import type { Endpoints } from "./endpoints.js";
-import { anyOf } from "../../../common/model/envoy-resources.js";
+import { packAny } from "../../../common/model/envoy-resources.js";
 
 /** What a cluster's parts have in common. */
 export type ClusterPlan = {
@@ -148,7 +148,7 @@ function socketsOf({ sockets }: Endpoints): JsonObject {
 
 const PLAIN = {
   name: "raw_buffer",
-  typed_config: anyOf("envoy.extensions.transport_sockets.raw_buffer.v3.RawBuffer", {}),
+  typed_config: packAny("envoy.extensions.transport_sockets.raw_buffer.v3.RawBuffer", {}),
 };
 
 const OPTIONS = "envoy.extensions.upstreams.http.v3.HttpProtocolOptions";
@@ -162,5 +162,5 @@ function protocolOptions(protocol: "http" | "grpc"): JsonObject {
           common_http_protocol_options: { idle_timeout: "4s" },
           explicit_http_config: { http_protocol_options: {} },
         };
-  return { typed_extension_protocol_options: { [OPTIONS]: anyOf(OPTIONS, options) } };
+  return { typed_extension_protocol_options: { [OPTIONS]: packAny(OPTIONS, options) } };
 }

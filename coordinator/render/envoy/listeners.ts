@@ -3,7 +3,7 @@ import type { Bind, BindAddress } from "../../../common/config/bind.js";
 import type { EnvoyConfig, JsonObject } from "../../../common/config/model.js";
 import { seconds } from "./balance.js";
 import type { ClusterPlan } from "./clusters.js";
-import { anyOf } from "../../../common/model/envoy-resources.js";
+import { packAny } from "../../../common/model/envoy-resources.js";
 import { proxiedRouteName } from "./routes.js";
 import { downstreamSocket } from "./tls.js";
 
@@ -41,7 +41,7 @@ function listenerOf(plan: ClusterPlan, bind: Bind, place: BindAddress, envoy: En
           listener_filters: [
             {
               name: "proxy_protocol",
-              typed_config: anyOf(`${FILTERS}.listener.proxy_protocol.v3.ProxyProtocol`, {}),
+              typed_config: packAny(`${FILTERS}.listener.proxy_protocol.v3.ProxyProtocol`, {}),
             },
           ],
         }
@@ -94,7 +94,7 @@ const ATTEMPTS = 4;
 function tcpProxy({ cluster, balance }: ClusterPlan): JsonObject {
   return {
     name: "tcp",
-    typed_config: anyOf(`${FILTERS}.network.tcp_proxy.v3.TcpProxy`, {
+    typed_config: packAny(`${FILTERS}.network.tcp_proxy.v3.TcpProxy`, {
       stat_prefix: cluster.name,
       cluster: cluster.name,
       max_connect_attempts: ATTEMPTS,
@@ -110,7 +110,7 @@ function tcpProxy({ cluster, balance }: ClusterPlan): JsonObject {
 function redisProxy({ cluster }: ClusterPlan, envoy: EnvoyConfig): JsonObject {
   return {
     name: "redis",
-    typed_config: anyOf(`${FILTERS}.network.redis_proxy.v3.RedisProxy`, {
+    typed_config: packAny(`${FILTERS}.network.redis_proxy.v3.RedisProxy`, {
       stat_prefix: cluster.name,
       settings: { op_timeout: seconds(envoy.opTimeoutMs), enable_hashtagging: true },
       prefix_routes: { catch_all_route: { cluster: cluster.name } },
@@ -154,13 +154,13 @@ function httpManager(
   const { cluster, protocol } = plan;
   return {
     name: "http",
-    typed_config: anyOf(`${FILTERS}.network.http_connection_manager.v3.HttpConnectionManager`, {
+    typed_config: packAny(`${FILTERS}.network.http_connection_manager.v3.HttpConnectionManager`, {
       stat_prefix: cluster.name,
       rds: { route_config_name: route, config_source: { ads: {}, resource_api_version: "V3" } },
       http_filters: [
         {
           name: "router",
-          typed_config: anyOf(`${FILTERS}.http.router.v3.Router`, { suppress_envoy_headers: true }),
+          typed_config: packAny(`${FILTERS}.http.router.v3.Router`, { suppress_envoy_headers: true }),
         },
       ],
       ...forwarding,

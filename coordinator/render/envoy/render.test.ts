@@ -5,7 +5,7 @@ import { test } from "node:test";
 
 import { ENVOY_GOLDEN, envoyConfig, envoyGoldenViews } from "../../../test/support/envoy-golden.js";
 import { clusterSlice, nodeSlice, viewOf } from "../../../test/support/haproxy-views.js";
-import { KINDS } from "../../../common/model/envoy-resources.js";
+import { XDS_KINDS } from "../../../common/model/envoy-resources.js";
 import { renderEnvoy } from "./render.js";
 
 for (const [name, view] of Object.entries(envoyGoldenViews)) {
@@ -60,7 +60,7 @@ test("what Envoy cannot do for a node is named, and no text leaves its place", (
       String(word),
     );
   const text = rendering.files[0]?.text ?? "";
-  assert.deepEqual(Object.keys(JSON.parse(text) as object), [...KINDS]);
+  assert.deepEqual(Object.keys(JSON.parse(text) as object), [...XDS_KINDS]);
 });
 
 test("a cluster without nodes is refused unless the operator allows it", () => {

@@ -8,7 +8,7 @@ import { clusterOf, planOf } from "./clusters.js";
 import { addressOf, endpointsOf } from "./endpoints.js";
 import { clientListenerOf, listenersOf } from "./listeners.js";
 import { envoyNamesOf } from "./names.js";
-import { formatForPeople } from "../../../common/model/envoy-resources.js";
+import { formatEnvoyJson } from "../../../common/model/envoy-resources.js";
 import { routesOf } from "./routes.js";
 import { secretOf } from "./tls.js";
 
@@ -52,7 +52,7 @@ export function renderEnvoy(view: BalancerView): Rendering {
         routes: (binds.length === 0 && !hasClients) || plan.protocol === "tcp" ? [] : routesOf(plan, binds),
       };
     });
-  const text = formatForPeople({
+  const text = formatEnvoyJson({
     // Who asks a coordinator has been told so by the file that it was started with.
     ...(balancer.deliver === "ads" || envoy.admin === null
       ? {}

@@ -5,7 +5,7 @@ import type { Address } from "../../../common/model/address.js";
 import type { NodeAttributes } from "../../../common/model/node.js";
 import { nodeTlsOf, textOf } from "../node-tls.js";
 import type { CheckedTls, NodeTls } from "../node-tls.js";
-import { anyOf } from "../../../common/model/envoy-resources.js";
+import { packAny } from "../../../common/model/envoy-resources.js";
 
 const TLS = "envoy.extensions.transport_sockets.tls.v3";
 
@@ -39,7 +39,7 @@ export function upstreamSocket(
   };
   return {
     name: "tls",
-    typed_config: anyOf(`${TLS}.UpstreamTlsContext`, {
+    typed_config: packAny(`${TLS}.UpstreamTlsContext`, {
       ...(name === null ? {} : { sni: name }),
       common_tls_context: {
         // As a client Envoy stops at 1.2 by itself.
@@ -66,7 +66,7 @@ function acceptedNames({ verifyHost, sni, host, name }: NodeTls): readonly strin
 export function downstreamSocket(certificate: string, protocols: readonly string[]): JsonObject {
   return {
     name: "tls",
-    typed_config: anyOf(`${TLS}.DownstreamTlsContext`, {
+    typed_config: packAny(`${TLS}.DownstreamTlsContext`, {
       common_tls_context: {
         ...(protocols.length === 0 ? {} : { alpn_protocols: protocols }),
         tls_certificate_sds_secret_configs: [secretNamed(certificate)],

@@ -3,7 +3,7 @@ import type { Template } from "liquidjs";
 
 import { messageOf } from "../../../common/errors.js";
 import { parseAddress } from "../../../common/model/address.js";
-import { textOf } from "../../../common/model/file-texts.js";
+import { combinedText } from "../../../common/model/file-texts.js";
 import { generationOf } from "../../../common/model/generation.js";
 import { nodeKey } from "../../../common/model/node.js";
 import type { RenderedFile } from "../../../appliers/applier.js";
@@ -80,7 +80,7 @@ export function renderTemplate(view: BalancerView): Rendering {
       nodes.filter(({ place }) => place === "in").map(({ addr }) => nodeKey({ cluster, addr })),
     ),
   );
-  const generation = generationOf(textOf(files));
+  const generation = generationOf(combinedText(files));
   return { kind: "rendered", balancer: name, generation, files, routable, warnings };
 }
 

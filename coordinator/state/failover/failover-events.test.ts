@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 
 import { parseConfigText } from "../../../common/config/load.js";
-import { ADOPTED, FIRST_CHOICE } from "../../../common/model/failover.js";
+import { BY_ADOPTION, BY_FIRST_CHOICE } from "../../../common/model/failover.js";
 import { MAX_WAITING_RUNS } from "../bounds.js";
 import { encodeCommand } from "../codec.js";
 import type { Command } from "../commands.js";
@@ -23,7 +23,7 @@ test("the event of each kind of change says what happened", () => {
     change({ from: "b:1", to: "a:1", pauseMs: 22.6 }),
     change({ to: "a:1", pauseMs: 185_000 }),
     change({ to: "b:1", isDone: false, note: "b:1 refused the command." }),
-    change({ to: "b:1", by: ADOPTED }),
+    change({ to: "b:1", by: BY_ADOPTION }),
   ].map(({ event }) => event?.message);
 
   assert.deepEqual(messages, [
@@ -41,7 +41,7 @@ test("only a completed failover notifies, through the notify actions of incident
   change({ from: "a:1", to: "b:1" });
   change({ to: "b:1" });
   change({ to: "a:1", isDone: false });
-  change({ to: "a:1", by: ADOPTED });
+  change({ to: "a:1", by: BY_ADOPTION });
   assert.deepEqual(runs(), []);
   const { id } = change({ to: "b:1" });
 
@@ -167,6 +167,6 @@ clusters:
   const config = parseConfigText(yaml, "test.yaml", {}).replicated;
   apply({ type: "raiseFeatureLevel", level, version: "" });
   apply({ type: "applyConfig", config, yaml, source: "api", fileHash: "", ifRevision: null });
-  change({ to: "a:1", by: FIRST_CHOICE });
+  change({ to: "a:1", by: BY_FIRST_CHOICE });
   return { machine, apply, change, runs: () => [...machine.view.runs.values()] };
 }

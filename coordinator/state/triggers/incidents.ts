@@ -4,7 +4,7 @@
  */
 import { CONFIG_DEFAULTS } from "../../../common/config/defaults.js";
 import type { IncidentTimes, TriggerConfig } from "../../../common/config/model.js";
-import type { Casualty, IncidentNews, IncidentPhase } from "../../../common/model/incident.js";
+import type { AffectedCluster, IncidentReport, IncidentPhase } from "../../../common/model/incident.js";
 import { incidentText } from "../../../common/display/incident-text.js";
 import { MAX_INCIDENTS, MAX_INCIDENT_NEWS } from "../bounds.js";
 import { ACCEPTED, refused } from "../context.js";
@@ -27,7 +27,7 @@ const MAX_CAUSE = 300;
 
 type IncidentState = Pick<StateView, "config" | "incidents">;
 /** How a cluster stands. */
-type LookAt = (cluster: string) => Casualty;
+type LookAt = (cluster: string) => AffectedCluster;
 
 /** Follows what an entry has changed, and what time alone has brought. */
 export function followIncidents(context: Context): void {
@@ -78,12 +78,12 @@ export function acknowledgeIncident(
 }
 
 /** The clusters of an incident that are affected now. Its record holds each one at its worst instead. */
-export function affectedClusters(state: StateView, { clusters }: IncidentRecord): readonly Casualty[] {
+export function affectedClusters(state: StateView, { clusters }: IncidentRecord): readonly AffectedCluster[] {
   return clusters.map(({ name }) => casualtyOf(state, name, clusterNodes(state, name))).filter(isHurt);
 }
 
 /** What a message about the incident would contain now. */
-export function currentNews(state: StateView, incident: IncidentRecord): IncidentNews {
+export function currentNews(state: StateView, incident: IncidentRecord): IncidentReport {
   return incident.closedAtMs === null
     ? newsOf(state, incident, "opened", affectedClusters(state, incident))
     : newsOf(state, incident, "over", incident.clusters);
@@ -131,12 +131,12 @@ function advance(
   context: Context,
   before: IncidentRecord,
   lookAt: LookAt,
-  earlier: readonly Casualty[] = before.clusters,
+  earlier: readonly AffectedCluster[] = before.clusters,
 ): void {
   const { state, atMs } = context;
   const now = before.clusters.map(({ name }) => lookAt(name));
   const isWell = !now.some(isHurt);
-  const toldOf = ({ name }: Casualty): number => before.told[name] ?? 0;
+  const toldOf = ({ name }: AffectedCluster): number => before.told[name] ?? 0;
   const worse = now
     .filter((each) => gravityOf(each) > toldOf(each) || hasUnreportedFailures(before, each))
     .map(gravityOf);
@@ -183,7 +183,7 @@ function advance(
 }
 
 /** Each new failure counts while a message can name them all. Beyond that only a doubling does, to limit the messages. */
-function hasUnreportedFailures(incident: IncidentRecord, { name, lost, examples }: Casualty): boolean {
+function hasUnreportedFailures(incident: IncidentRecord, { name, lost, examples }: AffectedCluster): boolean {
   const last = lastReported(incident, name);
   if (last === undefined) return false;
   if (lost > EXAMPLES) return lost >= 2 * last.lost;
@@ -193,7 +193,7 @@ function hasUnreportedFailures(incident: IncidentRecord, { name, lost, examples 
 type Reported = NonNullable<IncidentRecord["reported"]>;
 
 /** Lowers the baseline as a large outage recovers. Otherwise its size would hide new failures until the incident ends. */
-function afterRecovery(incident: IncidentRecord, now: readonly Casualty[]): Reported {
+function afterRecovery(incident: IncidentRecord, now: readonly AffectedCluster[]): Reported {
   const recovering = now.filter(
     ({ name, lost }) => (lastReported(incident, name)?.lost ?? 0) > Math.max(lost, EXAMPLES),
   );
@@ -204,7 +204,7 @@ function lastReported({ reported = {} }: IncidentRecord, cluster: string): Repor
   return Object.hasOwn(reported, cluster) ? reported[cluster] : undefined;
 }
 
-function reportedOf(clusters: readonly Casualty[]): Reported {
+function reportedOf(clusters: readonly AffectedCluster[]): Reported {
   return Object.fromEntries(
     clusters.map(({ name, lost, examples }) => [name, { lost, addrs: examples.map(({ addr }) => addr) }]),
   );
@@ -273,7 +273,7 @@ function tell(
   context: Context,
   before: IncidentRecord,
   phase: IncidentPhase,
-  now: readonly Casualty[] = before.clusters,
+  now: readonly AffectedCluster[] = before.clusters,
 ): IncidentRecord {
   const { state, atMs } = context;
   const isFirst = before.news.length === 0 && allows(state, "resentAlerts");
@@ -305,8 +305,8 @@ function newsOf(
   state: StateView,
   incident: IncidentRecord,
   phase: IncidentPhase,
-  now: readonly Casualty[],
-): IncidentNews {
+  now: readonly AffectedCluster[],
+): IncidentReport {
   const { id, openedAtMs: sinceMs, wellSinceMs: untilMs, acknowledged, firstReportedMs } = incident;
   const [first = incident.clusters[0], ...others] = now.filter(isHurt);
   const aside = phase === "over" && allows(state, "incidentNames") ? setAside(state, incident) : 0;
@@ -373,7 +373,7 @@ function casualtyOf(
   state: Pick<StateView, "featureLevel">,
   name: string,
   all: readonly NodeRecord[],
-): Casualty {
+): AffectedCluster {
   const nodes = all.filter(({ overlay }) => overlay === null);
   const lost = nodes.filter(isLost);
   const takesWrites = (node: NodeRecord): boolean =>
@@ -398,16 +398,16 @@ function isLost(node: NodeRecord): boolean {
   return held === "down" || held === "degraded" || node.rotation.rule === "damping";
 }
 
-function isHurt({ lost, lacksPrimary }: Casualty): boolean {
+function isHurt({ lost, lacksPrimary }: AffectedCluster): boolean {
   return lost > 0 || lacksPrimary;
 }
 
-function hasDead({ examples }: Casualty): boolean {
+function hasDead({ examples }: AffectedCluster): boolean {
   return examples.some(({ state }) => state === "down");
 }
 
-function sharesNode(left: readonly Casualty[], right: readonly Casualty[]): boolean {
-  const keysOf = (clusters: readonly Casualty[]): readonly string[] =>
+function sharesNode(left: readonly AffectedCluster[], right: readonly AffectedCluster[]): boolean {
+  const keysOf = (clusters: readonly AffectedCluster[]): readonly string[] =>
     clusters.flatMap(({ name, examples }) => examples.map(({ addr }) => `${name}/${addr}`));
   const known = new Set(keysOf(left));
   return keysOf(right).some((key) => known.has(key));
@@ -416,14 +416,14 @@ function sharesNode(left: readonly Casualty[], right: readonly Casualty[]): bool
 const NOBODY_LEFT = 3;
 
 /** 0: well. 1: fewer than half are lost. 2: more. 3: nobody is left, or nobody who takes writes. */
-function gravityOf(casualty: Casualty): number {
+function gravityOf(casualty: AffectedCluster): number {
   const { nodes, lost, lacksPrimary } = casualty;
   if (!isHurt(casualty)) return 0;
   if (lost === nodes || lacksPrimary) return NOBODY_LEFT;
   return lost * 2 < nodes ? 1 : 2;
 }
 
-function worseOf(worst: Casualty, now: Casualty | undefined): Casualty {
+function worseOf(worst: AffectedCluster, now: AffectedCluster | undefined): AffectedCluster {
   if (now === undefined || now.lost < worst.lost) return worst;
   if (now.lost > worst.lost) return now;
   // The other nodes may have been unchecked when the incident began.

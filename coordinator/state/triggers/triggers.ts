@@ -1,6 +1,6 @@
 import type { TriggerConfig } from "../../../common/config/model.js";
 import type { FailoverReport } from "../../../common/model/failover.js";
-import type { IncidentNews } from "../../../common/model/incident.js";
+import type { IncidentReport } from "../../../common/model/incident.js";
 import type { CertificateReport } from "../../../common/model/node-certificate.js";
 import { nodeKey } from "../../../common/model/node.js";
 import type { NodeRef } from "../../../common/model/node.js";
@@ -139,7 +139,7 @@ export function createIncidentRuns(
   told: {
     readonly cluster: string;
     readonly triggers: readonly TriggerConfig[];
-    readonly news: IncidentNews;
+    readonly news: IncidentReport;
   },
 ): void {
   const { state, atMs, index } = context;

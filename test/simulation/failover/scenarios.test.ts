@@ -5,7 +5,7 @@ import { test } from "node:test";
 import { FENCE_ADDR } from "../../../redis/status.js";
 import { nodeKey } from "../../../common/model/node.js";
 import { encodeCommand } from "../../../coordinator/state/codec.js";
-import { AUTOMATIC } from "../../../common/model/failover.js";
+import { BY_AUTO_FAILOVER } from "../../../common/model/failover.js";
 import { failoverUnderWay } from "../../../coordinator/state/failover/failovers.js";
 import { primaryRecord } from "../../../coordinator/state/failover/primary.js";
 import { effort } from "../../support/effort.js";
@@ -169,7 +169,7 @@ test("a chosen replica that loses its data before the promotion does not become 
   next.start({ isWiped: true, loadMs: 0 });
   old.crash();
   const command = { type: "beginFailover", cluster: "cache", from: null, to: next.addr } as const;
-  world.tier.append(encodeCommand({ atMs: world.clock.wallMs(), by: AUTOMATIC, command }));
+  world.tier.append(encodeCommand({ atMs: world.clock.wallMs(), by: BY_AUTO_FAILOVER, command }));
   await runUntilHealthy(world, "without the old one");
 
   assert.equal(other.primary, null);
