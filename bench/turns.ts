@@ -5,7 +5,7 @@
  * Run: node --import tsx bench/turns.ts [--nodes 10000] [--agents 1000] [--failures 1000] [--clusters 1]
  */
 import { readFileSync } from "node:fs";
-import type { Transition } from "../common/model/cut.js";
+import type { Transition } from "../common/model/decision.js";
 import { nodeKey } from "../common/model/node.js";
 import type { NodeRef } from "../common/model/node.js";
 import { Decider } from "../coordinator/decide/decider.js";

@@ -8,7 +8,7 @@ import type { Clock } from "../../common/async/clock.js";
 import type { ListenConfig } from "../../common/config/model.js";
 import { withDeadline } from "../../common/async/deadline.js";
 import { messageOf } from "../../common/errors.js";
-import type { RefusalLog } from "../../common/grpc/refusals.js";
+import type { RefusalLog } from "../../common/grpc/refusal-log.js";
 import { formatAddress } from "../../common/model/address.js";
 import { withAnySignal } from "../../common/async/any-signal.js";
 import {

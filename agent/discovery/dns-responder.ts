@@ -1,7 +1,7 @@
 /** Turns one DNS query into its response: from our zone, from a recursor, or an error. */
 import type { Clock } from "../../common/async/clock.js";
 import type { AgentConfig } from "../../common/config/model.js";
-import { RefusalLog } from "../../common/grpc/refusals.js";
+import { RefusalLog } from "../../common/grpc/refusal-log.js";
 import type { Logger } from "../../common/logging/logger.js";
 import { replyTo } from "./dns-answers.js";
 import type { Zone } from "./dns-answers.js";

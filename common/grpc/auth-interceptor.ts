@@ -8,11 +8,11 @@ import { authorise } from "./authorise.js";
 import { tokenOf } from "./caller.js";
 import type { TokenAuthenticator, CallTransport } from "./caller.js";
 import { callerCertificate } from "./caller-identity.js";
-import type { BufferLimiter } from "./held-messages.js";
+import type { BufferLimiter } from "./buffer-limiter.js";
 import { daemonRefusal, untriedSocket } from "./plain-port.js";
 import type { BoundService } from "./service.js";
 import { methodPath } from "./service.js";
-import { RefusalLog } from "./refusals.js";
+import { RefusalLog } from "./refusal-log.js";
 import { grpcStatus } from "./serve-call.js";
 
 export type AuthInterceptorOptions = {

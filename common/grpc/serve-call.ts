@@ -22,10 +22,10 @@ import { USER_KEY, callerWithoutToken, tokenOf } from "./caller.js";
 import type { TokenAuthenticator, CallTransport } from "./caller.js";
 import { untriedSocket } from "./plain-port.js";
 import { callerCertificate } from "./caller-identity.js";
-import type { BufferLimiter } from "./held-messages.js";
+import type { BufferLimiter } from "./buffer-limiter.js";
 import type { CallContext } from "./service.js";
 import { methodPath } from "./service.js";
-import { decodeRequest } from "./read-request.js";
+import { decodeRequest } from "./decode-request.js";
 import { statusFromError } from "./status.js";
 import { writeOne } from "./write-one.js";
 

@@ -12,7 +12,7 @@ import type { TokenAuthenticator, CallTransport } from "./caller.js";
 import { authInterceptor } from "./auth-interceptor.js";
 import type { AuthInterceptorOptions } from "./auth-interceptor.js";
 import { healthService } from "./health.js";
-import { BufferLimiter } from "./held-messages.js";
+import { BufferLimiter } from "./buffer-limiter.js";
 import type { BoundService } from "./service.js";
 import { grpcServiceDefinition, toGrpcHandler } from "./serve-call.js";
 import type { ServeOptions } from "./serve-call.js";

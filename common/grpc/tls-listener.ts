@@ -16,7 +16,7 @@ import { nameOf, serverOptions } from "../tls/material.js";
 import { endWithCertificate } from "../tls/peer-watch.js";
 import type { TlsView } from "../tls/source.js";
 import { complaintOfPeer } from "../tls/words.js";
-import { RefusalLog } from "./refusals.js";
+import { RefusalLog } from "./refusal-log.js";
 
 export type TlsListener = {
   /** Resolves to the bound port. @throws the listening socket's error */

@@ -1,6 +1,6 @@
 import type { MessageInitShape } from "@bufbuild/protobuf";
 
-import type { Ballot, BallotEvidence } from "../model/cut.js";
+import type { Ballot, BallotEvidence } from "../model/decision.js";
 import type { NodeState } from "../model/node.js";
 import { NodeState as WireState } from "../../proto/gen/clusterduck/v1/model_pb.js";
 import type {

@@ -8,7 +8,7 @@ import type { Clock } from "../../common/async/clock.js";
 import type { FileConfig } from "../../common/config/model.js";
 import type { ControlMethod } from "../../common/grpc/control-methods.js";
 import type { ServiceHandlers } from "../../common/grpc/service.js";
-import type { Ballot, BallotEvidence } from "../../common/model/cut.js";
+import type { Ballot, BallotEvidence } from "../../common/model/decision.js";
 import type { NodeRef } from "../../common/model/node.js";
 import type { Facts } from "../../common/model/observation.js";
 import type { TlsSource } from "../../common/tls/source.js";

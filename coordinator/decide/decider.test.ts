@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { PROCESS_CHECK } from "../../common/model/assignment.js";
-import type { Transition } from "../../common/model/cut.js";
+import type { Transition } from "../../common/model/decision.js";
 import { nodeKey } from "../../common/model/node.js";
 import type { NodeState } from "../../common/model/node.js";
 import type { Observation } from "../../common/model/observation.js";

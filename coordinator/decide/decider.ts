@@ -5,7 +5,7 @@
 import type { ClusterConfig } from "../../common/config/model.js";
 import { freshnessMs } from "../../common/model/assignment.js";
 import type { ScheduledNode, ObserverOverload } from "../../common/model/assignment.js";
-import type { Transition } from "../../common/model/cut.js";
+import type { Transition } from "../../common/model/decision.js";
 import { nodeKey } from "../../common/model/node.js";
 import type { NodeKey, NodeRef } from "../../common/model/node.js";
 import type { ObservationReport } from "../../common/model/observation.js";

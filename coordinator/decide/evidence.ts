@@ -1,7 +1,7 @@
 /** Weighs one observer's last word on one check: does it count now, and what does it say? */
 import { ABSTAIN_LEVEL, freshnessMs, timeoutFactor } from "../../common/model/assignment.js";
 import type { CheckConfig } from "../../common/config/model.js";
-import type { BallotEvidence } from "../../common/model/cut.js";
+import type { BallotEvidence } from "../../common/model/decision.js";
 import type { NodeRole } from "../../common/model/node.js";
 import { isSilence } from "../../common/model/observation.js";
 import { isLoopbackHost } from "../../common/net/loopback.js";

@@ -1,5 +1,5 @@
 /** Says in words what this coordinator believes of a node, and what holds the committed state. */
-import type { Ballot, BallotEvidence } from "../../common/model/cut.js";
+import type { Ballot, BallotEvidence } from "../../common/model/decision.js";
 import type { NodeState } from "../../common/model/node.js";
 import type { Facts } from "../../common/model/observation.js";
 import type { NodeJudgement } from "./decider.js";

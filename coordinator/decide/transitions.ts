@@ -1,5 +1,5 @@
 /** Derives from the votes on a node what its committed record should be, and the transition that commits it. */
-import type { Transition } from "../../common/model/cut.js";
+import type { Transition } from "../../common/model/decision.js";
 import type { NodeState } from "../../common/model/node.js";
 import { isStranger } from "../state/failover/failovers.js";
 import { allows } from "../state/features.js";

@@ -1,5 +1,5 @@
 /** What the decision model reads of the world around it, and the votes that travel between coordinators. */
-import type { Ballot } from "../../common/model/cut.js";
+import type { Ballot } from "../../common/model/decision.js";
 import type { NodeRef } from "../../common/model/node.js";
 import type { StateView } from "../state/model.js";
 import type { Vote } from "./tally.js";

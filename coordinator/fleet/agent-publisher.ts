@@ -1,7 +1,7 @@
 import { create } from "@bufbuild/protobuf";
 import type { MessageInitShape } from "@bufbuild/protobuf";
 import type { Clock } from "../../common/async/clock.js";
-import { RefusalLog } from "../../common/grpc/refusals.js";
+import { RefusalLog } from "../../common/grpc/refusal-log.js";
 import type { Logger } from "../../common/logging/logger.js";
 import type { PoolOrder } from "../../common/model/pool.js";
 import { encodePoolOrders } from "../../common/wire/pool.js";

@@ -4,7 +4,7 @@ import type { Clock } from "../../common/async/clock.js";
 import type { SecretConfig } from "../../common/config/model.js";
 import { formatDuration } from "../../common/text/duration.js";
 import { ClusterduckError } from "../../common/errors.js";
-import { RefusalLog } from "../../common/grpc/refusals.js";
+import { RefusalLog } from "../../common/grpc/refusal-log.js";
 import type { CallContext, CallOptions } from "../../common/grpc/service.js";
 import type { Logger } from "../../common/logging/logger.js";
 import { readSecretFile } from "../../common/system/secret-file.js";

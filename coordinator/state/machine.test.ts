@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { BalancerConfig, ClusterConfig, ReplicatedConfig } from "../../common/config/model.js";
-import type { Transition } from "../../common/model/cut.js";
+import type { Transition } from "../../common/model/decision.js";
 import type { NodeState, Overlay } from "../../common/model/node.js";
 import { clusterOf, nodeOf, triggerOf } from "../../test/support/cluster-config.js";
 import { haproxyConfig } from "../../test/support/haproxy-views.js";

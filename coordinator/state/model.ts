@@ -1,7 +1,7 @@
 import type { Grant } from "../../common/auth/roles.js";
 import type { BalancerConfig, ReplicatedConfig } from "../../common/config/model.js";
 import type { EventType } from "../../common/events/catalogue.js";
-import type { Transition } from "../../common/model/cut.js";
+import type { Transition } from "../../common/model/decision.js";
 import type { FailoverReport } from "../../common/model/failover.js";
 import type {
   Acknowledgement,

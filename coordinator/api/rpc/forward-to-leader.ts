@@ -3,7 +3,7 @@ import type { DescMethod, Message } from "@bufbuild/protobuf";
 import { randomUUID } from "node:crypto";
 import { ClusterduckError } from "../../../common/errors.js";
 import type { ControlMethod } from "../../../common/grpc/control-methods.js";
-import { decodeRequest } from "../../../common/grpc/read-request.js";
+import { decodeRequest } from "../../../common/grpc/decode-request.js";
 import type { BoundService, CallContext } from "../../../common/grpc/service.js";
 import { ControlService, GetStatusResponseSchema } from "../../../proto/gen/clusterduck/v1/control_pb.js";
 import type { GetStatusResponse } from "../../../proto/gen/clusterduck/v1/control_pb.js";

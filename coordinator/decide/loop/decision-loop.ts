@@ -6,7 +6,7 @@ import type { Schedule } from "../../../checks/schedule.js";
 import type { Clock } from "../../../common/async/clock.js";
 import { messageOf } from "../../../common/errors.js";
 import type { Logger } from "../../../common/logging/logger.js";
-import type { Ballot, BallotEvidence, Transition } from "../../../common/model/cut.js";
+import type { Ballot, BallotEvidence, Transition } from "../../../common/model/decision.js";
 import type { NodeRef } from "../../../common/model/node.js";
 import type { Facts, ObservationReport } from "../../../common/model/observation.js";
 import type { Fleet } from "../../fleet/fleet.js";

@@ -3,7 +3,7 @@ import type { MessageInitShape } from "@bufbuild/protobuf";
 import type { Clock } from "../../../common/async/clock.js";
 import { raceDeadline } from "../../../common/async/deadline.js";
 import { ClusterduckError } from "../../../common/errors.js";
-import { RefusalLog } from "../../../common/grpc/refusals.js";
+import { RefusalLog } from "../../../common/grpc/refusal-log.js";
 import { bindService } from "../../../common/grpc/service.js";
 import type { BoundService, CallContext } from "../../../common/grpc/service.js";
 import type { Logger } from "../../../common/logging/logger.js";

@@ -1,6 +1,6 @@
 import type { MessageInitShape } from "@bufbuild/protobuf";
 import type { Clock } from "../../../common/async/clock.js";
-import { RefusalLog } from "../../../common/grpc/refusals.js";
+import { RefusalLog } from "../../../common/grpc/refusal-log.js";
 import { bindService } from "../../../common/grpc/service.js";
 import type { BoundService, CallContext } from "../../../common/grpc/service.js";
 import { ClusterduckError } from "../../../common/errors.js";

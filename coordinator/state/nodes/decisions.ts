@@ -1,6 +1,6 @@
 import { formatCause } from "../../../common/display/cause-text.js";
 import { nodeKey } from "../../../common/model/node.js";
-import type { Transition } from "../../../common/model/cut.js";
+import type { Transition } from "../../../common/model/decision.js";
 import { counted } from "../../../common/text/plural.js";
 import { keepLast, MAX_CUTS, MAX_CUTS_PER_NODE } from "../bounds.js";
 import { ACCEPTED, refused } from "../context.js";

@@ -1,6 +1,6 @@
 import { create } from "@bufbuild/protobuf";
 import type { Logger } from "../../../common/logging/logger.js";
-import type { Transition } from "../../../common/model/cut.js";
+import type { Transition } from "../../../common/model/decision.js";
 import type { NodeRef, NodeRole, NodeState } from "../../../common/model/node.js";
 import { decodeLeaseRequest } from "../../../common/wire/lease.js";
 import { FailoverManager } from "../../../coordinator/failover/failover-manager.js";

@@ -3,7 +3,7 @@
  * Commits take a few milliseconds.
  */
 import type { ClusterConfig } from "../../../common/config/model.js";
-import type { Transition } from "../../../common/model/cut.js";
+import type { Transition } from "../../../common/model/decision.js";
 import { nodeKey } from "../../../common/model/node.js";
 import type { NodeKey } from "../../../common/model/node.js";
 import { seededRandom } from "../../../common/async/random.js";

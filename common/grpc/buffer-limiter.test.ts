@@ -10,7 +10,7 @@ import type { ServerDuplexStream, sendUnaryData } from "@grpc/grpc-js";
 import { grpcFrame } from "../../test/fuzz/raw-grpc-client.js";
 import { silentLogger } from "../logging/logger.js";
 import { authInterceptor } from "./auth-interceptor.js";
-import { BufferLimiter } from "./held-messages.js";
+import { BufferLimiter } from "./buffer-limiter.js";
 
 const MIB = 1024 * 1024;
 const WHOLE = grpcFrame(Buffer.alloc(MIB));

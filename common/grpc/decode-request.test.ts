@@ -9,7 +9,7 @@ import {
 } from "../../proto/gen/clusterduck/v1/control_pb.js";
 import { IntroduceRequestSchema } from "../../proto/gen/clusterduck/v1/tier_pb.js";
 import { DeltaDiscoveryRequestSchema } from "../../proto/gen/envoy/service/discovery/v3/ads_pb.js";
-import { decodeRequest } from "./read-request.js";
+import { decodeRequest } from "./decode-request.js";
 
 /** The bytes of repeated content in each request. Lengths are encoded as four-byte varints. */
 const SIZE = 4_000_000;
