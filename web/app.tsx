@@ -4,7 +4,7 @@ import { describeCounts } from "../common/display/node-counts.js";
 import {
   heartbeatMs,
   needsSignIn,
-  isStreamLive,
+  isOnline,
   loadProblem,
   nodes,
   nowMs,
@@ -27,14 +27,14 @@ import { countsOf } from "./text/counts.js";
 import { clockTime } from "./text/time.js";
 
 const NAV_LINKS = [
-  { page: "now", path: "/", word: "Overview" },
-  { page: "proxies", path: "/proxies", word: "Load balancers & triggers" },
-  { page: "coordinators", path: "/coordinators", word: "Coordinators" },
+  { page: "now", path: "/", label: "Overview" },
+  { page: "proxies", path: "/proxies", label: "Load balancers & triggers" },
+  { page: "coordinators", path: "/coordinators", label: "Coordinators" },
 ] as const;
 
 export function App() {
   if (needsSignIn.value) return <SignIn />;
-  const isStale = heartbeatMs.value > 0 && !isStreamLive.value;
+  const isStale = heartbeatMs.value > 0 && !isOnline.value;
   const leaderlessMs = noLeaderSinceMs.value;
   const isLeaderless = leaderlessMs !== null;
   // These pages report on the coordinators themselves, which stays current without a leader.
@@ -54,7 +54,7 @@ export function App() {
           <Duck /> clusterduck
         </a>
         <nav aria-label="Pages">
-          {NAV_LINKS.map(({ page, path, word: label }) => (
+          {NAV_LINKS.map(({ page, path, label }) => (
             <a key={page} href={path} aria-current={route.value.page === page ? "page" : undefined}>
               {label}
             </a>
@@ -149,7 +149,7 @@ function TierStatus() {
         </span>
       ))}
       {noLeaderSinceMs.value !== null && <span class="word down">no leader</span>}
-      <span class={isStreamLive.value ? "" : "word down"}>{isStreamLive.value ? "live" : "not live"}</span>
+      <span class={isOnline.value ? "" : "word down"}>{isOnline.value ? "live" : "not live"}</span>
     </p>
   );
 }

@@ -7,7 +7,7 @@ import { ClusterduckError, messageOf } from "../../common/errors.js";
 import { canonicalAddress } from "../../common/model/address.js";
 import type { TlsSource } from "../../common/tls/source.js";
 import { contextNamed, readContexts } from "./contexts.js";
-import type { SavedContext } from "./contexts.js";
+import type { CliContext } from "./contexts.js";
 import type { CliIo } from "../io.js";
 import { DEFAULT_SERVER } from "../input/options.js";
 
@@ -21,7 +21,7 @@ export type ConnectionFlags = {
   readonly token?: string;
 };
 
-export type ConnectionSettings = {
+export type TierAccess = {
   /** Coordinator addresses of one installation, tried in order. Never empty. */
   readonly servers: readonly string[];
   /** Null if there is no client certificate. */
@@ -33,14 +33,8 @@ export type ConnectionSettings = {
 
 const DEFAULT_PORT = "7400";
 
-/**
- * Resolves flags, environment and context into connection settings, and reads the TLS files.
- * @throws ClusterduckError INVALID_ARGUMENT, NOT_FOUND, CONFIG_INVALID, CONFIG_UNREADABLE
- */
-export async function resolveConnection(
-  flags: ConnectionFlags,
-  env: CliIo["env"],
-): Promise<ConnectionSettings> {
+/** @throws ClusterduckError INVALID_ARGUMENT, NOT_FOUND, CONFIG_INVALID, CONFIG_UNREADABLE */
+export async function resolveAccess(flags: ConnectionFlags, env: CliIo["env"]): Promise<TierAccess> {
   const context = await contextOf(flags, env);
   const servers = serversOf(flags, env, context);
   const token = accessTokenOf(flags, env, context);
@@ -62,7 +56,7 @@ export async function resolveConnection(
 export function accessTokenOf(
   flags: Pick<ConnectionFlags, "token">,
   env: CliIo["env"],
-  context: SavedContext = {},
+  context: CliContext = {},
 ): string | undefined {
   return [flags.token, env["DUCK_TOKEN"], context.token].find((each) => (each ?? "") !== "");
 }
@@ -80,21 +74,20 @@ function readCaCertificate(file: string): string {
 }
 
 /** The selected context, or an empty one. @throws ClusterduckError NOT_FOUND, CONFIG_INVALID */
-export async function contextOf(flags: ConnectionFlags, env: CliIo["env"]): Promise<SavedContext> {
+export async function contextOf(flags: ConnectionFlags, env: CliIo["env"]): Promise<CliContext> {
   const contexts = await readContexts(env);
   const name = [flags.context, env["DUCK_CONTEXT"], contexts.current].find((each) => (each ?? "") !== "");
   return name === undefined ? {} : contextNamed(contexts, name);
 }
 
 /**
- * Precedence: flag, then DUCK_SERVER, then the context, then the coordinator on this host. Addresses are separated by
- * commas, and the port is optional.
+ * Precedence: flag, DUCK_SERVER, the context, this host. The value is a comma-separated list of HOST[:PORT].
  * @throws ClusterduckError INVALID_ARGUMENT for a malformed address.
  */
 export function serversOf(
   flags: Pick<ConnectionFlags, "server">,
   env: CliIo["env"],
-  context: SavedContext = {},
+  context: CliContext = {},
 ): readonly string[] {
   const sources = [
     { text: flags.server, prefix: "--server " },
@@ -124,7 +117,7 @@ function parseServer(text: string, prefix: string): string {
 export function tlsFilesOf(
   flags: ConnectionFlags,
   env: CliIo["env"],
-  context: SavedContext = {},
+  context: CliContext = {},
 ): { readonly [Part in keyof TlsConfig]: string | undefined } {
   const pick = (flag: string | undefined, variable: string, path: string | undefined): string | undefined => {
     const given = [flag, env[variable]].find((each) => (each ?? "") !== "");
@@ -138,11 +131,7 @@ export function tlsFilesOf(
 }
 
 /** Requires all three TLS files or none. @throws ClusterduckError INVALID_ARGUMENT */
-export function tlsOf(
-  flags: ConnectionFlags,
-  env: CliIo["env"],
-  context: SavedContext = {},
-): TlsConfig | null {
+export function tlsOf(flags: ConnectionFlags, env: CliIo["env"], context: CliContext = {}): TlsConfig | null {
   const { ca, cert, key } = tlsFilesOf(flags, env, context);
   if (ca !== undefined && cert !== undefined && key !== undefined) return { ca, cert, key };
   const missing = [

@@ -6,7 +6,7 @@ import { ClusterduckError, messageOf } from "../../common/errors.js";
 import type { CliIo } from "../io.js";
 
 /** Named connection settings (addresses and credentials), like a kubectl context. Paths are absolute. */
-export type SavedContext = {
+export type CliContext = {
   readonly server?: string | undefined;
   readonly cacert?: string | undefined;
   readonly cert?: string | undefined;
@@ -14,10 +14,10 @@ export type SavedContext = {
   readonly token?: string | undefined;
 };
 
-export type SavedContexts = {
+export type CliContexts = {
   /** The context to use if neither --context nor DUCK_CONTEXT is set. */
   readonly current?: string | undefined;
-  readonly contexts: Readonly<Record<string, SavedContext>>;
+  readonly contexts: Readonly<Record<string, CliContext>>;
 };
 
 const CONTEXT_KEYS = ["server", "cacert", "cert", "key", "token"] as const;
@@ -31,7 +31,7 @@ export function contextsFile(env: CliIo["env"]): string {
 }
 
 /** A missing file means no contexts. @throws ClusterduckError CONFIG_INVALID, CONFIG_UNREADABLE */
-export async function readContexts(env: CliIo["env"]): Promise<SavedContexts> {
+export async function readContexts(env: CliIo["env"]): Promise<CliContexts> {
   const file = contextsFile(env);
   let raw: string;
   try {
@@ -55,10 +55,10 @@ export async function readContexts(env: CliIo["env"]): Promise<SavedContexts> {
   if (current !== undefined && !Object.hasOwn(contexts, current))
     throw invalid(file, `current: context "${current}" does not exist`);
   const read = Object.entries(contexts).map(([name, context]) => [name, toContext(name, context, file)]);
-  return { current, contexts: Object.fromEntries(read) as SavedContexts["contexts"] };
+  return { current, contexts: Object.fromEntries(read) as CliContexts["contexts"] };
 }
 
-function toContext(name: string, raw: unknown, file: string): SavedContext {
+function toContext(name: string, raw: unknown, file: string): CliContext {
   if (!isMapping(raw)) throw invalid(file, `contexts.${name}: expected ${CONTEXT_KEYS.join(", ")}`);
   const unknownKey = Object.keys(raw).find((key) => !CONTEXT_KEYS.some((known) => known === key));
   if (unknownKey !== undefined)
@@ -90,7 +90,7 @@ function isMapping(value: unknown): value is Readonly<Record<string, unknown>> {
 }
 
 /** @throws ClusterduckError COMMAND_FAILED */
-export async function writeContexts(env: CliIo["env"], contexts: SavedContexts): Promise<string> {
+export async function writeContexts(env: CliIo["env"], contexts: CliContexts): Promise<string> {
   const file = contextsFile(env);
   const [{ default: writeFileAtomic }, { stringify }] = await Promise.all([
     import("write-file-atomic"),
@@ -106,7 +106,7 @@ export async function writeContexts(env: CliIo["env"], contexts: SavedContexts):
 }
 
 /** @throws ClusterduckError NOT_FOUND */
-export function contextNamed(contexts: SavedContexts, name: string): SavedContext {
+export function contextNamed(contexts: CliContexts, name: string): CliContext {
   const found = Object.hasOwn(contexts.contexts, name) ? contexts.contexts[name] : undefined;
   if (found !== undefined) return found;
   const names = Object.keys(contexts.contexts).map((each) => JSON.stringify(each));

@@ -41,9 +41,7 @@ export function explainUnreachable(thrown: unknown, attempts: ConnectionAttempts
       hint: "run duckctl as the coordinator's user (sudo duckctl …), or set its `control_group` to one of your groups",
     });
   // A request that was sent to one server was not tried at the others.
-  const message = thrown.isSent
-    ? cannotReach(server, reasonOf(thrown))
-    : allUnreachableMessage(thrown, attempts);
+  const message = thrown.isSent ? cannotReach(server, reasonOf(thrown)) : allFailedText(thrown, attempts);
   return new ClusterduckError("UNREACHABLE", message, {
     cause: thrown,
     hint:
@@ -53,7 +51,7 @@ export function explainUnreachable(thrown: unknown, attempts: ConnectionAttempts
 }
 
 /** Message for a call that reached no server. Lists one reason per server, unless all are the same. */
-function allUnreachableMessage(thrown: TransportError, { servers, failures }: ConnectionAttempts): string {
+function allFailedText(thrown: TransportError, { servers, failures }: ConnectionAttempts): string {
   const reasons = servers.map((server) => reasonOf(failures.get(server) ?? thrown));
   const [first = ""] = reasons;
   if (reasons.every((reason) => reason === first)) return cannotReach(servers.join(", "), first);

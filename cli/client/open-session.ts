@@ -1,7 +1,7 @@
-import { resolveConnection } from "./connection.js";
+import { resolveAccess } from "./connection.js";
 import { explainUnreachable } from "./explain-unreachable.js";
 import type { CliIo } from "../io.js";
-import { describeDataAge } from "../output/data-age.js";
+import { dataAgeOf } from "../output/data-age.js";
 import type { GlobalOptions, CliSession } from "./session.js";
 import { createTierClient } from "./tier-client.js";
 import type { StaleReadListener } from "./tier-client.js";
@@ -12,7 +12,7 @@ export async function withSession<Result>(
   options: GlobalOptions,
   use: (session: CliSession) => Promise<Result>,
 ): Promise<Result> {
-  const connection = await resolveConnection(options, io.env);
+  const connection = await resolveAccess(options, io.env);
   const client = createTierClient(connection, {
     isStale: options.stale === true,
     onStaleRead: staleWarner(io),
@@ -36,7 +36,7 @@ export async function withSession<Result>(
 function staleWarner(io: CliIo): StaleReadListener {
   let hasWarned = false;
   return (status, reason) => {
-    if (!hasWarned) io.err(`warning: ${reason}\n  showing stale ${describeDataAge(status, io)}\n`);
+    if (!hasWarned) io.err(`warning: ${reason}\n  showing stale ${dataAgeOf(status, io)}\n`);
     hasWarned = true;
   };
 }

@@ -19,10 +19,7 @@ export type HedgedQuery = {
   readonly hedgeDelayMs?: number;
 };
 
-type AttemptResult = { readonly turn: number } & (
-  | { readonly answer: unknown }
-  | { readonly thrown: unknown }
-);
+type Reply = { readonly turn: number } & ({ readonly answer: unknown } | { readonly thrown: unknown });
 
 /**
  * Sends a hedged read: tries the servers in order and returns the first response. If a server is slow, the next one is
@@ -37,20 +34,17 @@ export async function hedgedQuery({
   options = {},
   hedgeDelayMs = HEDGE_DELAY_MS,
 }: HedgedQuery): Promise<unknown> {
-  const finished = new AbortController();
+  const done = new AbortController();
   const { remaining, cancel } = startCallDeadline(options);
-  const begin = async (turn: number): Promise<AttemptResult> => {
-    const signal = AbortSignal.any([
-      finished.signal,
-      ...(options.signal === undefined ? [] : [options.signal]),
-    ]);
+  const begin = async (turn: number): Promise<Reply> => {
+    const signal = AbortSignal.any([done.signal, ...(options.signal === undefined ? [] : [options.signal])]);
     try {
       return { turn, answer: await send(turn, { ...remaining(), signal }) };
     } catch (thrown) {
       return { turn, thrown };
     }
   };
-  const inFlight = new Map<number, { readonly end: Promise<AttemptResult>; readonly atMs: number }>();
+  const inFlight = new Map<number, { readonly end: Promise<Reply>; readonly atMs: number }>();
   let bestError: unknown = null;
   let next = 0;
   try {
@@ -74,12 +68,12 @@ export async function hedgedQuery({
     }
   } finally {
     cancel();
-    finished.abort();
+    done.abort();
   }
 }
 
 /** Resolves to null on timeout. */
-function firstOf(ends: readonly Promise<AttemptResult>[], withinMs: number): Promise<AttemptResult | null> {
+function firstOf(ends: readonly Promise<Reply>[], withinMs: number): Promise<Reply | null> {
   if (withinMs === Infinity) return Promise.race(ends);
   return raceDeadline(systemClock, Math.max(0, withinMs), Promise.race(ends), null);
 }

@@ -24,7 +24,7 @@ function setUp(answers: readonly (ClusterduckError | "done")[], changes: Partial
     hasRequestId: true,
     servers: 3,
     next: () => void turns.count++,
-    supportsDeduplication: async () => {
+    deduplicates: async () => {
       turns.questions++;
       return true;
     },
@@ -114,7 +114,7 @@ test("a mutation that times out has an unknown outcome, unless it was never sent
 });
 
 test("a mutation is not resent if the coordinators cannot deduplicate it", async () => {
-  for (const changes of [{ supportsDeduplication: async () => false }, { hasRequestId: false }]) {
+  for (const changes of [{ deduplicates: async () => false }, { hasRequestId: false }]) {
     const { ids, answer } = setUp([BROKEN(), "done"], changes);
     await assert.rejects(answer(), { code: "OUTCOME_UNKNOWN", message: /may or may not have been applied/ });
     assert.equal(ids.length, 1);
@@ -159,7 +159,7 @@ test("Ctrl-C stops the retries", async () => {
   const { ids, answer } = setUp([BROKEN()], {
     options: { signal: stop.signal },
     next: () => stop.abort(),
-    supportsDeduplication: async () => {
+    deduplicates: async () => {
       throw new ClusterduckError("STOPPING", "The call was cancelled");
     },
   });

@@ -26,7 +26,7 @@ export type RetriedMutation = {
   /** Advances to the next server. */
   readonly next: () => void;
   /** Whether the coordinators' feature level supports deduplication by request id. */
-  readonly supportsDeduplication: (options: CallOptions) => Promise<boolean>;
+  readonly deduplicates: (options: CallOptions) => Promise<boolean>;
   /** Queries the current server's leader status. Used after a server has reported that it has no leader. */
   readonly outlook: (options: CallOptions) => Promise<LeaderOutlook>;
   readonly options: CallOptions | undefined;
@@ -92,9 +92,9 @@ async function retryLoop(mutation: RetriedMutation, remaining: () => CallOptions
 }
 
 /** @throws ClusterduckError STOPPING if the query fails, so that the caller tries the next server. */
-async function checkDeduplication({ supportsDeduplication, options }: RetriedMutation): Promise<boolean> {
+async function checkDeduplication({ deduplicates, options }: RetriedMutation): Promise<boolean> {
   try {
-    return await supportsDeduplication({ ...options, timeoutMs: RESPONSE_GRACE_MS });
+    return await deduplicates({ ...options, timeoutMs: RESPONSE_GRACE_MS });
   } catch (cause) {
     throw new ClusterduckError("STOPPING", messageOf(cause), { cause });
   }

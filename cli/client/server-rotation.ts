@@ -2,21 +2,21 @@ import { createGrpcClient } from "../../common/grpc/client.js";
 import type { GrpcClient } from "../../common/grpc/client.js";
 import type { CallOptions } from "../../common/grpc/service.js";
 import { ControlService } from "../../proto/gen/clusterduck/v1/control_pb.js";
-import type { ConnectionSettings } from "./connection.js";
+import type { TierAccess } from "./connection.js";
 
-export type RequestFields = Record<string, unknown>;
-type Unary = (request: RequestFields, options?: CallOptions) => Promise<unknown>;
-type Streaming = (request: RequestFields, options?: CallOptions) => AsyncIterable<unknown>;
+export type Fields = Record<string, unknown>;
+type Unary = (request: Fields, options?: CallOptions) => Promise<unknown>;
+type Streaming = (request: Fields, options?: CallOptions) => AsyncIterable<unknown>;
 
 /** One call's position in the server list. Requests go to the current server until `next` is called. */
 export type ServerCursor = {
   /** @param name The method's name in the generated client. */
-  readonly send: (name: string, request: RequestFields, options: CallOptions | undefined) => Promise<unknown>;
+  readonly send: (name: string, request: Fields, options: CallOptions | undefined) => Promise<unknown>;
   /** Like `send`, but does not update the preferred server or the recorded failures. */
-  readonly peek: (name: string, request: RequestFields, options: CallOptions | undefined) => Promise<unknown>;
+  readonly peek: (name: string, request: Fields, options: CallOptions | undefined) => Promise<unknown>;
   readonly stream: (
     name: string,
-    request: RequestFields,
+    request: Fields,
     options: CallOptions | undefined,
   ) => AsyncIterable<unknown>;
   readonly next: () => void;
@@ -24,12 +24,12 @@ export type ServerCursor = {
 
 /** The coordinators' addresses and gRPC clients. The server that responded last is tried first. */
 export class ServerRotation {
-  readonly #connection: ConnectionSettings;
+  readonly #connection: TierAccess;
   readonly #clients = new Map<string, GrpcClient<typeof ControlService>>();
   readonly #failures = new Map<string, unknown>();
   #preferred = 0;
 
-  constructor(connection: ConnectionSettings) {
+  constructor(connection: TierAccess) {
     this.#connection = connection;
   }
 
@@ -77,12 +77,7 @@ export class ServerRotation {
     for (const client of this.#clients.values()) client.close();
   }
 
-  async *#stream(
-    at: number,
-    name: string,
-    request: RequestFields,
-    options?: CallOptions,
-  ): AsyncIterable<unknown> {
+  async *#stream(at: number, name: string, request: Fields, options?: CallOptions): AsyncIterable<unknown> {
     let hasBegun = false;
     try {
       for await (const response of (this.#api(at)[name] as Streaming)(request, options)) {
@@ -106,7 +101,7 @@ export class ServerRotation {
     return servers[at % servers.length] ?? "";
   }
 
-  #api(at: number): RequestFields {
+  #api(at: number): Fields {
     const address = this.#address(at);
     const client = this.#clients.get(address) ?? createGrpcClient(ControlService, address, this.#connection);
     this.#clients.set(address, client);

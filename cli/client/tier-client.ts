@@ -8,12 +8,12 @@ import type {
   ListCoordinatorsResponse,
 } from "../../proto/gen/clusterduck/v1/control_pb.js";
 import { hedgedQuery } from "./query.js";
-import type { ConnectionSettings } from "./connection.js";
+import type { TierAccess } from "./connection.js";
 import { isTransientError, isNoLeaderError } from "./reconnect.js";
 import { retryMutation } from "./retry-mutation.js";
 import type { LeaderOutlook } from "./retry-mutation.js";
 import { ServerRotation } from "./server-rotation.js";
-import type { RequestFields, ServerCursor } from "./server-rotation.js";
+import type { Fields, ServerCursor } from "./server-rotation.js";
 
 export type ControlClient = ServiceClient<typeof ControlService>;
 
@@ -30,7 +30,7 @@ type Method = (typeof ControlService.methods)[number];
 const REQUEST_IDS_SINCE = 1;
 /** Short, because a coordinator answers GetStatus locally, and operators need it most when some servers hang. */
 const STATUS_HEDGE_DELAY_MS = 300;
-const FIND_LEADER_TIMEOUT_MS = 3_000;
+const PROBE_MS = 3_000;
 
 export type StaleReadListener = (status: GetStatusResponse, reason: string) => void;
 
@@ -46,18 +46,18 @@ export type TierClientOptions = {
 
 /** A control client for all coordinators, which switches to the next server when one becomes unavailable. */
 export function createTierClient(
-  connection: ConnectionSettings,
+  connection: TierAccess,
   { isStale, onStaleRead }: TierClientOptions,
 ): TierClient {
   const servers = new ServerRotation(connection);
   const callers = ControlService.methods.map((method) => {
-    const withStaleFlag = (request: RequestFields): RequestFields =>
+    const withStaleFlag = (request: Fields): Fields =>
       isStale && hasField(method, "isStale") ? { ...request, isStale } : request;
     const call = isMutation(method) ? mutate : method.methodKind === "unary" ? query : stream;
     const canFallBack = hasField(method, "isStale") && !isStale;
     return [
       method.localName,
-      (request: RequestFields, options?: CallOptions) =>
+      (request: Fields, options?: CallOptions) =>
         call(
           { servers, method, onStaleRead: canFallBack && onStaleRead !== undefined ? onStaleRead : null },
           withStaleFlag(request),
@@ -81,7 +81,7 @@ type CallTarget = {
 
 async function mutate(
   { servers, method }: CallTarget,
-  request: RequestFields,
+  request: Fields,
   options?: CallOptions,
 ): Promise<unknown> {
   // Find a responsive server first: a hung one would accept the request and use up the whole timeout.
@@ -92,8 +92,7 @@ async function mutate(
     hasRequestId: hasField(method, "requestId"),
     servers: servers.count,
     next: cursor.next,
-    supportsDeduplication: async (call) =>
-      (await coordinators(cursor, call)).featureLevel >= REQUEST_IDS_SINCE,
+    deduplicates: async (call) => (await coordinators(cursor, call)).featureLevel >= REQUEST_IDS_SINCE,
     outlook: async (call) => outlookIn(await coordinators(cursor, call)),
     options,
   });
@@ -114,7 +113,7 @@ async function coordinators(cursor: ServerCursor, call: CallOptions): Promise<Li
 
 async function query(
   { servers, method, onStaleRead }: CallTarget,
-  request: RequestFields,
+  request: Fields,
   options?: CallOptions,
 ): Promise<unknown> {
   if (method.localName === "getStatus") return statusOf(servers, options);
@@ -134,14 +133,14 @@ async function query(
   } catch (thrown) {
     if (leaderless === null || onStaleRead === null || !isNoLeaderError(thrown)) throw thrown;
     const cursor = servers.begin(leaderless);
-    if (!(await announceStaleRead(cursor, (status) => onStaleRead(status, thrown.message), options)))
+    if (!(await warnOfStaleRead(cursor, (status) => onStaleRead(status, thrown.message), options)))
       throw thrown;
     return cursor.send(method.localName, { ...request, isStale: true }, options);
   }
 }
 
 /** Reports the status before the stale read, so the data is at least that recent. False if the server fails. */
-async function announceStaleRead(
+async function warnOfStaleRead(
   cursor: ServerCursor,
   onStaleRead: (status: GetStatusResponse) => void,
   options?: CallOptions,
@@ -157,13 +156,10 @@ async function announceStaleRead(
 /** Prefers a responsive server, with a leader if possible. Never rejects: the next call reports any error. */
 async function findLeader(
   servers: ServerRotation,
-  { signal, timeoutMs = FIND_LEADER_TIMEOUT_MS }: CallOptions = {},
+  { signal, timeoutMs = PROBE_MS }: CallOptions = {},
 ): Promise<void> {
   if (servers.count < 2) return;
-  const call = {
-    ...(signal === undefined ? {} : { signal }),
-    timeoutMs: Math.min(FIND_LEADER_TIMEOUT_MS, timeoutMs),
-  };
+  const call = { ...(signal === undefined ? {} : { signal }), timeoutMs: Math.min(PROBE_MS, timeoutMs) };
   await statusOf(servers, call).catch(() => undefined);
 }
 
@@ -191,7 +187,7 @@ async function statusOf(servers: ServerRotation, options?: CallOptions): Promise
 
 async function* stream(
   { servers, method, onStaleRead }: CallTarget,
-  request: RequestFields,
+  request: Fields,
   options?: CallOptions,
 ): AsyncIterable<unknown> {
   // A stream can be idle for a long time, so it would not reveal a hung server.
@@ -211,7 +207,7 @@ async function* stream(
       if (
         canFallBack &&
         onStaleRead !== null &&
-        (await announceStaleRead(cursor, (status) => onStaleRead(status, thrown.message), options))
+        (await warnOfStaleRead(cursor, (status) => onStaleRead(status, thrown.message), options))
       ) {
         wanted = { ...request, isStale: true };
         continue;

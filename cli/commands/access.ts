@@ -14,7 +14,7 @@ import type { Listing } from "../output/print.js";
 import { inSession } from "./command.js";
 import type { CommandContext } from "./command.js";
 
-const DEFAULT_VALID_MS = 30 * 86_400_000;
+const VALID_MS = 30 * 86_400_000;
 const TOKEN_BYTES = 32;
 
 const TOKENS: Listing<typeof AccessTokenSchema> = {
@@ -56,9 +56,7 @@ export function addAccessCommands(access: Command, context: CommandContext): voi
     .argument("<name>", "the token's owner or purpose")
     .addOption(roleOption("the token's role").default("viewer"))
     .addOption(clusterOption("limit the token to these clusters"))
-    .addOption(
-      durationOption("--valid <duration>", "how long the token is valid").default(DEFAULT_VALID_MS, "30d"),
-    )
+    .addOption(durationOption("--valid <duration>", "how long the token is valid").default(VALID_MS, "30d"))
     .description("create an access token; it is shown only once")
     .action((name: string, options: GrantOptions & { valid: number }, command: Command) =>
       inSession(context, command, async ({ control, call, io, format }) => {

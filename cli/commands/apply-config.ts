@@ -23,7 +23,7 @@ type ApplyChoices = {
 };
 
 /** Shows what a configuration changes and, unless it is a dry run, applies it. */
-export async function confirmAndApply(
+export async function applyInput(
   session: CliSession,
   input: ConfigInput,
   options: ApplyChoices,

@@ -16,7 +16,7 @@ export async function inSession(
   command: Command,
   work: (session: CliSession) => Promise<void>,
 ): Promise<void> {
-  // Imported lazily, because help and completion need no gRPC client.
+  // Imported lazily, so that printing help does not load the gRPC client.
   const { withSession } = await import("../client/open-session.js");
   await withSession(context.io, command.optsWithGlobals<GlobalOptions>(), work);
 }

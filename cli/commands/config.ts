@@ -16,7 +16,7 @@ import {
   ConfigRevisionSchema,
   GetConfigResponseSchema,
 } from "../../proto/gen/clusterduck/v1/control_pb.js";
-import { confirmAndApply, isTableFormat, printPlan, printWarnings } from "./apply-config.js";
+import { applyInput, isTableFormat, printPlan, printWarnings } from "./apply-config.js";
 import { editText } from "../input/edit-text.js";
 import { formatChange } from "../output/format-change.js";
 import { fileLabel, readConfigArgument } from "../input/read-text.js";
@@ -74,7 +74,7 @@ export function addConfigCommands(config: Command, context: CommandContext): voi
         io,
       ),
     )
-    .action(({ at }: { at?: RevisionOrTime }, command: Command) =>
+    .action(({ at }: { at?: When }, command: Command) =>
       inSession(context, command, async (session) => {
         const revision = at === undefined ? {} : { revision: await revisionAt(session, at) };
         const answer = await session.control.getConfig(revision, session.call);
@@ -108,19 +108,14 @@ export function addConfigCommands(config: Command, context: CommandContext): voi
       whenOption("--from <revision-or-time>", "the older revision (default: the one before --to)", io),
     )
     .addOption(whenOption("--to <revision-or-time>", "the newer revision (default: the active one)", io))
-    .action(
-      (
-        file: string | undefined,
-        { from, to }: { from?: RevisionOrTime; to?: RevisionOrTime },
-        command: Command,
-      ) =>
-        inSession(context, command, async (session) => {
-          if (file !== undefined && (from !== undefined || to !== undefined))
-            throw new ClusterduckError("INVALID_ARGUMENT", "Cannot combine a file with --from or --to");
-          const hasChanges =
-            file === undefined ? await compare(session, from, to) : await planFile(session, file);
-          if (hasChanges) context.exit(EXIT.failed);
-        }),
+    .action((file: string | undefined, { from, to }: { from?: When; to?: When }, command: Command) =>
+      inSession(context, command, async (session) => {
+        if (file !== undefined && (from !== undefined || to !== undefined))
+          throw new ClusterduckError("INVALID_ARGUMENT", "Cannot combine a file with --from or --to");
+        const hasChanges =
+          file === undefined ? await compare(session, from, to) : await planFile(session, file);
+        if (hasChanges) context.exit(EXIT.failed);
+      }),
     );
 
   config
@@ -135,7 +130,7 @@ export function addConfigCommands(config: Command, context: CommandContext): voi
       inSession(context, command, async (session) => {
         const yaml = await readConfigArgument(file, io);
         const { reason = "" } = options;
-        await confirmAndApply(session, { yaml, fileName: fileLabel(file), reason }, choicesOf(options));
+        await applyInput(session, { yaml, fileName: fileLabel(file), reason }, choicesOf(options));
       }),
     );
 
@@ -151,11 +146,11 @@ export function addConfigCommands(config: Command, context: CommandContext): voi
     .option("--reason <text>", REASON)
     .option("-y, --yes", "do not ask for confirmation")
     .description("apply an earlier configuration as a new revision")
-    .action((when: RevisionOrTime, options: ApplyOptions, command: Command) =>
+    .action((when: When, options: ApplyOptions, command: Command) =>
       inSession(context, command, async (session) => {
         const { reason = "" } = options;
         const input = { revertTo: await revisionAt(session, when), reason };
-        await confirmAndApply(session, input, { ...choicesOf(options), alwaysPrompts: true });
+        await applyInput(session, input, { ...choicesOf(options), alwaysPrompts: true });
       }),
     );
 
@@ -190,7 +185,7 @@ export async function editConfig(session: CliSession, reason = ""): Promise<void
   const before = await session.control.getConfig({}, session.call);
   await editText(session.io, before.yaml, async (yaml) => {
     const choices = { isDryRun: false, ifRevision: Number(before.revision), isAgreed: false };
-    await confirmAndApply(session, { yaml, fileName: "", reason }, choices);
+    await applyInput(session, { yaml, fileName: "", reason }, choices);
   });
 }
 
@@ -203,11 +198,7 @@ async function planFile(session: CliSession, file: string): Promise<boolean> {
   return plan.changes.length > 0;
 }
 
-async function compare(
-  session: CliSession,
-  from: RevisionOrTime | undefined,
-  to: RevisionOrTime | undefined,
-): Promise<boolean> {
+async function compare(session: CliSession, from: When | undefined, to: When | undefined): Promise<boolean> {
   const { control, call, io, format } = session;
   const request = {
     ...(from === undefined ? {} : { from: await revisionAt(session, from) }),
@@ -237,14 +228,14 @@ const REVISIONS: Listing<typeof ConfigRevisionSchema> = {
   ],
 };
 
-type RevisionOrTime = ReturnType<typeof parseSince>;
+type When = ReturnType<typeof parseSince>;
 
 function whenOption(flags: string, description: string, io: CliIo): Option {
   return new Option(flags, description).argParser((text: string) => parseSince(text, io.nowMs()));
 }
 
 /** A revision is a log index. @throws ClusterduckError NOT_FOUND if the history starts after that time. */
-async function revisionAt({ control, call }: CliSession, when: RevisionOrTime): Promise<bigint> {
+async function revisionAt({ control, call }: CliSession, when: When): Promise<bigint> {
   if ("index" in when) return BigInt(when.index);
   const { revisions } = await control.listConfigs({}, call);
   const active = revisions.find(({ at }) => at !== undefined && timestampMs(at) <= when.atMs);

@@ -71,24 +71,21 @@ async function findServer(
   const { nodes } = await control.listNodes({}, call);
   // Comments are stripped, so that they cannot match.
   const lines = balancer?.config.split("\n").map((line) => line.replace(/(^|\s)#.*/, "").trim()) ?? [];
-  const candidates = nodes.filter(({ cluster }) => balancer?.clusters.includes(cluster));
+  const served = nodes.filter(({ cluster }) => balancer?.clusters.includes(cluster));
   // CLUSTER/ADDR, as duckctl prints it.
-  const named = candidates.find((node) => NODE_LIST.name(node) === word);
-  const configLine = lines.find((line) => tokensOf(line).includes(named?.addr ?? word));
+  const named = served.find((node) => NODE_LIST.name(node) === word);
+  const match = lines.find((line) => tokensOf(line).includes(named?.addr ?? word));
   // Envoy's configuration has no server names, and HAProxy writes Unix sockets as `unix@PATH`.
   const node =
     named ??
-    candidates.find(({ addr }) => addr === word) ??
+    served.find(({ addr }) => addr === word) ??
     // A host name may be rendered as its resolved IP address.
-    candidates.find(({ addr, facts: { ip = "" } }) => ip !== "" && withResolvedIp(addr, ip) === word) ??
-    candidates.find(
-      ({ addr }) => configLine !== undefined && tokensOf(configLine).includes(addr.replace("unix:", "unix@")),
+    served.find(({ addr, facts: { ip = "" } }) => ip !== "" && withResolvedIp(addr, ip) === word) ??
+    served.find(
+      ({ addr }) => match !== undefined && tokensOf(match).includes(addr.replace("unix:", "unix@")),
     );
   if (node !== undefined)
-    return {
-      node,
-      line: configLine === undefined ? "" : `In the configuration of ${name}: ${configLine}\n\n`,
-    };
+    return { node, line: match === undefined ? "" : `In the configuration of ${name}: ${match}\n\n` };
   throw new ClusterduckError("NOT_FOUND", `Load balancer "${name}" has no server ${JSON.stringify(word)}`, {
     hint: `duckctl balancers config ${name}`,
   });

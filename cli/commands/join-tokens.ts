@@ -7,7 +7,7 @@ import { durationOption } from "../input/options.js";
 import type { CliSession } from "../client/session.js";
 
 /** One hour: long enough to log in to the new host and run the join command. */
-const DEFAULT_VALID_MS = 3_600_000;
+const VALID_MS = 3_600_000;
 
 export type NewJoinToken = {
   /** The public id, shown by `tokens list`. */
@@ -19,7 +19,7 @@ export type NewJoinToken = {
 };
 
 export function validOption(): Option {
-  return durationOption("--valid <duration>", "how long the token is valid").default(DEFAULT_VALID_MS, "1h");
+  return durationOption("--valid <duration>", "how long the token is valid").default(VALID_MS, "1h");
 }
 
 export async function createCoordinatorToken(

@@ -8,7 +8,7 @@ import { GetStatusResponseSchema } from "../../proto/gen/clusterduck/v1/control_
 import type { GetStatusResponse, Problem } from "../../proto/gen/clusterduck/v1/control_pb.js";
 import { EXIT } from "../../common/exit-code.js";
 import type { CliIo } from "../io.js";
-import { describeDataAge } from "../output/data-age.js";
+import { dataAgeOf } from "../output/data-age.js";
 import { AGENT_LIST, BALANCER_LIST, CLUSTER_LIST, age, perProxy } from "../output/listings.js";
 import type { Listing } from "../output/print.js";
 import type { DescMessage, MessageShape } from "@bufbuild/protobuf";
@@ -65,7 +65,7 @@ function watchStatus(session: CliSession): Promise<void> {
 
 function describeStatus(status: GetStatusResponse, io: CliIo): string {
   const leader = status.leaderId === "" ? paint("no leader", "red", io) : `leader ${status.leaderId}`;
-  const staleNote = status.leaderId === "" ? `Showing stale ${describeDataAge(status, io)}\n` : "";
+  const staleNote = status.leaderId === "" ? `Showing stale ${dataAgeOf(status, io)}\n` : "";
   const headline = status.headline === "" ? "" : `${paint(status.headline, "bold", io)}\n`;
   const head =
     headline +

@@ -5,7 +5,7 @@ import { Argument, InvalidArgumentError, Option } from "commander";
 import { DEFAULT_TLS_FOLDER, listCertificates, readCertificateFile } from "../../common/tls/folder.js";
 import { TLS_ROLES, isTierName } from "../../common/tls/identity.js";
 import type { TlsRole } from "../../common/tls/identity.js";
-import { describeFound, printCertificates } from "../tls/certificate-listing.js";
+import { certificateDetails, printCertificates } from "../tls/certificate-listing.js";
 import { initCertificates, issueOne, renewCertificates } from "../tls/certificates.js";
 import type { FolderOptions, InitOptions, IssueOptions, RenewOptions } from "../tls/certificates.js";
 import type { Grant } from "../../common/auth/roles.js";
@@ -57,7 +57,7 @@ export function addTlsCommands(tls: Command, context: CommandContext): void {
       const certificates = await Promise.all(files.map((file) => readCertificateFile(file)));
       const { output } = self.optsWithGlobals<GlobalOptions>();
       if (output === "table" || output === "wide") {
-        io.out(certificates.map((each) => describeFound(each, io.nowMs())).join("\n"));
+        io.out(certificates.map((each) => certificateDetails(each, io.nowMs())).join("\n"));
       } else printCertificates(io, output, certificates);
     });
 

@@ -6,10 +6,7 @@ import type { GetStatusResponse } from "../../proto/gen/clusterduck/v1/control_p
 import type { CliIo } from "../io.js";
 
 /** Describes the age of a leaderless coordinator's data: `data from c1 as of 19:24:05 UTC (4m10s ago)`. */
-export function describeDataAge(
-  { coordinatorId, asOf }: GetStatusResponse,
-  io: Pick<CliIo, "nowMs">,
-): string {
+export function dataAgeOf({ coordinatorId, asOf }: GetStatusResponse, io: Pick<CliIo, "nowMs">): string {
   if (asOf === undefined) return `data from ${coordinatorId}, which has not seen a leader since it started`;
   const atMs = timestampMs(asOf);
   return `data from ${coordinatorId} as of ${timeWords(atMs, io.nowMs())} (${formatAge(io.nowMs() - atMs)} ago)`;

@@ -14,7 +14,7 @@ import type { Logins } from "./logins.js";
 import { monitorAgain } from "./restore.js";
 import { writeSaved } from "./saved-settings.js";
 import type { SavedSettings } from "./saved-settings.js";
-import type { Sentinel } from "./sentinel-client.js";
+import type { SentinelLink } from "./sentinel-client.js";
 import type { TlsPlan } from "./tls.js";
 
 const POLL_EVERY_MS = 200;
@@ -61,7 +61,7 @@ export async function adopt(session: CliSession, options: AdoptOptions): Promise
       io.err("Nothing was done (--dry-run)\n");
       return;
     }
-    await takeOver(session, { sentinels, saved, found: clusters, config, staged, final }, options);
+    await takeOver(session, { sentinels, saved, clusters, config, staged, final }, options);
     io.err(`The coordinators now handle failover. To undo this, run: duckctl sentinels restore ${file}\n`);
   } finally {
     for (const sentinel of sentinels) sentinel.close();
@@ -69,9 +69,9 @@ export async function adopt(session: CliSession, options: AdoptOptions): Promise
 }
 
 type Takeover = {
-  readonly sentinels: readonly Sentinel[];
+  readonly sentinels: readonly SentinelLink[];
   readonly saved: SavedSettings;
-  readonly found: readonly FoundCluster[];
+  readonly clusters: readonly FoundCluster[];
   /** The configuration before the takeover. */
   readonly config: { readonly yaml: string; readonly revision: bigint };
   /** The configuration with the clusters and `failover: off`. */
@@ -82,7 +82,7 @@ type Takeover = {
 
 async function takeOver(
   session: CliSession,
-  { sentinels, saved, found: clusters, config, staged, final }: Takeover,
+  { sentinels, saved, clusters, config, staged, final }: Takeover,
   { file, isForced }: AdoptOptions,
 ): Promise<void> {
   const { control, call, io } = session;

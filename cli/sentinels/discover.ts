@@ -5,7 +5,7 @@ import type { FoundCluster } from "./clusters-yaml.js";
 import type { Logins } from "./logins.js";
 import type { SavedSettings } from "./saved-settings.js";
 import { connectSentinel } from "./sentinel-client.js";
-import type { Sentinel } from "./sentinel-client.js";
+import type { SentinelLink } from "./sentinel-client.js";
 import type { TlsPlan } from "./tls.js";
 
 const SENTINEL_DOWN_AFTER_MS = 30_000;
@@ -15,8 +15,8 @@ export async function connectAll(
   addresses: readonly string[],
   logins: Logins,
   tls: TlsPlan,
-): Promise<readonly Sentinel[]> {
-  const known = new Map<string, Sentinel>();
+): Promise<readonly SentinelLink[]> {
+  const known = new Map<string, SentinelLink>();
   const queue = [...addresses];
   try {
     for (let address = queue.shift(); address !== undefined; address = queue.shift()) {
@@ -37,7 +37,7 @@ export async function connectAll(
 
 /** @throws ClusterduckError CONFLICT unless all Sentinels agree on a healthy primary; NOT_FOUND */
 export async function discoverClusters(
-  sentinels: readonly Sentinel[],
+  sentinels: readonly SentinelLink[],
   { sentinels: saved, logins }: SavedSettings,
   { toRedis }: TlsPlan,
 ): Promise<readonly FoundCluster[]> {

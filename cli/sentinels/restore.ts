@@ -5,13 +5,13 @@ import { withFailover } from "./clusters-yaml.js";
 import { readSaved } from "./saved-settings.js";
 import type { SavedSettings } from "./saved-settings.js";
 import { connectSentinel } from "./sentinel-client.js";
-import type { Monitored, Sentinel } from "./sentinel-client.js";
+import type { Monitored, SentinelLink } from "./sentinel-client.js";
 
 /** @throws ClusterduckError */
 export async function restore(session: CliSession, file: string): Promise<void> {
   const { control, call, io } = session;
   const saved = await readSaved(file);
-  const sentinels: Sentinel[] = [];
+  const sentinels: SentinelLink[] = [];
   try {
     for (const { address, tls } of saved.sentinels)
       sentinels.push(await connectSentinel(address, saved.logins.sentinel, () => tls));
@@ -32,12 +32,12 @@ export async function restore(session: CliSession, file: string): Promise<void> 
 
 /** @param primaries The current primary by cluster. A cluster that is missing gets its saved primary. */
 export async function monitorAgain(
-  sentinels: readonly Sentinel[],
+  sentinels: readonly SentinelLink[],
   { sentinels: saved, logins }: SavedSettings,
   primaries: ReadonlyMap<string, string>,
 ): Promise<void> {
   for (const [at, { watches }] of saved.entries()) {
-    const sentinel = sentinels[at] as Sentinel;
+    const sentinel = sentinels[at] as SentinelLink;
     const present = new Set((await sentinel.monitored()).map(({ name }) => name));
     for (const each of watches) {
       if (present.has(each.name)) continue;

@@ -26,7 +26,7 @@ const TIMED_OUT = Symbol("timed out");
 type Fields = ReadonlyMap<string, string>;
 
 /** A connection to a Redis Sentinel. Methods throw COMMAND_FAILED on an error reply or a timeout. */
-export interface Sentinel {
+export interface SentinelLink {
   readonly address: string;
   readonly tls: TlsOption;
   monitored(): Promise<readonly Monitored[]>;
@@ -46,7 +46,7 @@ export async function connectSentinel(
   text: string,
   login: Logins["sentinel"],
   tlsAt: (port: number) => TlsOption,
-): Promise<Sentinel> {
+): Promise<SentinelLink> {
   const target = parseAddress(text);
   const address = formatAddress(target);
   if (target.kind === "unix")

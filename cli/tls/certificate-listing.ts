@@ -70,7 +70,7 @@ function toData({ file, certificate }: FoundCertificate, wallMs: number) {
 }
 
 /** Formats all details of a certificate as `Label: value` lines. */
-export function describeFound({ file, certificate }: FoundCertificate, wallMs: number): string {
+export function certificateDetails({ file, certificate }: FoundCertificate, wallMs: number): string {
   const { hosts, uris, notBeforeMs, notAfterMs, fingerprint, issuer } = certificate;
   const [state, left] = [stateOf(certificate, wallMs), remaining(certificate, wallMs)];
   const lines = [

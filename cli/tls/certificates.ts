@@ -197,7 +197,6 @@ function pairOf(file: string): PairFiles {
   return { cert: file, key: `${file.replace(/\.(crt|pem|cert)$/, "")}.key` };
 }
 
-/** @throws ClusterduckError INVALID_ARGUMENT if hosts are given for a role that does not use them. */
 function hostsOf(
   holder: { readonly role: TlsRole; readonly name: string },
   given: readonly string[] | undefined,

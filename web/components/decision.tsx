@@ -10,11 +10,11 @@ type Ballot = Decision["transitions"][number]["ballots"][number];
 
 /** One decision with its health checks, votes and effects. Times are relative to the decision. */
 export function DecisionPanel({
-  cut: decision,
+  decision,
   events,
   balancers,
 }: {
-  readonly cut: Decision;
+  readonly decision: Decision;
   readonly events: readonly Event[];
   readonly balancers: readonly BalancerJson[];
 }) {

@@ -3,7 +3,7 @@ import { useEffect, useState } from "preact/hooks";
 import { parseLogLine, roundedNumber } from "../../common/logging/log-format.js";
 import { clockTime } from "../text/time.js";
 
-const LINES_MAX = 500;
+const LINES = 500;
 const KINDS: Readonly<Record<string, string>> = { error: "down", warn: "degraded" };
 
 type Line = { readonly number: number; readonly text: string };
@@ -18,9 +18,7 @@ export function Log({ id }: { readonly id: string }) {
     // The coordinator resends its recent lines after a reconnect.
     source.onopen = () => setLines([]);
     source.onmessage = ({ data }: MessageEvent<string>) =>
-      setLines((known) =>
-        [{ number: (known[0]?.number ?? 0) + 1, text: data }, ...known].slice(0, LINES_MAX),
-      );
+      setLines((known) => [{ number: (known[0]?.number ?? 0) + 1, text: data }, ...known].slice(0, LINES));
     return () => {
       source.close();
       setLines([]);

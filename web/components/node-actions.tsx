@@ -9,20 +9,20 @@ import { mayChange } from "./may-change.js";
 
 /** The actions on a node, keyed by their `duckctl nodes` subcommand. */
 const ACTIONS = {
-  drain: { word: "Drain", takesOut: true },
-  maintenance: { word: "Maintenance", takesOut: true },
-  disable: { word: "Disable", takesOut: true },
-  spare: { word: "Spare", takesOut: true },
-  enable: { word: "Enable", takesOut: false },
-  remove: { word: "Remove", takesOut: true },
+  drain: { label: "Drain", takesOut: true },
+  maintenance: { label: "Maintenance", takesOut: true },
+  disable: { label: "Disable", takesOut: true },
+  spare: { label: "Spare", takesOut: true },
+  enable: { label: "Enable", takesOut: false },
+  remove: { label: "Remove", takesOut: true },
 } as const;
 type Action = keyof typeof ACTIONS;
 
 const DURATIONS = [
-  { word: "until enabled again", ms: 0 },
-  { word: "for 30 minutes", ms: 1_800_000 },
-  { word: "for 2 hours", ms: 7_200_000 },
-  { word: "for 1 day", ms: 86_400_000 },
+  { label: "until enabled again", ms: 0 },
+  { label: "for 30 minutes", ms: 1_800_000 },
+  { label: "for 2 hours", ms: 7_200_000 },
+  { label: "for 1 day", ms: 86_400_000 },
 ] as const;
 
 /** The action buttons. Taking a node out of rotation prompts for a reason, a duration and confirmation. */
@@ -78,14 +78,14 @@ export function NodeActions({ node, path }: { readonly node: NodeJson; readonly 
       </button>
       {offered.map((each) => (
         <button key={each} type="button" onClick={() => begin(each)}>
-          {ACTIONS[each].word}
+          {ACTIONS[each].label}
         </button>
       ))}
       <output>{output}</output>
       <dialog ref={dialog} aria-labelledby="action-title">
         <form method="dialog" onSubmit={({ currentTarget }) => void act(action, currentTarget)}>
           <h2 id="action-title">
-            {ACTIONS[action].word} {addr}
+            {ACTIONS[action].label} {addr}
           </h2>
           {action !== "remove" && (
             <>
@@ -96,7 +96,7 @@ export function NodeActions({ node, path }: { readonly node: NodeJson; readonly 
               <label>
                 Duration
                 <select name="end">
-                  {DURATIONS.map(({ word: label, ms }) => (
+                  {DURATIONS.map(({ label, ms }) => (
                     <option key={ms} value={ms}>
                       {label}
                     </option>
@@ -118,7 +118,7 @@ export function NodeActions({ node, path }: { readonly node: NodeJson; readonly 
             </label>
           )}
           <p class="tools">
-            <button type="submit">{ACTIONS[action].word}</button>
+            <button type="submit">{ACTIONS[action].label}</button>
             <button type="button" onClick={() => dialog.current?.close()}>
               Cancel
             </button>

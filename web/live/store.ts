@@ -35,9 +35,7 @@ export const heartbeatMs = signal(0);
 
 /** The coordinator sends a heartbeat every second. */
 const SILENCE_MS = 3_000;
-export const isStreamLive = computed(
-  () => heartbeatMs.value > 0 && tick.value - heartbeatMs.value < SILENCE_MS,
-);
+export const isOnline = computed(() => heartbeatMs.value > 0 && tick.value - heartbeatMs.value < SILENCE_MS);
 const tick = signal(Date.now());
 
 /**
@@ -58,7 +56,7 @@ export function advanceClock(): void {
   batch(() => {
     tick.value = Date.now();
     clockMs.value = tick.value + skewMs;
-    if (isStreamLive.value || heartbeatMs.value === 0) liveClockMs.value = clockMs.value;
+    if (isOnline.value || heartbeatMs.value === 0) liveClockMs.value = clockMs.value;
   });
 }
 

@@ -32,7 +32,7 @@ export function NodePage({ cluster, addr, cut: wantedIndex }: NodeRoute) {
   const [newestEffects] = useState(newestOnly);
   const path = `nodes/${encodeURIComponent(cluster)}/${encodeURIComponent(addr)}`;
   const decisions = explanation?.cuts ?? [];
-  const cut = decisions.find(({ index }) => index === wantedIndex) ?? decisions[0];
+  const decision = decisions.find(({ index }) => index === wantedIndex) ?? decisions[0];
 
   useEffect(() => {
     if (node === undefined) return;
@@ -43,12 +43,12 @@ export function NodePage({ cluster, addr, cut: wantedIndex }: NodeRoute) {
     // Refetch after each decision about the node, and when proxies or triggers react to one.
   }, [path, node?.cutIndex, node?.rotation, node?.overlay, effectsIndex.value, proxyStates.value]);
   useEffect(() => {
-    if (cut === undefined) return;
-    const request = apiGet<readonly StoreUpdate[]>(`events?since=${cut.index}&type=run&type=delivery`);
+    if (decision === undefined) return;
+    const request = apiGet<readonly StoreUpdate[]>(`events?since=${decision.index}&type=run&type=delivery`);
     newestEffects(request, (changes) => setEffects(changes.flatMap(({ events }) => events))).catch(
       () => undefined,
     );
-  }, [cut?.index, effectsIndex.value]);
+  }, [decision?.index, effectsIndex.value]);
 
   if (node === undefined)
     return status.value === null ? null : <p>Node not found. It may have been removed.</p>;
@@ -56,13 +56,13 @@ export function NodePage({ cluster, addr, cut: wantedIndex }: NodeRoute) {
   return (
     <>
       {problem !== "" && <p role="alert">{problem}</p>}
-      {wantedIndex !== null && cut !== undefined && cut.index !== wantedIndex && (
+      {wantedIndex !== null && decision !== undefined && decision.index !== wantedIndex && (
         <p>Decision {wantedIndex} is not in this node's history. The latest decision is:</p>
       )}
-      {cut === undefined || explanation === null ? (
+      {decision === undefined || explanation === null ? (
         <p class="quiet">No decisions about this node yet.</p>
       ) : (
-        <DecisionPanel cut={cut} events={effects} balancers={explanation.balancers} />
+        <DecisionPanel decision={decision} events={effects} balancers={explanation.balancers} />
       )}
       {role !== "" && <p>Role: {formatRole(node)}.</p>}
       <p>

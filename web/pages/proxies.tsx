@@ -60,7 +60,7 @@ function outcomeText({ outcome, exitCode, error, attempts }: RunJson): string {
   return `${outcome}${attempt}`;
 }
 
-const KINDS: Readonly<Record<string, DisplayState>> = {
+const MARKS: Readonly<Record<string, DisplayState>> = {
   converged: "calm",
   pending: "unknown",
   behind: "degraded",
@@ -87,7 +87,7 @@ function BalancerSection({
       <ul class="problems">
         {proxies.map(({ target, state, error, ageMs, behindSince, method, durationMs, health }) => (
           <li key={target}>
-            <Mark kind={KINDS[state] ?? "down"} />
+            <Mark kind={MARKS[state] ?? "down"} />
             <div>
               <p>
                 <b>{target}</b>{" "}

@@ -7,16 +7,16 @@ export type Scale = {
   readonly spanMs: number;
   /** The horizontal position for an age, from 0 (oldest) to 1 (now). */
   readonly at: (ageMs: number) => number;
-  readonly ticks: readonly { readonly ageMs: number; readonly word: string }[];
+  readonly ticks: readonly { readonly ageMs: number; readonly label: string }[];
 };
 
 const TICKS = [
-  { ageMs: DAY_MS, word: "1 day" },
-  { ageMs: 6 * HOUR_MS, word: "6 h" },
-  { ageMs: HOUR_MS, word: "1 h" },
-  { ageMs: 600_000, word: "10 min" },
-  { ageMs: 60_000, word: "1 min" },
-  { ageMs: 0, word: "now" },
+  { ageMs: DAY_MS, label: "1 day" },
+  { ageMs: 6 * HOUR_MS, label: "6 h" },
+  { ageMs: HOUR_MS, label: "1 h" },
+  { ageMs: 600_000, label: "10 min" },
+  { ageMs: 60_000, label: "1 min" },
+  { ageMs: 0, label: "now" },
 ];
 
 export const LAST_DAY = scaleOf(DAY_MS);

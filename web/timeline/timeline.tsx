@@ -54,7 +54,7 @@ export function Timeline({ lanes }: { readonly lanes: readonly TimelineLane[] })
           <span class="name" />
           <span class="note" />
           <div ref={axis} class="strip">
-            {scale.ticks.map(({ ageMs, word: label }) => (
+            {scale.ticks.map(({ ageMs, label }) => (
               <span key={label} style={{ left: `${scale.at(ageMs) * 100}%` }}>
                 {label}
               </span>
