@@ -14,7 +14,7 @@ import type { Logins } from "./logins.js";
 import { monitorAgain } from "./restore.js";
 import { writeSaved } from "./saved-settings.js";
 import type { SavedSettings } from "./saved-settings.js";
-import type { SentinelLink } from "./sentinel-client.js";
+import type { SentinelLink } from "./sentinel-connection.js";
 import type { TlsPlan } from "./tls.js";
 
 const POLL_EVERY_MS = 200;

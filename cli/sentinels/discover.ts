@@ -4,8 +4,8 @@ import { formatAddress } from "../../common/model/address.js";
 import type { FoundCluster } from "./clusters-yaml.js";
 import type { Logins } from "./logins.js";
 import type { SavedSettings } from "./saved-settings.js";
-import { connectSentinel } from "./sentinel-client.js";
-import type { SentinelLink } from "./sentinel-client.js";
+import { connectSentinel } from "./sentinel-connection.js";
+import type { SentinelLink } from "./sentinel-connection.js";
 import type { TlsPlan } from "./tls.js";
 
 const SENTINEL_DOWN_AFTER_MS = 30_000;
