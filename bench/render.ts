@@ -4,7 +4,7 @@
  * CPU time is less sensitive to machine load than wall time. It includes overhead from tsx that the bundles do not
  * have.
  */
-import { readConfiguration } from "../appliers/haproxy/config-parser.js";
+import { parseHaproxyConfig } from "../appliers/haproxy/config-parser.js";
 import type { BalancerConfig } from "../common/config/model.js";
 import { nodeKey } from "../common/model/node.js";
 import { snapshotOf } from "../coordinator/deliver/envoy/snapshot.js";
@@ -58,7 +58,7 @@ function measure(size: number, kind: string, config: BalancerConfig): void {
     );
     parseAndEncodeMs.push(
       cpuMsOf(() => {
-        if (kind === "haproxy") readConfiguration(text, "all");
+        if (kind === "haproxy") parseHaproxyConfig(text, "all");
         if (kind !== "envoy") return;
         snapshot = snapshotOf(generation, text, snapshot);
         for (const resource of snapshot.resources.endpoints.values()) encode("endpoints", resource);

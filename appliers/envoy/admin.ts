@@ -12,7 +12,7 @@ export type EnvoyAdminStatus = {
    */
   readonly warmingSecrets: ReadonlySet<string>;
   /** The `update_rejected` counters, by stat prefix. */
-  readonly refusals: ReadonlyMap<string, number>;
+  readonly rejections: ReadonlyMap<string, number>;
 };
 
 const TIMEOUT_MS = 2_000;
@@ -34,7 +34,7 @@ export async function queryEnvoy(address: string): Promise<EnvoyAdminStatus | st
       warmingSecrets: new Set(
         [...secrets.matchAll(/"version_info": "(.*)"/g)].map(([, version = ""]) => version),
       ),
-      refusals: new Map(rejections.map(([, prefix = "", count]) => [prefix, Number(count)])),
+      rejections: new Map(rejections.map(([, prefix = "", count]) => [prefix, Number(count)])),
     };
   } catch (thrown) {
     const reason = thrown instanceof Error && thrown.cause !== undefined ? thrown.cause : thrown;

@@ -73,7 +73,7 @@ export function createFileXds(options: {
     const marker = isMatched ? markerOf(generationOf(wanted.text)) : "";
     return {
       kind: "known",
-      running: { worker: null, marker, isYoungerThanFile: false },
+      running: { worker: null, marker, isNewerThanFile: false },
       isMatched,
       difference: isMatched ? "" : `Envoy has not loaded "${missing.path}"`,
       commands: 0,
@@ -108,8 +108,8 @@ export function createFileXds(options: {
         if (typeof now === "string") return { kind: "notRunning", problem: now };
         const [missing] = notLoadedBy(now, files);
         if (missing === undefined) return { kind: "reloaded", isProven: true };
-        const rejected = [...now.refusals].find(
-          ([prefix, count]) => count > (before.refusals.get(prefix) ?? 0),
+        const rejected = [...now.rejections].find(
+          ([prefix, count]) => count > (before.rejections.get(prefix) ?? 0),
         );
         if (rejected !== undefined)
           return {

@@ -51,7 +51,7 @@ export function isRunningStructure(
   disk: DiskState | null,
 ): boolean {
   if (status.kind === "unknown" || !status.isMatched) return false;
-  const { worker, marker, isYoungerThanFile } = status.running;
+  const { worker, marker, isNewerThanFile } = status.running;
   // The evidence, strongest first. This applier saw the same worker load a file:
   if (loaded !== null && loaded.worker !== null && loaded.worker === worker)
     return loaded.structure === structure;
@@ -60,7 +60,7 @@ export function isRunningStructure(
   if (disk.owned === "all" && marker !== null)
     return marker === markerOf(disk.generation) && disk.structure === structure;
   // The worker started after the file was written:
-  if (isYoungerThanFile) return disk.structure === structure;
+  if (isNewerThanFile) return disk.structure === structure;
   // The file is unchanged since an earlier worker loaded it:
   return loaded?.checksum === disk.checksum && loaded.structure === structure;
 }

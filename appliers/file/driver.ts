@@ -124,7 +124,7 @@ export type RuntimeStatus =
          */
         readonly marker: string | null;
         /** The worker started after the file was written, so it has loaded the current content. */
-        readonly isYoungerThanFile: boolean;
+        readonly isNewerThanFile: boolean;
       };
       /** Every wanted server exists and has the wanted state and weight. */
       readonly isMatched: boolean;

@@ -85,7 +85,7 @@ async function reloadInto(newMarker: string, overrides: Partial<ProxyDriver> = {
 function statusOf(worker: string, marker: string): RuntimeStatus {
   return {
     kind: "known",
-    running: { worker, marker, isYoungerThanFile: false },
+    running: { worker, marker, isNewerThanFile: false },
     isMatched: true,
     difference: "",
     commands: 0,

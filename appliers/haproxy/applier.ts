@@ -3,17 +3,17 @@ import type { ProxyDriver } from "../file/driver.js";
 import { reloadByProcess } from "../reload-by-process.js";
 import { replaceServerLines } from "../replace-server-lines.js";
 import type { Applier, ApplierOptions } from "../applier.js";
-import { channelTo } from "./cli.js";
-import { endpointsOf, readConfiguration } from "./config-parser.js";
-import { leavingWatch } from "./leaving.js";
+import { runtimeChannelOf } from "./cli.js";
+import { bindEndpointsOf, parseHaproxyConfig } from "./config-parser.js";
+import { createDrainCounter } from "./leaving.js";
 import { reloadByMaster } from "./master-reload.js";
 import { haproxyProcesses, newestWorkerOf } from "./processes.js";
 import { createProxyLink } from "./proxy-link.js";
-import { RefusedServers, withRefused } from "./refused-servers.js";
-import { withoutHostLine, withStatsSocket } from "./stats-socket.js";
-import { askTraffic } from "./traffic.js";
-import { unansweredWatch } from "./unanswered.js";
-import { validateConfiguration } from "./validate.js";
+import { RejectedServers, uncommentRejected } from "./refused-servers.js";
+import { withoutStatsSocket, withStatsSocket } from "./stats-socket.js";
+import { queryTraffic } from "./traffic.js";
+import { createUnreachableCheck } from "./unanswered.js";
+import { validateHaproxyConfig } from "./validate.js";
 
 /** Matches a `backend` or `listen` section up to the start of the next section. */
 const BACKEND = /^(?:backend|listen)[ \t]+(\S+)(?:[ \t].*)?\n(?:(?![a-z]|[ \t]*(?:backend|listen)\b).*\n)*/gm;
@@ -30,27 +30,33 @@ export function createHaproxyDriver({
   target,
   clock,
 }: Pick<ApplierOptions, "target" | "clock">): ProxyDriver {
-  const refused = new RefusedServers(clock);
+  const rejected = new RejectedServers(clock);
   const { reload } = target;
-  const channel = channelTo(target);
+  const channel = runtimeChannelOf(target);
   const link = createProxyLink(target);
   return {
     kind: "haproxy",
     link,
     processes: haproxyProcesses(reload),
-    read: readConfiguration,
-    forHost: (text) => withStatsSocket(refused.without(text), target.statsSocket),
-    asRendered: (text) => withoutHostLine(withRefused(text)),
-    canRetry: () => refused.hasNews,
-    beginUpdate: () => refused.begin(),
-    warnings: () => refused.warnings,
+    read: parseHaproxyConfig,
+    forHost: (text) => withStatsSocket(rejected.commentOut(text), target.statsSocket),
+    asRendered: (text) => withoutStatsSocket(uncommentRejected(text)),
+    canRetry: () => rejected.hasNewRejections,
+    beginUpdate: () => rejected.forgetIfExpired(),
+    warnings: () => rejected.warnings,
     withServers: (good, wanted) => replaceServerLines(good, wanted, BACKEND),
     validate: async (temporaryPath, signal) =>
-      validateConfiguration({ ...target, temporaryPath, refused, worker: await link.worker(), signal }),
-    endpoints: endpointsOf,
-    traffic: channel === null ? null : () => askTraffic(channel),
-    unanswered: channel === null ? null : unansweredWatch(channel, clock),
-    leaving: channel === null ? null : leavingWatch(channel, target, clock),
+      validateHaproxyConfig({
+        ...target,
+        temporaryPath,
+        refused: rejected,
+        worker: await link.worker(),
+        signal,
+      }),
+    endpoints: bindEndpointsOf,
+    traffic: channel === null ? null : () => queryTraffic(channel),
+    unanswered: channel === null ? null : createUnreachableCheck(channel, clock),
+    leaving: channel === null ? null : createDrainCounter(channel, target, clock),
     wrongFileHint: `check that it was started with "-f ${target.path}". In a container, mount the directory instead of the file`,
     reload: (context, outage) => {
       if (reload.kind === "master") return reloadByMaster(reload.socket, context, reload.timeoutMs);

@@ -6,19 +6,16 @@ import { ClusterduckError } from "../../common/errors.js";
 
 const TIMEOUT_MS = 5_000;
 /** HAProxy reads a command line into one buffer (16 kB by default). */
-const LINE_BYTES = 8_000;
+const LINE_BYTES_MAX = 8_000;
 
-/** Commands to the running worker, over its stats socket or through its master. */
+/** Sends runtime API commands to the running worker, through the stats socket or the master socket. */
 export interface RuntimeChannel {
-  /**
-   * Runs commands in order; resolves with all they said.
-   * @throws ClusterduckError UNREACHABLE or TIMED_OUT.
-   */
+  /** Runs commands in order and returns their output. @throws ClusterduckError UNREACHABLE or TIMED_OUT. */
   run(commands: readonly string[]): Promise<string>;
 }
 
-/** Whichever way there is to the running worker; null: none. */
-export function channelTo({
+/** Prefers the stats socket over the master socket. Null if neither is configured. */
+export function runtimeChannelOf({
   statsSocket,
   reload,
 }: Pick<ProxyTargetConfig, "statsSocket" | "reload">): RuntimeChannel | null {
@@ -26,7 +23,7 @@ export function channelTo({
   return reload.kind === "master" ? masterChannel(reload.socket) : null;
 }
 
-/** @param worker `1` is the newest one, `!` and a process id any other; the master takes it per command. */
+/** @param worker The master CLI's prefix for each command: `1` for the newest worker, or `!PID`. */
 export function masterChannel(socketPath: string, worker = "1"): RuntimeChannel {
   return {
     run: (commands) =>
@@ -38,15 +35,15 @@ export function masterChannel(socketPath: string, worker = "1"): RuntimeChannel 
 }
 
 async function runBatches(socketPath: string, commands: readonly string[]): Promise<string> {
-  const answers: string[] = [];
-  for (const line of batches(commands)) answers.push(await ask(socketPath, line));
-  return answers.join("");
+  const responses: string[] = [];
+  for (const line of batches(commands)) responses.push(await queryHaproxy(socketPath, line));
+  return responses.join("");
 }
 
 function* batches(commands: readonly string[]): Iterable<string> {
   let line = "";
   for (const command of commands) {
-    if (line !== "" && line.length + command.length > LINE_BYTES) {
+    if (line !== "" && line.length + command.length > LINE_BYTES_MAX) {
       yield line;
       line = "";
     }
@@ -56,10 +53,10 @@ function* batches(commands: readonly string[]): Iterable<string> {
 }
 
 /**
- * Sends one line to a HAProxy socket and resolves with everything up to its close.
- * @throws ClusterduckError UNREACHABLE, with the system's error as cause, or TIMED_OUT.
+ * Sends one line to an HAProxy socket and returns the whole response.
+ * @throws ClusterduckError UNREACHABLE, with the system error as cause, or TIMED_OUT.
  */
-export function ask(socketPath: string, line: string): Promise<string> {
+export function queryHaproxy(socketPath: string, line: string): Promise<string> {
   return new Promise((resolve, reject) => {
     const chunks: Buffer[] = [];
     const socket = connect(socketPath);

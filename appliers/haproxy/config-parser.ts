@@ -19,10 +19,10 @@ const SECTIONS = new Set(
 );
 
 /**
- * Reads a HAProxy file. `markers`: only lines inside marker blocks are ours; `all`: every server line. The structure
- * is the whole text without the weight, the IP address and `disabled` of our own server lines.
+ * Parses the managed server lines: all of them, or with `markers` those inside marker blocks. The structure hash covers
+ * the whole text except their weight, IP address and `disabled` flag.
  */
-export function readConfiguration(text: string, owned: "all" | "markers"): ParsedProxyConfig {
+export function parseHaproxyConfig(text: string, owned: "all" | "markers"): ParsedProxyConfig {
   const hash = createHash("sha256");
   const servers: OwnedServer[] = [];
   let section = "";
@@ -34,12 +34,12 @@ export function readConfiguration(text: string, owned: "all" | "markers"): Parse
     const word = firstWord(line);
     if (SECTIONS.has(word)) section = word === "backend" || word === "listen" ? nameOf(line) : "";
 
-    const isOurs = owned === "all" || isInBlock;
-    if (word === "server" && isOurs) {
-      const [server, rest] = readServer(line, section);
+    const isManaged = owned === "all" || isInBlock;
+    if (word === "server" && isManaged) {
+      const [server, rest] = parseServerLine(line, section);
       servers.push(server);
       hash.update(rest);
-    } else if (!isOurs || !(isHeaderLine(line) || isMarkerLine(line))) {
+    } else if (!isManaged || !(isHeaderLine(line) || isGenerationLine(line))) {
       hash.update(raw);
     }
     hash.update("\n");
@@ -56,15 +56,15 @@ function nameOf(line: string): string {
   return line.split(/\s+/, 2)[1] ?? "";
 }
 
-function isMarkerLine(line: string): boolean {
+function isGenerationLine(line: string): boolean {
   return line.startsWith(`setenv ${GENERATION_VARIABLE} `);
 }
 
-/** What `set server … addr` can change. */
+/** The IP part of a server address, which `set server … addr` can change. */
 const IP = /^(\[[0-9A-Fa-f:.]+\]|\d{1,3}(\.\d{1,3}){3})(?=:\d+$)/;
 
-function readServer(line: string, backend: string): readonly [OwnedServer, string] {
-  // Our lines put a comment last, and no parameter of ours holds " #".
+function parseServerLine(line: string, backend: string): readonly [OwnedServer, string] {
+  // In a rendered server line, " #" only ever starts the trailing comment.
   const comment = line.indexOf(" #");
   const words = (comment < 0 ? line : line.slice(0, comment)).split(/\s+/);
   let weight: number | null = null;
@@ -91,8 +91,8 @@ function readServer(line: string, backend: string): readonly [OwnedServer, strin
   return [server, rest.join(" ")];
 }
 
-/** TCP endpoints of the `bind` lines of a file. What is not plain (variables, sockets, ranges) is not probed. */
-export function endpointsOf(text: string): readonly Endpoint[] {
+/** The TCP endpoints of all `bind` lines. Skips variables, Unix sockets and port ranges. */
+export function bindEndpointsOf(text: string): readonly Endpoint[] {
   const endpoints: Endpoint[] = [];
   for (const line of text.split("\n")) {
     const match = /^\s*bind\s+(\S+)(\s.*|)$/.exec(line);

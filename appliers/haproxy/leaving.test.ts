@@ -1,10 +1,10 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
-import { leavingOf } from "./leaving.js";
+import { drainingConnectionsOf } from "./leaving.js";
 import { oldWorkersIn } from "./master-reload.js";
 
-test("connections to servers that get nothing new are told, summed over backends and over workers", () => {
+test("connections to draining servers are summed over backends and workers", () => {
   const header = "# pxname,svname,scur,status,weight,\n";
   const now = `${header}web,10.0.0.1:80,2,UP,0,
 api,10.0.0.1:80,1,MAINT,100,
@@ -14,10 +14,10 @@ web,10.0.0.4:80,0,DRAIN,0,
 `;
   const before = `${header}web,10.0.0.2:80,7,UP,100,\nweb,10.0.0.3:80,5,UP,100,\n`;
 
-  assert.deepEqual(leavingOf(now, [before]), { "10.0.0.1:80": 3, "10.0.0.3:80": 5 });
+  assert.deepEqual(drainingConnectionsOf(now, [before]), { "10.0.0.1:80": 3, "10.0.0.3:80": 5 });
 });
 
-test("workers that a reload has replaced are those that have seen one", () => {
+test("old workers are those with a reload count above zero", () => {
   const list = `#<PID>          <type>          <reloads>       <uptime>        <version>
 1162            master          5 [failed: 0]   0d00h02m07s     2.6.12
 # workers

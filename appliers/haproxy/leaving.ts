@@ -2,22 +2,22 @@ import type { ProxyTargetConfig } from "../../common/config/model.js";
 import type { Clock } from "../../common/async/clock.js";
 import type { LeavingServers } from "../../common/model/delivery.js";
 import { throttleByCost } from "../file/health.js";
-import { ask } from "./cli.js";
+import { queryHaproxy } from "./cli.js";
 import type { RuntimeChannel } from "./cli.js";
 import { oldWorkersIn } from "./master-reload.js";
-import { readStats } from "./stats.js";
+import { parseStats } from "./stats.js";
 
-/** Kind of lines that `show stat` gives. Source: management manual, "show stat". */
+/** The type mask of `show stat` that selects servers. Source: management manual. */
 const SERVERS = 4;
-/** Whoever empties a host waits for this. Ten thousand servers take a tenth of a second. Milliseconds. */
+/** A host drain waits for these counts, so keep them fresh. A query takes 0.1 s for 10,000 servers. */
 const PAUSE_MAX_MS = 5_000;
-const ASK = `show stat -1 ${SERVERS} -1`;
+const SHOW_SERVERS = `show stat -1 ${SERVERS} -1`;
 
 /**
- * Connections that are open to servers which get nothing new, by their names; servers without any are left out. Workers that a
- * reload has replaced go on with what they have, and the master knows them.
+ * Returns a function that counts the open connections of draining and disabled servers, by server name. With a master
+ * socket it includes old workers, which keep their connections after a reload.
  */
-export function leavingWatch(
+export function createDrainCounter(
   channel: RuntimeChannel,
   { reload }: Pick<ProxyTargetConfig, "reload">,
   clock: Pick<Clock, "monotonicMs">,
@@ -26,27 +26,30 @@ export function leavingWatch(
     clock,
     async () => {
       const askedMs = clock.monotonicMs();
-      const stats = await channel.run([ASK]);
-      const former = reload.kind === "master" ? await formerStats(reload.socket) : [];
-      return { connections: leavingOf(stats, former), askedMs };
+      const stats = await channel.run([SHOW_SERVERS]);
+      const oldStats = reload.kind === "master" ? await oldWorkerStats(reload.socket) : [];
+      return { connections: drainingConnectionsOf(stats, oldStats), askedMs };
     },
     PAUSE_MAX_MS,
   );
 }
 
-async function formerStats(socket: string): Promise<readonly string[]> {
-  const old = oldWorkersIn(await ask(socket, "show proc"));
-  return Promise.all(old.map((pid) => ask(socket, `@!${pid} ${ASK}`)));
+async function oldWorkerStats(socket: string): Promise<readonly string[]> {
+  const old = oldWorkersIn(await queryHaproxy(socket, "show proc"));
+  return Promise.all(old.map((pid) => queryHaproxy(socket, `@!${pid} ${SHOW_SERVERS}`)));
 }
 
-/** By what the present worker and those before it say. */
-export function leavingOf(stats: string, former: readonly string[]): Readonly<Record<string, number>> {
+/** Sums up `show stat` of the current and the old workers. Omits servers without connections. */
+export function drainingConnectionsOf(
+  stats: string,
+  oldStats: readonly string[],
+): Readonly<Record<string, number>> {
   const connections = new Map<string, number>();
-  for (const { svname = "", status = "", weight, scur } of readStats(stats)) {
-    const isLeaving = weight === "0" || /^(MAINT|DRAIN)/.test(status);
-    if (isLeaving) connections.set(svname, (connections.get(svname) ?? 0) + Number(scur));
+  for (const { svname = "", status = "", weight, scur } of parseStats(stats)) {
+    const isDraining = weight === "0" || /^(MAINT|DRAIN)/.test(status);
+    if (isDraining) connections.set(svname, (connections.get(svname) ?? 0) + Number(scur));
   }
-  for (const { svname = "", scur } of former.flatMap(readStats)) {
+  for (const { svname = "", scur } of oldStats.flatMap(parseStats)) {
     const count = connections.get(svname);
     if (count !== undefined) connections.set(svname, count + Number(scur));
   }

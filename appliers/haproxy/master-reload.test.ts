@@ -9,9 +9,9 @@ import { join } from "node:path";
 import { systemClock } from "../../common/async/clock.js";
 import { atEnd, temporaryFolder } from "../../test/support/at-end.js";
 import type { ReloadOutcome } from "../file/driver.js";
-import { parseProcesses, reloadByMaster } from "./master-reload.js";
+import { parseShowProc, reloadByMaster } from "./master-reload.js";
 
-test("the newest worker is the one that has seen no reload", () => {
+test("the newest worker is the one with zero reloads", () => {
   const text = [
     "#<PID>          <type>          <reloads>       <uptime>        <version>",
     "7324            master          3 [failed: 0]   0d00h00m35s     2.6.12-1",
@@ -21,19 +21,19 @@ test("the newest worker is the one that has seen no reload", () => {
     "7411            worker          1               0d00h00m34s     2.6.12-1",
   ].join("\n");
 
-  assert.deepEqual(parseProcesses(text), { reloads: 3, failed: 0, newestWorker: 7746 });
+  assert.deepEqual(parseShowProc(text), { reloads: 3, failed: 0, newestWorker: 7746 });
 });
 
-test("after a failed reload there is no such worker, and the master counts", () => {
+test("after a failed reload there is no new worker, and the master counts the failure", () => {
   const text = [
     "7324            master          2 [failed: 1]   0d00h00m35s     2.6.12-1",
     "7411            worker          1               0d00h00m34s     2.6.12-1",
   ].join("\n");
 
-  assert.deepEqual(parseProcesses(text), { reloads: 2, failed: 1, newestWorker: null });
+  assert.deepEqual(parseShowProc(text), { reloads: 2, failed: 1, newestWorker: null });
 });
 
-test("HAProxy 2.4 counts no failures, and has a column of its own", () => {
+test("HAProxy 2.4 has no failure count and an extra column", () => {
   const header =
     "#<PID>          <type>          <relative PID>  <reloads>       <uptime>        <version>      ";
   const loaded = [
@@ -52,11 +52,11 @@ test("HAProxy 2.4 counts no failures, and has a column of its own", () => {
     "# programs",
   ].join("\n");
 
-  assert.deepEqual(parseProcesses(loaded), { reloads: 1, failed: null, newestWorker: 5786 });
-  assert.deepEqual(parseProcesses(refused), { reloads: 2, failed: null, newestWorker: null });
+  assert.deepEqual(parseShowProc(loaded), { reloads: 1, failed: null, newestWorker: 5786 });
+  assert.deepEqual(parseShowProc(refused), { reloads: 2, failed: null, newestWorker: null });
 });
 
-test("a master that says why it refuses is quoted, without all that it says beside it", async (t) => {
+test("the error of a failed reload quotes only the relevant alert", async (t) => {
   const answer = `Success=0
 --
 [NOTICE]   (8404) : Initializing new worker (8410)
@@ -68,26 +68,26 @@ test("a master that says why it refuses is quoted, without all that it says besi
 
 `;
 
-  const outcome = await reloadOf(t, () => answer);
+  const outcome = await reloadFakeMaster(t, () => answer);
 
   const problem =
     "HAProxy failed to reload: parsing [/etc/haproxy.cfg:27] : unknown keyword 'nonsense' in 'backend' section";
   assert.deepEqual(outcome, { kind: "rejected", problem });
 });
 
-test("a master that still loads what came before is asked again", async (t) => {
-  let asked = 0;
+test("the reload is retried while another one is in progress", async (t) => {
+  let attempts = 0;
 
-  // In the words of HAProxy 3.4.
-  const outcome = await reloadOf(t, () =>
-    ++asked < 3 ? "Success=0\n--\nAnother reload is still in progress.\n\n" : "Success=1\n--\n\n",
+  // The responses of HAProxy 3.4.
+  const outcome = await reloadFakeMaster(t, () =>
+    ++attempts < 3 ? "Success=0\n--\nAnother reload is still in progress.\n\n" : "Success=1\n--\n\n",
   );
 
-  assert.deepEqual([outcome, asked], [{ kind: "reloaded", isProven: true }, 3]);
+  assert.deepEqual([outcome, attempts], [{ kind: "reloaded", isProven: true }, 3]);
 });
 
-/** Reloads a master that has another worker after each answer. */
-async function reloadOf(t: TestContext, answer: () => string): Promise<ReloadOutcome> {
+/** Reloads a fake master that reports a new worker after each `reload`. */
+async function reloadFakeMaster(t: TestContext, answer: () => string): Promise<ReloadOutcome> {
   const socket = join(await temporaryFolder(t), "m.sock");
   let worker = 2;
   const answerTo = (line: string): string => {

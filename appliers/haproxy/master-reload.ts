@@ -3,49 +3,49 @@ import { withDeadline } from "../../common/async/deadline.js";
 import { formatDuration } from "../../common/text/duration.js";
 import { ClusterduckError, messageOf } from "../../common/errors.js";
 import type { ReloadContext, ReloadOutcome } from "../file/driver.js";
-import { ask } from "./cli.js";
-import { summaryOf } from "./validate.js";
+import { queryHaproxy } from "./cli.js";
+import { summarizeAlerts } from "./validate.js";
 
-/** Binding a port that is in use keeps HAProxy 2.6 busy for 2 s, and 10,000 servers take 2.5 s. */
-const PROOF_MS = 15_000;
-/** The master refuses connections for a moment when it starts and while it reloads. */
-const START_MS = 1_000;
+/** Generous, because HAProxy 2.6 retries a port in use for 2 s, and loading 10,000 servers takes 2.5 s. */
+const RELOAD_TIMEOUT_MS = 15_000;
+/** The master briefly refuses connections while it starts or reloads. */
+const CONNECT_RETRY_MS = 1_000;
 const POLL_MS = 5;
 
-type Processes = {
+type MasterStatus = {
   readonly reloads: number;
-  /** Failed reloads in a row; null: HAProxy 2.4 does not count them. */
+  /** Consecutive failed reloads. Null for HAProxy 2.4, which does not count them. */
   readonly failed: number | null;
   readonly newestWorker: number | null;
 };
 
 /**
- * HAProxy 2.6 answers `reload` with nothing, so the process list is the proof: a worker that has seen no
- * reload, or the master's count of failed ones. From 2.7 on the answer itself tells, with the log.
+ * Reloads HAProxy through its master socket. HAProxy 2.6 sends no response to `reload`, so `show proc` verifies it: it
+ * shows a new worker or a failed reload. From 2.7 on, the response has the status and the log.
  */
 export async function reloadByMaster(
   socket: string,
   { clock, signal }: ReloadContext,
-  timeoutMs: number = PROOF_MS,
+  timeoutMs: number = RELOAD_TIMEOUT_MS,
 ): Promise<ReloadOutcome> {
-  let before: Processes;
+  let before: MasterStatus;
   try {
-    before = await patiently(socket, clock, signal);
+    before = await showProcWithRetry(socket, clock, signal);
   } catch (thrown) {
     return {
       kind: "notRunning",
       problem: `${messageOf(thrown)}; check that HAProxy is running with -W -S ${socket}`,
     };
   }
-  const answer = await tellReload(socket, clock, timeoutMs, signal);
-  if (/^Success=0/m.test(answer)) {
-    const words = summaryOf(answer) || answer.replace(/^Success=0\s+--\s+/, "").trim();
-    return { kind: "rejected", problem: `HAProxy failed to reload: ${words}` };
+  const response = await sendReload(socket, clock, timeoutMs, signal);
+  if (/^Success=0/m.test(response)) {
+    const reason = summarizeAlerts(response) || response.replace(/^Success=0\s+--\s+/, "").trim();
+    return { kind: "rejected", problem: `HAProxy failed to reload: ${reason}` };
   }
   return withDeadline(clock, timeoutMs, async (expired) => {
-    // Once told, a reload is seen through: to stop looking now would be to call it failed and undo it.
+    // Ignore the caller's abort signal here: giving up would report a failure and roll the reload back.
     while (!expired.aborted) {
-      const now = await processes(socket).catch(() => null);
+      const now = await showProc(socket).catch(() => null);
       if (now !== null && now.newestWorker !== null && now.newestWorker !== before.newestWorker) {
         return { kind: "reloaded", isProven: true };
       }
@@ -65,27 +65,27 @@ export async function reloadByMaster(
   });
 }
 
-/** HAProxy from 3.1 on refuses a reload while it still loads what came before, also at its start. */
-function tellReload(socket: string, clock: Clock, timeoutMs: number, signal: AbortSignal): Promise<string> {
+/** Sends `reload`. Retries while HAProxy (3.1 and later) refuses because it is still starting or reloading. */
+function sendReload(socket: string, clock: Clock, timeoutMs: number, signal: AbortSignal): Promise<string> {
   return withDeadline(clock, timeoutMs, async (expired) => {
     for (;;) {
-      const answer = await ask(socket, "reload").catch((thrown: unknown) => {
-        // The master may replace itself before the answer is out.
+      const response = await queryHaproxy(socket, "reload").catch((thrown: unknown) => {
+        // The master may re-execute itself before it responds.
         if (thrown instanceof ClusterduckError) return "";
         throw thrown;
       });
-      const isBusy = answer.includes("Another reload is still in progress");
-      if (!isBusy || expired.aborted || signal.aborted) return answer;
+      const isBusy = response.includes("Another reload is still in progress");
+      if (!isBusy || expired.aborted || signal.aborted) return response;
       await clock.sleep(10 * POLL_MS, signal);
     }
   });
 }
 
-function patiently(socket: string, clock: Clock, signal: AbortSignal): Promise<Processes> {
-  return withDeadline(clock, START_MS, async (expired) => {
+function showProcWithRetry(socket: string, clock: Clock, signal: AbortSignal): Promise<MasterStatus> {
+  return withDeadline(clock, CONNECT_RETRY_MS, async (expired) => {
     for (;;) {
       try {
-        return await processes(socket);
+        return await showProc(socket);
       } catch (thrown) {
         if (expired.aborted || signal.aborted) throw thrown;
         await clock.sleep(10 * POLL_MS, signal);
@@ -94,12 +94,12 @@ function patiently(socket: string, clock: Clock, signal: AbortSignal): Promise<P
   });
 }
 
-async function processes(socket: string): Promise<Processes> {
-  return parseProcesses(await ask(socket, "show proc"));
+async function showProc(socket: string): Promise<MasterStatus> {
+  return parseShowProc(await queryHaproxy(socket, "show proc"));
 }
 
-/** Reads `show proc` of the master. Current workers are those that have seen no reload. */
-export function parseProcesses(text: string): Processes {
+/** Parses the master's `show proc`. The current worker is the one with zero reloads. */
+export function parseShowProc(text: string): MasterStatus {
   const before = columnBeforeReloads(text);
   const master = new RegExp(`^\\d+\\s+master\\s+${before}(\\d+)(?:\\s+\\[failed: (\\d+)\\])?`, "m").exec(
     text,
@@ -112,13 +112,13 @@ export function parseProcesses(text: string): Processes {
   };
 }
 
-/** Process ids of those that a reload has left with the connections that they had. Reads `show proc`, too. */
+/** The process IDs of old workers in `show proc`, which still serve connections from before a reload. */
 export function oldWorkersIn(text: string): readonly string[] {
   const old = new RegExp(`^(\\d+)\\s+worker\\s+${columnBeforeReloads(text)}[1-9]\\d*\\s`, "gm");
   return [...text.matchAll(old)].map(([, pid = ""]) => pid);
 }
 
-/** HAProxy 2.4 has another one. */
+/** A pattern for the extra column that HAProxy 2.4 prints before the reload count. */
 function columnBeforeReloads(text: string): string {
   return text.includes("<relative PID>") ? "(?:\\d+|\\[was: \\d+\\])\\s+" : "";
 }

@@ -3,9 +3,9 @@ import { test } from "node:test";
 
 import { processOf } from "./processes.js";
 
-test("a worker is known by when its master began to load, however long that took; a stranger with its number is not", async () => {
+test("a worker is matched despite a slow configuration load, but another process with its ID is not", async () => {
   const startSec = Math.floor(performance.timeOrigin / 1_000);
-  const pidOf = async (toldSec: number) => (await processOf(`${process.pid}@${toldSec}`))?.pid;
+  const pidOf = async (reportedSec: number) => (await processOf(`${process.pid}@${reportedSec}`))?.pid;
 
   assert.equal(await pidOf(startSec), process.pid);
   assert.equal(await pidOf(startSec - 5), process.pid);

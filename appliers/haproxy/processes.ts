@@ -30,14 +30,14 @@ export function haproxyProcesses(reload: ReloadConfig): ProxyProcesses {
   return {
     // With a pid file or a master socket, the master can be found at any time.
     masterToStore: async (worker) => (reload.kind === "command" ? masterOf(worker) : null),
-    outageOf: async (sight, storedMaster) => {
-      if (sight.kind === "known" || sight.why !== "socketGone") return null;
+    outageOf: async (status, storedMaster) => {
+      if (status.kind === "known" || status.why !== "socketGone") return null;
       const master =
         reload.kind === "pidFile" ? identify(parsePidFile(await readOrEmpty(reload.path))) : storedMaster;
       return {
         master: master !== null && isRunning(master) ? master : null,
-        warning: `${sight.problem}; HAProxy is running, but every change needs a reload until you ${SOCKET_REMEDY}`,
-        unverifiedError: `${sight.problem}; the reload was requested but cannot be verified; if HAProxy is running, ${SOCKET_REMEDY}`,
+        warning: `${status.problem}; HAProxy is running, but every change needs a reload until you ${SOCKET_REMEDY}`,
+        unverifiedError: `${status.problem}; the reload was requested but cannot be verified; if HAProxy is running, ${SOCKET_REMEDY}`,
       };
     },
     resumeOldWorkers,
@@ -46,16 +46,16 @@ export function haproxyProcesses(reload: ReloadConfig): ProxyProcesses {
 
 /** Null if the worker is not a process of this host: HAProxy in a container has its own process IDs. */
 export async function processOf(worker: string | null): Promise<ProcessId | null> {
-  const found = await findWorker(worker);
-  return found === null ? null : identify(found.pid);
+  const stat = await findWorker(worker);
+  return stat === null ? null : identify(stat.pid);
 }
 
 /** Null if the worker is not a process of this host, or has no master. */
 export async function masterOf(worker: string | null): Promise<ProcessId | null> {
-  const found = await findWorker(worker);
-  const master = found === null ? null : await readProcessStat(found.parent);
+  const stat = await findWorker(worker);
+  const master = stat === null ? null : await readProcessStat(stat.parent);
   // Without master-worker mode the parent is the init process, or a shell.
-  return master === null || master.name !== found?.name ? null : identify(master.pid);
+  return master === null || master.name !== stat?.name ? null : identify(master.pid);
 }
 
 /** Identifies a master's newest worker without the runtime API; null if it has none. */
@@ -87,9 +87,9 @@ async function resumeOldWorkers(worker: string | null): Promise<readonly string[
 
 async function findWorker(worker: string | null): Promise<ProcessStat | null> {
   const [pid = "", startSec = ""] = worker?.split("@") ?? [];
-  const found = await readProcessStat(Number(pid));
-  if (found === null || startSec === "") return null;
+  const stat = await readProcessStat(Number(pid));
+  if (stat === null || startSec === "") return null;
   const bootSec = Number(/^btime (\d+)$/m.exec(await readOrEmpty("/proc/stat"))?.[1]);
-  const laterSec = bootSec + found.startTicks / TICKS_PER_SEC - Number(startSec);
-  return laterSec >= -START_TOLERANCE_SEC && laterSec <= LOADING_MAX_SEC ? found : null;
+  const laterSec = bootSec + stat.startTicks / TICKS_PER_SEC - Number(startSec);
+  return laterSec >= -START_TOLERANCE_SEC && laterSec <= LOADING_MAX_SEC ? stat : null;
 }

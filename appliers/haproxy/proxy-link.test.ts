@@ -7,15 +7,15 @@ import { test } from "node:test";
 import { atEnd, temporaryFolder } from "../../test/support/at-end.js";
 import { proxyTarget } from "../../test/support/haproxy-views.js";
 import { createProxyLink } from "./proxy-link.js";
-import { readConfiguration } from "./config-parser.js";
+import { parseHaproxyConfig } from "./config-parser.js";
 
-test("servers that are to get nothing more are taken out before anybody looks at thousands of others", async (t) => {
+test("servers are disabled or drained before the state of all servers is read", async (t) => {
   const folder = await temporaryFolder(t);
   const statsSocket = join(folder, "stats.sock");
-  const heard: string[] = [];
+  const received: string[] = [];
   const server = createServer({ allowHalfOpen: true }, (client) =>
     client.once("data", (line) => {
-      heard.push(line.toString().trim());
+      received.push(line.toString().trim());
       client.end("\n");
     }),
   );
@@ -23,7 +23,7 @@ test("servers that are to get nothing more are taken out before anybody looks at
   await once(server, "listening");
   atEnd(t, () => void server.close());
   const serversOf = (...lines: readonly string[]) =>
-    readConfiguration(["backend web", ...lines].join("\n"), "all").servers;
+    parseHaproxyConfig(["backend web", ...lines].join("\n"), "all").servers;
   const before = serversOf(
     ...["server down 10.0.0.1:80", "server emptied 10.0.0.2:80 weight 5", "server stays 10.0.0.3:80"],
     ...["server was-out 10.0.0.4:80 disabled", "server gone 10.0.0.5:80"],
@@ -42,7 +42,7 @@ test("servers that are to get nothing more are taken out before anybody looks at
     before,
   );
 
-  const [first, second] = heard;
+  const [first, second] = received;
   assert.equal(
     first,
     "set server web/down state maint;set server web/emptied weight 0;set server web/gone state maint",

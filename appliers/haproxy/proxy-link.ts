@@ -5,18 +5,18 @@ import { ClusterduckError, messageOf } from "../../common/errors.js";
 import type { OwnedServer, ProxyLink, RuntimeStatus } from "../file/driver.js";
 import { parsePidFile, readOrEmpty } from "../file/process-table.js";
 import { linkSocketsIntoChroot } from "./chroot.js";
-import { ask, channelTo, masterChannel } from "./cli.js";
+import { queryHaproxy, runtimeChannelOf, masterChannel } from "./cli.js";
 import type { RuntimeChannel } from "./cli.js";
 import { oldWorkersIn } from "./master-reload.js";
 import { SOCKET_REMEDY } from "./processes.js";
 import { disableRemoved, planRemovals, planRuntime } from "./runtime-commands.js";
 import type { RuntimePlan } from "./runtime-commands.js";
-import { inspect } from "./runtime-state.js";
+import { readRunningProxy } from "./runtime-state.js";
 import type { RunningProxy } from "./runtime-state.js";
 
 export function createProxyLink(target: ProxyTargetConfig): ProxyLink {
   const { statsSocket, reload } = target;
-  const channel = channelTo(target);
+  const channel = runtimeChannelOf(target);
   if (channel === null) return linkWithoutSocket(reload);
   const fallback = statsSocket !== null && reload.kind === "master" ? masterChannel(reload.socket) : null;
 
@@ -26,7 +26,7 @@ export function createProxyLink(target: ProxyTargetConfig): ProxyLink {
   const read = async (wanted: readonly OwnedServer[], removed: readonly OwnedServer[]): Promise<Reading> => {
     const backends = new Set([...wanted, ...removed].map(({ backend }) => backend));
     const { result: running, note } = await withFallback(channel, fallback, (each) =>
-      inspect(each, backends),
+      readRunningProxy(each, backends),
     );
     await linkSocketsIntoChroot(running.worker, wanted);
     return { running, note, ...planRuntime(wanted, running) };
@@ -43,23 +43,23 @@ export function createProxyLink(target: ProxyTargetConfig): ProxyLink {
     if (removals.length > 0) await send(removals);
     const reading = await read(wanted, removed);
     const commands = [...disableRemoved(removed, reading.running), ...reading.commands];
-    if (commands.length === 0) return sightOf(reading, removals.length);
+    if (commands.length === 0) return statusOf(reading, removals.length);
     const response = messageOf((await send(commands)).trim());
-    return sightOf(await read(wanted, removed), removals.length + commands.length, response);
+    return statusOf(await read(wanted, removed), removals.length + commands.length, response);
   };
 
   return {
-    inspect: (wanted) => read(wanted, []).then((reading) => sightOf(reading, 0), failureOf),
+    inspect: (wanted) => read(wanted, []).then((reading) => statusOf(reading, 0), failureOf),
     reconcile: (wanted, before) => update(wanted, before).catch(failureOf),
     worker: async () => (await read([], []).catch(() => null))?.running.worker ?? null,
   };
 }
 
-/** The running state, and what separates it from the wanted servers. */
+/** The running state, and the plan that would bring it to the wanted servers. */
 type Reading = RuntimePlan & { readonly running: RunningProxy; readonly note: string };
 
-/** @param response What HAProxy answered to the last commands; empty if it accepted them. */
-function sightOf(
+/** @param response HAProxy's response to the last commands. Empty if it accepted them. */
+function statusOf(
   { running, note, commands, obstacles }: Reading,
   sentCount: number,
   response = "",
@@ -107,9 +107,9 @@ function isUnreachable(thrown: unknown): boolean {
  */
 async function disconnectInOldWorkers(masterSocket: string, servers: readonly OwnedServer[]): Promise<void> {
   const targets = new Set(servers.map(({ backend, name }) => `be=${backend} srv=${name}`));
-  const oldWorkers = await ask(masterSocket, "show proc").then(oldWorkersIn, () => []);
+  const oldWorkers = await queryHaproxy(masterSocket, "show proc").then(oldWorkersIn, () => []);
   const disconnect = async (pid: string): Promise<void> => {
-    const sessions = await ask(masterSocket, `@!${pid} show sess`);
+    const sessions = await queryHaproxy(masterSocket, `@!${pid} show sess`);
     const commands = [...sessions.matchAll(/^(0x\w+): .*? (be=\S+ srv=\S+) /gm)].flatMap(
       ([, id = "", target = ""]) => (targets.has(target) ? [`shutdown session ${id}`] : []),
     );

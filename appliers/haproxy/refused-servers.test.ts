@@ -1,68 +1,71 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { VirtualClock } from "../../test/support/virtual-clock.js";
-import { RefusedServers, withRefused } from "./refused-servers.js";
+import { RejectedServers, uncommentRejected } from "./refused-servers.js";
 
 const TEXT = `backend web
   server a 10.0.0.1:80 weight 5 ssl ca-file /x # mine
   server b 10.0.0.2:80
 `;
-const COMPLAINT =
+const ALERT =
   "[ALERT]    (7) : config : [/h.cfg:2] : 'server web/a' : Couldn't open the ca-file '/x' (No such file or directory).";
 
-test("a server that HAProxy refuses waits behind a #, whatever its weight, and is tried again later", async () => {
+test("a rejected server is commented out regardless of its weight, and is retried later", async () => {
   const clock = new VirtualClock();
-  const refused = new RefusedServers(clock);
-  assert.equal(refused.without(TEXT), TEXT);
+  const rejected = new RejectedServers(clock);
+  assert.equal(rejected.commentOut(TEXT), TEXT);
 
-  refused.learn(TEXT, COMPLAINT);
-  assert.equal(refused.hasNews, true);
-  const rest = refused.without(TEXT.replace("weight 5", "weight 0 disabled"));
+  rejected.recordAlerts(TEXT, ALERT);
+  assert.equal(rejected.hasNewRejections, true);
+  const rest = rejected.commentOut(TEXT.replace("weight 5", "weight 0 disabled"));
 
   assert.match(
     rest,
     /^ {2}# HAProxy refuses it: server a 10\.0\.0\.1:80 weight 0 disabled ssl.*\n {2}server b /m,
   );
-  assert.equal(withRefused(rest), TEXT.replace("weight 5", "weight 0 disabled"));
-  assert.deepEqual(refused.warnings, [
+  assert.equal(uncommentRejected(rest), TEXT.replace("weight 5", "weight 0 disabled"));
+  assert.deepEqual(rejected.warnings, [
     "server a is omitted because HAProxy rejected it: Couldn't open the ca-file '/x' (No such file or directory).",
   ]);
-  refused.begin();
-  assert.notEqual(refused.without(TEXT), TEXT);
+  rejected.forgetIfExpired();
+  assert.notEqual(rejected.commentOut(TEXT), TEXT);
   await clock.advance(60_000);
-  refused.begin();
-  assert.equal(refused.without(TEXT), TEXT);
+  rejected.forgetIfExpired();
+  assert.equal(rejected.commentOut(TEXT), TEXT);
 });
 
-test("what is wrong elsewhere, or known already, is no reason for another try", () => {
-  const refused = new RefusedServers(new VirtualClock());
+test("an error in the user's lines, or one that is already known, causes no retry", () => {
+  const rejected = new RejectedServers(new VirtualClock());
   const file = `frontend f\n  server own 10.0.0.9:80 ca-file /y\n${TEXT}`;
-  refused.without(TEXT);
+  rejected.commentOut(TEXT);
 
-  refused.learn(file, COMPLAINT);
-  assert.equal(refused.hasNews, false);
-  refused.learn(TEXT, COMPLAINT);
-  refused.without(TEXT);
-  refused.learn(TEXT, COMPLAINT);
-  assert.equal(refused.hasNews, false);
+  rejected.recordAlerts(file, ALERT);
+  assert.equal(rejected.hasNewRejections, false);
+  rejected.recordAlerts(TEXT, ALERT);
+  rejected.commentOut(TEXT);
+  rejected.recordAlerts(TEXT, ALERT);
+  assert.equal(rejected.hasNewRejections, false);
 });
 
-test("a server that HAProxy names without its line is left out, too, and not another one of its name", () => {
-  const refused = new RefusedServers(new VirtualClock());
+test("a server that an alert identifies by name is commented out, but not its namesake in another backend", () => {
+  const rejected = new RejectedServers(new VirtualClock());
   const text = `backend shop
   server a 10.0.0.1:80
 backend web
   server a 10.0.0.1:80 resolvers nobody
   server b 10.0.0.2:80
 `;
-  refused.without(text);
+  rejected.commentOut(text);
 
-  refused.learn(
+  rejected.recordAlerts(
     text,
     "[ALERT]    (7) : config : backend 'web', server 'a': unable to find required resolvers 'nobody'",
   );
 
-  assert.equal(refused.hasNews, true);
-  assert.equal(refused.without(text), text.replace("server a 10.0.0.1:80 res", "# HAProxy refuses it: $&"));
-  assert.match(refused.warnings.join(), /^server a is omitted.*unable to find required resolvers 'nobody'$/);
+  assert.equal(rejected.hasNewRejections, true);
+  assert.equal(
+    rejected.commentOut(text),
+    text.replace("server a 10.0.0.1:80 res", "# HAProxy refuses it: $&"),
+  );
+  assert.match(rejected.warnings.join(), /^server a is omitted.*unable to find required resolvers 'nobody'$/);
 });

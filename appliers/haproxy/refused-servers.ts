@@ -1,89 +1,85 @@
 import type { Clock } from "../../common/async/clock.js";
 
 /*
- * HAProxy refuses its whole configuration for one server with an attribute that it does not take, such as the file of an
- * authority that is not there. It names the line: that server waits behind a #, and all others are served. To leave out
- * the attribute alone could be to leave out TLS.
+ * HAProxy rejects its whole configuration if one server has an invalid option, such as a missing CA file. That server's
+ * line is commented out so that the others keep working. Dropping only the option could disable TLS.
  */
 
 /** Parsed back from files that released versions wrote, so the text must not change. */
-const WAITING = "# HAProxy refuses it: ";
-const WAITING_LINE = new RegExp(`^([ \\t]*)${WAITING}`, "gm");
+const REJECTED_PREFIX = "# HAProxy refuses it: ";
+const REJECTED_LINE = new RegExp(`^([ \\t]*)${REJECTED_PREFIX}`, "gm");
 const SERVER_LINE = /^([ \t]*)(server[ \t].*)$/gm;
-/** Where HAProxy says what of which line is wrong. */
-const COMPLAINT = /\[ALERT\].*?:(\d+)\] : (?:'server [^']*' : )?(.*)$/gm;
-/** What it finds wrong only once it has read all of the file, it tells by names. */
-const COMPLAINT_BY_NAME = /\[ALERT\].*? : \w+ '([^']*)', server '([^']*)' ?: ?(.*)$/gm;
+/** An alert with a line number and a reason. */
+const ALERT_BY_LINE = /\[ALERT\].*?:(\d+)\] : (?:'server [^']*' : )?(.*)$/gm;
+/** An alert from after parsing, which names the backend and server instead of a line. */
+const ALERT_BY_NAME = /\[ALERT\].*? : \w+ '([^']*)', server '([^']*)' ?: ?(.*)$/gm;
 const SECTION_LINE = /^(?:backend|listen)[ \t]+(\S+)/;
-/** What was missing may have come: the next change after so long tries all of them again. Milliseconds. */
+/** After this long, the next update retries all rejected servers, because the cause may have been fixed. */
 const RETRY_MS = 60_000;
 
-/** Which of the servers that one proxy is to have it refuses, and why. */
-export class RefusedServers {
+/** Tracks the servers that one HAProxy has rejected, and why. */
+export class RejectedServers {
   readonly #clock: Pick<Clock, "monotonicMs">;
-  /** Key: the line as `identityOf` has it. */
+  /** Keyed by `identityOf` of the server line. */
   readonly #reasons = new Map<string, { readonly name: string; readonly why: string }>();
   #rendered: ReadonlySet<string> = new Set();
   #sinceMs = 0;
-  #hasNews = false;
+  #hasNewRejections = false;
 
   constructor(clock: Pick<Clock, "monotonicMs">) {
     this.#clock = clock;
   }
 
-  /** Whether the last check named servers that `without` did not leave out yet: another try goes further. */
-  get hasNews(): boolean {
-    return this.#hasNews;
+  /** Whether the last validation rejected further servers, so that a retry may succeed. */
+  get hasNewRejections(): boolean {
+    return this.#hasNewRejections;
   }
 
-  /** For people, one warning each. */
   get warnings(): readonly string[] {
     return [...this.#reasons]
       .filter(([line]) => this.#rendered.has(line))
       .map(([, { name, why }]) => `server ${name} is omitted because HAProxy rejected it: ${why}`);
   }
 
-  /** A change begins. */
-  begin(): void {
+  forgetIfExpired(): void {
     if (this.#reasons.size === 0 || this.#clock.monotonicMs() - this.#sinceMs < RETRY_MS) return;
     this.#reasons.clear();
   }
 
-  /** A text that was rendered, with what is known to be refused left out. */
-  without(text: string): string {
-    this.#hasNews = false;
+  /** Comments out the rejected servers in rendered text. */
+  commentOut(text: string): string {
+    this.#hasNewRejections = false;
     const rendered = new Set<string>();
     const rest = text.replaceAll(SERVER_LINE, (line, indentation: string, server: string) => {
       const identity = identityOf(server);
       rendered.add(identity);
-      return this.#reasons.has(identity) ? `${indentation}${WAITING}${server}` : line;
+      return this.#reasons.has(identity) ? `${indentation}${REJECTED_PREFIX}${server}` : line;
     });
     this.#rendered = rendered;
     return rest;
   }
 
-  /** Takes in what a check has said of a text. */
-  learn(text: string, output: string): void {
+  /** Records the servers of `text` that the validator's `output` rejects. */
+  recordAlerts(text: string, output: string): void {
     const lines = text.split("\n");
-    for (const [, number, why = ""] of output.matchAll(COMPLAINT))
-      this.#refuse(lines[Number(number) - 1] ?? "", why);
-    for (const [, backend, server, why = ""] of output.matchAll(COMPLAINT_BY_NAME))
-      this.#refuse(lineOf(lines, backend, server), why);
+    for (const [, number, why = ""] of output.matchAll(ALERT_BY_LINE))
+      this.#reject(lines[Number(number) - 1] ?? "", why);
+    for (const [, backend, server, why = ""] of output.matchAll(ALERT_BY_NAME))
+      this.#reject(findServerLine(lines, backend, server), why);
   }
 
-  #refuse(given: string, why: string): void {
-    const line = given.trim();
+  #reject(rawLine: string, why: string): void {
+    const line = rawLine.trim();
     const identity = identityOf(line);
-    // Others stand in the user's own part.
+    // A line that was not rendered belongs to the user's part of the file.
     if (!this.#rendered.has(identity) || this.#reasons.has(identity)) return;
     if (this.#reasons.size === 0) this.#sinceMs = this.#clock.monotonicMs();
     this.#reasons.set(identity, { name: nameIn(line), why: why.trim() });
-    this.#hasNews = true;
+    this.#hasNewRejections = true;
   }
 }
 
-/** Of a server; empty: there is none. */
-function lineOf(lines: readonly string[], backend = "", server = ""): string {
+function findServerLine(lines: readonly string[], backend = "", server = ""): string {
   let section = "";
   return (
     lines.find((line) => {
@@ -97,12 +93,12 @@ function nameIn(line: string): string {
   return line.split(/\s+/, 2)[1] ?? "";
 }
 
-/** The text as it was rendered. */
-export function withRefused(text: string): string {
-  return text.replaceAll(WAITING_LINE, "$1");
+/** The inverse of `RejectedServers.commentOut`. */
+export function uncommentRejected(text: string): string {
+  return text.replaceAll(REJECTED_LINE, "$1");
 }
 
-/** A server line without what changes while it is the same: its weight, and whether it is in use. */
+/** A server line without its weight and `disabled` flag, which change at run time. */
 function identityOf(line: string): string {
   return line.replace(/^(server \S+ \S+)( weight \d+)?( disabled)?/, "$1");
 }

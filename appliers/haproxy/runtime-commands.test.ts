@@ -3,7 +3,7 @@ import { test } from "node:test";
 
 import { planRuntime } from "./runtime-commands.js";
 import { parseOrphans, parseServersState } from "./runtime-state.js";
-import { readConfiguration } from "./config-parser.js";
+import { parseHaproxyConfig } from "./config-parser.js";
 
 const HEADER =
   "1\n# be_id be_name srv_id srv_name srv_addr srv_op_state srv_admin_state srv_uweight srv_iweight srv_time_since_last_change srv_check_status srv_check_result srv_check_health srv_check_state srv_agent_state bk_f_forced_id srv_f_forced_id srv_fqdn srv_port srvrecord srv_use_ssl srv_check_port srv_check_addr srv_agent_addr srv_agent_port";
@@ -12,7 +12,7 @@ function running(...rows: readonly string[]) {
   return {
     worker: "1@1",
     marker: "",
-    isYoungerThanFile: false as const,
+    isNewerThanFile: false as const,
     servers: parseServersState([HEADER, ...rows, ""].join("\n")),
     orphans: new Set<string>(),
   };
@@ -22,13 +22,13 @@ function row(name: string, admin: number, weight: number, initial: number, port 
   return `3 web 1 ${name} 10.0.0.1 2 ${admin} ${weight} ${initial} 9 1 0 2 0 0 0 0 - ${port} - 0 0 - - 0`;
 }
 
-/** HAProxy 2.6 with agent-check, whose agent said "down". */
+/** A row from HAProxy 2.6 for a server whose agent check reported "down". */
 function agentRow(name: string, admin: number): string {
   return `3 web 1 ${name} 10.0.0.1 0 ${admin} 1 1 9 1 0 2 0 22 0 0 - 80 - 0 0 - - 5557`;
 }
 
 function wanted(...lines: readonly string[]) {
-  return readConfiguration(["backend web", ...lines].join("\n"), "all").servers;
+  return parseHaproxyConfig(["backend web", ...lines].join("\n"), "all").servers;
 }
 
 test("states and weights that differ become commands, removals first", () => {
@@ -55,7 +55,7 @@ test("states and weights that differ become commands, removals first", () => {
   });
 });
 
-test("an agent's word is no difference, and counts no more once the tier brings the server back", () => {
+test('a "down" from the agent check is left alone, and is cleared when the server returns to rotation', () => {
   const servers = wanted("server fallen 10.0.0.1:80", "server returning 10.0.0.1:80");
 
   const plan = planRuntime(servers, running(agentRow("fallen", 0), agentRow("returning", 1)));
@@ -66,8 +66,8 @@ test("an agent's word is no difference, and counts no more once the tier brings 
   });
 });
 
-test("a server that an agent called down before it went is brought back", () => {
-  // HAProxy 2.6, the columns up to the last that counts.
+test("a server that an agent marked down before becoming unreachable is marked up again", () => {
+  // Output of HAProxy 2.6, truncated after the last relevant column.
   const text = `# pxname,svname,qcur,qmax,scur,smax,slim,stot,bin,bout,dreq,dresp,ereq,econ,eresp,wretr,wredis,status,weight,act,bck,chkfail,chkdown,lastchg,downtime,qlimit,pid,iid,sid,throttle,lbtot,tracked,type,rate,rate_lim,rate_max,check_status,check_code,check_duration,hrsp_1xx,hrsp_2xx,hrsp_3xx,hrsp_4xx,hrsp_5xx,hrsp_other,hanafail,req_rate,req_rate_max,req_tot,cli_abrt,srv_abrt,comp_in,comp_out,comp_byp,comp_rsp,lastsess,last_chk,last_agt,qtime,ctime,rtime,ttime,agent_status
 web,gone,0,0,0,0,,0,0,0,,0,,0,0,0,0,DOWN (agent),1,1,0,,,0,,,1,3,1,,0,,2,0,,0,,,,0,0,0,0,0,0,,,,0,0,0,,,,,-1,"a, ""b"", c",Connection refused,0,0,0,0,* L4CON
 web,there,0,0,0,0,,0,0,0,,0,,0,0,0,0,DOWN (agent),1,1,0,,,0,,,1,3,1,,0,,2,0,,0,,,,0,0,0,0,0,0,,,,0,0,0,,,,,-1,,via agent : down,0,0,0,0,L7STS
@@ -85,7 +85,7 @@ web,up,0,0,0,0,,0,0,0,,0,,0,0,0,0,no check,1,1,0,,,0,,,1,3,1,,0,,2,0,,0,,,,0,0,0
   assert.deepEqual(plan.commands, ["set server web/gone agent up"]);
 });
 
-test("what no command mends is an obstacle", () => {
+test("a difference that no command can fix is reported as an obstacle", () => {
   const servers = wanted("server gone 10.0.0.1:80", "server moved 10.0.0.1:81", "server zero 10.0.0.1:80");
 
   const plan = planRuntime(servers, running(row("moved", 0, 1, 1), row("zero", 0, 0, 0)));
@@ -98,7 +98,7 @@ test("what no command mends is an obstacle", () => {
   ]);
 });
 
-test("a server that has moved is followed, and clients that would stay are sent away first", () => {
+test("a server with a new IP address is updated, and its persistent connections are closed first", () => {
   const servers = wanted(
     "server v6 [0:0::1]:80",
     "server bound 10.0.0.2:80 on-marked-down shutdown-sessions",
@@ -119,7 +119,7 @@ test("a server that has moved is followed, and clients that would stay are sent 
   });
 });
 
-test("a name's address is not compared, and a unix socket's neither", () => {
+test("the addresses of host names and Unix sockets are not compared", () => {
   const servers = wanted("server name host.example:80", "server unix unix@/run/x");
 
   const plan = planRuntime(servers, running(row("name", 0, 1, 1), row("unix", 0, 1, 1, 0)));
@@ -128,7 +128,7 @@ test("a name's address is not compared, and a unix socket's neither", () => {
 });
 
 test("the structure ignores weight, disabled, IP address and the generation marker, and nothing else", () => {
-  const structure = (text: string) => readConfiguration(text, "all").structure;
+  const structure = (text: string) => parseHaproxyConfig(text, "all").structure;
   const base = "global\n  setenv CD_GEN a\nbackend web\n  server a 10.0.0.1:80 weight 3 maxconn 5\n";
 
   assert.equal(
@@ -147,16 +147,16 @@ test("the structure ignores weight, disabled, IP address and the generation mark
   }
 });
 
-test("in a user's file only lines between the markers are ours", () => {
+test("in marker mode only the lines between the markers are managed", () => {
   const text =
     "backend web\n  server mine 10.0.0.1:80 disabled\n  #<servers>\n  server ours 10.0.0.2:80 weight 0\n  #</servers>\n";
 
-  const facts = readConfiguration(text, "markers");
+  const facts = parseHaproxyConfig(text, "markers");
 
   assert.deepEqual(
     facts.servers.map((server) => `${server.backend}/${server.name}`),
     ["web/ours"],
   );
-  assert.notEqual(readConfiguration(text.replace(" disabled", ""), "markers").structure, facts.structure);
-  assert.equal(readConfiguration(text.replace(" weight 0", ""), "markers").structure, facts.structure);
+  assert.notEqual(parseHaproxyConfig(text.replace(" disabled", ""), "markers").structure, facts.structure);
+  assert.equal(parseHaproxyConfig(text.replace(" weight 0", ""), "markers").structure, facts.structure);
 });

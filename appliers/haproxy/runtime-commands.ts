@@ -44,63 +44,63 @@ export function disableRemoved(removed: readonly OwnedServer[], running: Running
 }
 
 export type RuntimePlan = {
-  /** Removals first: nothing new may reach a demoted server after its successor opened. */
+  /** Removals come first, so that a demoted server gets no new traffic once its successor is enabled. */
   readonly commands: readonly string[];
-  /** What no command mends: servers that are missing or elsewhere, weights without a known value. */
+  /** Differences that need a reload: a missing server, another port, or an unknown default weight. */
   readonly obstacles: readonly string[];
 };
 
-/** What would bring the running worker to the wanted servers. Pure. */
+/** Compares the wanted servers with those of the running worker. */
 export function planRuntime(wanted: readonly OwnedServer[], running: RunningProxy): RuntimePlan {
   const removals: string[] = [];
-  const returns: string[] = [];
+  const additions: string[] = [];
   const obstacles: string[] = [];
   for (const server of wanted) {
     const key = serverKey(server);
-    const now = running.servers.get(key);
-    if (now === undefined) {
+    const actual = running.servers.get(key);
+    if (actual === undefined) {
       obstacles.push(`server ${key} is missing from the running HAProxy`);
       continue;
     }
-    const place = placeOf(server.address);
-    if (place !== null && place.port !== now.port) {
+    const address = splitIpAndPort(server.address);
+    if (address !== null && address.port !== actual.port) {
       obstacles.push(`server ${key} has a different port in the running HAProxy`);
       continue;
     }
-    // As text first: to read twenty thousand addresses takes a tenth of a second.
-    const ip = place === null || place.ip === now.host ? null : ipOf(place.ip);
-    const hasMoved = ip !== null && ip !== ipOf(now.host);
+    // Compare as text first, because parsing 20,000 addresses takes 0.1 s.
+    const ip = address === null || address.ip === actual.host ? null : normalizeIp(address.ip);
+    const hasMoved = ip !== null && ip !== normalizeIp(actual.host);
     if (hasMoved) {
       const move = `set server ${key} addr ${ip}`;
-      // Clients that stay with a server would stay with whoever has its old address.
-      const isFenced = server.isBound === true && !now.isDisabled;
-      removals.push(...(isFenced ? [disableCommand(server), move] : [move]));
-      if (isFenced && !server.isDisabled) removals.push(`set server ${key} state ready`);
+      // Disable the server during the move, or its clients would stay connected to the old address.
+      const mustDisconnect = server.isBound === true && !actual.isDisabled;
+      removals.push(...(mustDisconnect ? [disableCommand(server), move] : [move]));
+      if (mustDisconnect && !server.isDisabled) removals.push(`set server ${key} state ready`);
     }
-    const weight = server.weight ?? now.initialWeight;
-    if (server.weight === null && now.initialWeight === 0) {
+    const weight = server.weight ?? actual.initialWeight;
+    if (server.weight === null && actual.initialWeight === 0) {
       obstacles.push(`server ${key} was started with weight 0`);
-    } else if (weight !== now.weight) {
-      (weight === 0 ? removals : returns).push(`set server ${key} weight ${weight}`);
+    } else if (weight !== actual.weight) {
+      (weight === 0 ? removals : additions).push(`set server ${key} weight ${weight}`);
     }
-    if (server.isDisabled && !now.isDisabled) removals.push(disableCommand(server));
+    if (server.isDisabled && !actual.isDisabled) removals.push(disableCommand(server));
     if (server.isDisabled) continue;
-    const isReturning = now.isDisabled || now.isDraining;
-    if (isReturning) returns.push(`set server ${key} state ready`);
-    // What its agent said before counts no more; if it is still there, it says it again.
-    if ((isReturning && now.hasAgent) || running.orphans.has(key)) returns.push(`set server ${key} agent up`);
+    const isReturning = actual.isDisabled || actual.isDraining;
+    if (isReturning) additions.push(`set server ${key} state ready`);
+    // Clear a stale "down" from the agent check. If it still applies, the agent reports it again.
+    if ((isReturning && actual.hasAgent) || running.orphans.has(key))
+      additions.push(`set server ${key} agent up`);
   }
-  return { commands: [...removals, ...returns], obstacles };
+  return { commands: [...removals, ...additions], obstacles };
 }
 
-/** Null for names, which HAProxy resolves, and for sockets. The address as it is spelt. */
-function placeOf(address: string): { readonly ip: string; readonly port: number } | null {
+/** Null for host names, which HAProxy resolves itself, and for Unix sockets. */
+function splitIpAndPort(address: string): { readonly ip: string; readonly port: number } | null {
   const match = /^(?:\[([^\]]+)\]|([\d.]+)):(\d+)$/.exec(address);
   return match === null ? null : { ip: match[1] ?? match[2] ?? "", port: Number(match[3]) };
 }
 
-/** The usual spelling; null for what is none. */
-function ipOf(text: string): string | null {
+function normalizeIp(text: string): string | null {
   return ipaddr.isValid(text) ? ipaddr.parse(text).toString() : null;
 }
 

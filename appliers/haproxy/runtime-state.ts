@@ -2,9 +2,8 @@
 import { GENERATION_VARIABLE } from "../../common/model/generation.js";
 import type { OwnedServer } from "../file/driver.js";
 import type { RuntimeChannel } from "./cli.js";
-import { readStats } from "./stats.js";
+import { parseStats } from "./stats.js";
 
-/** One server as the running worker has it. */
 export type RunningServer = {
   readonly backend: string;
   readonly name: string;
@@ -13,27 +12,26 @@ export type RunningServer = {
   readonly port: number;
   /** In maintenance by configuration or command. */
   readonly isDisabled: boolean;
-  /** Drained by command: it takes nothing new, whatever its weight. */
+  /** Drained by a command, so it gets no new traffic regardless of its weight. */
   readonly isDraining: boolean;
-  /** HAProxy asks an agent about it, and goes by its last word until there is another. */
+  /** The server has an agent check. HAProxy keeps the agent's last response until it gets another. */
   readonly hasAgent: boolean;
-  /** By a check, or by an agent's word; also while it is in maintenance. */
+  /** Marked down by a health check or agent check. Also true during maintenance. */
   readonly isDown: boolean;
   readonly weight: number;
-  /** The weight it was started with. */
   readonly initialWeight: number;
 };
 
 export type RunningProxy = {
-  /** Process id and start time, so that a reused process id is no proof; null when it does not say. */
+  /** Process ID plus start time, because process IDs are reused. Null if HAProxy does not report them. */
   readonly worker: string | null;
   /** Value of the generation marker, empty when the configuration has none. */
   readonly marker: string;
-  /** Not known: the marker tells more. */
-  readonly isYoungerThanFile: false;
+  /** Not determined, because the marker is better evidence. */
+  readonly isNewerThanFile: false;
   /** Key: `backend/name`. */
   readonly servers: ReadonlyMap<string, RunningServer>;
-  /** Servers, by key, that an agent called down before it went: nobody would ever take that back. */
+  /** Keys of servers that an agent check marked down before the agent went away, and that would stay down. */
   readonly orphans: ReadonlySet<string>;
 };
 
@@ -42,11 +40,14 @@ export function serverKey({ backend, name }: Pick<OwnedServer, "backend" | "name
   return `${backend}/${name}`;
 }
 
-/** Backends asked one by one up to here; beyond it, all at once. */
+/** Up to this many backends are queried individually. For more, one query fetches all. */
 const FEW_BACKENDS = 8;
 
-/** What the worker runs. @throws ClusterduckError UNREACHABLE or TIMED_OUT. */
-export async function inspect(channel: RuntimeChannel, backends: ReadonlySet<string>): Promise<RunningProxy> {
+/** @throws ClusterduckError UNREACHABLE or TIMED_OUT. */
+export async function readRunningProxy(
+  channel: RuntimeChannel,
+  backends: ReadonlySet<string>,
+): Promise<RunningProxy> {
   const states =
     backends.size <= FEW_BACKENDS
       ? [...backends].map((backend) => `show servers state ${backend}`)
@@ -58,26 +59,26 @@ export async function inspect(channel: RuntimeChannel, backends: ReadonlySet<str
   return {
     worker: pid === undefined ? null : `${pid}@${startedAt ?? ""}`,
     marker: new RegExp(`^${GENERATION_VARIABLE}=(.*)$`, "m").exec(text)?.[1] ?? "",
-    isYoungerThanFile: false,
+    isNewerThanFile: false,
     servers,
     orphans: await orphansOf(channel, servers),
   };
 }
 
-/** Only `show stat` tells them, which is dear: it is asked when there may be some. */
+/** This needs `show stat`, which is expensive, so only backends with candidates are queried. */
 async function orphansOf(
   channel: RuntimeChannel,
   servers: ReadonlyMap<string, RunningServer>,
 ): Promise<ReadonlySet<string>> {
-  const suspects = [...servers.values()].filter((each) => each.hasAgent && each.isDown && !each.isDisabled);
-  const backends = new Set(suspects.map(({ backend }) => backend));
+  const candidates = [...servers.values()].filter((each) => each.hasAgent && each.isDown && !each.isDisabled);
+  const backends = new Set(candidates.map(({ backend }) => backend));
   const texts = [...backends].map((backend) => channel.run([`show stat ${backend} 4 -1`]));
   return new Set((await Promise.all(texts)).flatMap(parseOrphans));
 }
 
 /** Finds the servers in `show stat` that an agent check marked down and whose agent is now unreachable. */
 export function parseOrphans(text: string): readonly string[] {
-  return readStats(text)
+  return parseStats(text)
     .filter((row) => row["status"] === "DOWN (agent)" && /L4(CON|TOUT)$/.test(row["agent_status"] ?? ""))
     .map(({ pxname = "", svname = "" }) => serverKey({ backend: pxname, name: svname }));
 }
@@ -92,19 +93,19 @@ const COLUMNS = [
   ...["srv_agent_state", "srv_uweight", "srv_iweight"],
 ];
 
-/** Reads the table of `show servers state`, by the names in its header. */
+/** Parses the table of `show servers state`, finding the columns by their header names. */
 export function parseServersState(text: string): ReadonlyMap<string, RunningServer> {
   const servers = new Map<string, RunningServer>();
-  let places: readonly number[] = [];
+  let indexes: readonly number[] = [];
   for (const line of text.split("\n")) {
     if (line.startsWith("# be_id ")) {
       const header = line.slice(2).split(" ");
-      places = COLUMNS.map((name) => header.indexOf(name));
+      indexes = COLUMNS.map((name) => header.indexOf(name));
     }
     if (!/^\d+ \S+ \d+ \S+ /.test(line)) continue;
     const cells = line.split(" ");
     const [backend = "", name = "", host = "", port, admin, operation, agent, weight, initialWeight] =
-      places.map((place) => cells[place]);
+      indexes.map((index) => cells[index]);
     const server = {
       backend,
       name,

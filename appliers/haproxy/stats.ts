@@ -1,5 +1,5 @@
-/** Reads the table of `show stat`, by the names in its header. What a check has read is left out: it may hold commas. */
-export function readStats(text: string): readonly Readonly<Record<string, string>>[] {
+/** Parses the CSV of `show stat` into rows keyed by column name. Drops quoted cells, which may contain commas. */
+export function parseStats(text: string): readonly Readonly<Record<string, string>>[] {
   const start = text.indexOf("# pxname,");
   if (start < 0) return [];
   const cellsOf = (line: string) => line.replaceAll(/"(?:[^"]|"")*"/g, "").split(",");

@@ -3,26 +3,26 @@ import { dirname, join, resolve } from "node:path";
 
 import { masterOf, processOf } from "./processes.js";
 
-type Surroundings = {
+type LaunchContext = {
   readonly folder: string;
   readonly environment: Readonly<Record<string, string>>;
-  /** What it was told beside its files and decides how these are read: that it has a master, and its own name. */
+  /** The command-line flags that affect parsing: master-worker mode (-W) and the local peer name (-L). */
   readonly flags: readonly string[];
-  /** Its files in the order in which it reads them, without links; empty: not known. */
+  /** The real paths of the configuration files, in load order. Empty if unknown. */
   readonly files: readonly string[];
 };
 
-/** What a master leaves to itself for the next reload, and what belongs to one process alone. */
-const OWN = /^(NODE_|HAPROXY_(MWORKER|PROCESSES|LOAD_SUCCESS)|NOTIFY_SOCKET|LISTEN_|WATCHDOG_)/;
+/** Variables that are private to one process, or that a master sets for its own next reload. */
+const PRIVATE_VARIABLE = /^(NODE_|HAPROXY_(MWORKER|PROCESSES|LOAD_SUCCESS)|NOTIFY_SOCKET|LISTEN_|WATCHDOG_)/;
 
 /**
- * Where the running HAProxy was started and with which variables: its files may name others relative to the one, and use
- * the other. Where that is not known, the folder is that of its file, and the variables are our own.
- * @param worker As seen over a socket of HAProxy's.
+ * Finds how the running HAProxy was started, because its files may use relative paths and environment variables. Falls
+ * back to the directory of `path` and this process's environment.
+ * @param worker The worker's identity as reported by the runtime API.
  */
-export async function surroundingsOf(worker: string | null, path: string): Promise<Surroundings> {
+export async function launchContextOf(worker: string | null, path: string): Promise<LaunchContext> {
   const own = ownEnvironment();
-  // A worker may have moved into a chroot; its master never does.
+  // Prefer the master, because a worker may have entered a chroot.
   const found = (await masterOf(worker)) ?? (await processOf(worker));
   if (found === null) return { folder: dirname(path), environment: own, flags: [], files: [] };
   const [text, root, folder, command] = await Promise.all([
@@ -31,29 +31,29 @@ export async function surroundingsOf(worker: string | null, path: string): Promi
     readlink(`/proc/${found.pid}/cwd`).catch(() => ""),
     readFile(`/proc/${found.pid}/cmdline`, "utf8").catch(() => ""),
   ]);
-  const told = Object.fromEntries(
+  const variables = Object.fromEntries(
     text.split("\0").flatMap((line) => {
       const [name = "", ...value] = line.split("=");
-      return name === "" || OWN.test(name) ? [] : [[name, value.join("=")]];
+      return name === "" || PRIVATE_VARIABLE.test(name) ? [] : [[name, value.join("=")]];
     }),
   );
-  const started = root === "/" ? folder : told["PWD"];
-  const place = started === undefined || started === "" ? dirname(path) : started;
-  const words = command.split("\0");
+  const startFolder = root === "/" ? folder : variables["PWD"];
+  const workingFolder = startFolder === undefined || startFolder === "" ? dirname(path) : startFolder;
+  const args = command.split("\0");
   return {
-    folder: place,
-    // The program to check with is looked for on our own path.
-    environment: text === "" ? own : { ...told, PATH: own["PATH"] ?? "" },
-    flags: flagsOf(words),
-    files: await filesOf(words, place),
+    folder: workingFolder,
+    // The validator binary is looked up in this process's PATH.
+    environment: text === "" ? own : { ...variables, PATH: own["PATH"] ?? "" },
+    flags: flagsOf(args),
+    files: await filesOf(args, workingFolder),
   };
 }
 
-async function filesOf(words: readonly string[], folder: string): Promise<readonly string[]> {
-  const named = words.filter((_, index) => words[index - 1] === "-f").map((file) => resolve(folder, file));
-  const found = named.map(async (file) => {
+async function filesOf(args: readonly string[], folder: string): Promise<readonly string[]> {
+  const paths = args.filter((_, index) => args[index - 1] === "-f").map((file) => resolve(folder, file));
+  const found = paths.map(async (file) => {
     const inside = await readdir(file).catch(() => null);
-    // Of a folder it reads these, sorted.
+    // HAProxy loads the non-hidden .cfg files of a directory in lexical order.
     const parts = inside?.filter((name) => /^[^.].*\.cfg$/.test(name)).sort();
     return parts?.map((name) => join(file, name)) ?? [file];
   });
@@ -61,18 +61,18 @@ async function filesOf(words: readonly string[], folder: string): Promise<readon
   return Promise.all(files.map((file) => realpath(file).catch(() => file)));
 }
 
-function flagsOf(words: readonly string[]): readonly string[] {
-  const name = words[words.indexOf("-L") + 1];
+function flagsOf(args: readonly string[]): readonly string[] {
+  const name = args[args.indexOf("-L") + 1];
   return [
-    ...(words.some((word) => /^-Ws?$/.test(word)) ? ["-W"] : []),
-    ...(words.includes("-L") && name !== undefined ? ["-L", name] : []),
+    ...(args.some((arg) => /^-Ws?$/.test(arg)) ? ["-W"] : []),
+    ...(args.includes("-L") && name !== undefined ? ["-L", name] : []),
   ];
 }
 
 function ownEnvironment(): Readonly<Record<string, string>> {
   const copy: Record<string, string> = {};
   for (const [name, value] of Object.entries(process.env)) {
-    if (value !== undefined && !OWN.test(name)) copy[name] = value;
+    if (value !== undefined && !PRIVATE_VARIABLE.test(name)) copy[name] = value;
   }
   return copy;
 }

@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
-import { readTraffic } from "./traffic.js";
+import { parseTraffic } from "./traffic.js";
 
-test("answers are counted at HTTP frontends, and failed connections behind other ones", () => {
+test("errors are the 5xx responses of HTTP frontends plus the failed connections of TCP backends", () => {
   const info = "Name: HAProxy\nPid: 4711\nStart_time_sec: 1700000000\nCurrConns: 7\nCumConns: 12\n\n";
   const stats = [
     "# pxname,svname,stot,econ,hrsp_5xx,req_tot,mode,",
@@ -13,10 +13,10 @@ test("answers are counted at HTTP frontends, and failed connections behind other
     "redis,BACKEND,50,2,,,tcp,",
   ].join("\n");
 
-  assert.deepEqual(readTraffic(`${info}${stats}\n\n`), {
+  assert.deepEqual(parseTraffic(`${info}${stats}\n\n`), {
     worker: "4711@1700000000",
     connections: 7,
     traffic: { requests: 150, errors: 6 },
   });
-  assert.equal(readTraffic("Unknown command\n"), null);
+  assert.equal(parseTraffic("Unknown command\n"), null);
 });

@@ -1,16 +1,16 @@
 import type { RunningTraffic } from "../file/driver.js";
 import type { RuntimeChannel } from "./cli.js";
 
-/** Sums of proxies, without their servers: a bit for frontends, and one for backends. Source: management manual, "show stat". */
+/** The type mask of `show stat` that selects the totals of frontends and backends. Source: management manual. */
 const FRONTENDS_AND_BACKENDS = 1 + 2;
 
 /** @throws ClusterduckError UNREACHABLE or TIMED_OUT. */
-export async function askTraffic(channel: RuntimeChannel): Promise<RunningTraffic | null> {
-  return readTraffic(await channel.run(["show info", `show stat -1 ${FRONTENDS_AND_BACKENDS} -1`]));
+export async function queryTraffic(channel: RuntimeChannel): Promise<RunningTraffic | null> {
+  return parseTraffic(await channel.run(["show info", `show stat -1 ${FRONTENDS_AND_BACKENDS} -1`]));
 }
 
-/** Null when it is no such answer. */
-export function readTraffic(text: string): RunningTraffic | null {
+/** Null if the text is not the output of `show info` and `show stat`. */
+export function parseTraffic(text: string): RunningTraffic | null {
   const info = (name: string): string => new RegExp(`^${name}: (\\d+)$`, "m").exec(text)?.[1] ?? "";
   const lines = text.split("\n");
   const header = lines.findIndex((line) => line.startsWith("# pxname,"));
@@ -25,7 +25,7 @@ export function readTraffic(text: string): RunningTraffic | null {
       sum.requests += count("req_tot");
       sum.errors += count("hrsp_5xx");
     } else if (cells[1] === "BACKEND" && !isHttp) {
-      // What nobody answered is all that can be seen of other protocols.
+      // In TCP mode, failed connections are the only visible errors.
       sum.requests += count("stot");
       sum.errors += count("econ");
     }

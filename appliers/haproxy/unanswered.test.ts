@@ -2,9 +2,9 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 
 import { VirtualClock } from "../../test/support/virtual-clock.js";
-import { unansweredWatch } from "./unanswered.js";
+import { createUnreachableCheck } from "./unanswered.js";
 
-test("a server in use that HAProxy's own check has found down for long is named", async () => {
+test("a server in rotation is reported once HAProxy's own check has had it down for 10 s", async () => {
   const servers = [
     ...[
       "web,lost,DOWN,12",
@@ -19,7 +19,7 @@ test("a server in use that HAProxy's own check has found down for long is named"
       `# pxname,svname,status,lastchg,\n${command.includes(" 4 ") ? servers.join(",\n") : "web,BACKEND,UP,40"},\n`,
   };
 
-  const look = unansweredWatch(channel, new VirtualClock());
+  const check = createUnreachableCheck(channel, new VirtualClock());
 
-  assert.deepEqual(await look(), ["web/lost", "web/returns"]);
+  assert.deepEqual(await check(), ["web/lost", "web/returns"]);
 });

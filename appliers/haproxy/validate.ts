@@ -6,56 +6,56 @@ import { runCommand } from "../../common/process/run-command.js";
 import type { Validation } from "../file/driver.js";
 import { hasCode } from "../file/replace-file.js";
 import { describeCommandTimeout, validateTimeoutOf } from "../file/user-command.js";
-import type { RefusedServers } from "./refused-servers.js";
-import { surroundingsOf } from "./surroundings.js";
+import type { RejectedServers } from "./refused-servers.js";
+import { launchContextOf } from "./surroundings.js";
 
-/** Thousands of servers may be wrong, each in its own line. */
+/** Large, because each of thousands of servers may get its own error line. */
 const OUTPUT_BYTES = 4 * 1024 * 1024;
 /** `[/etc/haproxy/haproxy.cfg:12]` */
-const HAS_PLACE = /\[[^[\]]+:\d+\]/;
+const LOCATION = /\[[^[\]]+:\d+\]/;
 /** Exit code for a configuration without an error and without a listener. */
 const NO_LISTENER = 2;
 
 /**
- * Lets HAProxy itself judge a file before it replaces the old one. Runs as our own user, in a process group
- * with a time limit: a configuration can make the parser wait (name resolution) or fail in surprising ways.
+ * Validates a staged file with `haproxy -c`. It runs as this process's user, in a process group with a timeout, because
+ * a configuration can make the parser block (on name resolution) or fail unpredictably.
  */
-export async function validateConfiguration(options: {
+export async function validateHaproxyConfig(options: {
   readonly program: string;
   readonly temporaryPath: string;
-  /** Where it will stand: the name that people know. */
+  /** The final path, which is shown in messages. */
   readonly path: string;
   readonly extraFiles: readonly string[];
   readonly validateTimeoutMs?: number;
-  /** The running HAProxy, as seen over a socket of its own; null: nobody knows. */
+  /** The running worker as reported by the runtime API. Null if unknown. */
   readonly worker: string | null;
-  /** Learns which servers are at fault. */
-  readonly refused: RefusedServers;
+  /** Receives the servers that the validator rejects. */
+  readonly refused: RejectedServers;
   readonly signal: AbortSignal;
 }): Promise<Validation> {
-  const { program, temporaryPath, path, extraFiles, worker, refused, signal } = options;
-  const surroundings = await surroundingsOf(worker, path);
+  const { program, temporaryPath, path, extraFiles, worker, refused: rejected, signal } = options;
+  const launch = await launchContextOf(worker, path);
   const real = await realpath(path).catch(() => path);
-  const isPart = extraFiles.length === 0 && surroundings.files.includes(real);
-  const files = isPart
-    ? surroundings.files.map((file) => (file === real ? temporaryPath : file))
+  const isLoadedFile = extraFiles.length === 0 && launch.files.includes(real);
+  const files = isLoadedFile
+    ? launch.files.map((file) => (file === real ? temporaryPath : file))
     : [...extraFiles, temporaryPath];
-  const problem = await chrootProblem(files, surroundings.folder);
+  const problem = await chrootProblem(files, launch.folder);
   if (problem !== "") return { kind: "invalid", problem };
   const outcome = await runCommand({
     file: program,
-    args: ["-c", ...surroundings.flags, ...files.flatMap((file) => ["-f", file])],
-    env: surroundings.environment,
-    cwd: surroundings.folder,
+    args: ["-c", ...launch.flags, ...files.flatMap((file) => ["-f", file])],
+    env: launch.environment,
+    cwd: launch.folder,
     timeoutMs: validateTimeoutOf(options),
     outputBytes: OUTPUT_BYTES,
     signal,
   });
-  // Those without a place name the server.
-  const own = outcome.output
+  // Drop alerts about other files. Those without a location identify the server by name.
+  const relevant = outcome.output
     .split("\n")
-    .filter((line) => line.includes(`[${temporaryPath}:`) || !HAS_PLACE.test(line));
-  refused.learn(await readFile(temporaryPath, "utf8").catch(() => ""), own.join("\n"));
+    .filter((line) => line.includes(`[${temporaryPath}:`) || !LOCATION.test(line));
+  rejected.recordAlerts(await readFile(temporaryPath, "utf8").catch(() => ""), relevant.join("\n"));
   const output = outcome.output.replaceAll(temporaryPath, path);
   switch (outcome.kind) {
     case "exited":
@@ -66,7 +66,7 @@ export async function validateConfiguration(options: {
           problem: `HAProxy cannot start with "${path}": it has no listener; add a frontend with a bind`,
         };
       }
-      return { kind: "invalid", problem: refusalOf(program, outcome.code, output) };
+      return { kind: "invalid", problem: describeFailure(program, outcome.code, output) };
     case "notStarted":
       return {
         kind: "invalid",
@@ -84,16 +84,16 @@ export async function validateConfiguration(options: {
   }
 }
 
-/** HAProxy's own check passes over a chroot that is not there, and every worker then ends as soon as it begins. */
+/** `haproxy -c` accepts a missing chroot directory, but every worker would then exit at startup. */
 async function chrootProblem(files: readonly string[], folder: string): Promise<string> {
   for (const file of files) {
     const text = await readFile(file, "utf8").catch(() => "");
-    const place = /^[ \t]*chroot[ \t]+"?([^\s"#$]+)"?[ \t]*(?:#.*)?$/m.exec(text)?.[1];
-    if (place === undefined) continue;
-    const found = await stat(resolve(folder, place)).catch((thrown: unknown) => thrown);
-    const isGone = hasCode(found, "ENOENT") || (found instanceof Stats && !found.isDirectory());
+    const chroot = /^[ \t]*chroot[ \t]+"?([^\s"#$]+)"?[ \t]*(?:#.*)?$/m.exec(text)?.[1];
+    if (chroot === undefined) continue;
+    const stats = await stat(resolve(folder, chroot)).catch((thrown: unknown) => thrown);
+    const isGone = hasCode(stats, "ENOENT") || (stats instanceof Stats && !stats.isDirectory());
     if (isGone)
-      return `HAProxy cannot start: chroot "${place}" is not a directory; create it, or correct the chroot line`;
+      return `HAProxy cannot start: chroot "${chroot}" is not a directory; create it, or correct the chroot line`;
   }
   return "";
 }
@@ -105,16 +105,16 @@ function linesOf(output: string, level: string): readonly string[] {
     .map((line) => line.replace(/^\[\w+\]\s*\(\d+\)\s*:\s*(config\s*:\s*)?/, "").trim());
 }
 
-/** Without an alert it was not HAProxy that spoke, or not about the configuration. */
-function refusalOf(program: string, code: number, output: string): string {
-  const summary = summaryOf(output);
+/** Without an alert, either the program is not HAProxy or the failure is not about the configuration. */
+function describeFailure(program: string, code: number, output: string): string {
+  const summary = summarizeAlerts(output);
   if (summary !== "") return `HAProxy rejected the configuration: ${summary}`;
-  const words = output.trim() === "" ? "" : `: ${output.trim().split("\n").slice(-3).join("; ")}`;
-  return `"${program} -c" exited with code ${code} without an HAProxy error message${words}; check that "program" points to HAProxy`;
+  const lastLines = output.trim() === "" ? "" : `: ${output.trim().split("\n").slice(-3).join("; ")}`;
+  return `"${program} -c" exited with code ${code} without an HAProxy error message${lastLines}; check that "program" points to HAProxy`;
 }
 
-/** What HAProxy itself complains of; empty when it does not. */
-export function summaryOf(output: string): string {
+/** The first three alerts in HAProxy's output, or empty. */
+export function summarizeAlerts(output: string): string {
   const alerts = linesOf(output, "[ALERT]").filter((line) => !/^(Error\(s\)|Fatal errors) found/.test(line));
   return alerts.slice(0, 3).join("; ");
 }

@@ -20,36 +20,36 @@ import { hostLines } from "./host-lines.js";
 import { unknownNamesIn, waitingIn, withNames, withoutNames } from "./host-names.js";
 import { askAlive, createProcessLink } from "./process-link.js";
 
-/** Applies bundles to one nginx. It has no runtime API, so every change is a reload, proven by its processes. */
+/** Applier for one nginx. Without a runtime API, every change is a reload, verified in the process table. */
 export function createNginxApplier(options: ApplierOptions): Applier {
   const { path } = options.target;
-  let unknown: ReadonlySet<string> = new Set();
+  let unresolved: ReadonlySet<string> = new Set();
   const applier = createFileApplier(
-    driverOf(options, () => unknown),
+    driverOf(options, () => unresolved),
     options,
   );
-  /** An error as long as a server waits for its name, so that it is tried again. */
-  const complete = async <Result extends { readonly error: string }>(result: Result): Promise<Result> =>
+  /** Reports an error while a server's host name is unresolved, so that the update is retried. */
+  const withDnsError = async <Result extends { readonly error: string }>(result: Result): Promise<Result> =>
     result.error === "" ? { ...result, error: await waitingIn(path) } : result;
   return {
     apply: async (bundle, signal) => {
-      unknown = await unknownNamesIn(bundle.files.map(({ text }) => text).join("\n"));
-      return complete(await applier.apply(bundle, signal));
+      unresolved = await unknownNamesIn(bundle.files.map(({ text }) => text).join("\n"));
+      return withDnsError(await applier.apply(bundle, signal));
     },
-    observe: async () => complete(await applier.observe()),
+    observe: async () => withDnsError(await applier.observe()),
     health: () => applier.health(),
   };
 }
 
-function driverOf(options: ApplierOptions, unknown: () => ReadonlySet<string>): ProxyDriver {
+function driverOf(options: ApplierOptions, unresolved: () => ReadonlySet<string>): ProxyDriver {
   const { target } = options;
   const lines = hostLines(target);
   const halfClose = new HalfClose();
   return {
     kind: "nginx",
     link: createProcessLink(options),
-    read: readConfiguration,
-    forHost: (text) => lines.forHost(halfClose.forHost(withoutNames(text, unknown()))),
+    read: parseConfig,
+    forHost: (text) => lines.forHost(halfClose.forHost(withoutNames(text, unresolved()))),
     asRendered: (text) => lines.asRendered(halfClose.asRendered(withNames(text))),
     canRetry: () => halfClose.needsRetry,
     withServers: (good, wanted) => replaceServerLines(good, wanted, UPSTREAM),
@@ -58,8 +58,8 @@ function driverOf(options: ApplierOptions, unknown: () => ReadonlySet<string>): 
       halfClose.learnFrom(validation);
       return validation;
     },
-    endpoints: endpointsOf,
-    // It counts connections where somebody has told it to, and errors nowhere.
+    endpoints: listenEndpointsOf,
+    // nginx has no error counters, and counts connections only if configured to, so only check that it is alive.
     traffic: () => askAlive(target),
     reload: (context) => reload(target, context),
   };
@@ -68,20 +68,20 @@ function driverOf(options: ApplierOptions, unknown: () => ReadonlySet<string>): 
 const UPSTREAM = /^[ \t]*upstream[ \t]+(\S+)[ \t]*\{\n(?:(?![ \t]*\}).*\n)*/gm;
 
 async function reload(target: ProxyTargetConfig, context: ReloadContext): Promise<ReloadOutcome> {
-  const { reload: way } = target;
-  if (way.kind === "none" || way.kind === "master") return { kind: "skipped" };
+  const { reload: method } = target;
+  if (method.kind === "none" || method.kind === "master") return { kind: "skipped" };
   const check = await checkInPlace(target);
   if (check.kind === "invalid") return { kind: "rejected", problem: check.problem };
-  // A crash leaves the pid file behind, and SIGHUP would end whoever has that number now.
-  if (way.kind === "pidFile" && (await context.worker()) === null)
+  // A crash leaves the pid file behind, and SIGHUP would kill an unrelated process that reuses the ID.
+  if (method.kind === "pidFile" && (await context.worker()) === null)
     return {
       kind: "notRunning",
-      problem: `nginx is not running: no nginx process matches pid file "${way.path}"`,
+      problem: `nginx is not running: no nginx process matches pid file "${method.path}"`,
     };
-  return reloadByProcess("nginx", way, context);
+  return reloadByProcess("nginx", method, context);
 }
 
-function readConfiguration(text: string): ParsedProxyConfig {
+function parseConfig(text: string): ParsedProxyConfig {
   const lines = text.split("\n").filter((line) => !isHeaderLine(line.trim()));
   return {
     servers: [],
@@ -91,8 +91,7 @@ function readConfiguration(text: string): ParsedProxyConfig {
   };
 }
 
-/** TCP endpoints of the `listen` lines of a file. */
-function endpointsOf(text: string): readonly Endpoint[] {
+function listenEndpointsOf(text: string): readonly Endpoint[] {
   return [...text.matchAll(/^[ \t]*listen\s+(?:(\[[0-9A-Fa-f:.]+\]|[\w.-]+|\*):)?(\d{1,5})[\s;]/gm)].map(
     ([, host = "*", port]) => ({
       host: host === "*" ? "0.0.0.0" : host.replace(/^\[|\]$/g, ""),

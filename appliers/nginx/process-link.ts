@@ -48,7 +48,7 @@ export function createProcessLink({ target, mode }: Pick<ApplierOptions, "target
       running: {
         worker: worker.id,
         marker: null,
-        isYoungerThanFile: worker.startedMs > writtenMs + TOLERANCE_MS,
+        isNewerThanFile: worker.startedMs > writtenMs + TOLERANCE_MS,
       },
       isMatched: difference === "",
       difference,

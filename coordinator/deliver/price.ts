@@ -1,4 +1,4 @@
-import { readConfiguration } from "../../appliers/haproxy/config-parser.js";
+import { parseHaproxyConfig } from "../../appliers/haproxy/config-parser.js";
 import type { BalancerConfig } from "../../common/config/model.js";
 import type { Rendering } from "../render/rendering.js";
 
@@ -15,6 +15,6 @@ export function priceOf({ type, mode, target }: BalancerConfig, before: Rendered
   if (type !== "haproxy") return "reload";
   const owned = mode === "marker" ? "markers" : "all";
   const structureOf = ({ files }: Rendered): readonly string[] =>
-    files.map(({ text }) => readConfiguration(text, owned).structure);
+    files.map(({ text }) => parseHaproxyConfig(text, owned).structure);
   return structureOf(before).join() === structureOf(after).join() ? "runtime" : "reload";
 }

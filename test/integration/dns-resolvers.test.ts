@@ -8,7 +8,7 @@ import { join } from "node:path";
 import { test } from "node:test";
 import type { TestContext } from "node:test";
 
-import { ask } from "../../appliers/haproxy/cli.js";
+import { queryHaproxy } from "../../appliers/haproxy/cli.js";
 import { atEnd, temporaryFolder } from "../support/at-end.js";
 import { servicesOfCluster, clusterOfSize, startDns, startRecursor } from "../support/dns.js";
 import { freeDnsPort, freePort } from "../support/free-port.js";
@@ -50,7 +50,8 @@ ${templates.join("")}`,
   const haproxy = await startHaproxy({ files: [file], masterSocket });
   atEnd(t, () => haproxy.stop());
   const addressesIn = async (backend: string): Promise<number> =>
-    new Set((await ask(masterSocket, `@1 show servers state ${backend}`)).match(/ 127\.0\.1\.\d+ /g)).size;
+    new Set((await queryHaproxy(masterSocket, `@1 show servers state ${backend}`)).match(/ 127\.0\.1\.\d+ /g))
+      .size;
 
   for (const [backend, count] of Object.entries({ a: 100, srv: 100, bare: 180 }))
     await until(

@@ -12,7 +12,7 @@ import { fileURLToPath } from "node:url";
 
 import { serveAgentCheck } from "../../agent/proxies/agent-check.js";
 import type { OwnWord } from "../../agent/proxies/local-verdict.js";
-import { ask } from "../../appliers/haproxy/cli.js";
+import { queryHaproxy } from "../../appliers/haproxy/cli.js";
 import { systemClock } from "../../common/async/clock.js";
 import { raceDeadline } from "../../common/async/deadline.js";
 import { longTest } from "../support/effort.js";
@@ -173,7 +173,7 @@ const agentStatusOf = async (masterSocket: string, server: string) =>
 
 async function statOf(masterSocket: string, server: string, column: string): Promise<string> {
   // The master socket does not respond during a reload.
-  const text = await ask(masterSocket, "@1 show stat web 4 -1").catch(() => "");
+  const text = await queryHaproxy(masterSocket, "@1 show stat web 4 -1").catch(() => "");
   const lines = text.split("\n").map((line) => line.split(","));
   const at = lines[0]?.indexOf(column) ?? -1;
   return lines.find(([, name]) => name === server)?.[at] ?? "";

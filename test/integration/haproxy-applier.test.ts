@@ -9,7 +9,7 @@ import { test } from "node:test";
 
 import type { Bundle } from "../../appliers/applier.js";
 import { createHaproxyApplier } from "../../appliers/haproxy/applier.js";
-import { ask } from "../../appliers/haproxy/cli.js";
+import { queryHaproxy } from "../../appliers/haproxy/cli.js";
 import { systemClock } from "../../common/async/clock.js";
 import type { NodeSlice } from "../../coordinator/render/balancer-view.js";
 import { atEnd, temporaryFolder } from "../support/at-end.js";
@@ -269,7 +269,7 @@ test("a killed HAProxy is detected through its pid file alone", async (t) => {
 test("a manual command to HAProxy is detected as drift and reconciled", async (t) => {
   const { applier, front, webs, haproxy } = await startHaproxyFixture(t, { webs: 2 });
   const [first] = webs as [WebServer, WebServer];
-  await ask(haproxy.masterSocket, `@1 set server web/${first.addr} state maint`);
+  await queryHaproxy(haproxy.masterSocket, `@1 set server web/${first.addr} state maint`);
 
   const drifted = await applier.observe();
   const reconciled = await applier.apply(front(webs.map((web) => nodeSlice(web.addr))), signal);
@@ -424,7 +424,7 @@ test("with reload: none, the error asks for a manual reload until HAProxy has lo
   );
 
   const unloaded = await applier.apply(bundle, signal);
-  await ask(haproxy.masterSocket, "reload");
+  await queryHaproxy(haproxy.masterSocket, "reload");
   const deadlineMs = performance.now() + 5_000;
   let after = await applier.apply(bundle, signal);
   while (after.error !== "" && performance.now() < deadlineMs) after = await applier.apply(bundle, signal);

@@ -5,8 +5,8 @@ import { join } from "node:path";
 import { test } from "node:test";
 
 import { systemClock } from "../../common/async/clock.js";
-import { RefusedServers } from "../../appliers/haproxy/refused-servers.js";
-import { validateConfiguration } from "../../appliers/haproxy/validate.js";
+import { RejectedServers } from "../../appliers/haproxy/refused-servers.js";
+import { validateHaproxyConfig } from "../../appliers/haproxy/validate.js";
 import { temporaryFolder } from "../support/at-end.js";
 import { isOlderThanTwo } from "../support/haproxy.js";
 import { HAPROXY_GOLDEN_DIRECTORY, haproxyGoldenViews } from "../support/haproxy-golden.js";
@@ -38,13 +38,13 @@ for (const name of Object.keys(haproxyGoldenViews)) {
       text.replaceAll(/#<servers (\w+)>/g, "backend $1").replaceAll("/run/haproxy/", `${dir}/`),
     );
 
-    const validation = await validateConfiguration({
+    const validation = await validateHaproxyConfig({
       program: "haproxy",
       temporaryPath: path,
       path,
       extraFiles: hasListener ? [] : [main],
       worker: null,
-      refused: new RefusedServers(systemClock),
+      refused: new RejectedServers(systemClock),
       signal: new AbortController().signal,
     });
 

@@ -12,7 +12,7 @@ import { ObservationBuffer } from "../../agent/stream/observation-buffer.js";
 import { StreamSession } from "../../agent/stream/stream-session.js";
 import type { SessionOptions } from "../../agent/stream/stream-session.js";
 import { queryEnvoy } from "../../appliers/envoy/admin.js";
-import { ask } from "../../appliers/haproxy/cli.js";
+import { queryHaproxy } from "../../appliers/haproxy/cli.js";
 import { lookOnce } from "../../checks/schedule/look-once.js";
 import { startCallDeadline } from "../../cli/client/deadline.js";
 import { afterPendingInput } from "../../common/async/deadline.js";
@@ -104,7 +104,10 @@ test("a stall does not expire a request to HAProxy", async (t) => {
   await silentPeer(t, createServer({ allowHalfOpen: true }), path);
   const clock = useVirtualTime(t);
 
-  assert.match(await outcomeAfterStall(clock, 5_000, ask(path, "show info")), /did not respond within 5 s/);
+  assert.match(
+    await outcomeAfterStall(clock, 5_000, queryHaproxy(path, "show info")),
+    /did not respond within 5 s/,
+  );
 });
 
 test("a stall does not expire a request to Envoy", async (t) => {

@@ -5,8 +5,8 @@ import type { TestContext } from "node:test";
 
 import type { Applier, Bundle } from "../../appliers/applier.js";
 import { createHaproxyApplier } from "../../appliers/haproxy/applier.js";
-import { ask } from "../../appliers/haproxy/cli.js";
-import { parseProcesses } from "../../appliers/haproxy/master-reload.js";
+import { queryHaproxy } from "../../appliers/haproxy/cli.js";
+import { parseShowProc } from "../../appliers/haproxy/master-reload.js";
 import { systemClock } from "../../common/async/clock.js";
 import type { BalancerConfig, ProxyTargetConfig } from "../../common/config/model.js";
 import type { NodeSlice } from "../../coordinator/render/balancer-view.js";
@@ -97,7 +97,7 @@ export function bundleOf(config: BalancerConfig, nodes: readonly NodeSlice[]): B
 
 /** Process id of the newest worker. */
 export async function workerOf(haproxy: HaproxyServer): Promise<string> {
-  const { newestWorker } = parseProcesses(await ask(haproxy.masterSocket, "show proc"));
+  const { newestWorker } = parseShowProc(await queryHaproxy(haproxy.masterSocket, "show proc"));
   return String(newestWorker ?? "none");
 }
 

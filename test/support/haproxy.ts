@@ -2,7 +2,7 @@ import { execFileSync, spawn, type ChildProcess } from "node:child_process";
 import { once } from "node:events";
 import { setTimeout as delay } from "node:timers/promises";
 
-import { ask } from "../../appliers/haproxy/cli.js";
+import { queryHaproxy } from "../../appliers/haproxy/cli.js";
 
 export type HaproxyServer = {
   /** The master's process id. */
@@ -73,7 +73,7 @@ async function isServing(child: ChildProcess, masterSocket: string): Promise<boo
   const deadline = performance.now() + START_TIMEOUT_MS;
   while (performance.now() < deadline && !hasExited(child)) {
     // Since HAProxy 3.1, a worker is listed before it has read its configuration, so query the worker itself.
-    const response = await ask(masterSocket, "@1 show info").catch(() => "");
+    const response = await queryHaproxy(masterSocket, "@1 show info").catch(() => "");
     if (/^Pid: /m.test(response)) return true;
     await delay(10);
   }
