@@ -5,14 +5,14 @@ import { replaceServerLines } from "../replace-server-lines.js";
 import type { Applier, ApplierOptions } from "../applier.js";
 import { runtimeChannelOf } from "./cli.js";
 import { bindEndpointsOf, parseHaproxyConfig } from "./config-parser.js";
-import { createDrainCounter } from "./leaving.js";
+import { createDrainCounter } from "./draining.js";
 import { reloadByMaster } from "./master-reload.js";
 import { haproxyProcesses, newestWorkerOf } from "./processes.js";
 import { createProxyLink } from "./proxy-link.js";
-import { RejectedServers, uncommentRejected } from "./refused-servers.js";
+import { RejectedServers, uncommentRejected } from "./rejected-servers.js";
 import { withoutStatsSocket, withStatsSocket } from "./stats-socket.js";
 import { queryTraffic } from "./traffic.js";
-import { createUnreachableCheck } from "./unanswered.js";
+import { createUnreachableCheck } from "./unreachable-servers.js";
 import { validateHaproxyConfig } from "./validate.js";
 
 /** Matches a `backend` or `listen` section up to the start of the next section. */

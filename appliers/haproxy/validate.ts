@@ -6,8 +6,8 @@ import { runCommand } from "../../common/process/run-command.js";
 import type { Validation } from "../file/driver.js";
 import { hasCode } from "../file/replace-file.js";
 import { describeCommandTimeout, validateTimeoutOf } from "../file/user-command.js";
-import type { RejectedServers } from "./refused-servers.js";
-import { launchContextOf } from "./surroundings.js";
+import type { RejectedServers } from "./rejected-servers.js";
+import { launchContextOf } from "./launch-context.js";
 
 /** Large, because each of thousands of servers may get its own error line. */
 const OUTPUT_BYTES = 4 * 1024 * 1024;

@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { test } from "node:test";
 
 import { systemClock } from "../../common/async/clock.js";
-import { RejectedServers } from "../../appliers/haproxy/refused-servers.js";
+import { RejectedServers } from "../../appliers/haproxy/rejected-servers.js";
 import { validateHaproxyConfig } from "../../appliers/haproxy/validate.js";
 import { temporaryFolder } from "../support/at-end.js";
 import { isOlderThanTwo } from "../support/haproxy.js";

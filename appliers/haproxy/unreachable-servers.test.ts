@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 
 import { VirtualClock } from "../../test/support/virtual-clock.js";
-import { createUnreachableCheck } from "./unanswered.js";
+import { createUnreachableCheck } from "./unreachable-servers.js";
 
 test("a server in rotation is reported once HAProxy's own check has had it down for 10 s", async () => {
   const servers = [

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
-import { drainingConnectionsOf } from "./leaving.js";
+import { drainingConnectionsOf } from "./draining.js";
 import { oldWorkersIn } from "./master-reload.js";
 
 test("connections to draining servers are summed over backends and workers", () => {

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { VirtualClock } from "../../test/support/virtual-clock.js";
-import { RejectedServers, uncommentRejected } from "./refused-servers.js";
+import { RejectedServers, uncommentRejected } from "./rejected-servers.js";
 
 const TEXT = `backend web
   server a 10.0.0.1:80 weight 5 ssl ca-file /x # mine
