@@ -1,7 +1,7 @@
 import { isDeepStrictEqual } from "node:util";
 import { localAddresses } from "../common/net/host-identity.js";
 
-/** Temporary IPv6 addresses change daily, so the oldest are forgotten. */
+/** Temporary IPv6 addresses change daily, so only the newest former addresses are kept. */
 const FORMER_MAX = 64;
 
 /** The host's IP addresses. They are stored, because a host often gets a new address while the agent is stopped. */

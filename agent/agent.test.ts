@@ -9,16 +9,16 @@ import { until } from "../test/support/until.js";
 import type { KeptServices } from "./discovery/known-services.js";
 import { StateStore } from "./state-store.js";
 
-test("an agent ends only when a slow disk has taken the last that it knew of services", async (t) => {
+test("a stopping agent waits until a slow disk has saved the latest services", async (t) => {
   const clock = new VirtualClock();
   const written: string[] = [];
   t.mock.method(StateStore.prototype, "saveServices", async ({ services }: KeptServices) => {
     await clock.sleep(10_000);
     written.push(...services.keys());
   });
-  const told = new PassThrough({ objectMode: true });
-  const tell = (cluster: string): unknown =>
-    told.write(
+  const responses = new PassThrough({ objectMode: true });
+  const sendServices = (cluster: string): unknown =>
+    responses.write(
       create(ConnectResponseSchema, {
         message: { case: "services", value: { isFull: true, changed: [{ cluster }] } },
       }),
@@ -26,16 +26,16 @@ test("an agent ends only when a slow disk has taken the last that it knew of ser
   const agent = await startAgent(t, {
     clock,
     coordinators: ["127.0.0.1:7400"],
-    connect: (_address, _requests, signal) => addAbortSignal(signal, told),
+    connect: (_address, _requests, signal) => addAbortSignal(signal, responses),
   });
-  tell("first");
+  sendServices("first");
   await clock.advance(3_000);
-  tell("second");
+  sendServices("second");
   await clock.advance(1);
 
-  let atTheEnd: readonly string[] | null = null;
-  void agent.stop().then(() => (atTheEnd = [...written]));
-  await until(() => clock.advance(1_000).then(() => atTheEnd), "it has ended");
+  let writtenAtStop: readonly string[] | null = null;
+  void agent.stop().then(() => (writtenAtStop = [...written]));
+  await until(() => clock.advance(1_000).then(() => writtenAtStop), "it has ended");
 
-  assert.deepEqual(atTheEnd, ["first", "second"]);
+  assert.deepEqual(writtenAtStop, ["first", "second"]);
 });

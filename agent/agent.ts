@@ -10,16 +10,16 @@ import type { SentinelTier } from "../sentinel/records.js";
 import { withLocalAddresses } from "./address-history.js";
 import type { AddressHistory } from "./address-history.js";
 import { isSameAssignment, mergeAssignments } from "./stream/assignments.js";
-import { actionFor } from "./config-change.js";
+import { reloadActionFor } from "./config-change.js";
 import { Coordinators } from "./stream/coordinators.js";
 import { KnownServices } from "./discovery/known-services.js";
 import type { KeptServices } from "./discovery/known-services.js";
 import { Fencers } from "./fencing/fencers.js";
-import { agentIdentity, introduce } from "./identity.js";
+import { agentIdentity, buildHello } from "./identity.js";
 import { LocalProxies } from "./proxies/local-proxies.js";
 import { ownWord } from "./proxies/local-verdict.js";
 import type { OwnWord } from "./proxies/local-verdict.js";
-import type { AgentParts } from "./parts.js";
+import type { AgentDependencies } from "./parts.js";
 import { HostServers } from "./servers/host-servers.js";
 import { PoolServers } from "./servers/pool-servers.js";
 import { StateSaver } from "./state-saver.js";
@@ -28,7 +28,7 @@ import type { AgentStatus } from "./status.js";
 import type { StreamSession } from "./stream/stream-session.js";
 import { CoordinatorStream } from "./stream/stream.js";
 import type { StreamHandlers } from "./stream/stream.js";
-import { PrimariesTold } from "./primaries-cache.js";
+import { PrimariesCache } from "./primaries-cache.js";
 import { TriggerRuns } from "./trigger-runs.js";
 
 const ADDRESSES_EVERY_MS = 5_000;
@@ -36,13 +36,13 @@ const ADDRESSES_EVERY_MS = 5_000;
 /** Connects the agent's components to each other and to the coordinators' streams. `run-agent.ts` starts it. */
 export class Agent {
   readonly services: KnownServices;
-  readonly #options: AgentParts;
+  readonly #options: AgentDependencies;
   readonly #identity;
   readonly #startedMs: number;
   readonly #saver: StateSaver;
   readonly #schedule: Schedule;
   readonly #coordinators: Coordinators;
-  readonly #primaries: PrimariesTold;
+  readonly #primaries: PrimariesCache;
   readonly #proxies: LocalProxies;
   readonly #fencers: Fencers;
   readonly #servers: HostServers;
@@ -54,9 +54,14 @@ export class Agent {
   /** The nodes that this agent checks. */
   #nodes: readonly ScheduledNode[];
 
-  constructor(options: AgentParts, store: StateStore, state: AgentState, services: KeptServices | null) {
+  constructor(
+    options: AgentDependencies,
+    store: StateStore,
+    state: AgentState,
+    services: KeptServices | null,
+  ) {
     const { config, clock, random, logger, connect } = options;
-    const toAll = (send: (session: StreamSession) => void): void => {
+    const broadcast = (send: (session: StreamSession) => void): void => {
       for (const { session } of this.#coordinators.streams()) if (session !== null) send(session);
     };
     this.#options = options;
@@ -64,7 +69,7 @@ export class Agent {
     this.#clusterId = state.clusterId;
     this.#addresses = state.addresses;
     this.#nodes = state.nodes;
-    this.#primaries = new PrimariesTold(state.primaries, clock);
+    this.#primaries = new PrimariesCache(state.primaries, clock);
     this.#startedMs = clock.monotonicMs();
     this.#identity = agentIdentity(config, VERSION);
     this.services = new KnownServices(this.#identity.networkIdentity, services);
@@ -78,19 +83,19 @@ export class Agent {
         nodes: this.#nodes,
         coordinators: this.#coordinators.named(),
         fencing: Object.fromEntries(this.#fencers.memories),
-        primaries: this.#primaries.kept,
+        primaries: this.#primaries.stored,
         addresses: this.#addresses,
       }),
     });
     this.#proxies = new LocalProxies(config.proxies, {
       ...options,
-      onOutcome: (outcome) => toAll((session) => session.applied(outcome)),
+      onOutcome: (outcome) => broadcast((session) => session.applied(outcome)),
     });
     this.#fencers = new Fencers({
       clock,
       random,
       logger: logger.child("guard"),
-      requestLeases: () => toAll((session) => session.askLease()),
+      requestLeases: () => broadcast((session) => session.askLease()),
       memories: new Map(Object.entries(state.fencing)),
       onMemoryChange: () => this.#saver.saveState(),
     });
@@ -107,7 +112,7 @@ export class Agent {
       env: process.env,
       dir: join(config.stateDir, "runs"),
       commands: () => this.#config.commands,
-      onEnded: (end) => toAll((session) => session.runEnded(end)),
+      onEnded: (end) => broadcast((session) => session.runEnded(end)),
     });
     this.#pool = new PoolServers({
       clock,
@@ -115,7 +120,7 @@ export class Agent {
       stateDir: config.stateDir,
       config: () => this.#config,
       isRegistered: (cluster, addr) => this.#findNode(nodeKey({ cluster, addr })) !== null,
-      onWord: () => toAll((session) => session.beatNow()),
+      onWord: () => broadcast((session) => session.beatNow()),
     });
     this.#schedule = options.createSchedule((reports) => this.#coordinators.report(reports));
     const handlers = this.#streamHandlers();
@@ -202,7 +207,7 @@ export class Agent {
   }
 
   /** The live data that the Sentinel listener serves. */
-  sentinelView(): { readonly clusters: PrimariesTold["clusters"]; readonly tier: () => SentinelTier } {
+  sentinelView(): { readonly clusters: PrimariesCache["clusters"]; readonly tier: () => SentinelTier } {
     const tier = (): SentinelTier => this.#primaries.tier(this.#identity, this.#coordinators.streams());
     return { clusters: this.#primaries.clusters, tier };
   }
@@ -212,7 +217,7 @@ export class Agent {
     return {
       hello: () => {
         const config = { ...this.#config, nodes: [...this.#config.nodes, ...this.#servers.nodes()] };
-        return introduce(this.#identity, config, applies.states(), this.#clusterId, this.#addresses);
+        return buildHello(this.#identity, config, applies.states(), this.#clusterId, this.#addresses);
       },
       heartbeat: () => {
         const { checks, latenessP99Ms } = this.#schedule.stats();
@@ -231,7 +236,7 @@ export class Agent {
       onWelcome: (address, welcome) => this.#onWelcome(address, welcome),
       onMembers: (address, members) => this.#coordinators.onWelcome(address, members),
       onPrimaries: (primaries) => {
-        if (this.#primaries.take(primaries)) this.#saver.saveState();
+        if (this.#primaries.update(primaries)) this.#saver.saveState();
       },
       onServices: (services) => {
         if (this.services.take(services)) this.#saver.saveServices();
@@ -241,16 +246,16 @@ export class Agent {
       onProbe: (node, durationMs) => this.#schedule.probe(node, durationMs),
       onBundle: (message) => applies.receive(message),
       onLease: (lease) => this.#fencers.onLease(lease),
-      onRun: (order) => this.#triggerRuns.take(order),
+      onRun: (order) => this.#triggerRuns.handleOrder(order),
     };
   }
 
   #reconfigure(config: AgentConfig): boolean {
-    const action = actionFor(this.#config, config);
+    const action = reloadActionFor(this.#config, config);
     if (action === "restart") return false;
     this.#config = config;
     this.#coordinators.configure(config.coordinators);
-    // The hello includes the state of the proxies, so it waits until that is known.
+    // The hello includes the state of the proxies, so it is sent after they are configured.
     if (action === "resendHello")
       void this.#proxies.configure(config.proxies).then(() => this.#coordinators.resendHello());
     return true;
@@ -260,7 +265,10 @@ export class Agent {
     return this.#nodes.find(({ node }) => nodeKey(node) === key) ?? null;
   }
 
-  /** A stream over another interface or a local socket outlives a change of address, so the agent reports it itself. */
+  /**
+   * Polls the host's addresses. A stream over another interface or a local socket survives an address change, so no
+   * reconnect would report it.
+   */
   async #watchAddresses(signal: AbortSignal): Promise<void> {
     while (!signal.aborted) {
       await this.#options.clock.sleep(ADDRESSES_EVERY_MS, signal);
@@ -273,18 +281,18 @@ export class Agent {
     const before = this.#addresses;
     this.#addresses = withLocalAddresses(before);
     if (this.#addresses === before) return false;
-    // The first welcome saves them. Until then the state directory stays empty.
+    // The first welcome from a coordinator saves the addresses. Until then the state directory stays empty.
     if (this.#clusterId !== "") this.#saver.saveState();
     return true;
   }
 
-  /** Only for nodes without health checks: a check knows more than a supervisor, and detects an exit too. */
+  /** Forwards reports only for nodes without health checks: a check is more informative, and also detects an exit. */
   #onSupervisorReports(reports: readonly ObservationReport[]): void {
     const unchecked = new Set(
       this.#nodes.flatMap(({ node, checks }) => (checks.length === 0 ? nodeKey(node) : [])),
     );
-    const wanted = reports.filter(({ node }) => unchecked.has(nodeKey(node)));
-    if (wanted.length > 0) this.#coordinators.report(wanted);
+    const forwarded = reports.filter(({ node }) => unchecked.has(nodeKey(node)));
+    if (forwarded.length > 0) this.#coordinators.report(forwarded);
   }
 
   /** @throws ClusterduckError CONFLICT for a coordinator of another installation. */

@@ -8,7 +8,7 @@ const LISTENER_KEYS = ["agentCheck", "sentinel", "dns", "http", "recursors", "dn
 const HELLO_KEYS = ["zone", "labels", "nodes", "proxies", "commands"] as const;
 
 /** What a running agent must do to apply a new configuration. */
-export function actionFor(before: AgentConfig, after: AgentConfig): "restart" | "resendHello" | "none" {
+export function reloadActionFor(before: AgentConfig, after: AgentConfig): "restart" | "resendHello" | "none" {
   const differs = (key: keyof AgentConfig): boolean => !isDeepStrictEqual(before[key], after[key]);
   // The restart reports an empty list of coordinators as an error.
   if (after.coordinators.length === 0 || [...STARTUP_KEYS, ...LISTENER_KEYS].some(differs)) return "restart";

@@ -4,11 +4,11 @@ import { ClusterduckError } from "../common/errors.js";
 import type { DaemonProgram } from "../common/daemon/command-line.js";
 import { counted } from "../common/text/plural.js";
 import { addJoinCommand } from "./join/join-command.js";
-import { addStatusCommand } from "./status-command.js";
+import { addAgentStatusCommand } from "./status-command.js";
 
 const PROGRAM = "duck-agent";
 
-/** What the program duck-agent is made of. */
+/** The definition of the duck-agent program: its paths, subcommands and entry points. */
 export const agentDaemon: DaemonProgram = {
   name: PROGRAM,
   description:
@@ -24,7 +24,7 @@ export const agentDaemon: DaemonProgram = {
   run: async ({ file, config, pidFile, logger }) => {
     if (config === null)
       throw new ClusterduckError("INVALID_ARGUMENT", "The agent needs a configuration file");
-    // A server's keeper needs none of it.
+    // Imported lazily, because a server supervisor (`duck-agent run -- COMMAND`) does not need the agent's code.
     const { runAgentService } = await import("./service.js");
     await runAgentService({ program: PROGRAM, file, config: config.agent, pidFile, logger });
   },
@@ -47,13 +47,13 @@ export const agentDaemon: DaemonProgram = {
       new Option("--drain <time>", "time for clients to finish before the server is stopped; default: 10s"),
       new Option("--stop-timeout <time>", "time from SIGTERM until the server is killed; default: 30s"),
     ],
-    run: async (words, { file, logger, options }) => {
+    run: async (command, { file, logger, options }) => {
       const { runServer } = await import("./servers/run-server.js");
-      await runServer(words, { file, logger, options });
+      await runServer(command, { file, logger, options });
     },
   },
   addCommands: (context) => {
-    addStatusCommand(context);
+    addAgentStatusCommand(context);
     addJoinCommand(context);
     addGenTlsCommand(context, { role: "agent", section: "agent", settings: ({ agent }) => agent });
   },

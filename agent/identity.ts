@@ -7,10 +7,10 @@ import { networkIdentity } from "../common/net/host-identity.js";
 import type { AddressHistory } from "./address-history.js";
 import type { ProxyState } from "./proxies/applies.js";
 
-/** Who this agent is for as long as its process lives. */
+/** Identifies the agent. Constant for the lifetime of the process. */
 export type AgentIdentity = {
   readonly id: string;
-  /** New at every start: coordinators see a restart by it. */
+  /** Random for each start, so that coordinators can detect a restart. */
   readonly bootId: string;
   readonly host: string;
   readonly networkIdentity: string;
@@ -22,7 +22,7 @@ export function agentIdentity(config: AgentConfig, version: string): AgentIdenti
   return { id: config.id, bootId: randomUUID(), host, networkIdentity: networkIdentity(), version };
 }
 
-/** What every coordinator is told of this agent; its stream adds what concerns it alone. */
+/** The part of the hello message that is the same for all coordinators. Each stream adds its own fields. */
 export type Introduction = {
   agentId: string;
   bootId: string;
@@ -36,7 +36,7 @@ export type Introduction = {
   formerAddresses: string[];
   networkIdentity: string;
   execChecks: string[];
-  /** Empty before the first welcome. */
+  /** The installation ID. Empty until a coordinator has welcomed the agent. */
   clusterId: string;
   answersSentinel: boolean;
   commands: string[];
@@ -44,7 +44,7 @@ export type Introduction = {
   answersDiscovery: boolean;
 };
 
-export function introduce(
+export function buildHello(
   identity: AgentIdentity,
   config: AgentConfig,
   proxies: readonly ProxyState[],

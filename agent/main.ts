@@ -3,24 +3,27 @@ import { createHealthCheck } from "../checks/registry.js";
 import { createSchedule } from "../checks/schedule/create.js";
 import { openTlsSource } from "../common/tls/source.js";
 import { stayKnown } from "./join/stay-known.js";
-import type { AgentParts, RunningAgent } from "./parts.js";
-import { runAgentOf } from "./run-agent.js";
+import type { AgentDependencies, RunningAgent } from "./parts.js";
+import { runAgentWith } from "./run-agent.js";
 import { connectGrpc } from "./stream/stream.js";
 
-/** A test may bring its own parts. */
-export type AgentOptions = Omit<AgentParts, "createSchedule" | "createApplier" | "connect" | "onStarted"> &
-  Partial<Pick<AgentParts, "createSchedule" | "createApplier" | "connect">> & {
+/** A test may override the schedule, the appliers and the connection. */
+export type AgentOptions = Omit<
+  AgentDependencies,
+  "createSchedule" | "createApplier" | "connect" | "onStarted"
+> &
+  Partial<Pick<AgentDependencies, "createSchedule" | "createApplier" | "connect">> & {
     readonly onStarted?: (agent: RunningAgentProgram) => void;
   };
 
 export type RunningAgentProgram = RunningAgent & {
-  /** Reads its certificates now. @returns Whether they changed. @throws ClusterduckError when they cannot be used. */
+  /** Reloads the certificates and returns whether they changed. @throws ClusterduckError if they are unusable. */
   readonly reloadTls: () => Promise<boolean>;
 };
 
 /**
- * duck-agent with its real checks, proxies and connections; for the program and for the embedded form.
- * @throws ClusterduckError as `runAgentOf`, and when its certificates cannot be used.
+ * Runs the agent with real checks, proxies and connections. Used by duck-agent and by the embedded agent.
+ * @throws ClusterduckError like `runAgentWith`, and if the certificates are unusable.
  */
 export async function runAgent(options: AgentOptions): Promise<void> {
   const { config, clock, random, logger, signal } = options;
@@ -35,7 +38,7 @@ export async function runAgent(options: AgentOptions): Promise<void> {
           logger: logger.child("tls"),
         });
   try {
-    await runAgentOf({
+    await runAgentWith({
       createSchedule: (onReports) =>
         createSchedule({ clock, random, createCheck: createHealthCheck, execChecks, extensions, onReports }),
       createApplier: createAppliers({ stateDir, clock }),

@@ -1,4 +1,4 @@
-/** An agent keeps working when a newer coordinator or a newer agent uses something that it does not know. */
+/** An agent keeps working when a newer coordinator or agent uses a type or field that it does not know. */
 import assert from "node:assert/strict";
 import { readFile, writeFile } from "node:fs/promises";
 import { join } from "node:path";

@@ -9,7 +9,7 @@ import type { Random } from "../common/async/random.js";
 import type { Connect } from "./stream/stream.js";
 
 /** The dependencies of an agent. `main.ts` supplies the real ones; a test can supply its own. */
-export type AgentParts = {
+export type AgentDependencies = {
   readonly config: AgentConfig;
   readonly clock: Clock;
   readonly random: Random;

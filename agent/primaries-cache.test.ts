@@ -3,12 +3,12 @@ import { test } from "node:test";
 
 import { systemClock } from "../common/async/clock.js";
 import type { Instance } from "../sentinel/known-clusters.js";
-import { NOTHING_TOLD, PrimariesTold } from "./primaries-cache.js";
+import { NO_PRIMARIES, PrimariesCache } from "./primaries-cache.js";
 
-test("a coordinator that is behind never takes clients back to an old primary", () => {
-  const told = new PrimariesTold(NOTHING_TOLD, systemClock);
-  const tell = (term: number, index: number, port: number): boolean =>
-    told.take({
+test("a lagging coordinator never sends clients back to a former primary", () => {
+  const cache = new PrimariesCache(NO_PRIMARIES, systemClock);
+  const report = (term: number, index: number, port: number): boolean =>
+    cache.update({
       position: { term, index },
       sentinels: [],
       quorum: 2,
@@ -23,12 +23,15 @@ test("a coordinator that is behind never takes clients back to an old primary", 
       ],
     });
 
-  assert.deepEqual([tell(2, 7, 1), tell(2, 9, 2), tell(2, 8, 1), tell(1, 99, 1)], [true, true, false, false]);
-  assert.equal(told.clusters.all[0]?.primary.port, 2);
+  assert.deepEqual(
+    [report(2, 7, 1), report(2, 9, 2), report(2, 8, 1), report(1, 99, 1)],
+    [true, true, false, false],
+  );
+  assert.equal(cache.clusters.all[0]?.primary.port, 2);
 });
 
 test("offsets are served but never stored, and a report without INFO keeps the last one", () => {
-  const told = new PrimariesTold(NOTHING_TOLD, systemClock);
+  const cache = new PrimariesCache(NO_PRIMARIES, systemClock);
   const primary = { host: "h", port: 1, isDown: false };
   const info = {
     runId: "r",
@@ -39,8 +42,8 @@ test("offsets are served but never stored, and a report without INFO keeps the l
     isAnnounced: false,
     announcedAs: null,
   };
-  const take = (details: Partial<Instance>): boolean =>
-    told.take({
+  const update = (details: Partial<Instance>): boolean =>
+    cache.update({
       position: { term: 1, index: 1 },
       sentinels: [],
       quorum: 1,
@@ -56,8 +59,8 @@ test("offsets are served but never stored, and a report without INFO keeps the l
     });
   const atOffset = (offset: number) => ({ info, progress: { offset, linkDownMs: 0, repliedAtMs: offset } });
 
-  assert.deepEqual([take(atOffset(1)), take(atOffset(2))], [true, false]);
-  assert.equal(told.clusters.all[0]?.replicas[0]?.progress?.offset, 2);
-  assert.equal(take({}), false);
-  assert.deepEqual(told.clusters.all[0]?.replicas[0]?.info, info);
+  assert.deepEqual([update(atOffset(1)), update(atOffset(2))], [true, false]);
+  assert.equal(cache.clusters.all[0]?.replicas[0]?.progress?.offset, 2);
+  assert.equal(update({}), false);
+  assert.deepEqual(cache.clusters.all[0]?.replicas[0]?.info, info);
 });

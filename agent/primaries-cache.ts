@@ -9,53 +9,53 @@ import type { SentinelTier } from "../sentinel/records.js";
 import type { PrimariesSnapshot } from "../sentinel/wire.js";
 
 /** What the agent stores, so that it can serve Sentinel clients after a restart without a coordinator. */
-export type KeptPrimaries = Omit<PrimariesSnapshot, "position">;
+export type StoredPrimaries = Omit<PrimariesSnapshot, "position">;
 
-export const NOTHING_TOLD: KeptPrimaries = { clusters: [], sentinels: [], quorum: 1 };
+export const NO_PRIMARIES: StoredPrimaries = { clusters: [], sentinels: [], quorum: 1 };
 
-type Stream = {
+type StreamState = {
   readonly coordinatorId: string;
   readonly isConnected: boolean;
-  /** The coordinator knows a leader. */
+  /** Whether the coordinator knows a leader. */
   readonly isDeciding: boolean;
 };
 
 /** The Redis clusters as the coordinators last reported them. The view stays valid while no coordinator is reachable. */
-export class PrimariesTold {
+export class PrimariesCache {
   readonly clusters: KnownClusters;
   readonly #clock: Pick<Clock, "monotonicMs">;
-  /** By coordinator ID: since when a Sentinel client could see that its stream is lost. */
+  /** When a Sentinel query first found the stream to a coordinator disconnected, by coordinator ID. */
   readonly #lostAtMs = new Map<string, number>();
-  #kept: KeptPrimaries;
+  #stored: StoredPrimaries;
   #position: FencingToken = { term: 0, index: 0 };
 
-  constructor(kept: KeptPrimaries, clock: Pick<Clock, "monotonicMs">) {
-    this.#kept = kept;
+  constructor(stored: StoredPrimaries, clock: Pick<Clock, "monotonicMs">) {
+    this.#stored = stored;
     this.#clock = clock;
-    this.clusters = new KnownClusters(clock, kept.clusters);
+    this.clusters = new KnownClusters(clock, stored.clusters);
   }
 
-  get kept(): KeptPrimaries {
-    return this.#kept;
+  get stored(): StoredPrimaries {
+    return this.#stored;
   }
 
-  /** Ignores a report that is older than the last one, so clients never go back. Returns whether `kept` changed. */
-  take({ position, ...told }: PrimariesSnapshot): boolean {
+  /** Ignores a stale snapshot, so clients never return to a former primary. Returns whether `stored` changed. */
+  update({ position, ...snapshot }: PrimariesSnapshot): boolean {
     if (isOlderToken(position, this.#position)) return false;
-    const before = this.#kept;
+    const before = this.#stored;
     this.#position = position;
-    this.clusters.update(told.clusters);
-    this.#kept = { ...told, clusters: withoutProgress(this.clusters.all) };
-    return !isDeepStrictEqual(before, this.#kept);
+    this.clusters.update(snapshot.clusters);
+    this.#stored = { ...snapshot, clusters: withoutProgress(this.clusters.all) };
+    return !isDeepStrictEqual(before, this.#stored);
   }
 
   tier(
     self: { readonly id: string; readonly networkIdentity: string },
-    streams: readonly Stream[],
+    streams: readonly StreamState[],
   ): SentinelTier {
-    const { sentinels, quorum } = this.#kept;
+    const { sentinels, quorum } = this.#stored;
     const connected = streams.filter(({ isConnected }) => isConnected).length;
-    // A leader implies a majority, however few coordinators this agent reaches.
+    // A leader implies a quorum, even if this agent reaches fewer coordinators.
     const usable = streams.some(({ isDeciding }) => isDeciding) ? Math.max(connected, quorum) : 0;
     const others = reachableFrom(self.networkIdentity, sentinels).map((sentinel) => ({
       ...sentinel,
@@ -64,9 +64,9 @@ export class PrimariesTold {
     return { id: self.id, others, quorum, usable };
   }
 
-  #downMs(id: string, streams: readonly Stream[]): number | null {
-    const own = streams.filter(({ coordinatorId }) => coordinatorId === id);
-    if (own.length === 0 || own.some(({ isConnected }) => isConnected)) {
+  #downMs(id: string, streams: readonly StreamState[]): number | null {
+    const matching = streams.filter(({ coordinatorId }) => coordinatorId === id);
+    if (matching.length === 0 || matching.some(({ isConnected }) => isConnected)) {
       this.#lostAtMs.delete(id);
       return null;
     }

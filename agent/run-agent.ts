@@ -2,7 +2,7 @@ import { ClusterduckError } from "../common/errors.js";
 import { serveAgentCheck } from "./proxies/agent-check.js";
 import { Agent } from "./agent.js";
 import { serveDiscovery } from "./discovery/serve.js";
-import type { AgentParts } from "./parts.js";
+import type { AgentDependencies } from "./parts.js";
 import { StateStore } from "./state-store.js";
 import { serveStatus } from "./status.js";
 
@@ -11,15 +11,15 @@ import { serveStatus } from "./status.js";
  * assignment, so a restart needs no coordinator. No coordinator can make it exit.
  * @throws ClusterduckError when its configuration, its state directory or a listener prevents the start.
  */
-export async function runAgentOf(parts: AgentParts): Promise<void> {
-  const { config, clock, random, logger } = parts;
+export async function runAgentWith(dependencies: AgentDependencies): Promise<void> {
+  const { config, clock, random, logger } = dependencies;
   if (config.coordinators.length === 0) {
     throw new ClusterduckError("CONFIG_INVALID", "Cannot start the agent: agent.coordinators is empty", {
       hint: "List the gRPC address of every coordinator, for example coordinators: [10.0.0.1:7400]",
     });
   }
   const store = new StateStore(config.stateDir);
-  const agent = new Agent(parts, store, await store.load(), await store.loadServices());
+  const agent = new Agent(dependencies, store, await store.load(), await store.loadServices());
   const status = await serveStatus(config.stateDir, () => agent.status());
   const listeners: { close(): Promise<void> }[] = [];
   try {

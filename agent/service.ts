@@ -12,42 +12,42 @@ import { systemRandom } from "../common/async/random.js";
 import { runAgent } from "./main.js";
 import type { RunningAgentProgram } from "./main.js";
 
-export type ServiceRequest = {
+export type AgentServiceOptions = {
   readonly program: string;
   readonly file: string;
   readonly config: AgentConfig;
-  /** Null: none. */
+  /** Null if no PID file is written. */
   readonly pidFile: string | null;
   readonly logger: Logger;
 };
 
 /**
- * Runs the agent until SIGTERM or SIGINT. SIGHUP reads the configuration again: what is valid is taken
- * without a break where that can be, else by a new start inside this process; any other changes nothing, which
- * the log, the coordinators and whoever asked for the reload are told.
- * @throws ClusterduckError when the agent cannot start.
+ * Runs the agent until SIGTERM or SIGINT. SIGHUP reloads the configuration: a valid one is applied without interruption
+ * if possible, otherwise by an in-process restart. An invalid one changes nothing and is reported to the log, the
+ * coordinators and the caller of the reload.
+ * @throws ClusterduckError if the agent cannot start.
  */
-export async function runAgentService(request: ServiceRequest): Promise<void> {
-  const { logger, file } = request;
+export async function runAgentService(options: AgentServiceOptions): Promise<void> {
+  const { logger, file } = options;
   const stopping = new AbortController();
   let restart = new AbortController();
-  let config = request.config;
-  /** What to go back to when the new configuration turns out not to start. */
-  let proven: AgentConfig | null = null;
+  let config = options.config;
+  /** The configuration to roll back to if a new one fails to start. */
+  let lastGoodConfig: AgentConfig | null = null;
   let running: RunningAgentProgram | null = null;
-  /** Hears whether the next start works. */
+  /** Receives the result of the next start. */
   let onStart: (error: Error | null) => void = () => undefined;
-  const trouble = new FileTroubleKeeper({
+  const configProblems = new FileTroubleKeeper({
     path: resolve(file),
     isSettled: async () => isDeepStrictEqual(readFileConfig(file).agent, config),
     clock: systemClock,
   });
-  const take = async (): Promise<readonly string[]> => {
+  const reload = async (): Promise<readonly string[]> => {
     const next = readFileConfig(file).agent;
-    // Files that are no longer named may be gone, and with another id they hold another one's certificate.
+    // Skipped if the TLS settings or the ID changed: the old files may be gone, or hold the new ID's certificate.
     if (next.id === config.id && isDeepStrictEqual(next.tls, config.tls)) await running?.reloadTls();
     const hasChanged = !isDeepStrictEqual(next, config);
-    if (hasChanged && running?.reconfigure(next) === true) config = proven = next;
+    if (hasChanged && running?.reconfigure(next) === true) config = lastGoodConfig = next;
     else if (hasChanged) {
       config = next;
       const started = new Promise<void>((succeed, fail) => {
@@ -60,18 +60,18 @@ export async function runAgentService(request: ServiceRequest): Promise<void> {
     return hasChanged ? [] : ["The configuration is unchanged"];
   };
   const service = enterService({
-    program: request.program,
+    program: options.program,
     logger,
-    pidFile: request.pidFile,
+    pidFile: options.pidFile,
     stateDir: () => config.stateDir,
     onStop: () => stopping.abort(),
     onReload: async () => {
       try {
-        const remarks = await take();
-        trouble.taken();
+        const remarks = await reload();
+        configProblems.taken();
         return remarks;
       } catch (error) {
-        trouble.refused(error);
+        configProblems.refused(error);
         logger.error("config.reload_failed", { file, error });
         throw error;
       }
@@ -88,10 +88,10 @@ export async function runAgentService(request: ServiceRequest): Promise<void> {
           random: systemRandom,
           logger,
           signal: AbortSignal.any([stopping.signal, restart.signal]),
-          fileTrouble: () => trouble.current,
+          fileTrouble: () => configProblems.current,
           onStarted: (agent) => {
             running = agent;
-            proven = attempted;
+            lastGoodConfig = attempted;
             onStart(null);
             void service.ready(
               `agent ${attempted.id}, ${counted(attempted.coordinators.length, "coordinator")}`,
@@ -99,8 +99,8 @@ export async function runAgentService(request: ServiceRequest): Promise<void> {
           },
         });
       } catch (error) {
-        if (proven === null || proven === attempted) throw error;
-        config = proven;
+        if (lastGoodConfig === null || lastGoodConfig === attempted) throw error;
+        config = lastGoodConfig;
         onStart(error instanceof Error ? error : new Error(messageOf(error)));
       } finally {
         running = null;
@@ -108,7 +108,7 @@ export async function runAgentService(request: ServiceRequest): Promise<void> {
     }
   } finally {
     onStart(new ClusterduckError("STOPPING", "The agent is stopping"));
-    trouble.close();
+    configProblems.close();
     await service.close();
   }
 }

@@ -9,7 +9,7 @@ const SERVICES_DELAY_MS = 2_000;
 
 type StateSaverOptions = {
   readonly store: Pick<StateStore, "save" | "saveServices">;
-  /** These two are called when a write starts. */
+  /** `state` and `services` are called when a write starts. */
   readonly state: () => AgentState;
   readonly services: () => KeptServices | null;
   readonly clock: Clock;
@@ -21,9 +21,9 @@ export class StateSaver {
   readonly #options: StateSaverOptions;
   #isStateDirty = false;
   #stateWrite: Promise<void> | null = null;
-  /** The newest write of the services. It ends after all earlier ones. */
+  /** The latest write of the services. It finishes after all earlier ones. */
   #servicesWrite: Promise<void> | null = null;
-  /** Null: the current services are saved or being saved. */
+  /** Null if the current services are saved or being saved. */
   #cancelServicesTimer: (() => void) | null = null;
 
   constructor(options: StateSaverOptions) {
@@ -36,7 +36,7 @@ export class StateSaver {
     this.#stateWrite ??= this.#writeState();
   }
 
-  /** Writes after a delay, not at every change, because any reachable coordinator sends the services again. */
+  /** Debounced. Losing the last changes is harmless, because any reachable coordinator resends the services. */
   saveServices(): void {
     this.#cancelServicesTimer ??= this.#options.clock.after(SERVICES_DELAY_MS, () => this.#writeServices());
   }

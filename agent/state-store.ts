@@ -9,27 +9,27 @@ import type { KeptServices } from "./discovery/known-services.js";
 import { CONFIG_DEFAULTS } from "../common/config/defaults.js";
 import type { CheckType, ClusterType } from "../common/config/model.js";
 import type { FencingMemory } from "./fencing/memory.js";
-import { NOTHING_TOLD } from "./primaries-cache.js";
-import type { KeptPrimaries } from "./primaries-cache.js";
+import { NO_PRIMARIES } from "./primaries-cache.js";
+import type { StoredPrimaries } from "./primaries-cache.js";
 
-/** What an agent must know after a restart, even when no coordinator is there. */
+/** What the agent needs to resume work after a restart while no coordinator is reachable. */
 export type AgentState = {
-  /** Empty: it has never met a coordinator. */
+  /** The installation ID. Empty if the agent has never connected to a coordinator. */
   readonly clusterId: string;
   readonly nodes: readonly ScheduledNode[];
-  /** Coordinators that were named by others: those of the configuration may all be replaced by now. */
+  /** Addresses learned from coordinators. They are saved because all configured ones may have been replaced. */
   readonly coordinators: readonly string[];
-  /** By node. */
+  /** By node key. */
   readonly fencing: Readonly<Record<string, FencingMemory>>;
-  /** For clients of Redis Sentinel. */
-  readonly primaries: KeptPrimaries;
+  /** Served to Redis Sentinel clients. */
+  readonly primaries: StoredPrimaries;
   readonly addresses: AddressHistory;
 };
 
 /** Raise it only for a change that older agents must not ignore: they skip unknown fields. */
 const FORMAT = 1;
-const WORK_FILE = "assignment.json";
-/** Apart from the rest, as it may be large and changes with every node of the tier. */
+const STATE_FILE = "assignment.json";
+/** A separate file, because it can be large and changes whenever any node of the installation does. */
 const SERVICES_FILE = "services.json";
 
 /** A newer coordinator may assign types that this agent does not know. The agent saves them, so it must load them too. */
@@ -78,12 +78,11 @@ const primariesSchema = z.object({
   quorum: z.int(),
 });
 /** This schema is the migration step for agent state: a field that is added later needs a default here. */
-const workSchema = z.object({
+const stateSchema = z.object({
   version: z.literal(FORMAT),
   clusterId: z.string(),
-  /** Absent in files from before coordinators were remembered. */
+  /** Absent in files written by older agents, like `primaries` and `addresses`. */
   coordinators: z.array(z.string()).default([]),
-  /** Absent in files from before agents answered clients of Redis Sentinel. */
   primaries: primariesSchema.optional(),
   addresses: z.object({ current: z.array(z.string()), former: z.array(z.string()) }).optional(),
   nodes: z.array(
@@ -97,7 +96,7 @@ const workSchema = z.object({
         .exactOptional(),
     }),
   ),
-  /** `FencingMemory.runId` by node, where older agents also read it. */
+  /** `FencingMemory.runId` by node key. A separate field, because older agents read it here. */
   runs: z.record(z.string(), z.string()).default({}),
   /** The rest of `FencingMemory`. */
   fencing: z
@@ -133,19 +132,19 @@ const servicesSchema = z.object({
   ),
 });
 
-/** The agent's memory on disk. Files are replaced whole and synced, directory included. */
+/** Stores the agent's state on disk. Each file is replaced atomically, then the file and its directory are synced. */
 export class StateStore {
   readonly #dir: string;
-  /** Writes one after the other, so that an older one never ends last. */
-  #last: Promise<void> = Promise.resolve();
+  /** Serializes writes, so that an older one never overwrites a newer one. */
+  #lastWrite: Promise<void> = Promise.resolve();
 
   constructor(dir: string) {
     this.#dir = dir;
   }
 
   /**
-   * @throws ClusterduckError DISK_FAILED when the directory cannot be made or a file not be read, and
-   * LOG_CORRUPT for a file that is not ours, VERSION_UNSUPPORTED for a newer format.
+   * @throws ClusterduckError DISK_FAILED if the directory cannot be created or the file cannot be read, LOG_CORRUPT if
+   * the file is invalid, VERSION_UNSUPPORTED if it has a newer format.
    */
   async load(): Promise<AgentState> {
     try {
@@ -156,30 +155,30 @@ export class StateStore {
         hint: "Set agent.state_dir to a directory that this user can write to",
       });
     }
-    const work = await this.#read(WORK_FILE, workSchema);
+    const saved = await this.#read(STATE_FILE, stateSchema);
     return {
-      clusterId: work?.clusterId ?? "",
-      nodes: work?.nodes ?? [],
-      coordinators: work?.coordinators ?? [],
+      clusterId: saved?.clusterId ?? "",
+      nodes: saved?.nodes ?? [],
+      coordinators: saved?.coordinators ?? [],
       fencing: Object.fromEntries(
-        Object.entries(work?.runs ?? {}).map(([key, runId]) => [key, { ...work?.fencing[key], runId }]),
+        Object.entries(saved?.runs ?? {}).map(([key, runId]) => [key, { ...saved?.fencing[key], runId }]),
       ),
-      primaries: work?.primaries ?? NOTHING_TOLD,
-      addresses: work?.addresses ?? { current: [], former: [] },
+      primaries: saved?.primaries ?? NO_PRIMARIES,
+      addresses: saved?.addresses ?? { current: [], former: [] },
     };
   }
 
   /** @throws ClusterduckError DISK_FAILED */
   save(state: AgentState): Promise<void> {
     const runs = Object.fromEntries(Object.entries(state.fencing).map(([key, { runId }]) => [key, runId]));
-    return this.#write(WORK_FILE, { version: FORMAT, ...state, runs });
+    return this.#write(STATE_FILE, { version: FORMAT, ...state, runs });
   }
 
-  /** Null: nothing that could be used. All of it is told again, so that it keeps no agent from starting. */
+  /** Null if the file is missing or unusable. That must not prevent a start: the coordinators resend the services. */
   async loadServices(): Promise<KeptServices | null> {
-    const kept = await this.#read(SERVICES_FILE, servicesSchema).catch(() => null);
-    if (kept === null) return null;
-    const { position, clusters } = kept;
+    const saved = await this.#read(SERVICES_FILE, servicesSchema).catch(() => null);
+    if (saved === null) return null;
+    const { position, clusters } = saved;
     return {
       position,
       services: new Map(
@@ -235,20 +234,20 @@ export class StateStore {
     const write = async () => {
       try {
         await writeFileAtomic(path, text, { mode: 0o640 });
-        await syncDirectory(this.#dir);
+        await syncStateDirectory(this.#dir);
       } catch (cause) {
         throw new ClusterduckError("DISK_FAILED", `Cannot write "${path}"`, { cause });
       }
     };
-    const written = this.#last.then(write, write);
-    // The next write goes on after a failed one; the caller of this one hears of it.
-    this.#last = written.catch(() => undefined);
+    const written = this.#lastWrite.then(write, write);
+    // A failure is reported to this caller and does not block the next write.
+    this.#lastWrite = written.catch(() => undefined);
     return written;
   }
 }
 
-/** The new name itself has to survive a power cut. */
-export async function syncDirectory(dir: string): Promise<void> {
+/** Syncs a directory, so that a rename in it survives a power failure. */
+export async function syncStateDirectory(dir: string): Promise<void> {
   const handle = await open(dir, "r");
   try {
     await handle.sync();

@@ -8,20 +8,20 @@ import { counted } from "../common/text/plural.js";
 import { readStatus } from "./status.js";
 import type { AgentStatus } from "./status.js";
 
-/** `duck-agent status`: the streams, checks and self-doubt of the agent that this configuration describes. */
-export function addStatusCommand({ program, io, exit, withCommonFlags }: DaemonCommands): void {
+/** `duck-agent status`: shows the streams, checks and overload level of the running agent. */
+export function addAgentStatusCommand({ program, io, exit, withCommonFlags }: DaemonCommands): void {
   withCommonFlags(program.command("status"))
     .description("show the running agent's coordinator connections, health checks, proxies and servers")
     .option("--json", "print the status as JSON")
     .action(async (flags: CommonFlags & { json?: true }) => {
       const status = await readStatus(readFileConfig(flags.config).agent.stateDir);
       io.out(flags.json === true ? `${JSON.stringify(status, null, 2)}\n` : describeStatus(status));
-      if (!isWell(status)) exit(EXIT.degraded);
+      if (!isHealthy(status)) exit(EXIT.degraded);
     });
 }
 
-/** Whether every coordinator is there and the agent trusts its own eyes. */
-function isWell(status: AgentStatus): boolean {
+/** Whether all coordinators are connected, the agent is not fully overloaded, and no proxy has an error. */
+function isHealthy(status: AgentStatus): boolean {
   return (
     status.streams.every(({ state }) => state === "connected") &&
     status.selfDoubt.level < ABSTAIN_LEVEL &&
@@ -29,11 +29,10 @@ function isWell(status: AgentStatus): boolean {
   );
 }
 
-/** `duck-agent status` for people. */
 function describeStatus(status: AgentStatus): string {
   const { checks, selfDoubt } = status;
   const effect = selfDoubt.level < ABSTAIN_LEVEL ? "check timeouts extended" : "check timeouts ignored";
-  const doubt =
+  const overload =
     selfDoubt.level === 0
       ? "none"
       : `level ${selfDoubt.level} of ${ABSTAIN_LEVEL}, ${effect} (${selfDoubt.cause})`;
@@ -41,16 +40,16 @@ function describeStatus(status: AgentStatus): string {
     `agent         ${status.id}, version ${status.version}, up ${prettyMilliseconds(status.uptimeMs, { compact: true })}`,
     `installation  ${status.clusterId === "" ? "not connected yet" : status.clusterId}`,
     `checks        ${counted(checks.checks, "check")} on ${counted(status.nodes, "node")}, p99 start delay ${checks.latenessP99Ms.toFixed(1)} ms`,
-    `overload      ${doubt}`,
+    `overload      ${overload}`,
     "",
-    streams(status),
-    ...(status.proxies.length === 0 ? [] : ["", proxies(status)]),
-    ...(status.servers.length === 0 ? [] : ["", servers(status)]),
+    streamsTable(status),
+    ...(status.proxies.length === 0 ? [] : ["", proxiesTable(status)]),
+    ...(status.servers.length === 0 ? [] : ["", serversTable(status)]),
     "",
   ].join("\n");
 }
 
-function streams(status: AgentStatus): string {
+function streamsTable(status: AgentStatus): string {
   const rows = status.streams.map((stream) => [
     stream.address,
     stream.coordinator === "" ? "-" : stream.coordinator,
@@ -60,10 +59,10 @@ function streams(status: AgentStatus): string {
     String(stream.dropped),
     stream.error,
   ]);
-  return table(["COORDINATOR", "ID", "STATE", "NODES", "BUFFERED", "DROPPED", "ERROR"], rows);
+  return renderTable(["COORDINATOR", "ID", "STATE", "NODES", "BUFFERED", "DROPPED", "ERROR"], rows);
 }
 
-function proxies(status: AgentStatus): string {
+function proxiesTable(status: AgentStatus): string {
   const rows = status.proxies.map((proxy) => [
     proxy.balancer,
     proxy.kind,
@@ -71,10 +70,10 @@ function proxies(status: AgentStatus): string {
     proxy.observedGeneration === "" ? "-" : proxy.observedGeneration,
     proxy.error,
   ]);
-  return table(["BALANCER", "TYPE", "APPLIED", "OBSERVED", "ERROR"], rows);
+  return renderTable(["BALANCER", "TYPE", "APPLIED", "OBSERVED", "ERROR"], rows);
 }
 
-function servers(status: AgentStatus): string {
+function serversTable(status: AgentStatus): string {
   const rows = status.servers.map(({ name, cluster, addr, phase, isRegistered }) => [
     name,
     cluster,
@@ -82,12 +81,12 @@ function servers(status: AgentStatus): string {
     phase,
     isRegistered ? "yes" : "no",
   ]);
-  return table(["SERVER", "CLUSTER", "ADDR", "PHASE", "REGISTERED"], rows);
+  return renderTable(["SERVER", "CLUSTER", "ADDR", "PHASE", "REGISTERED"], rows);
 }
 
-/** Columns without lines, so that other programs can cut them. */
-function table(head: readonly string[], rows: readonly (readonly string[])[]): string {
-  const nothing = {
+/** Renders columns without borders, so that scripts can parse them. */
+function renderTable(head: readonly string[], rows: readonly (readonly string[])[]): string {
+  const noBorders = {
     top: "",
     "top-mid": "",
     "top-left": "",
@@ -104,12 +103,12 @@ function table(head: readonly string[], rows: readonly (readonly string[])[]): s
     "right-mid": "",
     middle: "  ",
   };
-  const drawn = new Table({
-    chars: nothing,
+  const output = new Table({
+    chars: noBorders,
     style: { "padding-left": 0, "padding-right": 0, head: [], border: [] },
   });
-  drawn.push([...head], ...rows.map((row) => [...row]));
-  return drawn
+  output.push([...head], ...rows.map((row) => [...row]));
+  return output
     .toString()
     .split("\n")
     .map((line) => line.trimEnd())

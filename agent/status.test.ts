@@ -4,7 +4,7 @@ import { atEnd, temporaryFolder } from "../test/support/at-end.js";
 import { readStatus, serveStatus } from "./status.js";
 import type { AgentStatus } from "./status.js";
 
-test("a second agent with the same state is refused, and the first one still answers", async (t) => {
+test("a second agent with the same state directory is refused, and the first one still responds", async (t) => {
   const folder = await temporaryFolder(t);
   const first = await serveStatus(folder, () => ({ id: "first" }) as AgentStatus);
   atEnd(t, () => first.close());

@@ -22,25 +22,25 @@ export type AgentStatus = {
   readonly uptimeMs: number;
   readonly streams: readonly StreamStatus[];
   readonly nodes: number;
-  /** `tainted` is the former name of `stalls`. Scripts still read it. */
+  /** `tainted` is a deprecated alias of `stalls`. Scripts read it. */
   readonly checks: ScheduleStats & { readonly tainted: number };
   readonly selfDoubt: ObserverOverload;
   readonly proxies: readonly ProxyState[];
   readonly servers: readonly ServerState[];
 };
 
-/** A server that `duck-agent run` keeps alive on this host. */
+/** A server that `duck-agent run` supervises on this host. */
 type ServerState = Pick<ServerNote, "name" | "cluster" | "addr" | "phase"> & {
-  /** Its cluster has it as a node, as far as this agent is told. */
+  /** Whether the agent's assignment lists the server as a node of its cluster. */
   readonly isRegistered: boolean;
 };
 
 const SOCKET = "agent.sock";
-const ANSWER_TIMEOUT_MS = 5_000;
+const RESPONSE_TIMEOUT_MS = 5_000;
 
 /**
- * Answers `GET /status` on a unix socket in the state directory, which only this user may enter.
- * @throws ClusterduckError LISTEN_FAILED, or ALREADY_RUNNING when another agent answers there
+ * Serves `GET /status` on a unix socket in the state directory, whose permissions restrict access.
+ * @throws ClusterduckError LISTEN_FAILED, or ALREADY_RUNNING if another agent listens on the socket.
  */
 export async function serveStatus(
   stateDir: string,
@@ -48,15 +48,15 @@ export async function serveStatus(
 ): Promise<{ close(): Promise<void> }> {
   const path = join(stateDir, SOCKET);
   const server = createServer((incoming, response) => {
-    const isKnown = incoming.method === "GET" && incoming.url === "/status";
-    response.writeHead(isKnown ? 200 : 404, { "content-type": "application/json" });
-    response.end(isKnown ? JSON.stringify(status()) : "{}");
+    const isStatusRequest = incoming.method === "GET" && incoming.url === "/status";
+    response.writeHead(isStatusRequest ? 200 : 404, { "content-type": "application/json" });
+    response.end(isStatusRequest ? JSON.stringify(status()) : "{}");
   });
   let folder: FileHandle | null = null;
   try {
     folder = await open(stateDir);
     if ((await connectionTo(socketIn(folder))) === "open") throw alreadyRunning(stateDir);
-    // Left by a process that was killed.
+    // A killed process may have left a stale socket.
     await rm(path, { force: true });
     server.listen(socketIn(folder));
     await once(server, "listening");
@@ -73,28 +73,27 @@ export async function serveStatus(
   };
 }
 
-/** Two with one state would take each other's streams, and the servers' keepers would ask the wrong one. */
+/**
+ * Two agents with one state directory would displace each other's streams, and supervisors would query the wrong one.
+ */
 function alreadyRunning(stateDir: string): ClusterduckError {
   return new ClusterduckError("ALREADY_RUNNING", `An agent is already running with state_dir "${stateDir}"`, {
     hint: "To start a supervised server on this host, give its command: duck-agent run -- COMMAND",
   });
 }
 
-/** By way of its open folder: the kernel takes 107 bytes for a socket's path, and a state directory may have more. */
+/** Goes through the directory's file descriptor, because a socket path is limited to 107 bytes. */
 function socketIn(folder: FileHandle): string {
   return `/proc/self/fd/${folder.fd}/${SOCKET}`;
 }
 
-/**
- * Asks the agent that runs with this state directory.
- * @throws ClusterduckError NOT_RUNNING when nobody answers there.
- */
+/** Queries the agent that uses this state directory. @throws ClusterduckError NOT_RUNNING if it does not respond. */
 export async function readStatus(stateDir: string): Promise<AgentStatus> {
   let folder: FileHandle | null = null;
   try {
     folder = await open(stateDir);
     const socketPath = socketIn(folder);
-    return await withDeadline(systemClock, ANSWER_TIMEOUT_MS, async (signal) => {
+    return await withDeadline(systemClock, RESPONSE_TIMEOUT_MS, async (signal) => {
       const outgoing = request({ socketPath, path: "/status", signal });
       outgoing.end();
       const [response] = (await once(outgoing, "response")) as [AsyncIterable<Buffer>];

@@ -10,17 +10,17 @@ import { until } from "../test/support/until.js";
 import type { RunEnd, RunOrder } from "../triggers/order.js";
 import { TriggerRuns } from "./trigger-runs.js";
 
-test("an order that comes again runs nothing, and how it ended is told again, also by the next agent", async (t) => {
+test("a repeated order runs nothing and resends the outcome, also after an agent restart", async (t) => {
   const host = await hostOf(t);
   const first = await host.agent();
 
-  first.runs.take(order(7));
-  first.runs.take(order(7));
+  first.runs.handleOrder(order(7));
+  first.runs.handleOrder(order(7));
   await until(() => first.ends.length === 1, "its end");
-  first.runs.take(order(7));
+  first.runs.handleOrder(order(7));
   first.runs.close();
   const next = await host.agent();
-  next.runs.take(order(7));
+  next.runs.handleOrder(order(7));
   await until(() => next.ends.length === 1, "what the next one says");
 
   assert.deepEqual(host.lines(), ["7"]);
@@ -29,28 +29,28 @@ test("an order that comes again runs nothing, and how it ended is told again, al
   assert.deepEqual([next.ends[0]?.outcome.isSuccess, next.ends[0]?.start.index], [true, 7]);
 });
 
-test("an order that comes late begins nothing", async (t) => {
+test("a stale order starts nothing", async (t) => {
   const host = await hostOf(t);
   const { runs, ends } = await host.agent();
 
-  runs.take(order(8));
+  runs.handleOrder(order(8));
   await until(() => ends.length === 1, "the newer one");
-  runs.take(order(7));
-  runs.take(order(9));
+  runs.handleOrder(order(7));
+  runs.handleOrder(order(9));
   await until(() => ends.length === 2, "the newest");
 
   assert.deepEqual(host.lines(), ["8", "9"]);
 });
 
-test("a command outlives its agent, and the next one tells how it ended", async (t) => {
+test("a command survives an agent restart, and the new agent reports its outcome", async (t) => {
   const host = await hostOf(t, 'echo "$EVENT_INDEX" >> out; while [ ! -e go ]; do sleep 0.05; done; exit 3');
   const first = await host.agent();
-  first.runs.take(order(7));
+  first.runs.handleOrder(order(7));
   await until(() => host.lines().length === 1, "it begins");
 
   first.runs.close();
   const next = await host.agent();
-  next.runs.take(order(7));
+  next.runs.handleOrder(order(7));
   host.write("go");
   await until(() => next.ends.length === 1, "its end");
 
@@ -58,13 +58,13 @@ test("a command outlives its agent, and the next one tells how it ended", async 
   assert.deepEqual([host.lines(), first.ends], [["7"], []]);
 });
 
-test("a coordinator chooses neither another command nor its variables", async (t) => {
+test("a coordinator cannot run an unlisted command or set arbitrary environment variables", async (t) => {
   const host = await hostOf(t, 'echo "$EVENT_INDEX$LD_PRELOAD$MINE" >> out');
   const { runs, ends } = await host.agent();
 
-  runs.take({ ...order(1), env: { EVENT_INDEX: "1", LD_PRELOAD: "/evil.so", MINE: "theirs" } });
+  runs.handleOrder({ ...order(1), env: { EVENT_INDEX: "1", LD_PRELOAD: "/evil.so", MINE: "theirs" } });
   await until(() => ends.length === 1, "the command's end");
-  runs.take({ ...order(2), commands: ["rm"] });
+  runs.handleOrder({ ...order(2), commands: ["rm"] });
   await until(() => ends.length === 2, "the refusal");
 
   assert.deepEqual(host.lines(), ["1own"]);
@@ -77,7 +77,7 @@ test("a coordinator chooses neither another command nor its variables", async (t
 test("a command that times out is reported with its key in the agent's file", async (t) => {
   const { runs, ends } = await (await hostOf(t, "sleep 600", 100)).agent();
 
-  runs.take(order(1));
+  runs.handleOrder(order(1));
 
   const { outcome } = await until(() => ends[0] ?? null, "the run has ended");
   assert.match(outcome.error, /exceeded agent\.commands\.note\.timeout of 100ms/);
@@ -88,7 +88,7 @@ function order(index: number): RunOrder {
   return { start, commands: ["note"], env: { EVENT_INDEX: String(index) }, input: "{}\n" };
 }
 
-/** A host on which one agent follows the other. */
+/** A host on which agents can be started one after another with the same state. */
 async function hostOf(t: TestContext, script = 'echo "$EVENT_INDEX" >> out', timeoutMs = 10_000) {
   const folder = await temporaryFolder(t);
   const command = ["sh", "-c", script];

@@ -16,91 +16,94 @@ import { RunKeeper } from "../triggers/keeper.js";
 import type { Attempt } from "../triggers/run-notes.js";
 import { compareStarts, toldVariables } from "../triggers/order.js";
 import type { RunEnd, RunOrder, RunStart } from "../triggers/order.js";
-import { syncDirectory } from "./state-store.js";
+import { syncStateDirectory } from "./state-store.js";
 
-/** One text on the disk, which a host that went down still has. */
-export type KeptText = {
-  /** Null: there is none yet. */
+/** A text file that survives a host crash. */
+export type DurableText = {
+  /** Resolves to null if nothing has been written yet. */
   readonly read: () => Promise<string | null>;
   readonly write: (text: string) => Promise<void>;
 };
 
 type TriggerRunsOptions = {
-  /** For notes about the runs under way on this host. */
+  /** The directory for the records of runs on this host. */
   readonly dir: string;
-  /** What this agent's own file allows, as it is now. */
+  /** The current `agent.commands`: the only commands that a trigger may run here. */
   readonly commands: () => Readonly<Record<string, AgentCommandConfig>>;
-  /** The agent's own environment. */
   readonly env: Readonly<Record<string, string | undefined>>;
   readonly onEnded: (end: RunEnd) => void;
   readonly clock: Clock;
   readonly logger: Logger;
-  /** Left out: processes of this host. */
+  /** Runs the commands. Default: a `RunKeeper`, which starts real processes. */
   readonly keeping?: Pick<RunKeeper, "run" | "inherited" | "forget" | "leave">;
-  /** Which runs were begun; left out: a file. */
-  readonly begun?: KeptText;
+  /** Records which runs were started. Default: a file in `dir`. */
+  readonly begun?: DurableText;
 };
 
-/** The newest run of one trigger. */
-type Newest = {
+/** The latest run of one trigger. `start` and `boot` are stored. */
+type LatestRun = {
   readonly start: RunStart;
-  /** Of the host, when it began: notes of runs outlive processes, but not hosts. */
+  /** The host's boot ID when the run started. Run notes survive a process crash, but not a host crash. */
   readonly boot: string;
-  /** Null: not known yet, in this life of the agent. */
+  /** Null if this agent process does not know the outcome yet. */
   readonly outcome: ActionOutcome | null;
 };
 
 const FILE = "begun.json";
 
 /**
- * Runs what triggers ask of this host. An order may come any number of times, late, and from several coordinators: of each
- * trigger only the newest run is known, and none is begun that is not newer. That is on disk before a command begins; how it
- * ended is told whenever the order comes again. A command outlives its agent, and the next one on the host waits for it.
+ * Runs trigger commands on this host, at most once per run. An order may arrive repeatedly, late, or from several
+ * coordinators, so a run starts only if it is newer than the trigger's latest run, and is recorded on disk first. A
+ * repeated order resends the outcome. A command survives an agent restart, and the new agent waits for it.
  */
 export class TriggerRuns {
   readonly #options: TriggerRunsOptions;
   readonly #keeper: NonNullable<TriggerRunsOptions["keeping"]>;
-  readonly #begun: KeptText;
+  readonly #startedRuns: DurableText;
   readonly #boot = identify(process.pid)?.boot ?? "";
-  /** Key: the trigger. */
-  readonly #newest = new Map<string, Newest>();
-  readonly #underWay = new Set<string>();
+  /** By trigger. */
+  readonly #latestRuns = new Map<string, LatestRun>();
+  readonly #inFlight = new Set<string>();
   readonly #closing = new AbortController();
-  /** A command ends by itself or by its time limit. */
-  readonly #never = new AbortController().signal;
+  /** A command is never cancelled: it exits or times out. */
+  readonly #neverAborted = new AbortController().signal;
   #saving: Promise<void> = Promise.resolve();
 
   constructor(options: TriggerRunsOptions) {
     this.#options = options;
     this.#keeper = options.keeping ?? new RunKeeper(options);
-    this.#begun = options.begun ?? fileIn(options.dir);
+    this.#startedRuns = options.begun ?? durableTextIn(options.dir);
   }
 
-  /** Before the first order. */
+  /** Must be called before the first order is handled. */
   async load(): Promise<void> {
     try {
-      const known = JSON.parse((await this.#begun.read()) ?? "[]") as readonly Omit<Newest, "outcome">[];
-      for (const { start, boot } of known) this.#newest.set(start.trigger, { start, boot, outcome: null });
+      const known = JSON.parse((await this.#startedRuns.read()) ?? "[]") as readonly Omit<
+        LatestRun,
+        "outcome"
+      >[];
+      for (const { start, boot } of known)
+        this.#latestRuns.set(start.trigger, { start, boot, outcome: null });
     } catch (thrown) {
       const path = join(this.#options.dir, FILE);
       this.#options.logger.error("trigger.runs_forgotten", { path, error: thrown });
     }
   }
 
-  take(order: RunOrder): void {
+  handleOrder(order: RunOrder): void {
     const { start } = order;
-    const newest = this.#newest.get(start.trigger);
-    const age = newest === undefined ? 1 : compareStarts(start, newest.start);
-    if (age < 0 || this.#underWay.has(start.trigger) || this.#closing.signal.aborted) return;
-    if (age === 0 && newest !== undefined && newest.outcome !== null) {
-      this.#options.onEnded({ start, outcome: newest.outcome });
+    const latest = this.#latestRuns.get(start.trigger);
+    const comparison = latest === undefined ? 1 : compareStarts(start, latest.start);
+    if (comparison < 0 || this.#inFlight.has(start.trigger) || this.#closing.signal.aborted) return;
+    if (comparison === 0 && latest !== undefined && latest.outcome !== null) {
+      this.#options.onEnded({ start, outcome: latest.outcome });
       return;
     }
-    this.#underWay.add(start.trigger);
-    void this.#perform(order, newest).then((outcome) => {
-      this.#underWay.delete(start.trigger);
+    this.#inFlight.add(start.trigger);
+    void this.#perform(order, latest).then((outcome) => {
+      this.#inFlight.delete(start.trigger);
       if (this.#closing.signal.aborted) return;
-      this.#newest.set(start.trigger, { start, boot: this.#boot, outcome });
+      this.#latestRuns.set(start.trigger, { start, boot: this.#boot, outcome });
       const { isSuccess, error } = outcome;
       this.#options.logger.info("trigger.run_finished", {
         trigger: start.trigger,
@@ -112,27 +115,27 @@ export class TriggerRuns {
     });
   }
 
-  /** Commands go on. */
+  /** Running commands continue. */
   close(): void {
     this.#closing.abort();
     this.#keeper.leave();
   }
 
   /** Never rejects. */
-  async #perform(order: RunOrder, newest: Newest | undefined): Promise<ActionOutcome> {
+  async #perform(order: RunOrder, latest: LatestRun | undefined): Promise<ActionOutcome> {
     const { start } = order;
     try {
-      if (newest !== undefined && compareStarts(start, newest.start) === 0) {
-        const found = await this.#keeper.inherited(attemptOf(start), this.#closing.signal);
-        if (found.kind === "ended") return found.outcome;
-        if (found.kind === "stillRunning") return NOTHING_DONE;
-        // Its agent died before the command began, unless the host went down and the note with it.
-        if (newest.boot !== this.#boot)
+      if (latest !== undefined && compareStarts(start, latest.start) === 0) {
+        const inherited = await this.#keeper.inherited(attemptOf(start), this.#closing.signal);
+        if (inherited.kind === "ended") return inherited.outcome;
+        if (inherited.kind === "stillRunning") return NOTHING_DONE;
+        // The previous agent died before the command started, unless a host crash lost the run's note.
+        if (latest.boot !== this.#boot)
           return failed("The host restarted while the command was running; its result is unknown");
       } else {
-        this.#newest.set(start.trigger, { start, boot: this.#boot, outcome: null });
+        this.#latestRuns.set(start.trigger, { start, boot: this.#boot, outcome: null });
         await this.#save();
-        if (newest !== undefined) await this.#keeper.forget(attemptOf(newest.start));
+        if (latest !== undefined) await this.#keeper.forget(attemptOf(latest.start));
       }
       return await this.#run(order);
     } catch (thrown) {
@@ -149,7 +152,7 @@ export class TriggerRuns {
         failed(`agent.commands on this host has no command "${unknown}" (available: ${known})`),
       );
     }
-    const passed = { ...variablesOf(this.#options.env, ALWAYS_PASSED), ...toldVariables(env) };
+    const baseEnv = { ...variablesOf(this.#options.env, ALWAYS_PASSED), ...toldVariables(env) };
     const actions = names.flatMap((name) => {
       const command = commands[name];
       return command === undefined
@@ -157,20 +160,20 @@ export class TriggerRuns {
         : [
             {
               action: { ...shellActionOf(command), timeoutSetting: `agent.commands.${name}.timeout` },
-              env: { ...passed, ...command.env },
+              env: { ...baseEnv, ...command.env },
             },
           ];
     });
     const attempt = attemptOf(start);
     const key = `run_${attempt.id}_${start.index}`;
-    return this.#keeper.run(attempt, { order: null, actions, key, input, signal: this.#never });
+    return this.#keeper.run(attempt, { order: null, actions, key, input, signal: this.#neverAborted });
   }
 
-  /** One after the other, so that an older one never ends last. @throws Error of the disk. */
+  /** Serializes writes, so that an older one never overwrites a newer one. Rejects on a disk error. */
   #save(): Promise<void> {
     const write = async (): Promise<void> => {
-      const known = [...this.#newest.values()].map(({ start, boot }) => ({ start, boot }));
-      await this.#begun.write(JSON.stringify(known));
+      const known = [...this.#latestRuns.values()].map(({ start, boot }) => ({ start, boot }));
+      await this.#startedRuns.write(JSON.stringify(known));
     };
     const written = this.#saving.then(write);
     this.#saving = written.catch(() => undefined);
@@ -178,25 +181,25 @@ export class TriggerRuns {
   }
 }
 
-function fileIn(dir: string): KeptText {
+function durableTextIn(dir: string): DurableText {
   const path = join(dir, FILE);
   return {
     read: async () => (existsSync(path) ? readFile(path, "utf8") : null),
     write: async (text) => {
       await mkdir(dir, { recursive: true, mode: 0o750 });
       await writeFileAtomic(path, text, { mode: 0o600 });
-      await syncDirectory(dir);
+      await syncStateDirectory(dir);
     },
   };
 }
 
-/** Of the same form as a coordinator's runs, for the keeper of both. */
+/** Converts a run to the form that coordinators use, because both use `RunKeeper`. */
 function attemptOf({ trigger, atMs, index }: RunStart): Attempt {
   const id = createHash("sha256").update(trigger).digest("hex").slice(0, 32);
   return { id, attempts: index, createdAtMs: atMs, startedAtMs: atMs };
 }
 
-/** The shell gives way to the program at once and reads nothing of its arguments. */
+/** `exec` replaces the shell with the program, and quoting keeps the shell from interpreting the arguments. */
 function shellActionOf({ command, cwd, user, timeoutMs }: AgentCommandConfig): ShellAction {
   const commands = [`exec ${command.map(shellQuote).join(" ")}`];
   return { type: "shell", commands, cwd, env: {}, inheritEnv: false, timeoutMs, user, retries: 0 };

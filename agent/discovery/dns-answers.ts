@@ -1,4 +1,4 @@
-/** The records of our zone. Sources: RFC 1034, 2308 and 8020 (negative answers), 2782 (SRV). */
+/** Builds the DNS records of the agent's zone. Sources: RFC 1034, 2308 and 8020 (negative answers), 2782 (SRV). */
 import { isIP } from "node:net";
 import type { Answer, Question } from "dns-packet";
 import { assertNever } from "../../common/errors.js";
@@ -13,13 +13,13 @@ import type { Named } from "./service-names.js";
 
 /** Seconds. A query to the local agent is cheap, and a cached answer would send clients to a dead node. */
 const TTL_S = 0;
-/** An A record with a compressed name. */
+/** The size of the smallest record: an A record with a compressed name. */
 const RECORD_BYTES_MIN = 16;
 const LABEL_MAX = 63;
 /** dns-packet's name for type 255, which its type definitions leave out. */
 const ANY = "ANY" as Question["type"];
 
-export type Zone = {
+export type DnsZone = {
   readonly services: KnownServices;
   /** The addresses of the zone's name server. */
   readonly ownIps: readonly string[];
@@ -34,38 +34,38 @@ type Records = { readonly answers: readonly Answer[]; readonly additionals?: rea
  * Answers a question for a name in the zone.
  * @param bytesMax The size limit of the response. For a large cluster, only enough records to exceed it are built.
  */
-export async function replyTo(question: Question, zone: Zone, bytesMax: number): Promise<Reply> {
+export async function replyTo(question: Question, zone: DnsZone, bytesMax: number): Promise<Reply> {
   const { services } = zone;
-  // A resolver would take NXDOMAIN as final.
+  // No services have been received yet. A resolver would treat NXDOMAIN as final.
   if (!services.isTold && isServiceName(question.name)) return { rcode: "SERVFAIL" };
-  const named = meaningOf(question.name, services.all);
-  const records = await recordsOf(named, question, zone, Math.ceil(bytesMax / RECORD_BYTES_MIN));
+  const target = meaningOf(question.name, services.all);
+  const records = await recordsOf(target, question, zone, Math.ceil(bytesMax / RECORD_BYTES_MIN));
   if (records.answers.length > 0) return { rcode: "NOERROR", ...records };
-  return { rcode: named.kind === "nothing" ? "NXDOMAIN" : "NOERROR", authorities: [soaRecord(services)] };
+  return { rcode: target.kind === "nothing" ? "NXDOMAIN" : "NOERROR", authorities: [soaRecord(services)] };
 }
 
 async function recordsOf(
-  named: Named,
+  target: Named,
   { name, type }: Question,
-  zone: Zone,
+  zone: DnsZone,
   recordsMax: number,
 ): Promise<Records> {
-  const isAsked = (record: Answer): boolean => type === ANY || record.type === type;
+  const matchesType = (record: Answer): boolean => type === ANY || record.type === type;
   const addresses = (ips: readonly string[]): Records => {
-    const asked = ips.filter((ip) => type === ANY || typeOf(ip) === type);
-    return { answers: [...new Set(asked)].slice(0, recordsMax).map((ip) => addressRecord(name, ip)) };
+    const matching = ips.filter((ip) => type === ANY || typeOf(ip) === type);
+    return { answers: [...new Set(matching)].slice(0, recordsMax).map((ip) => addressRecord(name, ip)) };
   };
-  switch (named.kind) {
+  switch (target.kind) {
     case "apex": {
       const nameServer: Answer = { name, type: "NS", ttl: TTL_S, data: NAME_SERVER };
-      return { answers: [soaRecord(zone.services), nameServer].filter(isAsked) };
+      return { answers: [soaRecord(zone.services), nameServer].filter(matchesType) };
     }
     case "nameServer":
       return addresses(zone.ownIps);
     case "address":
-      return addresses([named.ip]);
+      return addresses([target.ip]);
     case "service": {
-      const nodes = inChosenOrder(zone.services.nodesOf(named.cluster, named.role), zone.random);
+      const nodes = weightedShuffle(zone.services.nodesOf(target.cluster, target.role), zone.random);
       if (type === "SRV") return serviceRecords(name, nodes, recordsMax);
       const wantsAddresses = type === "A" || type === "AAAA" || type === ANY;
       return addresses(wantsAddresses ? await ipsOfNodes(firstChoice(nodes), zone) : []);
@@ -74,7 +74,7 @@ async function recordsOf(
     case "nothing":
       return { answers: [] };
     default:
-      return assertNever(named);
+      return assertNever(target);
   }
 }
 
@@ -101,29 +101,29 @@ function serviceRecords(name: string, nodes: readonly ServiceNode[], recordsMax:
   return { answers, additionals: [...additionals.values()] };
 }
 
-/** In their order. */
-async function ipsOfNodes(nodes: readonly ServiceNode[], { ipsOf }: Zone): Promise<readonly string[]> {
-  const places = nodes.map(placeOf);
-  const names = new Set(places.filter((place) => typeof place === "string"));
-  const found = new Map(
+/** Preserves the order of the nodes. */
+async function ipsOfNodes(nodes: readonly ServiceNode[], { ipsOf }: DnsZone): Promise<readonly string[]> {
+  const hosts = nodes.map(ipsOrHostNameOf);
+  const names = new Set(hosts.filter((host) => typeof host === "string"));
+  const resolved = new Map(
     await Promise.all([...names].map(async (name) => [name, await ipsOf(name)] as const)),
   );
-  const ips = places.flatMap((place) => (typeof place === "string" ? (found.get(place) ?? []) : place));
-  // A link-local address means nothing without its zone, for which there is no place.
+  const ips = hosts.flatMap((host) => (typeof host === "string" ? (resolved.get(host) ?? []) : host));
+  // A link-local address is useless without its zone ID, which a DNS record cannot carry.
   return ips.filter((each) => !each.includes("%"));
 }
 
-const knownPlaces = new WeakMap<ServiceNode, readonly string[] | string>();
+const hostCache = new WeakMap<ServiceNode, readonly string[] | string>();
 
-/** Its addresses, or the name that leads to them. Read once, and not at every question. */
-function placeOf(node: ServiceNode): readonly string[] | string {
-  const known = knownPlaces.get(node);
+/** The node's IP addresses, or the host name to resolve. Cached, so that the address is not parsed for each query. */
+function ipsOrHostNameOf(node: ServiceNode): readonly string[] | string {
+  const known = hostCache.get(node);
   if (known !== undefined) return known;
   const address = parseAddress(node.addr);
   if (address.kind === "unix") return [];
-  const place = isIP(address.host) > 0 ? [address.host] : node.ip !== "" ? [node.ip] : address.host;
-  knownPlaces.set(node, place);
-  return place;
+  const host = isIP(address.host) > 0 ? [address.host] : node.ip !== "" ? [node.ip] : address.host;
+  hostCache.set(node, host);
+  return host;
 }
 
 function addressRecord(name: string, ip: string): Answer {
@@ -149,18 +149,17 @@ function soaRecord(services: KnownServices): Answer {
 }
 
 /**
- * Many programs take the first address, so each comes first as often as its weight says. Those in reserve come last:
- * what does not fit is left out at the end.
- * Source: weighted random sampling (Efraimidis and Spirakis, 2006).
+ * Many clients use the first address, so each node comes first in proportion to its weight. Backup nodes come last,
+ * where truncation drops them first. Source: weighted random sampling (Efraimidis and Spirakis, 2006).
  */
-function inChosenOrder(nodes: readonly ServiceNode[], random: Random): readonly ServiceNode[] {
+function weightedShuffle(nodes: readonly ServiceNode[], random: Random): readonly ServiceNode[] {
   const ranked = nodes.map((node) => ({ node, rank: -Math.log(1 - random()) / node.weight }));
   return ranked
     .sort((left, right) => Number(left.node.isBackup) - Number(right.node.isBackup) || left.rank - right.rank)
     .map(({ node }) => node);
 }
 
-/** Names of hosts may be longer than DNS has place for. */
+/** Whether the host name is a valid sequence of DNS labels. */
 function isEncodable(host: string): boolean {
   return host
     .split(".")

@@ -4,7 +4,7 @@ import type { AgentConfig } from "../../common/config/model.js";
 import { RefusalLog } from "../../common/grpc/refusal-log.js";
 import type { Logger } from "../../common/logging/logger.js";
 import { replyTo } from "./dns-answers.js";
-import type { Zone } from "./dns-answers.js";
+import type { DnsZone } from "./dns-answers.js";
 import { DnsClients, UDP_BYTES_MAX } from "./dns-clients.js";
 import type { ClientKind } from "./dns-clients.js";
 import { DnsForwarder } from "./dns-forwarder.js";
@@ -13,7 +13,7 @@ import type { Query, Reply } from "./dns-message.js";
 import { isInZone } from "./service-names.js";
 
 export type ResponderOptions = {
-  readonly zone: Zone;
+  readonly zone: DnsZone;
   readonly config: Pick<AgentConfig, "recursors" | "dnsTrustedClients">;
   readonly clock: Clock;
   readonly logger: Logger;
@@ -27,7 +27,7 @@ export type Client = {
 };
 
 export class DnsResponder {
-  readonly #zone: Zone;
+  readonly #zone: DnsZone;
   readonly #clients: DnsClients;
   readonly #forwarder: DnsForwarder | null;
   readonly #log: RefusalLog;

@@ -2,7 +2,7 @@ import { create } from "@bufbuild/protobuf";
 import assert from "node:assert/strict";
 import { test, type TestContext } from "node:test";
 
-import { agentIdentity, introduce } from "../../agent/identity.js";
+import { agentIdentity, buildHello } from "../../agent/identity.js";
 import type { Applier, ApplyOutcome, Bundle } from "../../appliers/applier.js";
 import { systemClock } from "../../common/async/clock.js";
 import type { Clock } from "../../common/async/clock.js";
@@ -226,7 +226,7 @@ for (const deliver of ["local", "agents"] as const) {
       observedGeneration: "",
       error: "",
     };
-    const hello = introduce(agentIdentity(agent, "1"), agent, [proxy], "", { current: [], former: [] });
+    const hello = buildHello(agentIdentity(agent, "1"), agent, [proxy], "", { current: [], former: [] });
     const target = deliver === "local" ? (agent.proxies["front"] ?? null) : null;
     const clock = new VirtualClock();
     const { delivery, fleet } = start(t, haproxyConfig({ deliver, target }), [nodeRecord("web", A)], {

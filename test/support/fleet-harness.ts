@@ -2,7 +2,7 @@
 import type { TestContext } from "node:test";
 import type { Connect } from "../../agent/stream/stream.js";
 import { connectGrpc } from "../../agent/stream/stream.js";
-import { runAgentOf } from "../../agent/run-agent.js";
+import { runAgentWith } from "../../agent/run-agent.js";
 import type { RunningAgent } from "../../agent/parts.js";
 import type { ApplierFactory } from "../../appliers/applier.js";
 import type { Schedule, ScheduledNode } from "../../checks/schedule.js";
@@ -315,7 +315,7 @@ export async function startAgent(
   let schedule: ManualSchedule | null = null;
   let onStarted = (_agent: RunningAgent): void => undefined;
   const started = new Promise<RunningAgent>((resolve) => (onStarted = resolve));
-  const run = runAgentOf({
+  const run = runAgentWith({
     config,
     clock: options.clock ?? systemClock,
     // Shortens the reconnect backoff, because these tests do not measure its timing.

@@ -57,7 +57,7 @@ export class SimulatedFleet {
         ),
       run: (agentId, order) => {
         const stream = streamTo(agentId);
-        stream?.down.send(() => stream.agentProcess.run(() => stream.agent.runs?.take(order)));
+        stream?.down.send(() => stream.agentProcess.run(() => stream.agent.runs?.handleOrder(order)));
         return stream !== undefined;
       },
       listen: (listener) => {
