@@ -19,7 +19,7 @@ import { agentIdentity, buildHello } from "./identity.js";
 import { LocalProxies } from "./proxies/local-proxies.js";
 import { ownWord } from "./proxies/local-verdict.js";
 import type { OwnWord } from "./proxies/local-verdict.js";
-import type { AgentDependencies } from "./parts.js";
+import type { AgentDependencies } from "./dependencies.js";
 import { HostServers } from "./servers/host-servers.js";
 import { PoolServers } from "./servers/pool-servers.js";
 import { StateSaver } from "./state-saver.js";

@@ -3,7 +3,7 @@ import { createHealthCheck } from "../checks/registry.js";
 import { createSchedule } from "../checks/schedule/create.js";
 import { openTlsSource } from "../common/tls/source.js";
 import { stayKnown } from "./join/stay-known.js";
-import type { AgentDependencies, RunningAgent } from "./parts.js";
+import type { AgentDependencies, RunningAgent } from "./dependencies.js";
 import { runAgentWith } from "./run-agent.js";
 import { connectGrpc } from "./stream/stream.js";
 

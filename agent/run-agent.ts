@@ -2,7 +2,7 @@ import { ClusterduckError } from "../common/errors.js";
 import { serveAgentCheck } from "./proxies/agent-check.js";
 import { Agent } from "./agent.js";
 import { serveDiscovery } from "./discovery/serve.js";
-import type { AgentDependencies } from "./parts.js";
+import type { AgentDependencies } from "./dependencies.js";
 import { StateStore } from "./state-store.js";
 import { serveStatus } from "./status.js";
 

@@ -3,7 +3,7 @@ import type { TestContext } from "node:test";
 import type { Connect } from "../../agent/stream/stream.js";
 import { connectGrpc } from "../../agent/stream/stream.js";
 import { runAgentWith } from "../../agent/run-agent.js";
-import type { RunningAgent } from "../../agent/parts.js";
+import type { RunningAgent } from "../../agent/dependencies.js";
 import type { ApplierFactory } from "../../appliers/applier.js";
 import type { Schedule, ScheduledNode } from "../../checks/schedule.js";
 import { systemClock } from "../../common/async/clock.js";
