@@ -12,7 +12,7 @@ import { Decider } from "../coordinator/decide/decider.js";
 import { nodeChores } from "../coordinator/decide/housekeeping.js";
 import type { DeciderWorld, MemberVote } from "../coordinator/decide/world.js";
 import { packPayload, unpackPayload } from "../coordinator/replica/replica-over-log.js";
-import { Plan } from "../coordinator/fleet/assignment.js";
+import { AssignmentPlan } from "../coordinator/fleet/assignment.js";
 import { ObserverRing, chooseObservers } from "../coordinator/fleet/observers.js";
 import type { ObserverCandidate } from "../coordinator/fleet/observers.js";
 import { encodeCommand } from "../coordinator/state/codec.js";
@@ -162,11 +162,11 @@ observe(nodes, true);
 observe(failing, false);
 decide("many fail");
 
-const plan = new Plan({ state: machine.view }, "here");
+const plan = new AssignmentPlan({ state: machine.view }, "here");
 for (const [at, { id }] of agents.entries())
   measureTurn("assign checks to a new agent", () => {
     const where = { host: id, addresses: [`10.0.${at >> 8}.${at & 255}`], networkIdentity: id, unshown: [] };
-    plan.place(id, { id, ...where, isCertified: true, isConnected: true });
+    plan.setAgent(id, { id, ...where, isCertified: true, isConnected: true });
     plan.workOf(id);
   });
 measureTurn("chores", () => nodeChores(machine.view, nowMs));

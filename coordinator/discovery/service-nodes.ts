@@ -2,7 +2,7 @@ import { CLUSTER_TYPES } from "../../common/config/cluster-types.js";
 import type { ClusterConfig } from "../../common/config/model.js";
 import type { ServiceNode, ServiceNodes } from "../../common/model/services.js";
 import { UNJUDGED_GRACE_MS } from "../deliver/first-round.js";
-import { homeOf } from "../fleet/assignment.js";
+import { networkScopeOf } from "../fleet/assignment.js";
 import { byRole } from "../render/by-role.js";
 import type { NodeRecord, StateView } from "../state/model.js";
 import { isJudged } from "../state/state.js";
@@ -49,7 +49,7 @@ export function serviceNodesOf(
     const weight = typeof attributes["weight"] === "number" ? attributes["weight"] : WEIGHT_DEFAULT;
     const isActive = placed[at]?.place === "in";
     const [isPrimary, isReplica] = [primaries.has(addr), replicas.has(addr)];
-    const network = homeOf(record, context);
+    const network = networkScopeOf(record, context);
     if (weight === NO_TRAFFIC || network === null || !(isActive || isPrimary || isReplica)) continue;
     const isBackup = attributes["backup"] === true;
     nodes.set(addr, { addr, ip, weight, isBackup, isActive, isPrimary, isReplica, networkIdentity: network });

@@ -18,9 +18,9 @@ import { decodeHello } from "./agent-hello.js";
 import type { AgentHello } from "./agent-hello.js";
 import type { FleetTuning } from "./fleet.js";
 
-type AgentDoorOptions = {
+type AgentAdmissionOptions = {
   readonly coordinatorId: string;
-  /** Of this program: agents of another major version are refused. */
+  /** This program's version. Agents of another major version are refused. */
   readonly version: string;
   readonly replica: Pick<Replica, "state">;
   readonly clock: Clock;
@@ -30,89 +30,93 @@ type AgentDoorOptions = {
   readonly stopping: AbortSignal;
 };
 
-/** Strangers that are remembered; beyond it they are told anew. */
-const STRANGERS_MAX = 1_000;
-/** An agent says hello again whenever its servers change. One that never stops must leave the others their turns. */
-const OWN_TURNS = { perSecond: 10, burst: 50 };
-const OWN_WAIT_MAX_MS = 1_000;
+/** When this many refused agents are remembered, the list is cleared and their refusals are logged again. */
+const FOREIGN_AGENTS_MAX = 1_000;
+/** An agent reconnects whenever its servers change. This limit keeps one agent from using up the fleet's rate limit. */
+const PER_AGENT_RATE = { perSecond: 10, burst: 50 };
+const PER_AGENT_WAIT_MAX_MS = 1_000;
 
-/** Where agents come in: each says who it is, and waits for its turn when many come at once. */
-export class AgentDoor {
-  readonly #options: AgentDoorOptions;
-  /** Spreads a storm of reconnecting agents over time, in order of arrival. */
-  readonly #turns: TokenBucket;
-  /** Of agents that have come lately, the latest last. */
-  readonly #ownTurns = new Map<string, TokenBucket>();
-  /** Agents of other clusters that were refused, and their clusters: told once. */
-  readonly #strangers = new Map<string, string>();
+/** Admits new agent streams: validates the hello message and rate-limits connections. */
+export class AgentAdmission {
+  readonly #options: AgentAdmissionOptions;
+  /** Spreads a reconnection storm over time, in order of arrival. */
+  readonly #fleetBucket: TokenBucket;
+  /** Rate limits of recently connected agents, most recent last. Key: agent ID. */
+  readonly #agentBuckets = new Map<string, TokenBucket>();
+  /** The cluster IDs of refused agents of other installations, so that each is logged once. Key: agent ID. */
+  readonly #foreignAgents = new Map<string, string>();
 
-  constructor(options: AgentDoorOptions) {
+  constructor(options: AgentAdmissionOptions) {
     this.#options = options;
     const { admitPerSecond, admitBurst } = options.tuning;
-    this.#turns = new TokenBucket({ perSecond: admitPerSecond, burst: admitBurst });
+    this.#fleetBucket = new TokenBucket({ perSecond: admitPerSecond, burst: admitBurst });
   }
 
-  /** Reads the first message of a stream. @throws ClusterduckError when this stream cannot be. */
-  async letIn(iterator: AsyncIterator<ConnectRequest>, context: CallContext): Promise<AgentHello> {
+  /** Reads the first message of a stream. @throws ClusterduckError if the stream is refused. */
+  async admit(iterator: AsyncIterator<ConnectRequest>, context: CallContext): Promise<AgentHello> {
     const first = await this.#firstMessage(iterator, context);
     if (first.message.case !== "hello") {
       throw invalid(`the first message is ${first.message.case ?? "empty"}, expected hello`);
     }
     const hello = decodeHello(first.message.value);
-    assertOwnName(hello, context.identity);
-    assertCompatible(hello.version, this.#options.version);
+    assertCertifiedId(hello, context.identity);
+    assertSameMajorVersion(hello.version, this.#options.version);
     const { clock, coordinatorId, replica, stopping, tuning } = this.#options;
-    const awaitTurn = async (turns: TokenBucket, waitMaxMs: number, trouble: string): Promise<void> => {
-      const waitMs = turns.reserve(clock.monotonicMs(), waitMaxMs);
+    const awaitToken = async (bucket: TokenBucket, waitMaxMs: number, reason: string): Promise<void> => {
+      const waitMs = bucket.reserve(clock.monotonicMs(), waitMaxMs);
       if (waitMs === null)
         throw new ClusterduckError(
           "UNREACHABLE",
-          `${trouble}: the wait would exceed ${formatDuration(waitMaxMs)}`,
+          `${reason}: the wait would exceed ${formatDuration(waitMaxMs)}`,
         );
       if (waitMs > 0) await clock.sleep(waitMs, context.signal);
     };
-    await awaitTurn(
-      this.#turnsOf(hello.id),
-      OWN_WAIT_MAX_MS,
+    await awaitToken(
+      this.#bucketOf(hello.id),
+      PER_AGENT_WAIT_MAX_MS,
       `Agent "${hello.id}" is reconnecting too often`,
     );
-    await awaitTurn(this.#turns, tuning.admitWaitMaxMs, "Too many agents are connecting at the same time");
+    await awaitToken(
+      this.#fleetBucket,
+      tuning.admitWaitMaxMs,
+      "Too many agents are connecting at the same time",
+    );
     if (replica.state.clusterId === "") {
       throw new ClusterduckError(
         "UNREACHABLE",
         `Coordinator "${coordinatorId}" is not initialized yet; try again`,
       );
     }
-    this.#refuseStranger(hello);
+    this.#refuseForeignAgent(hello);
     if (context.signal.aborted || stopping.aborted) {
       throw new ClusterduckError("STOPPING", "The stream ended before it was admitted");
     }
     return hello;
   }
 
-  #turnsOf(id: string): TokenBucket {
-    const turns = this.#ownTurns.get(id) ?? new TokenBucket(OWN_TURNS);
-    this.#ownTurns.delete(id);
-    for (const [other, theirs] of this.#ownTurns) {
-      if (theirs.available(this.#options.clock.monotonicMs()) < OWN_TURNS.burst) break;
-      this.#ownTurns.delete(other);
+  #bucketOf(id: string): TokenBucket {
+    const bucket = this.#agentBuckets.get(id) ?? new TokenBucket(PER_AGENT_RATE);
+    this.#agentBuckets.delete(id);
+    for (const [otherId, otherBucket] of this.#agentBuckets) {
+      if (otherBucket.available(this.#options.clock.monotonicMs()) < PER_AGENT_RATE.burst) break;
+      this.#agentBuckets.delete(otherId);
     }
-    this.#ownTurns.set(id, turns);
-    return turns;
+    this.#agentBuckets.set(id, bucket);
+    return bucket;
   }
 
-  /** The same stranger again and again is one event. @throws ClusterduckError CONFLICT */
-  #refuseStranger(hello: AgentHello): void {
+  /** Logs repeated refusals of the same agent only once. @throws ClusterduckError CONFLICT */
+  #refuseForeignAgent(hello: AgentHello): void {
     try {
       assertSameCluster(hello, {
         id: this.#options.coordinatorId,
         clusterId: this.#options.replica.state.clusterId,
       });
-      this.#strangers.delete(hello.id);
+      this.#foreignAgents.delete(hello.id);
     } catch (thrown) {
-      if (this.#strangers.get(hello.id) !== hello.clusterId) {
-        if (this.#strangers.size >= STRANGERS_MAX) this.#strangers.clear();
-        this.#strangers.set(hello.id, hello.clusterId);
+      if (this.#foreignAgents.get(hello.id) !== hello.clusterId) {
+        if (this.#foreignAgents.size >= FOREIGN_AGENTS_MAX) this.#foreignAgents.clear();
+        this.#foreignAgents.set(hello.id, hello.clusterId);
         this.#options.logger.warn("agent.refused", { agent: hello.id, host: hello.host, error: thrown });
       }
       throw thrown;
@@ -140,26 +144,26 @@ export class AgentDoor {
 }
 
 /**
- * Decides whether a stream may take over an id that has a live one. The same boot may (its old stream
- * broke on one side only), and a new boot on the same host (it was restarted); another host may not.
- * @throws ClusterduckError CONFLICT with what to do.
+ * Decides whether a new stream may take over an agent ID that has a live stream. The same process may (its old stream
+ * broke on one side only), and so may a new process on the same host (a restart). Another host may not.
+ * @throws ClusterduckError CONFLICT
  */
 export function assertMayConnect(
   hello: AgentHello,
-  known: FleetAgent,
+  existing: FleetAgent,
   nowMs: number,
   tuning: Pick<FleetTuning, "heartbeatsMissed">,
 ): void {
   const isAlive =
-    known.connection !== null &&
-    nowMs - known.lastHeardMs <= tuning.heartbeatsMissed * known.heartbeatIntervalMs;
-  if (!isAlive || hello.bootId === known.hello.bootId) return;
-  const isSameHost = hello.networkIdentity !== "" && hello.networkIdentity === known.hello.networkIdentity;
-  if (isSameHost && !known.replacedBoots.has(hello.bootId)) return;
-  const where = isSameHost ? "another process on the same host" : `host "${known.hello.host}"`;
+    existing.connection !== null &&
+    nowMs - existing.lastHeardMs <= tuning.heartbeatsMissed * existing.heartbeatIntervalMs;
+  if (!isAlive || hello.bootId === existing.hello.bootId) return;
+  const isSameHost = hello.networkIdentity !== "" && hello.networkIdentity === existing.hello.networkIdentity;
+  if (isSameHost && !existing.replacedBoots.has(hello.bootId)) return;
+  const where = isSameHost ? "another process on the same host" : `host "${existing.hello.host}"`;
   throw new ClusterduckError(
     "CONFLICT",
-    `Agent ID "${hello.id}" is in use by ${where} (boot ${known.hello.bootId})`,
+    `Agent ID "${hello.id}" is in use by ${where} (boot ${existing.hello.bootId})`,
     {
       hint: isSameHost
         ? "Stop one of the two agents"
@@ -169,7 +173,7 @@ export function assertMayConnect(
 }
 
 /**
- * What an agent of another cluster has seen and holds says nothing here, and may harm.
+ * Refuses an agent of another installation, whose observations and stored state are meaningless or harmful here.
  * @throws ClusterduckError CONFLICT
  */
 export function assertSameCluster(
@@ -185,10 +189,10 @@ export function assertSameCluster(
 }
 
 /**
- * An agent speaks for nobody else: its certificate says its name. Null: there is no TLS.
+ * Prevents impersonation: the agent's ID must be the name in its certificate. `identity` is null without TLS.
  * @throws ClusterduckError PERMISSION_DENIED
  */
-export function assertOwnName(hello: Pick<AgentHello, "id">, identity: TlsIdentity | null): void {
+export function assertCertifiedId(hello: Pick<AgentHello, "id">, identity: TlsIdentity | null): void {
   if (identity === null || identity.name === hello.id) return;
   throw new ClusterduckError(
     "PERMISSION_DENIED",
@@ -199,11 +203,8 @@ export function assertOwnName(hello: Pick<AgentHello, "id">, identity: TlsIdenti
   );
 }
 
-/**
- * Programs of one major version speak one protocol.
- * @throws ClusterduckError VERSION_UNSUPPORTED
- */
-export function assertCompatible(agentVersion: string, ownVersion: string): void {
+/** The protocol is compatible within a major version. @throws ClusterduckError VERSION_UNSUPPORTED */
+export function assertSameMajorVersion(agentVersion: string, ownVersion: string): void {
   const major = (version: string) => /^(\d+)\./.exec(version)?.[1] ?? null;
   if (major(agentVersion) !== null && major(agentVersion) === major(ownVersion)) return;
   throw new ClusterduckError(

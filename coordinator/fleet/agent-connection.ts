@@ -19,14 +19,16 @@ import type {
   Repeats,
 } from "../../proto/gen/clusterduck/v1/agent_pb.js";
 
-export type Response = MessageInitShape<typeof ConnectResponseSchema>;
+export type AgentResponse = MessageInitShape<typeof ConnectResponseSchema>;
 
 /** Limits the queue of an agent that does not read. Older leases have expired anyway. */
 const LEASES_MAX = 16;
 
-/** Builds messages from the coordinator's state at the moment of sending. Null: there is nothing to send. */
+/**
+ * Builds messages from the coordinator's state at the moment of sending. Each returns null if there is nothing to send.
+ */
 export type MessageSources = Readonly<
-  Record<"primaries" | "poolOrders" | "services" | "assignment" | "members", () => Response | null>
+  Record<"primaries" | "poolOrders" | "services" | "assignment" | "members", () => AgentResponse | null>
 > & { readonly isLed: () => boolean };
 
 /** One open stream to an agent. Unsent messages are coalesced, so an agent that does not read costs bounded memory. */
@@ -38,8 +40,8 @@ export class AgentConnection {
   #sequenceToAcknowledge = 0;
   #lastAcknowledgement: { readonly sequence: number; readonly isLed: boolean } | null = null;
 
-  /** Its lanes follow, highest priority first: write safety, then routing, then work, then bookkeeping. */
-  readonly #outbox = new Outbox<Response>();
+  /** The lanes below are in order of priority: write safety, then routing, then work, then bookkeeping. */
+  readonly #outbox = new Outbox<AgentResponse>();
   readonly #sendLeases = this.#outbox.addLane(() => {
     const lease = this.#leases.shift();
     return lease === undefined ? null : { message: { case: "lease", value: encodeLease(lease) } };
@@ -84,7 +86,7 @@ export class AgentConnection {
   }
 
   /** Yields the messages for the agent until the connection ends. */
-  messages(): AsyncGenerator<Response> {
+  messages(): AsyncGenerator<AgentResponse> {
     return this.#outbox.messages(this.ended);
   }
 
@@ -105,27 +107,33 @@ export class AgentConnection {
   }
 }
 
-/** Checks on one stream that can be told in numbers: ten thousand nodes have some. Each costs a kilobyte or two here. */
-export const NUMBERS_MAX = 65_536;
-/** What these say, in characters of their JSON. */
-const SAID_SIZE_MAX = 64 * 1024 * 1024;
+/**
+ * Limit of numbered (cached) observations per stream. It allows several checks on each of 10,000 nodes, at 1–2 kB each.
+ */
+export const OBSERVATION_NUMBERS_MAX = 65_536;
+/** Limit of the cached observations' total size as JSON. */
+const CACHE_MAX_CHARS = 64 * 1024 * 1024;
 
-/** Reads the batches of one stream, on which a check that sees the same as before sends a number and the times. */
+/**
+ * Decodes the observation batches of one stream. For an unchanged result, the agent sends only its number and timings.
+ */
 export class ObservationReader {
-  /** Key: the number. */
-  readonly #said = new Map<number, ObservationReport>();
-  #saidSize = 0;
+  /** The last full report for each observation number. */
+  readonly #cache = new Map<number, ObservationReport>();
+  #cacheChars = 0;
 
   /**
-   * The reports in the order they were made, as far as they are of one check.
-   * @throws ClusterduckError INVALID_ARGUMENT for what no agent of ours sends.
+   * Returns the batch's reports. Those of the same check are in chronological order.
+   * @throws ClusterduckError INVALID_ARGUMENT if the batch violates the protocol.
    */
   read(batch: ObservationBatch, receivedAtMs: number): readonly ObservationReport[] {
-    const reports = batch.repeats === undefined ? [] : this.#repeated(batch.repeats, receivedAtMs);
+    const reports = batch.repeats === undefined ? [] : this.#expandRepeats(batch.repeats, receivedAtMs);
     for (const wire of batch.observations) {
       const report = decodeReport(wire, receivedAtMs);
-      if (wire.number > NUMBERS_MAX)
-        throw invalid(`an observation has the number ${wire.number}, expected at most ${NUMBERS_MAX}`);
+      if (wire.number > OBSERVATION_NUMBERS_MAX)
+        throw invalid(
+          `an observation has the number ${wire.number}, expected at most ${OBSERVATION_NUMBERS_MAX}`,
+        );
       if (wire.number !== 0) this.#remember(wire.number, report);
       reports.push(report);
     }
@@ -133,28 +141,33 @@ export class ObservationReader {
   }
 
   #remember(number: number, report: ObservationReport): void {
-    this.#saidSize += sizeOf(report) - sizeOf(this.#said.get(number));
-    if (this.#saidSize > SAID_SIZE_MAX)
-      throw invalid(`the agent's observations exceed ${SAID_SIZE_MAX} characters`);
-    this.#said.set(number, report);
+    this.#cacheChars += sizeOf(report) - sizeOf(this.#cache.get(number));
+    if (this.#cacheChars > CACHE_MAX_CHARS)
+      throw invalid(`the agent's observations exceed ${CACHE_MAX_CHARS} characters`);
+    this.#cache.set(number, report);
   }
 
-  #repeated({ numbers, latencyMs, ageMs, consecutive }: Repeats, receivedAtMs: number): ObservationReport[] {
+  #expandRepeats(
+    { numbers, latencyMs, ageMs, consecutive }: Repeats,
+    receivedAtMs: number,
+  ): ObservationReport[] {
     const lengths = [numbers, latencyMs, ageMs, consecutive].map(({ length }) => length);
     if (new Set(lengths).size !== 1)
       throw invalid(`the lists in repeats have ${lengths.join(", ")} entries, expected equal lengths`);
-    if (numbers.length > NUMBERS_MAX)
-      throw invalid(`one batch repeats ${numbers.length} observations, expected at most ${NUMBERS_MAX}`);
-    return numbers.map((number, at) => {
-      const said = this.#said.get(number);
-      if (said === undefined)
+    if (numbers.length > OBSERVATION_NUMBERS_MAX)
+      throw invalid(
+        `one batch repeats ${numbers.length} observations, expected at most ${OBSERVATION_NUMBERS_MAX}`,
+      );
+    return numbers.map((number, index) => {
+      const cached = this.#cache.get(number);
+      if (cached === undefined)
         throw invalid(`observation ${number} is repeated, but was never sent on this stream`);
-      const latency = fromDuration(latencyMs[at] as number, "a repeat's latency");
-      const age = fromDuration(ageMs[at] as number, "a repeat's age");
+      const latency = fromDuration(latencyMs[index] as number, "a repeat's latency");
+      const age = fromDuration(ageMs[index] as number, "a repeat's age");
       return {
-        ...said,
-        observation: { ...said.observation, latencyMs: latency },
-        consecutive: consecutive[at] as number,
+        ...cached,
+        observation: { ...cached.observation, latencyMs: latency },
+        consecutive: consecutive[index] as number,
         takenAtMs: receivedAtMs - age,
       };
     });

@@ -10,7 +10,7 @@ import type { Hello } from "../../proto/gen/clusterduck/v1/agent_pb.js";
 
 export type DeclaredNode = NodeRef & { readonly attributes: NodeAttributes };
 
-/** An agent's introduction, checked. */
+/** The validated first message of an agent's stream. */
 export type AgentHello = {
   readonly id: string;
   readonly bootId: string;
@@ -19,27 +19,27 @@ export type AgentHello = {
   readonly labels: Readonly<Record<string, string>>;
   readonly version: string;
   readonly nodes: readonly DeclaredNode[];
-  /** What the agent's proxies hold now. */
+  /** The generations that the agent's proxies currently have. */
   readonly proxies: readonly ApplyOutcome[];
   /** How long an update of each proxy may take. Key: balancer. Milliseconds. */
   readonly updateTimeouts?: ReadonlyMap<string, number>;
   readonly addresses: readonly string[];
-  /** Addresses that its host had and has lost. */
+  /** Addresses that the agent's host has lost. */
   readonly formerAddresses: readonly string[];
   readonly networkIdentity: string;
   readonly assignmentRevision: number;
   readonly firstSequence: number;
-  /** The cluster it has worked for; empty: none yet. */
+  /** The ID of the installation that the agent belongs to. Empty if it has not connected to one yet. */
   readonly clusterId: string;
-  /** It wants to know who leads the Redis clusters. */
+  /** The agent serves the Sentinel protocol, so it needs the Redis primaries. */
   readonly answersSentinel: boolean;
-  /** Names of what triggers may run on its host. */
+  /** Names of the commands that triggers may run on the agent's host. */
   readonly commands: readonly string[];
-  /** Names of commands that it may start servers with. */
+  /** Names of the commands with which the agent may start pool servers. */
   readonly serverCommands: readonly string[];
-  /** It wants to know where new traffic may go. */
+  /** The agent serves service discovery, so it needs the service lists. */
   readonly answersDiscovery: boolean;
-  /** Of what it knows of that; empty: nothing. */
+  /** Digest of the service lists that the agent already has. Empty if it has none. */
   readonly servicesDigest: string;
 };
 
@@ -48,20 +48,20 @@ const NODES_MAX = 10_000;
 const LIST_MAX = 1_000;
 const TEXT_MAX_CHARS = 512;
 
-/** @throws ClusterduckError INVALID_ARGUMENT that names the field and what would work. */
+/** @throws ClusterduckError INVALID_ARGUMENT, naming the field and its valid values. */
 export function decodeHello(wire: Hello): AgentHello {
   if (!AGENT_ID.test(wire.agentId)) {
     throw invalid(
       `the agent's ID is ${JSON.stringify(wire.agentId.slice(0, 200))}, expected 1 to 128 letters, digits or any of . _ : @ -`,
     );
   }
-  limit(wire.nodes.length, NODES_MAX, "nodes");
-  limit(wire.proxies.length, LIST_MAX, "proxies");
-  limit(wire.addresses.length, LIST_MAX, "addresses");
-  limit(wire.formerAddresses.length, LIST_MAX, "former addresses");
-  limit(wire.commands.length, LIST_MAX, "commands");
-  limit(Object.keys(wire.labels).length, LIST_MAX, "labels");
-  limit(wire.serverCommands.length, LIST_MAX, "commands");
+  assertAtMost(wire.nodes.length, NODES_MAX, "nodes");
+  assertAtMost(wire.proxies.length, LIST_MAX, "proxies");
+  assertAtMost(wire.addresses.length, LIST_MAX, "addresses");
+  assertAtMost(wire.formerAddresses.length, LIST_MAX, "former addresses");
+  assertAtMost(wire.commands.length, LIST_MAX, "commands");
+  assertAtMost(Object.keys(wire.labels).length, LIST_MAX, "labels");
+  assertAtMost(wire.serverCommands.length, LIST_MAX, "commands");
   for (const text of [
     wire.host,
     wire.zone,
@@ -75,7 +75,7 @@ export function decodeHello(wire: Hello): AgentHello {
     ...wire.serverCommands,
     ...Object.entries(wire.labels).flat(),
   ]) {
-    limit(text.length, TEXT_MAX_CHARS, "characters in a text");
+    assertAtMost(text.length, TEXT_MAX_CHARS, "characters in a text");
   }
   return {
     id: wire.agentId,
@@ -123,15 +123,15 @@ function decodeNodes(wire: Hello): readonly DeclaredNode[] {
   return [...new Map(nodes.map((node) => [nodeKey(node), node])).values()];
 }
 
-/** The rules of the configuration's file hold for what an agent declares as well. */
-function attributesOf(node: NodeRef, given: Readonly<Record<string, unknown>>): NodeAttributes {
+/** Declared attributes are validated by the same rules as those in the configuration file. */
+function attributesOf(node: NodeRef, attributes: Readonly<Record<string, unknown>>): NodeAttributes {
   try {
-    return readNodeAttributes(given);
+    return readNodeAttributes(attributes);
   } catch (thrown) {
     throw invalid(`node "${nodeKey(node)}": ${messageOf(thrown)}`);
   }
 }
 
-function limit(count: number, countMax: number, what: string): void {
+function assertAtMost(count: number, countMax: number, what: string): void {
   if (count > countMax) throw invalid(`the agent's Hello has ${count} ${what}, expected at most ${countMax}`);
 }

@@ -1,12 +1,12 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { GUEST_GRANT } from "../../common/auth/roles.js";
-import { shownPlace } from "./agent-place.js";
+import { verifyLocation } from "./agent-place.js";
 
-const OWN = { host: "c1", addresses: ["10.0.0.1", "172.17.0.1"], networkIdentity: "net-c1" };
+const COORDINATOR = { host: "c1", addresses: ["10.0.0.1", "172.17.0.1"], networkIdentity: "net-c1" };
 const HELLO = { host: "web-1", addresses: ["10.0.0.7", "172.17.0.1"], networkIdentity: "net-web-1" };
 
-function from(address: string, name = "web-1", certifiedHosts: readonly string[] = []) {
+function callFrom(address: string, name = "web-1", certifiedHosts: readonly string[] = []) {
   const identity = { role: "agent", name, cluster: "prod" } as const;
   return {
     identity,
@@ -15,54 +15,62 @@ function from(address: string, name = "web-1", certifiedHosts: readonly string[]
   };
 }
 
-test("an agent is where its connection comes from, and has the name in its certificate", () => {
-  assert.deepEqual(shownPlace(HELLO, from("::ffff:10.0.0.7"), OWN), {
+test("an agent's location is verified by its source address and the name in its certificate", () => {
+  assert.deepEqual(verifyLocation(HELLO, callFrom("::ffff:10.0.0.7"), COORDINATOR), {
     host: "web-1",
     addresses: ["10.0.0.7"],
     networkIdentity: "net-web-1",
-    // Every host with Docker has this one.
-    unshown: ["172.17.0.1"],
+    // Every Docker host has this address.
+    unverified: ["172.17.0.1"],
     isCertified: true,
   });
 });
 
-test("others' addresses, names and the coordinator's own network are nobody's for the asking", () => {
+test("an agent cannot claim another host's address or name, or the coordinator's network identity", () => {
   const claims = { host: "web-1", addresses: ["10.0.0.7"], networkIdentity: "net-c1" };
 
-  const place = shownPlace(claims, from("10.0.0.66", "mallory"), OWN);
+  const location = verifyLocation(claims, callFrom("10.0.0.66", "mallory"), COORDINATOR);
 
-  assert.deepEqual(place, {
+  assert.deepEqual(location, {
     host: "",
     addresses: [],
     networkIdentity: "",
-    unshown: ["web-1", "10.0.0.7"],
+    unverified: ["web-1", "10.0.0.7"],
     isCertified: true,
   });
 });
 
-test("an operator shows an address with the certificate, where the connection comes from another one", () => {
-  const { addresses, host } = shownPlace(HELLO, from("2001:db8::7", "a1", ["10.0.0.7", "WEB-1"]), OWN);
+test("a certificate verifies addresses and names other than the source address", () => {
+  const { addresses, host } = verifyLocation(
+    HELLO,
+    callFrom("2001:db8::7", "a1", ["10.0.0.7", "WEB-1"]),
+    COORDINATOR,
+  );
 
   assert.deepEqual([addresses, host], [["10.0.0.7"], "web-1"]);
 });
 
-test("who comes over loopback is on this host, with all that is its own", () => {
+test("an agent that connects from the coordinator's host may claim that host's name and addresses", () => {
   const here = { host: "c1", addresses: ["10.0.0.1", "172.17.0.1", "10.0.0.7"], networkIdentity: "net-c1" };
 
   for (const address of ["127.0.0.1", "::1", "10.0.0.1"]) {
-    const place = shownPlace(here, from(address, "a1"), OWN);
+    const location = verifyLocation(here, callFrom(address, "a1"), COORDINATOR);
 
-    assert.deepEqual(place, {
+    assert.deepEqual(location, {
       ...here,
       addresses: ["10.0.0.1", "172.17.0.1"],
-      unshown: ["10.0.0.7"],
+      unverified: ["10.0.0.7"],
       isCertified: true,
     });
   }
 });
 
-test("without TLS an agent came over the coordinator's own socket, and is believed", () => {
-  const guest = { ...from("127.0.0.1"), identity: null };
+test("the claims of an agent without TLS are trusted, because it uses the coordinator's local socket", () => {
+  const guest = { ...callFrom("127.0.0.1"), identity: null };
 
-  assert.deepEqual(shownPlace(HELLO, guest, OWN), { ...HELLO, unshown: [], isCertified: false });
+  assert.deepEqual(verifyLocation(HELLO, guest, COORDINATOR), {
+    ...HELLO,
+    unverified: [],
+    isCertified: false,
+  });
 });

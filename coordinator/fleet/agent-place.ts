@@ -4,55 +4,56 @@ import type { CallContext } from "../../common/grpc/service.js";
 import { isLoopbackHost } from "../../common/net/loopback.js";
 import type { AgentHello } from "./agent-hello.js";
 
-/** Where an agent is. What it says of itself and nothing shows is kept apart: nobody is beside others' nodes for the asking. */
-export type ShownPlace = {
-  /** Empty: not shown. */
+/** The verified part of the location that an agent claims. A mere claim must not make it the local agent of a node. */
+export type VerifiedLocation = {
+  /** Empty if the host name could not be verified. */
   readonly host: string;
   readonly addresses: readonly string[];
   readonly networkIdentity: string;
-  readonly unshown: readonly string[];
-  /** As in `Declarer`. */
+  readonly unverified: readonly string[];
+  /** See `Declarer` for this field and `clusters`. */
   readonly isCertified: boolean;
   readonly clusters?: readonly string[];
 };
 
-/** Of this coordinator. */
-export type OwnPlace = {
+export type CoordinatorLocation = {
   readonly host: string;
   readonly addresses: readonly string[];
   readonly networkIdentity: string;
 };
 
 /**
- * An agent's host is where its connection comes from, and what the operator wrote into its certificate: its name and
- * `--host`. Without TLS it came over a socket that only those may open who may control this coordinator.
+ * Verifies an agent's claimed host name and addresses against its connection's source address and its certificate (name
+ * and `--host`). Without TLS the claims are trusted, because only users who may control this coordinator can open that
+ * socket.
  */
-export function shownPlace(
+export function verifyLocation(
   hello: Pick<AgentHello, "host" | "addresses" | "networkIdentity">,
   { who, identity, certifiedHosts = [] }: Pick<CallContext, "who" | "identity" | "certifiedHosts">,
-  own: OwnPlace,
-): ShownPlace {
+  own: CoordinatorLocation,
+): VerifiedLocation {
   const { host, addresses, networkIdentity } = hello;
-  if (identity === null) return { host, addresses, networkIdentity, unshown: [], isCertified: false };
+  if (identity === null) return { host, addresses, networkIdentity, unverified: [], isCertified: false };
   const clusters = identity.grant?.clusters;
-  const from = canonicalHost(who.from.replace(/:\d+$/, ""));
-  const isHere = isLoopbackHost(from) || own.addresses.some((each) => canonicalHost(each) === from);
-  const named = [...certifiedHosts, ...(isHere ? [own.host, ...own.addresses] : [])];
-  const shown = new Set([from, ...named.map(canonicalHost)]);
-  const isShown = (each: string): boolean => shown.has(canonicalHost(each));
+  const sourceHost = canonicalHost(who.from.replace(/:\d+$/, ""));
+  const isLocal =
+    isLoopbackHost(sourceHost) || own.addresses.some((each) => canonicalHost(each) === sourceHost);
+  const trustedHosts = [...certifiedHosts, ...(isLocal ? [own.host, ...own.addresses] : [])];
+  const verified = new Set([sourceHost, ...trustedHosts.map(canonicalHost)]);
+  const isVerified = (each: string): boolean => verified.has(canonicalHost(each));
   return {
-    host: isShown(host) ? host : "",
-    addresses: addresses.filter(isShown),
-    networkIdentity: networkIdentity === own.networkIdentity && !isHere ? "" : networkIdentity,
-    unshown: [host, ...addresses].filter((each) => each !== "" && !isShown(each)),
+    host: isVerified(host) ? host : "",
+    addresses: addresses.filter(isVerified),
+    networkIdentity: networkIdentity === own.networkIdentity && !isLocal ? "" : networkIdentity,
+    unverified: [host, ...addresses].filter((each) => each !== "" && !isVerified(each)),
     isCertified: true,
     ...(clusters == null ? {} : { clusters }),
   };
 }
 
-/** One text for the spellings of an address; names in lower case. */
+/** Normalizes the spelling of an IP address, and converts a host name to lower case. */
 export function canonicalHost(host: string): string {
-  // The library finds out by an exception that a name is no address, which takes long.
+  // Fast path: ipaddr.js detects a non-address by catching an exception, which is slow.
   if (isIPv4(host) || /^[a-z][^:]*$/i.test(host)) return host.toLowerCase();
   return ipaddr.isValid(host) ? ipaddr.process(host).toString() : host.toLowerCase();
 }

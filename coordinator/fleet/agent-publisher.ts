@@ -11,10 +11,10 @@ import type { AppliedEntry, Replica } from "../replica/replica.js";
 import { definitionOf } from "../state/commands.js";
 import { isWanted } from "../state/nodes/pool-servers.js";
 import { listed } from "../state/state.js";
-import type { AgentConnection, MessageSources, Response } from "./agent-connection.js";
+import type { AgentConnection, MessageSources, AgentResponse } from "./agent-connection.js";
 import type { AgentHello } from "./agent-hello.js";
 import type { FleetAgent } from "./agent.js";
-import type { Plan } from "./assignment.js";
+import type { AssignmentPlan } from "./assignment.js";
 import { Broadcast } from "./broadcast.js";
 import { arrivalMs, restMs } from "./fleet.js";
 import { mayKnow } from "./may-declare.js";
@@ -44,7 +44,7 @@ type Topic = "assignment" | "members" | "poolOrders" | "primaries" | "services";
 /** Keeps agents up to date: marks a topic as due on their connections when it changes, and builds its message. */
 export class AgentPublisher {
   readonly #options: PublisherOptions;
-  readonly #plan: Pick<Plan, "workOf" | "unshownOf">;
+  readonly #plan: Pick<AssignmentPlan, "workOf" | "unshownOf">;
   readonly #agents: ReadonlyMap<string, FleetAgent>;
   readonly #broadcasts: Readonly<Record<Topic, Broadcast<FleetAgent>>>;
   readonly #refusals: RefusalLog;
@@ -55,7 +55,7 @@ export class AgentPublisher {
   #unsubscribePrimaries: (() => void) | null = null;
   #unsubscribeServices: (() => void) | null = null;
 
-  constructor(options: PublisherOptions, plan: Plan, agents: ReadonlyMap<string, FleetAgent>) {
+  constructor(options: PublisherOptions, plan: AssignmentPlan, agents: ReadonlyMap<string, FleetAgent>) {
     this.#options = options;
     this.#plan = plan;
     this.#agents = agents;
@@ -74,7 +74,7 @@ export class AgentPublisher {
     };
   }
 
-  welcome({ heartbeatIntervalMs }: FleetAgent): Response {
+  welcome({ heartbeatIntervalMs }: FleetAgent): AgentResponse {
     const { coordinatorId, members, replica } = this.#options;
     const { clusterId, term } = replica.state;
     const value = { clusterId, coordinatorId, members: members(), heartbeatIntervalMs, term: toUint64(term) };
@@ -117,7 +117,7 @@ export class AgentPublisher {
     else for (const id of agentIds) this.#agents.get(id)?.connection?.sendAssignment();
   }
 
-  /** Sends the members and the pool orders if `applied` changed them. Null: a snapshot has replaced the state. */
+  /** Sends the members and the pool orders if `applied` changed them. It is null if a snapshot replaced the state. */
   onStateChange(applied: AppliedEntry | null): void {
     const command = applied?.result.isAccepted === true ? applied.command : null;
     if (applied === null || command?.type === "setMember" || command?.type === "removeMember")
@@ -144,21 +144,21 @@ export class AgentPublisher {
     });
   }
 
-  #assignment(agent: FleetAgent): Response | null {
+  #assignment(agent: FleetAgent): AgentResponse | null {
     const { id } = agent.hello;
     // These nodes are checked remotely, which is slower, and impossible if only their own host can reach them.
-    const unconfirmed = this.#plan.unshownOf(id);
-    if (unconfirmed.length > 0) {
-      const message = `Agent "${id}" claims to be on the host of ${listed(unconfirmed)}, but neither its source address nor its certificate confirms that`;
+    const unverified = this.#plan.unshownOf(id);
+    if (unverified.length > 0) {
+      const message = `Agent "${id}" claims to be on the host of ${listed(unverified)}, but neither its source address nor its certificate confirms that`;
       const hint = `duckctl tls issue agent ${id} --host ADDRESS --replace, where ADDRESS is the address of these nodes`;
       this.#refusals.warn(message, "agent.place_not_shown", { agent: id, message, hint });
     }
     return agent.nextAssignment(this.#plan.workOf(id), this.#options.replica.state.index);
   }
 
-  #primaries(agent: FleetAgent): Response {
+  #primaries(agent: FleetAgent): AgentResponse {
     const value = create(PrimariesSchema, this.#options.primaries.current());
-    value.clusters = value.clusters.filter(({ name }) => mayKnow(agent.shown, name));
+    value.clusters = value.clusters.filter(({ name }) => mayKnow(agent.location, name));
     return { message: { case: "primaries", value } };
   }
 

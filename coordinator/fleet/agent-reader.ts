@@ -10,11 +10,11 @@ import type { ConnectRequest } from "../../proto/gen/clusterduck/v1/agent_pb.js"
 import { decodeEnd } from "../../triggers/order.js";
 import type { AgentConnection } from "./agent-connection.js";
 import type { FleetAgent } from "./agent.js";
-import type { Plan } from "./assignment.js";
+import type { AssignmentPlan } from "./assignment.js";
 import type { FleetListener, FleetTuning } from "./fleet.js";
 
 type ReaderOptions = {
-  readonly plan: Pick<Plan, "beside" | "isWorkOf">;
+  readonly plan: Pick<AssignmentPlan, "beside" | "isWorkOf">;
   readonly listeners: ReadonlySet<FleetListener>;
   readonly tuning: Pick<FleetTuning, "acknowledgeEvery">;
   readonly clock: Clock;
@@ -50,7 +50,7 @@ function handleMessage(agent: FleetAgent, { message }: ConnectRequest, options: 
   agent.lastHeardMs = clock.monotonicMs();
   switch (message.case) {
     case "observations": {
-      const batch = agent.takeBatch(message.value, agent.lastHeardMs, tuning.acknowledgeEvery);
+      const batch = agent.receiveBatch(message.value, agent.lastHeardMs, tuning.acknowledgeEvery);
       if (batch === null) return;
       if (batch.missing > 0) logger.warn("agent.batches_dropped", { agent: id, batches: batch.missing });
       // An agent can report on any node. Only the nodes that it was assigned or asked to probe count.
@@ -61,7 +61,7 @@ function handleMessage(agent: FleetAgent, { message }: ConnectRequest, options: 
       return;
     }
     case "heartbeat":
-      agent.takeHeartbeat(message.value);
+      agent.receiveHeartbeat(message.value);
       for (const listener of listeners) listener.onHeartbeat?.(id, agent.selfDoubt);
       return;
     case "applied": {

@@ -15,17 +15,17 @@ import { localAddresses } from "../../common/net/host-identity.js";
 import { AgentService } from "../../proto/gen/clusterduck/v1/agent_pb.js";
 import type { RunOrder } from "../../triggers/order.js";
 import type { AppliedEntry, Replica } from "../replica/replica.js";
-import { AgentDoor, assertMayConnect } from "./admit-agent.js";
+import { AgentAdmission, assertMayConnect } from "./admit-agent.js";
 import { AgentConnection } from "./agent-connection.js";
-import type { Response } from "./agent-connection.js";
+import type { AgentResponse } from "./agent-connection.js";
 import type { AgentHello, DeclaredNode } from "./agent-hello.js";
-import { shownPlace } from "./agent-place.js";
-import type { ShownPlace } from "./agent-place.js";
+import { verifyLocation } from "./agent-place.js";
+import type { VerifiedLocation } from "./agent-place.js";
 import { AgentPublisher } from "./agent-publisher.js";
 import type { PublisherOptions } from "./agent-publisher.js";
 import { readAgentMessages } from "./agent-reader.js";
-import { FleetAgent, introductionOf } from "./agent.js";
-import { Plan } from "./assignment.js";
+import { FleetAgent, announcedFieldsOf } from "./agent.js";
+import { AssignmentPlan } from "./assignment.js";
 import { FLEET_TUNING } from "./fleet.js";
 import type { AgentSession, Fleet, FleetListener, FleetTuning } from "./fleet.js";
 import { mayKnow } from "./may-declare.js";
@@ -54,9 +54,9 @@ export class FleetServer implements Fleet {
   readonly service = bindService(AgentService, { connect: this.serve }, ["agent"]);
   readonly #options: FleetOptions;
   readonly #tuning: FleetTuning;
-  readonly #plan: Plan;
+  readonly #plan: AssignmentPlan;
   readonly #publisher: AgentPublisher;
-  readonly #admission: AgentDoor;
+  readonly #admission: AgentAdmission;
   readonly #silence: SilenceWatch;
   /** Connected agents, and lost ones until they are forgotten. */
   readonly #agents = new Map<string, FleetAgent>();
@@ -70,9 +70,13 @@ export class FleetServer implements Fleet {
     const { replica, clock } = options;
     this.#options = options;
     this.#tuning = { ...FLEET_TUNING, ...options.tuning };
-    this.#plan = new Plan(replica, options.networkIdentity);
+    this.#plan = new AssignmentPlan(replica, options.networkIdentity);
     this.#publisher = new AgentPublisher(options, this.#plan, this.#agents);
-    this.#admission = new AgentDoor({ ...options, tuning: this.#tuning, stopping: this.#stopping.signal });
+    this.#admission = new AgentAdmission({
+      ...options,
+      tuning: this.#tuning,
+      stopping: this.#stopping.signal,
+    });
     this.#silence = new SilenceWatch(clock, this.#tuning, () => this.#agents.values(), {
       onSilent: (agent, cause) => agent.connection?.end(new ClusterduckError("TIMED_OUT", cause)),
       onForgotten: (agent) => this.#forget(agent.hello.id),
@@ -100,7 +104,7 @@ export class FleetServer implements Fleet {
     const network = this.#plan.networkOf(node);
     const localAgentId = this.#plan.beside(node);
     const isEligible = (agent: FleetAgent): boolean =>
-      agent.connection !== null && agent.hello.id !== localAgentId && mayKnow(agent.shown, node.cluster);
+      agent.connection !== null && agent.hello.id !== localAgentId && mayKnow(agent.location, node.cluster);
     if (network === undefined) return this.#observers.near(node, isEligible).map(({ hello }) => hello);
     const inNetwork = this.#plan.agentsIn(network).flatMap((id) => this.#agents.get(id) ?? []);
     return inNetwork.filter(isEligible).map(({ hello }) => hello);
@@ -111,7 +115,8 @@ export class FleetServer implements Fleet {
     if (agent === undefined) return;
     // A probe must not disclose passwords to an agent that checks no node of the cluster.
     const checks = node.checks.filter(
-      ({ options }) => !agent.shown.isCertified || !hasSecrets(options) || agent.checksIn(node.node.cluster),
+      ({ options }) =>
+        !agent.location.isCertified || !hasSecrets(options) || agent.checksNodeIn(node.node.cluster),
     );
     if (checks.length > 0) agent.probe({ ...node, checks }, durationMs, this.#options.clock.monotonicMs());
   }
@@ -161,12 +166,12 @@ export class FleetServer implements Fleet {
     return this.#agents.get(agentId)?.connection ?? null;
   }
 
-  async *#serve(...[requests, context, relayed]: Parameters<ServeAgent>): AsyncGenerator<Response> {
+  async *#serve(...[requests, context, relayed]: Parameters<ServeAgent>): AsyncGenerator<AgentResponse> {
     const { networkIdentity, clock, logger } = this.#options;
     const iterator = requests[Symbol.asyncIterator]();
-    const hello = await this.#admission.letIn(iterator, context);
+    const hello = await this.#admission.admit(iterator, context);
     const ownHost = { host: hostname(), addresses: localAddresses(), networkIdentity };
-    const { agent, connection } = this.#connect(hello, shownPlace(hello, context, ownHost));
+    const { agent, connection } = this.#connect(hello, verifyLocation(hello, context, ownHost));
     agent.certificate = context.certificate;
     if (relayed !== undefined) relayed.onBeat = () => this.#onRepeatedHeartbeat(agent, connection);
     const onGone = () => connection.end(new ClusterduckError("UNREACHABLE", "the connection was lost"));
@@ -185,17 +190,20 @@ export class FleetServer implements Fleet {
     }
   }
 
-  #connect(hello: AgentHello, place: ShownPlace): { agent: FleetAgent; connection: AgentConnection } {
+  #connect(
+    hello: AgentHello,
+    location: VerifiedLocation,
+  ): { agent: FleetAgent; connection: AgentConnection } {
     const { id, host, bootId, version } = hello;
     const nowMs = this.#options.clock.monotonicMs();
     const known = this.#agents.get(id);
     if (known !== undefined) assertMayConnect(hello, known, nowMs, this.#tuning);
-    const agent = known ?? new FleetAgent(hello, place, nowMs);
-    const sentServices = new ServicesTold(hello.servicesDigest, place);
+    const agent = known ?? new FleetAgent(hello, location, nowMs);
+    const sentServices = new ServicesTold(hello.servicesDigest, location);
     const connection = new AgentConnection(this.#publisher.sourcesFor(agent, sentServices));
     const previous = agent.connection;
-    const hasChanged = !isDeepStrictEqual(introductionOf(agent.hello), introductionOf(hello));
-    const lastSequence = agent.connect(hello, place, connection, nowMs);
+    const hasChanged = !isDeepStrictEqual(announcedFieldsOf(agent.hello), announcedFieldsOf(hello));
+    const lastSequence = agent.connect(hello, location, connection, nowMs);
     previous?.end(
       new ClusterduckError("CONFLICT", `Agent "${id}" has opened a newer stream from host "${host}"`),
     );
@@ -204,7 +212,7 @@ export class FleetServer implements Fleet {
     this.#agents.set(id, agent);
     agent.heartbeatIntervalMs = this.#heartbeatIntervalMs();
     this.#observers.set(id, agent);
-    this.#publisher.sendAssignments(this.#plan.place(id, agent.place()));
+    this.#publisher.sendAssignments(this.#plan.setAgent(id, agent.toPlannedAgent()));
     this.#options.logger.info("agent.connected", { agent: id, host, boot: bootId, version });
     connection.acknowledge(lastSequence);
     this.#publisher.sendInitialState(hello, connection);
@@ -223,7 +231,7 @@ export class FleetServer implements Fleet {
       for (const listener of this.#listeners) listener.onApplied?.(hello.id, outcome);
     }
     for (const listener of this.#listeners) listener.onStream?.(hello.id);
-    this.#options.onDeclared(agent.place(), hello.nodes);
+    this.#options.onDeclared(agent.toPlannedAgent(), hello.nodes);
   }
 
   #disconnect(agent: FleetAgent, connection: AgentConnection): void {
@@ -236,7 +244,7 @@ export class FleetServer implements Fleet {
     agent.isFound = false;
     if (this.#stopping.signal.aborted) return;
     this.#observers.delete(agent.hello.id);
-    this.#publisher.sendAssignments(this.#plan.place(agent.hello.id, agent.place()));
+    this.#publisher.sendAssignments(this.#plan.setAgent(agent.hello.id, agent.toPlannedAgent()));
     this.#options.logger.warn("agent.lost", { agent: agent.hello.id, cause: agent.lostCause });
     const session = agent.session();
     for (const listener of this.#listeners) listener.onLost?.(session, agent.lostCause);
@@ -259,7 +267,7 @@ export class FleetServer implements Fleet {
     return Math.min(heartbeatMaxMs, Math.max(heartbeatMinMs, agents * heartbeatPerAgentMs));
   }
 
-  /** Null: a snapshot has replaced the state. */
+  /** `applied` is null if a snapshot replaced the state. */
   #onStateChange(applied: AppliedEntry | null): void {
     if (applied === null) {
       // The snapshot may include removals whose log entries this coordinator never received.
@@ -268,11 +276,11 @@ export class FleetServer implements Fleet {
       if (applied.command.isConnectedToo === true) this.#evict(applied.command.agentId);
       this.#forget(applied.command.agentId);
     }
-    this.#publisher.sendAssignments(this.#plan.follow(applied));
+    this.#publisher.sendAssignments(this.#plan.onStateChange(applied));
     this.#publisher.onStateChange(applied);
   }
 
-  /** Ends the stream of a removed agent, whose certificate is not accepted any more. */
+  /** Ends the stream of a removed agent, whose certificate is revoked. */
   #evict(agentId: string): void {
     const hint = `To add it again: duckctl agents add ${agentId}`;
     const error = new ClusterduckError("PERMISSION_DENIED", `Agent "${agentId}" was removed`, { hint });
@@ -283,6 +291,6 @@ export class FleetServer implements Fleet {
   #forget(agentId: string): void {
     if (this.#agents.get(agentId)?.connection !== null) return;
     this.#agents.delete(agentId);
-    this.#publisher.sendAssignments(this.#plan.place(agentId, null));
+    this.#publisher.sendAssignments(this.#plan.setAgent(agentId, null));
   }
 }

@@ -27,13 +27,13 @@ const HELLO: AgentHello = {
   serverCommands: [],
 };
 
-test("of an agent that is restarted all the time the newest boots are remembered", () => {
-  const place = { host: "h", addresses: [], networkIdentity: "", unshown: [], isCertified: false };
-  const agent = new FleetAgent(HELLO, place, 0);
+test("only the newest boot IDs of a constantly restarting agent are remembered", () => {
+  const location = { host: "h", addresses: [], networkIdentity: "", unverified: [], isCertified: false };
+  const agent = new FleetAgent(HELLO, location, 0);
   const connection = {} as AgentConnection;
 
   for (let boot = 1; boot <= 5_000; boot++)
-    agent.connect({ ...HELLO, bootId: String(boot) }, place, connection, boot);
+    agent.connect({ ...HELLO, bootId: String(boot) }, location, connection, boot);
 
   assert.equal(agent.replacedBoots.size, 100);
   assert.ok(agent.replacedBoots.has("4999"));

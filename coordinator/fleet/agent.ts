@@ -11,108 +11,107 @@ import { decodePoolWords } from "../../common/wire/pool.js";
 import { proxyHealthsFromWire } from "../../common/wire/proxy-health.js";
 import { fromText, fromDuration, fromUint64, toUint64 } from "../../common/wire/values.js";
 import type { Heartbeat, ObservationBatch } from "../../proto/gen/clusterduck/v1/agent_pb.js";
-import type { ShownPlace } from "./agent-place.js";
-import type { AgentPlace } from "./assignment.js";
+import type { VerifiedLocation } from "./agent-place.js";
+import type { PlannedAgent } from "./assignment.js";
 import { diffAssignments } from "./assignment.js";
-import type { AgentConnection, Response } from "./agent-connection.js";
+import type { AgentConnection, AgentResponse } from "./agent-connection.js";
 import type { AgentSession } from "./fleet.js";
 import type { AgentHello } from "./agent-hello.js";
 
-/** A probe may begin late, and end a check that it has begun. */
+/** A probe may start late, and it finishes the check that is in flight when its time is up. */
 const PROBE_SLACK_MS = 5_000;
-/** Replaced ones that are remembered: an agent may be restarted every few seconds for weeks. */
-const BOOTS_MAX = 100;
-const SURE: ObserverOverload = { level: 0, cause: "", loopDelayP99Ms: 0, cpuPressure: -1 };
+/** Bounds memory, because an agent may restart every few seconds for weeks. */
+const REPLACED_BOOTS_MAX = 100;
+const NOT_OVERLOADED: ObserverOverload = { level: 0, cause: "", loopDelayP99Ms: 0, cpuPressure: -1 };
 
-/** What this coordinator remembers of one agent, over its connections and restarts. */
+/** This coordinator's in-memory record of one agent. It outlives the agent's reconnections and restarts. */
 export class FleetAgent {
   hello: AgentHello;
   connection: AgentConnection | null = null;
   lostCause = "";
   hasGoneSilent = false;
-  selfDoubt: ObserverOverload = SURE;
+  selfDoubt: ObserverOverload = NOT_OVERLOADED;
   fileTrouble: FileTrouble | null = null;
   proxyHealth: ReadonlyMap<string, ProxyHealth> = new Map();
-  /** As in `AgentSession`. */
+  /** See `AgentSession`. */
   guards: readonly NodeKey[] | null = null;
-  /** Undefined: it has said nothing of them since its start. */
+  /** Undefined if the agent has not reported its pool servers since it started. */
   poolServers: ReadonlyMap<string, PoolWord> | undefined;
   lastHeardMs: number;
-  /** Announced as found, and not yet as lost. */
+  /** `onFound` was called for this agent, and `onLost` has not been called since. */
   isFound = false;
   heartbeatIntervalMs = 0;
-  /** As in `AgentSession`. */
   certificate: AgentSession["certificate"] | undefined;
-  /** Newest batch that was taken. */
+  /** Sequence number of the newest batch received. */
   lastSequence = 0;
-  /** Boots that a newer one of the same host has replaced: they may not come back while it lives. */
+  /** Boot IDs superseded by a newer process on the same host. They may not reconnect while that process is alive. */
   readonly replacedBoots = new Set<string>();
-  /** Observations since the last receipt. */
+  /** Number of observations since the last acknowledgement. */
   #unacknowledged = 0;
   #hasConnected = false;
   #sentRevision = 0;
-  #sent: ReadonlyMap<NodeKey, ScheduledNode> = new Map();
+  #sentAssignment: ReadonlyMap<NodeKey, ScheduledNode> = new Map();
 
-  /** Until when it was asked to look at nodes that it does not stand beside. */
+  /** For each node that the agent was asked to probe, the time until which its reports are accepted. */
   readonly #probesUntilMs = new Map<NodeKey, number>();
-  shown: ShownPlace;
+  location: VerifiedLocation;
 
-  constructor(hello: AgentHello, place: ShownPlace, nowMs: number) {
+  constructor(hello: AgentHello, location: VerifiedLocation, nowMs: number) {
     this.hello = hello;
-    this.shown = place;
+    this.location = location;
     this.lastHeardMs = nowMs;
   }
 
   /**
-   * A new stream of this agent. Returns the newest batch that we have of this boot; 0: we know nothing of
-   * it, so the agent tells us how things stand.
+   * Attaches a new stream. Returns the sequence number of the newest batch received from this boot, or 0 if there is
+   * none, which makes the agent report its full state.
    */
-  connect(hello: AgentHello, place: ShownPlace, connection: AgentConnection, nowMs: number): number {
+  connect(hello: AgentHello, location: VerifiedLocation, connection: AgentConnection, nowMs: number): number {
     const isSameBoot = hello.bootId === this.hello.bootId;
-    const known = isSameBoot && this.#hasConnected ? this.lastSequence : 0;
+    const receivedSequence = isSameBoot && this.#hasConnected ? this.lastSequence : 0;
     if (!isSameBoot) {
-      this.#replace(this.hello.bootId);
-      // One that has nothing to guard any more never says so.
+      this.#recordReplacedBoot(this.hello.bootId);
+      // An agent that has no Redis servers to fence sends no lease request that would clear the list.
       this.guards = [];
       this.poolServers = undefined;
     }
-    if (known === 0) this.lastSequence = hello.firstSequence - 1;
-    // Only who holds exactly what we sent last can be told a difference to it.
+    if (receivedSequence === 0) this.lastSequence = hello.firstSequence - 1;
+    // A diff is only valid if the agent has exactly the assignment that was sent last.
     if (!isSameBoot || hello.assignmentRevision !== this.#sentRevision) {
       this.#sentRevision = 0;
-      this.#sent = new Map();
+      this.#sentAssignment = new Map();
     }
     this.hello = hello;
-    this.shown = place;
+    this.location = location;
     this.connection = connection;
     this.lostCause = "";
     this.hasGoneSilent = false;
     this.lastHeardMs = nowMs;
     this.#unacknowledged = 0;
     this.#hasConnected = true;
-    return known;
+    return receivedSequence;
   }
 
-  #replace(bootId: string): void {
+  #recordReplacedBoot(bootId: string): void {
     this.replacedBoots.add(bootId);
     const [oldest = ""] = this.replacedBoots;
-    if (this.replacedBoots.size > BOOTS_MAX) this.replacedBoots.delete(oldest);
+    if (this.replacedBoots.size > REPLACED_BOOTS_MAX) this.replacedBoots.delete(oldest);
   }
 
   /**
-   * The reports of a batch, and how many batches before it never came; null for one that was taken before.
-   * @param acknowledgeEvery observations after which a receipt is sent before its time.
+   * Returns a batch's reports and the number of batches lost before it, or null if the batch is a duplicate.
+   * @param acknowledgeEvery Number of observations that triggers an early acknowledgement.
    * @throws ClusterduckError INVALID_ARGUMENT
    */
-  takeBatch(
+  receiveBatch(
     batch: ObservationBatch,
     nowMs: number,
     acknowledgeEvery: number,
   ): { readonly reports: readonly ObservationReport[]; readonly missing: number } | null {
     const sequence = fromUint64(batch.sequence, "a batch's sequence number");
-    // Read in any case: what it says may be repeated.
+    // A duplicate is decoded too, because later batches may refer to its observations by number.
     const reports = this.connection?.observations.read(batch, nowMs) ?? [];
-    // Sent again because our receipt was on its way when the last stream broke.
+    // The agent resends a batch if the acknowledgement was in flight when the previous stream broke.
     if (sequence <= this.lastSequence) return null;
     const missing = sequence - this.lastSequence - 1;
     this.lastSequence = sequence;
@@ -121,8 +120,10 @@ export class FleetAgent {
     return { reports, missing };
   }
 
-  /** The receipt that answers a heartbeat is also how the agent knows that we live. @throws as `takeBatch`. */
-  takeHeartbeat(heartbeat: Heartbeat): void {
+  /**
+   * The acknowledgement also tells the agent that this coordinator is alive. @throws ClusterduckError INVALID_ARGUMENT
+   */
+  receiveHeartbeat(heartbeat: Heartbeat): void {
     this.selfDoubt = {
       level: Math.min(8, heartbeat.selfDoubt),
       cause: fromText(heartbeat.selfDoubtCause),
@@ -140,16 +141,16 @@ export class FleetAgent {
     this.connection?.acknowledge(this.lastSequence);
   }
 
-  /** The message that brings the agent from what it holds to `work`; null when it holds it already. */
-  nextAssignment(work: ReadonlyMap<NodeKey, ScheduledNode>, stateIndex: number): Response | null {
+  /** Builds the message that updates the agent to `assignment`. Null if the agent already has it. */
+  nextAssignment(assignment: ReadonlyMap<NodeKey, ScheduledNode>, stateIndex: number): AgentResponse | null {
     const isFull = this.#sentRevision === 0;
-    const { changed, removed } = diffAssignments(this.#sent, work);
+    const { changed, removed } = diffAssignments(this.#sentAssignment, assignment);
     if (!isFull && changed.length === 0 && removed.length === 0) return null;
     const baseRevision = this.#sentRevision;
-    // The state's index, so that the revisions of all coordinators compare; it must grow all the same when
-    // an agent that came or went changed our plan, and the state did not.
+    // The state's index makes revisions comparable between coordinators. The revision must also increase when an agent
+    // connects or disconnects, which changes the plan but not the state.
     this.#sentRevision = Math.max(stateIndex, baseRevision + 1);
-    this.#sent = work;
+    this.#sentAssignment = assignment;
     return {
       message: {
         case: "assignment",
@@ -164,9 +165,9 @@ export class FleetAgent {
     };
   }
 
-  /** Whether it was told to check some node of a cluster. */
-  checksIn(cluster: string): boolean {
-    for (const { node } of this.#sent.values()) if (node.cluster === cluster) return true;
+  /** Whether the agent's assignment includes a node of this cluster. */
+  checksNodeIn(cluster: string): boolean {
+    for (const { node } of this.#sentAssignment.values()) if (node.cluster === cluster) return true;
     return false;
   }
 
@@ -177,18 +178,18 @@ export class FleetAgent {
     this.connection.probes.set(nodeKey(node.node), { node, durationMs });
   }
 
-  /** Whether a look at a node at this time was one that it was asked for. */
+  /** Whether a check of this node at `atMs` belongs to a probe that this coordinator requested. */
   isProbing(node: NodeKey, atMs: number): boolean {
     return atMs <= (this.#probesUntilMs.get(node) ?? Number.NEGATIVE_INFINITY);
   }
 
-  place(): AgentPlace {
-    return { id: this.hello.id, isConnected: this.connection !== null, ...this.shown };
+  toPlannedAgent(): PlannedAgent {
+    return { id: this.hello.id, isConnected: this.connection !== null, ...this.location };
   }
 
   session(): AgentSession {
     const { id, bootId, zone, host, labels, version, proxies, commands } = this.hello;
-    const { networkIdentity, isCertified, clusters } = this.shown;
+    const { networkIdentity, isCertified, clusters } = this.location;
     const session: { -readonly [Key in keyof AgentSession]: AgentSession[Key] } = {
       id,
       bootId,
@@ -213,7 +214,7 @@ export class FleetAgent {
       addresses: this.hello.addresses,
       formerAddresses: this.hello.formerAddresses,
     };
-    // Not spread into it, which takes several times as long: thousands are made every second.
+    // Conditional spreads are several times slower, and thousands of sessions are built per second.
     if (clusters !== undefined) session.clusters = clusters;
     if (this.poolServers !== undefined) session.poolServers = this.poolServers;
     if (this.certificate !== undefined) session.certificate = this.certificate;
@@ -221,8 +222,8 @@ export class FleetAgent {
   }
 }
 
-/** What listeners know of an agent: another boot, or the same one that tells something new, is found again. */
-export function introductionOf(hello: AgentHello): unknown {
+/** The fields of a hello that listeners see. If one of them changes, `onFound` is called again. */
+export function announcedFieldsOf(hello: AgentHello): unknown {
   const { bootId, host, zone, labels, version, proxies, commands, serverCommands } = hello;
   const balancers = proxies.map(({ balancer }) => balancer);
   return [bootId, host, zone, labels, version, balancers, commands, serverCommands];

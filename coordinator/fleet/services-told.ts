@@ -4,7 +4,7 @@ import type { Services } from "../../common/model/services.js";
 import { digestOf, encodeServices, saysSomething } from "../../common/wire/services.js";
 import { mayKnow } from "./may-declare.js";
 import type { Declarer } from "./may-declare.js";
-import type { Response } from "./agent-connection.js";
+import type { AgentResponse } from "./agent-connection.js";
 
 export interface ServicesSource {
   readonly current: () => Services;
@@ -31,7 +31,7 @@ export class ServicesTold {
   }
 
   /** The message that brings the agent to `all`, as far as it may know them; null: it is there. */
-  next(position: FencingToken, all: Services): Response | null {
+  next(position: FencingToken, all: Services): AgentResponse | null {
     if (all === this.#newest) return null;
     this.#newest = all;
     const services = this.#visible(all);
@@ -52,18 +52,18 @@ export class ServicesTold {
 /** Thousands of agents know the same, and are told the same. By what they are to know, and what they know. */
 const responses = new WeakMap<
   Services,
-  WeakMap<object, { readonly index: number; readonly response: Response | null }>
+  WeakMap<object, { readonly index: number; readonly response: AgentResponse | null }>
 >();
 const NOTHING = {};
 
-function responseOf(position: FencingToken, before: Services | null, after: Services): Response | null {
+function responseOf(position: FencingToken, before: Services | null, after: Services): AgentResponse | null {
   const made = responses.get(after) ?? new WeakMap();
   responses.set(after, made);
   const known = made.get(before ?? NOTHING);
   if (known?.index === position.index) return known.response;
   const value = encodeServices(position, before, after);
   const response = saysSomething(value)
-    ? sharedResponse<Response>({ message: { case: "services", value } })
+    ? sharedResponse<AgentResponse>({ message: { case: "services", value } })
     : null;
   made.set(before ?? NOTHING, { index: position.index, response });
   return response;

@@ -5,7 +5,7 @@ import { fromBinary, toBinary } from "@bufbuild/protobuf";
 import { BatchEncoder } from "../../agent/stream/batch-encoder.js";
 import type { Batch } from "../../agent/stream/observation-buffer.js";
 import type { Observation, ObservationReport } from "../../common/model/observation.js";
-import { NUMBERS_MAX, ObservationReader } from "../../coordinator/fleet/agent-connection.js";
+import { OBSERVATION_NUMBERS_MAX, ObservationReader } from "../../coordinator/fleet/agent-connection.js";
 import { ObservationBatchSchema } from "../../proto/gen/clusterduck/v1/agent_pb.js";
 import type { ObservationBatch } from "../../proto/gen/clusterduck/v1/agent_pb.js";
 import { fc } from "../support/properties.js";
@@ -128,7 +128,7 @@ test("an observation number above the stream's limit is refused", () => {
     0,
     NOW_MS,
   );
-  const observations = batch.observations.map((each) => ({ ...each, number: NUMBERS_MAX + 1 }));
+  const observations = batch.observations.map((each) => ({ ...each, number: OBSERVATION_NUMBERS_MAX + 1 }));
 
   assert.throws(
     () => new ObservationReader().read({ ...batch, observations }, NOW_MS),

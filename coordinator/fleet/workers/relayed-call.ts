@@ -6,7 +6,7 @@ import type { CallContext } from "../../../common/grpc/service.js";
 import type { Logger } from "../../../common/logging/logger.js";
 import { AgentService } from "../../../proto/gen/clusterduck/v1/agent_pb.js";
 import type { ConnectRequest } from "../../../proto/gen/clusterduck/v1/agent_pb.js";
-import type { Response } from "../agent-connection.js";
+import type { AgentResponse } from "../agent-connection.js";
 import { Window } from "./words.js";
 import type { Batcher, ToWorker } from "./words.js";
 
@@ -15,7 +15,7 @@ export type ServeAgent = (
   requests: AsyncIterable<ConnectRequest>,
   context: CallContext,
   relayed?: Pick<RelayedCall, "onBeat">,
-) => AsyncIterable<Response>;
+) => AsyncIterable<AgentResponse>;
 
 const METHOD = AgentService.method.connect;
 
