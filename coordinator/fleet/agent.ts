@@ -11,7 +11,7 @@ import { decodePoolWords } from "../../common/wire/pool.js";
 import { proxyHealthsFromWire } from "../../common/wire/proxy-health.js";
 import { fromText, fromDuration, fromUint64, toUint64 } from "../../common/wire/values.js";
 import type { Heartbeat, ObservationBatch } from "../../proto/gen/clusterduck/v1/agent_pb.js";
-import type { VerifiedLocation } from "./agent-place.js";
+import type { VerifiedLocation } from "./agent-location.js";
 import type { PlannedAgent } from "./assignment.js";
 import { diffAssignments } from "./assignment.js";
 import type { AgentConnection, AgentResponse } from "./agent-connection.js";

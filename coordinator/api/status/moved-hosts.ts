@@ -1,7 +1,7 @@
 /** Finds nodes that are still registered at an address that their agent's host has lost. */
 import { parseAddress } from "../../../common/model/address.js";
 import { nodeKey } from "../../../common/model/node.js";
-import { canonicalHost } from "../../fleet/agent-place.js";
+import { canonicalHost } from "../../fleet/agent-location.js";
 import type { AgentSession } from "../../fleet/fleet.js";
 import type { NodeRecord } from "../../state/model.js";
 import { listed } from "../../state/state.js";

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { GUEST_GRANT } from "../../common/auth/roles.js";
-import { verifyLocation } from "./agent-place.js";
+import { verifyLocation } from "./agent-location.js";
 
 const COORDINATOR = { host: "c1", addresses: ["10.0.0.1", "172.17.0.1"], networkIdentity: "net-c1" };
 const HELLO = { host: "web-1", addresses: ["10.0.0.7", "172.17.0.1"], networkIdentity: "net-web-1" };
