@@ -37,7 +37,7 @@ export class HttpConnectionPool {
 
   release(connection: HttpConnection): void {
     if (this.#isClosed || connection.isClosed || this.#idle.length >= IDLE_MAX) return this.drop(connection);
-    if (connection.answers > 1) this.#hasKeepAlive = true;
+    if (connection.responseCount > 1) this.#hasKeepAlive = true;
     this.#idle.push(connection);
   }
 

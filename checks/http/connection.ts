@@ -32,7 +32,7 @@ export interface HttpConnection {
   /** Number of connection attempts. Callers compare two readings to detect a reconnect. */
   readonly connectCount: number;
   /** Responses received on the current socket. After the first, the server may close it at any time. */
-  readonly answers: number;
+  readonly responseCount: number;
   /** Expiry of the server's most recent certificate, in Unix milliseconds. */
   readonly certificateEndMs: number | null;
   /** Sends a request and reads the response. Never throws. Closes the connection on abort or truncation. */

@@ -4,7 +4,7 @@ import type { Observation, Reason } from "../../common/model/observation.js";
 import { countRun, finishFreshProbe, initialFreshProbe, evaluateFreshProbe } from "./fresh-probe.js";
 import type { FreshProbeState } from "./fresh-probe.js";
 
-const START: FreshProbeState = { runs: 0, isInFlight: false, failures: 0, last: null };
+const START: FreshProbeState = { runs: 0, isInFlight: false, failures: 0, lastFailure: null };
 const PASSED: Observation = { outcome: "passed", latencyMs: 1 };
 const failed = (reason: Reason): Observation => ({ outcome: "failed", reason, detail: "why", latencyMs: 1 });
 

@@ -12,7 +12,7 @@ export type FreshProbeState = {
   readonly runs: number;
   readonly isInFlight: boolean;
   readonly failures: number;
-  readonly last: { readonly reason: Reason; readonly detail: string } | null;
+  readonly lastFailure: { readonly reason: Reason; readonly detail: string } | null;
 };
 
 export type FreshProbeResult =
@@ -24,7 +24,7 @@ export type FreshProbeResult =
 export function initialFreshProbe(every: number, key: string): FreshProbeState {
   let hash = 0;
   for (const character of key) hash = (Math.imul(hash, 31) + (character.codePointAt(0) ?? 0)) >>> 0;
-  return { runs: every === 0 ? 0 : hash % every, isInFlight: false, failures: 0, last: null };
+  return { runs: every === 0 ? 0 : hash % every, isInFlight: false, failures: 0, lastFailure: null };
 }
 
 /** Counts a run and returns whether a probe is due. A failed probe is repeated on every run until it passes. */
@@ -44,21 +44,21 @@ export function finishFreshProbe(probe: FreshProbeState, observation: Observatio
   switch (observation.outcome) {
     case "passed":
     case "degraded":
-      return { ...probe, isInFlight: false, failures: 0, last: null };
+      return { ...probe, isInFlight: false, failures: 0, lastFailure: null };
     case "inconclusive":
       return { ...probe, isInFlight: false };
     case "failed": {
       const { reason, detail } = observation;
-      return { ...probe, isInFlight: false, failures: probe.failures + 1, last: { reason, detail } };
+      return { ...probe, isInFlight: false, failures: probe.failures + 1, lastFailure: { reason, detail } };
     }
   }
 }
 
 /** Evaluates the recent probes of a node whose persistent connection works. */
 export function evaluateFreshProbe(probe: FreshProbeState): FreshProbeResult {
-  if (probe.last === null) return { kind: "nothing" };
-  const { reason } = probe.last;
-  const detail = `new connections fail, but an existing one still works: ${probe.last.detail}`;
+  if (probe.lastFailure === null) return { kind: "nothing" };
+  const { reason } = probe.lastFailure;
+  const detail = `new connections fail, but an existing one still works: ${probe.lastFailure.detail}`;
   // The listener is closed, so new clients fail even though existing connections work.
   if (reason === "refused") return { kind: "failed", reason, detail };
   if (probe.failures >= FAILURES_TO_DEGRADE) return { kind: "degraded", reason, detail };

@@ -93,7 +93,7 @@ class HttpCheck implements HealthCheck {
     const connection = this.#pool.acquire();
     const socketsBefore = connection.connectCount;
     // If this run opens a connection anyway, it serves as the probe.
-    if (isDue && connection.answers > 0) void this.#runFreshProbe();
+    if (isDue && connection.responseCount > 0) void this.#runFreshProbe();
     else if (isDue) this.#freshProbe = { ...probe, isInFlight: false };
     const observation = await this.#checkOn(connection, signal);
     if (connection.connectCount !== socketsBefore)
@@ -164,7 +164,7 @@ class HttpCheck implements HealthCheck {
     const fresh = isNew ? NO_PROBE_FAILURE : evaluateFreshProbe(this.#freshProbe);
     const observation = this.#observe(result, connection, { fresh, latencyMs: elapsedMs() });
     // A working new connection clears those failures.
-    if (isNew && this.#freshProbe.last !== null && observation.outcome !== "failed") {
+    if (isNew && this.#freshProbe.lastFailure !== null && observation.outcome !== "failed") {
       this.#freshProbe = finishFreshProbe(this.#freshProbe, observation);
     }
     return observation;
@@ -246,7 +246,7 @@ function isKeepAliveRace(result: ExchangeResult, connection: HttpConnection): bo
   return (
     result.kind === "broken" &&
     !result.hasResponseStarted &&
-    connection.answers > 0 &&
+    connection.responseCount > 0 &&
     !connection.isClosed &&
     isClosedByPeer(result.error)
   );

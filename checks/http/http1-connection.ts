@@ -10,7 +10,7 @@ import { codeOf, PeerClosedError } from "./http-errors.js";
 type PendingRequest = {
   readonly request: HttpRequest;
   readonly state: ExchangeState;
-  readonly reader: HttpResponseParser;
+  readonly parser: HttpResponseParser;
 };
 
 /** A minimal HTTP/1.1 client for checks: one request at a time, without a queue, pool or retries. */
@@ -35,7 +35,7 @@ export class Http1Connection implements HttpConnection {
     return this.#connectCount;
   }
 
-  get answers(): number {
+  get responseCount(): number {
     return this.#responseCount;
   }
 
@@ -64,7 +64,7 @@ export class Http1Connection implements HttpConnection {
     this.isClosed = true;
     this.#connecting?.abort(stoppedError());
     this.#destroySocket();
-    this.#pending?.state.fail(stoppedError(), this.#pending.reader.hasStarted);
+    this.#pending?.state.fail(stoppedError(), this.#pending.parser.hasStarted);
   }
 
   #start(request: HttpRequest, state: ExchangeState): void {
@@ -80,7 +80,7 @@ export class Http1Connection implements HttpConnection {
         state.end();
       },
     });
-    const pending = { request, state, reader: parser };
+    const pending = { request, state, parser };
     this.#pending = pending;
     // This close to its Keep-Alive timeout, the server may close the socket while the request is in transit.
     if (this.#socket !== null && this.#isKeepAliveExpiring()) this.#destroySocket();
@@ -127,7 +127,7 @@ export class Http1Connection implements HttpConnection {
     // Unsolicited data would be mistaken for the next response.
     if (pending === null) return this.#onIdleLoss();
     try {
-      pending.reader.push(bytes);
+      pending.parser.push(bytes);
     } catch (error) {
       pending.state.fail(error, true);
       // Needed if extra data followed a complete response: the exchange has then already succeeded.
@@ -142,8 +142,8 @@ export class Http1Connection implements HttpConnection {
     this.#destroySocket();
     try {
       // Servers that never read the request, such as inetd scripts, end their response with a reset.
-      if ((error === null || codeOf(error) === "ECONNRESET") && pending.reader.close()) return;
-      pending.state.fail(error ?? new PeerClosedError(), pending.reader.hasStarted);
+      if ((error === null || codeOf(error) === "ECONNRESET") && pending.parser.close()) return;
+      pending.state.fail(error ?? new PeerClosedError(), pending.parser.hasStarted);
     } catch (thrown) {
       pending.state.fail(thrown, true);
     }

@@ -35,7 +35,7 @@ export class UndiciConnection implements HttpConnection {
     return this.#connectCount;
   }
 
-  get answers(): number {
+  get responseCount(): number {
     return this.#responseCount;
   }
 

@@ -9,93 +9,93 @@ import type { HealthCheck, CheckContext } from "../check.js";
 import { parseOptions } from "../parse-options.js";
 import type { RedisConnection } from "../../redis/resp/connection.js";
 import { encodeRequest } from "../../redis/resp/encode-command.js";
-import { askOtherwise } from "./other-questions.js";
-import { findingOfError, isRedirect, isWrongQuestion, type Finding } from "./replies.js";
+import { probeWithFallback } from "./other-questions.js";
+import { findingOfError, isClusterRedirect, isCommandRejected, type RedisFinding } from "./replies.js";
 import { ReplyError } from "../../redis/resp/reply-reader.js";
 import { RedisSession } from "./session.js";
 import type { Facts } from "../../common/model/observation.js";
 import { Pattern } from "../../common/text/pattern.js";
-import { guardWrites, isWriteCommand } from "./write-pause.js";
+import { detectWritePause, isWriteCommand } from "./write-pause.js";
 
 type Step = {
-  /** In upper case. */
+  /** The command name in upper case. */
   readonly name: string;
   readonly bytes: Buffer;
   readonly text: string;
-  /** Why a reply is not the expected one; null: it is. */
+  /** Describes how a reply differs from the expected one. Null if it matches. */
   readonly mismatch: (reply: unknown) => string | null;
 };
 
-/** How much of a reply an error shows. */
-const SHOWN_CHARACTERS = 120;
+const REPLY_CHARACTERS_MAX = 120;
 
 /**
- * Redis check `basic`: commands that all must succeed. They are sent in one go and answered in order.
- * @throws ClusterduckError CONFIG_INVALID for options that its schema refuses.
+ * The Redis check `basic`: pipelines the configured commands, which must all succeed.
+ * @throws ClusterduckError CONFIG_INVALID for invalid options.
  */
 export function createBasicCheck(context: CheckContext, clock: Clock = systemClock): HealthCheck {
   const options = parseOptions(basicOptions, context.config);
   const steps = options.commands.map(toStep);
   const session = new RedisSession(context, options, clock);
-  const isWriting = steps.some((step) => isWriteCommand(step.name));
-  const ask = (connection: RedisConnection): Promise<Finding> =>
+  const hasWrites = steps.some((step) => isWriteCommand(step.name));
+  const probe = (connection: RedisConnection): Promise<RedisFinding> =>
     runSteps(connection, steps).then(
       (finding) => {
         if (finding.outcome === "passed") session.identify(connection);
         return finding;
       },
-      (thrown: unknown) => askOtherwise(connection, thrown, isWriting),
+      (thrown: unknown) => probeWithFallback(connection, thrown, hasWrites),
     );
-  const guarded = (connection: RedisConnection): Promise<Finding> =>
-    guardWrites({
-      answer: ask(connection).then(asWriter),
+  const probeWithPauseDetection = (connection: RedisConnection): Promise<RedisFinding> =>
+    detectWritePause({
+      answer: probe(connection).then(assumePrimary),
       session,
       clock,
       timeoutMs: context.config.timeoutMs,
     });
   return {
-    run: (signal) => session.run(signal, isWriting ? guarded : ask),
+    run: (signal) => session.run(signal, hasWrites ? probeWithPauseDetection : probe),
     close: () => session.close(),
   };
 }
 
-/** Who took a write is a primary, unless it said something else. */
-function asWriter(finding: Finding): Finding {
+/** A server that accepted a write is a primary, unless the finding has its own facts. */
+function assumePrimary(finding: RedisFinding): RedisFinding {
   return finding.outcome === "passed" ? { facts: PRIMARY, ...finding } : finding;
 }
 const PRIMARY: Facts = { role: "primary" };
 
-function runSteps(connection: RedisConnection, steps: readonly Step[]): Promise<Finding> {
+function runSteps(connection: RedisConnection, steps: readonly Step[]): Promise<RedisFinding> {
   const only = steps.length === 1 ? steps[0] : undefined;
-  // The usual single PING, without what a list of commands needs.
-  if (only !== undefined) return connection.sendBytes(only.bytes).then((reply) => judge(only, reply));
+  // Fast path for the common case of a single PING.
+  if (only !== undefined) return connection.sendBytes(only.bytes).then((reply) => evaluateReply(only, reply));
   return runAll(connection, steps);
 }
 
-async function runAll(connection: RedisConnection, steps: readonly Step[]): Promise<Finding> {
+async function runAll(connection: RedisConnection, steps: readonly Step[]): Promise<RedisFinding> {
   const replies = await Promise.allSettled(steps.map((step) => connection.sendBytes(step.bytes)));
-  let first: Finding = { outcome: "passed" };
-  let unanswerable: ReplyError | null = null;
+  let first: RedisFinding = { outcome: "passed" };
+  let rejection: ReplyError | null = null;
   for (const [index, reply] of replies.entries()) {
     const step = steps[index] as Step;
     if (reply.status === "rejected") {
-      // A broken connection explains every command; the session may try another one.
+      // A connection error affects every command. The session may retry on another connection.
       if (!(reply.reason instanceof ReplyError)) throw reply.reason;
-      if (isRedirect(reply.reason) || isWrongQuestion(reply.reason)) {
-        unanswerable ??= new ReplyError(`${reply.reason.message} (${step.text})`);
+      if (isClusterRedirect(reply.reason) || isCommandRejected(reply.reason)) {
+        rejection ??= new ReplyError(`${reply.reason.message} (${step.text})`);
         continue;
       }
     }
-    const found = reply.status === "fulfilled" ? judge(step, reply.value) : findingOfError(reply.reason);
+    const finding =
+      reply.status === "fulfilled" ? evaluateReply(step, reply.value) : findingOfError(reply.reason);
     if (first.outcome !== "passed") continue;
-    if (found.outcome !== "passed") first = { ...found, detail: `${step.text}: ${found.detail}` };
-    else if (found.facts !== undefined) first = found;
+    if (finding.outcome !== "passed") first = { ...finding, detail: `${step.text}: ${finding.detail}` };
+    else if (finding.facts !== undefined) first = finding;
   }
-  if (unanswerable !== null && first.outcome === "passed") throw unanswerable;
+  if (rejection !== null && first.outcome === "passed") throw rejection;
   return first;
 }
 
-function judge(step: Step, reply: unknown): Finding {
+function evaluateReply(step: Step, reply: unknown): RedisFinding {
   const problem = step.mismatch(reply);
   if (problem === null) return { outcome: "passed" };
   return { outcome: "failed", reason: "mismatch", detail: problem };
@@ -120,18 +120,20 @@ function matcherOf(expected: BasicExpectation | undefined): Step["mismatch"] {
   if ("type" in expected) {
     const { type } = expected;
     return (reply) =>
-      typeOf(reply) === type ? null : `expected a reply of type ${type}, got ${show(reply)}`;
+      typeOf(reply) === type ? null : `expected a reply of type ${type}, got ${formatReply(reply)}`;
   }
   const pattern = new Pattern(expected.regex);
   return (reply) =>
     isText(reply) && pattern.test(String(reply))
       ? null
-      : `expected a reply that matches /${expected.regex}/, got ${show(reply)}`;
+      : `expected a reply that matches /${expected.regex}/, got ${formatReply(reply)}`;
 }
 
 function equals(wanted: string): Step["mismatch"] {
   return (reply) =>
-    isText(reply) && String(reply) === wanted ? null : `expected ${show(wanted)}, got ${show(reply)}`;
+    isText(reply) && String(reply) === wanted
+      ? null
+      : `expected ${formatReply(wanted)}, got ${formatReply(reply)}`;
 }
 
 function isText(reply: unknown): reply is string | number {
@@ -144,8 +146,8 @@ function typeOf(reply: unknown): ReplyType {
   return typeof reply === "number" ? "integer" : "string";
 }
 
-function show(reply: unknown): string {
+function formatReply(reply: unknown): string {
   if (reply === null) return "nil";
   const text = JSON.stringify(reply);
-  return text.length <= SHOWN_CHARACTERS ? text : `${text.slice(0, SHOWN_CHARACTERS)}…`;
+  return text.length <= REPLY_CHARACTERS_MAX ? text : `${text.slice(0, REPLY_CHARACTERS_MAX)}…`;
 }

@@ -4,41 +4,40 @@ import type { RedisConnection } from "../../redis/resp/connection.js";
 
 type Slot = {
   readonly connection: RedisConnection;
-  /** Runs that wait for replies of it, given up or not. */
+  /** Runs with outstanding replies on this connection, including runs that timed out. */
   users: number;
-  /** A run's time was over before its reply came: the connection may be dead without knowing. */
+  /** A run timed out waiting for a reply, so the connection may be dead. */
   isAbandoned: boolean;
 };
 
-/** A connection lent to one run. */
-export type Lease = {
+export type ConnectionLease = {
   readonly connection: RedisConnection;
-  /** It served earlier runs, so it may have been closed behind our back. */
+  /** The connection served earlier runs, so the server may have closed it since. */
   readonly isReused: boolean;
-  /** The replies came, or never will. */
+  /** Call when the replies have arrived or the connection has failed. */
   readonly release: () => void;
-  /** The run is over, but replies are still due. */
+  /** Call when the run times out with replies outstanding. */
   readonly abandon: () => void;
 };
 
-/** One for the usual run, and one to look again with while a reply is overdue. */
+/** One connection for normal runs, and a standby for use while a reply is overdue. */
 const MAX_CONNECTIONS = 2;
 
-/** The persistent connections of one check. */
-export class ConnectionPool {
-  readonly #make: () => RedisConnection;
+/** The persistent connections of one Redis check. */
+export class RedisConnectionPool {
+  readonly #connect: () => RedisConnection;
   #slots: Slot[] = [];
 
-  constructor(make: () => RedisConnection) {
-    this.#make = make;
+  constructor(connect: () => RedisConnection) {
+    this.#connect = connect;
   }
 
   /**
-   * An idle connection; or a standby one; or, when both are busy, one in place of the connection that a
-   * run gave up on. A late reply makes its connection idle again.
+   * Prefers an idle connection, then opens a standby, then replaces an abandoned connection. A late reply makes an
+   * abandoned connection idle again.
    */
-  lend(): Lease {
-    // The usual case, thousands of times a second: one connection, and it is idle.
+  lend(): ConnectionLease {
+    // Fast path, taken thousands of times per second.
     const first = this.#slots[0];
     if (first !== undefined && isIdle(first)) return this.#leaseOf(first, true);
     this.#slots = this.#slots.filter((slot) => !slot.connection.isEnded);
@@ -46,18 +45,18 @@ export class ConnectionPool {
     if (idle !== undefined) return this.#leaseOf(idle, true);
     if (this.#slots.length >= MAX_CONNECTIONS) {
       const abandoned = this.#slots.find((slot) => slot.isAbandoned || slot.users === 0);
-      // All are in use within their time: this run's commands wait behind the others'.
+      // No run has timed out yet, so pipeline behind the commands on the last connection.
       if (abandoned === undefined) return this.#leaseOf(this.#slots[this.#slots.length - 1] as Slot, true);
-      abandoned.connection.destroy(gaveUp());
+      abandoned.connection.destroy(abandonedError());
       this.#slots = this.#slots.filter((slot) => slot !== abandoned);
     }
-    const slot: Slot = { connection: this.#make(), users: 0, isAbandoned: false };
+    const slot: Slot = { connection: this.#connect(), users: 0, isAbandoned: false };
     this.#slots.push(slot);
     return this.#leaseOf(slot, false);
   }
 
-  /** New connections are told nothing: what old ones were told is over. */
-  renew(): void {
+  /** Closes idle connections whose handshake gave a warning. Call when new connections get none. */
+  closeIdleWithWarning(): void {
     for (const slot of this.#slots)
       if (isIdle(slot) && slot.connection.warning !== null) slot.connection.destroy();
   }
@@ -67,7 +66,7 @@ export class ConnectionPool {
     this.#slots = [];
   }
 
-  #leaseOf(slot: Slot, isReused: boolean): Lease {
+  #leaseOf(slot: Slot, isReused: boolean): ConnectionLease {
     slot.users++;
     return {
       connection: slot.connection,
@@ -87,8 +86,8 @@ function isIdle({ connection, users }: Slot): boolean {
   return users === 0 && connection.pending === 0 && !connection.isEnded;
 }
 
-/** Said to runs that still wait on a connection when it is given up: the service has closed nothing. */
-export function gaveUp(): ConnectionError {
+/** The error for runs that still wait on a connection we close. A timeout, since the server did not close it. */
+export function abandonedError(): ConnectionError {
   return toConnectionError(
     Object.assign(new Error("timed out waiting for a response"), { code: "ETIMEDOUT" }),
   );

@@ -1,30 +1,33 @@
 import type { Clock } from "../../common/async/clock.js";
 import type { Reason } from "../../common/model/observation.js";
 import type { RedisConnection } from "../../redis/resp/connection.js";
-import { findingOfError, type Finding } from "./replies.js";
+import { findingOfError, type RedisFinding } from "./replies.js";
 
-/** A new connection is tried in one of so many runs: it costs about five times what a run does. */
+/** A probe costs about five times as much as a normal run, so it is done only once in this many runs. */
 export const FRESH_EVERY_RUNS = 30;
-/** A new connection that goes unanswered may be packet loss; only the server's own word counts at once. */
-const MISSES_TO_REPORT = 2;
+/** A single failure may be packet loss. Only an explicit "max clients" error is reported immediately. */
+const FAILURES_TO_REPORT = 2;
 
-export type Complaint = { readonly outcome: "degraded"; readonly reason: Reason; readonly detail: string };
+export type FreshProbeFailure = {
+  readonly outcome: "degraded";
+  readonly reason: Reason;
+  readonly detail: string;
+};
 
 /**
- * Tries now and then whether the service still takes new connections, which an open one cannot tell: full
- * backlogs, client limits, a listener that is gone. Runs beside the check's runs and never delays them;
- * what it finds shows from the next run on, until a new connection works again.
+ * Periodically tests whether Redis still accepts new connections, to detect a full backlog, a client limit or a closed
+ * listener. Probes run in the background. A failure shows from the next run until a new connection works.
  */
-export class FreshProbe {
+export class RedisFreshProbe {
   readonly #make: () => RedisConnection;
   readonly #clock: Clock;
   readonly #timeoutMs: number;
   readonly #onLost: () => void;
-  readonly #onWell: () => void;
+  readonly #onHealthy: () => void;
   #current: RedisConnection | null = null;
   #runs = 0;
-  #misses = 0;
-  #complaint: Complaint | null = null;
+  #failureCount = 0;
+  #failure: FreshProbeFailure | null = null;
   #isClosed = false;
 
   constructor(options: {
@@ -32,31 +35,30 @@ export class FreshProbe {
     clock: Clock;
     timeoutMs: number;
     onLost: () => void;
-    /** A new connection works, and was told nothing. */
-    onWell: () => void;
+    /** Called when a new connection opens without a handshake warning. */
+    onHealthy: () => void;
   }) {
     this.#make = options.make;
     this.#clock = options.clock;
     this.#timeoutMs = options.timeoutMs;
     this.#onLost = options.onLost;
-    this.#onWell = options.onWell;
+    this.#onHealthy = options.onHealthy;
   }
 
-  /** What new connections are told though they are taken; null: nothing. */
+  /** The handshake warning of the last successful probe, if any. */
   warning: string | null = null;
 
   /** When the certificate on the newest connection expires, in Unix milliseconds. Older connections miss a renewal. */
   certificateEndMs: number | null = null;
 
-  /** What is wrong with new connections; null: nothing known to be. */
-  get complaint(): Complaint | null {
-    return this.#complaint;
+  get failure(): FreshProbeFailure | null {
+    return this.#failure;
   }
 
-  /** Counts a run of the check, and starts a probe when one is due: more often while one failed. */
+  /** Counts a run and starts a probe if one is due. After a failure, one is due on every run. */
   onRun(): void {
     this.#runs++;
-    const isDue = this.#runs >= FRESH_EVERY_RUNS || this.#misses > 0;
+    const isDue = this.#runs >= FRESH_EVERY_RUNS || this.#failureCount > 0;
     if (!isDue || this.#current !== null || this.#isClosed) return;
     this.#runs = 0;
     void this.#probe();
@@ -66,7 +68,7 @@ export class FreshProbe {
   onOpened(connection: RedisConnection): void {
     this.certificateEndMs = connection.certificateEndMs;
     this.#runs = 0;
-    this.#settle(null);
+    this.#record(null);
   }
 
   close(): void {
@@ -84,12 +86,12 @@ export class FreshProbe {
       connection.destroy();
     });
     try {
-      // The handshake asks for a reply.
+      // `open()` waits for a reply to the handshake, so it proves that the server responds.
       await connection.open();
       this.warning = connection.warning;
       this.certificateEndMs = connection.certificateEndMs;
-      if (this.warning === null) this.#onWell();
-      this.#settle(null);
+      if (this.warning === null) this.#onHealthy();
+      this.#record(null);
     } catch (thrown) {
       if (!this.#isClosed) this.#onFailure(hasTimedOut ? timedOut(this.#timeoutMs) : findingOfError(thrown));
     } finally {
@@ -99,19 +101,19 @@ export class FreshProbe {
     }
   }
 
-  #onFailure(finding: Finding): void {
-    // LOADING, NOAUTH and the like came over a new connection: new connections work.
-    const isTaken = finding.outcome === "passed" || !CONNECTION_REASONS.has(finding.reason);
-    if (isTaken) return this.#settle(null);
+  #onFailure(finding: RedisFinding): void {
+    // An error such as LOADING or NOAUTH shows that the server accepted the connection.
+    const wasAccepted = finding.outcome === "passed" || !CONNECTION_REASONS.has(finding.reason);
+    if (wasAccepted) return this.#record(null);
     const { reason, detail } = finding;
-    this.#settle({ outcome: "degraded", reason, detail: `a new connection failed: ${detail}` });
+    this.#record({ outcome: "degraded", reason, detail: `a new connection failed: ${detail}` });
     if (reason === "refused") this.#onLost();
   }
 
-  #settle(complaint: Complaint | null): void {
-    this.#misses = complaint === null ? 0 : this.#misses + 1;
-    const isBelieved = complaint?.reason === "connectionLimit" || this.#misses >= MISSES_TO_REPORT;
-    this.#complaint = isBelieved ? complaint : null;
+  #record(failure: FreshProbeFailure | null): void {
+    this.#failureCount = failure === null ? 0 : this.#failureCount + 1;
+    const isConfirmed = failure?.reason === "connectionLimit" || this.#failureCount >= FAILURES_TO_REPORT;
+    this.#failure = isConfirmed ? failure : null;
   }
 }
 
@@ -124,6 +126,6 @@ const CONNECTION_REASONS: ReadonlySet<string> = new Set([
   "unreachable",
 ]);
 
-function timedOut(timeoutMs: number): Finding {
+function timedOut(timeoutMs: number): RedisFinding {
   return { outcome: "failed", reason: "timedOut", detail: `no response within ${Math.round(timeoutMs)} ms` };
 }

@@ -6,33 +6,33 @@ import { ConnectionError } from "../../redis/resp/connection-error.js";
 import type { RedisConnection } from "../../redis/resp/connection.js";
 import { numberOf, parseInfo, type InfoFields } from "../../redis/info-text.js";
 import { AnnouncedAddress } from "./announced-address.js";
-import { judgeInfo } from "./judge-info.js";
-import { judgeProxy, judgeWithoutInfo, unlessRefused } from "./other-questions.js";
+import { evaluateInfo } from "./judge-info.js";
+import { probeRedisProxy, probeWithoutInfo, sendUnlessRejected } from "./other-questions.js";
 import { sendOptional } from "./optional-command.js";
-import { findingOfError, type Finding } from "./replies.js";
+import { findingOfError, type RedisFinding } from "./replies.js";
 import { ReplyError } from "../../redis/resp/reply-reader.js";
 import { parseRole, roleFromInfo, type RedisRole } from "../../redis/role.js";
 import { RedisSession } from "./session.js";
-import { guardWrites } from "./write-pause.js";
+import { detectWritePause } from "./write-pause.js";
 
-/** The canary expires by itself when nobody checks any more, seconds. */
+/** The canary key expires by itself when the checks stop. */
 const CANARY_TTL_SECONDS = 60;
-/** Nobody lets a primary ping so seldom: with a longer `max_lag` its setting need not be known. */
+/** No realistic `repl-ping-replica-period` is this long, so with a longer `max_lag` it is not queried. */
 const LONG_LAG_MS = 60_000;
 
 /**
- * Redis check `info`: PING, ROLE and INFO on a persistent connection, and an opt-in canary write.
- * @throws ClusterduckError CONFIG_INVALID for options that its schema refuses.
+ * The Redis check `info`: PING, ROLE and INFO on a persistent connection, and an optional canary write.
+ * @throws ClusterduckError CONFIG_INVALID for invalid options.
  */
 export function createInfoCheck(context: CheckContext, clock: Clock = systemClock): HealthCheck {
   const options = parseOptions(infoOptions, context.config);
   const session = new RedisSession(context, options, clock);
   const roundTrips = new RoundTrips();
   const announced = new AnnouncedAddress(clock);
-  const ask = async (connection: RedisConnection): Promise<Finding> => {
+  const probe = async (connection: RedisConnection): Promise<RedisFinding> => {
     const startedAtMs = clock.monotonicMs();
     const [finding, address] = await Promise.all([
-      look(connection, options, session),
+      queryServer(connection, options, session),
       announced.facts(connection),
     ]);
     roundTrips.add(clock.monotonicMs() - startedAtMs);
@@ -41,46 +41,46 @@ export function createInfoCheck(context: CheckContext, clock: Clock = systemCloc
       return { ...finding, facts };
     }
     const answer = writeCanary(connection, options.canary, finding);
-    const guarded = await guardWrites({ answer, session, clock, timeoutMs: context.config.timeoutMs });
+    const guarded = await detectWritePause({ answer, session, clock, timeoutMs: context.config.timeoutMs });
     return { ...guarded, facts };
   };
   return {
-    run: (signal) => session.run(signal, ask),
+    run: (signal) => session.run(signal, probe),
     close: () => session.close(),
   };
 }
 
-async function look(
+async function queryServer(
   connection: RedisConnection,
   options: InfoOptions,
   session: RedisSession,
-): Promise<Finding> {
-  if (connection.isBrief) return judgeProxy(connection, options);
+): Promise<RedisFinding> {
+  if (connection.isBrief) return probeRedisProxy(connection, options);
   const [ping, role, info] = await Promise.allSettled([
-    // INFO answers where PING says LOADING, MISCONF or MASTERDOWN, so both are asked.
+    // INFO still works when PING returns LOADING, MISCONF or MASTERDOWN, so both are sent.
     sendOptional(connection, "PING"),
     sendOptional(connection, "ROLE"),
     connection.send("INFO", []),
   ]);
-  if (info.status === "rejected") return judgeWithoutInfo(connection, info.reason, options);
+  if (info.status === "rejected") return probeWithoutInfo(connection, info.reason, options);
   if (typeof info.value !== "string")
     throw new ConnectionError("protocol", "the reply to INFO is not a string");
   const fields = await withClusterState(connection, parseInfo(info.value));
   session.identify(connection, fields);
-  const answers = {
+  const replies = {
     role: roleOf(role, fields),
     fields,
     minReplicasToWrite: await minReplicas(connection, fields),
     pingSeconds: await pingSeconds(connection, options),
   };
-  const judged = judgeInfo(answers, options);
-  if (judged.outcome !== "passed" || ping.status === "fulfilled") return judged;
-  const complaint = findingOfError(ping.reason);
+  const evaluated = evaluateInfo(replies, options);
+  if (evaluated.outcome !== "passed" || ping.status === "fulfilled") return evaluated;
+  const pingFinding = findingOfError(ping.reason);
   // An error with no known meaning does not count against a server that responds to INFO.
-  const isUnexplained = complaint.outcome === "failed" && complaint.reason === "mismatch";
+  const isUnexplained = pingFinding.outcome === "failed" && pingFinding.reason === "mismatch";
   return isUnexplained
-    ? judged
-    : { ...complaint, ...(judged.facts === undefined ? {} : { facts: judged.facts }) };
+    ? evaluated
+    : { ...pingFinding, ...(evaluated.facts === undefined ? {} : { facts: evaluated.facts }) };
 }
 
 function roleOf(reply: PromiseSettledResult<unknown>, fields: InfoFields): RedisRole {
@@ -89,27 +89,27 @@ function roleOf(reply: PromiseSettledResult<unknown>, fields: InfoFields): Redis
   return role.kind === "unknown" ? roleFromInfo(fields) : role;
 }
 
-/** A node of a Redis Cluster that is down answers PING and INFO as ever, and every user with CLUSTERDOWN. */
+/** A Redis Cluster that is down still responds to PING and INFO, while clients get CLUSTERDOWN. */
 async function withClusterState(connection: RedisConnection, fields: InfoFields): Promise<InfoFields> {
   if (fields.get("cluster_enabled") !== "1") return fields;
-  const reply = await unlessRefused(connection, "CLUSTER", ["INFO"]);
+  const reply = await sendUnlessRejected(connection, "CLUSTER", ["INFO"]);
   return new Map([...fields, ...parseInfo(String(reply))]);
 }
 
-/** INFO counts the good replicas where some are demanded, but does not say how many. */
+/** INFO counts the good replicas if `min-replicas-to-write` is set, but omits the setting itself. */
 async function minReplicas(connection: RedisConnection, fields: InfoFields): Promise<number | null> {
   if (numberOf(fields, "min_slaves_good_slaves") === undefined) return null;
-  return setting(connection, "min-replicas-to-write");
+  return readSetting(connection, "min-replicas-to-write");
 }
 
-/** An idle primary is heard of so often: a shorter lag means nothing. */
+/** An idle primary contacts its replicas only at this interval, so a shorter lag is meaningless. */
 async function pingSeconds(connection: RedisConnection, { max_lag }: InfoOptions): Promise<number | null> {
   if (max_lag === undefined || max_lag > LONG_LAG_MS) return null;
-  return setting(connection, "repl-ping-replica-period");
+  return readSetting(connection, "repl-ping-replica-period");
 }
 
-/** Null: not told. CONFIG is often forbidden. */
-async function setting(connection: RedisConnection, name: string): Promise<number | null> {
+/** Null if the value is unavailable. CONFIG is often forbidden. */
+async function readSetting(connection: RedisConnection, name: string): Promise<number | null> {
   try {
     const reply = await sendOptional(connection, "CONFIG", ["GET", name]);
     const value = Array.isArray(reply) ? Number(reply[1]) : NaN;
@@ -120,7 +120,11 @@ async function setting(connection: RedisConnection, name: string): Promise<numbe
   }
 }
 
-async function writeCanary(connection: RedisConnection, key: string, passed: Finding): Promise<Finding> {
+async function writeCanary(
+  connection: RedisConnection,
+  key: string,
+  passed: RedisFinding,
+): Promise<RedisFinding> {
   try {
     await connection.send("SET", [key, "clusterduck", "EX", String(CANARY_TTL_SECONDS)]);
     return passed;
@@ -130,20 +134,19 @@ async function writeCanary(connection: RedisConnection, key: string, passed: Fin
   }
 }
 
-/** How many of the last round trips count. */
-const KEPT = 100;
+const ROUND_TRIP_SAMPLES = 100;
 
-/** The last round trips of one check. */
+/** A ring buffer of one check's latest round-trip times. */
 class RoundTrips {
   readonly #durationsMs: number[] = [];
   #next = 0;
 
   add(durationMs: number): void {
     this.#durationsMs[this.#next] = durationMs;
-    this.#next = (this.#next + 1) % KEPT;
+    this.#next = (this.#next + 1) % ROUND_TRIP_SAMPLES;
   }
 
-  /** The 99th percentile in milliseconds, to two digits: finer ones would change in every report. */
+  /** The 99th percentile in milliseconds. Two significant digits, or it would change in every report. */
   p99Text(): string {
     const sorted = [...this.#durationsMs].sort((a, b) => a - b);
     const value = sorted[Math.min(sorted.length - 1, Math.floor(sorted.length * 0.99))] ?? 0;

@@ -2,8 +2,8 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { infoOptions } from "../../common/config/checks/info.js";
 import { parseInfo } from "../../redis/info-text.js";
-import { factsOf, judgeInfo } from "./judge-info.js";
-import { findingOfError, meaningOfReply } from "./replies.js";
+import { redisFactsOf, evaluateInfo } from "./judge-info.js";
+import { findingOfError, classifyErrorReply } from "./replies.js";
 import { ReplyError } from "../../redis/resp/reply-reader.js";
 import { parseRole, roleFromHello, roleFromInfo } from "../../redis/role.js";
 
@@ -15,7 +15,7 @@ type Given = {
   pingSeconds?: number;
 };
 
-function judge({
+function evaluate({
   role = ["master", 100, []],
   info = {},
   options = {},
@@ -23,7 +23,7 @@ function judge({
   pingSeconds,
 }: Given): string {
   const text = Object.entries(info).map(([name, value]) => `${name}:${value}`);
-  const found = judgeInfo(
+  const finding = evaluateInfo(
     {
       role: parseRole(role),
       fields: parseInfo(["# Section", ...text, ""].join("\r\n")),
@@ -32,18 +32,18 @@ function judge({
     },
     infoOptions.parse(options),
   );
-  if (found.outcome !== "passed") return `${found.outcome}/${found.reason}`;
-  return found.facts?.["standby"] ?? "passed";
+  if (finding.outcome !== "passed") return `${finding.outcome}/${finding.reason}`;
+  return finding.facts?.["standby"] ?? "passed";
 }
 
 const replica = ["slave", "10.0.0.1", 6379, "connected", 100];
 const lost = ["slave", "10.0.0.1", 6379, "connect", -1];
 
-test("INFO and ROLE tell the states of a server apart", () => {
+test("each server state in INFO and ROLE gets its outcome and reason", () => {
   const cases: readonly (readonly [Given, string])[] = [
     [{}, "passed"],
     [{ role: ["sentinel", []] }, "inconclusive/mismatch"],
-    // A role without a name here is no trouble, unless another one is asked for.
+    // An unknown role passes unless `require_role` is set.
     [{ role: ["arbiter"] }, "passed"],
     [{ role: ["arbiter"], options: { require_role: "primary" } }, "inconclusive/mismatch"],
     [
@@ -97,39 +97,45 @@ test("INFO and ROLE tell the states of a server apart", () => {
       "degraded/staleReplica",
     ],
   ];
-  for (const [given, expected] of cases) assert.equal(judge(given), expected, JSON.stringify(given));
+  for (const [given, expected] of cases) assert.equal(evaluate(given), expected, JSON.stringify(given));
 });
 
-test("the silence of a primary that has nothing to say is no lag, and a shorter max_lag is told", () => {
+test("the silence of an idle primary is not lag, and a max_lag below the ping period gives a warning", () => {
   const linked = { master_link_status: "up", master_last_io_seconds_ago: 10 };
-  const lag = (given: Given): string => judge({ role: replica, options: { max_lag: "5s" }, ...given });
+  const lag = (given: Given): string => evaluate({ role: replica, options: { max_lag: "5s" }, ...given });
 
   assert.equal(lag({ info: linked }), "passed");
   assert.equal(lag({ info: { ...linked, master_last_io_seconds_ago: 12 } }), "degraded/staleReplica");
   assert.equal(lag({ info: linked, pingSeconds: 2 }), "degraded/staleReplica");
-  const found = judgeInfo(
+  const finding = evaluateInfo(
     { role: parseRole(replica), fields: new Map(), minReplicasToWrite: null, pingSeconds: null },
     infoOptions.parse({ max_lag: "5s" }),
   );
-  assert.match((found.outcome === "passed" && found.warnings?.join()) || "", /max_lag is 5s, .* every 10 s/);
+  assert.match(
+    (finding.outcome === "passed" && finding.warnings?.join()) || "",
+    /max_lag is 5s, .* every 10 s/,
+  );
 });
 
-test("a replica that never synchronised fails, one that lost its primary follows the option", () => {
+test("a replica that never synced fails, and one that lost its primary follows stale_replica", () => {
   const never = { master_link_status: "down", master_link_down_since_seconds: -1, master_repl_offset: 0 };
   const old = { ...never, master_link_down_since_seconds: 1_790_000_000 };
-  const was = { master_link_status: "down", master_link_down_since_seconds: 5, master_repl_offset: 0 };
+  const wasSynced = { master_link_status: "down", master_link_down_since_seconds: 5, master_repl_offset: 0 };
 
-  assert.equal(judge({ role: lost, info: never }), "failed/staleReplica");
-  assert.equal(judge({ role: lost, info: old }), "failed/staleReplica");
-  // Restarted with its data, or demoted with it: what it answers is old, but not nothing.
-  assert.equal(judge({ role: lost, info: { ...never, db0: "keys=1" } }), "degraded/staleReplica");
-  assert.equal(judge({ role: lost, info: { ...never, master_repl_offset: 9 } }), "degraded/staleReplica");
-  assert.equal(judge({ role: lost, info: was }), "degraded/staleReplica");
-  assert.equal(judge({ role: lost, info: was, options: { stale_replica: "failed" } }), "failed/staleReplica");
-  assert.equal(judge({ role: lost, info: was, options: { stale_replica: "allowed" } }), "passed");
+  assert.equal(evaluate({ role: lost, info: never }), "failed/staleReplica");
+  assert.equal(evaluate({ role: lost, info: old }), "failed/staleReplica");
+  // A server that was restarted or demoted with its data is stale, but not empty.
+  assert.equal(evaluate({ role: lost, info: { ...never, db0: "keys=1" } }), "degraded/staleReplica");
+  assert.equal(evaluate({ role: lost, info: { ...never, master_repl_offset: 9 } }), "degraded/staleReplica");
+  assert.equal(evaluate({ role: lost, info: wasSynced }), "degraded/staleReplica");
+  assert.equal(
+    evaluate({ role: lost, info: wasSynced, options: { stale_replica: "failed" } }),
+    "failed/staleReplica",
+  );
+  assert.equal(evaluate({ role: lost, info: wasSynced, options: { stale_replica: "allowed" } }), "passed");
 });
 
-test("where ROLE is forbidden, INFO tells the role", () => {
+test("the role is read from INFO if ROLE is forbidden", () => {
   const fields = parseInfo(
     "role:slave\r\nmaster_host:::1\r\nmaster_port:6379\r\nmaster_link_status:up\r\nslave_repl_offset:7\r\n",
   );
@@ -142,7 +148,7 @@ test("where ROLE is forbidden, INFO tells the role", () => {
   });
 });
 
-test("roles are read as KeyDB tells them, also of several primaries, and from HELLO", () => {
+test("roles are parsed from KeyDB replies, including several primaries, and from HELLO", () => {
   const peer = ["active-replica", "10.0.0.1", 6379, "connected", 1];
 
   assert.equal(parseRole(peer).kind, "active-replica");
@@ -150,21 +156,21 @@ test("roles are read as KeyDB tells them, also of several primaries, and from HE
   assert.equal(parseRole([replica, replica]).kind, "replica");
   assert.equal(roleFromInfo(parseInfo("role:active-replica\r\n")).kind, "active-replica");
   assert.equal(roleFromHello(["server", "redis", "mode", "standalone", "role", "master"]).kind, "primary");
-  const untold = roleFromHello(["server", "redis", "mode", "cluster", "role", "replica"]);
-  assert.ok(untold.kind === "replica" && untold.primary === "", "HELLO does not tell whom it follows");
-  assert.equal(factsOf({ role: untold, fields: new Map() })["primary"], undefined);
+  const helloRole = roleFromHello(["server", "redis", "mode", "cluster", "role", "replica"]);
+  assert.ok(helloRole.kind === "replica" && helloRole.primary === "", "HELLO does not tell whom it follows");
+  assert.equal(redisFactsOf({ role: helloRole, fields: new Map() })["primary"], undefined);
   assert.equal(roleFromHello(["server", "redis", "mode", "sentinel"]).kind, "sentinel");
 });
 
-test("a replica that refuses a write is well, and says why it serves nothing here", () => {
-  const found = findingOfError(new ReplyError("READONLY You can't write against a read only replica."));
+test("a replica that rejects a write passes as a standby, with the reason", () => {
+  const finding = findingOfError(new ReplyError("READONLY You can't write against a read only replica."));
 
-  assert.equal(found.outcome, "passed");
-  assert.equal(found.facts?.["role"], "replica");
-  assert.match(found.facts?.["standby"] ?? "", /^it rejects writes \(READONLY/);
+  assert.equal(finding.outcome, "passed");
+  assert.equal(finding.facts?.["role"], "replica");
+  assert.match(finding.facts?.["standby"] ?? "", /^it rejects writes \(READONLY/);
 });
 
-test("error replies have the meaning of their first word", () => {
+test("error replies are classified by their prefix or text", () => {
   const cases = {
     "LOADING Redis is loading the dataset in memory": "degraded/loading",
     "BUSY Redis is busy running a script": "degraded/busy",
@@ -181,21 +187,21 @@ test("error replies have the meaning of their first word", () => {
     "UNWELL said a script": "failed/mismatch",
   };
   for (const [message, expected] of Object.entries(cases)) {
-    const { outcome, reason } = meaningOfReply(message);
+    const { outcome, reason } = classifyErrorReply(message);
     assert.equal(`${outcome}/${reason}`, expected, message);
   }
 });
 
-test("one that was told to follow nobody is not said to have a primary", () => {
+test("a fenced server is reported as fenced, not as disconnected from a primary", () => {
   const role = parseRole(["slave", "127.0.0.1", 0, "connect", -1]);
   const fields = parseInfo("db0:keys=1\r\nmaster_link_status:down\r\n");
 
-  const found = judgeInfo(
+  const finding = evaluateInfo(
     { role, fields, minReplicasToWrite: null, pingSeconds: null },
     infoOptions.parse({}),
   );
 
-  assert.match(found.outcome === "passed" ? "" : found.detail, /^fenced until the coordinators/);
+  assert.match(finding.outcome === "passed" ? "" : finding.detail, /^fenced until the coordinators/);
 });
 
 test("the detail of a problem, which becomes the node's cause, stays true while the problem lasts", () => {
@@ -208,10 +214,10 @@ test("the detail of a problem, which becomes the node's cause, stays true while 
   for (const [role, info, options] of cases) {
     const [early, late] = ["20", "900"].map((figure) => {
       const fields = parseInfo(`${info.replace("N", figure)}\r\n`);
-      const answers = { role: parseRole(role), fields, minReplicasToWrite: null, pingSeconds: null };
-      const found = judgeInfo(answers, infoOptions.parse(options));
-      assert.ok(found.outcome !== "passed", info);
-      return found.detail;
+      const replies = { role: parseRole(role), fields, minReplicasToWrite: null, pingSeconds: null };
+      const finding = evaluateInfo(replies, infoOptions.parse(options));
+      assert.ok(finding.outcome !== "passed", info);
+      return finding.detail;
     });
 
     assert.equal(early, late);

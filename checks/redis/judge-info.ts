@@ -3,46 +3,46 @@ import { formatDuration } from "../../common/text/duration.js";
 import type { Facts } from "../../common/model/observation.js";
 import { counted } from "../../common/text/plural.js";
 import { keysOf, numberOf, type InfoFields } from "../../redis/info-text.js";
-import { standby, type Finding } from "./replies.js";
+import { standbyFinding, type RedisFinding } from "./replies.js";
 import type { RedisRole } from "../../redis/role.js";
 
-type Rules = Pick<InfoOptions, "require_role" | "max_lag" | "max_lag_bytes" | "stale_replica">;
-type Judge = (answers: InfoAnswers, rules: Rules) => Problem | null;
-type Problem = Exclude<Finding, { readonly outcome: "passed" }>;
+type InfoLimits = Pick<InfoOptions, "require_role" | "max_lag" | "max_lag_bytes" | "stale_replica">;
+type Rule = (replies: InfoReplies, limits: InfoLimits) => Problem | null;
+type Problem = Exclude<RedisFinding, { readonly outcome: "passed" }>;
 
-/** The first problem that applies decides: those that keep a node from serving come first. */
-const JUDGES: readonly Judge[] = [
-  hasNoRole,
-  isLoading,
-  isInClusterDown,
-  neverSynced,
-  lostPrimary,
-  hasStaleData,
-  cannotPersist,
-  isFull,
-  lacksReplicas,
-  isPaused,
-  isAtClientLimit,
-  lagsBehind,
+/** The first rule that finds a problem decides, so problems that stop a node from serving come first. */
+const RULES: readonly Rule[] = [
+  checkRole,
+  checkLoading,
+  checkClusterState,
+  checkFirstSync,
+  checkPrimaryLink,
+  checkLagTime,
+  checkAof,
+  checkMemory,
+  checkMinReplicas,
+  checkPause,
+  checkClientLimit,
+  checkLagBytes,
 ];
 
-/** Pure: what INFO and ROLE together say of a server that answered both. */
-export function judgeInfo(answers: InfoAnswers, rules: Rules): Finding {
-  const facts = factsOf(answers);
-  for (const judge of JUDGES) {
-    const problem = judge(answers, rules);
+/** Evaluates a server's replies to INFO and ROLE. Pure. */
+export function evaluateInfo(replies: InfoReplies, limits: InfoLimits): RedisFinding {
+  const facts = redisFactsOf(replies);
+  for (const rule of RULES) {
+    const problem = rule(replies, limits);
     if (problem !== null) return { ...problem, facts };
   }
-  const { require_role: wanted } = rules;
-  const { kind } = answers.role;
-  // KeyDB's active replica is both.
+  const { require_role: wanted } = limits;
+  const { kind } = replies.role;
+  // A KeyDB active replica is both a primary and a replica.
   if (wanted !== undefined && wanted !== kind && kind !== "active-replica") {
-    return standby(facts, `it is a ${kind}, and the health check requires a ${wanted}`);
+    return standbyFinding(facts, `it is a ${kind}, and the health check requires a ${wanted}`);
   }
-  return { outcome: "passed", facts, ...warningsOf(answers, rules) };
+  return { outcome: "passed", facts, ...warningsOf(replies, limits) };
 }
 
-function hasNoRole({ role }: InfoAnswers, { require_role: wanted }: Rules): Problem | null {
+function checkRole({ role }: InfoReplies, { require_role: wanted }: InfoLimits): Problem | null {
   if (role.kind === "sentinel")
     return inconclusive("this is a Redis Sentinel, not a Redis server. Use a health check with type: basic");
   if (role.kind !== "unknown" || wanted === undefined) return null;
@@ -57,19 +57,19 @@ function inconclusive(detail: string): Problem {
 
 // A detail is stored as the cause of the node's state and shown for as long as that lasts. Figures that keep changing
 // (lag, time left) therefore belong in the facts.
-function isLoading({ fields }: InfoAnswers): Problem | null {
+function checkLoading({ fields }: InfoReplies): Problem | null {
   if (fields.get("loading") !== "1" && fields.get("async_loading") !== "1") return null;
   return { outcome: "degraded", reason: "loading", detail: "loading its dataset" };
 }
 
-function isInClusterDown({ fields }: InfoAnswers): Problem | null {
+function checkClusterState({ fields }: InfoReplies): Problem | null {
   if (fields.get("cluster_state") !== "fail") return null;
   const detail = "Redis Cluster is down (cluster_state:fail), so clients get CLUSTERDOWN errors";
   return { outcome: "degraded", reason: "notServing", detail };
 }
 
-/** Before its first synchronisation a replica answers nil to every read: worse than no answer. */
-function neverSynced({ role, fields }: InfoAnswers): Problem | null {
+/** Before its first sync, a replica returns nil for every read, which is worse than not responding. */
+function checkFirstSync({ role, fields }: InfoReplies): Problem | null {
   if (role.kind !== "replica" || role.link === "connected") return null;
   const wasEverUp =
     linkDownSeconds(fields) !== undefined || (numberOf(fields, "master_repl_offset") ?? 0) > 0;
@@ -81,31 +81,33 @@ function neverSynced({ role, fields }: InfoAnswers): Problem | null {
   };
 }
 
-/** In all of its databases; INFO lists those that hold some: `db0:keys=1,expires=0,avg_ttl=0`. */
-function lostPrimary({ role, fields }: InfoAnswers, rules: Rules): Problem | null {
-  if (role.kind !== "replica" || rules.stale_replica === "allowed") return null;
+function checkPrimaryLink({ role, fields }: InfoReplies, limits: InfoLimits): Problem | null {
+  if (role.kind !== "replica" || limits.stale_replica === "allowed") return null;
   if (fields.get("master_link_status") !== "down") return null;
-  // No server has port 0: it was told to follow nobody.
-  const trouble = role.primary.endsWith(":0")
+  // Fencing detaches a server by making it a replica of port 0.
+  const cause = role.primary.endsWith(":0")
     ? "fenced until the coordinators assign a role"
     : `disconnected from the primary ${role.primary} (link: ${role.link})`;
   return {
-    outcome: rules.stale_replica,
+    outcome: limits.stale_replica,
     reason: "staleReplica",
-    detail: `${trouble}, so reads may return stale data`,
+    detail: `${cause}, so reads may return stale data`,
   };
 }
 
-function hasStaleData(answers: InfoAnswers, { max_lag: maxLagMs }: Rules): Problem | null {
-  const { role, fields } = answers;
+function checkLagTime(replies: InfoReplies, { max_lag: maxLagMs }: InfoLimits): Problem | null {
+  const { role, fields } = replies;
   const seconds = lagSeconds(fields);
   if (role.kind !== "replica" || maxLagMs === undefined || seconds === undefined) return null;
-  if (seconds * 1000 <= maxLagMs || (isLinked(fields) && seconds <= silenceSeconds(answers))) return null;
+  if (seconds * 1000 <= maxLagMs || (isLinked(fields) && seconds <= maxSilenceSeconds(replies))) return null;
   const detail = `no contact with the primary for longer than max_lag (${formatDuration(maxLagMs)})`;
   return { outcome: "degraded", reason: "staleReplica", detail };
 }
 
-function lagsBehind({ role, fields }: InfoAnswers, { max_lag_bytes: maxBytes }: Rules): Problem | null {
+function checkLagBytes(
+  { role, fields }: InfoReplies,
+  { max_lag_bytes: maxBytes }: InfoLimits,
+): Problem | null {
   const bytes = lagBytes(fields);
   if (role.kind !== "replica" || maxBytes === undefined || bytes === undefined || bytes <= maxBytes)
     return null;
@@ -113,15 +115,15 @@ function lagsBehind({ role, fields }: InfoAnswers, { max_lag_bytes: maxBytes }: 
   return { outcome: "degraded", reason: "staleReplica", detail };
 }
 
-function cannotPersist({ fields }: InfoAnswers): Problem | null {
+function checkAof({ fields }: InfoReplies): Problem | null {
   if (fields.get("aof_last_write_status") !== "err") return null;
   return notWritable("rejects writes: cannot write to the append-only file (aof_last_write_status:err)");
 }
 
-function isFull({ role, fields }: InfoAnswers): Problem | null {
+function checkMemory({ role, fields }: InfoReplies): Problem | null {
   const limit = numberOf(fields, "maxmemory") ?? 0;
   const used = (numberOf(fields, "used_memory") ?? 0) - (numberOf(fields, "mem_not_counted_for_evict") ?? 0);
-  // A replica follows its primary and does not enforce the limit itself (replica-ignore-maxmemory).
+  // A replica does not enforce the limit itself (replica-ignore-maxmemory).
   if (role.kind !== "primary" || limit === 0 || fields.get("maxmemory_policy") !== "noeviction") return null;
   if (used <= limit) return null;
   return notWritable(
@@ -130,19 +132,19 @@ function isFull({ role, fields }: InfoAnswers): Problem | null {
 }
 
 /** INFO has this field only where `min-replicas-to-write` is set. */
-function lacksReplicas({ role, fields, minReplicasToWrite }: InfoAnswers): Problem | null {
+function checkMinReplicas({ role, fields, minReplicasToWrite }: InfoReplies): Problem | null {
   const good = numberOf(fields, "min_slaves_good_slaves");
   if (role.kind !== "primary" || good === undefined || good >= (minReplicasToWrite ?? 1)) return null;
   const wanted = minReplicasToWrite === null ? "" : `, and min-replicas-to-write is ${minReplicasToWrite}`;
   return notWritable(`rejects writes: has ${counted(good, "good replica")}${wanted}`);
 }
 
-function isPaused({ fields }: InfoAnswers): Problem | null {
+function checkPause({ fields }: InfoReplies): Problem | null {
   const actions = fields.get("paused_actions") ?? "none";
   return actions === "none" ? null : notWritable(`clients are paused (paused_actions:${actions})`);
 }
 
-function isAtClientLimit({ fields }: InfoAnswers): Problem | null {
+function checkClientLimit({ fields }: InfoReplies): Problem | null {
   const limit = numberOf(fields, "maxclients");
   const clients = numberOf(fields, "connected_clients");
   if (limit === undefined || clients === undefined || clients < limit) return null;
@@ -150,12 +152,15 @@ function isAtClientLimit({ fields }: InfoAnswers): Problem | null {
   return { outcome: "degraded", reason: "connectionLimit", detail };
 }
 
-function warningsOf(answers: InfoAnswers, { max_lag: maxLagMs }: Rules): { warnings?: readonly string[] } {
-  const { role, fields } = answers;
+function warningsOf(
+  replies: InfoReplies,
+  { max_lag: maxLagMs }: InfoLimits,
+): { warnings?: readonly string[] } {
+  const { role, fields } = replies;
   const warnings: string[] = [];
   if (fields.get("rdb_last_bgsave_status") === "err")
     warnings.push("the last RDB save failed, so a restart may lose data");
-  const silence = silenceSeconds(answers);
+  const silence = maxSilenceSeconds(replies);
   if (role.kind === "replica" && maxLagMs !== undefined && maxLagMs < silence * 1000)
     warnings.push(
       `max_lag is ${formatDuration(maxLagMs)}, but the effective limit is ${silence} s: an idle primary pings its replicas only every ${silence - 1} s (repl-ping-replica-period)`,
@@ -167,31 +172,29 @@ function isLinked(fields: InfoFields): boolean {
   return fields.get("master_link_status") === "up";
 }
 
-/** How long a primary may be silent that has nothing to say; a second more, for Redis counts whole ones. */
-function silenceSeconds({ pingSeconds }: InfoAnswers): number {
-  return (pingSeconds ?? PING_SECONDS) + 1;
+/** The longest normal silence of an idle primary, plus one second because Redis reports whole seconds. */
+function maxSilenceSeconds({ pingSeconds }: InfoReplies): number {
+  return (pingSeconds ?? DEFAULT_PING_SECONDS) + 1;
 }
 
 function notWritable(detail: string): Problem {
   return { outcome: "degraded", reason: "notWritable", detail };
 }
 
-/** What one run of `info` learnt. */
-type InfoAnswers = {
+type InfoReplies = {
   readonly role: RedisRole;
   readonly fields: InfoFields;
-  /** CONFIG GET min-replicas-to-write; null: not asked, or not told. */
+  /** From CONFIG GET min-replicas-to-write. Null if it was not queried or is unavailable. */
   readonly minReplicasToWrite: number | null;
-  /** CONFIG GET repl-ping-replica-period; null: not asked, or not told. */
+  /** From CONFIG GET repl-ping-replica-period. Null if it was not queried or is unavailable. */
   readonly pingSeconds: number | null;
 };
 
-/** Redis's default. */
-const PING_SECONDS = 10;
+const DEFAULT_PING_SECONDS = 10;
 
-/** A link that never was up is told as -1, or by old servers as the seconds since 1970. */
+/** For a link that was never up, Redis reports -1, and old versions report the seconds since 1970. */
 const NEVER_UP_SECONDS = 1_000_000_000;
-const KEPT_FIELDS = [
+const REPORTED_FIELDS = [
   "run_id",
   "redis_version",
   "valkey_version",
@@ -223,10 +226,10 @@ const KEPT_FIELDS = [
   "aof_last_write_status",
 ] as const;
 
-/** Facts under INFO's own names, and under ours where INFO has none or an unclear one. */
-export function factsOf({ role, fields }: Pick<InfoAnswers, "role" | "fields">): Facts {
+/** Facts use INFO's field names, except where INFO has no name or an unclear one. */
+export function redisFactsOf({ role, fields }: Pick<InfoReplies, "role" | "fields">): Facts {
   const facts: Record<string, string> = { role: role.kind, keys: String(keysOf(fields)) };
-  for (const name of KEPT_FIELDS) {
+  for (const name of REPORTED_FIELDS) {
     const value = fields.get(name);
     if (value !== undefined && value !== "") facts[name] = value;
   }
@@ -245,20 +248,20 @@ export function factsOf({ role, fields }: Pick<InfoAnswers, "role" | "fields">):
   return facts;
 }
 
-/** Seconds since it last heard of its primary, or since it lost it; undefined: not known. */
+/** Seconds since the replica's last contact with its primary, if known. */
 function lagSeconds(fields: InfoFields): number | undefined {
-  const heard = numberOf(fields, "master_last_io_seconds_ago");
-  if (heard !== undefined && heard >= 0) return heard;
+  const lastIoSeconds = numberOf(fields, "master_last_io_seconds_ago");
+  if (lastIoSeconds !== undefined && lastIoSeconds >= 0) return lastIoSeconds;
   return linkDownSeconds(fields);
 }
 
-/** Seconds since a replica lost its primary; undefined: it has it, or never had. */
+/** Undefined if the link to the primary is up or has never been up. */
 function linkDownSeconds(fields: InfoFields): number | undefined {
   const seconds = numberOf(fields, "master_link_down_since_seconds");
   return seconds === undefined || seconds < 0 || seconds > NEVER_UP_SECONDS ? undefined : seconds;
 }
 
-/** Bytes that it received of its primary, but has not applied. */
+/** Bytes that the replica has received but not yet applied. */
 function lagBytes(fields: InfoFields): number | undefined {
   const received = numberOf(fields, "slave_read_repl_offset");
   const applied = numberOf(fields, "slave_repl_offset");

@@ -1,12 +1,12 @@
 import type { RedisConnection } from "../../redis/resp/connection.js";
 import type { RedisReply } from "../../redis/resp/reply-reader.js";
-import { isWrongQuestion } from "./replies.js";
+import { isCommandRejected } from "./replies.js";
 
 const deniedOn = new WeakMap<RedisConnection, Set<string>>();
 
 /**
- * Sends a command that a check can do without. Resolves to undefined if it is forbidden or renamed. It is then not sent
- * again on this connection, because every denial adds to the server's ACL LOG and error statistics.
+ * Sends a command that the check can do without. Resolves to undefined if it is forbidden or renamed, and does not send
+ * it again on this connection, because every denial adds to the server's ACL LOG and error statistics.
  * @throws ConnectionError, or a ReplyError that describes the server's state.
  */
 export async function sendOptional(
@@ -18,7 +18,7 @@ export async function sendOptional(
   try {
     return await connection.send(name, args);
   } catch (thrown) {
-    if (!isWrongQuestion(thrown)) throw thrown;
+    if (!isCommandRejected(thrown)) throw thrown;
     deniedOn.set(connection, (deniedOn.get(connection) ?? new Set<string>()).add(name));
     return undefined;
   }

@@ -6,7 +6,7 @@ import { isRefusalToConnect } from "../../redis/resp/connection.js";
 import { ReplyError } from "../../redis/resp/reply-reader.js";
 
 /** An observation before its latency is known. */
-export type Finding =
+export type RedisFinding =
   | { readonly outcome: "passed"; readonly facts?: Facts; readonly warnings?: readonly string[] }
   | {
       readonly outcome: Exclude<Observation["outcome"], "passed">;
@@ -15,11 +15,11 @@ export type Finding =
       readonly facts?: Facts;
     };
 
-type Meaning = { readonly outcome: "degraded" | "failed" | "inconclusive"; readonly reason: Reason };
+type ErrorClass = { readonly outcome: "degraded" | "failed" | "inconclusive"; readonly reason: Reason };
 
-/** What the first word of an error reply means (Redis 7; design: docs on Redis, "What each answer means"). */
-const MEANING_OF_WORD: Readonly<Record<string, Meaning>> = {
-  // Alive, and back by itself: nobody has to replace it.
+/** Classifies error replies by their prefix, as of Redis 7. */
+const CLASS_OF_PREFIX: Readonly<Record<string, ErrorClass>> = {
+  // The server is alive and can recover by itself, so it needs no failover.
   LOADING: { outcome: "degraded", reason: "loading" },
   BUSY: { outcome: "degraded", reason: "busy" },
   UNKILLABLE: { outcome: "degraded", reason: "busy" },
@@ -29,14 +29,14 @@ const MEANING_OF_WORD: Readonly<Record<string, Meaning>> = {
   // Degraded rather than failed: such a replica may be the one to promote.
   MASTERDOWN: { outcome: "degraded", reason: "staleReplica" },
   CLUSTERDOWN: { outcome: "degraded", reason: "notServing" },
-  // The check asks for something this server keeps from it: that says nothing about the service.
+  // The check lacks permission, which says nothing about the service's health.
   NOAUTH: { outcome: "inconclusive", reason: "auth" },
   WRONGPASS: { outcome: "inconclusive", reason: "auth" },
   NOPERM: { outcome: "inconclusive", reason: "auth" },
   DENIED: { outcome: "inconclusive", reason: "auth" },
 };
 /** Errors that all begin with ERR and differ in their text. */
-const MEANING_OF_TEXT: readonly (readonly [pattern: RegExp, meaning: Meaning])[] = [
+const CLASS_OF_TEXT: readonly (readonly [pattern: RegExp, meaning: ErrorClass])[] = [
   [
     /max number of clients( \+ cluster connections)? reached/i,
     { outcome: "degraded", reason: "connectionLimit" },
@@ -46,63 +46,63 @@ const MEANING_OF_TEXT: readonly (readonly [pattern: RegExp, meaning: Meaning])[]
     { outcome: "inconclusive", reason: "auth" },
   ],
 ];
-/** The server works, but this it is not to be asked: renamed, forbidden, or not for what it holds. */
-const WRONG_QUESTION = new RegExp(
+/** Errors about the command, not the server: it is renamed, forbidden, or does not fit the data. */
+const REJECTED_COMMAND = new RegExp(
   "^(NOPERM|WRONGTYPE|CROSSSLOT|NOSCRIPT|NOPROTO)\\b|^ERR .*(" +
     "unknown (sub)?command|wrong number of arguments|syntax error|not (allowed|supported|permitted)|" +
     "unsupported|is disabled|DB index|not an integer)",
   "i",
 );
-/** An error reply that is none of these: the command did not succeed. */
-const OTHER: Meaning = { outcome: "failed", reason: "mismatch" };
+const UNKNOWN_ERROR: ErrorClass = { outcome: "failed", reason: "mismatch" };
 
-/** What an error reply says about the service. */
-export function meaningOfReply(message: string): Meaning {
-  const word = /^[A-Z]+/.exec(message)?.[0] ?? "";
-  const known = MEANING_OF_WORD[word] ?? MEANING_OF_TEXT.find(([pattern]) => pattern.test(message))?.[1];
-  return known ?? (WRONG_QUESTION.test(message) ? { outcome: "inconclusive", reason: "mismatch" } : OTHER);
+export function classifyErrorReply(message: string): ErrorClass {
+  const prefix = /^[A-Z]+/.exec(message)?.[0] ?? "";
+  const known = CLASS_OF_PREFIX[prefix] ?? CLASS_OF_TEXT.find(([pattern]) => pattern.test(message))?.[1];
+  return (
+    known ??
+    (REJECTED_COMMAND.test(message) ? { outcome: "inconclusive", reason: "mismatch" } : UNKNOWN_ERROR)
+  );
 }
 
-/** The error says something of the question, not of the server, which may answer another one. */
-export function isWrongQuestion(thrown: unknown): boolean {
-  return thrown instanceof ReplyError && WRONG_QUESTION.test(thrown.message);
+/** Whether the server rejected only this command, and may accept another. */
+export function isCommandRejected(thrown: unknown): boolean {
+  return thrown instanceof ReplyError && REJECTED_COMMAND.test(thrown.message);
 }
 
-/** A node of a Redis Cluster, which is well (or it would say CLUSTERDOWN), names the one that has the key. */
-export function isRedirect(thrown: unknown): boolean {
+/** A Redis Cluster redirect. The node is healthy, since it would otherwise return CLUSTERDOWN. */
+export function isClusterRedirect(thrown: unknown): boolean {
   return thrown instanceof ReplyError && /^(MOVED|ASK|TRYAGAIN) /.test(thrown.message);
 }
 
-/** A replica is what it should be, but nothing for writers. */
 function isReadOnly(message: string): boolean {
   return message.startsWith("READONLY");
 }
 
-/** Well, in a role that its cluster's checks do not ask for. @param why For people. */
-export function standby(facts: Facts, why: string): Finding {
+/** The finding for a healthy server in a role that the check does not want. `why` is shown to operators. */
+export function standbyFinding(facts: Facts, why: string): RedisFinding {
   return { outcome: "passed", facts: { ...facts, standby: why } };
 }
 
-/** What anything thrown while asking says about the service. */
-export function findingOfError(thrown: unknown): Finding {
+/** Classifies any error thrown by a Redis command. */
+export function findingOfError(thrown: unknown): RedisFinding {
   if (thrown instanceof ReplyError) {
     if (isReadOnly(thrown.message))
-      return standby({ role: "replica" }, `it rejects writes (${thrown.message})`);
-    return { ...meaningOfReply(thrown.message), detail: messageOf(thrown) };
+      return standbyFinding({ role: "replica" }, `it rejects writes (${thrown.message})`);
+    return { ...classifyErrorReply(thrown.message), detail: messageOf(thrown) };
   }
   if (thrown instanceof ConnectionError) return findingOfConnection(thrown);
   const { reason, detail, isObserverFault } = reasonOfError(thrown);
   return { outcome: isObserverFault ? "inconclusive" : "failed", reason, detail };
 }
 
-function findingOfConnection(error: ConnectionError): Finding {
+function findingOfConnection(error: ConnectionError): RedisFinding {
   switch (error.kind) {
     case "closed":
     case "tooLarge":
       return { outcome: "failed", reason: error.kind, detail: error.message };
     case "protocol":
       return isRefusalToConnect(error.message)
-        ? { ...meaningOfReply(error.message), detail: error.message }
+        ? { ...classifyErrorReply(error.message), detail: error.message }
         : { outcome: "failed", reason: "protocol", detail: error.message };
     case "socket":
       return findingOfError(error.cause);

@@ -5,25 +5,25 @@ import type { CheckContext } from "../check.js";
 import { abortHandlerOf } from "../abort-handler.js";
 import { loadEndpoint, type RedisOptions } from "../../redis/endpoint.js";
 import { ConnectionError } from "../../redis/resp/connection-error.js";
-import { ConnectionPool, gaveUp, type Lease } from "./connection-pool.js";
+import { RedisConnectionPool, abandonedError, type ConnectionLease } from "./connection-pool.js";
 import { RedisConnection, type RedisEndpoint } from "../../redis/resp/connection.js";
-import { FreshProbe } from "./fresh-probe.js";
+import { RedisFreshProbe } from "./fresh-probe.js";
 import { LocalProcess } from "./local-process.js";
 import { parseInfo, type InfoFields } from "../../redis/info-text.js";
-import { findingOfError, type Finding } from "./replies.js";
+import { findingOfError, type RedisFinding } from "./replies.js";
 
-/** Asks an open connection and judges the replies. Rejects with what `RedisConnection.send` throws, and never throws itself. */
-export type Ask = (connection: RedisConnection) => Promise<Finding>;
+/** Sends a check's commands on an open connection and evaluates the replies. May reject, but never throws. */
+export type RedisProbe = (connection: RedisConnection) => Promise<RedisFinding>;
 
-/** What both Redis checks have in common: connections, time limit, fresh connections, errors to findings. */
+/** The shared part of both Redis checks: connections, timeouts, fresh probes and error classification. */
 export class RedisSession {
   readonly #clock: Clock;
-  readonly #pool: ConnectionPool;
-  readonly #fresh: FreshProbe;
+  readonly #pool: RedisConnectionPool;
+  readonly #freshProbe: RedisFreshProbe;
   readonly #certificate: CertificateCheck;
   readonly #process: LocalProcess;
   readonly #readServerInfo: () => Promise<InfoFields>;
-  /** The service hung up on a new connection, and not on one that asked less. */
+  /** Connect with a minimal handshake, because the server closed a new connection, as Redis proxies do. */
   #isBrief = false;
   #isClosed = false;
 
@@ -39,7 +39,7 @@ export class RedisSession {
     const onLost = context.onConnectionLost;
     this.#clock = clock;
     this.#certificate = new CertificateCheck(options.certificate_expiry_days, clock);
-    this.#pool = new ConnectionPool(() => new RedisConnection(load, onLost));
+    this.#pool = new RedisConnectionPool(() => new RedisConnection(load, onLost));
     this.#process = new LocalProcess(context.reach);
     // On a short-lived, unnamed connection, because Redis proxies close the connection that sends INFO.
     this.#readServerInfo = async () => {
@@ -47,7 +47,7 @@ export class RedisSession {
         async () => ({ ...(await load()), isBrief: true }),
         () => undefined,
       );
-      const cancel = clock.deadline(context.config.timeoutMs, () => connection.destroy(gaveUp()));
+      const cancel = clock.deadline(context.config.timeoutMs, () => connection.destroy(abandonedError()));
       try {
         await connection.open();
         return parseInfo(String(await connection.send("INFO", ["server"])));
@@ -56,44 +56,44 @@ export class RedisSession {
         connection.destroy();
       }
     };
-    this.#fresh = new FreshProbe({
+    this.#freshProbe = new RedisFreshProbe({
       make: () => new RedisConnection(load, () => undefined),
       clock,
       timeoutMs: context.config.timeoutMs,
       onLost,
-      onWell: () => this.#pool.renew(),
+      onHealthy: () => this.#pool.closeIdleWithWarning(),
     });
   }
 
-  /** One run. Settles as soon as `signal` aborts; the replies that are then still due keep their connection. */
-  run(signal: AbortSignal, ask: Ask): Promise<Observation> {
+  /** Runs the check once. Resolves as soon as `signal` aborts, but leaves the connection open for late replies. */
+  run(signal: AbortSignal, probe: RedisProbe): Promise<Observation> {
     const startedAtMs = this.#clock.monotonicMs();
     const lease = this.#pool.lend();
-    if (lease.isReused) this.#fresh.onRun();
+    if (lease.isReused) this.#freshProbe.onRun();
     else if (!lease.connection.isOpen) this.#isBrief = false;
-    // One promise where each step might be one: most runs are a single round trip of a few microseconds' work.
+    // One promise instead of an async chain: most runs are one round trip and a few microseconds of work.
     return new Promise((resolve) => {
       const abort = abortHandlerOf(signal);
-      const settle = (finding: Finding): void => {
+      const settle = (finding: RedisFinding): void => {
         if (abort.handle === onAbort) abort.handle = null;
         const latencyMs = this.#clock.monotonicMs() - startedAtMs;
-        const observation = this.#observation(this.#process.explain(finding), lease, latencyMs);
-        resolve(this.#certificate.apply(observation, this.#fresh.certificateEndMs));
+        const observation = this.#toObservation(this.#process.explain(finding), lease, latencyMs);
+        resolve(this.#certificate.apply(observation, this.#freshProbe.certificateEndMs));
       };
       const onAbort = (): void => {
         lease.abandon();
-        settle(outOfTime(lease));
+        settle(timeoutFinding(lease));
       };
       abort.handle = onAbort;
       if (signal.aborted) onAbort();
-      this.#askOn(lease, ask).then(
+      this.#probeOn(lease, probe).then(
         (finding) => {
           lease.release();
           settle(finding);
         },
         (thrown: unknown) => {
           lease.release();
-          void this.#explain(thrown, lease, signal, ask).then(settle);
+          void this.#recover(thrown, lease, signal, probe).then(settle);
         },
       );
     });
@@ -108,23 +108,28 @@ export class RedisSession {
     this.#process.identify(connection, fields === undefined ? this.#readServerInfo : async () => fields);
   }
 
-  /** A second connection, for looking while the first one waits. */
-  lend(): Lease {
+  /** Provides a second connection while the first waits for a reply. */
+  lend(): ConnectionLease {
     return this.#pool.lend();
   }
 
   close(): void {
     this.#isClosed = true;
     this.#pool.close();
-    this.#fresh.close();
+    this.#freshProbe.close();
   }
 
   /**
-   * What a failed question says of the service. An old connection may have been closed behind our back, by a
-   * proxy or an idle limit. A new one tells, and when the service is gone its refusal is stronger evidence than a
-   * close. A new one that is closed may have asked too much. Never rejects.
+   * Retries after a lost connection, and classifies any other error. A proxy or an idle timeout may have closed a
+   * reused connection, and if the server is gone, a refused connection is stronger evidence than a close. A new
+   * connection that is closed may have reached a Redis proxy, so it is retried with a minimal handshake. Never rejects.
    */
-  async #explain(thrown: unknown, lease: Lease, signal: AbortSignal, ask: Ask): Promise<Finding> {
+  async #recover(
+    thrown: unknown,
+    lease: ConnectionLease,
+    signal: AbortSignal,
+    probe: RedisProbe,
+  ): Promise<RedisFinding> {
     const isLost = thrown instanceof ConnectionError && isLoss(thrown);
     const mayBeStale = isLost && lease.isReused;
     const mayBeProxy = isLost && lease.connection.isConnected && !this.#isBrief;
@@ -132,44 +137,44 @@ export class RedisSession {
     this.#isBrief = !mayBeStale;
     const next = this.#pool.lend();
     try {
-      return await this.#askOn(next, ask);
-    } catch (again) {
-      // A proxy hangs up on the new connection, too.
-      if (mayBeStale) return await this.#explain(again, { ...next, isReused: false }, signal, ask);
+      return await this.#probeOn(next, probe);
+    } catch (retryError) {
+      // A Redis proxy closes the new connection too.
+      if (mayBeStale) return await this.#recover(retryError, { ...next, isReused: false }, signal, probe);
       this.#isBrief = false;
-      return findingOfError(again);
+      return findingOfError(retryError);
     } finally {
       next.release();
     }
   }
 
-  #askOn({ connection }: Lease, ask: Ask): Promise<Finding> {
-    if (connection.isOpen && connection.warning === null) return ask(connection);
-    return this.#openAndAsk(connection, ask);
+  #probeOn({ connection }: ConnectionLease, probe: RedisProbe): Promise<RedisFinding> {
+    if (connection.isOpen && connection.warning === null) return probe(connection);
+    return this.#openAndProbe(connection, probe);
   }
 
-  async #openAndAsk(connection: RedisConnection, ask: Ask): Promise<Finding> {
+  async #openAndProbe(connection: RedisConnection, probe: RedisProbe): Promise<RedisFinding> {
     if (!connection.isOpen) {
       await connection.open();
-      this.#fresh.onOpened(connection);
+      this.#freshProbe.onOpened(connection);
     }
-    const finding = await ask(connection);
+    const finding = await probe(connection);
     if (connection.warning === null || finding.outcome !== "passed") return finding;
     return { ...finding, warnings: [...(finding.warnings ?? []), connection.warning] };
   }
 
-  #observation(finding: Finding, lease: Lease, latencyMs: number): Observation {
+  #toObservation(finding: RedisFinding, lease: ConnectionLease, latencyMs: number): Observation {
     if (finding.outcome !== "passed" || !lease.isReused) return { ...finding, latencyMs };
-    const { complaint, warning } = this.#fresh;
-    if (complaint !== null)
-      return { ...complaint, latencyMs, ...(finding.facts === undefined ? {} : { facts: finding.facts }) };
+    const { failure, warning } = this.#freshProbe;
+    if (failure !== null)
+      return { ...failure, latencyMs, ...(finding.facts === undefined ? {} : { facts: finding.facts }) };
     return warning === null
       ? { ...finding, latencyMs }
       : { ...finding, latencyMs, warnings: [...(finding.warnings ?? []), warning] };
   }
 }
 
-function outOfTime({ connection }: Lease): Finding {
+function timeoutFinding({ connection }: ConnectionLease): RedisFinding {
   const detail = connection.isConnected
     ? "connected, but timed out waiting for a response"
     : "timed out while connecting";

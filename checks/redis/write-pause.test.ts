@@ -3,7 +3,7 @@ import { test } from "node:test";
 
 import { VirtualClock } from "../../test/support/virtual-clock.js";
 import type { RedisSession } from "./session.js";
-import { guardWrites } from "./write-pause.js";
+import { detectWritePause } from "./write-pause.js";
 
 /** The PING is sent after 1,000 of 2,000 ms, and answered at 1,900. */
 async function outcomeWhenWritten(writtenMs: number): Promise<string> {
@@ -12,16 +12,16 @@ async function outcomeWhenWritten(writtenMs: number): Promise<string> {
   const session = { lend: () => ({ connection, release: () => undefined }) } as unknown as RedisSession;
   const answer = clock.sleep(writtenMs).then(() => ({ outcome: "passed" }) as const);
 
-  const finding = guardWrites({ answer, session, clock, timeoutMs: 2_000 });
+  const finding = detectWritePause({ answer, session, clock, timeoutMs: 2_000 });
   await clock.advance(2_000);
 
   return (await finding).outcome;
 }
 
-test("a PING that is answered late, but within the time limit, still shows that only writes are paused", async () => {
+test("a late PING reply within the timeout still shows that only writes are paused", async () => {
   assert.equal(await outcomeWhenWritten(2_000), "degraded");
 });
 
-test("a server that stood still, and answers the write right after the PING, has paused nothing", async () => {
+test("a stalled server that completes the write right after the PING passes", async () => {
   assert.equal(await outcomeWhenWritten(1_910), "passed");
 });

@@ -1,9 +1,9 @@
 import type { Clock } from "../../common/async/clock.js";
 import { raceDeadline } from "../../common/async/deadline.js";
-import type { Finding } from "./replies.js";
+import type { RedisFinding } from "./replies.js";
 import type { RedisSession } from "./session.js";
 
-/** Commands that CLIENT PAUSE WRITE holds back. Not all of Redis's: those that people check with. */
+/** The commands blocked by CLIENT PAUSE WRITE that checks are likely to use. Not a complete list. */
 const WRITE_COMMANDS: ReadonlySet<string> = new Set(
   (
     "APPEND DECR DECRBY DEL EVAL EVALSHA EXPIRE FCALL GETDEL GETEX GETSET HDEL HINCRBY HMSET HSET INCR INCRBY " +
@@ -11,11 +11,11 @@ const WRITE_COMMANDS: ReadonlySet<string> = new Set(
     "SETEX SETNX SETRANGE SPOP SREM UNLINK XADD XTRIM ZADD ZINCRBY ZREM"
   ).split(" "),
 );
-/** When to ask on another connection, and when to conclude at the earliest: parts of the time limit. */
-const LOOK_AT = 0.5;
+/** When to send the PING, and the earliest time to report a pause, as fractions of the timeout. */
+const PING_AT = 0.5;
 const CONCLUDE_AT = 0.85;
-/** What the write has after a late PING: a server that stood still answers both at once, in any order. */
-const AFTER_PING = 0.025;
+/** Grace for the write after a late PING: a stalled server replies to both together, in either order. */
+const GRACE_AFTER_PING = 0.025;
 
 /** @param name In upper case. */
 export function isWriteCommand(name: string): boolean {
@@ -23,23 +23,23 @@ export function isWriteCommand(name: string): boolean {
 }
 
 /**
- * A server whose writes are paused (CLIENT PAUSE WRITE, as a failover does) leaves a SET unanswered, just as
- * a frozen one does. While the answer is overdue, a PING on another connection tells them apart.
+ * A server under CLIENT PAUSE WRITE, as in a failover, leaves a write pending just as a hung server does. While the
+ * reply is overdue, a PING on another connection distinguishes the two.
  */
-export async function guardWrites(options: {
-  readonly answer: Promise<Finding>;
+export async function detectWritePause(options: {
+  readonly answer: Promise<RedisFinding>;
   readonly session: RedisSession;
   readonly clock: Clock;
   readonly timeoutMs: number;
-}): Promise<Finding> {
+}): Promise<RedisFinding> {
   const { answer, session, clock, timeoutMs } = options;
   const settled = new AbortController();
   const concludeAtMs = clock.monotonicMs() + timeoutMs * CONCLUDE_AT;
-  const paused = async (): Promise<Finding> => {
-    await clock.sleep(timeoutMs * LOOK_AT, settled.signal);
+  const paused = async (): Promise<RedisFinding> => {
+    await clock.sleep(timeoutMs * PING_AT, settled.signal);
     if (settled.signal.aborted) return answer;
-    if (!(await isAnswering(session))) return answer;
-    const waitMs = Math.max(timeoutMs * AFTER_PING, concludeAtMs - clock.monotonicMs());
+    if (!(await respondsToPing(session))) return answer;
+    const waitMs = Math.max(timeoutMs * GRACE_AFTER_PING, concludeAtMs - clock.monotonicMs());
     const finding = await raceDeadline(clock, waitMs, answer, null);
     if (finding !== null) return finding;
     return {
@@ -56,7 +56,7 @@ export async function guardWrites(options: {
 }
 
 /** Never rejects. */
-async function isAnswering(session: RedisSession): Promise<boolean> {
+async function respondsToPing(session: RedisSession): Promise<boolean> {
   const lease = session.lend();
   try {
     await lease.connection.open();

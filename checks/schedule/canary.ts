@@ -1,19 +1,19 @@
 import { connect, createServer, type AddressInfo, type Server, type Socket } from "node:net";
 
-/** A byte without echo for this long is lost, and the connection with it. Milliseconds. */
+/** Without an echo for this long, the byte counts as lost and the connection is replaced. */
 const LOST_MS = 2_000;
 
-export type Canary = {
-  /** Sends the next byte and tells how long the last one took; Infinity: lost; null: nothing known yet. */
+export type LoopbackCanary = {
+  /** Sends the next byte and returns the last round trip in ms: Infinity if lost, null if not yet known. */
   sample(nowMs: number): number | null;
   close(): void;
 };
 
 /**
- * An echo server of our own on loopback and one connection to it: when even this does not answer in time,
- * what we think of others is worth little. Answers nobody but itself and keeps no process alive.
+ * Detects observer overload with an echo server and one connection on loopback: if even that is slow, the timeouts of
+ * other checks are unreliable. It serves only its own client and does not keep the process alive.
  */
-export function openCanary(now: () => number): Canary {
+export function openLoopbackCanary(now: () => number): LoopbackCanary {
   let client: Socket | null = null;
   let sentMs: number | null = null;
   let roundTripMs: number | null = null;
@@ -22,7 +22,7 @@ export function openCanary(now: () => number): Canary {
     peer.on("error", () => peer.destroy());
     peer.on("data", (bytes) => (peer.remotePort === client?.localPort ? peer.write(bytes) : peer.destroy()));
   });
-  // Without a loopback to listen on there is no canary, which says nothing about our sight.
+  // Failing to listen only disables the canary. It does not indicate overload.
   server.on("error", () => server.close());
   server.listen({ host: "127.0.0.1", port: 0 }).unref();
 

@@ -21,7 +21,7 @@ export interface ReporterOwner {
   startRun(nowMs: number): void;
 }
 
-/** A process closes its sockets a moment before it exits. These are the pauses between polls for the exit. Milliseconds. */
+/** A process closes its sockets just before it exits. These are the delays between polls for the exit. */
 const EXIT_POLLS_MS = [1, 2, 3, 5, 10, 20, 40, 80] as const;
 
 /** Turns the observations of one check into reports: counts the streak, and adds evidence that the process has exited. */

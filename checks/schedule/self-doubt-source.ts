@@ -1,6 +1,6 @@
 import { readFileSync } from "node:fs";
 import { systemClock, type Clock } from "../../common/async/clock.js";
-import { openCanary } from "./canary.js";
+import { openLoopbackCanary } from "./canary.js";
 import type { DoubtSigns } from "./self-doubt.js";
 
 /** What the host tells about us; the schedule adds what it sees itself. */
@@ -17,7 +17,7 @@ const PRESSURE_FILE = "/proc/pressure/cpu";
 /** The signs of this host: CPU pressure and an echo over loopback. */
 export function createSelfDoubtSource(options: { readonly clock?: Clock } = {}): SelfDoubtSource {
   const clock = options.clock ?? systemClock;
-  const canary = openCanary(() => clock.monotonicMs());
+  const canary = openLoopbackCanary(() => clock.monotonicMs());
   return {
     sample: () => ({ cpuPressure: readCpuPressure(), canaryMs: canary.sample(clock.monotonicMs()) }),
     close: () => canary.close(),

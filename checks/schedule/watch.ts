@@ -3,7 +3,7 @@ import type { CheckConfig, ClusterType } from "../../common/config/model.js";
 import type { NodeRef } from "../../common/model/node.js";
 import type { Observation, ObservationReport } from "../../common/model/observation.js";
 import type { Random } from "../../common/async/random.js";
-import { firstLookMs, nextCadence, retime, startCadence, type Cadence } from "./cadence.js";
+import { firstRunAtMs, nextCadence, changeInterval, startCadence, type Cadence } from "./cadence.js";
 import { CheckReporter, type ReporterHost, type ReporterOwner } from "./check-reporter.js";
 import { CheckRunner, type CheckFactory, type RunListener, type RunnerHost } from "./check-runner.js";
 import { outcomeClass, REFUSAL_GAP_MS } from "./streak.js";
@@ -83,13 +83,13 @@ export class Watch implements RunListener, ReporterOwner {
     if (this.#cadence === null) {
       const cadence = startCadence(config.everyMs, nowMs, random, spreadMs);
       this.#setCadence(cadence);
-      const earlyMs = this.last === null ? firstLookMs(cadence, nowMs, random, spreadMs) : null;
+      const earlyMs = this.last === null ? firstRunAtMs(cadence, nowMs, random, spreadMs) : null;
       if (earlyMs !== null && this.#extraTimer.tick === -1) {
         this.#isFirstRunEarly = true;
         wheel.set(this.#extraTimer, earlyMs);
       }
     } else if (hasNewInterval) {
-      this.#setCadence(retime(this.#cadence, config.everyMs, nowMs, random));
+      this.#setCadence(changeInterval(this.#cadence, config.everyMs, nowMs, random));
     }
   }
 
@@ -185,7 +185,7 @@ export class Watch implements RunListener, ReporterOwner {
   /** The next run may have been scheduled while the check passed, with the longer interval. */
   #applyFailingInterval(nowMs: number): void {
     if (this.#cadence === null || this.config.failingEveryMs === undefined) return;
-    const next = retime(this.#cadence, this.config.failingEveryMs, nowMs, this.#host.random);
+    const next = changeInterval(this.#cadence, this.config.failingEveryMs, nowMs, this.#host.random);
     if (next !== this.#cadence) this.#setCadence(next);
   }
 
