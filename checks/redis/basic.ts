@@ -9,7 +9,7 @@ import type { HealthCheck, CheckContext } from "../check.js";
 import { parseOptions } from "../parse-options.js";
 import type { RedisConnection } from "../../redis/resp/connection.js";
 import { encodeRequest } from "../../redis/resp/encode-command.js";
-import { probeWithFallback } from "./other-questions.js";
+import { probeWithFallback } from "./fallbacks.js";
 import { findingOfError, isClusterRedirect, isCommandRejected, type RedisFinding } from "./replies.js";
 import { ReplyError } from "../../redis/resp/reply-reader.js";
 import { RedisSession } from "./session.js";

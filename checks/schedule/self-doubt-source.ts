@@ -1,6 +1,6 @@
 import { readFileSync } from "node:fs";
 import { systemClock, type Clock } from "../../common/async/clock.js";
-import { openLoopbackCanary } from "./canary.js";
+import { openLoopbackCanary } from "./loopback-canary.js";
 import type { DoubtSigns } from "./self-doubt.js";
 
 /** What the host tells about us; the schedule adds what it sees itself. */

@@ -1,7 +1,7 @@
 import type { InfoOptions } from "../../common/config/checks/info.js";
 import { messageOf } from "../../common/errors.js";
 import type { RedisConnection } from "../../redis/resp/connection.js";
-import { evaluateInfo } from "./judge-info.js";
+import { evaluateInfo } from "./evaluate-info.js";
 import {
   findingOfError,
   isClusterRedirect,

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { infoOptions } from "../../common/config/checks/info.js";
 import { parseInfo } from "../../redis/info-text.js";
-import { redisFactsOf, evaluateInfo } from "./judge-info.js";
+import { redisFactsOf, evaluateInfo } from "./evaluate-info.js";
 import { findingOfError, classifyErrorReply } from "./replies.js";
 import { ReplyError } from "../../redis/resp/reply-reader.js";
 import { parseRole, roleFromHello, roleFromInfo } from "../../redis/role.js";
