@@ -16,9 +16,9 @@ import type { AgentHello } from "./agent-hello.js";
 import type { FleetAgent } from "./agent.js";
 import type { AssignmentPlan } from "./assignment.js";
 import { Broadcast } from "./broadcast.js";
-import { arrivalMs, restMs } from "./fleet.js";
-import { mayKnow } from "./may-declare.js";
-import type { ServicesSource, ServicesTold } from "./services-told.js";
+import { reconnectTimeMs, scanPauseMs } from "./fleet.js";
+import { mayAccessCluster } from "./may-declare.js";
+import type { ServicesSource, SentServices } from "./services-told.js";
 
 export interface PrimariesSource {
   readonly current: () => MessageInitShape<typeof PrimariesSchema>;
@@ -82,7 +82,7 @@ export class AgentPublisher {
   }
 
   /** Without a leader, no primaries or services are sent: a partitioned coordinator may know less than the agent. */
-  sourcesFor(agent: FleetAgent, sentServices: ServicesTold): MessageSources {
+  sourcesFor(agent: FleetAgent, sentServices: SentServices): MessageSources {
     const { members, services, replica, isLed } = this.#options;
     return {
       primaries: () => (isLed() ? this.#primaries(agent) : null),
@@ -137,7 +137,7 @@ export class AgentPublisher {
   #sendInitialServices(connection: AgentConnection): void {
     if (this.#awaitingServices.add(connection).size > 1) return;
     const { nodes, agents } = this.#options.replica.state;
-    const waitMs = Math.min(restMs(4 * nodes.size), arrivalMs(agents.size));
+    const waitMs = Math.min(scanPauseMs(4 * nodes.size), reconnectTimeMs(agents.size));
     void this.#options.clock.sleep(waitMs, this.#closing.signal).then(() => {
       for (const each of this.#awaitingServices) each.sendServices();
       this.#awaitingServices.clear();
@@ -158,7 +158,7 @@ export class AgentPublisher {
 
   #primaries(agent: FleetAgent): AgentResponse {
     const value = create(PrimariesSchema, this.#options.primaries.current());
-    value.clusters = value.clusters.filter(({ name }) => mayKnow(agent.location, name));
+    value.clusters = value.clusters.filter(({ name }) => mayAccessCluster(agent.location, name));
     return { message: { case: "primaries", value } };
   }
 

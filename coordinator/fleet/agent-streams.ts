@@ -28,11 +28,11 @@ import { FleetAgent, announcedFieldsOf } from "./agent.js";
 import { AssignmentPlan } from "./assignment.js";
 import { FLEET_TUNING } from "./fleet.js";
 import type { AgentSession, Fleet, FleetListener, FleetTuning } from "./fleet.js";
-import { mayKnow } from "./may-declare.js";
+import { mayAccessCluster } from "./may-declare.js";
 import type { Declarer } from "./may-declare.js";
 import { ObserverRing } from "./observers.js";
 import type { ObserverCandidate } from "./observers.js";
-import { ServicesTold } from "./services-told.js";
+import { SentServices } from "./services-told.js";
 import { SilenceWatch } from "./silence.js";
 import type { ServeAgent } from "./workers/relayed-call.js";
 
@@ -104,7 +104,9 @@ export class FleetServer implements Fleet {
     const network = this.#plan.networkOf(node);
     const localAgentId = this.#plan.beside(node);
     const isEligible = (agent: FleetAgent): boolean =>
-      agent.connection !== null && agent.hello.id !== localAgentId && mayKnow(agent.location, node.cluster);
+      agent.connection !== null &&
+      agent.hello.id !== localAgentId &&
+      mayAccessCluster(agent.location, node.cluster);
     if (network === undefined) return this.#observers.near(node, isEligible).map(({ hello }) => hello);
     const inNetwork = this.#plan.agentsIn(network).flatMap((id) => this.#agents.get(id) ?? []);
     return inNetwork.filter(isEligible).map(({ hello }) => hello);
@@ -199,7 +201,7 @@ export class FleetServer implements Fleet {
     const known = this.#agents.get(id);
     if (known !== undefined) assertMayConnect(hello, known, nowMs, this.#tuning);
     const agent = known ?? new FleetAgent(hello, location, nowMs);
-    const sentServices = new ServicesTold(hello.servicesDigest, location);
+    const sentServices = new SentServices(hello.servicesDigest, location);
     const connection = new AgentConnection(this.#publisher.sourcesFor(agent, sentServices));
     const previous = agent.connection;
     const hasChanged = !isDeepStrictEqual(announcedFieldsOf(agent.hello), announcedFieldsOf(hello));

@@ -8,7 +8,7 @@ import type { NodeKey, NodeRef } from "../../common/model/node.js";
 import { isLoopbackHost } from "../../common/net/loopback.js";
 import { canonicalHost } from "./agent-location.js";
 import type { VerifiedLocation } from "./agent-location.js";
-import { mayKnow } from "./may-declare.js";
+import { mayAccessCluster } from "./may-declare.js";
 import type { AppliedEntry } from "../replica/replica.js";
 import { definitionOf } from "../state/commands.js";
 import { allows } from "../state/features.js";
@@ -157,7 +157,9 @@ export class AssignmentPlan {
     let agentId = record.declaredBy;
     if (agentId === null) for (const host of hostsOfNode(record)) agentId ??= this.#agentAt(host);
     // Checks reveal details of their cluster and may contain passwords, so the certificate must cover it.
-    return agentId !== null && mayKnow(this.#agents.get(agentId) ?? {}, record.cluster) ? agentId : null;
+    return agentId !== null && mayAccessCluster(this.#agents.get(agentId) ?? {}, record.cluster)
+      ? agentId
+      : null;
   }
 
   #agentAt(host: string): string | null {

@@ -1,48 +1,50 @@
 import type { Clock } from "../../common/async/clock.js";
 
-/** Told without a break, which takes some milliseconds. */
-const AT_ONCE = 200;
-/** Between two rounds, in lengths of the first of them, and at the most in milliseconds. */
-const RESTS = 4;
-const REST_MAX_MS = 5_000;
+/** Listeners notified without yielding to the event loop. A batch takes a few milliseconds. */
+const BATCH_SIZE = 200;
+/** The pause between two rounds, as a multiple of the first round's duration. */
+const PAUSE_FACTOR = 4;
+const PAUSE_MAX_MS = 5_000;
 
 /**
- * Tells everybody that something has changed: a few at once, thousands in turns. What changes meanwhile is told in one more
- * round, after a rest, so that a fleet in which much happens leaves time for deciding.
+ * Notifies all listeners of a change, in batches. Changes during a round are coalesced into one more round after a
+ * pause, so that a busy fleet leaves the coordinator time to make decisions.
  */
 export class Broadcast<Listener> {
   readonly #clock: Clock;
-  readonly #everybody: () => Iterable<Listener>;
-  readonly #tell: (listener: Listener) => void;
+  readonly #listeners: () => Iterable<Listener>;
+  readonly #notify: (listener: Listener) => void;
   #cancel: (() => void) | null = null;
-  #hasNews = false;
+  #needsAnotherRound = false;
 
-  constructor(clock: Clock, everybody: () => Iterable<Listener>, tell: (listener: Listener) => void) {
+  constructor(clock: Clock, listeners: () => Iterable<Listener>, notify: (listener: Listener) => void) {
     this.#clock = clock;
-    this.#everybody = everybody;
-    this.#tell = tell;
+    this.#listeners = listeners;
+    this.#notify = notify;
   }
 
   send(): void {
-    this.#hasNews = this.#cancel !== null;
-    if (!this.#hasNews) this.#goOn([...this.#everybody()], this.#clock.monotonicMs());
+    this.#needsAnotherRound = this.#cancel !== null;
+    if (!this.#needsAnotherRound) this.#sendBatch([...this.#listeners()], this.#clock.monotonicMs());
   }
 
   close(): void {
     this.#cancel?.();
   }
 
-  #goOn(waiting: Listener[], beganMs: number): void {
-    for (const listener of waiting.splice(0, AT_ONCE)) this.#tell(listener);
-    if (waiting.length > 0) this.#after(0, () => this.#goOn(waiting, beganMs));
-    else if (this.#hasNews)
-      this.#after(Math.min(REST_MAX_MS, RESTS * (this.#clock.monotonicMs() - beganMs)), () => this.send());
+  #sendBatch(waiting: Listener[], startedMs: number): void {
+    for (const listener of waiting.splice(0, BATCH_SIZE)) this.#notify(listener);
+    if (waiting.length > 0) this.#after(0, () => this.#sendBatch(waiting, startedMs));
+    else if (this.#needsAnotherRound)
+      this.#after(Math.min(PAUSE_MAX_MS, PAUSE_FACTOR * (this.#clock.monotonicMs() - startedMs)), () =>
+        this.send(),
+      );
   }
 
-  #after(restMs: number, then: () => void): void {
-    this.#cancel = this.#clock.after(restMs, () => {
+  #after(delayMs: number, callback: () => void): void {
+    this.#cancel = this.#clock.after(delayMs, () => {
       this.#cancel = null;
-      then();
+      callback();
     });
   }
 }

@@ -11,7 +11,7 @@ const NODE = { cluster: "web", addr: "10.0.0.1:80", attributes: {} };
 const A1 = { id: "a1", isCertified: true };
 const configOf = (text: string) => parseConfigText(text, "clusterduck.yaml", {}).replicated;
 
-async function bench() {
+async function setUp() {
   const clock = new VirtualClock();
   const replica = machineReplica(clock);
   const apply = (yaml: string) =>
@@ -30,8 +30,8 @@ async function bench() {
   return { replica, apply, declarations, addrs };
 }
 
-test("a node that an agent declares before its cluster exists appears with it, each time", async () => {
-  const { apply, declarations, addrs } = await bench();
+test("a declared node is added whenever its cluster is added", async () => {
+  const { apply, declarations, addrs } = await setUp();
 
   declarations.declare(A1, [NODE]);
   assert.deepEqual(await addrs(), []);
@@ -47,8 +47,8 @@ test("a node that an agent declares before its cluster exists appears with it, e
   assert.deepEqual(await addrs(), ["web/10.0.0.1:80"]);
 });
 
-test("a declared node outlives its line in the file, and stays away when an operator removed it", async () => {
-  const { replica, apply, declarations, addrs } = await bench();
+test("a declared node survives its removal from the file, but stays removed after an operator removes it", async () => {
+  const { replica, apply, declarations, addrs } = await setUp();
   await apply("clusters: {web: {type: http, nodes: ['10.0.0.1:80']}}");
   declarations.declare(A1, [NODE]);
 

@@ -9,8 +9,8 @@ import type { DeclaredNode } from "./agent-hello.js";
 import type { ReplicatedLog } from "../log/replicated-log.js";
 import type { Replica } from "../replica/replica.js";
 import type { EventRecord, StateView } from "../state/model.js";
-import { adviceOn, obstacleTo } from "./may-declare.js";
-import type { Declarer, Obstacle } from "./may-declare.js";
+import { describeObstacle, obstacleTo } from "./may-declare.js";
+import type { Declarer, DeclarationObstacle } from "./may-declare.js";
 import { readWish } from "../state/nodes/nodes.js";
 import { declaredNodes } from "../state/state.js";
 
@@ -23,19 +23,18 @@ export type DeclarationsOptions = {
 
 const RETRY_MS = 2_000;
 
-/** An agent's newest word. */
-type Wanted = { readonly agent: Declarer; readonly nodes: readonly DeclaredNode[] };
+type Declaration = { readonly agent: Declarer; readonly nodes: readonly DeclaredNode[] };
 
-/** What is declared and not taken, and why. */
-type WaitingNode = DeclaredNode & { readonly obstacle: Obstacle };
+/** A declared node that cannot be added yet, with the reason. */
+type WaitingNode = DeclaredNode & { readonly obstacle: DeclarationObstacle };
 
-/** Commits the nodes that agents declare when they differ from what is committed, while this coordinator leads. */
+/** On the leader, commits the nodes that agents declare whenever they differ from the replicated state. */
 export class Declarations {
   readonly #options: DeclarationsOptions;
-  readonly #wanted = new Map<string, Wanted>();
-  readonly #underWay = new Set<string>();
-  /** What each agent was last said to wait for: once is enough. */
-  readonly #toldWaiting = new Map<string, string>();
+  readonly #latest = new Map<string, Declaration>();
+  readonly #inFlight = new Set<string>();
+  /** The waiting nodes last logged for each agent, to avoid duplicate warnings. */
+  readonly #loggedWaiting = new Map<string, string>();
   readonly #unsubscribe: () => void;
   #isClosed = false;
 
@@ -43,36 +42,36 @@ export class Declarations {
     this.#options = options;
     this.#unsubscribe = options.replica.onApplied(({ command, result, events }) => {
       if (!result.isAccepted) return;
-      if (command?.type === "removeAgent") this.#wanted.delete(command.agentId);
+      if (command?.type === "removeAgent") this.#latest.delete(command.agentId);
       if (command?.type === "applyConfig") this.#onConfig(events);
-      // What one agent had declared may be another one's now.
+      // A node that one agent had declared may now be free for another.
       if (
         command?.type === "declareNodes" ||
         command?.type === "agentLost" ||
         command?.type === "removeAgent"
       )
-        for (const agentId of this.#toldWaiting.keys())
-          if (this.#tellWaiting(agentId)) void this.#commit(agentId);
+        for (const agentId of this.#loggedWaiting.keys())
+          if (this.#logWaiting(agentId)) void this.#commit(agentId);
     });
   }
 
-  /** The agent's newest word. */
+  /** Replaces the agent's previous declaration. */
   declare(agent: Declarer, nodes: readonly DeclaredNode[]): void {
-    this.#wanted.set(agent.id, { agent, nodes });
+    this.#latest.set(agent.id, { agent, nodes });
     void this.#commit(agent.id);
   }
 
-  /** Looks at everything again: this coordinator leads now. */
-  review(): void {
-    for (const agentId of this.#wanted.keys()) void this.#commit(agentId);
+  /** Call this when the coordinator becomes the leader. */
+  commitAll(): void {
+    for (const agentId of this.#latest.keys()) void this.#commit(agentId);
   }
 
-  /** What an agent declares and is not taken: it appears as soon as nothing is in its way. */
+  /** The agent's declared nodes that are not accepted yet. Each is added as soon as its obstacle is gone. */
   waitingOf(agentId: string): readonly WaitingNode[] {
-    const wanted = this.#wanted.get(agentId);
-    return (wanted?.nodes ?? []).flatMap((node) => {
+    const declaration = this.#latest.get(agentId);
+    return (declaration?.nodes ?? []).flatMap((node) => {
       const obstacle =
-        wanted === undefined ? null : obstacleTo(this.#options.replica.state, wanted.agent, node);
+        declaration === undefined ? null : obstacleTo(this.#options.replica.state, declaration.agent, node);
       return obstacle === null ? [] : [{ ...node, obstacle }];
     });
   }
@@ -83,8 +82,8 @@ export class Declarations {
   }
 
   /**
-   * Clusters may have come, and lines of the file gone that stood above what an agent declares. A node that an
-   * operator removed is neither: it stays away.
+   * Commits declarations again if their cluster was added, or if a configured node that took precedence was removed. A
+   * node that an operator removed is neither case, so it stays removed.
    */
   #onConfig(events: readonly EventRecord[]): void {
     const added = new Set(
@@ -95,22 +94,27 @@ export class Declarations {
         type === "nodes" ? namesIn(data["removed"]).map((addr) => nodeKey({ cluster, addr })) : [],
       ),
     );
-    for (const [agentId, { nodes }] of this.#wanted) {
-      const isOtherwise = this.#tellWaiting(agentId);
-      if (isOtherwise || nodes.some((node) => added.has(node.cluster) || removed.has(nodeKey(node))))
+    for (const [agentId, { nodes }] of this.#latest) {
+      const hasWaitingChanged = this.#logWaiting(agentId);
+      if (hasWaitingChanged || nodes.some((node) => added.has(node.cluster) || removed.has(nodeKey(node))))
         void this.#commit(agentId);
     }
   }
 
   async #commit(agentId: string): Promise<void> {
     const { replica, log, clock, logger } = this.#options;
-    const wanted = this.#wanted.get(agentId);
-    if (wanted === undefined || this.#isClosed || this.#underWay.has(agentId) || !log.leadership().isLeader)
+    const declaration = this.#latest.get(agentId);
+    if (
+      declaration === undefined ||
+      this.#isClosed ||
+      this.#inFlight.has(agentId) ||
+      !log.leadership().isLeader
+    )
       return;
-    this.#tellWaiting(agentId);
-    const nodes = this.#placed(wanted);
+    this.#logWaiting(agentId);
+    const nodes = this.#acceptedNodes(declaration);
     if (isCommitted(replica.state, agentId, nodes)) return;
-    this.#underWay.add(agentId);
+    this.#inFlight.add(agentId);
     try {
       const { result } = await replica.propose({ type: "declareNodes", agentId, nodes }, `agent:${agentId}`);
       if (!result.isAccepted) logger.warn("agent.nodes_refused", { agent: agentId, error: result.message });
@@ -118,36 +122,39 @@ export class Declarations {
       logger.warn("agent.nodes_not_committed", { agent: agentId, error: messageOf(thrown) });
       clock.after(RETRY_MS, () => void this.#commit(agentId));
     } finally {
-      this.#underWay.delete(agentId);
+      this.#inFlight.delete(agentId);
     }
-    // The agent may have said something else meanwhile, or its cluster have come.
-    const now = this.#wanted.get(agentId);
-    if (now !== undefined && (now !== wanted || this.#placed(now).length !== nodes.length))
+    // Meanwhile the agent may have declared other nodes, or their cluster may have been added.
+    const latest = this.#latest.get(agentId);
+    if (
+      latest !== undefined &&
+      (latest !== declaration || this.#acceptedNodes(latest).length !== nodes.length)
+    )
       await this.#commit(agentId);
   }
 
-  /** Those that nothing is in the way of. */
-  #placed({ agent, nodes }: Wanted): readonly DeclaredNode[] {
+  #acceptedNodes({ agent, nodes }: Declaration): readonly DeclaredNode[] {
     return nodes.filter((node) => obstacleTo(this.#options.replica.state, agent, node) === null);
   }
 
-  /** Whether others wait than when it was last told, or for other reasons. */
-  #tellWaiting(agentId: string): boolean {
+  /** On the leader, logs the agent's waiting nodes if they or their obstacles changed. Returns whether they did. */
+  #logWaiting(agentId: string): boolean {
     const { log, logger } = this.#options;
     const waiting = this.waitingOf(agentId);
-    const words = waiting.map((node) => `${nodeKey(node)} ${node.obstacle}`).join(", ");
-    if (!log.leadership().isLeader || words === (this.#toldWaiting.get(agentId) ?? "")) return false;
-    if (words === "") this.#toldWaiting.delete(agentId);
-    else this.#toldWaiting.set(agentId, words);
-    for (const [obstacle, nodes] of byObstacle(waiting))
-      logger.warn("agent.nodes_wait", { agent: agentId, ...adviceOn(obstacle, agentId, nodes) });
+    const summary = waiting.map((node) => `${nodeKey(node)} ${node.obstacle}`).join(", ");
+    if (!log.leadership().isLeader || summary === (this.#loggedWaiting.get(agentId) ?? "")) return false;
+    if (summary === "") this.#loggedWaiting.delete(agentId);
+    else this.#loggedWaiting.set(agentId, summary);
+    for (const [obstacle, nodes] of groupByObstacle(waiting))
+      logger.warn("agent.nodes_wait", { agent: agentId, ...describeObstacle(obstacle, agentId, nodes) });
     return true;
   }
 }
 
-/** One reason, one line for people. */
-export function byObstacle(waiting: readonly WaitingNode[]): ReadonlyMap<Obstacle, readonly NodeRef[]> {
-  const groups = new Map<Obstacle, NodeRef[]>();
+export function groupByObstacle(
+  waiting: readonly WaitingNode[],
+): ReadonlyMap<DeclarationObstacle, readonly NodeRef[]> {
+  const groups = new Map<DeclarationObstacle, NodeRef[]>();
   for (const { obstacle, cluster, addr } of waiting) {
     const nodes = groups.get(obstacle) ?? [];
     groups.set(obstacle, nodes);
@@ -161,12 +168,12 @@ function namesIn(list: unknown): readonly string[] {
 }
 
 function isCommitted(state: StateView, agentId: string, nodes: readonly DeclaredNode[]): boolean {
-  const words = (each: DeclaredNode): readonly unknown[] => [each.cluster, each.addr, each.attributes];
-  const committed = declaredNodes(state, agentId).map(words);
+  const summary = (each: DeclaredNode): readonly unknown[] => [each.cluster, each.addr, each.attributes];
+  const committed = declaredNodes(state, agentId).map(summary);
   const declared = nodes
-    // What the file or the API says of a node stands above it.
+    // A node defined in the file or through the API takes precedence over a declared one.
     .filter((node) => (state.nodes.get(nodeKey(node))?.source ?? "agent") === "agent")
-    .map((node) => words({ ...node, attributes: readWish(node.attributes, "").attributes }));
+    .map((node) => summary({ ...node, attributes: readWish(node.attributes, "").attributes }));
   const sort = (list: readonly (readonly unknown[])[]): readonly string[] =>
     list.map((item) => JSON.stringify(item)).sort();
   return isDeepStrictEqual(sort(committed), sort(declared));

@@ -10,7 +10,7 @@ import type { RunEnd, RunOrder } from "../../triggers/order.js";
 import type { PoolWord } from "../../common/model/pool.js";
 import type { ObserverCandidate } from "./observers.js";
 
-/** An agent as this coordinator sees it now; what is committed of it stands in the replicated state. */
+/** This coordinator's current view of an agent. The committed record is in the replicated state. */
 export type AgentSession = {
   readonly id: string;
   readonly bootId: string;
@@ -18,7 +18,7 @@ export type AgentSession = {
   readonly host: string;
   readonly labels: Readonly<Record<string, string>>;
   readonly version: string;
-  /** Equal for programs to which a loopback address means the same. */
+  /** Equal for processes that share a loopback interface. */
   readonly networkIdentity: string;
   /** How long an update of each proxy may take. Key: balancer. Milliseconds. */
   readonly updateTimeouts?: ReadonlyMap<string, number> | undefined;
@@ -26,43 +26,43 @@ export type AgentSession = {
   readonly addresses?: readonly string[];
   readonly formerAddresses?: readonly string[];
   readonly isConnected: boolean;
-  /** The word for people why the stream ended; empty while it is there. */
+  /** Why the stream ended, for display. Empty while the agent is connected. */
   readonly lostCause: string;
-  /** It may still be there, and cut off: its stream did not end, but fell silent. Left out: no. */
+  /** The stream timed out instead of closing, so the agent may be partitioned but still running. */
   readonly hasGoneSilent?: boolean;
   /** Monotonic milliseconds of this coordinator. */
   readonly lastHeartbeatMs: number;
   readonly selfDoubt: ObserverOverload;
-  /** What it says to be wrong with its configuration file; null or left out: nothing. */
+  /** The problem that the agent reports with its configuration file, if any. */
   readonly fileTrouble?: FileTrouble | null;
-  /** That it is connected with; left out: it shows none. */
+  /** The certificate of the agent's connection. Absent without TLS. */
   readonly certificate?: Pick<Certificate, "notBeforeMs" | "notAfterMs">;
-  /** As in `Declarer`. */
+  /** See `Declarer` for this field and `clusters`. */
   readonly isCertified?: boolean;
   readonly clusters?: readonly string[];
   readonly proxies: readonly string[];
-  /** Names of what triggers may run on its host; left out: nothing. */
+  /** Names of the commands that triggers may run on the agent's host. */
   readonly commands?: readonly string[];
-  /** What it last told of them; left out: nothing. Key: balancer. */
+  /** As last reported by the agent. Key: balancer. */
   readonly proxyHealth?: ReadonlyMap<string, ProxyHealth>;
-  /** Redis servers that it keeps from taking writes unless they may. Null or left out: it has not told yet. */
+  /** The Redis servers that the agent can fence. Null or absent until it has reported them. */
   readonly guards?: readonly NodeKey[] | null;
-  /** Names of commands that it may start servers with; left out: none. */
+  /** Names of the commands with which the agent may start pool servers. */
   readonly serverCommands?: readonly string[];
-  /** What it says of the servers that it runs for pools; left out: nothing yet. Key: id. */
+  /** The reported state of the agent's pool servers. Absent until the first report. Key: server ID. */
   readonly poolServers?: ReadonlyMap<string, PoolWord>;
 };
 
 export type FleetListener = {
-  /** Reports with `takenAtMs` already moved to this coordinator's monotonic clock (receipt minus age). */
+  /** `takenAtMs` is on this coordinator's monotonic clock: the time of arrival minus the report's age. */
   readonly onReports?: (agentId: string, reports: readonly ObservationReport[]) => void;
   readonly onHeartbeat?: (agentId: string, selfDoubt: ObserverOverload) => void;
   readonly onFound?: (session: AgentSession) => void;
   readonly onLost?: (session: AgentSession, cause: string) => void;
   readonly onApplied?: (agentId: string, outcome: ApplyOutcome) => void;
-  /** For nodes that it stands beside. */
+  /** `nodes` includes only those whose local agent is the sender. */
   readonly onLeaseRequest?: (agentId: string, askedAtMs: number, nodes: readonly GuardedNode[]) => void;
-  /** Each new stream, also one that takes over from another: what was under way on that may be lost. */
+  /** Called for each new stream, even one that replaces another. Messages in flight on the old stream may be lost. */
   readonly onStream?: (agentId: string) => void;
   readonly onRunEnded?: (agentId: string, end: RunEnd) => void;
 };
@@ -70,45 +70,50 @@ export type FleetListener = {
 /** The agents connected to this coordinator. */
 export interface Fleet {
   sessions(): readonly AgentSession[];
-  /** The agent that stands beside a node, connected or not; null: nobody does, coordinators probe it. */
-  agentBeside(node: NodeRef): string | null;
   /**
-   * Whether a node's address means the same for this coordinator as for who gave it: a loopback or unix address
-   * that was declared on another host does not.
+   * The ID of the node's local agent, connected or not. Null if it has none, in which case the coordinators check it.
    */
+  agentBeside(node: NodeRef): string | null;
+  /** Whether this coordinator can use the node's address. False for a loopback or unix address of another host. */
   canReach(node: NodeRef): boolean;
-  /** Connected agents that could look at a node from another place than beside it; of thousands, some dozens. */
+  /**
+   * Connected agents, other than the local one, that could check the node. In a large fleet, only a few dozen of them.
+   */
   observersElsewhere(node: NodeRef): readonly ObserverCandidate[];
-  /** Asks an agent to look at a node at once. Does nothing when it is not connected. */
+  /** Asks an agent to check a node immediately. Does nothing if the agent is not connected. */
   probe(agentId: string, node: ScheduledNode, durationMs: number): void;
-  /** Hands a bundle to an agent; false when it is not connected. Its outcome arrives at `onApplied`. */
+  /** Sends a bundle to an agent. Returns false if it is not connected. The outcome arrives at `onApplied`. */
   apply(agentId: string, bundle: Bundle): boolean;
-  /** Tells an agent which of its Redis servers may take writes. Does nothing when it is not connected. */
+  /** Tells an agent which of its Redis servers may accept writes. Does nothing if it is not connected. */
   lease(agentId: string, lease: LeaseResponse): void;
-  /** Has an agent run something for a trigger; false when it is not connected. Its end arrives at `onRunEnded`. */
+  /**
+   * Orders an agent to run a trigger's action. Returns false if it is not connected. The result arrives at
+   * `onRunEnded`.
+   */
   run(agentId: string, order: RunOrder): boolean;
   listen(listener: FleetListener): () => void;
 }
 
-/** What bounds the agent streams of one coordinator. Change it for fleets beyond some thousand agents, and in tests. */
+/**
+ * Limits for one coordinator's agent streams. Change them for fleets of more than a few thousand agents, and in tests.
+ */
 export type FleetTuning = {
-  /** Heartbeats of a small fleet are this far apart, milliseconds; and receipts, at the least. */
+  /** The interval of heartbeats, and so of their acknowledgements, in a small fleet. */
   readonly heartbeatMinMs: number;
-  /** Each agent makes the interval of all this much longer, milliseconds, so that the sum stays bounded. */
+  /** The interval is this value times the number of agents, which bounds the total heartbeat rate. */
   readonly heartbeatPerAgentMs: number;
   readonly heartbeatMaxMs: number;
-  /** Heartbeats without a word from an agent before it counts as lost. */
+  /** Number of heartbeat intervals without a message after which an agent is lost. */
   readonly heartbeatsMissed: number;
-  /** How long a new stream may stay silent, milliseconds. */
   readonly helloTimeoutMs: number;
-  /** Observations after which a receipt is sent before its time. */
+  /** Number of observations that triggers an acknowledgement before the next heartbeat. */
   readonly acknowledgeEvery: number;
-  /** Streams let in per second after the burst: each is told its work, and tells all that it knows. */
+  /** Streams admitted per second after the burst. Each costs a full assignment and a full report. */
   readonly admitPerSecond: number;
   readonly admitBurst: number;
-  /** An agent that would have to wait longer for its turn is sent away, milliseconds. */
+  /** An agent that would wait longer for admission is refused. */
   readonly admitWaitMaxMs: number;
-  /** An agent that stays lost this long is forgotten here, milliseconds; the replicated state keeps its record. */
+  /** An agent that is lost for this long is dropped from memory. The replicated state keeps its record. */
   readonly forgetAfterMs: number;
 };
 
@@ -126,14 +131,14 @@ export const FLEET_TUNING: FleetTuning = {
 };
 
 /**
- * How long work that looks at so many nodes or agents rests before it is done again, milliseconds: it takes the same small
- * share of the time, however large the fleet is and however much happens in it.
+ * The pause between two scans of this many nodes or agents. It grows with the fleet, so that scanning takes a small,
+ * constant share of the time.
  */
-export function restMs(records: number): number {
+export function scanPauseMs(records: number): number {
   return Math.floor(records / 20);
 }
 
-/** How long so many agents may need to come to a coordinator that has started, milliseconds: a minute for 10,000. */
-export function arrivalMs(agents: number): number {
+/** How long this many agents may need to reconnect after a coordinator starts: one minute for 10,000. */
+export function reconnectTimeMs(agents: number): number {
   return 6 * Math.max(0, agents - FLEET_TUNING.admitBurst);
 }

@@ -29,20 +29,20 @@ function stateOf(
   } as unknown as StateView;
 }
 
-const to = (state: StateView, agent = A1, addr = "10.0.0.1:80") =>
+const obstacleIn = (state: StateView, agent = A1, addr = "10.0.0.1:80") =>
   obstacleTo(state, agent, { cluster: "web", addr });
 
-test("a cluster without nodes is there for agents to fill, one that lists them is complete", () => {
-  assert.equal(to(stateOf("")), null);
-  assert.equal(to(stateOf("nodes: ['10.0.0.9:80']")), "notLetIn");
+test("a cluster without nodes accepts declared nodes, and one that lists nodes does not", () => {
+  assert.equal(obstacleIn(stateOf("")), null);
+  assert.equal(obstacleIn(stateOf("nodes: ['10.0.0.9:80']")), "notLetIn");
   assert.equal(obstacleTo(stateOf(""), A1, { cluster: "shop", addr: "10.0.0.1:80" }), "noCluster");
 });
 
-test("where agents have declared nodes before the rule came, they go on", () => {
-  assert.equal(to(stateOf("nodes: ['10.0.0.9:80']", { "web/10.0.0.8:80": "web-8" })), null);
+test("a cluster that already has declared nodes accepts more", () => {
+  assert.equal(obstacleIn(stateOf("nodes: ['10.0.0.9:80']", { "web/10.0.0.8:80": "web-8" })), null);
 });
 
-test("the configuration says whom it lets in, by name or with *", () => {
+test("the agents setting allows agents by name or wildcard", () => {
   for (const [agents, obstacle] of [
     ["web-1", null],
     ["[db-1, web-*]", null],
@@ -53,24 +53,24 @@ test("the configuration says whom it lets in, by name or with *", () => {
     ["web-1*1", "notLetIn"],
     ["'*2*'", "notLetIn"],
   ] as const)
-    assert.equal(to(stateOf(`agents: ${agents}`)), obstacle, agents);
+    assert.equal(obstacleIn(stateOf(`agents: ${agents}`)), obstacle, agents);
 });
 
-test("whoever runs the coordinator needs no leave: only certificates are held against it", () => {
-  assert.equal(to(stateOf("agents: []"), { ...A1, isCertified: false }), null);
+test("an agent without TLS is exempt from the agents setting", () => {
+  assert.equal(obstacleIn(stateOf("agents: []"), { ...A1, isCertified: false }), null);
 });
 
-test("a node stays with the agent that declared it first, until that one is gone", () => {
+test("a node belongs to the agent that declared it first, until that agent is lost", () => {
   const declared = { "web/10.0.0.1:80": "web-8" };
 
-  assert.equal(to(stateOf("", declared)), "taken");
-  assert.equal(to(stateOf("", declared, ["web-8"])), null);
-  assert.equal(to(stateOf("", declared), { ...A1, id: "web-8" }), null);
+  assert.equal(obstacleIn(stateOf("", declared)), "taken");
+  assert.equal(obstacleIn(stateOf("", declared, ["web-8"])), null);
+  assert.equal(obstacleIn(stateOf("", declared), { ...A1, id: "web-8" }), null);
 });
 
-test("an agent whose certificate is for some clusters adds nodes to no others", () => {
+test("an agent cannot add nodes to a cluster that its certificate does not cover", () => {
   const limited = { ...A1, clusters: ["shop"] };
 
-  assert.equal(to(stateOf(""), limited), "notCertified");
-  assert.equal(to(stateOf(""), { ...A1, clusters: ["shop", "web"] }), null);
+  assert.equal(obstacleIn(stateOf(""), limited), "notCertified");
+  assert.equal(obstacleIn(stateOf(""), { ...A1, clusters: ["shop", "web"] }), null);
 });

@@ -5,61 +5,61 @@ import { matchesName } from "../state/name-pattern.js";
 import type { StateView } from "../state/model.js";
 import { clusterConfig, clusterNodes, listed } from "../state/state.js";
 
-/** Who declares nodes. */
+/** An agent that declares nodes. */
 export type Declarer = {
   readonly id: string;
-  /** Only over TLS: all others come over a socket of whoever runs the coordinator. */
+  /** The agent connected over TLS. Otherwise it uses the local socket of the coordinator's operator, and is trusted. */
   readonly isCertified: boolean;
-  /** That its certificate lets it know of; absent: all. */
+  /** The clusters that the agent's certificate covers. Absent if it covers all. */
   readonly clusters?: readonly string[];
 };
 
-export function mayKnow({ clusters }: Pick<Declarer, "clusters">, cluster: string): boolean {
+export function mayAccessCluster({ clusters }: Pick<Declarer, "clusters">, cluster: string): boolean {
   return clusters === undefined || clusters.includes(cluster);
 }
 
 /**
- * Why a node that an agent declares is not taken. `noCluster`: it is not configured; `notLetIn`: its cluster takes none
- * from this agent; `notCertified`: its certificate is for other clusters; `taken`: another agent, which is there, has declared it before.
+ * Why a declared node is not accepted. `noCluster`: its cluster is not configured. `notLetIn`: the cluster accepts no
+ * nodes from this agent. `notCertified`: the agent's certificate does not cover the cluster. `taken`: another connected
+ * agent declared the node first.
  */
-export type Obstacle = "noCluster" | "notLetIn" | "notCertified" | "taken";
+export type DeclarationObstacle = "noCluster" | "notLetIn" | "notCertified" | "taken";
 
-/** Null: it is taken. */
+/** Null if the node is accepted. */
 export function obstacleTo(
   state: Pick<StateView, "config" | "nodes" | "agents" | "poolServers">,
   agent: Declarer,
   node: NodeRef,
-): Obstacle | null {
+): DeclarationObstacle | null {
   if (clusterConfig(state, node.cluster) === undefined) return "noCluster";
-  if (!mayKnow(agent, node.cluster)) return "notCertified";
-  if (agent.isCertified && !letsIn(state, agent.id, node.cluster)) return "notLetIn";
+  if (!mayAccessCluster(agent, node.cluster)) return "notCertified";
+  if (agent.isCertified && !clusterAcceptsAgent(state, agent.id, node.cluster)) return "notLetIn";
   const { source, declaredBy } = state.nodes.get(nodeKey(node)) ?? {};
   const isTaken = source === "agent" && declaredBy != null && declaredBy !== agent.id;
   return isTaken && state.agents.get(declaredBy)?.state === "connected" ? "taken" : null;
 }
 
 /**
- * Whoever is let in learns the secrets of the cluster's checks, and gets its traffic. Where the configuration does not
- * say whom, a cluster that lists nodes is complete, unless agents have declared some there before; one without is there
- * for them to fill.
+ * An accepted agent learns the secrets in the cluster's checks and receives its traffic. Without an `agents` setting, a
+ * cluster is open to all agents only if it lists no nodes or already has declared ones.
  */
-function letsIn(
+function clusterAcceptsAgent(
   state: Pick<StateView, "config" | "nodes" | "poolServers">,
   agentId: string,
   cluster: string,
 ): boolean {
   const { agents, nodes = [] } = clusterConfig(state, cluster) ?? {};
   if (agents !== undefined) return agents.some((pattern) => matchesName(pattern, agentId));
-  // It was told to start a node there.
+  // The agent was ordered to start a pool server in this cluster.
   for (const server of state.poolServers.values())
     if (server.cluster === cluster && server.agentId === agentId) return true;
   if (nodes.length === 0) return true;
   return clusterNodes(state, cluster).some(({ source }) => source === "agent");
 }
 
-/** What people are told of nodes that wait for one reason. */
-export function adviceOn(
-  obstacle: Obstacle,
+/** The operator's message and hint for nodes that have the same obstacle. */
+export function describeObstacle(
+  obstacle: DeclarationObstacle,
   agentId: string,
   nodes: readonly NodeRef[],
 ): { readonly message: string; readonly hint: string } {

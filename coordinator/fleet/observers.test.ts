@@ -6,7 +6,7 @@ const NODE = { cluster: "web", addr: "10.0.0.1:80" };
 const agents = (count: number, zones: number): { id: string; zone: string }[] =>
   Array.from({ length: count }, (_, at) => ({ id: `a${at}`, zone: zones === 0 ? "" : `z${at % zones}` }));
 
-test("five peers are chosen, at most two of a zone, in whatever order the agents come", () => {
+test("five observers are chosen, at most two per zone, regardless of the agents' order", () => {
   const candidates = agents(40, 4);
 
   const chosen = chooseObservers(NODE, candidates);
@@ -17,12 +17,12 @@ test("five peers are chosen, at most two of a zone, in whatever order the agents
   assert.deepEqual(chooseObservers(NODE, [...candidates].reverse()), chosen);
 });
 
-test("one zone gives two peers; agents that name no zone share none", () => {
+test("one zone provides two observers, and agents without a zone are not limited", () => {
   assert.equal(chooseObservers(NODE, agents(10, 1)).length, 2);
   assert.equal(chooseObservers(NODE, agents(10, 0)).length, 5);
 });
 
-test("an agent that goes changes only its own place", () => {
+test("removing an agent does not displace the other observers", () => {
   const candidates = agents(20, 0);
   const before = chooseObservers(NODE, candidates);
   const [gone] = before;
@@ -38,7 +38,7 @@ test("an agent that goes changes only its own place", () => {
   );
 });
 
-test("nodes spread over the agents", () => {
+test("the nodes are spread evenly over the agents", () => {
   const candidates = agents(50, 0);
   const load = new Map<string, number>();
   for (let at = 0; at < 1_000; at++) {
@@ -50,7 +50,7 @@ test("nodes spread over the agents", () => {
   assert.ok(Math.max(...load.values()) < 200, "100 on average");
 });
 
-test("of a few agents all are candidates, of thousands some dozens, the same in whatever order they came", () => {
+test("the ring returns all agents of a small fleet and a few dozen of a large one, regardless of insertion order", () => {
   const near = (all: ReturnType<typeof agents>, node = NODE): readonly string[] => {
     const ring = new ObserverRing<string>();
     for (const { id } of all) ring.set(id, id);

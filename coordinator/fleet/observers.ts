@@ -2,29 +2,29 @@ import { Grouped } from "../state/grouped.js";
 import { nodeKey } from "../../common/model/node.js";
 import type { NodeRef } from "../../common/model/node.js";
 
-/** An agent that could look at a node from elsewhere. */
+/** An agent that could check a node remotely. */
 export type ObserverCandidate = {
   readonly id: string;
-  /** Empty: not known, and then it shares its zone with nobody. */
+  /** Empty if unknown. Such agents do not count as sharing a zone. */
   readonly zone: string;
 };
 
-/** Enough to outvote one observer that cannot reach a node, few enough to be no load on it. */
+/** Enough to outvote one observer that cannot reach a node, and few enough not to overload the node. */
 const OBSERVERS_MAX = 5;
-/** What fails together must not be a majority of them. */
+/** Observers that can fail together must not form a majority. */
 const PER_ZONE_MAX = 2;
 
 /**
- * The agents that are asked to look at a node when somebody doubts it: the same for every coordinator that
- * sees the same agents, others for other nodes, and mostly the same when an agent comes or goes.
+ * Chooses the agents that probe a suspect node. Coordinators that see the same agents make the same choice. It differs
+ * between nodes, and changes little when an agent joins or leaves.
  * Source: rendezvous hashing (Thaler and Ravishankar, 1998).
  */
 export function chooseObservers(node: NodeRef, candidates: readonly ObserverCandidate[]): readonly string[] {
   const key = hashOf(nodeKey(node));
-  // The best of each zone, without sorting all: a thousand nodes may be doubted at once, and a thousand agents be there.
+  // Keeps the best of each zone without a full sort: there may be a thousand suspect nodes and a thousand agents.
   const byZone = new Map<string, Ranked[]>();
   for (const { id, zone } of candidates) {
-    const rank = mixed(key ^ hashOf(id));
+    const rank = mixBits(key ^ hashOf(id));
     const best = byZone.get(zone);
     if (best === undefined) {
       byZone.set(zone, [{ id, rank }]);
@@ -44,11 +44,11 @@ export function chooseObservers(node: NodeRef, candidates: readonly ObserverCand
     .map(({ id }) => id);
 }
 
-/** Of so many agents the observers of one node are chosen: enough to have some of every zone among them. */
-const CANDIDATES = 64;
+/** Enough candidates for one node to include agents of every zone. */
+const CANDIDATES_MIN = 64;
 const ARCS = 128;
 
-/** Agents on a ring, so that a doubted node finds its candidates without a look at all of ten thousand. */
+/** A hash ring of agents, which finds the observer candidates for a node without scanning the whole fleet. */
 export class ObserverRing<Agent> {
   readonly #arcs = new Grouped<string, Agent>();
 
@@ -60,18 +60,19 @@ export class ObserverRing<Agent> {
     this.#arcs.delete(arcOf(id, 0), id);
   }
 
-  /** All that are fit where they are few; else those that follow the node on the ring, whenever each has come. */
-  near(node: NodeRef, isFit: (agent: Agent) => boolean): readonly Agent[] {
-    const found: Agent[] = [];
+  /** The eligible agents that follow the node on the ring (all, in a small fleet), regardless of insertion order. */
+  near(node: NodeRef, isEligible: (agent: Agent) => boolean): readonly Agent[] {
+    const candidates: Agent[] = [];
     const key = nodeKey(node);
-    for (let step = 0; step < ARCS && found.length < CANDIDATES; step++)
-      for (const agent of this.#arcs.of(arcOf(key, step)).values()) if (isFit(agent)) found.push(agent);
-    return found;
+    for (let step = 0; step < ARCS && candidates.length < CANDIDATES_MIN; step++)
+      for (const agent of this.#arcs.of(arcOf(key, step)).values())
+        if (isEligible(agent)) candidates.push(agent);
+    return candidates;
   }
 }
 
 function arcOf(name: string, step: number): string {
-  return String((mixed(hashOf(name)) + step) % ARCS);
+  return String((mixBits(hashOf(name)) + step) % ARCS);
 }
 
 type Ranked = { readonly id: string; readonly rank: number };
@@ -87,8 +88,8 @@ function hashOf(text: string): number {
   return hash;
 }
 
-/** Every bit depends on all others. Source: the finaliser of MurmurHash3 (Appleby). */
-function mixed(value: number): number {
+/** Makes every output bit depend on every input bit. Source: the finalizer of MurmurHash3 (Appleby). */
+function mixBits(value: number): number {
   let hash = Math.imul(value ^ (value >>> 16), 0x85ebca6b);
   hash = Math.imul(hash ^ (hash >>> 13), 0xc2b2ae35);
   return (hash ^ (hash >>> 16)) >>> 0;

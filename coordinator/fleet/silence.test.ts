@@ -5,10 +5,10 @@ import type { FleetAgent } from "./agent.js";
 import { FLEET_TUNING } from "./fleet.js";
 import { SilenceWatch } from "./silence.js";
 
-test("a coordinator that stood still for hours blames nobody for it, and then notices silence as ever", async () => {
+test("a coordinator that stalled for hours times out no agent for it, and detects later silence as usual", async () => {
   const clock = new VirtualClock();
-  let stoodStillMs = 0;
-  const monotonicMs = (): number => clock.monotonicMs() + stoodStillMs;
+  let stalledMs = 0;
+  const monotonicMs = (): number => clock.monotonicMs() + stalledMs;
   const agent = (): FleetAgent =>
     ({ lastHeardMs: monotonicMs(), heartbeatIntervalMs: 1_000, connection: {} }) as FleetAgent;
   const [early, late] = [agent(), agent()];
@@ -26,8 +26,8 @@ test("a coordinator that stood still for hours blames nobody for it, and then no
     { onSilent: (gone) => void silent.push(gone), onForgotten: () => undefined },
   );
 
-  stoodStillMs = 7_200_000;
-  // Its word was read first.
+  stalledMs = 7_200_000;
+  // This agent's message is read before the watch runs.
   late.lastHeardMs = monotonicMs();
   await clock.advance(FLEET_TUNING.heartbeatMinMs);
 

@@ -9,15 +9,15 @@ export type SilenceHandlers = {
   readonly onForgotten: (agent: FleetAgent) => void;
 };
 
-/** Finds agents that have not said a word for too long, without blaming them for a stall of our own. */
+/** Detects agents that miss their heartbeats. Time during which this coordinator was stalled does not count. */
 export class SilenceWatch {
   readonly #clock: Clock;
   readonly #tuning: FleetTuning;
   readonly #agents: () => Iterable<FleetAgent>;
   readonly #handlers: SilenceHandlers;
-  readonly #everyMs: number;
+  readonly #intervalMs: number;
   #cancel: () => void;
-  #lastMs: number;
+  #lastCheckMs: number;
 
   constructor(
     clock: Clock,
@@ -29,22 +29,22 @@ export class SilenceWatch {
     this.#tuning = tuning;
     this.#agents = agents;
     this.#handlers = handlers;
-    this.#everyMs = tuning.heartbeatMinMs / 2;
-    this.#lastMs = clock.monotonicMs();
-    this.#cancel = clock.after(this.#everyMs, () => this.#look());
+    this.#intervalMs = tuning.heartbeatMinMs / 2;
+    this.#lastCheckMs = clock.monotonicMs();
+    this.#cancel = clock.after(this.#intervalMs, () => this.#check());
   }
 
   close(): void {
     this.#cancel();
   }
 
-  #look(): void {
+  #check(): void {
     const nowMs = this.#clock.monotonicMs();
-    const extensionMs = stalledMs(nowMs - this.#lastMs, this.#everyMs);
-    this.#lastMs = nowMs;
-    this.#cancel = this.#clock.after(this.#everyMs, () => this.#look());
+    const extensionMs = stalledMs(nowMs - this.#lastCheckMs, this.#intervalMs);
+    this.#lastCheckMs = nowMs;
+    this.#cancel = this.#clock.after(this.#intervalMs, () => this.#check());
     for (const agent of [...this.#agents()]) {
-      // Who was heard since then needs nothing added: its next silence would be noticed that much later.
+      // Capped at now for an agent heard since the stall. Otherwise its next silence would be detected late.
       agent.lastHeardMs = Math.min(nowMs, agent.lastHeardMs + extensionMs);
       const silentMs = nowMs - agent.lastHeardMs;
       if (agent.connection === null) {

@@ -1,6 +1,6 @@
 type Closer = (end: { readonly hasStarted: boolean }) => Promise<void> | void;
 
-/** What was begun and has to end again, newest first: what was begun last may use what was there before it. */
+/** Cleanup functions, run in reverse order because a component may depend on those started before it. */
 export class Closers {
   readonly #closers: Closer[] = [];
 

@@ -11,7 +11,7 @@ import { withoutFields } from "../../test/support/cluster-config.js";
 import { machineReplica } from "../../test/support/machine-replica.js";
 import { conflictProblems } from "../api/status/problems.js";
 import { FEATURE_LEVEL } from "../state/features.js";
-import { ConfigKeeper } from "./config-keeper.js";
+import { ConfigFileSync } from "./config-keeper.js";
 import { hashOf } from "./file-config.js";
 import type { ConfigFile } from "./file-config.js";
 
@@ -25,7 +25,7 @@ test("a first configuration that says where triggers run waits until the tier he
   const sleep = async (): Promise<void> => {
     await replica.propose({ type: "raiseFeatureLevel", level: FEATURE_LEVEL, version: "test" }, "leader");
   };
-  const keeper = new ConfigKeeper({
+  const keeper = new ConfigFileSync({
     coordinatorId: "c1",
     directory: await temporaryFolder(t),
     source: null,
@@ -38,7 +38,7 @@ test("a first configuration that says where triggers run waits until the tier he
   });
   t.after(() => keeper.close());
 
-  await keeper.take({ text, config: parseConfigText(text, "test.yaml") }, { isAgreed: false });
+  await keeper.apply({ text, config: parseConfigText(text, "test.yaml") }, { isAgreed: false });
 
   assert.deepEqual(committed, ["raiseFeatureLevel", "applyConfig"]);
 });
@@ -64,7 +64,7 @@ test("an upgrade is not an edit of the file, although the older program computed
     },
     "file:c2",
   );
-  const keeper = new ConfigKeeper({
+  const keeper = new ConfigFileSync({
     coordinatorId: "c1",
     directory,
     source: null,
@@ -77,7 +77,7 @@ test("an upgrade is not an edit of the file, although the older program computed
   });
   t.after(() => keeper.close());
 
-  assert.equal(await keeper.take(own, { isAgreed: false }), false);
+  assert.equal(await keeper.apply(own, { isAgreed: false }), false);
 
   assert.equal(replica.state.config.value.balancers["web-haproxy"]?.target?.path, "/other/lb.cfg");
 });
@@ -92,7 +92,7 @@ test("a cluster that an older version made from an x- key needs confirmation to 
       { type: "applyConfig", config, yaml: text, source: "file", fileHash: "", ifRevision: 0 },
       "file:c1",
     );
-    const keeper = new ConfigKeeper({
+    const keeper = new ConfigFileSync({
       coordinatorId: "c1",
       directory: await temporaryFolder(t),
       source: null,
@@ -104,7 +104,7 @@ test("a cluster that an older version made from an x- key needs confirmation to 
       signal: t.signal,
     });
     t.after(() => keeper.close());
-    await keeper.take({ text, config: parseConfigText(text, "test.yaml") }, { isAgreed: false });
+    await keeper.apply({ text, config: parseConfigText(text, "test.yaml") }, { isAgreed: false });
     return Object.keys(replica.state.config.value.clusters);
   };
 
@@ -131,7 +131,7 @@ balancers: {edge: {type: haproxy, mode: file, clusters: [a, b], frontends: {a: {
     },
     "file:c1",
   );
-  const keeper = new ConfigKeeper({
+  const keeper = new ConfigFileSync({
     coordinatorId: "c1",
     directory: await temporaryFolder(t),
     source: null,
@@ -144,9 +144,9 @@ balancers: {edge: {type: haproxy, mode: file, clusters: [a, b], frontends: {a: {
   });
   t.after(() => keeper.close());
 
-  assert.equal(await keeper.take(stored, { isAgreed: false }), false);
-  assert.equal(await keeper.take(read("127.0.0.1:1", 80), { isAgreed: false }), true);
-  await assert.rejects(keeper.take(read("127.0.0.1:1", 81), { isAgreed: false }), /both listen on :81/);
+  assert.equal(await keeper.apply(stored, { isAgreed: false }), false);
+  assert.equal(await keeper.apply(read("127.0.0.1:1", 80), { isAgreed: false }), true);
+  await assert.rejects(keeper.apply(read("127.0.0.1:1", 81), { isAgreed: false }), /both listen on :81/);
 
   assert.match(conflictProblems({ replica })[0]?.message ?? "", /"a" and frontend "b" both listen on :80/);
 });

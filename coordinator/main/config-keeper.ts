@@ -20,14 +20,14 @@ import { actionsKnownToAll } from "../api/rpc/feature-gate.js";
 import { lossesOf } from "../state/config/apply-config.js";
 import { clusterNodes } from "../state/state.js";
 
-export type ConfigKeeperOptions = {
+export type ConfigFileSyncOptions = {
   readonly coordinatorId: string;
   readonly directory: string;
-  /** Null: the configuration is no file's, and is never read again. */
+  /** Null if the configuration does not come from a file and is never reloaded. */
   readonly source: ConfigSource | null;
-  /** There is no other coordinator whose file could have been taken. */
+  /** This is the only coordinator, so no other coordinator's file can have been applied. */
   readonly isAlone: boolean;
-  /** As in `ControlContext`. */
+  /** See `ControlContext`. */
   readonly extensions: Readonly<Record<string, string>>;
   readonly replica: Replica;
   readonly clock: Clock;
@@ -35,25 +35,24 @@ export type ConfigKeeperOptions = {
   readonly signal: AbortSignal;
 };
 
-/** What a file said when it was last taken, or first seen. */
-type Seen = { readonly hash: string; readonly text: string };
+/** The file's content when it was last applied, or first seen. */
+type SeenFile = { readonly hash: string; readonly text: string };
 
-const NAME = "config-seen.json";
+const SEEN_FILE_NAME = "config-seen.json";
 const RETRY_MS = 1_000;
-/** Somebody else changed the configuration at the same moment, this often in a row. */
-const ATTEMPTS = 10;
+/** How often to retry when the running configuration changes concurrently. */
+const ATTEMPTS_MAX = 10;
 
 /**
- * A tier has one configuration, and each of its coordinators a file. A file is a word only when somebody has edited
- * it since its coordinator last took it: an old one brings nothing back at a restart. What was edited is merged
- * with what others have changed meanwhile; where both changed the same place, what runs stays
- * (docs/decisions/configuration-precedence.md).
+ * Applies this coordinator's file to the replicated configuration, but only if the file was edited since it was last
+ * applied, so a restart with a stale file reverts nothing. Edits are merged with changes made elsewhere. On a conflict,
+ * the running configuration stays (docs/decisions/configuration-precedence.md).
  */
-export class ConfigKeeper {
-  readonly #options: ConfigKeeperOptions;
+export class ConfigFileSync {
+  readonly #options: ConfigFileSyncOptions;
   readonly #trouble: FileTroubleKeeper;
 
-  constructor(options: ConfigKeeperOptions) {
+  constructor(options: ConfigFileSyncOptions) {
     const { source, replica, clock } = options;
     this.#options = options;
     this.#trouble = new FileTroubleKeeper({
@@ -64,7 +63,7 @@ export class ConfigKeeper {
     });
   }
 
-  /** Why the file is not what runs; null: nothing is wrong with it. */
+  /** Why the file is not applied. Null if there is no problem. */
   get trouble(): FileTrouble | null {
     return this.#trouble.current;
   }
@@ -77,20 +76,20 @@ export class ConfigKeeper {
     this.#trouble.close();
   }
 
-  /** At a start: waits until the tier answers, as long as it takes. Never rejects: what runs goes on. */
-  async begin(file: ConfigFile): Promise<void> {
+  /** Retries until a leader responds. Never rejects: if the file is refused, the running configuration stays. */
+  async applyAtStart(file: ConfigFile): Promise<void> {
     const { clock, logger, signal } = this.#options;
-    let told = "";
+    let lastLogged = "";
     while (!signal.aborted) {
       try {
-        await this.take(file, { isAgreed: false });
+        await this.apply(file, { isAgreed: false });
         return;
       } catch (thrown) {
         if (signal.aborted) return;
         const message = messageOf(thrown);
-        if (message !== told) logger.warn("config.not_taken", { message });
-        told = message;
-        // Its own fault; anything else is the tier's, and passes.
+        if (message !== lastLogged) logger.warn("config.not_taken", { message });
+        lastLogged = message;
+        // A refused file is a permanent error. Other errors, such as a missing leader, are temporary.
         if (thrown instanceof FileRefused) {
           this.refused(thrown);
           return;
@@ -101,38 +100,38 @@ export class ConfigKeeper {
   }
 
   /**
-   * @returns Whether the tier's configuration has changed.
-   * @throws FileRefused when the file cannot be taken as it is; ClusterduckError while nobody leads.
+   * @returns Whether the running configuration changed.
+   * @throws FileRefused if the file cannot be applied as it is; ClusterduckError while there is no leader.
    */
-  async take(file: ConfigFile, { isAgreed }: { readonly isAgreed: boolean }): Promise<boolean> {
+  async apply(file: ConfigFile, { isAgreed }: { readonly isAgreed: boolean }): Promise<boolean> {
     const { replica, logger } = this.#options;
     await replica.readBarrier();
     const hash = hashOf(file.config.replicated);
     const { config } = replica.state;
-    const seen = await this.#seen();
+    const seen = await this.#readSeen();
     let hasChanged = false;
     if (config.revision === 0) {
       hasChanged = await this.#propose(file, file, 0);
     } else if (seen !== null && !hasHash(file.config.replicated, seen.hash)) {
-      hasChanged = await this.#takeEdited(file, seen.text, isAgreed);
+      hasChanged = await this.#applyEdited(file, seen.text, isAgreed);
     } else if (seen === null && hashOf(config.value) !== hash) {
       const message =
         "This coordinator's file differs from the running configuration and was not applied: edit the file and reload, or use duckctl config apply";
       logger.warn("config.file_differs", { message });
     }
-    if (seen?.hash !== hash) await this.#see({ hash, text: file.text });
+    if (seen?.hash !== hash) await this.#writeSeen({ hash, text: file.text });
     this.#trouble.taken();
     return hasChanged;
   }
 
-  async #takeEdited(file: ConfigFile, base: string, isAgreed: boolean): Promise<boolean> {
+  async #applyEdited(file: ConfigFile, base: string, isAgreed: boolean): Promise<boolean> {
     const { replica } = this.#options;
-    for (let attempt = 0; attempt < ATTEMPTS; attempt++) {
+    for (let attempt = 0; attempt < ATTEMPTS_MAX; attempt++) {
       const { revision, yaml, value } = replica.state.config;
       const next = await this.#merge(file, base, yaml);
       if (hashOf(next.config.replicated) === hashOf(value)) return false;
       const losses = isAgreed ? [] : this.#lossesOf(next);
-      if (losses.length > 0) throw this.#unagreed(losses);
+      if (losses.length > 0) throw this.#confirmationError(losses);
       if (await this.#propose(next, file, revision)) return true;
     }
     throw new ClusterduckError(
@@ -160,22 +159,23 @@ export class ConfigKeeper {
     if (merged.kind === "conflict") {
       const places = merged.places.join(", ");
       const message = `Cannot apply the file: ${places} changed both in the file and in the running configuration (through duckctl config apply or another coordinator's file). The running configuration is unchanged`;
-      throw new FileRefused("CONFLICT", message, { hint: this.#resolve() });
+      throw new FileRefused("CONFLICT", message, { hint: this.#conflictHint() });
     }
     if (merged.text === file.text || source === null) return file;
     try {
       return await source.parse(merged.text);
     } catch (thrown) {
       const message = `Cannot apply the file: merged with other changes to the running configuration, it is invalid: ${messageOf(thrown)}`;
-      throw new FileRefused("CONFLICT", message, { hint: this.#resolve(), cause: thrown });
+      throw new FileRefused("CONFLICT", message, { hint: this.#conflictHint(), cause: thrown });
     }
   }
 
-  /** @returns False: somebody else was quicker. @throws FileRefused when the state machine refused it. */
+  /** @returns False if another change was committed first. @throws FileRefused if the configuration is rejected. */
   async #propose(next: ConfigFile, file: ConfigFile, ifRevision: number): Promise<boolean> {
     const { replica, clock, coordinatorId } = this.#options;
     const triggers = Object.values(next.config.replicated.clusters).flatMap((cluster) => cluster.triggers);
-    // The first one founds a tier, whose coordinators are about to tell what they know. Until then all would run on the leader.
+    // At bootstrap (revision 0), wait for the coordinators' feature levels only if a trigger has `run_on`. Until they
+    // are known, every trigger would run on the leader.
     if (ifRevision > 0 || triggers.some(({ runOn }) => runOn !== undefined))
       await actionsKnownToAll({ replica, clock }, next.config.replicated);
     try {
@@ -205,7 +205,7 @@ export class ConfigKeeper {
     throw new FileRefused("CONFLICT", `Cannot apply the file: ${result.message}`);
   }
 
-  #unagreed(losses: readonly string[]): FileRefused {
+  #confirmationError(losses: readonly string[]): FileRefused {
     const path = this.#options.source?.path ?? "FILE";
     return new FileRefused(
       "INVALID_ARGUMENT",
@@ -214,42 +214,44 @@ export class ConfigKeeper {
     );
   }
 
-  #resolve(): string {
+  #conflictHint(): string {
     const path = this.#options.source?.path ?? "FILE";
     return `Compare them with \`duckctl config diff ${path}\`. Then apply the file with \`duckctl config apply ${path}\`, or undo your edit to keep the running configuration`;
   }
 
-  /** Read again, the file says what it said when it was last taken, or what runs by now. */
+  /** Rereads the file. Returns whether it equals its last applied version or the running configuration. */
   async #isSettled(): Promise<boolean> {
     const { source, replica } = this.#options;
     if (source === null) return false;
     const file = await source.read();
     const hash = hashOf(file.config.replicated);
-    if ((await this.#seen())?.hash === hash) return true;
+    if ((await this.#readSeen())?.hash === hash) return true;
     if (hashOf(replica.state.config.value) !== hash) return false;
-    await this.#see({ hash, text: file.text });
+    await this.#writeSeen({ hash, text: file.text });
     return true;
   }
 
-  async #seen(): Promise<Seen | null> {
+  async #readSeen(): Promise<SeenFile | null> {
     try {
-      const text = await readFile(join(this.#options.directory, NAME), "utf8");
-      const seen = JSON.parse(text) as Partial<Seen>;
+      const text = await readFile(join(this.#options.directory, SEEN_FILE_NAME), "utf8");
+      const seen = JSON.parse(text) as Partial<SeenFile>;
       if (typeof seen.hash === "string" && typeof seen.text === "string")
         return { hash: seen.hash, text: seen.text };
     } catch {
-      // Not there, or half a file: as if it had never been seen, which changes nothing.
+      // A missing or truncated record counts as "never seen", which leaves the running configuration unchanged.
     }
     const { source, yaml, value } = this.#options.replica.state.config;
-    // With one coordinator alone, what came from a file came from this one.
+    // With a single coordinator, a configuration that came from a file came from this one.
     return this.#options.isAlone && source === "file" ? { hash: hashOf(value), text: yaml } : null;
   }
 
-  async #see({ hash, text }: Seen): Promise<void> {
-    const seen: Seen = { hash, text: withoutPassphrase(text) };
-    await writeFileAtomic(join(this.#options.directory, NAME), `${JSON.stringify(seen)}\n`, { mode: 0o600 });
+  async #writeSeen({ hash, text }: SeenFile): Promise<void> {
+    const seen: SeenFile = { hash, text: withoutPassphrase(text) };
+    await writeFileAtomic(join(this.#options.directory, SEEN_FILE_NAME), `${JSON.stringify(seen)}\n`, {
+      mode: 0o600,
+    });
   }
 }
 
-/** The file itself is why it is not taken: asking again changes nothing. */
+/** The file itself is the cause, so a retry would fail too. */
 class FileRefused extends ClusterduckError {}

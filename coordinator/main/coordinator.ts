@@ -15,7 +15,7 @@ import { OwnIdentity } from "../members/identity.js";
 import { writeTierFile } from "../members/tier-file.js";
 import type { TierFile } from "../members/tier-file.js";
 import { Closers } from "./closers.js";
-import { ConfigKeeper } from "./config-keeper.js";
+import { ConfigFileSync } from "./config-keeper.js";
 import type { ConfigFile } from "./file-config.js";
 import { openState } from "./open-state.js";
 import type { OpenedState } from "./open-state.js";
@@ -72,7 +72,7 @@ async function start(options: CoordinatorOptions, closers: Closers): Promise<Run
   const opened = await openState(options, closers);
   const { tls, log, membership, replica } = opened;
   const stopping = new AbortController();
-  const configKeeper = new ConfigKeeper({
+  const configKeeper = new ConfigFileSync({
     coordinatorId: config.id,
     directory: config.dataDir,
     source: options.source ?? null,
@@ -89,7 +89,7 @@ async function start(options: CoordinatorOptions, closers: Closers): Promise<Run
     if (replica.state.config.revision === 0) assertNoNewConflicts(file.config.replicated);
     await ensureInitialised(replica);
     await raiseFeatureLevel(replica, VERSION, logger);
-    await configKeeper.begin(file);
+    await configKeeper.applyAtStart(file);
   }
   const identity = new OwnIdentity({
     id: config.id,
@@ -109,7 +109,7 @@ async function start(options: CoordinatorOptions, closers: Closers): Promise<Run
   if (membership !== null) {
     const fileTrouble = (): FileTrouble | null => configKeeper.trouble;
     tier = await joinIn({ options, opened, membership, supervision, served, identity, fileTrouble }, closers);
-    void configKeeper.begin(file);
+    void configKeeper.applyAtStart(file);
     noteTier({ dir: config.dataDir, membership, replica, logger });
   }
   const agents = () => supervision.fleet.sessions();
@@ -138,7 +138,7 @@ async function start(options: CoordinatorOptions, closers: Closers): Promise<Run
     reload: async (next, wish) => {
       // Files that are no longer named may be gone; the new ones are taken at the next start.
       if (isDeepStrictEqual(next.config.coordinator.tls, config.tls)) await tls?.reload();
-      const hasChanged = await configKeeper.take(next, wish);
+      const hasChanged = await configKeeper.apply(next, wish);
       served.metrics.recordReload(true);
       return { hasChanged };
     },

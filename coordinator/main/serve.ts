@@ -32,7 +32,7 @@ import { createMetrics } from "../api/http/metrics.js";
 import type { Metrics } from "../api/http/metrics.js";
 import { startHttpServer } from "../api/http/server.js";
 import type { CoordinatorOptions } from "./options.js";
-import { StreamWorkers, workersFor } from "../fleet/workers/stream-workers.js";
+import { StreamWorkers, defaultWorkerCount } from "../fleet/workers/stream-workers.js";
 import { allows } from "../state/features.js";
 import { headlineOf } from "../api/status/headline.js";
 import { problemsOf } from "../api/status/problems.js";
@@ -127,7 +127,7 @@ export async function serve(parts: ServeParts, closers: Closers): Promise<Served
     // What a file may say, duckctl may apply.
     messageBytesMax: CONFIG_LIMITS.fileBytes + MESSAGE_FRAME_BYTES,
   };
-  const wanted = (): number => config.streamWorkers ?? workersFor(replica.state.agents.size);
+  const wanted = (): number => config.streamWorkers ?? defaultWorkerCount(replica.state.agents.size);
   const streams =
     tls === null
       ? undefined

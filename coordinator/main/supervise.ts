@@ -156,7 +156,7 @@ export function startSupervision(parts: SupervisionParts, closers: Closers): Sup
       triggers.wake();
       agentRuns.wake();
       void alerts.resend();
-      declarations.review();
+      declarations.commitAll();
     }),
   );
   return {

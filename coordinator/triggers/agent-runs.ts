@@ -7,7 +7,7 @@ import { compareStarts } from "../../triggers/order.js";
 import type { RunEnd, RunStart } from "../../triggers/order.js";
 import type { Replica } from "../replica/replica.js";
 import type { AgentSession, Fleet } from "../fleet/fleet.js";
-import { mayKnow } from "../fleet/may-declare.js";
+import { mayAccessCluster } from "../fleet/may-declare.js";
 import type { RunRecord } from "../state/model.js";
 import { hostName, openRuns, placeOf } from "../state/triggers/run-records.js";
 import { eventJson, eventVariables } from "./environment.js";
@@ -187,7 +187,7 @@ function obstacleTo(
   commands: readonly string[],
 ): string | null {
   // Its labels are its own word, and an event tells where the nodes are.
-  if (!mayKnow(session, cluster))
+  if (!mayAccessCluster(session, cluster))
     return `The certificate of agent "${session.id}" does not cover cluster "${cluster}": issue one that does, or exclude the agent with the labels in run_on`;
   // Older agents would not even answer.
   const unknown = commands.find((name) => session.commands?.includes(name) !== true);

@@ -5,8 +5,8 @@ import { wholeSecond } from "../../../common/text/time-format.js";
 import { majorityOf } from "../../../common/model/majority.js";
 import { ABSTAIN_LEVEL } from "../../../common/model/assignment.js";
 import { counted } from "../../../common/text/plural.js";
-import { byObstacle } from "../../fleet/declarations.js";
-import { adviceOn } from "../../fleet/may-declare.js";
+import { groupByObstacle } from "../../fleet/declarations.js";
+import { describeObstacle } from "../../fleet/may-declare.js";
 import { quorumOf } from "../../members/tier-health.js";
 import type { RunRecord } from "../../state/model.js";
 import { currentRuns } from "../../state/triggers/host-runs.js";
@@ -295,10 +295,10 @@ function drainProblems({ replica }: ControlContext): Problem[] {
 /** Nodes that an agent declares and that are not taken. */
 function waitingProblems({ replica, declarations }: ControlContext): Problem[] {
   return [...replica.state.agents.keys()].flatMap((id): Problem[] => {
-    return [...byObstacle(declarations.waitingOf(id))].map(([obstacle, nodes]) => ({
+    return [...groupByObstacle(declarations.waitingOf(id))].map(([obstacle, nodes]) => ({
       severity: "warning",
       subject: `agent ${id}`,
-      ...adviceOn(obstacle, id, nodes),
+      ...describeObstacle(obstacle, id, nodes),
     }));
   });
 }

@@ -1,4 +1,4 @@
-import { arrivalMs } from "../../fleet/fleet.js";
+import { reconnectTimeMs } from "../../fleet/fleet.js";
 import type { StateView } from "../../state/model.js";
 
 /** Since when agents are disconnected from this coordinator. Times are monotonic milliseconds. */
@@ -16,6 +16,6 @@ export class AgentAbsences {
 
   /** When all agents have had enough time to connect after this coordinator's start. */
   get allExpectedAtMs(): number {
-    return this.startedAtMs + arrivalMs(this.#state.agents.size);
+    return this.startedAtMs + reconnectTimeMs(this.#state.agents.size);
   }
 }

@@ -3,7 +3,7 @@ import type { Schedule } from "../../../checks/schedule.js";
 import { nodeKey } from "../../../common/model/node.js";
 import type { NodeRef } from "../../../common/model/node.js";
 import type { Replica } from "../../replica/replica.js";
-import { restMs } from "../../fleet/fleet.js";
+import { scanPauseMs } from "../../fleet/fleet.js";
 import type { Fleet } from "../../fleet/fleet.js";
 import { chooseObservers } from "../../fleet/observers.js";
 import type { ProbeWish } from "../decider.js";
@@ -43,7 +43,7 @@ export class CheckDispatcher {
     if (!this.#isAssignmentDue) return;
     if (nowMs < this.#nextAssignmentMs) return wakeAt(this.#nextAssignmentMs);
     const { nodes, agents, config } = replica.state;
-    this.#nextAssignmentMs = nowMs + restMs(nodes.size + agents.size);
+    this.#nextAssignmentMs = nowMs + scanPauseMs(nodes.size + agents.size);
     const areConnecting = nowMs < absences.allExpectedAtMs;
     this.#isAssignmentDue = areConnecting;
     const sessions = fleet.sessions().filter((session) => session.isConnected);

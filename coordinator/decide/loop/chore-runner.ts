@@ -3,7 +3,7 @@ import type { Clock } from "../../../common/async/clock.js";
 import { messageOf } from "../../../common/errors.js";
 import type { Logger } from "../../../common/logging/logger.js";
 import type { Replica } from "../../replica/replica.js";
-import { restMs } from "../../fleet/fleet.js";
+import { scanPauseMs } from "../../fleet/fleet.js";
 import type { Fleet } from "../../fleet/fleet.js";
 import { agentChores, nodeChores } from "../housekeeping.js";
 import type { Chore } from "../housekeeping.js";
@@ -54,7 +54,7 @@ export class ChoreRunner {
     const nowMs = clock.monotonicMs();
     const leaderNowMs = clock.wallMs();
     const isUrgent = this.#hasChanged && nowMs >= allExpectedAtMs;
-    const dueMs = this.#lastRoundMs + restMs(state.agents.size) * (isUrgent ? 1 : IDLE_PAUSE_FACTOR);
+    const dueMs = this.#lastRoundMs + scanPauseMs(state.agents.size) * (isUrgent ? 1 : IDLE_PAUSE_FACTOR);
     if (nowMs < dueMs) return wakeAt(dueMs);
     this.#lastRoundMs = nowMs;
     this.#hasChanged = false;

@@ -5,33 +5,33 @@ import type { MessageInitShape } from "@bufbuild/protobuf";
 
 import { ConnectRequestSchema } from "../../../proto/gen/clusterduck/v1/agent_pb.js";
 import type { HeartbeatSchema } from "../../../proto/gen/clusterduck/v1/agent_pb.js";
-import { Pulse } from "./pulse.js";
+import { HeartbeatFilter } from "./pulse.js";
 
-function beat(value: MessageInitShape<typeof HeartbeatSchema> = {}): Uint8Array {
+function heartbeat(value: MessageInitShape<typeof HeartbeatSchema> = {}): Uint8Array {
   return toBinary(
     ConnectRequestSchema,
     create(ConnectRequestSchema, { message: { case: "heartbeat", value } }),
   );
 }
 
-test("a heartbeat is a repeat when only what it measures differs", () => {
+test("a heartbeat is a repeat if only its gauges differ", () => {
   const after = (next: Uint8Array, nowMs = 1): boolean => {
-    const pulse = new Pulse();
-    assert.equal(pulse.isRepeat(beat(), 0), false);
-    return pulse.isRepeat(next, nowMs);
+    const filter = new HeartbeatFilter();
+    assert.equal(filter.isRepeat(heartbeat(), 0), false);
+    return filter.isRepeat(next, nowMs);
   };
 
-  assert.equal(after(beat({ sequence: 2n, cpuPressure: 3, loopDelayP99Ms: 4 })), true);
-  assert.equal(after(beat({ selfDoubt: 4 })), false);
-  assert.equal(after(beat({ poolWords: {} })), false);
-  assert.equal(after(beat({ sequence: 2n }).subarray(0, 3)), false);
-  assert.equal(after(beat(), 30_000), false);
+  assert.equal(after(heartbeat({ sequence: 2n, cpuPressure: 3, loopDelayP99Ms: 4 })), true);
+  assert.equal(after(heartbeat({ selfDoubt: 4 })), false);
+  assert.equal(after(heartbeat({ poolWords: {} })), false);
+  assert.equal(after(heartbeat({ sequence: 2n }).subarray(0, 3)), false);
+  assert.equal(after(heartbeat(), 30_000), false);
 });
 
-test("of a flood of heartbeats some are passed on, so that flow control slows it down", () => {
-  const pulse = new Pulse();
+test("some heartbeats of a flood are forwarded, so that flow control slows it down", () => {
+  const filter = new HeartbeatFilter();
 
-  const passed = Array.from({ length: 310 }, () => pulse.isRepeat(beat(), 0)).filter((is) => !is);
+  const passed = Array.from({ length: 310 }, () => filter.isRepeat(heartbeat(), 0)).filter((is) => !is);
 
   assert.equal(passed.length, 10);
 });

@@ -8,66 +8,71 @@ import { forwardingLogger } from "../../../common/logging/logger.js";
 import { readMaterial } from "../../../common/tls/material.js";
 import type { TlsMaterial } from "../../../common/tls/material.js";
 import { AgentService } from "../../../proto/gen/clusterduck/v1/agent_pb.js";
-import { Pulse } from "./pulse.js";
-import { Batcher, MESSAGE_BYTES, WINDOW_BYTES, Window } from "./words.js";
+import { HeartbeatFilter } from "./pulse.js";
+import { Batcher, MESSAGE_OVERHEAD_BYTES, WINDOW_BYTES, FlowWindow } from "./words.js";
 import type { FromWorker, ToWorker, WorkerSettings } from "./words.js";
 
-/** Heartbeats that tell nothing new wait so long for others. Milliseconds. */
-const BEATS_EVERY_MS = 50;
-/** While so much waits for the coordinator, new streams and long messages are refused: a window bounds one stream, not their number. */
+/** Repeated heartbeats are collected for this long and sent as one message. */
+const HEARTBEAT_BATCH_MS = 50;
+/**
+ * Above this backlog to the coordinator, new streams and long messages are refused. Flow control bounds only each
+ * stream.
+ */
 const UNSENT_BYTES_MAX = 64 * 1024 * 1024;
 
-/** A worker's side: TLS, HTTP/2 and who may call, as the coordinator does them itself. It decides nothing. */
-export class Relay {
+/** Runs in a stream worker: handles TLS, HTTP/2 and authentication, and relays the messages to the coordinator. */
+export class StreamRelay {
   readonly #batcher: Batcher<FromWorker>;
   readonly #onStopped: () => void;
-  readonly #calls = new Map<number, RawCall & { readonly pulse: Pulse }>();
-  readonly #beats = new Batcher<number>((calls) => this.#batcher.add(["beats", calls]), BEATS_EVERY_MS);
-  #lastCall = 0;
+  readonly #calls = new Map<number, RawCall & { readonly filter: HeartbeatFilter }>();
+  readonly #heartbeats = new Batcher<number>(
+    (calls) => this.#batcher.add(["beats", calls]),
+    HEARTBEAT_BATCH_MS,
+  );
+  #lastCallId = 0;
   #unsentBytes = 0;
-  /** Fingerprints. */
-  readonly #vouched = new Set<string>();
-  /** Who waits for the coordinator's word, by fingerprint. */
+  readonly #trustedFingerprints = new Set<string>();
+  /** Callers waiting for the coordinator to validate a certificate. Key: fingerprint. */
   readonly #inquiries = new Map<string, (() => void)[]>();
   #server: RelayServer | null = null;
-  readonly #onMaterial = new Set<(material: TlsMaterial) => void>();
+  readonly #tlsListeners = new Set<(material: TlsMaterial) => void>();
 
-  constructor(send: (words: readonly FromWorker[], onSent: () => void) => void, onStopped: () => void) {
-    this.#batcher = new Batcher((words) => {
-      const bytes = words.reduce(
-        (sum, word) => sum + MESSAGE_BYTES + (word[0] === "message" ? word[2].length : 0),
+  constructor(send: (batch: readonly FromWorker[], onSent: () => void) => void, onStopped: () => void) {
+    this.#batcher = new Batcher((batch) => {
+      const bytes = batch.reduce(
+        (sum, ipc) => sum + MESSAGE_OVERHEAD_BYTES + (ipc[0] === "message" ? ipc[2].length : 0),
         0,
       );
       this.#unsentBytes += bytes;
-      send(words, () => (this.#unsentBytes -= bytes));
+      send(batch, () => (this.#unsentBytes -= bytes));
     });
     this.#onStopped = onStopped;
   }
 
-  hear(word: ToWorker, socket: Socket | undefined): void {
-    switch (word[0]) {
+  handle(ipc: ToWorker, socket: Socket | undefined): void {
+    switch (ipc[0]) {
       case "message": {
-        const [, id, bytes, isAwaited] = word;
+        const [, id, bytes, isAwaited] = ipc;
         const onWritten = isAwaited ? () => this.#batcher.add(["taken", id]) : undefined;
         const call = this.#calls.get(id);
-        call?.pulse.answered(bytes);
+        call?.filter.recordResponse(bytes);
         return void call?.stream.write(bytes, onWritten);
       }
       case "receipts":
-        return word[1].forEach((id) => this.#repeatReceipt(id));
+        return ipc[1].forEach((id) => this.#repeatAcknowledgement(id));
       case "taken":
-        return void this.#calls.get(word[1])?.stream.resume();
+        return void this.#calls.get(ipc[1])?.stream.resume();
       case "fail": {
-        const [, id, code, message, hint] = word;
+        const [, id, code, message, hint] = ipc;
         this.#calls.get(id)?.fail(new ClusterduckError(code, message, hint === undefined ? {} : { hint }));
         return void this.#calls.delete(id);
       }
       case "connection":
-        return this.#take(socket, word[1]);
+        return this.#accept(socket, ipc[1]);
       case "vouch":
-        return this.#vouch(word[1], word[2]);
+        return this.#setTrusted(ipc[1], ipc[2]);
       case "settings":
-        return void this.#configure(word[1]);
+        return void this.#configure(ipc[1]);
       case "ping":
         return this.#batcher.add(["pong"]);
       case "stop":
@@ -75,20 +80,20 @@ export class Relay {
     }
   }
 
-  /** Not for an agent that has yet to read something: that tells it as much. */
-  #repeatReceipt(id: number): void {
+  /** Skipped if the agent has unread messages, which equally prove that the coordinator is alive. */
+  #repeatAcknowledgement(id: number): void {
     const call = this.#calls.get(id);
-    if (call?.stream.writableLength === 0 && call.pulse.receipt !== null)
-      call.stream.write(call.pulse.receipt);
+    if (call?.stream.writableLength === 0 && call.filter.lastAcknowledgement !== null)
+      call.stream.write(call.filter.lastAcknowledgement);
   }
 
   async #configure({ material: texts, names, messageBytesMax }: WorkerSettings): Promise<void> {
     const material = await readMaterial(texts, {});
-    for (const listener of this.#onMaterial) listener(material);
+    for (const listener of this.#tlsListeners) listener(material);
     if (this.#server !== null) return;
     const onChange = (listener: (material: TlsMaterial) => void) => {
-      this.#onMaterial.add(listener);
-      return () => void this.#onMaterial.delete(listener);
+      this.#tlsListeners.add(listener);
+      return () => void this.#tlsListeners.delete(listener);
     };
     const tls = { config: names, material, wallMs: Date.now, onChange };
     onChange((next) => (tls.material = next));
@@ -97,15 +102,15 @@ export class Relay {
       tls,
       messageBytesMax,
       logger: forwardingLogger((...line) => this.#batcher.add(["log", ...line])),
-      vouchFor: ({ fingerprint }) => this.#vouched.has(fingerprint),
+      vouchFor: ({ fingerprint }) => this.#trustedFingerprints.has(fingerprint),
       inquire: (certificate) => this.#inquire(certificate),
       onCall: (call) => this.#relay(call),
     });
     this.#batcher.add(["ready"]);
   }
 
-  /** @param socket Undefined: it has ended on its way. */
-  #take(socket: Socket | undefined, clientHello: Uint8Array): void {
+  /** @param socket Undefined if it closed while it was being passed to this process. */
+  #accept(socket: Socket | undefined, clientHello: Uint8Array): void {
     const onClose = (): void => this.#batcher.add(["closed"]);
     if (socket === undefined) return onClose();
     socket.once("close", onClose).unshift(clientHello);
@@ -119,9 +124,9 @@ export class Relay {
     return new Promise((resolve) => void waiting.push(resolve));
   }
 
-  #vouch(fingerprint: string, isGood: boolean): void {
-    if (isGood) this.#vouched.add(fingerprint);
-    else this.#vouched.delete(fingerprint);
+  #setTrusted(fingerprint: string, isTrusted: boolean): void {
+    if (isTrusted) this.#trustedFingerprints.add(fingerprint);
+    else this.#trustedFingerprints.delete(fingerprint);
     for (const resolve of this.#inquiries.get(fingerprint) ?? []) resolve();
     this.#inquiries.delete(fingerprint);
   }
@@ -130,10 +135,10 @@ export class Relay {
     const { signal, ...context } = call.context;
     if (signal.aborted) return;
     if (this.#unsentBytes > UNSENT_BYTES_MAX) return call.fail(busyError());
-    const id = ++this.#lastCall;
-    const window = new Window();
-    const pulse = new Pulse();
-    this.#calls.set(id, { pulse, ...call });
+    const id = ++this.#lastCallId;
+    const window = new FlowWindow();
+    const filter = new HeartbeatFilter();
+    this.#calls.set(id, { filter, ...call });
     this.#batcher.add(["call", id, context]);
     const onGone = (): void => {
       if (this.#calls.delete(id)) this.#batcher.add(["gone", id]);
@@ -144,12 +149,12 @@ export class Relay {
         call.fail(busyError());
         return onGone();
       }
-      if (pulse.isRepeat(bytes, performance.now())) return this.#beats.add(id);
+      if (filter.isRepeat(bytes, performance.now())) return this.#heartbeats.add(id);
       const isAwaited = window.isFilledBy(bytes);
       if (isAwaited) call.stream.pause();
       this.#batcher.add(["message", id, bytes, isAwaited]);
     });
-    // grpc-js ends one that has broken, too, just before it says so.
+    // grpc-js also emits "end" for a broken stream, just before it reports the cancellation.
     call.stream.once("end", () => setImmediate(() => signal.aborted || this.#batcher.add(["end", id])));
     signal.addEventListener("abort", onGone);
   }

@@ -7,20 +7,20 @@ import { silentLogger } from "../../../common/logging/logger.js";
 import { RelayedCall } from "./relayed-call.js";
 import type { ToWorker } from "./words.js";
 
-test("for an agent that does not read, no more is made than a window holds", async () => {
-  const words: ToWorker[] = [];
-  const call = new RelayedCall(1, { add: (word) => void words.push(word) });
+test("no more than one window of messages is produced for an agent that does not read", async () => {
+  const sent: ToWorker[] = [];
+  const call = new RelayedCall(1, { add: (message) => void sent.push(message) });
   const flood = async function* () {
     for (let count = 0; count < 1_000; count++) yield {};
   };
 
-  const over = call.run(flood, {} as CallContext, silentLogger);
+  const finished = call.run(flood, {} as CallContext, silentLogger);
   await turn();
-  assert.equal(words.length, 32);
+  assert.equal(sent.length, 32);
   call.taken();
   await turn();
   call.gone();
-  await over;
+  await finished;
 
-  assert.equal(words.length, 64);
+  assert.equal(sent.length, 64);
 });

@@ -7,10 +7,10 @@ import type { Logger } from "../../../common/logging/logger.js";
 import { AgentService } from "../../../proto/gen/clusterduck/v1/agent_pb.js";
 import type { ConnectRequest } from "../../../proto/gen/clusterduck/v1/agent_pb.js";
 import type { AgentResponse } from "../agent-connection.js";
-import { Window } from "./words.js";
+import { FlowWindow } from "./words.js";
 import type { Batcher, ToWorker } from "./words.js";
 
-/** @param relayed Left out: the coordinator holds this stream itself. */
+/** @param relayed Absent if the coordinator holds the stream itself, without a worker. */
 export type ServeAgent = (
   requests: AsyncIterable<ConnectRequest>,
   context: CallContext,
@@ -19,9 +19,9 @@ export type ServeAgent = (
 
 const METHOD = AgentService.method.connect;
 
-/** The coordinator's end of a stream that a worker holds. To whoever serves it, it is like any other. */
+/** The coordinator's end of a stream that a worker holds. The handler sees it as an ordinary stream. */
 export class RelayedCall {
-  /** The agent has repeated its last heartbeat. Returns whether the last receipt still holds. Set by whoever serves it. */
+  /** Set by the handler. Returns whether the last acknowledgement is still valid. */
   onBeat = (): boolean => false;
   readonly #id: number;
   readonly #batcher: Pick<Batcher<ToWorker>, "add">;
@@ -36,14 +36,14 @@ export class RelayedCall {
     this.#batcher = batcher;
   }
 
-  /** Resolves when the stream is over. Never rejects. */
+  /** Resolves when the stream has ended. Never rejects. */
   async run(serve: ServeAgent, context: Omit<CallContext, "signal">, logger: Logger): Promise<void> {
     const { signal } = this.#gone;
-    const window = new Window();
+    const window = new FlowWindow();
     try {
-      for await (const answer of serve(this.#requests(), { signal, ...context }, this)) {
+      for await (const response of serve(this.#requests(), { signal, ...context }, this)) {
         if (signal.aborted) break;
-        const bytes = encodeResponse(METHOD.output, answer);
+        const bytes = encodeResponse(METHOD.output, response);
         const isAwaited = window.isFilledBy(bytes);
         this.#batcher.add(["message", this.#id, bytes, isAwaited]);
         if (isAwaited) await new Promise<void>((resolve) => (this.#wakeWriter = resolve));
@@ -63,7 +63,7 @@ export class RelayedCall {
     this.#wakeWriter();
   }
 
-  /** The agent has sent all. */
+  /** The agent has finished sending. */
   end(): void {
     this.#hasEnded = true;
     this.#wakeReader();

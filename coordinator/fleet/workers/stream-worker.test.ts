@@ -12,13 +12,13 @@ import { createTlsTier } from "../../../test/support/tls.js";
 import { until } from "../../../test/support/until.js";
 import { StreamWorker } from "./stream-worker.js";
 
-test("a caller that hangs up on its way to a busy worker does not cut that off from its coordinator", async (t) => {
+test("a client that disconnects while queued for a busy worker does not block the worker's IPC channel", async (t) => {
   const tier = await createTlsTier();
   atEnd(t, () => tier.remove());
   const files = await tier.issue("member", "c1");
   let pid: number | null = null;
   let isLost = false;
-  let sayMuch = (): void => undefined;
+  let fillPipe = (): void => undefined;
   const material = await readMaterial(files, {});
   const worker = new StreamWorker({
     serve: async function* () {},
@@ -29,7 +29,7 @@ test("a caller that hangs up on its way to a busy worker does not cut that off f
       wallMs: Date.now,
       config: { ...files, key: "x".repeat(4_000_000) },
       onChange: (listener) => {
-        sayMuch = () => listener(material);
+        fillPipe = () => listener(material);
         return () => undefined;
       },
     },
@@ -44,15 +44,15 @@ test("a caller that hangs up on its way to a busy worker does not cut that off f
   await once(server, "listening");
   const caller = connect((server.address() as AddressInfo).port, "127.0.0.1");
   const [socket] = (await once(server, "connection")) as [Socket];
-  const busy = await until<number | null>(() => pid, "the worker has started");
-  process.kill(busy, "SIGSTOP");
-  sayMuch();
+  const workerPid = await until<number | null>(() => pid, "the worker has started");
+  process.kill(workerPid, "SIGSTOP");
+  fillPipe();
   await sleep(100);
 
   worker.take(socket.on("error", () => undefined).pause(), Buffer.from("hello"));
   caller.resetAndDestroy();
   await sleep(100);
-  process.kill(busy, "SIGCONT");
+  process.kill(workerPid, "SIGCONT");
 
   await until(() => isLost || worker.connections === 0, "the worker has had the connection");
   assert.equal(isLost, false);

@@ -21,26 +21,26 @@ export type WorkerOptions = {
 };
 
 const PROGRAM = import.meta.url.endsWith(".ts") ? "./worker-program.ts" : "./duck-stream-worker.js";
-const LOOK_EVERY_MS = 1_000;
-/** A worker that is silent for this long is killed. Seconds. */
+const PING_INTERVAL_MS = 1_000;
+/** A worker that does not respond for this long is killed. */
 const SILENCE_MAX_SECONDS = { running: 10, starting: 30, stopping: 3 };
 
-/** One worker's process, as its coordinator has it. */
+/** The coordinator's handle on one stream worker process. */
 export class StreamWorker {
-  /** Resolves when the process is gone, and its streams with it. */
+  /** Resolves when the process has exited and its streams are closed. */
   readonly ended: Promise<void>;
-  /** Those that it has, and those that wait for it. */
+  /** Includes connections that are still queued for the worker. */
   connections = 0;
   readonly #options: WorkerOptions;
   readonly #child: ChildProcess;
-  readonly #batcher = new Batcher<ToWorker>((words) => void this.#child.send(words, () => undefined));
+  readonly #batcher = new Batcher<ToWorker>((batch) => void this.#child.send(batch, () => undefined));
   readonly #calls = new Map<number, RelayedCall>();
-  /** By fingerprint. */
-  readonly #vouched = new Map<string, CertificateSummary>();
+  /** Certificates that the worker trusts, revalidated at every ping. Key: fingerprint. */
+  readonly #trusted = new Map<string, CertificateSummary>();
   readonly #waiting: { readonly socket: Socket; readonly clientHello: Uint8Array }[] = [];
   #phase: keyof typeof SILENCE_MAX_SECONDS = "starting";
-  readonly #time = new RunningTime(systemClock, LOOK_EVERY_MS);
-  #heardMs = this.#time.nowMs();
+  readonly #time = new RunningTime(systemClock, PING_INTERVAL_MS);
+  #lastHeardMs = this.#time.nowMs();
 
   constructor(options: WorkerOptions) {
     this.#options = options;
@@ -48,16 +48,16 @@ export class StreamWorker {
       stdio: ["ignore", "ignore", "inherit", "ipc"],
       serialization: "advanced",
     });
-    this.#child = child.on("message", (words: readonly FromWorker[]) => {
-      for (const word of words) this.#hear(word);
+    this.#child = child.on("message", (batch: readonly FromWorker[]) => {
+      for (const ipc of batch) this.#handle(ipc);
     });
     child.once("spawn", () => this.#configure());
     const unsubscribe = options.tls.onChange(() => this.#configure());
-    const timer = setInterval(() => this.#look(), LOOK_EVERY_MS);
+    const timer = setInterval(() => this.#checkLiveness(), PING_INTERVAL_MS);
     this.ended = exitOf(child).then(({ cause }) => {
       clearInterval(timer);
       unsubscribe();
-      this.#end(child.killed ? `it was killed after ${this.#silentSeconds} s without a response` : cause);
+      this.#onExit(child.killed ? `it was killed after ${this.#silentSeconds} s without a response` : cause);
     });
   }
 
@@ -65,14 +65,14 @@ export class StreamWorker {
     return this.#phase !== "starting";
   }
 
-  /** @param clientHello All that was read of it. */
+  /** @param clientHello The bytes already read from the socket. */
   take(socket: Socket, clientHello: Uint8Array): void {
     stopReading(socket);
     this.connections += 1;
-    if (this.#waiting.push({ socket, clientHello }) === 1) this.#handOver();
+    if (this.#waiting.push({ socket, clientHello }) === 1) this.#sendNextSocket();
   }
 
-  /** Its agents are told so. */
+  /** Fails the worker's streams with STOPPING, and resolves when it has exited. */
   stop(): Promise<void> {
     this.#phase = "stopping";
     const stopping = new ClusterduckError("STOPPING", "The coordinator is stopping");
@@ -81,14 +81,14 @@ export class StreamWorker {
     return this.ended;
   }
 
-  /** One after the other: Node holds all words back behind a socket, until the other side has confirmed it. */
-  #handOver(): void {
+  /** One socket at a time: Node queues all IPC messages behind a socket until the receiver has acknowledged it. */
+  #sendNextSocket(): void {
     const [next] = this.#waiting;
     if (next === undefined || this.#phase !== "running") return;
-    const words: readonly ToWorker[] = [["connection", next.clientHello]];
-    this.#child.send(words, next.socket, { keepOpen: true }, () => {
+    const batch: readonly ToWorker[] = [["connection", next.clientHello]];
+    this.#child.send(batch, next.socket, { keepOpen: true }, () => {
       this.#waiting.shift()?.socket.destroy();
-      this.#handOver();
+      this.#sendNextSocket();
     });
   }
 
@@ -98,21 +98,21 @@ export class StreamWorker {
     this.#batcher.add(["settings", { material: { ca, cert, key }, names: tls.config, messageBytesMax }]);
   }
 
-  #hear(word: FromWorker): void {
+  #handle(ipc: FromWorker): void {
     const { serve, logger } = this.#options;
-    switch (word[0]) {
+    switch (ipc[0]) {
       case "message":
-        return this.#calls.get(word[1])?.receive(word[2], word[3]);
+        return this.#calls.get(ipc[1])?.receive(ipc[2], ipc[3]);
       case "beats":
-        return this.#batcher.add(["receipts", word[1].filter((id) => this.#calls.get(id)?.onBeat())]);
+        return this.#batcher.add(["receipts", ipc[1].filter((id) => this.#calls.get(id)?.onBeat())]);
       case "taken":
       case "end":
-        return this.#calls.get(word[1])?.[word[0]]();
+        return this.#calls.get(ipc[1])?.[ipc[0]]();
       case "gone":
-        // What has come with it is read first.
-        return void setImmediate(() => this.#calls.get(word[1])?.gone());
+        // Lets the handler first read the messages that arrived in the same batch.
+        return void setImmediate(() => this.#calls.get(ipc[1])?.gone());
       case "call": {
-        const [, id, context] = word;
+        const [, id, context] = ipc;
         const call = new RelayedCall(id, this.#batcher);
         this.#calls.set(id, call);
         return void call.run(serve, context, logger).then(() => this.#calls.delete(id));
@@ -121,40 +121,40 @@ export class StreamWorker {
         this.connections -= 1;
         return;
       case "inquiry":
-        return this.#vouch(word[1]);
+        return this.#validateCertificate(ipc[1]);
       case "log":
-        return logger[word[1]](word[2], word[3]);
+        return logger[ipc[1]](ipc[2], ipc[3]);
       case "ready":
-        this.#heardMs = this.#time.nowMs();
+        this.#lastHeardMs = this.#time.nowMs();
         if (this.#phase === "starting") this.#phase = "running";
         logger.info("worker.started", { pid: this.#child.pid });
-        return this.#handOver();
+        return this.#sendNextSocket();
       case "pong":
-        this.#heardMs = this.#time.nowMs();
+        this.#lastHeardMs = this.#time.nowMs();
         return;
     }
   }
 
-  #vouch(certificate: CertificateSummary): void {
-    const isGood = this.#options.vouchFor(certificate);
-    if (isGood) this.#vouched.set(certificate.fingerprint, certificate);
-    else this.#vouched.delete(certificate.fingerprint);
-    this.#batcher.add(["vouch", certificate.fingerprint, isGood]);
+  #validateCertificate(certificate: CertificateSummary): void {
+    const isTrusted = this.#options.vouchFor(certificate);
+    if (isTrusted) this.#trusted.set(certificate.fingerprint, certificate);
+    else this.#trusted.delete(certificate.fingerprint);
+    this.#batcher.add(["vouch", certificate.fingerprint, isTrusted]);
   }
 
   get #silentSeconds(): number {
-    return Math.round((this.#time.nowMs() - this.#heardMs) / 1_000);
+    return Math.round((this.#time.nowMs() - this.#lastHeardMs) / 1_000);
   }
 
-  #look(): void {
+  #checkLiveness(): void {
     this.#time.tick();
     if (this.#silentSeconds >= SILENCE_MAX_SECONDS[this.#phase]) return void this.#child.kill("SIGKILL");
     this.#batcher.add(["ping"]);
-    for (const certificate of this.#vouched.values())
-      if (!this.#options.vouchFor(certificate)) this.#vouch(certificate);
+    for (const certificate of this.#trusted.values())
+      if (!this.#options.vouchFor(certificate)) this.#validateCertificate(certificate);
   }
 
-  #end(cause: string): void {
+  #onExit(cause: string): void {
     if (this.#phase === "starting") this.#options.logger.warn("worker.not_started", { cause });
     if (this.#phase === "running") {
       const hint = "Its agents reconnect automatically";
@@ -171,8 +171,8 @@ export class StreamWorker {
 }
 
 /**
- * Node goes on reading a paused socket, and closes it when the caller hangs up. If it is just waiting in a full pipe then, it is never
- * sent, so never confirmed, and no word follows it.
+ * Node keeps reading a paused socket, and closes it if the client disconnects. If the socket is queued on a full IPC
+ * pipe at that time, it is never sent or acknowledged, which blocks all later messages.
  */
 function stopReading(socket: Socket): void {
   (socket as { readonly _handle?: { readStop(): void } | null })._handle?.readStop();

@@ -8,24 +8,24 @@ import { StreamWorker } from "./stream-worker.js";
 import type { WorkerOptions } from "./stream-worker.js";
 
 type StreamWorkersOptions = WorkerOptions & {
-  /** How many there may be now. */
+  /** The number of workers currently allowed. */
   readonly wanted: () => number;
   readonly clock: Clock;
 };
 
-/** A coordinator bears so many by itself, and so does each worker (bench/fleet.ts). */
+/** The number of agents that a coordinator can handle alone, and that each worker can (bench/fleet.ts). */
 const AGENTS_PER_WORKER = 2_000;
 /** A fixed delay after a worker failed to start. Meanwhile agents are served without it. */
 const RESTARTS = { firstMs: 5_000, maxMs: 5_000 };
 
-/** How many a fleet gets unless the configuration says it. One processor is for the coordinator. */
-export function workersFor(agents: number, processors = availableParallelism()): number {
+/** One processor is reserved for the coordinator. */
+export function defaultWorkerCount(agents: number, processors = availableParallelism()): number {
   return agents <= AGENTS_PER_WORKER ? 0 : Math.min(processors - 1, Math.ceil(agents / AGENTS_PER_WORKER));
 }
 
 /**
- * Processes that take the streams of a large fleet off the thread that decides. Each is started with its first connection.
- * Why they are no threads: docs/decisions/stream-workers.md.
+ * A pool of processes that take a large fleet's streams off the coordinator's main thread. Each starts with its first
+ * connection. docs/decisions/stream-workers.md explains why they are not threads.
  */
 export class StreamWorkers implements StreamOffloader {
   readonly #options: StreamWorkersOptions;
@@ -45,12 +45,12 @@ export class StreamWorkers implements StreamOffloader {
   take(socket: Socket, clientHello: Uint8Array): boolean {
     const mayStart = !this.#isClosed && !this.#supervisor.isBackingOff;
     if (mayStart && this.#workers.size < this.#options.wanted()) this.#start();
-    const [least] = [...this.#workers].sort(
+    const [leastLoaded] = [...this.#workers].sort(
       (left, right) =>
         Number(right.hasStarted) - Number(left.hasStarted) || left.connections - right.connections,
     );
-    least?.take(socket, clientHello);
-    return least !== undefined;
+    leastLoaded?.take(socket, clientHello);
+    return leastLoaded !== undefined;
   }
 
   async close(): Promise<void> {

@@ -1,30 +1,33 @@
-/** What a coordinator and its stream workers tell each other. Tuples: ten thousands a second are copied between processes. */
+/**
+ * The IPC messages between a coordinator and its stream workers. Tuples, because tens of thousands are copied per
+ * second.
+ */
 import type { TlsConfig } from "../../../common/config/model.js";
 import type { ErrorCode } from "../../../common/errors.js";
 import type { CallContext } from "../../../common/grpc/service.js";
 import type { CertificateSummary } from "../../../common/grpc/tls-listener.js";
 import type { LogFields, LogLevel } from "../../../common/logging/logger.js";
 
-/** Of a stream, as it is on the wire. `isAwaited`: no other follows before it is `taken`. */
-type Message = readonly ["message", call: number, bytes: Uint8Array, isAwaited: boolean];
+/** An encoded gRPC message. If `isAwaited`, the sender pauses the stream until the receiver replies `taken`. */
+type StreamMessage = readonly ["message", call: number, bytes: Uint8Array, isAwaited: boolean];
 type Taken = readonly ["taken", call: number];
 
 export type WorkerSettings = {
-  /** PEM texts. */
+  /** The PEM contents. */
   readonly material: TlsConfig;
-  /** What messages call them. */
+  /** The file names, for error messages. */
   readonly names: TlsConfig;
   readonly messageBytesMax: number;
 };
 
 export type ToWorker =
   | readonly ["settings", WorkerSettings]
-  /** Comes with the socket. */
+  /** Sent together with the socket. */
   | readonly ["connection", clientHello: Uint8Array]
   | readonly ["vouch", fingerprint: string, isGood: boolean]
-  | Message
+  | StreamMessage
   | Taken
-  /** Their last receipts still hold. */
+  /** The last acknowledgement of each of these calls is still valid, so the worker repeats it. */
   | readonly ["receipts", calls: readonly number[]]
   | readonly ["fail", call: number, code: ErrorCode, message: string, hint: string | undefined]
   | readonly ["ping"]
@@ -36,58 +39,57 @@ export type FromWorker =
   | readonly ["closed"]
   | readonly ["inquiry", CertificateSummary]
   | readonly ["call", call: number, Omit<CallContext, "signal">]
-  | Message
+  | StreamMessage
   | Taken
-  /** Each has repeated its last heartbeat. */
+  /** Each of these calls has repeated its last heartbeat. */
   | readonly ["beats", calls: readonly number[]]
-  /** The caller has sent all. */
+  /** The agent has finished sending. */
   | readonly ["end", call: number]
   | readonly ["gone", call: number]
   | readonly ["log", LogLevel, event: string, LogFields]
   | readonly ["pong"];
 
-const GATHER_MS = 10;
+const BATCH_INTERVAL_MS = 10;
 
-/** Sends words in batches: the first at once, those that follow it closely together. */
-export class Batcher<Word> {
-  readonly #send: (words: readonly Word[]) => void;
-  readonly #gatherMs: number;
-  #words: Word[] = [];
-  #isDue = false;
+/** Sends the first item without delay, and the items that closely follow it in batches. */
+export class Batcher<Item> {
+  readonly #send: (items: readonly Item[]) => void;
+  readonly #intervalMs: number;
+  #items: Item[] = [];
+  #isScheduled = false;
 
-  /** @param gatherMs From one batch to the next, at the least. */
-  constructor(send: (words: readonly Word[]) => void, gatherMs = GATHER_MS) {
-    this.#gatherMs = gatherMs;
+  /** @param intervalMs The minimum time between two batches. */
+  constructor(send: (items: readonly Item[]) => void, intervalMs = BATCH_INTERVAL_MS) {
+    this.#intervalMs = intervalMs;
     this.#send = send;
   }
 
-  add(word: Word): void {
-    this.#words.push(word);
-    if (this.#isDue) return;
-    this.#isDue = true;
+  add(item: Item): void {
+    this.#items.push(item);
+    if (this.#isScheduled) return;
+    this.#isScheduled = true;
     setImmediate(this.#flush);
   }
 
   readonly #flush = (): void => {
-    this.#isDue = this.#words.length > 0;
-    if (!this.#isDue) return;
-    this.#send(this.#words);
-    this.#words = [];
-    setTimeout(this.#flush, this.#gatherMs);
+    this.#isScheduled = this.#items.length > 0;
+    if (!this.#isScheduled) return;
+    this.#send(this.#items);
+    this.#items = [];
+    setTimeout(this.#flush, this.#intervalMs);
   };
 }
 
 export const WINDOW_BYTES = 8_192;
-/** What a message costs beside its bytes. */
-export const MESSAGE_BYTES = 256;
+export const MESSAGE_OVERHEAD_BYTES = 256;
 
-/** Flow control for one direction of a stream: whoever reads slowly has so many bytes and one message waiting, and no more. */
-export class Window {
+/** Flow control for one direction of a stream. A slow reader has at most `WINDOW_BYTES` plus one message queued. */
+export class FlowWindow {
   #bytes = 0;
 
-  /** Counts a message. Returns whether the next one has to wait until this one is taken. */
+  /** Counts a message. Returns whether the next one must wait until the receiver has taken this one. */
   isFilledBy({ length }: Uint8Array): boolean {
-    this.#bytes += MESSAGE_BYTES + length;
+    this.#bytes += MESSAGE_OVERHEAD_BYTES + length;
     if (this.#bytes < WINDOW_BYTES) return false;
     this.#bytes = 0;
     return true;

@@ -1,18 +1,20 @@
-/** A process that holds agents' connections for its coordinator, and ends with it: see stream-workers.ts. */
+/**
+ * Entry point of a stream worker, which holds agent connections and exits with its coordinator. See stream-workers.ts.
+ */
 import type { Socket } from "node:net";
 import { keepHttp2Handles } from "../../../common/net/http2-handles.js";
-import { Relay } from "./relay.js";
+import { StreamRelay } from "./relay.js";
 import type { ToWorker } from "./words.js";
 
 keepHttp2Handles();
-// A terminal and systemd tell the whole group: the coordinator decides when its agents hear of that.
+// Terminals and systemd signal the whole process group. The coordinator decides when the agents' streams end.
 for (const signal of ["SIGINT", "SIGTERM", "SIGHUP"]) process.on(signal, () => undefined);
 process.once("disconnect", () => process.exit());
 
-const relay = new Relay(
-  (words, onSent) => void process.send?.(words, onSent),
+const relay = new StreamRelay(
+  (batch, onSent) => void process.send?.(batch, onSent),
   () => process.exit(),
 );
-process.on("message", (words: readonly ToWorker[], socket?: Socket) => {
-  for (const word of words) relay.hear(word, socket);
+process.on("message", (batch: readonly ToWorker[], socket?: Socket) => {
+  for (const message of batch) relay.handle(message, socket);
 });
