@@ -5,7 +5,7 @@ import { isSameNodes } from "../../common/wire/services.js";
 import { clustersTouched } from "../deliver/relevance.js";
 import type { ReplicatedLog } from "../log/replicated-log.js";
 import type { AppliedEntry, Replica } from "../replica/replica.js";
-import type { ServicesSource } from "../fleet/services-told.js";
+import type { ServicesSource } from "../fleet/sent-services.js";
 import { clusterNodes } from "../state/state.js";
 import { serviceNodesOf } from "./service-nodes.js";
 

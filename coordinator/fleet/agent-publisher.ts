@@ -17,8 +17,8 @@ import type { FleetAgent } from "./agent.js";
 import type { AssignmentPlan } from "./assignment.js";
 import { Broadcast } from "./broadcast.js";
 import { reconnectTimeMs, scanPauseMs } from "./fleet.js";
-import { mayAccessCluster } from "./may-declare.js";
-import type { ServicesSource, SentServices } from "./services-told.js";
+import { mayAccessCluster } from "./declaration-rules.js";
+import type { ServicesSource, SentServices } from "./sent-services.js";
 
 export interface PrimariesSource {
   readonly current: () => MessageInitShape<typeof PrimariesSchema>;

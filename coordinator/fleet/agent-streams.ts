@@ -28,11 +28,11 @@ import { FleetAgent, announcedFieldsOf } from "./agent.js";
 import { AssignmentPlan } from "./assignment.js";
 import { FLEET_TUNING } from "./fleet.js";
 import type { AgentSession, Fleet, FleetListener, FleetTuning } from "./fleet.js";
-import { mayAccessCluster } from "./may-declare.js";
-import type { Declarer } from "./may-declare.js";
+import { mayAccessCluster } from "./declaration-rules.js";
+import type { Declarer } from "./declaration-rules.js";
 import { ObserverRing } from "./observers.js";
 import type { ObserverCandidate } from "./observers.js";
-import { SentServices } from "./services-told.js";
+import { SentServices } from "./sent-services.js";
 import { SilenceWatch } from "./silence.js";
 import type { ServeAgent } from "./workers/relayed-call.js";
 

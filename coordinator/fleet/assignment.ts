@@ -8,7 +8,7 @@ import type { NodeKey, NodeRef } from "../../common/model/node.js";
 import { isLoopbackHost } from "../../common/net/loopback.js";
 import { canonicalHost } from "./agent-location.js";
 import type { VerifiedLocation } from "./agent-location.js";
-import { mayAccessCluster } from "./may-declare.js";
+import { mayAccessCluster } from "./declaration-rules.js";
 import type { AppliedEntry } from "../replica/replica.js";
 import { definitionOf } from "../state/commands.js";
 import { allows } from "../state/features.js";

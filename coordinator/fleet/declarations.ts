@@ -9,8 +9,8 @@ import type { DeclaredNode } from "./agent-hello.js";
 import type { ReplicatedLog } from "../log/replicated-log.js";
 import type { Replica } from "../replica/replica.js";
 import type { EventRecord, StateView } from "../state/model.js";
-import { describeObstacle, obstacleTo } from "./may-declare.js";
-import type { Declarer, DeclarationObstacle } from "./may-declare.js";
+import { describeObstacle, obstacleTo } from "./declaration-rules.js";
+import type { Declarer, DeclarationObstacle } from "./declaration-rules.js";
 import { readWish } from "../state/nodes/nodes.js";
 import { declaredNodes } from "../state/state.js";
 

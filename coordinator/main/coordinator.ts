@@ -15,7 +15,7 @@ import { OwnIdentity } from "../members/identity.js";
 import { writeTierFile } from "../members/tier-file.js";
 import type { TierFile } from "../members/tier-file.js";
 import { Closers } from "./closers.js";
-import { ConfigFileSync } from "./config-keeper.js";
+import { ConfigFileSync } from "./config-file-sync.js";
 import type { ConfigFile } from "./file-config.js";
 import { openState } from "./open-state.js";
 import type { OpenedState } from "./open-state.js";

@@ -7,7 +7,7 @@ import { compareStarts } from "../../triggers/order.js";
 import type { RunEnd, RunStart } from "../../triggers/order.js";
 import type { Replica } from "../replica/replica.js";
 import type { AgentSession, Fleet } from "../fleet/fleet.js";
-import { mayAccessCluster } from "../fleet/may-declare.js";
+import { mayAccessCluster } from "../fleet/declaration-rules.js";
 import type { RunRecord } from "../state/model.js";
 import { hostName, openRuns, placeOf } from "../state/triggers/run-records.js";
 import { eventJson, eventVariables } from "./environment.js";

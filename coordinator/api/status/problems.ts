@@ -6,7 +6,7 @@ import { majorityOf } from "../../../common/model/majority.js";
 import { ABSTAIN_LEVEL } from "../../../common/model/assignment.js";
 import { counted } from "../../../common/text/plural.js";
 import { groupByObstacle } from "../../fleet/declarations.js";
-import { describeObstacle } from "../../fleet/may-declare.js";
+import { describeObstacle } from "../../fleet/declaration-rules.js";
 import { quorumOf } from "../../members/tier-health.js";
 import type { RunRecord } from "../../state/model.js";
 import { currentRuns } from "../../state/triggers/host-runs.js";

@@ -8,9 +8,9 @@ import { forwardingLogger } from "../../../common/logging/logger.js";
 import { readMaterial } from "../../../common/tls/material.js";
 import type { TlsMaterial } from "../../../common/tls/material.js";
 import { AgentService } from "../../../proto/gen/clusterduck/v1/agent_pb.js";
-import { HeartbeatFilter } from "./pulse.js";
-import { Batcher, MESSAGE_OVERHEAD_BYTES, WINDOW_BYTES, FlowWindow } from "./words.js";
-import type { FromWorker, ToWorker, WorkerSettings } from "./words.js";
+import { HeartbeatFilter } from "./heartbeat-filter.js";
+import { Batcher, MESSAGE_OVERHEAD_BYTES, WINDOW_BYTES, FlowWindow } from "./worker-protocol.js";
+import type { FromWorker, ToWorker, WorkerSettings } from "./worker-protocol.js";
 
 /** Repeated heartbeats are collected for this long and sent as one message. */
 const HEARTBEAT_BATCH_MS = 50;

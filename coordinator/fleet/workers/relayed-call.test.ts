@@ -5,7 +5,7 @@ import { setImmediate as turn } from "node:timers/promises";
 import type { CallContext } from "../../../common/grpc/service.js";
 import { silentLogger } from "../../../common/logging/logger.js";
 import { RelayedCall } from "./relayed-call.js";
-import type { ToWorker } from "./words.js";
+import type { ToWorker } from "./worker-protocol.js";
 
 test("no more than one window of messages is produced for an agent that does not read", async () => {
   const sent: ToWorker[] = [];

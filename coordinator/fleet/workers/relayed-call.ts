@@ -7,8 +7,8 @@ import type { Logger } from "../../../common/logging/logger.js";
 import { AgentService } from "../../../proto/gen/clusterduck/v1/agent_pb.js";
 import type { ConnectRequest } from "../../../proto/gen/clusterduck/v1/agent_pb.js";
 import type { AgentResponse } from "../agent-connection.js";
-import { FlowWindow } from "./words.js";
-import type { Batcher, ToWorker } from "./words.js";
+import { FlowWindow } from "./worker-protocol.js";
+import type { Batcher, ToWorker } from "./worker-protocol.js";
 
 /** @param relayed Absent if the coordinator holds the stream itself, without a worker. */
 export type ServeAgent = (

@@ -9,8 +9,8 @@ import { exitOf, forkHelper } from "../../../common/process/child.js";
 import type { TlsView } from "../../../common/tls/source.js";
 import { RelayedCall } from "./relayed-call.js";
 import type { ServeAgent } from "./relayed-call.js";
-import { Batcher } from "./words.js";
-import type { FromWorker, ToWorker } from "./words.js";
+import { Batcher } from "./worker-protocol.js";
+import type { FromWorker, ToWorker } from "./worker-protocol.js";
 
 export type WorkerOptions = {
   readonly serve: ServeAgent;

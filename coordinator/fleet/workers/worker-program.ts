@@ -4,7 +4,7 @@
 import type { Socket } from "node:net";
 import { keepHttp2Handles } from "../../../common/net/http2-handles.js";
 import { StreamRelay } from "./relay.js";
-import type { ToWorker } from "./words.js";
+import type { ToWorker } from "./worker-protocol.js";
 
 keepHttp2Handles();
 // Terminals and systemd signal the whole process group. The coordinator decides when the agents' streams end.

@@ -2,8 +2,8 @@ import { sharedResponse } from "../../common/grpc/encode-response.js";
 import type { FencingToken } from "../../common/model/delivery.js";
 import type { Services } from "../../common/model/services.js";
 import { digestOf, encodeServices, saysSomething } from "../../common/wire/services.js";
-import { mayAccessCluster } from "./may-declare.js";
-import type { Declarer } from "./may-declare.js";
+import { mayAccessCluster } from "./declaration-rules.js";
+import type { Declarer } from "./declaration-rules.js";
 import type { AgentResponse } from "./agent-connection.js";
 
 export interface ServicesSource {

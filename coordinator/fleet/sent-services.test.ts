@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { ServiceNode, Services } from "../../common/model/services.js";
 import { digestOf } from "../../common/wire/services.js";
-import { SentServices } from "./services-told.js";
+import { SentServices } from "./sent-services.js";
 
 const WEB = nodes("10.0.0.1:80", "10.0.0.2:80");
 const ALL: Services = new Map([

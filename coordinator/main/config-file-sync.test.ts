@@ -11,7 +11,7 @@ import { withoutFields } from "../../test/support/cluster-config.js";
 import { machineReplica } from "../../test/support/machine-replica.js";
 import { conflictProblems } from "../api/status/problems.js";
 import { FEATURE_LEVEL } from "../state/features.js";
-import { ConfigFileSync } from "./config-keeper.js";
+import { ConfigFileSync } from "./config-file-sync.js";
 import { hashOf } from "./file-config.js";
 import type { ConfigFile } from "./file-config.js";
 

@@ -5,7 +5,7 @@ import type { MessageInitShape } from "@bufbuild/protobuf";
 
 import { ConnectRequestSchema } from "../../../proto/gen/clusterduck/v1/agent_pb.js";
 import type { HeartbeatSchema } from "../../../proto/gen/clusterduck/v1/agent_pb.js";
-import { HeartbeatFilter } from "./pulse.js";
+import { HeartbeatFilter } from "./heartbeat-filter.js";
 
 function heartbeat(value: MessageInitShape<typeof HeartbeatSchema> = {}): Uint8Array {
   return toBinary(

@@ -2,8 +2,8 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { parseConfigText } from "../../common/config/load.js";
 import type { AgentRecord, NodeRecord, StateView } from "../state/model.js";
-import { obstacleTo } from "./may-declare.js";
-import type { Declarer } from "./may-declare.js";
+import { obstacleTo } from "./declaration-rules.js";
+import type { Declarer } from "./declaration-rules.js";
 
 const A1: Declarer = { id: "web-1", isCertified: true };
 
