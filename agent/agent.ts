@@ -13,7 +13,7 @@ import { isSameAssignment, mergeAssignments } from "./stream/assignments.js";
 import { reloadActionFor } from "./config-change.js";
 import { Coordinators } from "./stream/coordinators.js";
 import { KnownServices } from "./discovery/known-services.js";
-import type { KeptServices } from "./discovery/known-services.js";
+import type { StoredServices } from "./discovery/known-services.js";
 import { Fencers } from "./fencing/fencers.js";
 import { agentIdentity, buildHello } from "./identity.js";
 import { LocalProxies } from "./proxies/local-proxies.js";
@@ -58,7 +58,7 @@ export class Agent {
     options: AgentDependencies,
     store: StateStore,
     state: AgentState,
-    services: KeptServices | null,
+    services: StoredServices | null,
   ) {
     const { config, clock, random, logger, connect } = options;
     const broadcast = (send: (session: StreamSession) => void): void => {
@@ -77,7 +77,7 @@ export class Agent {
       store,
       clock,
       logger,
-      services: () => this.services.kept,
+      services: () => this.services.stored,
       state: () => ({
         clusterId: this.#clusterId,
         nodes: this.#nodes,
@@ -231,7 +231,7 @@ export class Agent {
         };
       },
       latest: () => this.#schedule.latest(),
-      services: () => this.services.kept?.services ?? null,
+      services: () => this.services.stored?.services ?? null,
       leaseRequest: () => this.#fencers.request(),
       onWelcome: (address, welcome) => this.#onWelcome(address, welcome),
       onMembers: (address, members) => this.#coordinators.onWelcome(address, members),
@@ -239,7 +239,7 @@ export class Agent {
         if (this.#primaries.update(primaries)) this.#saver.saveState();
       },
       onServices: (services) => {
-        if (this.services.take(services)) this.#saver.saveServices();
+        if (this.services.update(services)) this.#saver.saveServices();
       },
       onPoolOrders: (orders) => this.#pool.take(orders),
       onAssignment: () => this.#assign(),

@@ -23,7 +23,7 @@ export function agentIdentity(config: AgentConfig, version: string): AgentIdenti
 }
 
 /** The part of the hello message that is the same for all coordinators. Each stream adds its own fields. */
-export type Introduction = {
+export type HelloFields = {
   agentId: string;
   bootId: string;
   host: string;
@@ -50,7 +50,7 @@ export function buildHello(
   proxies: readonly ProxyState[],
   clusterId: string,
   addresses: AddressHistory,
-): Introduction {
+): HelloFields {
   return {
     agentId: identity.id,
     bootId: identity.bootId,

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { createLogger } from "../common/logging/logger.js";
 import { VirtualClock } from "../test/support/virtual-clock.js";
-import type { KeptServices } from "./discovery/known-services.js";
+import type { StoredServices } from "./discovery/known-services.js";
 import { StateSaver } from "./state-saver.js";
 import type { AgentState } from "./state-store.js";
 
@@ -23,7 +23,7 @@ function startSaver() {
   const saver = new StateSaver({
     store: { save: write, saveServices: write },
     state: () => ({ ...current }) as unknown as AgentState,
-    services: () => ({ ...current }) as unknown as KeptServices,
+    services: () => ({ ...current }) as unknown as StoredServices,
     clock,
     logger: createLogger({ program: "test", write: (line) => void logged.push(line) }),
   });

@@ -1,7 +1,7 @@
 import type { Clock } from "../common/async/clock.js";
 import { messageOf } from "../common/errors.js";
 import type { Logger } from "../common/logging/logger.js";
-import type { KeptServices } from "./discovery/known-services.js";
+import type { StoredServices } from "./discovery/known-services.js";
 import type { AgentState, StateStore } from "./state-store.js";
 
 /** The saved services of a killed agent are at most this old. Milliseconds. */
@@ -11,7 +11,7 @@ type StateSaverOptions = {
   readonly store: Pick<StateStore, "save" | "saveServices">;
   /** `state` and `services` are called when a write starts. */
   readonly state: () => AgentState;
-  readonly services: () => KeptServices | null;
+  readonly services: () => StoredServices | null;
   readonly clock: Clock;
   readonly logger: Logger;
 };

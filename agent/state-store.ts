@@ -5,7 +5,7 @@ import * as z from "zod";
 import type { ScheduledNode } from "../checks/schedule.js";
 import { ClusterduckError } from "../common/errors.js";
 import type { AddressHistory } from "./address-history.js";
-import type { KeptServices } from "./discovery/known-services.js";
+import type { StoredServices } from "./discovery/known-services.js";
 import { CONFIG_DEFAULTS } from "../common/config/defaults.js";
 import type { CheckType, ClusterType } from "../common/config/model.js";
 import type { FencingMemory } from "./fencing/memory.js";
@@ -175,7 +175,7 @@ export class StateStore {
   }
 
   /** Null if the file is missing or unusable. That must not prevent a start: the coordinators resend the services. */
-  async loadServices(): Promise<KeptServices | null> {
+  async loadServices(): Promise<StoredServices | null> {
     const saved = await this.#read(SERVICES_FILE, servicesSchema).catch(() => null);
     if (saved === null) return null;
     const { position, clusters } = saved;
@@ -189,7 +189,7 @@ export class StateStore {
   }
 
   /** @throws ClusterduckError DISK_FAILED */
-  saveServices({ position, services, indexes }: KeptServices): Promise<void> {
+  saveServices({ position, services, indexes }: StoredServices): Promise<void> {
     const clusters = [...services].map(([name, nodes]) => ({
       name,
       index: indexes.get(name) ?? 0,

@@ -16,11 +16,11 @@ import {
   rcodeOf,
 } from "../../test/support/dns.js";
 import { DnsResponder } from "./dns-responder.js";
-import type { Client } from "./dns-responder.js";
+import type { DnsClient } from "./dns-responder.js";
 
 const WEB = "web.service.duck";
 
-test("a cluster's name leads to its nodes in rotation, and to those in reserve when there are no others", async () => {
+test("a cluster's name resolves to its nodes in rotation, and to backup nodes only if there are no others", async () => {
   const web = servicesOfCluster("web", [
     { addr: "10.0.0.1:80" },
     { addr: "[fd00::1]:80" },
@@ -28,16 +28,16 @@ test("a cluster's name leads to its nodes in rotation, and to those in reserve w
     { addr: "10.0.0.3:80", isActive: false },
     { addr: "unix:/run/web.sock" },
   ]);
-  const reserve = servicesOfCluster("reserve", [{ addr: "10.0.0.2:80", isBackup: true }]);
-  const services = new Map([...web, ...reserve]);
+  const backupOnly = servicesOfCluster("reserve", [{ addr: "10.0.0.2:80", isBackup: true }]);
+  const services = new Map([...web, ...backupOnly]);
 
-  assert.deepEqual(await ask(services, "web.service.duck"), { rcode: "NOERROR", found: ["10.0.0.1"] });
-  assert.deepEqual((await ask(services, "WEB.Service.duck", "AAAA")).found, ["fd00::1"]);
-  assert.deepEqual((await ask(services, "web.service.duck", "ANY")).found, ["10.0.0.1", "fd00::1"]);
-  assert.deepEqual((await ask(services, "reserve.service.duck")).found, ["10.0.0.2"]);
+  assert.deepEqual(await lookUp(services, "web.service.duck"), { rcode: "NOERROR", found: ["10.0.0.1"] });
+  assert.deepEqual((await lookUp(services, "WEB.Service.duck", "AAAA")).found, ["fd00::1"]);
+  assert.deepEqual((await lookUp(services, "web.service.duck", "ANY")).found, ["10.0.0.1", "fd00::1"]);
+  assert.deepEqual((await lookUp(services, "reserve.service.duck")).found, ["10.0.0.2"]);
 });
 
-test("SRV records say port, weight and who is in reserve, by names that lead to the addresses", async () => {
+test("SRV records carry the port, weight and backup priority, and their targets resolve to the addresses", async () => {
   const services = servicesOfCluster("web", [
     { addr: "10.0.0.1:8080", weight: 3 },
     { addr: "[fd00::1]:80", isBackup: true },
@@ -51,14 +51,14 @@ test("SRV records say port, weight and who is in reserve, by names that lead to 
   ];
 
   for (const name of ["web.service.duck", "_web._tcp.service.duck", "_http._tcp.web.service.duck"])
-    assert.deepEqual((await ask(services, name, "SRV")).found, found);
-  const { additionals = [] } = await answer(services, "web.service.duck", "SRV");
+    assert.deepEqual((await lookUp(services, name, "SRV")).found, found);
+  const { additionals = [] } = await responseTo(services, "web.service.duck", "SRV");
   assert.deepEqual(additionals.map(dataOf).sort(), ["10.0.0.1", "10.9.9.9", "fd00::1"]);
-  assert.deepEqual((await ask(services, "10-0-0-1.addr.duck")).found, ["10.0.0.1"]);
-  assert.deepEqual((await ask(services, "fd00-0-0-0-0-0-0-1.addr.duck", "AAAA")).found, ["fd00::1"]);
+  assert.deepEqual((await lookUp(services, "10-0-0-1.addr.duck")).found, ["10.0.0.1"]);
+  assert.deepEqual((await lookUp(services, "fd00-0-0-0-0-0-0-1.addr.duck", "AAAA")).found, ["fd00::1"]);
 });
 
-test("a role's name leads to the nodes that have it, and reads go to the primary when there is nobody else", async () => {
+test("a role's name resolves to the nodes with that role, and the replica name falls back to the primary", async () => {
   const primary = { addr: "10.0.0.1:6379", isPrimary: true, isReplica: true };
   const replica = { addr: "10.0.0.2:6379", isActive: false, isReplica: true };
   const services = new Map([
@@ -66,18 +66,18 @@ test("a role's name leads to the nodes that have it, and reads go to the primary
     ...servicesOfCluster("alone", [primary]),
   ]);
 
-  assert.deepEqual((await ask(services, "cache.service.duck")).found, ["10.0.0.1"]);
-  assert.deepEqual((await ask(services, "primary.cache.service.duck")).found, ["10.0.0.1"]);
-  assert.deepEqual((await ask(services, "replica.cache.service.duck")).found, ["10.0.0.2"]);
-  assert.deepEqual((await ask(services, "replica.alone.service.duck")).found, ["10.0.0.1"]);
+  assert.deepEqual((await lookUp(services, "cache.service.duck")).found, ["10.0.0.1"]);
+  assert.deepEqual((await lookUp(services, "primary.cache.service.duck")).found, ["10.0.0.1"]);
+  assert.deepEqual((await lookUp(services, "replica.cache.service.duck")).found, ["10.0.0.2"]);
+  assert.deepEqual((await lookUp(services, "replica.alone.service.duck")).found, ["10.0.0.1"]);
 });
 
-test("what is not there is told from what has no such record, and neither is remembered", async () => {
+test("an unknown name is NXDOMAIN, a name without such a record is NODATA, and neither may be cached", async () => {
   const services = new Map([
     ...servicesOfCluster("web", [{ addr: "10.0.0.1:80" }]),
     ...servicesOfCluster("shop.front", []),
   ]);
-  const rcode = async (name: string, type?: RecordType) => (await ask(services, name, type)).rcode;
+  const rcode = async (name: string, type?: RecordType) => (await lookUp(services, name, type)).rcode;
 
   for (const name of ["nope.service.duck", "nope.duck", "x.addr.duck", "a.web.service.duck"])
     assert.equal(await rcode(name), "NXDOMAIN", name);
@@ -86,13 +86,13 @@ test("what is not there is told from what has no such record, and neither is rem
   assert.equal(await rcode("web.service.duck", "AAAA"), "NOERROR");
   assert.equal(await rcode("example.org"), "REFUSED");
   assert.equal(await rcode("duck.example.org"), "REFUSED");
-  assert.equal((await ask(null, "web.service.duck")).rcode, "SERVFAIL", "nobody has told anything yet");
-  const { authorities = [] } = await answer(services, "web.service.duck", "AAAA");
+  assert.equal((await lookUp(null, "web.service.duck")).rcode, "SERVFAIL", "no services received yet");
+  const { authorities = [] } = await responseTo(services, "web.service.duck", "AAAA");
   const [authority] = authorities;
   assert.ok(authority?.type === "SOA" && authority.data.minimum === 0 && authority.ttl === 0);
 });
 
-test("an address that means another host is not told, and names are looked up where nobody knows better", async () => {
+test("another host's loopback address is omitted, and a host name without a known IP address is resolved", async () => {
   const services = servicesOfCluster("web", [
     { addr: "127.0.0.1:80", networkIdentity: "another host" },
     { addr: "127.0.0.2:80", networkIdentity: LOCAL_IDENTITY },
@@ -100,7 +100,7 @@ test("an address that means another host is not told, and names are looked up wh
     { addr: "unseen.example.org:80" },
   ]);
 
-  const { found } = await ask(services, "web.service.duck");
+  const { found } = await lookUp(services, "web.service.duck");
 
   assert.deepEqual(found, ["10.0.0.1", "10.0.0.7", "127.0.0.2"]);
 });
@@ -111,7 +111,7 @@ test("every parent of a name that exists is NODATA, and every negative answer ha
     ...servicesOfCluster("Shop.front", []),
   ]);
   const negative = async (name: string): Promise<string | undefined> => {
-    const response = await answer(services, name, "TXT");
+    const response = await responseTo(services, name, "TXT");
     assert.deepEqual(
       [response.flag_aa, response.answers, response.authorities?.map(dataOf)],
       [true, [], ["SOA"]],
@@ -142,11 +142,11 @@ test("every parent of a name that exists is NODATA, and every negative answer ha
 });
 
 test("the apex has SOA and NS records, also before any coordinator has sent the services", async () => {
-  assert.deepEqual((await ask(null, "DUCK", "SOA")).found, ["SOA"]);
-  assert.deepEqual((await ask(null, "duck", "NS")).found, ["ns.duck"]);
-  assert.deepEqual((await ask(null, "duck", "ANY")).found, ["SOA", "ns.duck"]);
-  assert.deepEqual((await ask(null, "ns.duck")).found, ["127.0.0.1"]);
-  assert.equal((await ask(null, "nope.duck")).rcode, "NXDOMAIN");
+  assert.deepEqual((await lookUp(null, "DUCK", "SOA")).found, ["SOA"]);
+  assert.deepEqual((await lookUp(null, "duck", "NS")).found, ["ns.duck"]);
+  assert.deepEqual((await lookUp(null, "duck", "ANY")).found, ["SOA", "ns.duck"]);
+  assert.deepEqual((await lookUp(null, "ns.duck")).found, ["127.0.0.1"]);
+  assert.equal((await lookUp(null, "nope.duck")).rcode, "NXDOMAIN");
 });
 
 test("a response repeats the question byte for byte", async () => {
@@ -209,21 +209,21 @@ test("untrusted clients get large UDP responses only up to a size and a rate", a
   assert.equal(await bytesFor("198.51.100.1"), inPublic);
 });
 
-test("of a cluster that fits into no answer there is a part, without those in reserve", async () => {
+test("the response for an oversized cluster holds a subset of its nodes and omits the backup nodes", async () => {
   const many = Array.from({ length: 5_000 }, (_, at) => ({
     addr: `10.0.${at >> 8}.${at % 256}:80`,
     isBackup: at % 2 === 0,
   }));
   const { send } = agentWith(servicesOfCluster("web", [...many, { addr: "[fd00::1]:80" }]));
-  const askWithin = async (type: RecordType, bytesMax: number) =>
+  const queryWithin = async (type: RecordType, bytesMax: number) =>
     decode(await send(query(WEB, type), { isTcp: bytesMax > 512 }));
 
-  const { flag_tc: isCut, answers = [] } = await askWithin("SRV", 65_535);
+  const { flag_tc: isTruncated, answers = [] } = await queryWithin("SRV", 65_535);
 
-  assert.equal(isCut, false);
+  assert.equal(isTruncated, false);
   assert.ok(answers.length > 900 && answers.every((each) => dataOf(each).startsWith("0 ")));
-  assert.equal((await askWithin("A", 512)).flag_tc, true);
-  assert.deepEqual((await askWithin("AAAA", 512)).answers?.map(dataOf), ["fd00::1"]);
+  assert.equal((await queryWithin("A", 512)).flag_tc, true);
+  assert.deepEqual((await queryWithin("AAAA", 512)).answers?.map(dataOf), ["fd00::1"]);
 });
 
 test("bad EDNS, other opcodes and other classes get the errors that the RFCs name", async () => {
@@ -269,7 +269,7 @@ test("the DO and CD bits are copied, and unknown EDNS flags and options are not"
   assert.deepEqual([additionals[0].flags, additionals[0].options], [DNSSEC_OK, []]);
 });
 
-test("each node comes first as often as its weight says", async () => {
+test("each node comes first in proportion to its weight", async () => {
   const { send } = agentWith(
     servicesOfCluster("web", [
       { addr: "10.0.0.1:80", weight: 3 },
@@ -278,7 +278,7 @@ test("each node comes first as often as its weight says", async () => {
   );
   let first = 0;
 
-  for (let asked = 0; asked < 1_000; asked++)
+  for (let count = 0; count < 1_000; count++)
     if (dataOf(decode(await send(query(WEB))).answers?.[0]) === "10.0.0.1") first++;
 
   assert.ok(first > 700 && first < 800, String(first));
@@ -294,13 +294,13 @@ function agentWith(services: Services | null, dnsTrustedClients: readonly string
     clock,
     logger: silentLogger,
   });
-  const send = async (data: Buffer, client: Partial<Client> = {}): Promise<Buffer> =>
+  const send = async (data: Buffer, client: Partial<DnsClient> = {}): Promise<Buffer> =>
     (await responder.respond(data, { address: "127.0.0.1", isTcp: true, ...client })) ??
     assert.fail("no response");
   return { send, clock };
 }
 
-async function answer(
+async function responseTo(
   services: Services | null,
   name: string,
   type?: RecordType | "ANY",
@@ -308,8 +308,8 @@ async function answer(
   return decode(await agentWith(services).send(query(name, type)));
 }
 
-async function ask(services: Services | null, name: string, type?: RecordType | "ANY") {
-  const response = await answer(services, name, type);
+async function lookUp(services: Services | null, name: string, type?: RecordType | "ANY") {
+  const response = await responseTo(services, name, type);
   return { rcode: rcodeOf(response), found: (response.answers ?? []).map(dataOf).sort() };
 }
 

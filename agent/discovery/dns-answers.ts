@@ -5,11 +5,11 @@ import { assertNever } from "../../common/errors.js";
 import { parseAddress } from "../../common/model/address.js";
 import type { ServiceNode } from "../../common/model/services.js";
 import type { Random } from "../../common/async/random.js";
-import type { Reply } from "./dns-message.js";
-import { firstChoice } from "./known-services.js";
+import type { DnsReply } from "./dns-message.js";
+import { preferredNodes } from "./known-services.js";
 import type { KnownServices } from "./known-services.js";
-import { NAME_SERVER, ZONE, isServiceName, meaningOf, nameOfAddress } from "./service-names.js";
-import type { Named } from "./service-names.js";
+import { NAME_SERVER, ZONE, isServiceName, parseZoneName, nameOfAddress } from "./service-names.js";
+import type { NameTarget } from "./service-names.js";
 
 /** Seconds. A query to the local agent is cheap, and a cached answer would send clients to a dead node. */
 const TTL_S = 0;
@@ -34,18 +34,18 @@ type Records = { readonly answers: readonly Answer[]; readonly additionals?: rea
  * Answers a question for a name in the zone.
  * @param bytesMax The size limit of the response. For a large cluster, only enough records to exceed it are built.
  */
-export async function replyTo(question: Question, zone: DnsZone, bytesMax: number): Promise<Reply> {
+export async function replyTo(question: Question, zone: DnsZone, bytesMax: number): Promise<DnsReply> {
   const { services } = zone;
   // No services have been received yet. A resolver would treat NXDOMAIN as final.
-  if (!services.isTold && isServiceName(question.name)) return { rcode: "SERVFAIL" };
-  const target = meaningOf(question.name, services.all);
+  if (!services.hasData && isServiceName(question.name)) return { rcode: "SERVFAIL" };
+  const target = parseZoneName(question.name, services.all);
   const records = await recordsOf(target, question, zone, Math.ceil(bytesMax / RECORD_BYTES_MIN));
   if (records.answers.length > 0) return { rcode: "NOERROR", ...records };
   return { rcode: target.kind === "nothing" ? "NXDOMAIN" : "NOERROR", authorities: [soaRecord(services)] };
 }
 
 async function recordsOf(
-  target: Named,
+  target: NameTarget,
   { name, type }: Question,
   zone: DnsZone,
   recordsMax: number,
@@ -68,7 +68,7 @@ async function recordsOf(
       const nodes = weightedShuffle(zone.services.nodesOf(target.cluster, target.role), zone.random);
       if (type === "SRV") return serviceRecords(name, nodes, recordsMax);
       const wantsAddresses = type === "A" || type === "AAAA" || type === ANY;
-      return addresses(wantsAddresses ? await ipsOfNodes(firstChoice(nodes), zone) : []);
+      return addresses(wantsAddresses ? await ipsOfNodes(preferredNodes(nodes), zone) : []);
     }
     case "parent":
     case "nothing":
@@ -139,7 +139,7 @@ function soaRecord(services: KnownServices): Answer {
   const data = {
     mname: NAME_SERVER,
     rname: `hostmaster.${ZONE}`,
-    serial: (services.kept?.position.index ?? 0) % 2 ** 32,
+    serial: (services.stored?.position.index ?? 0) % 2 ** 32,
     refresh: 60,
     retry: 10,
     expire: 3_600,

@@ -8,11 +8,11 @@ import type { Clock } from "../../common/async/clock.js";
 import { UNFRAGMENTED_BYTES } from "./dns-message.js";
 
 /** `trusted`: loopback, and `agent.dns_trusted_clients`. Only these clients' queries are forwarded. */
-export type ClientKind = "trusted" | "private" | "public";
+export type DnsClientKind = "trusted" | "private" | "public";
 
 /** The largest UDP response. 65,507 bytes fill an IPv4 datagram; 8,192 is what HAProxy is usually set to. */
 export const UDP_BYTES_MAX = { trusted: 65_507, private: 8_192, public: UNFRAGMENTED_BYTES } as const;
-/** For all private clients together, and for all public ones. */
+/** One rate limit shared by all private clients, and one by all public clients. */
 const LARGE_RESPONSES = { perSecond: 100, burst: 100 };
 /** A response up to this multiple of its query is of little use to an attacker (RFC 9000, section 8). */
 const HARMLESS_FACTOR = 3;
@@ -29,7 +29,7 @@ export class DnsClients {
     this.#clock = clock;
   }
 
-  kindOf(address: string): ClientKind {
+  kindOf(address: string): DnsClientKind {
     const ip = ipaddr.process(address.replace(/%.*/, ""));
     const range = ip.range();
     const isListed = this.#trusted.some(([base, bits]) => base.kind() === ip.kind() && ip.match(base, bits));
@@ -39,7 +39,7 @@ export class DnsClients {
 
   /** How many bytes of a UDP response may be sent now. A large response counts against the rate limit. */
   allowance(
-    kind: ClientKind,
+    kind: DnsClientKind,
     { queryBytes, responseBytes }: { readonly queryBytes: number; readonly responseBytes: number },
   ): number {
     const smallBytes = kind === "private" ? UNFRAGMENTED_BYTES : HARMLESS_FACTOR * queryBytes;

@@ -12,7 +12,7 @@ import { clusterOfSize, edns, knownServices, query, rcodeOf, startRecursor } fro
 import { freeDnsPort } from "../../test/support/free-port.js";
 import { until } from "../../test/support/until.js";
 import { DnsResponder } from "./dns-responder.js";
-import type { Client } from "./dns-responder.js";
+import type { DnsClient } from "./dns-responder.js";
 
 test("other names go to the recursor over the client's transport, and names in the zone never do", async (t) => {
   const recursor = await startRecursor(t);
@@ -49,7 +49,7 @@ test("only loopback and trusted networks may use the recursors", async (t) => {
   assert.equal(addressOf(await ask(query("other.test"), { address: "172.17.0.2" })), "192.0.2.9");
 });
 
-test("a closed port and a refusal lead to the next recursor; NXDOMAIN and truncation reach the client", async (t) => {
+test("a closed port or a refusal falls through to the next recursor; NXDOMAIN and truncation reach the client", async (t) => {
   const closed = { host: "127.0.0.1", port: await freeDnsPort() };
   const refusing = await startRecursor(t, ({ id }) => [{ type: "response", id, flags: 5 }]);
   const last = await startRecursor(t, (response) => [
@@ -127,7 +127,7 @@ function agentWith(
   const logger = forwardingLogger((_, event) => void events.push(event));
   const responder = new DnsResponder({ zone, config: { recursors, dnsTrustedClients }, clock, logger });
   atEnd(t, () => responder.close());
-  const ask = async (data: Buffer, client: Partial<Client> = {}): Promise<DecodedPacket> =>
+  const ask = async (data: Buffer, client: Partial<DnsClient> = {}): Promise<DecodedPacket> =>
     decode(
       (await responder.respond(data, { address: "127.0.0.1", isTcp: false, ...client })) ??
         assert.fail("no response"),

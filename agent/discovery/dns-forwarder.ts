@@ -17,14 +17,14 @@ import {
   RESPONSE_FLAG,
   TYPE_AND_CLASS_BYTES,
   optRecord,
-  withLength,
+  withLengthPrefix,
   writeMessage,
 } from "./dns-message.js";
-import type { Query } from "./dns-message.js";
+import type { DnsQuery } from "./dns-message.js";
 
-/** For each recursor. glibc waits 5 seconds for the agent, so a second recursor still answers in time. */
+/** Per recursor. glibc waits 5 seconds for the agent, so a second recursor can still respond in time. */
 const TIMEOUT_MS = 2_000;
-/** Each holds a socket, and health checks need file descriptors too. */
+/** Each upstream query holds a socket, and health checks need file descriptors too. */
 const PENDING_MAX = 256;
 /** Clients that wait for a response, including those that share one. */
 const WAITING_MAX = 4_096;
@@ -53,7 +53,7 @@ export class DnsForwarder {
    * recursor does the truncating. Equal queries share one upstream query. That also ends a forwarding loop: a query
    * that comes back waits for itself until it times out, and is not sent again.
    */
-  async forward({ id, flags, edns }: Query, question: Buffer, isTcp: boolean): Promise<Buffer | null> {
+  async forward({ id, flags, edns }: DnsQuery, question: Buffer, isTcp: boolean): Promise<Buffer | null> {
     // EDNS options, such as cookies, concern one hop only.
     const sections = [[inLowerCase(question)], [], [], edns === null ? [] : [optRecord(edns)]];
     const upstream = writeMessage(0, flags & FORWARDED_FLAGS, sections);
@@ -65,7 +65,7 @@ export class DnsForwarder {
       return null;
     }
     if (pending === undefined) {
-      pending = this.#askInTurn(upstream, question.length, isTcp).finally(() => this.#pending.delete(key));
+      pending = this.#tryRecursors(upstream, question.length, isTcp).finally(() => this.#pending.delete(key));
       this.#pending.set(key, pending);
     }
     this.#waiting++;
@@ -81,7 +81,7 @@ export class DnsForwarder {
     this.#closing.abort();
   }
 
-  async #askInTurn(query: Buffer, questionBytes: number, isTcp: boolean): Promise<Buffer | null> {
+  async #tryRecursors(query: Buffer, questionBytes: number, isTcp: boolean): Promise<Buffer | null> {
     let failure: Buffer | null = null;
     for (const recursor of this.#recursors) {
       // With the random source port of a new socket, this makes responses hard to forge (RFC 5452).
@@ -133,7 +133,7 @@ function exchange({ host, port }: ListenConfig, request: Request, signal: AbortS
         socket.destroy();
       });
       socket.once("close", () => reject(new Error("the connection closed without a matching response")));
-      socket.write(withLength(request.query));
+      socket.write(withLengthPrefix(request.query));
     } else {
       const socket = createSocket(isIPv6(host) ? "udp6" : "udp4")
         .on("error", reject)

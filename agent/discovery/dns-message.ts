@@ -19,7 +19,7 @@ export const HEADER_BYTES = 12;
 export const TYPE_AND_CLASS_BYTES = 4;
 /** Every client accepts this much over UDP. */
 export const UDP_BYTES_MIN = 512;
-/** Fits into one packet on every network. */
+/** Fits into one packet on every network, without IP fragmentation. */
 export const UNFRAGMENTED_BYTES = 1_232;
 export const TCP_BYTES_MAX = 65_535;
 export const RESPONSE_FLAG = 0x8000;
@@ -41,7 +41,7 @@ const POINTER_OFFSET_MAX = 255;
 /** From the end of an SRV record's owner name to its target: type, class, TTL, length, priority, weight and port. */
 const SRV_TARGET_OFFSET = 16;
 
-export type Query = {
+export type DnsQuery = {
   readonly id: number;
   readonly flags: number;
   /** Null unless the query has exactly one readable question. `bytes` is the question as the client wrote it. */
@@ -51,7 +51,7 @@ export type Query = {
   readonly error: "FORMERR" | "NOTIMP" | "BADVERS" | null;
 };
 
-export type Reply = {
+export type DnsReply = {
   readonly rcode: keyof typeof RCODES;
   readonly answers?: readonly Answer[];
   readonly authorities?: readonly Answer[];
@@ -59,7 +59,7 @@ export type Reply = {
 };
 
 /** Null for a message that gets no response: it is too short, or a response itself. */
-export function readQuery(data: Buffer): Query | null {
+export function readQuery(data: Buffer): DnsQuery | null {
   if (data.length < HEADER_BYTES) return null;
   const [id, flags] = [data.readUInt16BE(0), data.readUInt16BE(2)];
   if ((flags & RESPONSE_FLAG) !== 0) return null;
@@ -85,7 +85,7 @@ function decodeOrNull(data: Buffer): DecodedPacket | null {
   }
 }
 
-function onlyQuestion({ questions = [] }: DecodedPacket, data: Buffer): Query["question"] {
+function onlyQuestion({ questions = [] }: DecodedPacket, data: Buffer): DnsQuery["question"] {
   const [question, ...others] = questions;
   if (question === undefined || others.length > 0) return null;
   const labels: string[] = [];
@@ -104,7 +104,7 @@ function onlyQuestion({ questions = [] }: DecodedPacket, data: Buffer): Query["q
   };
 }
 
-export type ResponseOptions = {
+export type DnsResponseOptions = {
   readonly bytesMax: number;
   /** Over TCP a partial answer is not marked as truncated, because the client has no better transport to retry with. */
   readonly isTcp: boolean;
@@ -115,7 +115,7 @@ export type ResponseOptions = {
  * Additional records are included all or not at all, and leaving them out is no truncation (RFC 2181, section 9). A
  * truncated response keeps the answers that fit, for clients that do not retry over TCP, and always its OPT record.
  */
-export function writeResponse(query: Query, reply: Reply, options: ResponseOptions): Buffer {
+export function writeResponse(query: DnsQuery, reply: DnsReply, options: DnsResponseOptions): Buffer {
   const { rcode, answers = [], authorities = [], additionals = [] } = reply;
   const question = query.question?.bytes ?? Buffer.alloc(0);
   const opt =
@@ -162,7 +162,7 @@ export function writeMessage(id: number, flags: number, sections: readonly (read
 }
 
 /** @param rcode The OPT record holds the bits that do not fit into the header. */
-export function optRecord({ udpBytes, wantsDnssec }: NonNullable<Query["edns"]>, rcode = 0): Buffer {
+export function optRecord({ udpBytes, wantsDnssec }: NonNullable<DnsQuery["edns"]>, rcode = 0): Buffer {
   const opt: Answer = {
     type: "OPT",
     name: ".",
@@ -176,8 +176,8 @@ export function optRecord({ udpBytes, wantsDnssec }: NonNullable<Query["edns"]>,
   return encode({ additionals: [opt] }).subarray(HEADER_BYTES);
 }
 
-/** A message as it is sent over TCP, after its length. */
-export function withLength(message: Buffer): Buffer {
+/** Prefixes a message with its length, as DNS over TCP requires. */
+export function withLengthPrefix(message: Buffer): Buffer {
   return Buffer.concat([Buffer.of(message.length >> 8, message.length & 0xff), message]);
 }
 

@@ -6,20 +6,20 @@ import type { Logger } from "../../common/logging/logger.js";
 import { replyTo } from "./dns-answers.js";
 import type { DnsZone } from "./dns-answers.js";
 import { DnsClients, UDP_BYTES_MAX } from "./dns-clients.js";
-import type { ClientKind } from "./dns-clients.js";
+import type { DnsClientKind } from "./dns-clients.js";
 import { DnsForwarder } from "./dns-forwarder.js";
 import { TCP_BYTES_MAX, UDP_BYTES_MIN, readQuery, writeResponse } from "./dns-message.js";
-import type { Query, Reply } from "./dns-message.js";
+import type { DnsQuery, DnsReply } from "./dns-message.js";
 import { isInZone } from "./service-names.js";
 
-export type ResponderOptions = {
+export type DnsResponderOptions = {
   readonly zone: DnsZone;
   readonly config: Pick<AgentConfig, "recursors" | "dnsTrustedClients">;
   readonly clock: Clock;
   readonly logger: Logger;
 };
 
-export type Client = {
+export type DnsClient = {
   readonly address: string;
   readonly isTcp: boolean;
   /** The largest datagram that this host can send, where that is a limit. */
@@ -33,7 +33,7 @@ export class DnsResponder {
   readonly #log: RefusalLog;
   #hasRefused = false;
 
-  constructor({ zone, config, clock, logger }: ResponderOptions) {
+  constructor({ zone, config, clock, logger }: DnsResponderOptions) {
     this.#zone = zone;
     this.#clients = new DnsClients(config.dnsTrustedClients, clock);
     this.#log = new RefusalLog(logger, () => clock.monotonicMs());
@@ -41,10 +41,10 @@ export class DnsResponder {
       config.recursors.length === 0 ? null : new DnsForwarder(config.recursors, clock, this.#log);
   }
 
-  /** Null: the message is no query. */
+  /** Returns null if the message is not a query. */
   async respond(
     data: Buffer,
-    { address, isTcp, datagramBytesMax = Infinity }: Client,
+    { address, isTcp, datagramBytesMax = Infinity }: DnsClient,
   ): Promise<Buffer | null> {
     const query = readQuery(data);
     if (query === null) return null;
@@ -74,19 +74,19 @@ export class DnsResponder {
     this.#forwarder?.close();
   }
 
-  /** A buffer is a recursor's finished response. */
+  /** A `Buffer` result is a recursor's response, already encoded. */
   async #reply(
-    query: Query,
-    client: Client & { readonly kind: ClientKind },
+    query: DnsQuery,
+    client: DnsClient & { readonly kind: DnsClientKind },
     bytesMax: number,
-  ): Promise<Reply | Buffer> {
+  ): Promise<DnsReply | Buffer> {
     const { question, error } = query;
     if (error !== null || question === null) return { rcode: error ?? "FORMERR" };
     const isTransfer = question.type === "AXFR" || question.type === "IXFR";
     if (isTransfer || (question.class !== "IN" && question.class !== "ANY")) return { rcode: "REFUSED" };
     if (isInZone(question.name)) return replyTo(question, this.#zone, bytesMax);
     if (this.#forwarder === null) {
-      this.#noteFirstRefusal(client.address);
+      this.#logFirstRefusal(client.address);
       return { rcode: "REFUSED" };
     }
     if (client.kind !== "trusted") {
@@ -101,7 +101,7 @@ export class DnsResponder {
   }
 
   /** Once only: systemd-resolved sends every name to all its servers, and a refusal does no harm there. */
-  #noteFirstRefusal(client: string): void {
+  #logFirstRefusal(client: string): void {
     if (this.#hasRefused) return;
     this.#hasRefused = true;
     const message = "A DNS query for a name outside .duck was refused";

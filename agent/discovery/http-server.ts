@@ -10,26 +10,26 @@ import { limitConnections } from "../../common/net/connection-limit.js";
 import { isLoopbackHost } from "../../common/net/loopback.js";
 import { isNamedByAddress } from "../../common/net/named-by-address.js";
 import { takeRequest } from "../../common/net/pipelining.js";
-import type { KnownServices, Role } from "./known-services.js";
+import type { KnownServices, ServiceRole } from "./known-services.js";
 
-/** As Consul has them. Milliseconds. */
+/** Limits of a blocking query, the same as Consul's. */
 const WAIT_DEFAULT_MS = 300_000;
 const WAIT_MAX_MS = 600_000;
-/** Which state of a cluster's nodes an answer shows. */
+/** The version of the cluster's node list. A client passes it back as `index` to wait for a change. */
 const INDEX_HEADER = "clusterduck-index";
 
-type Around = { readonly services: KnownServices; readonly clock: Clock };
-type Answer = { readonly status: number; readonly body: unknown; readonly index?: number };
+type HttpDependencies = { readonly services: KnownServices; readonly clock: Clock };
+type JsonResponse = { readonly status: number; readonly body: unknown; readonly index?: number };
 
-/** Answers what `docs/reference/http-api.md` has of agents. @throws Error when the port cannot be had. */
-export async function serveHttp(
+/** Serves the agent's discovery API (`docs/reference/http-api.md`). @throws Error if the port cannot be bound. */
+export async function serveDiscoveryHttp(
   { host, port }: ListenConfig,
-  around: Around,
+  dependencies: HttpDependencies,
 ): Promise<{ close(): Promise<void> }> {
   const server = createServer((request, response) => {
     if (!takeRequest(request, response)) return;
-    void answerTo(request, around).then((answer) => {
-      if (answer !== null) send(response, answer);
+    void handleRequest(request, dependencies).then((result) => {
+      if (result !== null) send(response, result);
     });
   });
   limitConnections(server, { isLoopback: isLoopbackHost(host) });
@@ -45,8 +45,11 @@ export async function serveHttp(
   };
 }
 
-/** Null: whoever asked has gone. */
-async function answerTo(request: IncomingMessage, { services, clock }: Around): Promise<Answer | null> {
+/** Returns null if the client has disconnected. */
+async function handleRequest(
+  request: IncomingMessage,
+  { services, clock }: HttpDependencies,
+): Promise<JsonResponse | null> {
   const { host = "" } = request.headers;
   if (!isNamedByAddress(host))
     return problem(
@@ -58,23 +61,23 @@ async function answerTo(request: IncomingMessage, { services, clock }: Around): 
     return problem(405, `Method ${request.method} is not allowed: the agent's API is read-only`, "Use GET");
   const [path = "/", query = ""] = (request.url ?? "/").split("?");
   if (path === "/v1/clusters") {
-    return services.isTold ? { status: 200, body: [...services.all.keys()].sort() } : notTold();
+    return services.hasData ? { status: 200, body: [...services.all.keys()].sort() } : noDataYet();
   }
-  const cluster = nameIn(path);
+  const cluster = clusterNameIn(path);
   if (cluster === null)
     return problem(404, `Unknown path ${path}`, "Use /v1/clusters/NAME/nodes?in=rotation");
-  let question: Question;
+  let nodesQuery: NodesQuery;
   try {
-    question = questionOf(new URLSearchParams(query));
+    nodesQuery = parseNodesQuery(new URLSearchParams(query));
   } catch (thrown) {
     const hint = thrown instanceof ClusterduckError ? thrown.hint : undefined;
     return problem(400, messageOf(thrown), hint ?? "See docs/reference/http-api.md");
   }
-  const { index, waitMs, role } = question;
+  const { index, waitMs, role } = nodesQuery;
   if (index !== 0 && services.indexOf(cluster) === index)
-    await change(cluster, { services, clock, waitMs, socket: request.socket });
+    await waitForChange(cluster, { services, clock, waitMs, socket: request.socket });
   if (request.socket.destroyed) return null;
-  if (!services.isTold) return notTold();
+  if (!services.hasData) return noDataYet();
   if (!services.all.has(cluster))
     return problem(404, `Cluster "${cluster}" does not exist`, "GET /v1/clusters lists the clusters");
   // The agent learns of nodes in the order in which they enter rotation, which differs from host to host.
@@ -89,20 +92,24 @@ async function answerTo(request: IncomingMessage, { services, clock }: Around): 
   return { status: 200, body: nodes, index: services.indexOf(cluster) };
 }
 
-/** `index` 0: of no answer. */
-type Question = { readonly index: number; readonly waitMs: number; readonly role: Role | null };
+/** `index` is 0 if the client has no previous response. */
+type NodesQuery = { readonly index: number; readonly waitMs: number; readonly role: ServiceRole | null };
 
 /** @throws ClusterduckError INVALID_ARGUMENT */
-function questionOf(query: URLSearchParams): Question {
-  const place = query.get("in") ?? "rotation";
+function parseNodesQuery(query: URLSearchParams): NodesQuery {
+  const scope = query.get("in") ?? "rotation";
   const role = query.get("role");
   const index = query.get("index");
-  if (place !== "rotation")
-    throw wrong("in", place, "An agent lists only nodes in rotation; query a coordinator for all nodes");
+  if (scope !== "rotation")
+    throw invalidParameter(
+      "in",
+      scope,
+      "An agent lists only nodes in rotation; query a coordinator for all nodes",
+    );
   if (role !== null && role !== "primary" && role !== "replica")
-    throw wrong("role", role, "Use primary or replica");
+    throw invalidParameter("role", role, "Use primary or replica");
   if (index !== null && !/^\d{1,16}$/.test(index))
-    throw wrong("index", index, `Use the ${INDEX_HEADER} header of a previous response`);
+    throw invalidParameter("index", index, `Use the ${INDEX_HEADER} header of a previous response`);
   return {
     role,
     index: Number(index ?? 0),
@@ -110,10 +117,15 @@ function questionOf(query: URLSearchParams): Question {
   };
 }
 
-/** Resolves when the cluster's nodes are others, the time is over, or nobody waits any more. */
-function change(
+/** Resolves when the cluster's nodes change, the wait times out, or the client disconnects. */
+function waitForChange(
   cluster: string,
-  { services, clock, waitMs, socket }: Around & { readonly waitMs: number; readonly socket: Socket },
+  {
+    services,
+    clock,
+    waitMs,
+    socket,
+  }: HttpDependencies & { readonly waitMs: number; readonly socket: Socket },
 ): Promise<void> {
   const before = services.indexOf(cluster);
   return new Promise((resolve) => {
@@ -127,12 +139,12 @@ function change(
       if (services.indexOf(cluster) !== before) end();
     });
     const cancel = clock.after(waitMs, end);
-    // An answer that stands behind another one is not told that its connection has ended.
+    // Listen on the socket: a pipelined response that is queued behind another gets no close event.
     socket.once("close", end);
   });
 }
 
-function nameIn(path: string): string | null {
+function clusterNameIn(path: string): string | null {
   const [, encoded] = /^\/v1\/clusters\/([^/]+)\/nodes$/.exec(path) ?? [];
   try {
     return encoded === undefined ? null : decodeURIComponent(encoded);
@@ -141,7 +153,7 @@ function nameIn(path: string): string | null {
   }
 }
 
-function send(response: ServerResponse, { status, body, index }: Answer): void {
+function send(response: ServerResponse, { status, body, index }: JsonResponse): void {
   const type = status >= 400 ? "application/problem+json" : "application/json";
   response.writeHead(status, {
     "content-type": type,
@@ -151,7 +163,7 @@ function send(response: ServerResponse, { status, body, index }: Answer): void {
   response.end(`${JSON.stringify(body)}\n`);
 }
 
-function notTold(): Answer {
+function noDataYet(): JsonResponse {
   return problem(
     503,
     "This agent has not received any service data from a coordinator yet",
@@ -159,10 +171,10 @@ function notTold(): Answer {
   );
 }
 
-function problem(status: number, detail: string, hint: string): Answer {
+function problem(status: number, detail: string, hint: string): JsonResponse {
   return { status, body: { type: "about:blank", status, detail, hint } };
 }
 
-function wrong(name: string, value: string, hint: string): ClusterduckError {
+function invalidParameter(name: string, value: string, hint: string): ClusterduckError {
   return new ClusterduckError("INVALID_ARGUMENT", `Invalid ${name} ${JSON.stringify(value)}`, { hint });
 }

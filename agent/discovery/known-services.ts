@@ -4,88 +4,88 @@ import { NO_SERVICES } from "../../common/model/services.js";
 import type { ServiceNode, ServiceNodes, Services } from "../../common/model/services.js";
 import { isSameNodes } from "../../common/wire/services.js";
 
-/** What is answered after a restart, before a coordinator has spoken. */
-export type KeptServices = {
+/** What the agent stores, so that it can serve discovery after a restart without a coordinator. */
+export type StoredServices = {
   readonly position: FencingToken;
   readonly services: Services;
-  /** As `indexOf` gives them. Key: cluster. */
+  /** The result of `indexOf`, by cluster. */
   readonly indexes: ReadonlyMap<string, number>;
 };
 
-export type Role = "primary" | "replica";
+export type ServiceRole = "primary" | "replica";
 
-/** Where services are, as coordinators told last: it stays so while none of them is there. */
+/** Caches the services that the coordinators last reported. The cache stays valid while none is reachable. */
 export class KnownServices {
   readonly #networkIdentity: string;
   readonly #listeners = new Set<() => void>();
-  #kept: KeptServices | null;
+  #stored: StoredServices | null;
 
-  /** @param kept Null: nobody has ever told anything. */
-  constructor(networkIdentity: string, kept: KeptServices | null) {
+  /** @param stored Null if the agent has never received any services. */
+  constructor(networkIdentity: string, stored: StoredServices | null) {
     this.#networkIdentity = networkIdentity;
-    this.#kept = kept;
+    this.#stored = stored;
   }
 
-  get kept(): KeptServices | null {
-    return this.#kept;
+  get stored(): StoredServices | null {
+    return this.#stored;
   }
 
-  get isTold(): boolean {
-    return this.#kept !== null;
+  get hasData(): boolean {
+    return this.#stored !== null;
   }
 
   get all(): Services {
-    return this.#kept?.services ?? NO_SERVICES;
+    return this.#stored?.services ?? NO_SERVICES;
   }
 
-  /** False: nothing is otherwise. Coordinators that are behind are not heard: programs never go back. */
-  take({ position, services }: Omit<KeptServices, "indexes">): boolean {
-    const before = this.#kept;
+  /** Returns whether anything changed. Ignores a stale snapshot, so clients never see an older state. */
+  update({ position, services }: Omit<StoredServices, "indexes">): boolean {
+    const before = this.#stored;
     if (before !== null && isOlderToken(position, before.position)) return false;
     const indexes = new Map<string, number>();
     const next = new Map<string, ServiceNodes>();
-    let isNews = before === null || before.services.size !== services.size;
+    let hasChanged = before === null || before.services.size !== services.size;
     for (const [cluster, nodes] of services) {
       const known = before?.services.get(cluster);
       const index = before?.indexes.get(cluster) ?? 0;
       const isSame = known !== undefined && isSameNodes(known, nodes);
       next.set(cluster, isSame ? known : nodes);
-      // Greater in any case, so that whoever waits for another one wakes.
+      // The index must grow even if the log position has not, so that blocking queries return.
       indexes.set(cluster, isSame ? index : Math.max(position.index, index + 1));
-      isNews ||= !isSame;
+      hasChanged ||= !isSame;
     }
-    this.#kept = { position, services: isNews ? next : this.all, indexes };
-    if (isNews) for (const listener of this.#listeners) listener();
-    return isNews;
+    this.#stored = { position, services: hasChanged ? next : this.all, indexes };
+    if (hasChanged) for (const listener of this.#listeners) listener();
+    return hasChanged;
   }
 
-  /** Another one whenever the cluster's nodes are others; 0 for a cluster that there is not. */
+  /** The version of the cluster's node list, which grows with each change. 0 for an unknown cluster. */
   indexOf(cluster: string): number {
-    return this.#kept?.indexes.get(cluster) ?? 0;
+    return this.#stored?.indexes.get(cluster) ?? 0;
   }
 
-  /** Nodes that a program on this host may use, those in reserve marked as such. */
-  nodesOf(cluster: string, role: Role | null): readonly ServiceNode[] {
+  /** The nodes that a client on this host can use, including backup nodes. */
+  nodesOf(cluster: string, role: ServiceRole | null): readonly ServiceNode[] {
     const nodes = [...(this.all.get(cluster)?.values() ?? [])];
     const usable = nodes.filter(
       ({ networkIdentity }) => networkIdentity === "" || networkIdentity === this.#networkIdentity,
     );
     if (role === null) return usable.filter(({ isActive }) => isActive);
     if (role === "primary") return usable.filter(({ isPrimary }) => isPrimary);
-    // A primary is read from when there is nobody else.
+    // The primary is only a backup for reads.
     const readable = usable.filter(({ isReplica }) => isReplica);
     return readable.map((node) => ({ ...node, isBackup: node.isBackup || node.isPrimary }));
   }
 
-  /** The returned function ends it. */
+  /** Returns a function that unsubscribes. */
   onChange(listener: () => void): () => void {
     this.#listeners.add(listener);
     return () => void this.#listeners.delete(listener);
   }
 }
 
-/** Those in reserve only when there are no others. */
-export function firstChoice(nodes: readonly ServiceNode[]): readonly ServiceNode[] {
-  const first = nodes.filter(({ isBackup }) => !isBackup);
-  return first.length > 0 ? first : nodes;
+/** Leaves out backup nodes unless there are no others. */
+export function preferredNodes(nodes: readonly ServiceNode[]): readonly ServiceNode[] {
+  const regular = nodes.filter(({ isBackup }) => !isBackup);
+  return regular.length > 0 ? regular : nodes;
 }

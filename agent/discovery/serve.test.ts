@@ -1,4 +1,4 @@
-/** Everybody on a host may talk to these ports. */
+/** Any process on the host can reach the discovery ports, so they must tolerate bad input. */
 import assert from "node:assert/strict";
 import { Socket as DatagramSocket, createSocket } from "node:dgram";
 import { once } from "node:events";
@@ -20,14 +20,14 @@ import { serveDiscovery } from "./serve.js";
 const HOST = "127.0.0.1";
 const WEB = "web.service.duck";
 
-test("an address with a zone is no name of ours, and a record that cannot be written is a failure", async (t) => {
+test("an address with a zone ID is NXDOMAIN, and a record that cannot be encoded is SERVFAIL", async (t) => {
   const { ask } = await serve(t, 2 ** 20);
 
   assert.equal(rcodeOf(await ask(queryFor("fe80--1%a-b.addr.duck"))), 3);
   assert.equal(rcodeOf(await ask(queryFor(WEB))), 2);
 });
 
-test("many questions in one datagram are not sent back", async (t) => {
+test("a datagram with several questions gets FORMERR, and the questions are not echoed", async (t) => {
   const { ask } = await serve(t);
 
   const answer = await ask(queryFor(WEB, WEB, WEB));
@@ -35,18 +35,18 @@ test("many questions in one datagram are not sent back", async (t) => {
   assert.deepEqual([rcodeOf(answer), answer.questions], [1, []]);
 });
 
-test("a datagram from port 0 is passed over", async (t) => {
+test("a datagram from port 0 is ignored", async (t) => {
   const bind = t.mock.method(DatagramSocket.prototype, "bind");
   const { ask } = await serve(t);
 
-  // Only a raw socket sends one.
+  // Emitted directly, because only a raw socket can send from port 0.
   const listener = bind.mock.calls.at(-1)?.this as DatagramSocket;
   assert.ok(listener.emit("message", encode(queryFor(WEB)), { address: HOST, port: 0 }));
 
   assert.equal(rcodeOf(await ask(queryFor(WEB))), 0);
 });
 
-test("a thousand questions on one connection are answered in turns", async (t) => {
+test("a thousand queries on one connection do not block the event loop", async (t) => {
   const { dns, services } = await serve(t);
   const answered = t.mock.method(services, "nodesOf").mock;
   const socket = connect(dns, HOST).on("error", () => undefined);
@@ -59,7 +59,7 @@ test("a thousand questions on one connection are answered in turns", async (t) =
   await until(() => answered.callCount() === 1_000, "all answers");
 });
 
-test("whoever piles up waiting requests on one connection loses it, and nothing waits on", async (t) => {
+test("a client that pipelines too many blocking queries is disconnected, and its timers are cancelled", async (t) => {
   const { http, waits } = await serve(t);
   const socket = connect(http, HOST).on("error", () => undefined);
   atEnd(t, () => socket.destroy());
@@ -73,7 +73,7 @@ test("HTTP lists nodes by address, whichever entered rotation first", async (t) 
   const { http, services } = await serve(t);
   const [known] = services.nodesOf("web", null);
   const nodes = ["10.0.0.2:80", "10.0.0.1:80"].map((addr) => [addr, { ...known, addr }]);
-  services.take({ position: { term: 1, index: 2 }, services: new Map([["web", new Map(nodes)]]) });
+  services.update({ position: { term: 1, index: 2 }, services: new Map([["web", new Map(nodes)]]) });
 
   const listed = await (await fetch(`http://${HOST}:${http}/v1/clusters/web/nodes`)).json();
 
@@ -88,7 +88,7 @@ async function serve(t: TestContext, weight = 1) {
   const roles = { isActive: true, isBackup: false, isPrimary: false, isReplica: false };
   const node = { addr: "10.0.0.1:80", ip: "", networkIdentity: "", weight, ...roles };
   const services = new KnownServices("", null);
-  services.take({
+  services.update({
     position: { term: 1, index: 1 },
     services: new Map([["web", new Map([[node.addr, node]])]]),
   });

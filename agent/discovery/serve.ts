@@ -1,4 +1,4 @@
-/** Answers programs on this host that ask where services are, from what the agent has been told. */
+/** Starts the DNS and HTTP listeners that serve service discovery from the agent's cache. */
 import { isIP } from "node:net";
 import { isDeepStrictEqual } from "node:util";
 import { DnsCache } from "../../checks/dns-cache.js";
@@ -13,7 +13,7 @@ import { localAddresses } from "../../common/net/host-identity.js";
 import type { Random } from "../../common/async/random.js";
 import type { KnownServices } from "./known-services.js";
 
-/** Whoever asks for a service waits no longer for the names of its nodes. Milliseconds. */
+/** How long a DNS query waits for the host name of a node to resolve. */
 const NAME_TIMEOUT_MS = 1_000;
 
 type Options = {
@@ -30,11 +30,11 @@ export async function serveDiscovery(options: Options): Promise<readonly { close
   const names = new DnsCache(clock);
   const ipsOf = (name: string): Promise<readonly string[]> =>
     raceDeadline(clock, NAME_TIMEOUT_MS, names.ipsOf(name), []);
-  const served = [
-    await listen("dns", config.dns, options, async (at) => {
+  const servers = [
+    await listen("dns", config.dns, options, async (listener) => {
       const { serveDns } = await import("./dns-server.js");
-      return serveDns(at, {
-        zone: { services, ownIps: ipsOfListener(at), ipsOf, random },
+      return serveDns(listener, {
+        zone: { services, ownIps: ipsOfListener(listener), ipsOf, random },
         config,
         clock,
         logger,
@@ -42,17 +42,17 @@ export async function serveDiscovery(options: Options): Promise<readonly { close
     }),
   ];
   try {
-    served.push(
-      await listen("http", config.http, options, async (at) => {
-        const { serveHttp } = await import("./http-server.js");
-        return serveHttp(at, { services, clock });
+    servers.push(
+      await listen("http", config.http, options, async (listener) => {
+        const { serveDiscoveryHttp: serveHttp } = await import("./http-server.js");
+        return serveHttp(listener, { services, clock });
       }),
     );
   } catch (thrown) {
-    await served[0]?.close();
+    await servers[0]?.close();
     throw thrown;
   }
-  return served.filter((each) => each !== null);
+  return servers.filter((each) => each !== null);
 }
 
 function ipsOfListener({ host }: ListenConfig): readonly string[] {
@@ -60,21 +60,24 @@ function ipsOfListener({ host }: ListenConfig): readonly string[] {
   return isIP(host) === 0 || host.includes("%") ? [] : [host];
 }
 
-/** Null: it does not. Only a port that somebody has asked for must be had: several agents may run on one host, or Consul. */
+/**
+ * Returns null if the listener is disabled or its default address cannot be bound: another agent or Consul may use that
+ * port. Only a failure on a non-default address is an error.
+ */
 async function listen(
   kind: "dns" | "http",
-  at: ListenConfig | null,
+  listener: ListenConfig | null,
   { logger }: Options,
-  serve: (at: ListenConfig) => Promise<{ close(): Promise<void> }>,
+  serve: (listener: ListenConfig) => Promise<{ close(): Promise<void> }>,
 ): Promise<{ close(): Promise<void> } | null> {
-  if (at === null) return null;
-  const place = formatAddress({ kind: "tcp", ...at });
+  if (listener === null) return null;
+  const address = formatAddress({ kind: "tcp", ...listener });
   try {
-    return await serve(at);
+    return await serve(listener);
   } catch (cause) {
-    const problem = `Cannot listen on ${place} for service discovery: ${messageOf(cause)}`;
+    const problem = `Cannot listen on ${address} for service discovery: ${messageOf(cause)}`;
     const hint = `Set another address with \`agent: {${kind}: HOST:PORT}\`, or disable it with \`${kind}: false\``;
-    if (!isDeepStrictEqual(at, CONFIG_DEFAULTS.agent[kind]))
+    if (!isDeepStrictEqual(listener, CONFIG_DEFAULTS.agent[kind]))
       throw new ClusterduckError("LISTEN_FAILED", problem, { cause, hint });
     logger.warn("discovery.not_served", { kind, reason: problem, hint });
     return null;

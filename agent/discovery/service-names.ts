@@ -1,7 +1,8 @@
+/** Parses and builds the names of the agent's DNS zone. */
 import { isIPv4, isIPv6 } from "node:net";
 import ipaddr from "ipaddr.js";
 import type { Services } from "../../common/model/services.js";
-import type { Role } from "./known-services.js";
+import type { ServiceRole } from "./known-services.js";
 
 export const ZONE = "duck";
 export const NAME_SERVER = `ns.${ZONE}`;
@@ -10,8 +11,8 @@ const SERVICES = `service.${ZONE}`;
 const ADDRESSES = `addr.${ZONE}`;
 
 /** What a name in the zone stands for. */
-export type Named =
-  | { readonly kind: "service"; readonly cluster: string; readonly role: Role | null }
+export type NameTarget =
+  | { readonly kind: "service"; readonly cluster: string; readonly role: ServiceRole | null }
   | { readonly kind: "address"; readonly ip: string }
   | { readonly kind: "apex" }
   | { readonly kind: "nameServer" }
@@ -30,45 +31,50 @@ export function isServiceName(name: string): boolean {
 }
 
 /** Names are case-insensitive, and some resolvers randomize the case. */
-export function meaningOf(name: string, services: Services): Named {
-  const asked = name.toLowerCase();
-  if (asked === ZONE) return { kind: "apex" };
-  if (asked === NAME_SERVER) return { kind: "nameServer" };
-  if (asked === SERVICES || asked === ADDRESSES) return { kind: "parent" };
-  if (isServiceName(asked)) return serviceOf(asked.slice(0, -SERVICES.length - 1), clustersOf(services));
-  const ip = asked.endsWith(`.${ADDRESSES}`) ? addressOfLabel(asked.slice(0, -ADDRESSES.length - 1)) : null;
+export function parseZoneName(name: string, services: Services): NameTarget {
+  const lowerName = name.toLowerCase();
+  if (lowerName === ZONE) return { kind: "apex" };
+  if (lowerName === NAME_SERVER) return { kind: "nameServer" };
+  if (lowerName === SERVICES || lowerName === ADDRESSES) return { kind: "parent" };
+  if (isServiceName(lowerName))
+    return serviceOf(lowerName.slice(0, -SERVICES.length - 1), clustersOf(services));
+  const ip = lowerName.endsWith(`.${ADDRESSES}`)
+    ? addressOfLabel(lowerName.slice(0, -ADDRESSES.length - 1))
+    : null;
   return ip === null ? { kind: "nothing" } : { kind: "address", ip };
 }
 
-function serviceOf(asked: string, clusters: ReadonlyMap<string, string>): Named {
+function serviceOf(lowerName: string, clusters: ReadonlyMap<string, string>): NameTarget {
   // The forms of RFC 2782: _web._tcp.service.duck, and _http._tcp.web.service.duck.
-  const [, first, rest] = /^_([^.]+)\._(?:tcp|udp)(?:\.(.+))?$/.exec(asked) ?? [];
-  const service = findService(rest ?? first ?? asked, clusters);
+  const [, first, rest] = /^_([^.]+)\._(?:tcp|udp)(?:\.(.+))?$/.exec(lowerName) ?? [];
+  const service = findService(rest ?? first ?? lowerName, clusters);
   if (service !== null) return service;
-  const [protocol, below] = /^_(?:tcp|udp)(?:\.(.+))?$/.exec(asked) ?? [];
+  const [protocol, below] = /^_(?:tcp|udp)(?:\.(.+))?$/.exec(lowerName) ?? [];
   const isProtocol = protocol !== undefined && (below === undefined || findService(below, clusters) !== null);
   // A cluster may be called "a.b".
-  const isParent = isProtocol || [...clusters.keys()].some((each) => each.endsWith(`.${asked}`));
+  const isParent = isProtocol || [...clusters.keys()].some((each) => each.endsWith(`.${lowerName}`));
   return { kind: isParent ? "parent" : "nothing" };
 }
 
 /** Reads `CLUSTER`, `primary.CLUSTER` or `replica.CLUSTER`. */
-function findService(name: string, clusters: ReadonlyMap<string, string>): Named | null {
+function findService(name: string, clusters: ReadonlyMap<string, string>): NameTarget | null {
   const cluster = clusters.get(name);
   if (cluster !== undefined) return { kind: "service", cluster, role: null };
   const [, role, rest] = /^(primary|replica)\.(.+)$/.exec(name) ?? [];
   const replicated = rest === undefined ? undefined : clusters.get(rest);
-  return replicated === undefined ? null : { kind: "service", cluster: replicated, role: role as Role };
+  return replicated === undefined
+    ? null
+    : { kind: "service", cluster: replicated, role: role as ServiceRole };
 }
 
-const known = new WeakMap<Services, ReadonlyMap<string, string>>();
+const clusterNameCache = new WeakMap<Services, ReadonlyMap<string, string>>();
 
-/** Key: the name in small letters. */
+/** Maps each cluster's lower-case name to its real name. Cached per snapshot. */
 function clustersOf(services: Services): ReadonlyMap<string, string> {
-  const before = known.get(services);
-  if (before !== undefined) return before;
+  const cached = clusterNameCache.get(services);
+  if (cached !== undefined) return cached;
   const clusters = new Map([...services.keys()].sort().map((name) => [name.toLowerCase(), name]));
-  known.set(services, clusters);
+  clusterNameCache.set(services, clusters);
   return clusters;
 }
 
@@ -80,8 +86,8 @@ export function nameOfAddress(ip: string): string {
 function addressOfLabel(label: string): string | null {
   // With dots it would be a name whose parents do not exist.
   if (label.includes(".")) return null;
-  const [four, six] = [label.replaceAll("-", "."), label.replaceAll("-", ":")];
-  if (isIPv4(four)) return four;
-  // A record has no place for a zone.
-  return isIPv6(six) && !six.includes("%") ? ipaddr.parse(six).toString() : null;
+  const [ipv4, ipv6] = [label.replaceAll("-", "."), label.replaceAll("-", ":")];
+  if (isIPv4(ipv4)) return ipv4;
+  // A DNS record cannot carry an IPv6 zone ID.
+  return isIPv6(ipv6) && !ipv6.includes("%") ? ipaddr.parse(ipv6).toString() : null;
 }

@@ -6,8 +6,8 @@ import type { Clock } from "../../common/async/clock.js";
 import type { RedisDriver } from "../../redis/driver.js";
 import type { ServerStatus } from "../../redis/status.js";
 
-/** `configured`: all are replicas of the server, but some are not connected to it. */
-export type Following = "replicating" | "configured" | "no";
+/** Whether all other nodes are replicas of the server. `configured`: they are, but some are not connected. */
+export type FailsafeResult = "replicating" | "configured" | "no";
 
 type Peer = Pick<RedisDriver, "status" | "close">;
 
@@ -27,10 +27,10 @@ export class Failsafe {
     this.#connect = connect;
   }
 
-  /** @param others The other nodes of the cluster. Empty: the failsafe is turned off. */
-  async check(others: readonly string[], own: ServerStatus): Promise<Following> {
+  /** @param others The other nodes of the cluster. An empty list disables the failsafe. */
+  async check(others: readonly string[], own: ServerStatus): Promise<FailsafeResult> {
     if (others.length === 0) return "no";
-    // A safety limit, not a deadline: fencing waits for this result.
+    // A hard limit that a process stall does not extend, because fencing waits for this result.
     const timeout = new AbortController();
     const replicas = await Promise.race([
       Promise.all(others.map((addr) => this.#peer(addr).status())).catch(() => null),

@@ -5,7 +5,7 @@ import { FAILSAFE_MS, LEASE_MS } from "../../common/model/lease.js";
 import { VirtualClock } from "../../test/support/virtual-clock.js";
 import type { ServerStatus } from "../../redis/status.js";
 import { aStatus } from "../../test/support/failover-views.js";
-import type { Following } from "./failsafe.js";
+import type { FailsafeResult } from "./failsafe.js";
 import { Fencer } from "./fencer.js";
 import type { FencingMemory } from "./memory.js";
 
@@ -15,7 +15,7 @@ function started(
   memory: FencingMemory = { runId: "run" },
 ) {
   const clock = new VirtualClock();
-  const world = { status, fences: 0, isStopped: false, following: (): Following => "no" };
+  const world = { status, fences: 0, isStopped: false, following: (): FailsafeResult => "no" };
   const fencer = new Fencer({
     addr: "a:1",
     clock,

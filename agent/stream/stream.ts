@@ -31,7 +31,7 @@ import { decodeOrder } from "../../triggers/order.js";
 import type { RunOrder } from "../../triggers/order.js";
 import type { HeldAssignment } from "./assignments.js";
 import { NO_ASSIGNMENT, applyAssignment } from "./assignments.js";
-import type { Introduction } from "../identity.js";
+import type { HelloFields } from "../identity.js";
 import { ObservationBuffer } from "./observation-buffer.js";
 import { StreamSession } from "./stream-session.js";
 import type { Request, SessionOptions } from "./stream-session.js";
@@ -71,7 +71,7 @@ export const STREAM_LIMITS = {
 
 export type StreamHandlers = {
   /** Who this agent is now; the stream adds what concerns it alone. */
-  readonly hello: () => Introduction;
+  readonly hello: () => HelloFields;
   /** @throws ClusterduckError when this coordinator is not one of ours. */
   readonly onWelcome: (address: string, welcome: Welcome) => void;
   /** A coordinator tells who else there is now. */

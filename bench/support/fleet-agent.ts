@@ -1,5 +1,5 @@
 /** An agent of bench/fleet.ts, run by agent-emulator.ts or simulated-agents.ts. */
-import type { Introduction } from "../../agent/identity.js";
+import type { HelloFields } from "../../agent/identity.js";
 import type { NodeRef } from "../../common/model/node.js";
 import type { ObservationReport } from "../../common/model/observation.js";
 import type { KeyPair } from "../../common/tls/issue.js";
@@ -24,7 +24,7 @@ export type FleetAgentsOptions = {
 /** The number of connected agents per coordinator, in the order of `coordinators`. */
 export type ConnectionCounts = readonly number[];
 
-export function fleetHelloOf({ id, nodes }: Pick<FleetAgent, "id" | "nodes">): Introduction {
+export function fleetHelloOf({ id, nodes }: Pick<FleetAgent, "id" | "nodes">): HelloFields {
   return {
     agentId: id,
     bootId: id,
