@@ -49,7 +49,7 @@ export function createHaproxyDriver({
       validateHaproxyConfig({
         ...target,
         temporaryPath,
-        refused: rejected,
+        rejected,
         worker: await link.worker(),
         signal,
       }),

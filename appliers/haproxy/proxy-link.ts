@@ -120,7 +120,7 @@ async function disconnectInOldWorkers(masterSocket: string, servers: readonly Ow
 
 /** Without a socket, only the pid file can show that HAProxy has exited. */
 function linkWithoutSocket(reload: ReloadConfig): ProxyLink {
-  const look = async (): Promise<RuntimeStatus> => {
+  const checkPidFile = async (): Promise<RuntimeStatus> => {
     if (reload.kind === "pidFile") {
       // A missing or empty pid file proves nothing, because a reload rewrites it.
       const pid = parsePidFile(await readOrEmpty(reload.path));
@@ -129,5 +129,5 @@ function linkWithoutSocket(reload: ReloadConfig): ProxyLink {
     }
     return { kind: "unknown", problem: "configure a stats socket or master socket", why: "notConfigured" };
   };
-  return { inspect: look, reconcile: look, worker: async () => null };
+  return { inspect: checkPidFile, reconcile: checkPidFile, worker: async () => null };
 }

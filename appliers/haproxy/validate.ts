@@ -30,10 +30,10 @@ export async function validateHaproxyConfig(options: {
   /** The running worker as reported by the runtime API. Null if unknown. */
   readonly worker: string | null;
   /** Receives the servers that the validator rejects. */
-  readonly refused: RejectedServers;
+  readonly rejected: RejectedServers;
   readonly signal: AbortSignal;
 }): Promise<Validation> {
-  const { program, temporaryPath, path, extraFiles, worker, refused: rejected, signal } = options;
+  const { program, temporaryPath, path, extraFiles, worker, rejected, signal } = options;
   const launch = await launchContextOf(worker, path);
   const real = await realpath(path).catch(() => path);
   const isLoadedFile = extraFiles.length === 0 && launch.files.includes(real);

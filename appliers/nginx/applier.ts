@@ -14,11 +14,16 @@ import { encodeFile } from "../file/file-bytes.js";
 import { isHeaderLine } from "../file/marker-block.js";
 import { reloadByProcess } from "../reload-by-process.js";
 import { replaceServerLines } from "../replace-server-lines.js";
-import { checkAlone, checkInPlace } from "./check.js";
+import { validateStagedFile, validateIncludedFile } from "./check.js";
 import { HalfClose } from "./half-close.js";
 import { hostLines } from "./host-lines.js";
-import { unknownNamesIn, waitingIn, withNames, withoutNames } from "./host-names.js";
-import { askAlive, createProcessLink } from "./process-link.js";
+import {
+  findUnresolvedNames,
+  unresolvedNamesError,
+  uncommentUnresolved,
+  commentOutUnresolved,
+} from "./host-names.js";
+import { checkNginxAlive, createProcessLink } from "./process-link.js";
 
 /** Applier for one nginx. Without a runtime API, every change is a reload, verified in the process table. */
 export function createNginxApplier(options: ApplierOptions): Applier {
@@ -30,10 +35,10 @@ export function createNginxApplier(options: ApplierOptions): Applier {
   );
   /** Reports an error while a server's host name is unresolved, so that the update is retried. */
   const withDnsError = async <Result extends { readonly error: string }>(result: Result): Promise<Result> =>
-    result.error === "" ? { ...result, error: await waitingIn(path) } : result;
+    result.error === "" ? { ...result, error: await unresolvedNamesError(path) } : result;
   return {
     apply: async (bundle, signal) => {
-      unresolved = await unknownNamesIn(bundle.files.map(({ text }) => text).join("\n"));
+      unresolved = await findUnresolvedNames(bundle.files.map(({ text }) => text).join("\n"));
       return withDnsError(await applier.apply(bundle, signal));
     },
     observe: async () => withDnsError(await applier.observe()),
@@ -49,18 +54,18 @@ function driverOf(options: ApplierOptions, unresolved: () => ReadonlySet<string>
     kind: "nginx",
     link: createProcessLink(options),
     read: parseConfig,
-    forHost: (text) => lines.forHost(halfClose.forHost(withoutNames(text, unresolved()))),
-    asRendered: (text) => lines.asRendered(halfClose.asRendered(withNames(text))),
+    forHost: (text) => lines.forHost(halfClose.forHost(commentOutUnresolved(text, unresolved()))),
+    asRendered: (text) => lines.asRendered(halfClose.asRendered(uncommentUnresolved(text))),
     canRetry: () => halfClose.needsRetry,
     withServers: (good, wanted) => replaceServerLines(good, wanted, UPSTREAM),
     validate: async (temporaryPath, signal) => {
-      const validation = await checkAlone(target, temporaryPath, signal);
+      const validation = await validateStagedFile(target, temporaryPath, signal);
       halfClose.learnFrom(validation);
       return validation;
     },
     endpoints: listenEndpointsOf,
     // nginx has no error counters, and counts connections only if configured to, so only check that it is alive.
-    traffic: () => askAlive(target),
+    traffic: () => checkNginxAlive(target),
     reload: (context) => reload(target, context),
   };
 }
@@ -70,7 +75,7 @@ const UPSTREAM = /^[ \t]*upstream[ \t]+(\S+)[ \t]*\{\n(?:(?![ \t]*\}).*\n)*/gm;
 async function reload(target: ProxyTargetConfig, context: ReloadContext): Promise<ReloadOutcome> {
   const { reload: method } = target;
   if (method.kind === "none" || method.kind === "master") return { kind: "skipped" };
-  const check = await checkInPlace(target);
+  const check = await validateIncludedFile(target);
   if (check.kind === "invalid") return { kind: "rejected", problem: check.problem };
   // A crash leaves the pid file behind, and SIGHUP would kill an unrelated process that reuses the ID.
   if (method.kind === "pidFile" && (await context.worker()) === null)

@@ -4,23 +4,23 @@ import type { ProxyTargetConfig } from "../../common/config/model.js";
 import { runCommand } from "../../common/process/run-command.js";
 import type { Validation } from "../file/driver.js";
 import { describeCommandTimeout, validateTimeoutOf } from "../file/user-command.js";
-import { isWhole } from "./host-lines.js";
-import { prefixOf } from "./process-link.js";
+import { isNginxMainFile } from "./host-lines.js";
+import { nginxPrefixOf } from "./process-link.js";
 
 /** `-T` prints the whole configuration. */
 const OUTPUT_BYTES = 64 * 1024 * 1024;
 
 type Target = Pick<ProxyTargetConfig, "program" | "path" | "extraFiles" | "reload" | "validateTimeoutMs">;
 
-/** Lets nginx judge a whole file before it replaces the old one. A part of one says nothing without the rest. */
-export async function checkAlone(
+/** Validates a staged main file with `nginx -t`. An include file passes, because it cannot be validated alone. */
+export async function validateStagedFile(
   target: Target,
   temporaryPath: string,
   signal: AbortSignal,
 ): Promise<Validation> {
   const { path } = target;
-  if (!isWhole(await readFile(temporaryPath, "utf8"))) return { kind: "valid", warnings: [] };
-  const { validation } = await check(target, ["-t", "-c", temporaryPath], signal);
+  if (!isNginxMainFile(await readFile(temporaryPath, "utf8"))) return { kind: "valid", warnings: [] };
+  const { validation } = await runNginx(target, ["-t", "-c", temporaryPath], signal);
   if (validation.kind === "valid") {
     return {
       ...validation,
@@ -31,14 +31,14 @@ export async function checkAlone(
 }
 
 /**
- * Lets nginx judge its whole configuration where a part of it was replaced, before it is told to read it; and looks
- * whether it reads that part at all. A whole file of ours has been judged already.
+ * Runs `nginx -T` after an include file was replaced and before the reload, to validate the whole configuration and
+ * check that it includes the file. Skips a main file, which `validateStagedFile` has covered.
  */
-export async function checkInPlace(target: Target): Promise<Validation> {
+export async function validateIncludedFile(target: Target): Promise<Validation> {
   const { path, extraFiles } = target;
-  if (isWhole(await readFile(path, "utf8"))) return { kind: "valid", warnings: [] };
+  if (isNginxMainFile(await readFile(path, "utf8"))) return { kind: "valid", warnings: [] };
   const [main] = extraFiles;
-  const { validation, output } = await check(target, ["-T", ...(main === undefined ? [] : ["-c", main])]);
+  const { validation, output } = await runNginx(target, ["-T", ...(main === undefined ? [] : ["-c", main])]);
   if (validation.kind === "invalid") return validation;
   const files = [...output.matchAll(/^# configuration file (.*):$/gm)].map(([, file = ""]) => file);
   const real = await realpath(path);
@@ -47,13 +47,13 @@ export async function checkInPlace(target: Target): Promise<Validation> {
   return { kind: "invalid", problem };
 }
 
-async function check(
+async function runNginx(
   target: Target,
   args: readonly string[],
   signal?: AbortSignal,
 ): Promise<{ readonly validation: Validation; readonly output: string }> {
   const { program } = target;
-  const prefix = await prefixOf(target);
+  const prefix = await nginxPrefixOf(target);
   const outcome = await runCommand({
     file: program,
     args: prefix === null ? args : ["-p", prefix, ...args],
@@ -75,10 +75,10 @@ async function check(
         };
       const reasons = messagesOf(outcome.output, "emerg");
       if (reasons.length > 0)
-        return invalid(`nginx rejected the configuration: ${reasons.slice(0, 3).map(withHelp).join("; ")}`);
-      const words = outcome.output.trim().split("\n").slice(-3).join("; ");
+        return invalid(`nginx rejected the configuration: ${reasons.slice(0, 3).map(withHint).join("; ")}`);
+      const lastLines = outcome.output.trim().split("\n").slice(-3).join("; ");
       return invalid(
-        `"${program} ${args[0]}" exited with code ${outcome.code} without an nginx error message${words === "" ? "" : `: ${words}`}; check that "program" points to nginx`,
+        `"${program} ${args[0]}" exited with code ${outcome.code} without an nginx error message${lastLines === "" ? "" : `: ${lastLines}`}; check that "program" points to nginx`,
       );
     }
     case "notStarted":
@@ -96,7 +96,7 @@ async function check(
   }
 }
 
-/** nginx says the same on its standard error and in its log, which may be that too. */
+/** Deduplicates, because nginx writes each message to stderr and to its log, which may also be stderr. */
 function messagesOf(output: string, level: "warn" | "emerg"): readonly string[] {
   const lines = output.matchAll(
     new RegExp(`^(?:nginx: |[0-9/]+ [0-9:]+ )\\[${level}\\] (?:\\d+#\\d+: )?(.*)$`, "gm"),
@@ -104,8 +104,7 @@ function messagesOf(output: string, level: "warn" | "emerg"): readonly string[] 
   return [...new Set([...lines].map(([, text = ""]) => text))];
 }
 
-/** What helps against messages that do not say it. */
-function withHelp(message: string): string {
+function withHint(message: string): string {
   if (message.startsWith('unknown directive "stream"'))
     return `${message}; install the nginx stream module (Debian: libnginx-mod-stream)`;
   if (message.includes("(13: Permission denied)"))

@@ -3,15 +3,15 @@ import { basename, dirname, join } from "node:path";
 import type { ProxyTargetConfig } from "../../common/config/model.js";
 import type { ProxyDriver } from "../file/driver.js";
 
-/* What a whole file needs and only its host knows: it is rendered for many. */
+/* Adds the host-specific directives (pid file, temporary paths) to a rendered nginx main file. */
 
 /** Parsed back from files that released versions wrote, so the text must not change. */
 const HOST_MARK = "# of this host";
 const HOST_LINE = new RegExp(`^.* ${HOST_MARK}\\n`, "gm");
-const TEMPORARY = ["client_body", "proxy", "fastcgi", "uwsgi", "scgi"];
+const TEMP_PATH_PREFIXES = ["client_body", "proxy", "fastcgi", "uwsgi", "scgi"];
 
-/** Only a whole file has it. */
-export function isWhole(text: string): boolean {
+/** Only a main configuration file has an `events` block. */
+export function isNginxMainFile(text: string): boolean {
   return /^[ \t]*events\b/m.test(text);
 }
 
@@ -21,14 +21,14 @@ export function hostLines({
 }: Pick<ProxyTargetConfig, "path" | "reload">): Pick<ProxyDriver, "forHost" | "asRendered"> {
   return {
     forHost: (text) => {
-      if (!isWhole(text)) return text;
-      // The places that nginx was built with are root's.
+      if (!isNginxMainFile(text)) return text;
+      // nginx's compiled-in default paths are writable only by root.
       const isRoot = process.getuid?.() === 0;
       const pidFile = reload.kind === "pidFile" ? reload.path : isRoot ? null : `${path}.pid`;
       const hasPid = pidFile === null || /^[ \t]*pid\s/m.test(text);
       const pid = hasPid ? "" : `pid ${quoted(pidFile)}; ${HOST_MARK}\n`;
       const folder = quoted(join(dirname(path), `.${basename(path)}.temporary`));
-      const folders = TEMPORARY.map((each) => `${each}_temp_path ${folder};`).join(" ");
+      const folders = TEMP_PATH_PREFIXES.map((each) => `${each}_temp_path ${folder};`).join(" ");
       return (pid + text).replace(/^http \{\n/m, (line) =>
         isRoot ? line : `${line}  ${folders} ${HOST_MARK}\n`,
       );

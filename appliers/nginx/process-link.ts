@@ -15,15 +15,13 @@ import {
 } from "../file/process-table.js";
 
 /*
- * nginx tells nobody what it runs, and a listener of ours that would tell keeps it from starting after a crash: it never
- * removes a socket's file. But it reads its files when it starts new workers and at no other time, so its processes are
- * the proof.
+ * Infers what nginx runs from its processes: it reads its files only when it starts new workers. nginx cannot report
+ * its configuration, and a Unix socket for that would be left behind by a crash and block the restart.
  */
 
 const MASTER = "nginx: master process";
-/** Where packages let nginx write its master's process id. */
-const PID_FILE = "/run/nginx.pid";
-/** What two clocks may differ by; somebody who starts nginx that soon after a change costs one reload. */
+const DEFAULT_PID_FILE = "/run/nginx.pid";
+/** Tolerated clock error. Starting nginx this soon after a change costs one needless reload. */
 const TOLERANCE_MS = 500;
 
 type PidSource = Pick<ApplierOptions["target"], "reload" | "path" | "extraFiles">;
@@ -33,16 +31,16 @@ export function createProcessLink({ target, mode }: Pick<ApplierOptions, "target
     const pidFile = await pidFileOf(target);
     const master = parsePidFile(await readFile(pidFile, "utf8").catch(() => ""));
     const command = await commandLineOf(master);
-    const worker = command.startsWith(MASTER) ? await workerOf(master) : null;
+    const worker = command.startsWith(MASTER) ? await oldestWorkerOf(master) : null;
     if (worker === null) {
-      const isKnown = target.reload.kind === "pidFile";
-      const problem = isKnown
+      const hasPidFile = target.reload.kind === "pidFile";
+      const problem = hasPidFile
         ? `nginx is not running: no nginx process matches pid file "${pidFile}"`
         : `no nginx process matches pid file "${pidFile}"; set reload: { pid_file: FILE }`;
-      return { kind: "unknown", problem, why: isKnown ? "failed" : "notConfigured" };
+      return { kind: "unknown", problem, why: hasPidFile ? "failed" : "notConfigured" };
     }
     const writtenMs = (await stat(target.path).catch(() => null))?.ctimeMs ?? Infinity;
-    const difference = mode === "file" ? await otherFileOf(command, target) : "";
+    const difference = mode === "file" ? await wrongFileError(command, target) : "";
     return {
       kind: "known",
       running: {
@@ -60,17 +58,14 @@ export function createProcessLink({ target, mode }: Pick<ApplierOptions, "target
     inspect,
     reconcile: inspect,
     worker: async () => {
-      const sight = await inspect();
-      return sight.kind === "known" ? sight.running.worker : null;
+      const status = await inspect();
+      return status.kind === "known" ? status.running.worker : null;
     },
   };
 }
 
-/**
- * The folder that relative paths of its files begin in, where nginx was started with one (`-p`); null: the one that it
- * was built with.
- */
-export async function prefixOf(target: PidSource): Promise<string | null> {
+/** The base directory of relative paths (`-p`) of the running nginx. Null if it uses the compiled-in default. */
+export async function nginxPrefixOf(target: PidSource): Promise<string | null> {
   const master = parsePidFile(await readFile(await pidFileOf(target), "utf8").catch(() => ""));
   const command = await commandLineOf(master);
   const given = /^nginx: master process .* -p ?(\S+)/.exec(command)?.[1];
@@ -79,10 +74,10 @@ export async function prefixOf(target: PidSource): Promise<string | null> {
 }
 
 /**
- * nginx tells nobody how it is: one whose processes stand still never answers here either.
- * @throws ClusterduckError UNREACHABLE when there is none.
+ * A liveness check through the process table. Never resolves if all workers are suspended, like a query to a hung
+ * proxy. @throws ClusterduckError UNREACHABLE if nginx is not running.
  */
-export async function askAlive(target: PidSource): Promise<null> {
+export async function checkNginxAlive(target: PidSource): Promise<null> {
   const pidFile = await pidFileOf(target);
   const master = parsePidFile(await readFile(pidFile, "utf8").catch(() => ""));
   if (!(await commandLineOf(master)).startsWith(MASTER))
@@ -93,22 +88,21 @@ export async function askAlive(target: PidSource): Promise<null> {
   return (await areWorkersSuspended(master)) ? new Promise(() => undefined) : null;
 }
 
-/** The one that reloads go to; else what nginx's own file says. */
+/** The configured pid file, or else the one in nginx's main file, or else the default. */
 async function pidFileOf({ reload, path, extraFiles }: PidSource): Promise<string> {
   if (reload.kind === "pidFile") return reload.path;
   const text = await readFile(extraFiles[0] ?? path, "utf8").catch(() => "");
-  return /^[ \t]*pid\s+"?([^\s";]+)/m.exec(text)?.[1] ?? PID_FILE;
+  return /^[ \t]*pid\s+"?([^\s";]+)/m.exec(text)?.[1] ?? DEFAULT_PID_FILE;
 }
 
-/**
- * The oldest worker that has not been told to end. Another one takes its place when a reload has worked, which ends all
- * before it, and never when it has failed.
- */
-async function workerOf(master: number): Promise<{ readonly id: string; readonly startedMs: number } | null> {
-  const found = await Promise.all(
+/** The oldest worker that is not shutting down. It changes after a successful reload, but not a failed one. */
+async function oldestWorkerOf(
+  master: number,
+): Promise<{ readonly id: string; readonly startedMs: number } | null> {
+  const children = await Promise.all(
     (await childrenOf(master)).map(async (pid) => ({ pid, command: await commandLineOf(pid) })),
   );
-  const current = found.filter(
+  const current = children.filter(
     ({ command }) => command.startsWith("nginx: worker process") && !command.includes("shutting down"),
   );
   const workers = current.flatMap(({ pid }) => identify(pid) ?? []);
@@ -119,17 +113,16 @@ async function workerOf(master: number): Promise<{ readonly id: string; readonly
   return { id: `${oldest.pid} ${oldest.start}`, startedMs: processStartMs(oldest) };
 }
 
-/** Says so when nginx was started with another file than ours; empty when it was not, or nobody can tell. */
-async function otherFileOf(command: string, { path, program }: ApplierOptions["target"]): Promise<string> {
-  const given = / -c ?(\S+)/.exec(command)?.[1] ?? (await builtIn(program));
+/** An error if nginx was started with a different main file. Empty if it was not, or if that is unknown. */
+async function wrongFileError(command: string, { path, program }: ApplierOptions["target"]): Promise<string> {
+  const given = / -c ?(\S+)/.exec(command)?.[1] ?? (await defaultConfigPath(program));
   if (given === null || !given.startsWith("/")) return "";
   const real = async (file: string): Promise<string> => realpath(file).catch(() => file);
   if ((await real(given)) === (await real(path))) return "";
   return `nginx was started with "${given}"; start it with "nginx -c ${path}", or use mode: include`;
 }
 
-/** The file that nginx reads when it is told of none. */
-async function builtIn(program: string): Promise<string | null> {
+async function defaultConfigPath(program: string): Promise<string | null> {
   const { output } = await runCommand({
     file: program,
     args: ["-V"],

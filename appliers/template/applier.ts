@@ -5,15 +5,15 @@ import { createFileApplier } from "../file/applier.js";
 import type { RuntimeStatus, Validation } from "../file/driver.js";
 import { reloadByProcess } from "../reload-by-process.js";
 import { runUserCommand, validateTimeoutOf } from "../file/user-command.js";
-import { writtenByModule } from "./written-by-module.js";
+import { withModule } from "./written-by-module.js";
 
-const UNSEEN: RuntimeStatus = {
+const UNKNOWN_STATUS: RuntimeStatus = {
   kind: "unknown",
   problem: "clusterduck cannot query the program that reads a template file",
   why: "notConfigured",
 };
 
-/** Keeps a file for any program: the user's commands judge it and make the program take it, and exit code 0 is success. */
+/** Manages a file for any program. The user's commands validate and reload it; exit code 0 means success. */
 export function createTemplateApplier(options: ApplierOptions): Applier {
   const { reload, check, files, module } = options.target;
   const variable = files === undefined ? "FILE" : "FILES";
@@ -22,13 +22,17 @@ export function createTemplateApplier(options: ApplierOptions): Applier {
       kind: "template",
       // The program that reads the file may run as any user.
       newFileMode: 0o644,
-      link: { inspect: async () => UNSEEN, reconcile: async () => UNSEEN, worker: async () => null },
+      link: {
+        inspect: async () => UNKNOWN_STATUS,
+        reconcile: async () => UNKNOWN_STATUS,
+        worker: async () => null,
+      },
       read: (text) => ({ servers: [], structure: createHash("sha256").update(text).digest("hex") }),
       forHost: (text) => text,
       asRendered: (text) => text,
       withServers: null,
       validate: (path, signal) =>
-        judge(check, { [variable]: path }, validateTimeoutOf(options.target), signal),
+        runCheckCommand(check, { [variable]: path }, validateTimeoutOf(options.target), signal),
       endpoints: () => [],
       traffic: null,
       reload: async (context) => {
@@ -39,24 +43,24 @@ export function createTemplateApplier(options: ApplierOptions): Applier {
     },
     options,
   );
-  return module === undefined ? applier : writtenByModule(applier, module, options);
+  return module === undefined ? applier : withModule(applier, module, options);
 }
 
-async function judge(
+async function runCheckCommand(
   check: string,
-  where: Readonly<Record<string, string>>,
+  env: Readonly<Record<string, string>>,
   timeoutMs: number,
   signal: AbortSignal,
 ): Promise<Validation> {
   if (check === "") return { kind: "valid", warnings: [] };
-  const complaint = await runUserCommand({
+  const failure = await runUserCommand({
     command: check,
-    env: where,
+    env,
     timeoutMs,
     setting: "validate_timeout",
     signal,
   });
-  return complaint === ""
+  return failure === ""
     ? { kind: "valid", warnings: [] }
-    : { kind: "invalid", problem: `The new file was rejected: check command "${check}" ${complaint}` };
+    : { kind: "invalid", problem: `The new file was rejected: check command "${check}" ${failure}` };
 }

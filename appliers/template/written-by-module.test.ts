@@ -16,7 +16,7 @@ export const proxyKind = {
   },
 };`;
 
-test("a module writes files that belong together, and those before stay when it fails", async (t) => {
+test("a module generates several files, and the previous files stay if it fails", async (t) => {
   const folder = await temporaryFolder(t, "duck-written-");
   const module = { path: join(folder, "kind.mjs"), options: { limits: "10" } };
   const files = { servers: join(folder, "servers"), limits: join(folder, "limits") };
@@ -41,7 +41,7 @@ test("a module writes files that belong together, and those before stay when it 
       statsSocket: null,
     },
   });
-  const order = (index: number, active: readonly string[]) => {
+  const apply = (index: number, active: readonly string[]) => {
     const text = JSON.stringify({ web: { active } });
     const [generation, fencing] = [generationOf(text), { term: 1, index }];
     const bundle = {
@@ -56,9 +56,9 @@ test("a module writes files that belong together, and those before stay when it 
   };
   const onDisk = async () => [await readFile(files.servers, "utf8"), await readFile(files.limits, "utf8")];
 
-  const first = await order(1, ["a", "b"]);
+  const first = await apply(1, ["a", "b"]);
   const written = await onDisk();
-  const second = await order(2, []);
+  const second = await apply(2, []);
 
   assert.deepEqual(
     [first.error, first.appliedGeneration, written],

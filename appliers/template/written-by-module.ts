@@ -11,30 +11,29 @@ const RENDER_MS = 30_000;
 const OUTPUT_BYTES = 4 * 1024;
 
 /**
- * Has a module that this host's own configuration names write the files, from the JSON that was rendered for it. They are
- * then judged, replaced and taken like those of any template. Coordinators know the JSON's generation only, so that is
- * what is told of the files that came from it.
+ * Wraps an applier so that an extension module, configured on this host, generates its files from the rendered JSON.
+ * Coordinators know only the JSON's generation, so results report that instead of the files' generation.
  */
-export function writtenByModule(
+export function withModule(
   files: Applier,
   module: ModuleConfig,
   { balancer, clock }: Pick<ApplierOptions, "balancer" | "clock">,
 ): Applier {
-  let newest = { ordered: "", written: "" };
-  /** Orders reach the files as they came, however long each took to write. */
-  let before: Promise<unknown> = Promise.resolve();
+  let newest = { input: "", written: "" };
+  /** Keeps bundles in arrival order, however long the module takes for each. */
+  let previous: Promise<unknown> = Promise.resolve();
   const observe: Applier["observe"] = async () => {
-    const seen = await files.observe();
-    const { appliedGeneration, observedGeneration } = seen;
-    return { ...seen, ...asOrdered({ appliedGeneration, observedGeneration }, newest) };
+    const observed = await files.observe();
+    const { appliedGeneration, observedGeneration } = observed;
+    return { ...observed, ...toInputGenerations({ appliedGeneration, observedGeneration }, newest) };
   };
   return {
     apply: async (bundle, signal) => {
       const startedMs = clock.monotonicMs();
-      const writing = write(module, combinedText(bundle.files), signal);
-      const turn = before.then(() => writing);
-      before = turn.catch(() => undefined);
-      const written = await turn;
+      const generating = generateFiles(module, combinedText(bundle.files), signal);
+      const inOrder = previous.then(() => generating);
+      previous = inOrder.catch(() => undefined);
+      const written = await inOrder;
       if (typeof written === "string") {
         const { appliedGeneration, observedGeneration } = await observe();
         return {
@@ -50,9 +49,9 @@ export function writtenByModule(
         };
       }
       const generation = generationOf(combinedText(written));
-      const mine = (newest = { ordered: bundle.generation, written: generation });
+      const current = (newest = { input: bundle.generation, written: generation });
       const outcome = await files.apply({ ...bundle, files: written, generation }, signal);
-      return { ...outcome, wantedGeneration: bundle.generation, ...asOrdered(outcome, mine) };
+      return { ...outcome, wantedGeneration: bundle.generation, ...toInputGenerations(outcome, current) };
     },
     observe,
     health: () => files.health(),
@@ -61,16 +60,19 @@ export function writtenByModule(
 
 type Generations = { readonly appliedGeneration: string; readonly observedGeneration: string };
 
-function asOrdered(
+function toInputGenerations(
   { appliedGeneration, observedGeneration }: Generations,
-  { ordered, written }: { readonly ordered: string; readonly written: string },
+  { input, written }: { readonly input: string; readonly written: string },
 ): Generations {
-  const told = (generation: string): string => (generation === written ? ordered : generation);
-  return { appliedGeneration: told(appliedGeneration), observedGeneration: told(observedGeneration) };
+  const translate = (generation: string): string => (generation === written ? input : generation);
+  return {
+    appliedGeneration: translate(appliedGeneration),
+    observedGeneration: translate(observedGeneration),
+  };
 }
 
-/** The files; in words why there are none. */
-async function write(
+/** Calls the module. Returns the files, or an error message. */
+async function generateFiles(
   { path, options }: ModuleConfig,
   json: string,
   signal: AbortSignal,
@@ -92,6 +94,6 @@ async function write(
   const files = texts.flatMap(([name, text]) =>
     typeof text === "string" ? [{ role: "config", name, text } as const] : [],
   );
-  const isWhole = files.length > 0 && files.length === texts.length;
-  return isWhole ? files : "it must return a string, or an object that maps file names to strings";
+  const isValid = files.length > 0 && files.length === texts.length;
+  return isValid ? files : "it must return a string, or an object that maps file names to strings";
 }

@@ -12,7 +12,7 @@ import type { Ballot, BallotEvidence } from "../../common/model/decision.js";
 import type { NodeRef } from "../../common/model/node.js";
 import type { Facts } from "../../common/model/observation.js";
 import type { TlsSource } from "../../common/tls/source.js";
-import type { BalancerLine } from "../deliver/ledger.js";
+import type { BalancerSyncStatus } from "../deliver/ledger.js";
 import type { FailoverManager } from "../failover/failover-manager.js";
 import type { Declarations } from "../fleet/declarations.js";
 import type { Fleet } from "../fleet/fleet.js";
@@ -118,7 +118,7 @@ export interface NodeKnowledge {
 
 /** What is rendered, and what has become of it at every proxy. */
 export interface BalancerLedger {
-  balancers(): readonly BalancerLine[];
+  balancers(): readonly BalancerSyncStatus[];
   /** Has all its proxies take a balancer's configuration anew; false: there is none yet. */
   reload(name: string): boolean;
 }

@@ -20,17 +20,17 @@ import type { Fleet } from "../fleet/fleet.js";
 import { renderBalancer } from "../render/render.js";
 import type { RolloutRecord } from "../state/model.js";
 import { holdOf, isHolding } from "../state/proxies/rollouts.js";
-import { chosenAgents } from "./chosen-agents.js";
-import type { ChosenAgents } from "./chosen-agents.js";
-import { Edition } from "./edition.js";
+import { selectAgents } from "./chosen-agents.js";
+import type { AgentSelection } from "./chosen-agents.js";
+import { BundleTracker } from "./edition.js";
 import type { EnvoyService } from "./envoy/service.js";
-import { LOCAL_TARGET, rolloutName } from "./ledger.js";
-import type { BalancerLine, LedgerLine } from "./ledger.js";
+import { LOCAL_TARGET, uniqueProxyName } from "./ledger.js";
+import type { BalancerSyncStatus, ProxySyncStatus } from "./ledger.js";
 import type { DeliveryRecorder } from "./recorder.js";
-import type { Standing } from "./rollout-watch.js";
-import { Target } from "./target.js";
+import type { ProxyRolloutState } from "./rollout-watch.js";
+import { ProxyDelivery } from "./target.js";
 
-export type BalancerParts = {
+export type BalancerDependencies = {
   readonly coordinatorId: string;
   readonly replica: Replica;
   readonly fleet: Pick<Fleet, "sessions" | "apply">;
@@ -41,70 +41,69 @@ export type BalancerParts = {
   readonly createApplier: ApplierFactory;
   readonly envoys: Pick<EnvoyService, "want" | "retry" | "forget" | "lines">;
   readonly recorder: DeliveryRecorder;
-  /** What an agent said it holds before it was a target, once. */
+  /** Removes and returns the state that an agent reported before its proxy had a `ProxyDelivery`. */
   readonly takeReport: (balancer: string, agentId: string) => ApplyOutcome | undefined;
-  /** Ends what waits at a local proxy. */
+  /** Cancels pending updates of a local proxy. */
   readonly signal: AbortSignal;
-  /** Is waited for at the end. */
+  /** Registers work that shutdown waits for. */
   readonly track: (work: Promise<void>) => void;
 };
 
-/** One balancer: what its proxies should run, and how each of them stands to that. */
+/** Renders one load balancer's configuration, and delivers it to each of its proxies. */
 export class BalancerDelivery {
-  readonly #parts: BalancerParts;
+  readonly #deps: BalancerDependencies;
   #config: BalancerConfig;
-  /** With the settings of the configuration. */
-  readonly #configured = new Edition();
-  /** With those from before, while some of the proxies have them. */
-  #former: Edition | null = null;
+  /** Rendered with the current settings. */
+  readonly #configured = new BundleTracker();
+  /** Rendered with the previous settings, while a rollout keeps some proxies on them. */
+  #previous: BundleTracker | null = null;
   #rollout: RolloutRecord | undefined;
-  /** What it waits for. */
-  #waitsFor = "";
-  readonly #targets = new Map<string, Target>();
+  #waitReason = "";
+  readonly #targets = new Map<string, ProxyDelivery>();
   #local: { readonly key: string; readonly applier: Applier; health: ProxyHealth | null } | null = null;
 
-  constructor(config: BalancerConfig, parts: BalancerParts) {
+  constructor(config: BalancerConfig, deps: BalancerDependencies) {
     this.#config = config;
-    this.#parts = parts;
+    this.#deps = deps;
   }
 
-  /** Nothing is ordered yet. */
+  /** Records why delivery has not started yet. */
   wait(reason: string): void {
-    this.#waitsFor = reason;
+    this.#waitReason = reason;
   }
 
-  /** Renders anew, and orders what has changed. */
+  /** Renders again, and sends the result to the proxies if it changed. */
   update(config: BalancerConfig): void {
     this.#config = config;
-    this.#waitsFor = "";
-    this.#render(this.#configured, config);
-    const rollout = this.#parts.replica.state.rollouts.get(config.name);
-    if (rollout === undefined || !isHolding(rollout)) this.#former = null;
-    else this.#render((this.#former ??= new Edition()), rollout.before);
+    this.#waitReason = "";
+    this.#renderInto(this.#configured, config);
+    const rollout = this.#deps.replica.state.rollouts.get(config.name);
+    if (rollout === undefined || !isHolding(rollout)) this.#previous = null;
+    else this.#renderInto((this.#previous ??= new BundleTracker()), rollout.before);
     if (this.#rollout !== rollout) {
       this.#rollout = rollout;
-      // A proxy that goes from one edition to the other must not take that for an older order.
-      this.#renew(this.#fencing());
+      // A proxy that switches between old and new settings must not reject the bundle as stale.
+      this.#updateFencing(this.#fencing());
     }
-    this.#order();
+    this.#deliver();
   }
 
-  line(): BalancerLine {
-    // Somebody wants those from before.
-    const isAskedBack = this.#rollout?.phase === "returned" && this.#rollout.reason === "";
-    const { rendered, refusals } = (isAskedBack ? this.#former : null) ?? this.#configured;
-    const proxies = this.#lines();
-    const unclaimed = proxies.length === 0 ? this.#whyUnclaimed() : "";
+  status(): BalancerSyncStatus {
+    // An operator requested the rollback, so the previous settings are the desired ones.
+    const isManualRollback = this.#rollout?.phase === "returned" && this.#rollout.reason === "";
+    const { rendered, refusals } = (isManualRollback ? this.#previous : null) ?? this.#configured;
+    const proxies = this.#proxyStatuses();
+    const unclaimed = proxies.length === 0 ? this.#noProxiesReason() : "";
     return {
       name: this.#config.name,
       wantedGeneration: rendered?.generation ?? "",
       config: displayText(rendered?.files ?? []),
       warnings: [
-        ...(this.#waitsFor === "" ? [] : [this.#waitsFor]),
+        ...(this.#waitReason === "" ? [] : [this.#waitReason]),
         ...(unclaimed === "" ? [] : [unclaimed]),
         ...refusals.map((refusal) => `Cannot render the configuration: ${refusal}`),
         ...(rendered?.warnings ?? []),
-        ...proxies.flatMap((line) => line.warnings.map((warning) => `${line.target}: ${warning}`)),
+        ...proxies.flatMap((status) => status.warnings.map((warning) => `${status.target}: ${warning}`)),
       ],
       refusals,
       proxies,
@@ -112,129 +111,127 @@ export class BalancerDelivery {
     };
   }
 
-  /** Of the proxies that this coordinator may speak for, as they were last seen. */
-  standings(): readonly Standing[] {
-    const { coordinatorId, log } = this.#parts;
-    return this.#lines()
+  /** The last known state of the proxies that this coordinator tracks: its local one, or all if it is the leader. */
+  rolloutStates(): readonly ProxyRolloutState[] {
+    const { coordinatorId, log } = this.#deps;
+    return this.#proxyStatuses()
       .filter(({ target }) => target === LOCAL_TARGET || log.leadership().isLeader)
       .map(({ target, state, error, health }) => ({
         state,
         error,
-        proxy: rolloutName(target, coordinatorId),
+        proxy: uniqueProxyName(target, coordinatorId),
         problem: health?.problem ?? "",
       }));
   }
 
-  /** Why the configured settings cannot be rendered while those from before can; empty: they can. */
-  refusalOfSettings(): string {
+  /** The render errors of the new settings. Empty if there are none, or if the previous settings fail too. */
+  newSettingsError(): string {
     const { refusals } = this.#configured;
     if (this.#rollout === undefined || refusals.length === 0) return "";
-    const former = renderBalancer(this.#parts.replica.state, this.#rollout.before);
-    return former.kind === "refused" ? "" : refusals.join("; ");
+    const previous = renderBalancer(this.#deps.replica.state, this.#rollout.before);
+    return previous.kind === "refused" ? "" : refusals.join("; ");
   }
 
-  /** False when nothing was ever rendered. */
+  /** Forces a reload of all proxies. False if nothing has been rendered yet. */
   reload(): boolean {
     if (this.#configured.bundle === null) return false;
-    this.#parts.envoys.retry(this.#config.name);
-    // What agents do is ordered by the leader alone.
-    if (this.#config.deliver === "agents" && !this.#parts.log.leadership().isLeader) return true;
+    this.#deps.envoys.retry(this.#config.name);
+    // Only the leader sends updates to agents.
+    if (this.#config.deliver === "agents" && !this.#deps.log.leadership().isLeader) return true;
     for (const target of this.#targets.values()) target.reload();
     return true;
   }
 
   agentFound(agentId: string): void {
     if (this.#config.deliver !== "agents") return;
-    this.#alignTargets();
+    this.#reconcileTargets();
     const bundle = this.#bundleFor(agentId);
-    if (bundle !== null) this.#targets.get(agentId)?.found(bundle);
+    if (bundle !== null) this.#targets.get(agentId)?.onConnected(bundle);
   }
 
   agentLost(agentId: string): void {
-    this.#targets.get(agentId)?.lost();
+    this.#targets.get(agentId)?.onDisconnected();
   }
 
-  /** False: it is no target of this balancer. */
-  told(agentId: string, outcome: ApplyOutcome): boolean {
+  /** Handles an outcome from an agent. False if the agent has no proxy of this load balancer. */
+  onAgentOutcome(agentId: string, outcome: ApplyOutcome): boolean {
     const target = this.#targets.get(agentId);
-    // What an agent tells unasked (in its Hello, or because it saw drift) has no position.
-    if (outcome.fencing.index > 0) target?.answer(outcome);
-    else target?.sighted(outcome);
+    // Unsolicited reports (in a Hello, or about drift) have no fencing token.
+    if (outcome.fencing.index > 0) target?.onOutcome(outcome);
+    else target?.onReport(outcome);
     return target !== undefined;
   }
 
   /**
-   * A new leader does not know what the one before had ordered from agents: what is there already is not made
-   * again, and whatever it orders bears its own term, or agents would take it for an order of the one before.
+   * Called when this coordinator becomes the leader. Resends to the proxies that are not in sync, with the new term in
+   * the fencing token so that agents do not attribute the bundle to the previous leader.
    */
-  lead(): void {
+  onElected(): void {
     if (this.#config.deliver === "local") return;
-    this.#renew(this.#fencing());
+    this.#updateFencing(this.#fencing());
     for (const [name, target] of this.#targets) {
       const bundle = this.#bundleFor(name);
-      if (bundle !== null) target.lead(bundle);
+      if (bundle !== null) target.onElected(bundle);
     }
   }
 
-  /** Looks whether the local proxy still runs what it had converged to. */
-  async observeLocal(): Promise<void> {
+  async checkLocalDrift(): Promise<void> {
     const target = this.#targets.get(LOCAL_TARGET);
     if (this.#local === null || target?.isConverged !== true) return;
     const { wantedGeneration } = target;
-    const seen = await this.#local.applier.observe();
+    const observed = await this.#local.applier.observe();
     const isSame =
-      seen.error === "" &&
-      seen.appliedGeneration === wantedGeneration &&
-      (seen.observedGeneration === "" || seen.observedGeneration === wantedGeneration);
-    // It may have been ordered something newer while we looked.
-    if (!isSame && target.wantedGeneration === wantedGeneration) target.drift(seen);
+      observed.error === "" &&
+      observed.appliedGeneration === wantedGeneration &&
+      (observed.observedGeneration === "" || observed.observedGeneration === wantedGeneration);
+    // A newer generation may have been sent during the observation.
+    if (!isSame && target.wantedGeneration === wantedGeneration) target.onDrift(observed);
   }
 
   close(): void {
     for (const target of this.#targets.values()) target.close();
   }
 
-  #lines(): readonly LedgerLine[] {
-    const { envoys, fleet } = this.#parts;
+  #proxyStatuses(): readonly ProxySyncStatus[] {
+    const { envoys, fleet } = this.#deps;
     const { deliver, name: balancer } = this.#config;
     if (deliver === "ads") return envoys.lines(balancer);
-    const nowMs = this.#parts.clock.monotonicMs();
+    const nowMs = this.#deps.clock.monotonicMs();
     const sessions = new Map(fleet.sessions().map((session) => [session.id, session]));
     const healthOf = (name: string): ProxyHealth | null | undefined =>
       name === LOCAL_TARGET ? this.#local?.health : sessions.get(name)?.proxyHealth?.get(balancer);
     return [...this.#targets].map(([name, target]) =>
-      withHealth({ ...target.line(), health: healthOf(name) ?? null }, nowMs),
+      withHealth({ ...target.status(), health: healthOf(name) ?? null }, nowMs),
     );
   }
 
-  /** Looks at how the local proxy itself is doing. */
-  async lookAtLocal(): Promise<void> {
+  async checkLocalHealth(): Promise<void> {
     const local = this.#local;
     if (local !== null) local.health = await local.applier.health();
   }
 
-  #render(edition: Edition, settings: BalancerConfig): void {
-    const { replica, logger } = this.#parts;
+  #renderInto(tracker: BundleTracker, settings: BalancerConfig): void {
+    const { replica, logger } = this.#deps;
     const { name: balancer } = settings;
-    const news = edition.take(renderBalancer(replica.state, settings), settings, this.#fencing());
-    const { bundle, rendered, refusals } = edition;
-    if (news === "refused") logger.error("render.refused", { balancer, problems: refusals });
-    if (news !== "changed" || bundle === null) return;
+    const result = tracker.update(renderBalancer(replica.state, settings), settings, this.#fencing());
+    const { bundle, rendered, refusals } = tracker;
+    if (result === "refused") logger.error("render.refused", { balancer, problems: refusals });
+    if (result !== "changed" || bundle === null) return;
     const { generation, isUrgent, fencing } = bundle;
     const routable = rendered?.routable.size;
     logger.info("render.changed", { balancer, generation, routable, index: fencing.index, isUrgent });
   }
 
-  #renew(fencing: FencingToken): void {
-    this.#configured.renew(fencing);
-    this.#former?.renew(fencing);
+  #updateFencing(fencing: FencingToken): void {
+    this.#configured.updateFencing(fencing);
+    this.#previous?.updateFencing(fencing);
   }
 
-  #order(): void {
+  #deliver(): void {
     const { name: balancer, deliver } = this.#config;
-    if (this.#configured.bundle === null && this.#former?.bundle == null) return;
-    this.#alignTargets();
-    const { envoys } = this.#parts;
+    if (this.#configured.bundle === null && this.#previous?.bundle == null) return;
+    this.#reconcileTargets();
+    const { envoys } = this.#deps;
     if (deliver === "ads") envoys.want(balancer, (proxy) => this.#bundleFor(proxy));
     else envoys.forget(balancer);
     for (const [name, target] of this.#targets) {
@@ -244,19 +241,19 @@ export class BalancerDelivery {
   }
 
   #bundleFor(target: string): Bundle | null {
-    const hold = holdOf(this.#rollout, rolloutName(target, this.#parts.coordinatorId));
-    return (hold === null ? this.#configured : this.#former)?.bundle ?? null;
+    const hold = holdOf(this.#rollout, uniqueProxyName(target, this.#deps.coordinatorId));
+    return (hold === null ? this.#configured : this.#previous)?.bundle ?? null;
   }
 
-  /** Gives every proxy a target, and takes away those that are gone. */
-  #alignTargets(): void {
+  /** Creates a `ProxyDelivery` for each proxy, and closes those of removed proxies. */
+  #reconcileTargets(): void {
     const wanted = this.#wantedTargets();
     for (const [name, target] of this.#targets) {
       if (wanted.includes(name)) continue;
       target.close();
       this.#targets.delete(name);
     }
-    if (this.#config.deliver === "local") this.#alignApplier();
+    if (this.#config.deliver === "local") this.#reconcileApplier();
     for (const name of wanted) {
       if (!this.#targets.has(name)) this.#targets.set(name, this.#newTarget(name));
     }
@@ -276,7 +273,7 @@ export class BalancerDelivery {
     }
   }
 
-  #alignApplier(): void {
+  #reconcileApplier(): void {
     const { type: kind, name: balancer, target, mode } = this.#config;
     if (target === null) {
       this.#local = null;
@@ -287,52 +284,52 @@ export class BalancerDelivery {
     this.#local = {
       key,
       health: this.#local?.health ?? null,
-      applier: this.#parts.createApplier({ kind, balancer, target, mode }),
+      applier: this.#deps.createApplier({ kind, balancer, target, mode }),
     };
     this.#targets.get(LOCAL_TARGET)?.close();
     this.#targets.delete(LOCAL_TARGET);
   }
 
-  #newTarget(name: string): Target {
-    const { clock, random, takeReport } = this.#parts;
-    const trouble = new FailureLogThrottle(clock);
-    const target: Target = new Target({
+  #newTarget(name: string): ProxyDelivery {
+    const { clock, random, takeReport } = this.#deps;
+    const failureLog = new FailureLogThrottle(clock);
+    const target: ProxyDelivery = new ProxyDelivery({
       target: name,
       clock,
       random,
       send: (bundle) =>
         name === LOCAL_TARGET ? this.#sendLocal(target, bundle) : this.#sendTo(name, bundle),
       timeoutMs: () => this.#updateTimeoutOf(name),
-      onSettled: (line) => this.#settled(line, trouble),
+      onSettled: (status) => this.#onSettled(status, failureLog),
     });
     const report = takeReport(this.#config.name, name);
-    if (report !== undefined) target.report(report);
+    if (report !== undefined) target.storeReport(report);
     return target;
   }
 
   #updateTimeoutOf(name: string): number {
     const { name: balancer, target } = this.#config;
     if (name === LOCAL_TARGET) return target === null ? 0 : updateTimeoutOf(target);
-    const session = this.#parts.fleet.sessions().find(({ id }) => id === name);
+    const session = this.#deps.fleet.sessions().find(({ id }) => id === name);
     return session?.updateTimeouts?.get(balancer) ?? 0;
   }
 
-  #sendLocal(target: Target, bundle: Bundle): boolean {
-    const { track, signal } = this.#parts;
+  #sendLocal(target: ProxyDelivery, bundle: Bundle): boolean {
+    const { track, signal } = this.#deps;
     if (this.#local === null) return false;
-    track(this.#local.applier.apply(bundle, signal).then((outcome) => target.answer(outcome)));
+    track(this.#local.applier.apply(bundle, signal).then((outcome) => target.onOutcome(outcome)));
     return true;
   }
 
   #sendTo(agentId: string, bundle: Bundle): boolean {
-    const { fleet, log } = this.#parts;
+    const { fleet, log } = this.#deps;
     return log.leadership().isLeader && fleet.apply(agentId, bundle);
   }
 
-  #settled(line: LedgerLine, trouble: FailureLogThrottle): void {
-    const { logger, recorder } = this.#parts;
+  #onSettled(status: ProxySyncStatus, failureLog: FailureLogThrottle): void {
+    const { logger, recorder } = this.#deps;
     const { name: balancer } = this.#config;
-    const { target, wantedGeneration, appliedGeneration, method, durationMs, state, error } = line;
+    const { target, wantedGeneration, appliedGeneration, method, durationMs, state, error } = status;
     const fields = {
       balancer,
       target,
@@ -342,43 +339,43 @@ export class BalancerDelivery {
       durationMs,
     };
     if (state === "converged") {
-      logger.info("delivery.converged", { ...fields, ...trouble.recovered() });
+      logger.info("delivery.converged", { ...fields, ...failureLog.recovered() });
     } else {
-      const soFar = trouble.failed(reasonOf(line));
+      const soFar = failureLog.failed(stableReasonOf(status));
       if (soFar !== null) logger.warn(`delivery.${state}`, { ...fields, ...soFar, error });
     }
-    recorder.record(balancer, line);
+    recorder.record(balancer, status);
   }
 
-  #whyUnclaimed(): string {
+  #noProxiesReason(): string {
     const { deliver } = this.#config;
     if (deliver === "ads") return "No Envoy has connected yet";
     return deliver === "agents" ? this.#agents().problem : "";
   }
 
-  #agents(): ChosenAgents {
-    const { fleet, replica } = this.#parts;
-    return chosenAgents(this.#config, fleet.sessions(), replica.state.agents.values());
+  #agents(): AgentSelection {
+    const { fleet, replica } = this.#deps;
+    return selectAgents(this.#config, fleet.sessions(), replica.state.agents.values());
   }
 
-  /** The leader's term counts from its election on, which may be before its first entry is applied. */
+  /** A new leader uses its term immediately, even before the first entry of that term is applied. */
   #fencing(): FencingToken {
-    const { term, index } = this.#parts.replica.state;
-    const { isLeader, term: leading } = this.#parts.log.leadership();
-    return { term: isLeader ? Math.max(term, leading) : term, index };
+    const { term, index } = this.#deps.replica.state;
+    const { isLeader, term: leaderTerm } = this.#deps.log.leadership();
+    return { term: isLeader ? Math.max(term, leaderTerm) : term, index };
   }
 }
 
-/** One that stands still passes nothing on, and takes nothing, whatever came of the last order. */
-function withHealth(line: LedgerLine, nowMs: number): LedgerLine {
-  const sinceMs = line.health?.silentSinceMs ?? null;
-  if (sinceMs === null || line.state === "unreachable") return line;
-  const lagMs = Math.max(line.lagMs, nowMs - sinceMs);
-  return { ...line, state: "behind", lagMs, error: line.error || "The proxy is not responding" };
+/** Shows a hung proxy as behind, regardless of its last update, because it serves no traffic. */
+function withHealth(status: ProxySyncStatus, nowMs: number): ProxySyncStatus {
+  const sinceMs = status.health?.silentSinceMs ?? null;
+  if (sinceMs === null || status.state === "unreachable") return status;
+  const lagMs = Math.max(status.lagMs, nowMs - sinceMs);
+  return { ...status, state: "behind", lagMs, error: status.error || "The proxy is not responding" };
 }
 
-/** What stays the same from one attempt to the next; HAProxy names its process before each of its lines. */
-function reasonOf({ state, error, wantedGeneration }: LedgerLine): string {
-  const steady = wantedGeneration === "" ? error : error.replaceAll(wantedGeneration, "");
-  return `${state}: ${steady.replaceAll(/\(\d+\)/g, "")}`;
+/** The error without the parts that vary between attempts: the generation and HAProxy's process IDs. */
+function stableReasonOf({ state, error, wantedGeneration }: ProxySyncStatus): string {
+  const stable = wantedGeneration === "" ? error : error.replaceAll(wantedGeneration, "");
+  return `${state}: ${stable.replaceAll(/\(\d+\)/g, "")}`;
 }

@@ -1,12 +1,12 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
-import { chosenAgents } from "./chosen-agents.js";
+import { selectAgents } from "./chosen-agents.js";
 
 const agent = (id: string, labels: Record<string, string>, proxies = ["lb"]) => ({ id, labels, proxies });
 const WEB = { name: "lb", agents: { role: "web", site: "north" } };
 
-test("labels narrow who delivers a balancer, and never widen it", () => {
+test("labels narrow the selection of agents and never widen it", () => {
   const committed = [
     agent("b", { role: "web", site: "north", more: "1" }),
     agent("a", { role: "web", site: "north" }),
@@ -15,11 +15,11 @@ test("labels narrow who delivers a balancer, and never widen it", () => {
     agent("undeclared", { role: "web", site: "north" }, ["another"]),
   ];
 
-  assert.deepEqual(chosenAgents(WEB, [], committed), { ids: ["a", "b"], problem: "" });
-  assert.deepEqual(chosenAgents({ name: "lb" }, [], committed).ids, ["a", "b", "no-labels", "other-site"]);
+  assert.deepEqual(selectAgents(WEB, [], committed), { ids: ["a", "b"], problem: "" });
+  assert.deepEqual(selectAgents({ name: "lb" }, [], committed).ids, ["a", "b", "no-labels", "other-site"]);
 });
 
-test("what a connected agent says counts before what is committed of it, and that before its last words", () => {
+test("a live session overrides the committed record, which overrides a closed session", () => {
   const north = { role: "web", site: "north" };
   const committed = [agent("moved", {}), agent("left", north)];
   const sessions = [
@@ -28,11 +28,11 @@ test("what a connected agent says counts before what is committed of it, and tha
     { ...agent("unknown-yet", north), isConnected: false },
   ];
 
-  assert.deepEqual(chosenAgents(WEB, sessions, committed).ids, ["left", "moved", "unknown-yet"]);
+  assert.deepEqual(selectAgents(WEB, sessions, committed).ids, ["left", "moved", "unknown-yet"]);
 });
 
-test("when nobody takes a balancer, it says whether the name or the labels are the reason", () => {
-  const problem = (...committed: ReturnType<typeof agent>[]) => chosenAgents(WEB, [], committed).problem;
+test("the error for an empty selection says whether the name or the labels did not match", () => {
+  const problem = (...committed: ReturnType<typeof agent>[]) => selectAgents(WEB, [], committed).problem;
 
   assert.match(problem(agent("a", WEB.agents, [])), /add "lb" to agent\.proxies on the proxy's host/);
   assert.match(

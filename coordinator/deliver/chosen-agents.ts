@@ -5,23 +5,23 @@ import type { AgentRecord } from "../state/model.js";
 
 type Candidate = Pick<AgentRecord, "id" | "labels" | "proxies">;
 
-export type ChosenAgents = {
-  /** Ids, sorted. */
+export type AgentSelection = {
+  /** Sorted. */
   readonly ids: readonly string[];
-  /** Why there are none, for people; empty when there are. */
+  /** Why no agent was selected. Empty if `ids` is not. */
   readonly problem: string;
 };
 
 /**
- * Which agents deliver a balancer: those whose own configuration declares it, and which bear all the labels that it
- * asks for. Labels only narrow: no label makes an agent write what its own file does not name. Pure.
+ * Selects the agents that declare the load balancer in their own configuration and have all its labels. Labels only
+ * narrow the selection, so an agent never writes a file that its configuration does not name. Pure.
  */
-export function chosenAgents(
+export function selectAgents(
   { name, agents: labels = {} }: Pick<BalancerConfig, "name" | "agents">,
   sessions: readonly (Candidate & Pick<AgentSession, "isConnected">)[],
   committed: Iterable<Candidate>,
-): ChosenAgents {
-  // What an agent says itself is newer than what is committed of it, and that is newer than what it said before it left.
+): AgentSelection {
+  // Later entries win: a live session is newer than the committed record, which is newer than a closed session.
   const known = new Map(
     [
       ...sessions.filter(({ isConnected }) => !isConnected),
@@ -38,10 +38,10 @@ export function chosenAgents(
     .map(({ id }) => id)
     .sort();
   if (ids.length > 0) return { ids, problem: "" };
-  const asked = wanted.map(([key, value]) => `${key}: ${value}`).join(", ");
+  const labelText = wanted.map(([key, value]) => `${key}: ${value}`).join(", ");
   const problem =
     declaring.length === 0
       ? `No agent manages this load balancer: add "${name}" to agent.proxies on the proxy's host`
-      : `No agent manages this load balancer: it is in agent.proxies of ${counted(declaring.length, "agent")}, but none has the labels {${asked}}`;
+      : `No agent manages this load balancer: it is in agent.proxies of ${counted(declaring.length, "agent")}, but none has the labels {${labelText}}`;
   return { ids, problem };
 }

@@ -24,11 +24,11 @@ const LOCAL = haproxyConfig({ target: proxyTarget({ path: "/nowhere/haproxy.cfg"
 const A = "10.0.0.1:80";
 const B = "10.0.0.2:80";
 
-test("a cut is rendered, ordered at its own log position and recorded", async (t) => {
+test("a decision is rendered, sent with its log position as the fencing token, and recorded", async (t) => {
   const { replica, bundles, until, delivery } = start(t, LOCAL, [nodeRecord("web", A), nodeRecord("web", B)]);
   await until(() => delivery.balancers()[0]?.proxies[0]?.state === "converged");
 
-  cut(replica, nodeRecord("web", A, { state: "down" }));
+  commitDecision(replica, nodeRecord("web", A, { state: "down" }));
   const { index } = replica.state;
   await until(() => bundles.length === 2 && delivery.balancers()[0]?.proxies[0]?.state === "converged");
 
@@ -44,17 +44,17 @@ test("a cut is rendered, ordered at its own log position and recorded", async (t
   );
 });
 
-test("a return is not urgent, and an entry that changes no byte orders nothing", async (t) => {
+test("a node's return is not urgent, and an entry that does not change the rendering sends nothing", async (t) => {
   const { replica, bundles, until } = start(t, LOCAL, [
     nodeRecord("web", A),
     nodeRecord("web", B, { state: "down" }),
   ]);
   await until(() => bundles.length === 1);
 
-  cut(replica, nodeRecord("web", B));
+  commitDecision(replica, nodeRecord("web", B));
   await until(() => bundles.length === 2);
-  cut(replica, nodeRecord("web", B, { state: "unknown", heldState: "healthy" }));
-  cut(replica, nodeRecord("web", B, { state: "down" }));
+  commitDecision(replica, nodeRecord("web", B, { state: "unknown", heldState: "healthy" }));
+  commitDecision(replica, nodeRecord("web", B, { state: "down" }));
   await until(() => bundles.length === 3);
 
   assert.deepEqual(
@@ -63,7 +63,7 @@ test("a return is not urgent, and an entry that changes no byte orders nothing",
   );
 });
 
-test("nothing is ordered while a node of the cluster was never judged", async (t) => {
+test("nothing is sent while a node of the cluster has no verdict yet", async (t) => {
   const { replica, bundles, until, delivery } = start(t, LOCAL, [
     nodeRecord("web", A),
     nodeRecord("web", B, { state: "unknown" }),
@@ -75,13 +75,13 @@ test("nothing is ordered while a node of the cluster was never judged", async (t
   );
   assert.equal(bundles.length, 0);
 
-  cut(replica, nodeRecord("web", B, { state: "down" }));
+  commitDecision(replica, nodeRecord("web", B, { state: "down" }));
   await until(() => bundles.length === 1);
 
   assert.deepEqual(delivery.balancers()[0]?.warnings, []);
 });
 
-test("a cluster that left the configuration and comes back has to be known anew", async (t) => {
+test("a cluster that is removed and added again waits for its first health results again", async (t) => {
   const { replica, bundles, until, delivery } = start(t, LOCAL, [nodeRecord("web", A)]);
   await until(() => bundles.length === 1);
   const configure = (balancers: readonly BalancerConfig[]): void => {
@@ -97,7 +97,7 @@ test("a cluster that left the configuration and comes back has to be known anew"
   assert.match(delivery.balancers()[0]?.warnings.join() ?? "", /Waiting for the first health check results/);
 });
 
-test("a cluster that loses all its nodes keeps what the proxy has", async (t) => {
+test("the proxy keeps its configuration when a cluster loses all its nodes", async (t) => {
   const { replica, bundles, until, delivery } = start(t, LOCAL, [nodeRecord("web", A)]);
   await until(() => delivery.balancers()[0]?.proxies[0]?.state === "converged");
 
@@ -111,7 +111,7 @@ test("a cluster that loses all its nodes keeps what the proxy has", async (t) =>
   assert.equal(bundles.length, 1);
 });
 
-test("an agent that declares the balancer is ordered when it is found, and again after it was lost", async (t) => {
+test("an agent that declares the load balancer gets the bundle when it connects, and again after a reconnect", async (t) => {
   const { fleet, until, delivery } = start(t, haproxyConfig({ deliver: "agents" }), [nodeRecord("web", A)]);
   await until(() => delivery.balancers()[0]?.wantedGeneration !== undefined);
 
@@ -135,7 +135,7 @@ test("an agent that declares the balancer is ordered when it is found, and again
   );
 });
 
-test("an agent whose Hello shows the wanted generation is ordered nothing", async (t) => {
+test("an agent whose Hello shows the wanted generation is sent nothing", async (t) => {
   const { fleet, until, delivery } = start(t, haproxyConfig({ deliver: "agents" }), [nodeRecord("web", A)]);
   await until(() => (delivery.balancers()[0]?.wantedGeneration ?? "") !== "");
 
@@ -161,7 +161,7 @@ test("agents are chosen by their labels, also when those change", async (t) => {
   await until(() => targets()?.length === 0);
 });
 
-test("only the leader orders from agents", async (t) => {
+test("only the leader sends bundles to agents", async (t) => {
   const { fleet, until, delivery, lead } = start(
     t,
     haproxyConfig({ deliver: "agents" }),
@@ -177,17 +177,17 @@ test("only the leader orders from agents", async (t) => {
   assert.equal(fleet.applied.length, 1);
 });
 
-test("what a local proxy drifted to is ordered away", async (t) => {
-  const { bundles, until, delivery, look } = start(t, LOCAL, [nodeRecord("web", A)], { observeEveryMs: 5 });
+test("drift of a local proxy is corrected", async (t) => {
+  const { bundles, until, delivery, drift } = start(t, LOCAL, [nodeRecord("web", A)], { observeEveryMs: 5 });
   await until(() => delivery.balancers()[0]?.proxies[0]?.state === "converged");
 
-  look.seen = { appliedGeneration: "edited", observedGeneration: "", error: "" };
+  drift.seen = { appliedGeneration: "edited", observedGeneration: "", error: "" };
   await until(() => bundles.length >= 2);
 
   assert.equal(bundles[1]?.generation, bundles[0]?.generation);
 });
 
-test("a delivery that fails again and again is logged once per reason, and once when it is over", async (t) => {
+test("a repeatedly failing delivery is logged once per reason, and once on recovery", async (t) => {
   const logged: string[] = [];
   const logger: Logger = {
     ...silentLogger,
@@ -244,12 +244,12 @@ for (const deliver of ["local", "agents"] as const) {
   });
 }
 
-type Started = {
+type Harness = {
   readonly replica: FakeReplica;
   readonly bundles: Bundle[];
   readonly delivery: Delivery;
   readonly fleet: ReturnType<typeof fakeFleet>;
-  readonly look: { seen: Awaited<ReturnType<Applier["observe"]>> | null };
+  readonly drift: { seen: Awaited<ReturnType<Applier["observe"]>> | null };
   readonly lead: () => void;
   readonly until: (condition: () => boolean) => Promise<void>;
 };
@@ -265,22 +265,22 @@ function start(
     readonly clock?: Clock;
     readonly applyMs?: number;
   } = {},
-): Started {
+): Harness {
   const replica = fakeReplica([balancer], nodes);
   const { clock = systemClock, applyMs } = options;
   const bundles: Bundle[] = [];
-  const look: Started["look"] = { seen: null };
+  const drift: Harness["drift"] = { seen: null };
   const applier: Applier = {
     apply: async (bundle, signal) => {
       bundles.push(bundle);
-      look.seen = null;
+      drift.seen = null;
       if (applyMs !== undefined) await clock.sleep(applyMs, signal);
       return outcomeOf(bundle);
     },
     health: async () => HEALTHY_PROXY,
     observe: async () => {
       const generation = bundles.at(-1)?.generation ?? "";
-      return look.seen ?? { appliedGeneration: generation, observedGeneration: "", error: "" };
+      return drift.seen ?? { appliedGeneration: generation, observedGeneration: "", error: "" };
     },
   };
   let isLeader = options.isLeader ?? true;
@@ -310,7 +310,7 @@ function start(
     bundles,
     delivery,
     fleet,
-    look,
+    drift,
     lead: () => {
       isLeader = true;
       onLeadership(leadership());
@@ -325,7 +325,7 @@ function start(
   };
 }
 
-function cut(replica: FakeReplica, node: NodeRecord): void {
+function commitDecision(replica: FakeReplica, node: NodeRecord): void {
   const before = replica.nodes.get(`${node.cluster}/${node.addr}`);
   replica.nodes.set(`${node.cluster}/${node.addr}`, node);
   replica.entry({

@@ -6,47 +6,45 @@ import type { Random } from "../../common/async/random.js";
 import type { ReplicatedLog } from "../log/replicated-log.js";
 import type { Fleet } from "../fleet/fleet.js";
 import { BalancerDelivery } from "./balancer-delivery.js";
-import type { BalancerParts } from "./balancer-delivery.js";
+import type { BalancerDependencies } from "./balancer-delivery.js";
 import { hasFirstRound } from "./first-round.js";
-import type { BalancerLine } from "./ledger.js";
+import type { BalancerSyncStatus } from "./ledger.js";
 import { DeliveryRecorder } from "./recorder.js";
 import { clustersTouched } from "./relevance.js";
 import { Rollouts } from "./rollouts.js";
 
 export type DeliveryOptions = Pick<
-  BalancerParts,
+  BalancerDependencies,
   "coordinatorId" | "replica" | "clock" | "logger" | "createApplier" | "envoys"
 > & {
   readonly fleet: Pick<Fleet, "sessions" | "apply" | "listen">;
   readonly log: Pick<ReplicatedLog, "leadership" | "onLeadership">;
   readonly random?: Random;
   /**
-   * Whether a cluster is known well enough to be told to proxies; `waitedMs` is the time since the log was
-   * caught up. Default: `hasFirstRound`. Once true it stays true.
+   * Whether a cluster has enough health results to be delivered. Once true, it is not called again. `waitedMs` is the
+   * time since the log caught up. Default: `hasFirstRound`.
    */
   readonly isReady?: (cluster: string, waitedMs: number) => boolean;
-  /** How often local proxies are looked at for drift. Milliseconds. Default: 10 s. */
+  /** How often local proxies are checked for drift. Default: 10 s. */
   readonly observeEveryMs?: number;
 };
 
 export interface Delivery {
-  /** Every balancer of the configuration, and how its proxies stand. */
-  balancers(): readonly BalancerLine[];
-  /** Has all proxies of a balancer take its configuration anew; false when nothing is rendered for that name. */
+  /** The status of every configured load balancer and its proxies. */
+  balancers(): readonly BalancerSyncStatus[];
+  /** Forces all proxies of a load balancer to reload. False if nothing is rendered for that name. */
   reload(balancer: string): boolean;
-  /** Stops ordering; what runs at a local proxy is finished first. */
+  /** Stops delivery, after waiting for updates of local proxies that are in flight. */
   close(): Promise<void>;
 }
 
 const OBSERVE_EVERY_MS = 10_000;
 const HEALTH_EVERY_MS = 1_000;
-/** How often an unready cluster is looked at again. */
 const READY_POLL_MS = 100;
 
 /**
- * Takes what the state says to the proxies: renders after every applied entry that may matter, orders what
- * changed, and keeps the ledger of what came of it. Local proxies are served by every coordinator that has
- * them beside it; agents by the leader alone.
+ * Keeps the proxies in sync with the replicated state: renders after each relevant log entry, sends what changed, and
+ * tracks the results. Each coordinator updates its own local proxies; only the leader updates agents.
  */
 export function startDelivery(options: DeliveryOptions): Delivery {
   return new Deliverer(options);
@@ -56,22 +54,22 @@ class Deliverer implements Delivery {
   readonly #options: DeliveryOptions;
   readonly #balancers = new Map<string, BalancerDelivery>();
   readonly #ready = new Set<string>();
-  readonly #dirty = new Set<string>();
+  readonly #waitingBalancers = new Set<string>();
   readonly #recorder: DeliveryRecorder;
   readonly #rollouts: Rollouts;
   readonly #stopping = new AbortController();
   readonly #running = new Set<Promise<void>>();
   readonly #unsubscribe: (() => void)[] = [];
-  /** What connected agents said they hold before their balancer had a target. Key: `balancer@agent`. */
+  /** Reports from agents whose proxy has no `ProxyDelivery` yet. Key: `balancer@agent`. */
   readonly #reports = new Map<string, ApplyOutcome>();
   #cancelReadyPoll: () => void = () => undefined;
-  /** Monotonic milliseconds at which the log was caught up; null before. */
+  /** Monotonic time at which the log caught up, or null until then. */
   #caughtUpMs: number | null = null;
 
   constructor(options: DeliveryOptions) {
     this.#options = options;
     const { replica, fleet, log, logger, clock } = options;
-    // Only the leader speaks for the tier; a follower's local proxy is in its log file.
+    // Only the leader commits results. A follower logs those of its local proxy.
     const mayRecord = (): boolean => log.leadership().isLeader;
     this.#recorder = new DeliveryRecorder({ replica, logger, mayRecord });
     this.#rollouts = new Rollouts({
@@ -79,9 +77,9 @@ class Deliverer implements Delivery {
       log,
       logger,
       clock,
-      lookAt: async (balancer) => this.#balancers.get(balancer)?.lookAtLocal(),
-      standings: (balancer) => this.#balancers.get(balancer)?.standings() ?? [],
-      refusalOf: (balancer) => this.#balancers.get(balancer)?.refusalOfSettings() ?? "",
+      checkLocalHealth: async (balancer) => this.#balancers.get(balancer)?.checkLocalHealth(),
+      proxiesOf: (balancer) => this.#balancers.get(balancer)?.rolloutStates() ?? [],
+      renderErrorOf: (balancer) => this.#balancers.get(balancer)?.newSettingsError() ?? "",
     });
     this.#unsubscribe.push(
       replica.onApplied((applied) => {
@@ -94,12 +92,12 @@ class Deliverer implements Delivery {
         if (this.#caughtUpMs !== null) this.#evaluateAll();
       }),
       fleet.listen({
-        // What its Hello says of its proxies is announced right after: look when that is known.
+        // Defer until the proxy reports in the agent's Hello, which are emitted next, have been handled.
         onFound: (session) => queueMicrotask(() => this.#agentFound(session.id, session.proxies)),
         onLost: (session) => this.#agentLost(session.id),
         onApplied: (agentId, outcome) => {
-          const isKnown = this.#balancers.get(outcome.balancer)?.told(agentId, outcome) === true;
-          // An answer to an order that nobody remembers says nothing.
+          const isKnown = this.#balancers.get(outcome.balancer)?.onAgentOutcome(agentId, outcome) === true;
+          // Keep only unsolicited reports. The outcome of an unknown update is useless.
           if (!isKnown && outcome.fencing.index === 0)
             this.#reports.set(`${outcome.balancer}@${agentId}`, outcome);
         },
@@ -107,15 +105,15 @@ class Deliverer implements Delivery {
       log.onLeadership((leadership) => {
         if (!leadership.isLeader || this.#caughtUpMs === null) return;
         this.#evaluateAll();
-        for (const balancer of this.#balancers.values()) balancer.lead();
+        for (const balancer of this.#balancers.values()) balancer.onElected();
       }),
     );
-    this.#track(this.#begin());
+    this.#track(this.#run());
     this.#track(this.#watchHealth());
   }
 
-  balancers(): readonly BalancerLine[] {
-    return [...this.#balancers.values()].map((balancer) => balancer.line());
+  balancers(): readonly BalancerSyncStatus[] {
+    return [...this.#balancers.values()].map((balancer) => balancer.status());
   }
 
   reload(balancer: string): boolean {
@@ -132,7 +130,7 @@ class Deliverer implements Delivery {
     await this.#recorder.close();
   }
 
-  async #begin(): Promise<void> {
+  async #run(): Promise<void> {
     const { replica, clock, logger } = this.#options;
     const { signal } = this.#stopping;
     for (;;) {
@@ -152,27 +150,27 @@ class Deliverer implements Delivery {
     while (!signal.aborted) {
       await clock.sleep(everyMs, signal);
       if (signal.aborted) return;
-      // A snapshot may have replaced the state without entries; an overlay may have ended.
+      // A snapshot or an expired override can change the state without a log entry.
       this.#evaluateAll();
-      for (const balancer of this.#balancers.values()) await balancer.observeLocal();
+      for (const balancer of this.#balancers.values()) await balancer.checkLocalDrift();
     }
   }
 
   async #watchHealth(): Promise<void> {
     const { signal } = this.#stopping;
     while (!signal.aborted) {
-      await Promise.all([...this.#balancers.values()].map((balancer) => balancer.lookAtLocal()));
+      await Promise.all([...this.#balancers.values()].map((balancer) => balancer.checkLocalHealth()));
       await this.#options.clock.sleep(HEALTH_EVERY_MS, signal);
     }
   }
 
   #evaluateAll(): void {
     const { balancers, clusters } = this.#options.replica.state.config.value;
-    // One that comes back is another one, of which nothing is known.
+    // A cluster that is added again must wait for its first health results again.
     for (const name of this.#ready) if (!Object.hasOwn(clusters, name)) this.#ready.delete(name);
     for (const [name, balancer] of this.#balancers) {
       if (Object.hasOwn(balancers, name)) continue;
-      // The proxy keeps what it has: a balancer that left the configuration is nobody's to change.
+      // The proxies of a removed load balancer keep their last configuration.
       balancer.close();
       this.#options.envoys.forget(name);
       this.#balancers.delete(name);
@@ -219,12 +217,12 @@ class Deliverer implements Delivery {
   }
 
   #pollReady(balancer: string): void {
-    const isPolling = this.#dirty.size > 0;
-    this.#dirty.add(balancer);
+    const isPolling = this.#waitingBalancers.size > 0;
+    this.#waitingBalancers.add(balancer);
     if (isPolling) return;
     this.#cancelReadyPoll = this.#options.clock.after(READY_POLL_MS, () => {
-      const names = [...this.#dirty];
-      this.#dirty.clear();
+      const names = [...this.#waitingBalancers];
+      this.#waitingBalancers.clear();
       const { balancers } = this.#options.replica.state.config.value;
       for (const name of names) {
         const config = Object.hasOwn(balancers, name) ? balancers[name] : undefined;
@@ -234,9 +232,9 @@ class Deliverer implements Delivery {
   }
 
   #deliveryOf(config: BalancerConfig): BalancerDelivery {
-    const known = this.#balancers.get(config.name);
-    if (known !== undefined) return known;
-    const made = new BalancerDelivery(config, {
+    const existing = this.#balancers.get(config.name);
+    if (existing !== undefined) return existing;
+    const created = new BalancerDelivery(config, {
       random: systemRandom,
       ...this.#options,
       recorder: this.#recorder,
@@ -249,8 +247,8 @@ class Deliverer implements Delivery {
       signal: this.#stopping.signal,
       track: (work) => this.#track(work),
     });
-    this.#balancers.set(config.name, made);
-    return made;
+    this.#balancers.set(config.name, created);
+    return created;
   }
 
   #track(work: Promise<void>): void {

@@ -2,15 +2,15 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 
 import { haproxyConfig } from "../../test/support/haproxy-views.js";
-import { Edition } from "./edition.js";
+import { BundleTracker } from "./edition.js";
 
 const SETTINGS = haproxyConfig({
   frontends: { writes: { bind: [":6380"], options: [], cluster: "cache", role: "primary" } },
 });
 
-/** The flags of the bundle for a change of the nodes in rotation. */
+/** Returns `isUrgent` and `hasNewPrimary` after the given sequence of rotations. */
 function flagsOf(...renderings: readonly (readonly string[])[]): readonly boolean[] {
-  const edition = new Edition();
+  const tracker = new BundleTracker();
   for (const nodes of renderings) {
     const rendered = {
       balancer: "edge",
@@ -19,9 +19,9 @@ function flagsOf(...renderings: readonly (readonly string[])[]): readonly boolea
       routable: new Set(nodes),
       warnings: [],
     };
-    edition.take({ kind: "rendered", ...rendered }, SETTINGS, { term: 1, index: 1 });
+    tracker.update({ kind: "rendered", ...rendered }, SETTINGS, { term: 1, index: 1 });
   }
-  return [edition.bundle?.isUrgent === true, edition.bundle?.hasNewPrimary === true];
+  return [tracker.bundle?.isUrgent === true, tracker.bundle?.hasNewPrimary === true];
 }
 
 test("a new primary is urgent, whether or not the old one left earlier", () => {

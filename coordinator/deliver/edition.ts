@@ -5,25 +5,25 @@ import type { Rendering } from "../render/rendering.js";
 
 type Rendered = Extract<Rendering, { kind: "rendered" }>;
 
-/** What proxies are told with one set of a balancer's settings. */
-export class Edition {
-  /** The last rendering that could be delivered, and the order that brings it. */
+/** Holds the latest bundle for one version of a load balancer's settings. */
+export class BundleTracker {
+  /** The last successful rendering, and its bundle. */
   rendered: Rendered | null = null;
   bundle: Bundle | null = null;
-  /** Why the newest rendering can not; empty: it can. */
+  /** The errors of the latest rendering. Empty if it succeeded. */
   refusals: readonly string[] = [];
 
-  /** Takes the newest rendering; tells whether that is news for proxies, or for people. */
-  take(
+  /** Stores a rendering. Returns "changed" for a new generation, and "refused" only if the errors are new. */
+  update(
     rendering: Rendering,
     settings: BalancerConfig,
     fencing: FencingToken,
   ): "same" | "changed" | "refused" {
     if (rendering.kind === "refused") {
       const { problems } = rendering;
-      const isNews = problems.join() !== this.refusals.join();
+      const hasNewErrors = problems.join() !== this.refusals.join();
       this.refusals = problems;
-      return isNews ? "refused" : "same";
+      return hasNewErrors ? "refused" : "same";
     }
     const before = this.rendered;
     this.refusals = [];
@@ -41,13 +41,13 @@ export class Edition {
     return "changed";
   }
 
-  /** The same order, at a newer position: of a new leader, or for proxies that had another edition since. */
-  renew(fencing: FencingToken): void {
+  /** Restamps the bundle, for a new leader or for proxies that have since received the other settings. */
+  updateFencing(fencing: FencingToken): void {
     if (this.bundle !== null) this.bundle = { ...this.bundle, fencing };
   }
 }
 
-/** A change does not wait for further ones if traffic must leave a node, or if a backend had no node to send it to. */
+/** A change skips the debounce if traffic must leave a node, or if an empty backend gets a node. */
 function urgencyOf(
   before: Rendered | null,
   after: Rendered,

@@ -1,30 +1,28 @@
 import type { StateView } from "../state/model.js";
 import { isJudged } from "../state/state.js";
 
-/** How long a cluster waits for nodes nobody has judged yet, once others have been. Milliseconds. */
+/** How long to wait for the remaining nodes, if some already have a verdict. */
 export const FIRST_ROUND_GRACE_MS = 10_000;
-/** The same while nobody has judged any. Proxies are then told to use them all, as they would without us. Milliseconds. */
-export const UNJUDGED_GRACE_MS = 20_000;
+/** How long to wait if no node has a verdict. Proxies then use all nodes, as they would without clusterduck. */
+export const NO_VERDICT_GRACE_MS = 20_000;
 
 /**
- * Whether enough is known of a cluster to tell a proxy. A control plane that has just started knows nothing
- * of nodes, and "nothing" rendered as "unused" is the classic outage. So every node needs a verdict (a cut,
- * or an operator's word); but only for a while, so that one that cannot be judged (its password is wrong) does not
- * hold up others for ever. Pure.
+ * Whether a cluster has enough health results to be delivered. Right after startup all nodes are unknown, and rendering
+ * them as out of rotation would cause an outage. So every node needs a decision or an override. The wait is limited, so
+ * that a node that cannot be checked (wrong password) does not block the others. Pure.
  */
 export function hasFirstRound(state: StateView, cluster: string, waitedMs: number): boolean {
-  let judged = 0;
-  let open = 0;
+  let decided = 0;
+  let undecided = 0;
   for (const node of state.nodes.values()) {
     if (node.cluster !== cluster) continue;
-    if (isJudged(node)) judged++;
-    else open++;
+    if (isJudged(node)) decided++;
+    else undecided++;
   }
-  if (open === 0 || hasNoChecks(state, cluster)) return true;
-  return waitedMs >= (judged > 0 ? FIRST_ROUND_GRACE_MS : UNJUDGED_GRACE_MS);
+  if (undecided === 0 || hasNoChecks(state, cluster)) return true;
+  return waitedMs >= (decided > 0 ? FIRST_ROUND_GRACE_MS : NO_VERDICT_GRACE_MS);
 }
 
-/** Nobody will ever judge these nodes, so there is nothing to wait for. */
 function hasNoChecks(state: StateView, cluster: string): boolean {
   const { clusters } = state.config.value;
   return Object.hasOwn(clusters, cluster) && clusters[cluster]?.checks.length === 0;

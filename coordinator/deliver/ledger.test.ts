@@ -3,10 +3,10 @@ import { test } from "node:test";
 
 import type { DeliveryRecord } from "../state/model.js";
 import { NOT_CONNECTED } from "../state/proxies/deliveries.js";
-import { committedLedger, committedLine } from "./ledger.js";
-import type { LedgerLine } from "./ledger.js";
+import { withCommittedRecords, committedStatus } from "./ledger.js";
+import type { ProxySyncStatus } from "./ledger.js";
 
-const TAKEN: DeliveryRecord = {
+const APPLIED: DeliveryRecord = {
   balancer: "edge",
   target: "edge-1",
   wantedGeneration: "aa",
@@ -14,7 +14,7 @@ const TAKEN: DeliveryRecord = {
   error: "",
   atMs: 1_000,
 };
-const PROXY: LedgerLine = {
+const PROXY: ProxySyncStatus = {
   target: "edge-1",
   wantedGeneration: "aa",
   appliedGeneration: "aa",
@@ -29,9 +29,9 @@ const PROXY: LedgerLine = {
   ageMs: 3,
 };
 
-test("every coordinator tells the same age of a delivery, also one that leads since a moment ago", () => {
-  const state = { deliveries: new Map([["edge@edge-1", TAKEN]]), rollouts: new Map() };
-  const line = {
+test("every coordinator reports the same age of a delivery, including a new leader", () => {
+  const state = { deliveries: new Map([["edge@edge-1", APPLIED]]), rollouts: new Map() };
+  const balancer = {
     name: "edge",
     wantedGeneration: "aa",
     config: "",
@@ -41,23 +41,24 @@ test("every coordinator tells the same age of a delivery, also one that leads si
     unclaimed: "",
   };
   const ageAt = (isLeader: boolean): number | undefined =>
-    committedLedger([line], state, { isLeader, coordinatorId: "c1", nowMs: 61_000 })[0]?.proxies[0]?.ageMs;
+    withCommittedRecords([balancer], state, { isLeader, coordinatorId: "c1", nowMs: 61_000 })[0]?.proxies[0]
+      ?.ageMs;
 
   assert.deepEqual([ageAt(true), ageAt(false)], [60_000, 60_000]);
 });
 
-test("a proxy that is gone is not behind until something newer is wanted", () => {
-  const deliveries = new Map([["edge@edge-1", { ...TAKEN, error: NOT_CONNECTED }]]);
+test("a disconnected proxy has no lag until a newer generation is wanted", () => {
+  const deliveries = new Map([["edge@edge-1", { ...APPLIED, error: NOT_CONNECTED }]]);
   const lagOf = (wantedGeneration: string, lagMs: number): number =>
-    committedLine("edge", { ...PROXY, wantedGeneration, lagMs }, { deliveries, nowMs: 61_000 }).lagMs;
+    committedStatus("edge", { ...PROXY, wantedGeneration, lagMs }, { deliveries, nowMs: 61_000 }).lagMs;
 
   assert.deepEqual([lagOf("aa", 600_000), lagOf("bb", 5_000)], [0, 5_000]);
 });
 
 test("a disconnected proxy is recognized by the text that released versions store", () => {
-  const deliveries = new Map([["edge@edge-1", { ...TAKEN, error: "It is connected to no coordinator" }]]);
+  const deliveries = new Map([["edge@edge-1", { ...APPLIED, error: "It is connected to no coordinator" }]]);
 
-  const { state, error } = committedLine("edge", PROXY, { deliveries, nowMs: 61_000 });
+  const { state, error } = committedStatus("edge", PROXY, { deliveries, nowMs: 61_000 });
 
   assert.deepEqual([state, error], ["unreachable", "The proxy is not connected to any coordinator"]);
 });

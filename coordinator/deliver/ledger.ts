@@ -4,21 +4,20 @@ import type { RolloutRecord, StateView } from "../state/model.js";
 import { holdOf } from "../state/proxies/rollouts.js";
 import type { Hold } from "../state/proxies/rollouts.js";
 
-/** How one proxy stands to what it should run. */
+/** Whether a proxy runs the wanted generation. */
 export type DeliveryState =
   | "converged"
-  /** Ordered, not answered; or nothing may be ordered yet. */
+  /** The update is not confirmed yet, or cannot be sent yet. */
   | "pending"
-  /** Ordered, and not answered for so long that its traffic may go where it should not. */
+  /** The update has been unconfirmed for so long that traffic may be misrouted. */
   | "behind"
   | "failed"
-  /** It had converged and was then seen to differ. */
+  /** The proxy was in sync, and was later found to differ. */
   | "drifted"
   | "unreachable";
 
-/** The convergence ledger's line for one proxy. */
-export type LedgerLine = {
-  /** Agent id, or `local`. */
+export type ProxySyncStatus = {
+  /** Agent ID, Envoy node ID, or `local`. */
   readonly target: string;
   readonly wantedGeneration: string;
   readonly appliedGeneration: string;
@@ -26,82 +25,83 @@ export type LedgerLine = {
   readonly state: DeliveryState;
   readonly error: string;
   readonly warnings: readonly string[];
-  /** Milliseconds since the last answer; since the first order when there was none. */
+  /** Time since the proxy's last report, or since tracking began if there was none. */
   readonly ageMs: number;
-  /** For how long it has not run what it should, milliseconds; 0: it does, or nothing is wanted yet. */
+  /** How long the proxy has been out of sync. 0 if it is in sync or nothing is wanted yet. */
   readonly lagMs: number;
   readonly method: string;
   readonly durationMs: number;
-  /** How the proxy itself is doing, some seconds ago at most; null where nobody can tell. */
+  /** The proxy's own health, at most a few seconds old. Null if unknown. */
   readonly health: ProxyHealth | null;
 };
 
-/** One balancer: what is rendered, and what became of it. */
-export type BalancerLine = {
+export type BalancerSyncStatus = {
   readonly name: string;
   readonly wantedGeneration: string;
   /** The rendered text. */
   readonly config: string;
-  /** From rendering, also what it waits for; and from the proxies. */
+  /** Warnings from rendering and from the proxies, and the reason for any wait. */
   readonly warnings: readonly string[];
-  /** Why nothing can be rendered: the proxies stay as they are. Empty: it can. */
+  /** Render errors. While there are any, the proxies keep their configuration. */
   readonly refusals: readonly string[];
-  readonly proxies: readonly LedgerLine[];
-  /** Why there are no proxies; empty: there are some. */
+  readonly proxies: readonly ProxySyncStatus[];
+  /** Why the load balancer has no proxies. Empty if it has some. */
   readonly unclaimed: string;
 };
 
-/** A proxy takes an order within a fraction of a second, also where that means a reload. Milliseconds. */
+/** An update normally takes a fraction of a second, even with a reload. */
 const BEHIND_AFTER_MS = 2_000;
 
-/** Of a proxy that has an order and has not said what became of it. */
+/** The state of a proxy that has not confirmed its update yet. */
 export function waitingState(lagMs: number): DeliveryState {
   return lagMs < BEHIND_AFTER_MS ? "pending" : "behind";
 }
 
-/** Names the proxy beside a coordinator in its ledger. */
+/** The target name of the proxy on a coordinator's own host. */
 export const LOCAL_TARGET = "local";
 
-/** A proxy's name where those beside several coordinators have to be told apart. */
-export function rolloutName(target: string, coordinatorId: string): string {
+/** A proxy name that is unique across coordinators: `local` becomes `local@ID`. */
+export function uniqueProxyName(target: string, coordinatorId: string): string {
   return target === LOCAL_TARGET ? `${LOCAL_TARGET}@${coordinatorId}` : target;
 }
 
 /**
- * The ledger as a coordinator shows it: the leader its own; any other what the leader has committed of the
- * agents' proxies, as it orders nothing from them itself, and its own for the proxy beside it.
+ * Merges the committed delivery records into this coordinator's own statuses. A follower sends nothing to agents, so it
+ * shows what the leader has committed for them, and its own status only for its local proxy.
  */
-export function committedLedger(
-  lines: readonly BalancerLine[],
+export function withCommittedRecords(
+  balancers: readonly BalancerSyncStatus[],
   state: Pick<StateView, "deliveries" | "rollouts">,
   {
     isLeader,
     coordinatorId,
     nowMs,
   }: { readonly isLeader: boolean; readonly coordinatorId: string; readonly nowMs: number },
-): readonly BalancerLine[] {
-  const news = { deliveries: state.deliveries, nowMs };
-  return lines.map((line) => {
-    const rollout = state.rollouts.get(line.name);
-    const proxies = line.proxies.map((proxy) => {
+): readonly BalancerSyncStatus[] {
+  const records = { deliveries: state.deliveries, nowMs };
+  return balancers.map((status) => {
+    const rollout = state.rollouts.get(status.name);
+    const proxies = status.proxies.map((proxy) => {
       const isOwn = isLeader || proxy.target === LOCAL_TARGET;
-      const known = isOwn ? withCommittedAge(line.name, proxy, news) : committedLine(line.name, proxy, news);
-      const hold = holdOf(rollout, rolloutName(proxy.target, coordinatorId));
-      return hold === null ? known : heldLine(known, hold, line.wantedGeneration);
+      const known = isOwn
+        ? withCommittedAge(status.name, proxy, records)
+        : committedStatus(status.name, proxy, records);
+      const hold = holdOf(rollout, uniqueProxyName(proxy.target, coordinatorId));
+      return hold === null ? known : heldStatus(known, hold, status.wantedGeneration);
     });
-    return { ...line, proxies, warnings: [...rolloutNotes(rollout), ...line.warnings] };
+    return { ...status, proxies, warnings: [...rolloutNotes(rollout), ...status.warnings] };
   });
 }
 
-/** What is under way with a balancer's settings, for people. */
+/** Describes a rollout or rollback in progress. */
 function rolloutNotes(rollout: RolloutRecord | undefined): readonly string[] {
   if (rollout === undefined) return [];
   const { balancer, revision, phase, canary, reason } = rollout;
   if (phase === "canary") {
-    const who =
+    const progress =
       canary === "" ? "waiting for a healthy proxy to act as the canary" : `"${canary}" is the canary`;
     return [
-      `Canary rollout of revision ${revision}: ${who}; the other proxies follow after the canary period`,
+      `Canary rollout of revision ${revision}: ${progress}; the other proxies follow after the canary period`,
     ];
   }
   if (phase !== "returned") return [];
@@ -111,38 +111,39 @@ function rolloutNotes(rollout: RolloutRecord | undefined): readonly string[] {
   ];
 }
 
-/** A proxy with its settings from before has what it is told, and not what the configuration says. */
-function heldLine(line: LedgerLine, hold: Hold, wantedGeneration: string): LedgerLine {
-  // Somebody wants it so.
-  if (hold.kind === "returned" && hold.reason === "") return line;
-  const isThere = line.state === "converged";
-  if (hold.kind === "waits") return { ...line, wantedGeneration, state: isThere ? "pending" : line.state };
+/** Adjusts the status of a proxy that is held on the previous settings, and so differs from the configuration. */
+function heldStatus(status: ProxySyncStatus, hold: Hold, wantedGeneration: string): ProxySyncStatus {
+  // An operator requested the rollback, so this is not a failure.
+  if (hold.kind === "returned" && hold.reason === "") return status;
+  const isInSync = status.state === "converged";
+  if (hold.kind === "waits")
+    return { ...status, wantedGeneration, state: isInSync ? "pending" : status.state };
   const error = `Rolled back to the previous settings (nodes are still updated): ${hold.reason}`;
-  return isThere ? { ...line, wantedGeneration, state: "failed", error } : line;
+  return isInSync ? { ...status, wantedGeneration, state: "failed", error } : status;
 }
 
-/** What was committed of deliveries; `nowMs` in Unix milliseconds. */
-export type DeliveryNews = Pick<StateView, "deliveries"> & { readonly nowMs: number };
+/** The committed delivery records, and the current Unix time. */
+export type DeliveryRecords = Pick<StateView, "deliveries"> & { readonly nowMs: number };
 
-/** As old as the committed news of it: a new leader heard of them a moment ago, and all should tell the same. */
+/** Takes the age from the committed record, so that all coordinators, including a new leader, show the same. */
 function withCommittedAge(
   balancer: string,
-  proxy: LedgerLine,
-  { deliveries, nowMs }: DeliveryNews,
-): LedgerLine {
+  proxy: ProxySyncStatus,
+  { deliveries, nowMs }: DeliveryRecords,
+): ProxySyncStatus {
   const known = deliveries.get(`${balancer}@${proxy.target}`);
-  const isNews = known?.appliedGeneration !== proxy.appliedGeneration || known.error !== proxy.error;
-  return isNews || proxy.target === LOCAL_TARGET
+  const isUncommitted = known?.appliedGeneration !== proxy.appliedGeneration || known.error !== proxy.error;
+  return isUncommitted || proxy.target === LOCAL_TARGET
     ? proxy
     : { ...proxy, ageMs: Math.max(0, nowMs - known.atMs) };
 }
 
-/** A proxy's line by what was committed of it; what is given stands where that says nothing. */
-export function committedLine(
+/** Overlays a proxy's status with its committed record. Without a record, the proxy is pending. */
+export function committedStatus(
   balancer: string,
-  proxy: LedgerLine,
-  { deliveries, nowMs }: DeliveryNews,
-): LedgerLine {
+  proxy: ProxySyncStatus,
+  { deliveries, nowMs }: DeliveryRecords,
+): ProxySyncStatus {
   const known = deliveries.get(`${balancer}@${proxy.target}`);
   if (known === undefined) return { ...proxy, state: "pending", error: "" };
   const { appliedGeneration, wantedGeneration, error } = known;
@@ -158,7 +159,7 @@ export function committedLine(
     state: isConverged ? "converged" : isGone ? "unreachable" : isFailed ? "failed" : waitingState(lagMs),
     // The stored text is a protocol constant that released versions compare.
     error: isGone ? "The proxy is not connected to any coordinator" : isFailed ? error : "",
-    // One that is gone may have all the same what is wanted.
+    // A disconnected proxy may still run the wanted generation.
     lagMs: isConverged || (isGone && hasWanted) ? 0 : lagMs,
     ageMs: Math.max(0, nowMs - known.atMs),
   };

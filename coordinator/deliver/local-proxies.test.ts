@@ -4,10 +4,10 @@ import { create } from "@bufbuild/protobuf";
 
 import { LocalProxySchema } from "../../proto/gen/clusterduck/v1/tier_pb.js";
 import { HEALTHY_PROXY } from "../../test/support/delivery-fixtures.js";
-import type { BalancerLine, LedgerLine } from "./ledger.js";
-import { localProxiesToWire, withProxiesElsewhere } from "./local-proxies.js";
+import type { BalancerSyncStatus, ProxySyncStatus } from "./ledger.js";
+import { localProxiesToWire, withRemoteProxies } from "./local-proxies.js";
 
-const TAKEN: LedgerLine = {
+const APPLIED: ProxySyncStatus = {
   target: "local",
   wantedGeneration: "g1",
   appliedGeneration: "g1",
@@ -22,60 +22,60 @@ const TAKEN: LedgerLine = {
   health: { ...HEALTHY_PROXY, connections: 4 },
 };
 const C1 = { id: "c1", boot: "boot of c1" };
-const REFUSED: LedgerLine = { ...TAKEN, state: "failed", error: "HAProxy refuses it", lagMs: 9 };
+const REFUSED: ProxySyncStatus = { ...APPLIED, state: "failed", error: "HAProxy refuses it", lagMs: 9 };
 
-test("the leader's ledger has the proxies beside all coordinators", () => {
-  const shown = withProxiesElsewhere([balancer("g1", TAKEN)], C1, told({ c2: REFUSED, c3: TAKEN }), 0)[0];
+test("the leader's status includes the local proxies of all coordinators", () => {
+  const shown = withRemoteProxies([balancer("g1", APPLIED)], C1, reports({ c2: REFUSED, c3: APPLIED }), 0)[0];
 
   assert.deepEqual(shown?.proxies, [
-    { ...TAKEN, target: "local@c1" },
+    { ...APPLIED, target: "local@c1" },
     { ...REFUSED, target: "local@c2" },
-    { ...TAKEN, target: "local@c3" },
+    { ...APPLIED, target: "local@c3" },
   ]);
 });
 
-test("what a coordinator told before something newer was wanted is no proof that its proxy has that", () => {
-  const shown = withProxiesElsewhere([balancer("g2", TAKEN)], C1, told({ c2: TAKEN }), 0)[0];
+test("a report about an older generation shows the proxy as pending", () => {
+  const shown = withRemoteProxies([balancer("g2", APPLIED)], C1, reports({ c2: APPLIED }), 0)[0];
 
   assert.equal(shown?.proxies[1]?.state, "pending");
 });
 
-test("what was told a moment ago is older by that moment", () => {
+test("the lag of a report grows with the time since it was received", () => {
   const frozen = {
-    ...TAKEN,
+    ...APPLIED,
     state: "behind",
     lagMs: 2_000,
     health: { ...HEALTHY_PROXY, silentSinceMs: -2_000 },
   } as const;
 
   const [line] =
-    withProxiesElsewhere([balancer("g1", TAKEN)], C1, told({ c2: frozen }), 700)[0]?.proxies.slice(1) ?? [];
+    withRemoteProxies([balancer("g1", APPLIED)], C1, reports({ c2: frozen }), 700)[0]?.proxies.slice(1) ?? [];
 
   assert.deepEqual([line?.lagMs, line?.health?.silentSinceMs], [2_700, -2_000]);
 });
 
-test("coordinators on one host have one proxy, whichever of them has its file", () => {
-  const standby = { ...TAKEN, state: "failed", error: 'Cannot manage "/etc/haproxy.cfg": …' } as const;
-  const targets = (own: LedgerLine, others: Parameters<typeof withProxiesElsewhere>[2]) =>
-    withProxiesElsewhere([balancer("g1", own)], C1, others, 0)[0]?.proxies.map(({ target }) => target);
+test("coordinators on one host are shown with one proxy, whichever of them owns the file", () => {
+  const standby = { ...APPLIED, state: "failed", error: 'Cannot manage "/etc/haproxy.cfg": …' } as const;
+  const targets = (own: ProxySyncStatus, others: Parameters<typeof withRemoteProxies>[2]) =>
+    withRemoteProxies([balancer("g1", own)], C1, others, 0)[0]?.proxies.map(({ target }) => target);
 
-  assert.deepEqual(targets(standby, told({ c2: TAKEN, c3: standby }, "c1")), ["local@c2"]);
+  assert.deepEqual(targets(standby, reports({ c2: APPLIED, c3: standby }, "c1")), ["local@c2"]);
   assert.deepEqual(
-    targets(TAKEN, told({ c2: standby })),
+    targets(APPLIED, reports({ c2: standby })),
     ["local@c1", "local@c2"],
     "somebody else has it there",
   );
 });
 
-test("a proxy alone is called local, and those that agents write have their names", () => {
-  const alone = balancer("g1", TAKEN);
-  const ofAgent = balancer("g1", { ...TAKEN, target: "edge-1" });
+test("a single local proxy keeps the name local, and the proxies of agents are not reported", () => {
+  const alone = balancer("g1", APPLIED);
+  const ofAgent = balancer("g1", { ...APPLIED, target: "edge-1" });
 
-  assert.deepEqual(withProxiesElsewhere([alone], C1, new Map(), 0), [alone]);
+  assert.deepEqual(withRemoteProxies([alone], C1, new Map(), 0), [alone]);
   assert.deepEqual(localProxiesToWire([ofAgent], "", 0), []);
 });
 
-function balancer(wantedGeneration: string, ...proxies: readonly LedgerLine[]): BalancerLine {
+function balancer(wantedGeneration: string, ...proxies: readonly ProxySyncStatus[]): BalancerSyncStatus {
   return {
     name: "edge",
     wantedGeneration,
@@ -87,8 +87,8 @@ function balancer(wantedGeneration: string, ...proxies: readonly LedgerLine[]): 
   };
 }
 
-/** As it arrives from coordinators whose proxies stand like this. */
-function told(lines: Readonly<Record<string, LedgerLine>>, host?: string) {
+/** Builds the reports that the leader receives from coordinators with these proxy statuses. */
+function reports(lines: Readonly<Record<string, ProxySyncStatus>>, host?: string) {
   return new Map(
     Object.entries(lines).map(([id, line]) => [
       id,

@@ -4,21 +4,18 @@ import { isManagedElsewhere } from "../../appliers/file/file-owner.js";
 import { proxyHealthsFromWire, proxyHealthToWire } from "../../common/wire/proxy-health.js";
 import type { LocalProxy, LocalProxySchema } from "../../proto/gen/clusterduck/v1/tier_pb.js";
 import type { ToldProxies } from "../decide/loop/vote-receiver.js";
-import { LOCAL_TARGET, rolloutName } from "./ledger.js";
-import type { BalancerLine, DeliveryState, LedgerLine } from "./ledger.js";
+import { LOCAL_TARGET, uniqueProxyName } from "./ledger.js";
+import type { BalancerSyncStatus, DeliveryState, ProxySyncStatus } from "./ledger.js";
 
-/*
- * With `deliver: local` every coordinator writes the file of the proxy beside it, and nobody else knows what became of
- * that: so each tells the leader.
- */
+/* With `deliver: local`, each coordinator updates the proxy on its own host and reports its status to the leader. */
 
-/** What a coordinator tells of the proxies beside it. `nowMs`: monotonic milliseconds. */
+/** Encodes the status of this coordinator's local proxies. `nowMs` is monotonic. */
 export function localProxiesToWire(
-  ledger: readonly BalancerLine[],
+  balancers: readonly BalancerSyncStatus[],
   boot: string,
   nowMs: number,
 ): readonly MessageInitShape<typeof LocalProxySchema>[] {
-  return ledger.flatMap(({ name: balancer, proxies }) =>
+  return balancers.flatMap(({ name: balancer, proxies }) =>
     proxies
       .filter(({ target }) => target === LOCAL_TARGET)
       .map(({ warnings, health, ...line }) => ({
@@ -32,35 +29,35 @@ export function localProxiesToWire(
 }
 
 /**
- * The leader's ledger with the proxies beside the others. Those of one balancer then bear their coordinators' names.
- * Of several coordinators on one host one has the file, and the others would take over: there is one proxy all the same.
+ * Adds the local proxies of the other coordinators to the leader's statuses, named `local@ID`. Coordinators on one host
+ * (same `boot`) share one proxy, so only the one that owns the file is listed.
  */
-export function withProxiesElsewhere(
-  ledger: readonly BalancerLine[],
+export function withRemoteProxies(
+  balancers: readonly BalancerSyncStatus[],
   self: { readonly id: string; readonly boot: string },
   others: ReadonlyMap<string, ToldProxies>,
   nowMs: number,
-): readonly BalancerLine[] {
-  return ledger.map((balancer) => {
-    const elsewhere = [...others].flatMap(([member, told]) =>
-      told.proxies
+): readonly BalancerSyncStatus[] {
+  return balancers.map((balancer) => {
+    const remote = [...others].flatMap(([member, report]) =>
+      report.proxies
         .filter((proxy) => proxy.balancer === balancer.name)
         .map((proxy) => ({
           boot: proxy.boot,
-          line: lineOf(proxy, {
-            target: rolloutName(LOCAL_TARGET, member),
+          line: statusFromWire(proxy, {
+            target: uniqueProxyName(LOCAL_TARGET, member),
             wantedGeneration: balancer.wantedGeneration,
-            toldAtMs: told.atMs,
+            receivedAtMs: report.atMs,
             nowMs,
           }),
         })),
     );
-    if (elsewhere.length === 0) return balancer;
+    if (remote.length === 0) return balancer;
     const own = balancer.proxies.map((line) => ({
       boot: self.boot,
-      line: { ...line, target: rolloutName(line.target, self.id) },
+      line: { ...line, target: uniqueProxyName(line.target, self.id) },
     }));
-    const all = [...own, ...elsewhere];
+    const all = [...own, ...remote];
     const managed = new Set(
       all.filter(({ line }) => !isManagedElsewhere(line.error)).map(({ boot }) => boot),
     );
@@ -68,33 +65,35 @@ export function withProxiesElsewhere(
       .filter(({ boot, line }) => !isManagedElsewhere(line.error) || !managed.has(boot))
       .map(({ line }) => line)
       .sort((left, right) => (left.target < right.target ? -1 : 1));
-    const warnings = elsewhere.flatMap(({ line }) => line.warnings.map((each) => `${line.target}: ${each}`));
+    const warnings = remote.flatMap(({ line }) => line.warnings.map((each) => `${line.target}: ${each}`));
     return { ...balancer, proxies, warnings: [...balancer.warnings, ...warnings] };
   });
 }
 
-function lineOf(
-  told: LocalProxy,
+function statusFromWire(
+  report: LocalProxy,
   {
     target,
     wantedGeneration,
-    toldAtMs,
+    receivedAtMs,
     nowMs,
   }: {
     readonly target: string;
     readonly wantedGeneration: string;
-    readonly toldAtMs: number;
+    readonly receivedAtMs: number;
     readonly nowMs: number;
   },
-): LedgerLine {
-  const { appliedGeneration, observedGeneration, error, warnings, method, durationMs } = told;
-  const sinceMs = nowMs - toldAtMs;
-  const ageMs = told.ageMs + sinceMs;
-  const lagMs = told.lagMs === 0 ? 0 : told.lagMs + sinceMs;
-  // It was told up to a second ago, and something newer may be wanted since.
-  const isOld = told.state === "converged" && told.wantedGeneration !== wantedGeneration;
+): ProxySyncStatus {
+  const { appliedGeneration, observedGeneration, error, warnings, method, durationMs } = report;
+  const sinceMs = nowMs - receivedAtMs;
+  const ageMs = report.ageMs + sinceMs;
+  const lagMs = report.lagMs === 0 ? 0 : report.lagMs + sinceMs;
+  // The report is up to a second old, and a newer generation may be wanted by now.
+  const isStale = report.state === "converged" && report.wantedGeneration !== wantedGeneration;
   const health =
-    told.health === undefined ? null : proxyHealthsFromWire([told.health], toldAtMs).get(told.balancer);
+    report.health === undefined
+      ? null
+      : proxyHealthsFromWire([report.health], receivedAtMs).get(report.balancer);
   return {
     target,
     wantedGeneration,
@@ -106,7 +105,7 @@ function lineOf(
     lagMs,
     method,
     durationMs,
-    state: isOld ? "pending" : (told.state as DeliveryState),
+    state: isStale ? "pending" : (report.state as DeliveryState),
     health: health ?? null,
   };
 }

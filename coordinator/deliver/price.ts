@@ -3,14 +3,18 @@ import type { BalancerConfig } from "../../common/config/model.js";
 import type { Rendering } from "../render/rendering.js";
 
 /**
- * What it costs proxies to take a rendering after another one: `runtime` ends no connection, `reload` starts new
- * workers, and the old ones end when their connections do, or their time is over.
+ * How proxies will apply a change. `runtime` affects no connection. `reload` starts new workers, and the old ones exit
+ * when their connections close or time out.
  */
-export type Price = "runtime" | "reload";
+export type PredictedMethod = "runtime" | "reload";
 
 type Rendered = Extract<Rendering, { kind: "rendered" }>;
 
-export function priceOf({ type, mode, target }: BalancerConfig, before: Rendered, after: Rendered): Price {
+export function predictApplyMethod(
+  { type, mode, target }: BalancerConfig,
+  before: Rendered,
+  after: Rendered,
+): PredictedMethod {
   if (type === "envoy" || (type === "template" && target?.reload.kind === "none")) return "runtime";
   if (type !== "haproxy") return "reload";
   const owned = mode === "marker" ? "markers" : "all";

@@ -3,20 +3,20 @@ import type { Logger } from "../../common/logging/logger.js";
 import type { Replica } from "../replica/replica.js";
 import { allows } from "../state/features.js";
 import type { DeliveryRecord } from "../state/model.js";
-import type { LedgerLine } from "./ledger.js";
+import type { ProxySyncStatus } from "./ledger.js";
 
 type Recorded = Omit<DeliveryRecord, "atMs">;
 
 type RecorderOptions = {
   readonly replica: Replica;
   readonly logger: Logger;
-  /** Whether this coordinator speaks for these proxies now. */
+  /** Whether this coordinator is currently responsible for committing these results. */
   readonly mayRecord: () => boolean;
 };
 
 /**
- * Commits how deliveries end, so that a new leader and `explain` know. One proposal at a time per proxy:
- * what changes meanwhile is joined, because only the newest matters.
+ * Commits delivery results to the log, for a new leader and for `explain`. Each proxy has at most one proposal in
+ * flight. Results that arrive in the meantime are coalesced, because only the newest matters.
  */
 export class DeliveryRecorder {
   readonly #options: RecorderOptions;
@@ -28,11 +28,11 @@ export class DeliveryRecorder {
     this.#options = options;
   }
 
-  /** @param options.isRepeated Also when it says what is known: then its time is what counts. */
+  /** @param options.isRepeated Commits even an unchanged result, to refresh its timestamp. */
   record(
     balancer: string,
-    line: Pick<LedgerLine, "target" | "wantedGeneration" | "appliedGeneration" | "error"> &
-      Partial<Pick<LedgerLine, "state">>,
+    line: Pick<ProxySyncStatus, "target" | "wantedGeneration" | "appliedGeneration" | "error"> &
+      Partial<Pick<ProxySyncStatus, "state">>,
     { isRepeated } = { isRepeated: false },
   ): void {
     const { target, wantedGeneration, appliedGeneration, error } = line;
@@ -68,7 +68,7 @@ export class DeliveryRecorder {
       try {
         await replica.propose({ type: "recordDelivery", delivery }, "leader");
       } catch (thrown) {
-        // The ledger in memory is right all the same; the next change records itself.
+        // The status in memory is still correct, and the next change is recorded again.
         logger.debug("delivery.not_recorded", { target: key, error: messageOf(thrown) });
       }
     }

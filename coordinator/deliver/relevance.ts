@@ -2,7 +2,7 @@ import type { EventType } from "../../common/events/catalogue.js";
 import type { AppliedEntry } from "../replica/replica.js";
 import { definitionOf } from "../state/commands.js";
 
-const RENDERED: ReadonlySet<EventType> = new Set([
+const RENDER_EVENTS: ReadonlySet<EventType> = new Set([
   "state",
   "nodes",
   "active",
@@ -17,10 +17,10 @@ export function clustersTouched(applied: AppliedEntry): ReadonlySet<string> | "a
   const touched = command === null ? [] : definitionOf(command).touches(command);
   if (touched === "all") return "all";
   const clusters = new Set(touched);
-  // Overlays also end by time, at whatever entry comes next.
+  // Check the events too, because an override can expire at any entry.
   for (const event of events) {
     if (event.type === "config") return "all";
-    if (RENDERED.has(event.type)) clusters.add(event.cluster);
+    if (RENDER_EVENTS.has(event.type)) clusters.add(event.cluster);
   }
   return clusters;
 }

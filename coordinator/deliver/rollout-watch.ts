@@ -3,86 +3,84 @@ import type { RolloutRecord } from "../state/model.js";
 import { holdOf } from "../state/proxies/rollouts.js";
 import type { DeliveryState } from "./ledger.js";
 
-/** How one proxy stands while settings of its balancer are rolled out. */
-export type Standing = {
-  /** As rollouts call it. */
+export type ProxyRolloutState = {
+  /** See `uniqueProxyName`. */
   readonly proxy: string;
   readonly state: DeliveryState;
-  /** Why it did not take its order. */
+  /** Why the update failed. */
   readonly error: string;
-  /** What is wrong with the proxy itself, whatever it has taken; empty: nothing that is known. */
+  /** The proxy's own health problem, or empty. */
   readonly problem: string;
 };
 
-/** How long changed settings are watched once all proxies have them. Milliseconds. */
-export const WATCH_MS = 30_000;
-/** A proxy that goes first and is not heard of for this long may have been cut off by what it took. Milliseconds. */
-const SILENCE_MS = 10_000;
+/** How long new settings are watched after all proxies have applied them. */
+export const ROLLOUT_WATCH_MS = 30_000;
+/** A canary that is unreachable for this long may have been disconnected by the new settings. */
+const UNREACHABLE_MAX_MS = 10_000;
 
-/** Follows one phase of a rollout, and says when and where it goes on. Time is an argument, of one monotonic clock. */
+/** Watches one phase of a rollout and decides the next step. All times come from one monotonic clock. */
 export class RolloutWatch {
   readonly rollout: RolloutRecord;
-  /** Proxies of which it is not the new settings' doing when they are unwell. */
-  readonly unwellBefore: ReadonlySet<string>;
+  /** Proxies that were already unhealthy, whose problems do not count against the new settings. */
+  readonly unhealthyBefore: ReadonlySet<string>;
   readonly #canaryMs: number;
-  #wellSinceMs: number | null = null;
-  #silentSinceMs: number | null = null;
+  #healthySinceMs: number | null = null;
+  #unreachableSinceMs: number | null = null;
 
-  constructor(rollout: RolloutRecord, canaryMs: number, unwellBefore: ReadonlySet<string>) {
+  constructor(rollout: RolloutRecord, canaryMs: number, unhealthyBefore: ReadonlySet<string>) {
     this.rollout = rollout;
-    this.unwellBefore = unwellBefore;
+    this.unhealthyBefore = unhealthyBefore;
     this.#canaryMs = canaryMs;
   }
 
-  /** @param refusal Why nothing can be rendered with the new settings, though it can with those before; empty: it can. */
-  next(standings: readonly Standing[], refusal: string, nowMs: number): RolloutStep | null {
-    if (refusal !== "") return { kind: "returned", proxy: null, reason: refusal };
+  /** @param renderError Why the new settings cannot be rendered although the previous ones can, or empty. */
+  next(proxies: readonly ProxyRolloutState[], renderError: string, nowMs: number): RolloutStep | null {
+    if (renderError !== "") return { kind: "returned", proxy: null, reason: renderError };
     return this.rollout.phase === "canary"
-      ? this.#nextOfCanary(standings, nowMs)
-      : this.#nextEverywhere(standings, nowMs);
+      ? this.#nextOfCanary(proxies, nowMs)
+      : this.#nextEverywhere(proxies, nowMs);
   }
 
-  #nextOfCanary(standings: readonly Standing[], nowMs: number): RolloutStep | null {
-    const canary = standings.find(({ proxy }) => proxy === this.rollout.canary);
+  #nextOfCanary(proxies: readonly ProxyRolloutState[], nowMs: number): RolloutStep | null {
+    const canary = proxies.find(({ proxy }) => proxy === this.rollout.canary);
     if (canary === undefined) {
-      const fit = standings.find(({ state, problem }) => state === "converged" && problem === "");
-      return fit === undefined ? null : { kind: "canary", proxy: fit.proxy };
+      const candidate = proxies.find(({ state, problem }) => state === "converged" && problem === "");
+      return candidate === undefined ? null : { kind: "canary", proxy: candidate.proxy };
     }
-    const reason = this.#troubleOf(canary, nowMs);
+    const reason = this.#canaryFailure(canary, nowMs);
     if (reason !== "") return { kind: "returned", proxy: null, reason: `${canary.proxy}: ${reason}` };
-    return this.#isWellFor(canary.state === "converged", this.#canaryMs, nowMs)
+    return this.#isHealthyFor(canary.state === "converged", this.#canaryMs, nowMs)
       ? { kind: "everywhere" }
       : null;
   }
 
-  #troubleOf({ state, error, problem }: Standing, nowMs: number): string {
+  #canaryFailure({ state, error, problem }: ProxyRolloutState, nowMs: number): string {
     if (state === "failed") return error;
     if (state !== "unreachable") {
-      this.#silentSinceMs = null;
+      this.#unreachableSinceMs = null;
       return problem;
     }
-    this.#silentSinceMs ??= nowMs;
-    return nowMs - this.#silentSinceMs < SILENCE_MS
+    this.#unreachableSinceMs ??= nowMs;
+    return nowMs - this.#unreachableSinceMs < UNREACHABLE_MAX_MS
       ? ""
-      : `unreachable for ${SILENCE_MS / 1_000} s during the canary rollout`;
+      : `unreachable for ${UNREACHABLE_MAX_MS / 1_000} s during the canary rollout`;
   }
 
-  #nextEverywhere(standings: readonly Standing[], nowMs: number): RolloutStep | null {
-    const having = standings.filter(({ proxy }) => holdOf(this.rollout, proxy) === null);
-    const collapsed = having.find(
+  #nextEverywhere(proxies: readonly ProxyRolloutState[], nowMs: number): RolloutStep | null {
+    const updated = proxies.filter(({ proxy }) => holdOf(this.rollout, proxy) === null);
+    const broken = updated.find(
       ({ proxy, state, problem }) =>
-        state !== "unreachable" && problem !== "" && !this.unwellBefore.has(proxy),
+        state !== "unreachable" && problem !== "" && !this.unhealthyBefore.has(proxy),
     );
-    if (collapsed !== undefined)
-      return { kind: "returned", proxy: collapsed.proxy, reason: collapsed.problem };
-    const present = having.filter(({ state }) => state !== "unreachable");
-    const isWell = present.length > 0 && present.every(({ state }) => state === "converged");
-    return this.#isWellFor(isWell, WATCH_MS, nowMs) ? { kind: "settled" } : null;
+    if (broken !== undefined) return { kind: "returned", proxy: broken.proxy, reason: broken.problem };
+    const reachable = updated.filter(({ state }) => state !== "unreachable");
+    const isHealthy = reachable.length > 0 && reachable.every(({ state }) => state === "converged");
+    return this.#isHealthyFor(isHealthy, ROLLOUT_WATCH_MS, nowMs) ? { kind: "settled" } : null;
   }
 
-  #isWellFor(isWell: boolean, neededMs: number, nowMs: number): boolean {
-    if (!isWell) this.#wellSinceMs = null;
-    else this.#wellSinceMs ??= nowMs;
-    return this.#wellSinceMs !== null && nowMs - this.#wellSinceMs >= neededMs;
+  #isHealthyFor(isHealthy: boolean, neededMs: number, nowMs: number): boolean {
+    if (!isHealthy) this.#healthySinceMs = null;
+    else this.#healthySinceMs ??= nowMs;
+    return this.#healthySinceMs !== null && nowMs - this.#healthySinceMs >= neededMs;
   }
 }

@@ -7,7 +7,7 @@ import type { RolloutStep } from "../state/proxies/rollouts.js";
 import { Rollouts } from "./rollouts.js";
 import type { RolloutsOptions } from "./rollouts.js";
 
-test("all proxies go back that are harmed before the first look at them, and none that was unwell before", async (t) => {
+test("every proxy that breaks before the first evaluation is rolled back, but none that was already unhealthy", async (t) => {
   const clock = new VirtualClock();
   const returned: Record<string, string> = {};
   const record = () => ({ balancer: "front", revision: 3, phase: "everywhere", returned: { ...returned } });
@@ -24,10 +24,10 @@ test("all proxies go back that are harmed before the first look at them, and non
     >),
     clock,
     logger: silentLogger,
-    lookAt: async () => void Object.assign(problems, { one: "harmed", two: "harmed" }),
-    standings: () =>
+    checkLocalHealth: async () => void Object.assign(problems, { one: "harmed", two: "harmed" }),
+    proxiesOf: () =>
       Object.entries(problems).map(([proxy, problem]) => ({ proxy, state: "converged", error: "", problem })),
-    refusalOf: () => "",
+    renderErrorOf: () => "",
   });
   t.after(() => rollouts.close());
 

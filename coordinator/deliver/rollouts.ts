@@ -5,26 +5,26 @@ import type { Replica } from "../replica/replica.js";
 import type { ReplicatedLog } from "../log/replicated-log.js";
 import type { RolloutRecord } from "../state/model.js";
 import { RolloutWatch } from "./rollout-watch.js";
-import type { Standing } from "./rollout-watch.js";
+import type { ProxyRolloutState } from "./rollout-watch.js";
 
 export type RolloutsOptions = {
   readonly replica: Replica;
   readonly log: Pick<ReplicatedLog, "leadership">;
   readonly clock: Clock;
   readonly logger: Logger;
-  /** Finds out anew how the balancer's proxy on this host is. */
-  readonly lookAt: (balancer: string) => Promise<void>;
-  /** The proxies of a balancer that this coordinator knows enough of to speak for them. */
-  readonly standings: (balancer: string) => readonly Standing[];
-  /** As `RolloutWatch.next` takes it. */
-  readonly refusalOf: (balancer: string) => string;
+  /** Refreshes the health of the load balancer's local proxy. */
+  readonly checkLocalHealth: (balancer: string) => Promise<void>;
+  /** The proxies of a load balancer that this coordinator tracks. */
+  readonly proxiesOf: (balancer: string) => readonly ProxyRolloutState[];
+  /** See `renderError` of `RolloutWatch.next`. */
+  readonly renderErrorOf: (balancer: string) => string;
 };
 
-const LOOK_EVERY_MS = 1_000;
+const POLL_MS = 1_000;
 
 /**
- * Takes changed settings on, or back, as long as any are under way. The leader does it for the tier; of the others each
- * speaks for the proxy beside it, which nobody else sees.
+ * Advances or rolls back the rollouts in progress. The leader decides all steps, except that a follower may roll back
+ * its own local proxy, which only it can observe.
  */
 export class Rollouts {
   readonly #options: RolloutsOptions;
@@ -36,12 +36,12 @@ export class Rollouts {
     this.#options = options;
   }
 
-  /** Begins to look, unless it does already. */
+  /** Starts the polling loop unless it is already running. */
   wake(): void {
-    const open = this.#open();
-    if (this.#stopping.signal.aborted || open.length === 0) return;
-    // Now: a later look might see already what the new settings have done.
-    for (const rollout of open) this.#watchOf(rollout);
+    const active = this.#active();
+    if (this.#stopping.signal.aborted || active.length === 0) return;
+    // Take the health baseline now, before the new settings can affect it.
+    for (const rollout of active) this.#watchOf(rollout);
     this.#running ??= this.#run().finally(() => (this.#running = null));
   }
 
@@ -53,47 +53,51 @@ export class Rollouts {
   async #run(): Promise<void> {
     const { clock } = this.#options;
     const { signal } = this.#stopping;
-    for (let open = this.#open(); open.length > 0 && !signal.aborted; open = this.#open()) {
-      for (const rollout of open) await this.#look(rollout);
-      await clock.sleep(LOOK_EVERY_MS, signal);
+    for (let active = this.#active(); active.length > 0 && !signal.aborted; active = this.#active()) {
+      for (const rollout of active) await this.#evaluate(rollout);
+      await clock.sleep(POLL_MS, signal);
     }
     this.#watches.clear();
   }
 
-  #open(): readonly RolloutRecord[] {
+  #active(): readonly RolloutRecord[] {
     return [...this.#options.replica.state.rollouts.values()].filter(
       ({ phase }) => phase === "canary" || phase === "everywhere",
     );
   }
 
   #watchOf(rollout: RolloutRecord): RolloutWatch {
-    const { replica, standings } = this.#options;
+    const { replica, proxiesOf } = this.#options;
     const { balancer, revision, phase } = rollout;
     const known = this.#watches.get(balancer);
     if (known?.rollout === rollout) return known;
-    // That one proxy has gone back excuses no other.
-    const goesOn = known?.rollout.revision === revision && known.rollout.phase === phase;
-    const unwell = standings(balancer).flatMap(({ proxy, problem }) => (problem === "" ? [] : proxy));
+    // Keep the baseline within a phase, so that rolling back one proxy does not excuse the others.
+    const isSamePhase = known?.rollout.revision === revision && known.rollout.phase === phase;
+    const unhealthy = proxiesOf(balancer).flatMap(({ proxy, problem }) => (problem === "" ? [] : proxy));
     const canaryMs = replica.state.config.value.balancers[balancer]?.canaryMs ?? 0;
-    const watch = new RolloutWatch(rollout, canaryMs, goesOn ? known.unwellBefore : new Set(unwell));
+    const watch = new RolloutWatch(
+      rollout,
+      canaryMs,
+      isSamePhase ? known.unhealthyBefore : new Set(unhealthy),
+    );
     this.#watches.set(balancer, watch);
     return watch;
   }
 
-  async #look(rollout: RolloutRecord): Promise<void> {
-    const { replica, log, clock, logger, lookAt, standings, refusalOf } = this.#options;
+  async #evaluate(rollout: RolloutRecord): Promise<void> {
+    const { replica, log, clock, logger, checkLocalHealth, proxiesOf, renderErrorOf } = this.#options;
     const { balancer, revision } = rollout;
-    // Its record may have been replaced while another was looked at.
+    // The record may have changed while another rollout was evaluated.
     if (replica.state.rollouts.get(balancer) !== rollout) return;
     const watch = this.#watchOf(rollout);
-    await lookAt(balancer);
-    const step = watch.next(standings(balancer), refusalOf(balancer), clock.monotonicMs());
-    const isMine = log.leadership().isLeader || (step?.kind === "returned" && step.proxy !== null);
-    if (step === null || !isMine || replica.state.rollouts.get(balancer) !== rollout) return;
+    await checkLocalHealth(balancer);
+    const step = watch.next(proxiesOf(balancer), renderErrorOf(balancer), clock.monotonicMs());
+    const mayPropose = log.leadership().isLeader || (step?.kind === "returned" && step.proxy !== null);
+    if (step === null || !mayPropose || replica.state.rollouts.get(balancer) !== rollout) return;
     try {
       await replica.propose({ type: "moveRollout", balancer, revision, step }, "leader");
     } catch (thrown) {
-      // The next look comes to the same.
+      // The next evaluation proposes the step again.
       logger.debug("rollout.not_moved", { balancer, error: messageOf(thrown) });
     }
   }

@@ -4,16 +4,16 @@ import { test } from "node:test";
 import type { ApplyOutcome } from "../../appliers/applier.js";
 import type { Clock } from "../../common/async/clock.js";
 import { bundleFixture as bundle, outcomeOf } from "../../test/support/delivery-fixtures.js";
-import type { LedgerLine } from "./ledger.js";
-import { Target } from "./target.js";
+import type { ProxySyncStatus } from "./ledger.js";
+import { ProxyDelivery } from "./target.js";
 
-test("a generation is ordered once, and the answer converges it", () => {
+test("a generation is sent once, and its outcome marks the proxy as in sync", () => {
   const { target, sent, settled } = harness();
 
   target.want(bundle("A"));
   target.want(bundle("A"));
-  assert.equal(target.line().state, "pending");
-  target.answer(outcome("A"));
+  assert.equal(target.status().state, "pending");
+  target.onOutcome(outcome("A"));
 
   assert.deepEqual(sent, ["A"]);
   assert.deepEqual(
@@ -22,28 +22,28 @@ test("a generation is ordered once, and the answer converges it", () => {
   );
 });
 
-test("an order that is not answered leaves the proxy behind after two seconds, since it was first given", () => {
+test("a proxy is behind two seconds after the first unconfirmed update", () => {
   const { target, pass } = harness();
   target.want(bundle("A"));
-  target.answer(outcome("A"));
-  assert.equal(target.line().lagMs, 0);
+  target.onOutcome(outcome("A"));
+  assert.equal(target.status().lagMs, 0);
 
   target.want(bundle("B"));
   pass(1_500);
   target.want(bundle("C"));
-  assert.equal(target.line().state, "pending");
+  assert.equal(target.status().state, "pending");
   pass(500);
 
-  assert.deepEqual([target.line().state, target.line().lagMs], ["behind", 2_000]);
+  assert.deepEqual([target.status().state, target.status().lagMs], ["behind", 2_000]);
 });
 
-test("a failure is tried again, later each time, up to half a minute", () => {
+test("a failed update is retried with exponential backoff of up to 30 s", () => {
   const { target, sent, run, settled } = harness();
   target.want(bundle("A"));
 
   const waits: number[] = [];
   for (let round = 0; round < 7; round++) {
-    target.answer(outcome("A", { error: "disk full", appliedGeneration: "" }));
+    target.onOutcome(outcome("A", { error: "disk full", appliedGeneration: "" }));
     waits.push(run());
   }
 
@@ -53,58 +53,58 @@ test("a failure is tried again, later each time, up to half a minute", () => {
   assert.equal(settled.at(-1)?.error, "disk full");
 });
 
-test("an answer to an older order neither converges nor fails the newer one", () => {
+test("the outcome of an older update neither confirms nor fails the newer one", () => {
   const { target, settled } = harness();
   target.want(bundle("A"));
   target.want(bundle("B"));
 
-  target.answer(outcome("A"));
+  target.onOutcome(outcome("A"));
 
-  assert.equal(target.line().state, "pending");
+  assert.equal(target.status().state, "pending");
   assert.deepEqual(settled, []);
 });
 
-test("going back to a generation while another is on its way orders it again", () => {
+test("returning to a generation while another is in flight sends it again", () => {
   const { target, sent } = harness();
   target.want(bundle("A"));
-  target.answer(outcome("A"));
+  target.onOutcome(outcome("A"));
   target.want(bundle("B"));
 
   target.want(bundle("A"));
 
   assert.deepEqual(sent, ["A", "B", "A"]);
-  assert.equal(target.line().state, "pending");
+  assert.equal(target.status().state, "pending");
 });
 
-test("an agent that comes back with what is wanted is not ordered anything", () => {
+test("an agent that reconnects with the wanted generation is sent nothing", () => {
   const { target, sent } = harness();
   target.want(bundle("A"));
-  target.answer(outcome("A"));
-  target.lost();
-  const { state, lagMs, error } = target.line();
+  target.onOutcome(outcome("A"));
+  target.onDisconnected();
+  const { state, lagMs, error } = target.status();
   assert.deepEqual([state, lagMs], ["unreachable", 0]);
   assert.match(error, /agent is disconnected/);
 
-  target.report(outcome("A"));
-  target.found(bundle("A"));
+  target.storeReport(outcome("A"));
+  target.onConnected(bundle("A"));
 
   assert.deepEqual(sent, ["A"]);
-  assert.equal(target.line().state, "converged");
+  assert.equal(target.status().state, "converged");
 });
 
-test("an agent that comes back with something else is ordered what is wanted", () => {
+test("an agent that reconnects with another generation is sent the wanted one", () => {
   const { target, sent } = harness();
   target.want(bundle("A"));
-  target.answer(outcome("A"));
-  target.lost();
+  target.onOutcome(outcome("A"));
+  target.onDisconnected();
 
-  target.report(outcome("older"));
-  target.found(bundle("A"));
+  target.storeReport(outcome("older"));
+  target.onConnected(bundle("A"));
 
   assert.deepEqual(sent, ["A", "A"]);
 });
 
-test("an order that is never answered is late first, then fails and is given again", () => {
+test("an unconfirmed update is reported as late, then fails and is sent again", () => {
   const { target, sent, settled, run, pass } = harness();
   target.want(bundle("A"));
 
@@ -115,29 +115,29 @@ test("an order that is never answered is late first, then fails and is given aga
     [["behind", ""]],
   );
   assert.equal(run(), 50_000);
-  assert.equal(target.line().error, "The update was not confirmed within 60 s");
+  assert.equal(target.status().error, "The update was not confirmed within 60 s");
   run();
 
   assert.deepEqual(sent, ["A", "A"]);
 });
 
-test("a proxy that runs something else than the file says has not converged", () => {
+test("a proxy that runs a different generation than its file is not in sync", () => {
   const { target } = harness();
   target.want(bundle("A"));
 
-  target.answer(outcome("A", { observedGeneration: "B" }));
+  target.onOutcome(outcome("A", { observedGeneration: "B" }));
 
-  assert.equal(target.line().state, "failed");
+  assert.equal(target.status().state, "failed");
 });
 
-test("drift is told, ordered again and mended", () => {
+test("drift is reported and corrected by sending the bundle again", () => {
   const { target, sent, settled } = harness();
   target.want(bundle("A"));
-  target.answer(outcome("A"));
+  target.onOutcome(outcome("A"));
 
-  target.drift({ appliedGeneration: "X", observedGeneration: "X", error: "" });
-  assert.equal(target.line().state, "drifted");
-  target.answer(outcome("A"));
+  target.onDrift({ appliedGeneration: "X", observedGeneration: "X", error: "" });
+  assert.equal(target.status().state, "drifted");
+  target.onOutcome(outcome("A"));
 
   assert.deepEqual(sent, ["A", "A"]);
   assert.deepEqual(
@@ -146,25 +146,25 @@ test("drift is told, ordered again and mended", () => {
   );
 });
 
-test("what a proxy's agent tells unasked is drift only where something else was wanted and had converged", () => {
+test("an unsolicited report counts as drift only if the proxy was in sync and now differs", () => {
   const { target, sent } = harness();
   target.want(bundle("A"));
-  target.sighted(outcome("A", { appliedGeneration: "old" }));
-  const early = target.line().state;
-  target.answer(outcome("A"));
+  target.onReport(outcome("A", { appliedGeneration: "old" }));
+  const early = target.status().state;
+  target.onOutcome(outcome("A"));
 
-  target.sighted(outcome("A"));
-  const same = target.line().state;
-  target.sighted(outcome("A", { observedGeneration: "X" }));
+  target.onReport(outcome("A"));
+  const same = target.status().state;
+  target.onReport(outcome("A", { observedGeneration: "X" }));
 
-  assert.deepEqual([early, same, target.line().state], ["pending", "converged", "drifted"]);
+  assert.deepEqual([early, same, target.status().state], ["pending", "converged", "drifted"]);
   assert.deepEqual(sent, ["A", "A"]);
 });
 
 function harness() {
   let nowMs = 0;
   const sent: string[] = [];
-  const settled: LedgerLine[] = [];
+  const settled: ProxySyncStatus[] = [];
   let timer: { readonly ms: number; readonly callback: () => void } | null = null;
   const clock: Clock = {
     monotonicMs: () => nowMs,
@@ -179,7 +179,7 @@ function harness() {
     },
     deadline: (ms, callback) => clock.after(ms, callback),
   };
-  const target = new Target({
+  const target = new ProxyDelivery({
     target: "agent-1",
     clock,
     random: () => 0.5,
@@ -189,7 +189,7 @@ function harness() {
     },
     onSettled: (line) => settled.push(line),
   });
-  /** Lets the timer that waits run out; how long it would have waited. */
+  /** Fires the pending timer and returns its delay. */
   const run = (): number => {
     assert.ok(timer !== null, "no timer waits");
     const { ms, callback } = timer;

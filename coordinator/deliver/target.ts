@@ -3,32 +3,32 @@ import type { Clock } from "../../common/async/clock.js";
 import type { Random } from "../../common/async/random.js";
 import type { ApplyOutcome, Bundle } from "../../appliers/applier.js";
 import { waitingState } from "./ledger.js";
-import type { LedgerLine } from "./ledger.js";
+import type { ProxySyncStatus } from "./ledger.js";
 
-export type TargetOptions = {
+export type ProxyDeliveryOptions = {
   readonly target: string;
   readonly clock: Clock;
   readonly random: Random;
-  /** Hands the bundle on; false: nobody is there to take it. Its outcome comes back through `answer`. */
+  /** Sends a bundle, or returns false if the proxy is unreachable. The result arrives through `onOutcome`. */
   readonly send: (bundle: Bundle) => boolean;
-  /** How long an update may take by the settings of the proxy. Milliseconds. */
+  /** How long an update may take according to the proxy's settings. */
   readonly timeoutMs?: () => number;
-  /** The line has converged, failed, changed its error, or waits for long. */
-  readonly onSettled: (line: LedgerLine) => void;
+  /** Called when the proxy converges, fails, drifts or is late. */
+  readonly onSettled: (status: ProxySyncStatus) => void;
 };
 
 /** The jitter keeps proxies that failed for the same reason from being retried at the same moment. */
 const RETRY_BACKOFF = { firstMs: 1_000, maxMs: 30_000, jitter: [0.8, 1.2] } as const;
 /** The shortest wait for the result of an update, which covers the default timeouts. */
-const ANSWER_MIN_MS = 60_000;
-/** Before that it is told to be late: most take a fraction of a second. */
+const TIMEOUT_MIN_MS = 60_000;
+/** After this long, an unconfirmed update is reported as late. Most take a fraction of a second. */
 const LATE_MS = 10_000;
 
-const UNHEARD = "The agent is disconnected; the proxy keeps its current configuration";
+const DISCONNECTED_ERROR = "The agent is disconnected; the proxy keeps its current configuration";
 
-/** One proxy of one balancer: sends what is wanted, and again until it is there. */
-export class Target {
-  readonly #options: TargetOptions;
+/** Delivers the wanted bundle to one proxy, and retries with backoff until the proxy is in sync. */
+export class ProxyDelivery {
+  readonly #options: ProxyDeliveryOptions;
   #wanted: Bundle | null = null;
   #isReachable = true;
   #isInFlight = false;
@@ -38,17 +38,17 @@ export class Target {
   #isDrifted = false;
   #failures = 0;
   #sinceMs: number;
-  /** Since when it has not run what it should; null: it does. */
+  /** When the proxy went out of sync. Null while it is in sync. */
   #lagSinceMs: number | null = null;
   #cancelTimer: () => void = () => undefined;
   #isClosed = false;
 
-  constructor(options: TargetOptions) {
+  constructor(options: ProxyDeliveryOptions) {
     this.#options = options;
     this.#sinceMs = options.clock.monotonicMs();
   }
 
-  /** Orders a bundle, unless the same generation is ordered, or there, already. */
+  /** Sends a bundle, unless its generation is already wanted or the proxy already has it. */
   want(bundle: Bundle): void {
     if (this.#wanted?.generation === bundle.generation) return;
     this.#wanted = bundle;
@@ -57,71 +57,71 @@ export class Target {
     this.#error = "";
     this.#isDrifted = false;
     this.#hasConverged = false;
-    // With another order on its way, what it held before says nothing.
-    if (!this.#isInFlight && this.#holds(bundle.generation)) this.#converge();
+    // While another update is in flight, the proxy's last report is stale.
+    if (!this.#isInFlight && this.#runs(bundle.generation)) this.#converge();
     else this.#dispatch();
   }
 
-  /** Sends the wanted bundle again, whatever is known: somebody asked, or the proxy came back. */
+  /** Sends the wanted bundle unconditionally. */
   resend(): void {
     this.#isReachable = true;
     this.#failures = 0;
     if (this.#wanted !== null) this.#dispatch();
   }
 
-  /** As `resend`, and has the proxy read it anew whatever it runs. */
+  /** Like `resend`, and forces a reload. */
   reload(): void {
     if (this.#wanted !== null) this.#wanted = { ...this.#wanted, mustReload: true, isUrgent: true };
     this.resend();
   }
 
-  /** This coordinator leads now: what it orders from here on bears its term. The same generation as wanted. */
-  lead(bundle: Bundle): void {
+  /** Takes the same generation with the new leader's fencing token, and resends it if it is not confirmed. */
+  onElected(bundle: Bundle): void {
     if (this.#wanted?.generation === bundle.generation) this.#wanted = bundle;
     if (!this.#hasConverged) this.resend();
   }
 
-  /** Came back: what it said it holds may be what is wanted. */
-  found(wanted: Bundle): void {
+  /** The agent has reconnected. Skips the update if its Hello reported the wanted generation. */
+  onConnected(wanted: Bundle): void {
     this.#isReachable = true;
-    // What was on its way went down with the old stream.
+    // An update in flight was lost with the old stream.
     this.#isInFlight = false;
     if (this.#wanted?.generation !== wanted.generation) this.want(wanted);
-    else if (this.#holds(wanted.generation)) this.#converge();
+    else if (this.#runs(wanted.generation)) this.#converge();
     else this.resend();
   }
 
-  lost(): void {
+  onDisconnected(): void {
     this.#isReachable = false;
     this.#isInFlight = false;
     this.#cancelTimer();
   }
 
-  /** What the proxy said it holds without having been asked (in an agent's Hello). */
-  report(outcome: ApplyOutcome): void {
+  /** Stores the proxy's last known state. */
+  storeReport(outcome: ApplyOutcome): void {
     this.#last = outcome;
     this.#sinceMs = this.#options.clock.monotonicMs();
   }
 
-  /** Told without having been asked: what had converged may have drifted. */
-  sighted(outcome: ApplyOutcome): void {
+  /** Handles an unsolicited report, which may reveal drift. */
+  onReport(outcome: ApplyOutcome): void {
     const hasDrifted =
       this.#isReachable &&
       outcome.wantedGeneration === this.wantedGeneration &&
-      !isHolding(outcome, this.wantedGeneration);
-    if (hasDrifted && this.#hasConverged) this.drift(outcome);
-    else this.report(outcome);
+      !runsGeneration(outcome, this.wantedGeneration);
+    if (hasDrifted && this.#hasConverged) this.onDrift(outcome);
+    else this.storeReport(outcome);
   }
 
-  answer(outcome: ApplyOutcome): void {
+  onOutcome(outcome: ApplyOutcome): void {
     if (this.#isClosed) return;
-    this.report(outcome);
-    // An answer to an older order: the newer one is on its way.
+    this.storeReport(outcome);
+    // Ignore the outcome of an older update, because a newer one is in flight.
     if (this.#wanted === null || outcome.wantedGeneration !== this.#wanted.generation) return;
     this.#isInFlight = false;
     this.#cancelTimer();
     this.#isReachable = true;
-    if (outcome.error === "" && this.#holds(this.#wanted.generation)) this.#converge();
+    if (outcome.error === "" && this.#runs(this.#wanted.generation)) this.#converge();
     else
       this.#fail(
         outcome.error ||
@@ -129,15 +129,15 @@ export class Target {
       );
   }
 
-  /** A look at the proxy showed something else than what it had converged to: order it again. */
-  drift(seen: { appliedGeneration: string; observedGeneration: string; error: string }): void {
+  /** Marks a proxy that was in sync as drifted, and resends the bundle. */
+  onDrift(observed: { appliedGeneration: string; observedGeneration: string; error: string }): void {
     if (this.#wanted === null || this.#isInFlight || !this.#hasConverged) return;
-    if (this.#last !== null) this.#last = { ...this.#last, ...seen };
+    if (this.#last !== null) this.#last = { ...this.#last, ...observed };
     this.#isDrifted = true;
     this.#hasConverged = false;
     this.#lagSinceMs = this.#options.clock.monotonicMs();
-    this.#error = seen.error || "The proxy's configuration differs from the one that was applied";
-    this.#settled();
+    this.#error = observed.error || "The proxy's configuration differs from the one that was applied";
+    this.#notifySettled();
     this.#dispatch();
   }
 
@@ -149,14 +149,14 @@ export class Target {
     return this.#wanted?.generation ?? "";
   }
 
-  line(): LedgerLine {
+  status(): ProxySyncStatus {
     return {
       target: this.#options.target,
       wantedGeneration: this.wantedGeneration,
       appliedGeneration: this.#last?.appliedGeneration ?? "",
       observedGeneration: this.#last?.observedGeneration ?? "",
       state: this.#state(),
-      error: this.#error === "" && !this.#isReachable ? UNHEARD : this.#error,
+      error: this.#error === "" && !this.#isReachable ? DISCONNECTED_ERROR : this.#error,
       warnings: this.#last?.warnings ?? [],
       ageMs: this.#options.clock.monotonicMs() - this.#sinceMs,
       lagMs: this.#lagMs(),
@@ -171,7 +171,7 @@ export class Target {
     this.#cancelTimer();
   }
 
-  #state(): LedgerLine["state"] {
+  #state(): ProxySyncStatus["state"] {
     if (!this.#isReachable) return "unreachable";
     if (this.#hasConverged) return "converged";
     if (this.#isDrifted) return "drifted";
@@ -182,8 +182,8 @@ export class Target {
     return this.#lagSinceMs === null ? 0 : this.#options.clock.monotonicMs() - this.#lagSinceMs;
   }
 
-  #holds(generation: string): boolean {
-    return this.#last !== null && isHolding(this.#last, generation);
+  #runs(generation: string): boolean {
+    return this.#last !== null && runsGeneration(this.#last, generation);
   }
 
   #dispatch(): void {
@@ -193,18 +193,18 @@ export class Target {
     if (!this.#options.send(bundle)) {
       this.#isReachable = false;
       this.#isInFlight = false;
-      // Another coordinator may order it, and says when that was done: what counts here is the newest order.
+      // Another coordinator may deliver it and record the result, so measure the lag from the newest bundle.
       this.#lagSinceMs = this.#options.clock.monotonicMs();
       return;
     }
     this.#isInFlight = true;
     const { clock } = this.#options;
     this.#cancelTimer = clock.deadline(LATE_MS, () => {
-      if (this.#error === "") this.#settled();
-      const answerMs = Math.max(ANSWER_MIN_MS, this.#options.timeoutMs?.() ?? 0);
-      this.#cancelTimer = clock.deadline(answerMs - LATE_MS, () => {
+      if (this.#error === "") this.#notifySettled();
+      const timeoutMs = Math.max(TIMEOUT_MIN_MS, this.#options.timeoutMs?.() ?? 0);
+      this.#cancelTimer = clock.deadline(timeoutMs - LATE_MS, () => {
         this.#isInFlight = false;
-        this.#fail(`The update was not confirmed within ${Math.round(answerMs / 1_000)} s`);
+        this.#fail(`The update was not confirmed within ${Math.round(timeoutMs / 1_000)} s`);
       });
     });
   }
@@ -216,27 +216,27 @@ export class Target {
     this.#isDrifted = false;
     this.#failures = 0;
     this.#error = "";
-    this.#settled();
+    this.#notifySettled();
   }
 
   #fail(error: string): void {
     this.#isDrifted = false;
     this.#error = error;
     this.#failures++;
-    this.#settled();
+    this.#notifySettled();
     const waitMs = jitteredBackoffMs(RETRY_BACKOFF, this.#failures, this.#options.random);
     this.#cancelTimer = this.#options.clock.after(waitMs, () => this.#dispatch());
   }
 
-  #settled(): void {
-    this.#options.onSettled(this.line());
+  #notifySettled(): void {
+    this.#options.onSettled(this.status());
   }
 }
 
-function isHolding(
-  seen: Pick<ApplyOutcome, "appliedGeneration" | "observedGeneration" | "error">,
+function runsGeneration(
+  observed: Pick<ApplyOutcome, "appliedGeneration" | "observedGeneration" | "error">,
   generation: string,
 ): boolean {
-  if (seen.error !== "" || seen.appliedGeneration !== generation) return false;
-  return seen.observedGeneration === "" || seen.observedGeneration === generation;
+  if (observed.error !== "" || observed.appliedGeneration !== generation) return false;
+  return observed.observedGeneration === "" || observed.observedGeneration === generation;
 }

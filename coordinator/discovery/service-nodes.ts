@@ -1,7 +1,7 @@
 import { CLUSTER_TYPES } from "../../common/config/cluster-types.js";
 import type { ClusterConfig } from "../../common/config/model.js";
 import type { ServiceNode, ServiceNodes } from "../../common/model/services.js";
-import { UNJUDGED_GRACE_MS } from "../deliver/first-round.js";
+import { NO_VERDICT_GRACE_MS } from "../deliver/first-round.js";
 import { networkScopeOf } from "../fleet/assignment.js";
 import { byRole } from "../render/by-role.js";
 import type { NodeRecord, StateView } from "../state/model.js";
@@ -28,7 +28,7 @@ export function serviceNodesOf(
 ): { readonly nodes: ServiceNodes; readonly isWaiting: boolean } {
   const noVerdict = !records.some((record) => record.overlay === null && isJudged(record));
   const newestMs = Math.max(...records.map(({ sinceMs }) => sinceMs));
-  const isWaiting = noVerdict && cluster.checks.length > 0 && context.nowMs - newestMs < UNJUDGED_GRACE_MS;
+  const isWaiting = noVerdict && cluster.checks.length > 0 && context.nowMs - newestMs < NO_VERDICT_GRACE_MS;
   const placed = records.map((record) => {
     const isAssumedUp = !isJudged(record) && (cluster.checks.length === 0 || (noVerdict && !isWaiting));
     return {

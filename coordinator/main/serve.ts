@@ -23,9 +23,9 @@ import { sentinelOperations } from "../sentinel/operations.js";
 import { sentinelTierOf } from "../sentinel/sentinel-peers.js";
 import type { Closers } from "./closers.js";
 import { identify } from "../../common/process/processes.js";
-import { committedLedger } from "../deliver/ledger.js";
-import type { BalancerLine } from "../deliver/ledger.js";
-import { withProxiesElsewhere } from "../deliver/local-proxies.js";
+import { withCommittedRecords } from "../deliver/ledger.js";
+import type { BalancerSyncStatus } from "../deliver/ledger.js";
+import { withRemoteProxies } from "../deliver/local-proxies.js";
 import { exportSnapshot } from "../replica/replica-snapshots.js";
 import type { OpenedState } from "./open-state.js";
 import { createMetrics } from "../api/http/metrics.js";
@@ -60,7 +60,7 @@ export type Served = {
   readonly allowances: Allowances;
   readonly notes: AuditNotes;
   /** What this coordinator itself knows of its proxies. */
-  readonly ledger: () => readonly BalancerLine[];
+  readonly ledger: () => readonly BalancerSyncStatus[];
   /** How all stands after an entry of the log, as the page says it. */
   readonly headline: (afterIndex: number) => string;
 };
@@ -97,10 +97,10 @@ export async function serve(parts: ServeParts, closers: Closers): Promise<Served
   closers.add(() => notes.close());
   const stays = new Stays({ replica, clock });
   closers.add(() => stays.close());
-  const ledger = (): readonly BalancerLine[] => {
+  const ledger = (): readonly BalancerSyncStatus[] => {
     const { isLeader } = log.leadership();
     const asked = { isLeader, coordinatorId: config.id, nowMs: clock.wallMs() };
-    return committedLedger(supervision.delivery.balancers(), replica.state, asked);
+    return withCommittedRecords(supervision.delivery.balancers(), replica.state, asked);
   };
   const context = controlContext(parts, sessions, ledger);
   const control = reloadEverywhere(controlService(context), { id: config.id, log, clients });
@@ -241,7 +241,7 @@ async function answerSentinel(
 function controlContext(
   { options, opened, supervision, identity, fileTroubles, localProxies }: ServeParts,
   sessions: Sessions,
-  ledger: () => readonly BalancerLine[],
+  ledger: () => readonly BalancerSyncStatus[],
 ): ControlContext {
   const { id } = options.file.config.coordinator;
   const boot = identify(process.pid)?.boot ?? "";
@@ -271,7 +271,7 @@ function controlContext(
     alerts: supervision.alerts,
     balancers: {
       reload: (name) => delivery.reload(name),
-      balancers: () => withProxiesElsewhere(ledger(), { id, boot }, localProxies(), clock.monotonicMs()),
+      balancers: () => withRemoteProxies(ledger(), { id, boot }, localProxies(), clock.monotonicMs()),
     },
     // As in the file that this coordinator was started with, relative paths count from that one's folder.
     parseConfig: (yaml) =>

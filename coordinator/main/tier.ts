@@ -19,7 +19,7 @@ import type { Founder, FoundingView } from "../members/founding.js";
 import { founderOf } from "../members/identity.js";
 import type { EnvoyService } from "../deliver/envoy/service.js";
 import { identify } from "../../common/process/processes.js";
-import type { BalancerLine } from "../deliver/ledger.js";
+import type { BalancerSyncStatus } from "../deliver/ledger.js";
 import { localProxiesToWire } from "../deliver/local-proxies.js";
 import type { LivingMember } from "../members/identity.js";
 import { Chronicle } from "../members/chronicle.js";
@@ -46,7 +46,7 @@ export type TierOptions = {
   readonly replica: Replica;
   readonly decisions: Pick<DecisionLoop, "memberVotes" | "ownVote">;
   /** What this coordinator itself knows of its proxies. */
-  readonly ledger: () => readonly BalancerLine[];
+  readonly ledger: () => readonly BalancerSyncStatus[];
   readonly envoys: Pick<EnvoyService, "connected" | "hearOthers">;
   readonly watch: TierWatch;
   readonly clients: MemberClients;

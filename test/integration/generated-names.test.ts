@@ -9,7 +9,7 @@ import { text } from "node:stream/consumers";
 import { test } from "node:test";
 import type { TestContext } from "node:test";
 
-import { checkAlone } from "../../appliers/nginx/check.js";
+import { validateStagedFile } from "../../appliers/nginx/check.js";
 import type { BalancerConfig } from "../../common/config/model.js";
 import { atEnd, temporaryFolder } from "../support/at-end.js";
 import { succeed } from "../support/duckctl.js";
@@ -188,7 +188,7 @@ test("nginx accepts two frontends on the IPv6 wildcard", async (t) => {
 
 async function assertNginxAccepts(t: TestContext, path: string): Promise<void> {
   const target = { program: "nginx", path, extraFiles: [], reload: { kind: "none" } } as const;
-  assert.deepEqual(await checkAlone(target, path, t.signal), { kind: "valid", warnings: [] });
+  assert.deepEqual(await validateStagedFile(target, path, t.signal), { kind: "valid", warnings: [] });
 }
 
 function envoyYaml(sites: Awaited<ReturnType<typeof sitesOf>>, settings: object): string {

@@ -44,7 +44,7 @@ for (const name of Object.keys(haproxyGoldenViews)) {
       path,
       extraFiles: hasListener ? [] : [main],
       worker: null,
-      refused: new RejectedServers(systemClock),
+      rejected: new RejectedServers(systemClock),
       signal: new AbortController().signal,
     });
 

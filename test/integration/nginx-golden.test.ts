@@ -4,7 +4,7 @@ import { readFile, readdir, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { test } from "node:test";
 
-import { checkAlone } from "../../appliers/nginx/check.js";
+import { validateStagedFile } from "../../appliers/nginx/check.js";
 import { atEnd, temporaryFolder } from "../support/at-end.js";
 import { createAuthority } from "../support/certificates.js";
 import { NGINX_GOLDEN_DIRECTORY, nginxGoldenViews } from "../support/nginx-golden.js";
@@ -24,7 +24,7 @@ for (const name of Object.keys(nginxGoldenViews)) {
     const path = join(folder, "golden.conf");
     await writeFile(path, `pid ${folder}/pid;\n${withMainConfig(golden)}`);
 
-    const validation = await checkAlone(
+    const validation = await validateStagedFile(
       { program: "nginx", path, extraFiles: [], reload: { kind: "none" } },
       path,
       new AbortController().signal,

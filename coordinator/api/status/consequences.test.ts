@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 
 import type { NodeRecord } from "../../state/model.js";
-import type { LedgerLine } from "../../deliver/ledger.js";
+import type { ProxySyncStatus } from "../../deliver/ledger.js";
 import { nodeRecord } from "../../../test/support/fake-replica.js";
 import { consequenceOfLag, lateProxies, trafficWords } from "./consequences.js";
 import type { ControlContext } from "../context.js";
@@ -16,8 +16,8 @@ function lostAgo(ms: number): NodeRecord {
 }
 
 /** What the list of problems, the headline and `explain` say of one node behind one proxy. */
-function told(node: NodeRecord, line: Partial<LedgerLine>): readonly unknown[] {
-  const proxy = { target: "local", lagMs: 0, ...TAKEN, ...line } as LedgerLine;
+function told(node: NodeRecord, line: Partial<ProxySyncStatus>): readonly unknown[] {
+  const proxy = { target: "local", lagMs: 0, ...TAKEN, ...line } as ProxySyncStatus;
   const context = {
     replica: {
       state: {

@@ -1,6 +1,6 @@
 import { nodeKey } from "../../../common/model/node.js";
 import { andList } from "../../../common/text/name-list.js";
-import type { LedgerLine } from "../../deliver/ledger.js";
+import type { ProxySyncStatus } from "../../deliver/ledger.js";
 import type { NodeRecord, RunRecord } from "../../state/model.js";
 import { isActive } from "../../state/state.js";
 import type { ControlContext } from "../context.js";
@@ -54,7 +54,7 @@ function leftOutWords(nodes: readonly [NodeRecord, ...NodeRecord[]], context: Co
     : `${proxies.length === 2 ? "Both" : `All ${proxies.length}`} proxies have taken ${them} out of rotation`;
 }
 
-type Proxy = { readonly name: string; readonly line: LedgerLine };
+type Proxy = { readonly name: string; readonly line: ProxySyncStatus };
 
 function proxiesOf(
   cluster: string,
@@ -82,7 +82,7 @@ export function lateProxies(
 /** Whether a proxy has not said that it took a node's leave, or stands still since about then. */
 function maySendTo(
   node: NodeRecord,
-  { state, lagMs, appliedGeneration, wantedGeneration }: LedgerLine,
+  { state, lagMs, appliedGeneration, wantedGeneration }: ProxySyncStatus,
   nowMs: number,
 ): boolean {
   if (isActive(node) || state === "converged") return false;
@@ -108,7 +108,7 @@ function runWords({ trigger, outcome }: RunRecord): string {
 /** Where a proxy that has not taken its order may still send people, though nobody should go there. */
 export function consequenceOfLag(
   balancer: string,
-  line: LedgerLine,
+  line: ProxySyncStatus,
   { replica, clock }: Pick<ControlContext, "replica" | "clock">,
 ): string {
   const { nodes, config } = replica.state;

@@ -13,7 +13,7 @@ import { currentRuns } from "../../state/triggers/host-runs.js";
 import { hostName, newestOfEachAction, openRuns } from "../../state/triggers/run-records.js";
 import { clusterConfig, listed } from "../../state/state.js";
 import { actionsOf, triggerOf } from "../../triggers/run-end.js";
-import type { BalancerLine, LedgerLine } from "../../deliver/ledger.js";
+import type { BalancerSyncStatus, ProxySyncStatus } from "../../deliver/ledger.js";
 import { consequenceOfLag } from "./consequences.js";
 import type { ControlContext, Problem } from "../context.js";
 import { certificateProblems } from "./certificate-problems.js";
@@ -172,7 +172,7 @@ function fileProblems({ fileTroubles, fleet, clock, replica }: ControlContext): 
 }
 
 function balancerProblems(
-  { name, refusals, proxies, unclaimed, wantedGeneration }: BalancerLine,
+  { name, refusals, proxies, unclaimed, wantedGeneration }: BalancerSyncStatus,
   context: ControlContext,
 ): Problem[] {
   const hint = `duckctl balancers list ${name}`;
@@ -226,7 +226,7 @@ function balancerProblems(
   return [...refused, ...failed, ...unwell, ...lonely, ...(isIdle ? [idle] : [])];
 }
 
-function lagWords({ state, error }: LedgerLine): string {
+function lagWords({ state, error }: ProxySyncStatus): string {
   const words =
     error === "" && state === "behind" ? "the proxy has not confirmed the latest configuration" : error;
   return words === "" ? state : `${state}: ${words}`;

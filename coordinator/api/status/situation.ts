@@ -1,6 +1,6 @@
 import type { ClusterConfig } from "../../../common/config/model.js";
 import type { EventType } from "../../../common/events/catalogue.js";
-import type { LedgerLine } from "../../deliver/ledger.js";
+import type { ProxySyncStatus } from "../../deliver/ledger.js";
 import type { NodeRecord } from "../../state/model.js";
 import { heldStateOf, isJudged, clusterNodes, nodeCounts } from "../../state/state.js";
 import { wholeSecond } from "../../../common/text/time-format.js";
@@ -56,7 +56,7 @@ function balancerAt(balancer: string, target: string): string {
 }
 
 /** One that nobody hears from may have all that it should: that needs a look, and is not behind. */
-export function isLate({ state, lagMs }: Pick<LedgerLine, "state" | "lagMs">): boolean {
+export function isLate({ state, lagMs }: Pick<ProxySyncStatus, "state" | "lagMs">): boolean {
   return state !== "converged" && state !== "pending" && lagMs > 0;
 }
 

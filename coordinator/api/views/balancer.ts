@@ -5,7 +5,7 @@ import { wholeSecond } from "../../../common/text/time-format.js";
 import { formatAddress } from "../../../common/model/address.js";
 import type { BalancerSchema } from "../../../proto/gen/clusterduck/v1/control_pb.js";
 import { proxyHealthToWire } from "../../../common/wire/proxy-health.js";
-import type { LedgerLine } from "../../deliver/ledger.js";
+import type { ProxySyncStatus } from "../../deliver/ledger.js";
 import type { ControlContext } from "../context.js";
 
 /** Every balancer of the configuration with the convergence ledger's lines for its proxies. */
@@ -48,7 +48,7 @@ export function balancerViews(
 }
 
 /** What is written for a proxy that does not run, or that fails to read it, nobody has taken. */
-function takenGeneration(line: LedgerLine): string {
+function takenGeneration(line: ProxySyncStatus): string {
   const { state, appliedGeneration, wantedGeneration, observedGeneration } = line;
   const isOnlyWritten = (state === "failed" || state === "drifted") && appliedGeneration === wantedGeneration;
   return isOnlyWritten ? observedGeneration : appliedGeneration;

@@ -1,20 +1,23 @@
-/** Envoy finds another coordinator within a second. After this long it is nowhere. Milliseconds. */
-export const GONE_MS = 10_000;
+/** Envoy reconnects to another coordinator within a second, so after this long it counts as gone. */
+export const ENVOY_GONE_MS = 10_000;
 
-/** Since when Envoys ask no coordinator at all, as only the leader can know: one may die together with its coordinator. */
-export class Absences {
-  /** By name, when it was last served, or might have been. Monotonic milliseconds. */
+/**
+ * Finds Envoys that are connected to no coordinator. Runs on the leader, because an Envoy's coordinator may die too.
+ */
+export class AbsenceTracker {
+  /** The monotonic time at which each Envoy was, or may have been, last connected. */
   #seenMs: ReadonlyMap<string, number> = new Map();
 
-  /**
-   * Tells who of `known` is gone.
-   * @param connected Whom any coordinator serves; null: nobody can tell, so nobody is gone.
-   */
-  look(known: readonly string[], connected: ReadonlySet<string> | null, nowMs: number): readonly string[] {
+  /** Returns the gone Envoys. `connected` covers all coordinators; if it is null (unknown), none is gone. */
+  findGone(
+    known: readonly string[],
+    connected: ReadonlySet<string> | null,
+    nowMs: number,
+  ): readonly string[] {
     const isSeen = (name: string): boolean => connected === null || connected.has(name);
     this.#seenMs = new Map(
       known.map((name) => [name, isSeen(name) ? nowMs : (this.#seenMs.get(name) ?? nowMs)]),
     );
-    return known.filter((name) => nowMs - (this.#seenMs.get(name) ?? nowMs) >= GONE_MS);
+    return known.filter((name) => nowMs - (this.#seenMs.get(name) ?? nowMs) >= ENVOY_GONE_MS);
   }
 }

@@ -4,14 +4,14 @@ import { fromBinary, toJson } from "@bufbuild/protobuf";
 
 import type { JsonObject } from "../../../common/config/model.js";
 import { XDS_TYPES } from "../../../common/model/envoy-resources.js";
-import { loadEncoder, loadTypes } from "./encode.js";
+import { loadEncoder, loadXdsTypes } from "./encode.js";
 import { snapshotOf } from "./snapshot.js";
 import type { Snapshot } from "./snapshot.js";
 
 const HEALTHY = "HEALTHY";
 
-test("endpoints that are written again and again say each time what they should", async () => {
-  const [encode, registry] = await Promise.all([loadEncoder(), loadTypes()]);
+test("assignments that reuse cached endpoints decode to the right message", async () => {
+  const [encode, registry] = await Promise.all([loadEncoder(), loadXdsTypes()]);
   const type = registry.getMessage(XDS_TYPES.endpoints);
   assert.ok(type !== undefined);
   const endpoint = (port: number, health = HEALTHY): JsonObject => ({
@@ -42,7 +42,7 @@ test("endpoints that are written again and again say each time what they should"
 
 const EMPTY = { clusters: [], listeners: [], routes: [], secrets: [] };
 
-/** As rendered: with the names of the .proto files, and a list where there may be none. */
+/** Converts to the rendered form: snake_case field names, and an `endpoints` list even if it is empty. */
 function inProtoNames(json: JsonObject): unknown {
   const text = JSON.stringify({ endpoints: [], ...json });
   return JSON.parse(text.replaceAll(/[A-Z](?=\w*":)/g, (letter) => `_${letter.toLowerCase()}`));

@@ -2,8 +2,8 @@ import { BinaryWriter, WireType } from "@bufbuild/protobuf/wire";
 
 import type { JsonObject } from "../../../common/config/model.js";
 
-/** Bytes of endpoints, by their JSON, as they were written the last time. */
-export type KnownEndpoints = Map<string, Uint8Array>;
+/** The encoded endpoints of the previous assignment, keyed by their JSON. */
+export type EndpointCache = Map<string, Uint8Array>;
 
 export type ToBytes = (type: string, json: JsonObject) => Uint8Array;
 
@@ -12,21 +12,21 @@ const PACKAGE = "envoy.config.endpoint.v3";
 const ENDPOINTS_FIELD = 2;
 
 /**
- * A `ClusterLoadAssignment`, put together from its endpoints: one changes, and thousands are written as before. Protobuf takes a
- * message's fields in any order. Source: protobuf.dev, "Encoding", section "Field order".
- * @param known Is brought to what stands in this one.
+ * Encodes a `ClusterLoadAssignment` piecewise, so that unchanged endpoints reuse their cached bytes. This works because
+ * protobuf accepts fields in any order. Source: protobuf.dev, "Encoding", section "Field order".
+ * @param cache Updated to hold exactly the endpoints of this assignment.
  */
-export function assignmentBytes(json: JsonObject, known: KnownEndpoints, toBytes: ToBytes): Uint8Array {
+export function encodeAssignment(json: JsonObject, cache: EndpointCache, toBytes: ToBytes): Uint8Array {
   const { endpoints: groups, ...assignment } = json;
-  const before = new Map(known);
-  known.clear();
+  const before = new Map(cache);
+  cache.clear();
   const whole = new BinaryWriter().raw(toBytes(`${PACKAGE}.ClusterLoadAssignment`, assignment));
   for (const { lb_endpoints: endpoints, ...group } of groups as readonly JsonObject[]) {
     const part = new BinaryWriter().raw(toBytes(`${PACKAGE}.LocalityLbEndpoints`, group));
     for (const endpoint of endpoints as readonly JsonObject[]) {
       const key = JSON.stringify(endpoint);
       const bytes = before.get(key) ?? toBytes(`${PACKAGE}.LbEndpoint`, endpoint);
-      known.set(key, bytes);
+      cache.set(key, bytes);
       part.tag(ENDPOINTS_FIELD, WireType.LengthDelimited).bytes(bytes);
     }
     whole.tag(ENDPOINTS_FIELD, WireType.LengthDelimited).bytes(part.finish());

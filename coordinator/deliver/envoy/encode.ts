@@ -6,41 +6,41 @@ import { FileDescriptorSetSchema } from "@bufbuild/protobuf/wkt";
 import type { JsonObject } from "../../../common/config/model.js";
 import { XDS_TYPES } from "../../../common/model/envoy-resources.js";
 import type { XdsKind } from "../../../common/model/envoy-resources.js";
-import { assignmentBytes } from "./assignment.js";
+import { encodeAssignment } from "./assignment.js";
 import type { Resource } from "./snapshot.js";
 
-/** The bytes of a resource; made once, however many Envoys get it. @throws when the JSON is none of its type. */
-export type Encode = (kind: XdsKind, resource: Resource) => Uint8Array;
+/** Encodes a resource as protobuf, once for all Envoys. @throws If the JSON does not match the type. */
+export type XdsEncoder = (kind: XdsKind, resource: Resource) => Uint8Array;
 
-let loading: Promise<Encode> | null = null;
+let loading: Promise<XdsEncoder> | null = null;
 
-/** Envoy's types take a tenth of a second to load, which nobody should pay who has no Envoy. */
-export function loadEncoder(): Promise<Encode> {
+/** Loads Envoy's types lazily, because that takes 0.1 s and most installations have no Envoy. */
+export function loadEncoder(): Promise<XdsEncoder> {
   loading ??= load();
   return loading;
 }
 
-async function load(): Promise<Encode> {
-  const registry = await loadTypes();
+async function load(): Promise<XdsEncoder> {
+  const registry = await loadXdsTypes();
   const toBytes = (name: string, json: JsonObject): Uint8Array => {
     const type = registry.getMessage(name);
     if (type === undefined) throw new Error(`the descriptor set lacks ${name}`);
     return toBinary(type, fromJson(type, json as JsonValue, { registry }));
   };
-  const known = new WeakMap<Resource, Uint8Array>();
+  const cache = new WeakMap<Resource, Uint8Array>();
   return (kind, resource) => {
-    const before = known.get(resource);
-    if (before !== undefined) return before;
+    const cached = cache.get(resource);
+    if (cached !== undefined) return cached;
     const { json, knownEndpoints } = resource;
     const bytes =
-      kind === "endpoints" ? assignmentBytes(json, knownEndpoints, toBytes) : toBytes(XDS_TYPES[kind], json);
-    known.set(resource, bytes);
+      kind === "endpoints" ? encodeAssignment(json, knownEndpoints, toBytes) : toBytes(XDS_TYPES[kind], json);
+    cache.set(resource, bytes);
     return bytes;
   };
 }
 
-/** Of every message that Envoy's protocol needs. */
-export async function loadTypes(): Promise<Registry> {
+/** Loads the descriptors of all xDS messages. */
+export async function loadXdsTypes(): Promise<Registry> {
   const { DESCRIPTORS } = await import("../../../proto/gen/envoy/descriptors.js");
   return createFileRegistry(
     fromBinary(FileDescriptorSetSchema, gunzipSync(Buffer.from(DESCRIPTORS, "base64"))),

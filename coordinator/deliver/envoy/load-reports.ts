@@ -6,24 +6,24 @@ import type { ProxyHealth, ProxyTraffic } from "../../../common/model/delivery.j
 import { describeErrorSpike } from "../../../appliers/file/health.js";
 import { LoadReportingService } from "../../../proto/gen/envoy/service/load_stats/v3/lrs_pb.js";
 import type { LoadStatsRequest } from "../../../proto/gen/envoy/service/load_stats/v3/lrs_pb.js";
-import { assertIsNamed } from "./node-name.js";
+import { assertValidEnvoyNode } from "./node-name.js";
 import type { ReplicatedLog } from "../../log/replicated-log.js";
 
 const REPORT_EVERY_SEC = 2;
-/** What is older than this counts as what was before. Milliseconds. */
+/** The window of recent traffic. Older traffic is the baseline for the error rate. */
 const RECENT_MS = 10_000;
 
 type Sample = ProxyTraffic & { readonly atMs: number };
 
 /**
- * What Envoys tell of their traffic, over Envoy's load reporting service. An Envoy tells one coordinator, which need not be
- * the one that it takes its configuration from: so the leader alone listens, and the others send it on.
+ * Envoy's load reporting service (LRS). An Envoy's LRS and ADS streams may go to different coordinators, so only the
+ * leader accepts reports, and the others make the Envoy try another coordinator.
  */
 export class EnvoyLoadReports {
   readonly service: BoundService;
   readonly #log: Pick<ReplicatedLog, "leadership">;
   readonly #clock: Clock;
-  /** Sums of what each has told here, oldest first. Key: `balancer@proxy`. */
+  /** Cumulative counters per Envoy, oldest first. Key: `balancer@proxy`. */
   readonly #samples = new Map<string, readonly Sample[]>();
 
   constructor(options: { readonly log: Pick<ReplicatedLog, "leadership">; readonly clock: Clock }) {
@@ -36,7 +36,7 @@ export class EnvoyLoadReports {
     );
   }
 
-  /** Null: it has told nothing for a while. */
+  /** Null if the Envoy has not reported recently. */
   healthOf(balancer: string, proxy: string): ProxyHealth | null {
     const samples = this.#samples.get(`${balancer}@${proxy}`) ?? [];
     const [before, newest] = [samples[0], samples.at(-1)];
@@ -63,7 +63,7 @@ export class EnvoyLoadReports {
         );
       if (key === "") {
         const { id = "", cluster = "" } = node ?? {};
-        assertIsNamed(id, cluster);
+        assertValidEnvoyNode(id, cluster);
         if (identity !== null && identity.name !== cluster)
           throw new ClusterduckError(
             "PERMISSION_DENIED",
@@ -71,7 +71,7 @@ export class EnvoyLoadReports {
           );
         key = `${cluster}@${id}`;
         const nowMs = this.#clock.monotonicMs();
-        this.#forgetSilent(nowMs);
+        this.#pruneStale(nowMs);
         this.#samples.set(key, [{ requests: 0, errors: 0, atMs: nowMs }]);
         yield { loadReportingInterval: { seconds: BigInt(REPORT_EVERY_SEC) }, sendAllClusters: true };
       } else {
@@ -80,8 +80,8 @@ export class EnvoyLoadReports {
     }
   }
 
-  /** Where machines come and go, each has an Envoy with a name of its own. */
-  #forgetSilent(nowMs: number): void {
+  /** Prevents unbounded growth where short-lived hosts each have their own Envoy name. */
+  #pruneStale(nowMs: number): void {
     for (const [key, samples] of this.#samples)
       if (nowMs - (samples.at(-1)?.atMs ?? -Infinity) > RECENT_MS) this.#samples.delete(key);
   }
@@ -96,11 +96,11 @@ export class EnvoyLoadReports {
       sum.requests += Number(totalErrorRequests + totalSuccessfulRequests);
       sum.errors += Number(totalErrorRequests);
     }
-    // Whoever tells more often than it was asked to replaces what it has just said.
-    const isSoon = nowMs - (samples.at(-2)?.atMs ?? nowMs - RECENT_MS) < (REPORT_EVERY_SEC * 1_000) / 2;
-    const kept = isSoon ? samples.slice(0, -1) : samples;
-    // The first one is the newest of those that are no longer recent.
-    const past = kept.findLastIndex(({ atMs }) => nowMs - atMs >= RECENT_MS);
-    this.#samples.set(key, [...kept.slice(Math.max(0, past)), sum]);
+    // Limit memory use: a report that comes too early replaces the previous sample.
+    const isEarly = nowMs - (samples.at(-2)?.atMs ?? nowMs - RECENT_MS) < (REPORT_EVERY_SEC * 1_000) / 2;
+    const kept = isEarly ? samples.slice(0, -1) : samples;
+    // Keep the newest sample outside the window as the baseline.
+    const baseline = kept.findLastIndex(({ atMs }) => nowMs - atMs >= RECENT_MS);
+    this.#samples.set(key, [...kept.slice(Math.max(0, baseline)), sum]);
   }
 }

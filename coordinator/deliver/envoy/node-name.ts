@@ -1,8 +1,8 @@
 import { ClusterduckError } from "../../../common/errors.js";
 import { isTlsName } from "../../../common/tls/identity.js";
 
-/** What an Envoy's node says: its own name, and that of its balancer. @throws ClusterduckError INVALID_ARGUMENT */
-export function assertIsNamed(id: string, cluster: string): void {
+/** Validates Envoy's `node.id` and `node.cluster`. @throws ClusterduckError INVALID_ARGUMENT */
+export function assertValidEnvoyNode(id: string, cluster: string): void {
   if (isTlsName(id) && isTlsName(cluster)) return;
   throw new ClusterduckError(
     "INVALID_ARGUMENT",

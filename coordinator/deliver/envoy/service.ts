@@ -23,13 +23,13 @@ import type { Replica } from "../../replica/replica.js";
 import { XDS_KINDS, XDS_TYPES, TYPE_URL_PREFIX } from "../../../common/model/envoy-resources.js";
 import type { XdsKind } from "../../../common/model/envoy-resources.js";
 import { FORGOTTEN_MS, NOT_CONNECTED } from "../../state/proxies/deliveries.js";
-import { committedLine } from "../ledger.js";
-import type { LedgerLine } from "../ledger.js";
+import { committedStatus } from "../ledger.js";
+import type { ProxySyncStatus } from "../ledger.js";
 import { DeliveryRecorder } from "../recorder.js";
-import { Absences, GONE_MS } from "./absences.js";
+import { AbsenceTracker, ENVOY_GONE_MS } from "./absences.js";
 import { loadEncoder } from "./encode.js";
-import type { Encode } from "./encode.js";
-import { assertIsNamed } from "./node-name.js";
+import type { XdsEncoder } from "./encode.js";
+import { assertValidEnvoyNode } from "./node-name.js";
 import { EnvoyLoadReports } from "./load-reports.js";
 import { snapshotOf } from "./snapshot.js";
 import type { Snapshot } from "./snapshot.js";
@@ -43,16 +43,15 @@ export type EnvoyServiceOptions = {
   readonly logger: Logger;
 };
 
-/** An election takes a second or two; without a leader for longer, another coordinator may know more. Milliseconds. */
+/** An election takes a second or two. After longer without a leader, this coordinator's state may be stale. */
 const LEADERLESS_MS = 3_000;
-/** How long an Envoy that comes waits for this coordinator to know all that others may have told it. Milliseconds. */
+/** How long a connecting Envoy waits for this coordinator to catch up with the log. */
 const CATCH_UP_MS = 5_000;
-const LOOK_EVERY_MS = 1_000;
-/** Envoys of one balancer, with those that have gone within the hour. */
-const KNOWN_MAX = 5_000;
+const PRESENCE_CHECK_MS = 1_000;
+/** The limit of Envoys per load balancer, including those that disconnected within the last hour. */
+const ENVOYS_MAX = 5_000;
 
-/** A proxy's line before anything is known of it. */
-const UNKNOWN: Omit<LedgerLine, "target" | "wantedGeneration"> = {
+const INITIAL_STATUS: Omit<ProxySyncStatus, "target" | "wantedGeneration"> = {
   appliedGeneration: "",
   observedGeneration: "",
   state: "pending",
@@ -65,22 +64,22 @@ const UNKNOWN: Omit<LedgerLine, "target" | "wantedGeneration"> = {
   health: null,
 };
 
-/** What an Envoy of this name should have; null: nothing yet. */
+/** The bundle for the named Envoy, or null if there is none yet. */
 export type BundleFor = (proxy: string) => Bundle | null;
 
 type Wanted = {
   readonly bundleFor: BundleFor;
-  /** What an Envoy without a name would get. */
+  /** The generation for an Envoy that a rollout does not single out. */
   readonly generation: string;
-  /** Of the monotonic clock: since when that is wanted. */
+  /** Monotonic time since which this generation is wanted. */
   readonly sinceMs: number;
-  /** The newest first: some proxies may have what others had before. */
+  /** The last two snapshots, newest first, because a rollout uses two at a time. */
   snapshots: readonly Snapshot[];
 };
 
 /**
- * Envoy's aggregated discovery service. Every coordinator serves the Envoys that have come to it, from the same state:
- * which of them that is does not matter, as long as it is not behind.
+ * Envoy's aggregated discovery service (ADS). All coordinators serve the same replicated state, so an Envoy may connect
+ * to any that is not stale.
  */
 export class EnvoyService {
   readonly services: readonly BoundService[];
@@ -91,94 +90,98 @@ export class EnvoyService {
   readonly #recorder: DeliveryRecorder;
   readonly #refusals: RefusalLog;
   readonly #unsubscribe: () => void;
-  readonly #absences = new Absences();
-  /** Names of Envoys that other coordinators serve; null: not all of them have told. */
-  #heardOthers: () => readonly string[] | null = () => [];
-  #cancelLook: () => void;
+  readonly #absences = new AbsenceTracker();
+  /** The Envoys connected to other coordinators. Null unless all coordinators have reported. */
+  #remoteEnvoys: () => readonly string[] | null = () => [];
+  #cancelPresenceCheck: () => void;
   #cancelLeaderless: () => void = () => undefined;
 
   constructor(options: EnvoyServiceOptions) {
     const { replica, log, logger } = options;
     this.#options = options;
-    // Each coordinator speaks for the Envoys on its own streams, whoever leads.
+    // Each coordinator commits the results of its own streams, even as a follower.
     this.#recorder = new DeliveryRecorder({ replica, logger, mayRecord: () => true });
     this.#refusals = new RefusalLog(logger);
     this.#unsubscribe = log.onLeadership(({ leaderId }) => this.#leaderChanged(leaderId));
     this.#loadReports = new EnvoyLoadReports(options);
-    this.#cancelLook = options.clock.after(LOOK_EVERY_MS, () => this.#look());
+    this.#cancelPresenceCheck = options.clock.after(PRESENCE_CHECK_MS, () => this.#checkPresence());
     const discovery = bindService(
       AggregatedDiscoveryService,
       {
         streamAggregatedResources: (requests, context) =>
-          this.#serve("all", requests, context, readWhole, writeWhole),
+          this.#serve("all", requests, context, readSotwRequest, toSotwResponse),
         deltaAggregatedResources: (requests, context) =>
-          this.#serve("changes", requests, context, readChanges, writeChanges),
+          this.#serve("changes", requests, context, readDeltaRequest, toDeltaResponse),
       },
       ["balancer"],
     );
     this.services = [discovery, this.#loadReports.service];
   }
 
-  /** Those that take their configuration from this coordinator, `BALANCER@PROXY` each. */
+  /** The Envoys connected to this coordinator, as `BALANCER@PROXY`. */
   connected(): readonly string[] {
     return [...this.#streams].flatMap(({ isClient, balancer, proxy }) =>
       isClient ? [] : [`${balancer}@${proxy}`],
     );
   }
 
-  /** What other coordinators tell this one, while it leads, of the Envoys that they serve comes from there. */
-  hearOthers(heard: () => readonly string[] | null): void {
-    this.#heardOthers = heard;
+  /** Sets the source from which the leader learns which Envoys the other coordinators serve. */
+  hearOthers(source: () => readonly string[] | null): void {
+    this.#remoteEnvoys = source;
   }
 
-  /** What the Envoys of a balancer should have from now on. */
+  /** Sets the bundles of a load balancer, and pushes them to its connected Envoys. */
   want(balancer: string, bundleFor: BundleFor): void {
     const known = this.#wanted.get(balancer);
     const generation = bundleFor("")?.generation ?? "";
     const sinceMs = known?.generation === generation ? known.sinceMs : this.#options.clock.monotonicMs();
     const wanted = { bundleFor, generation, sinceMs, snapshots: known?.snapshots ?? [] };
     this.#wanted.set(balancer, wanted);
-    for (const stream of this.#streamsOf(balancer)) tell(stream, wanted);
+    for (const stream of this.#streamsOf(balancer)) pushSnapshot(stream, wanted);
   }
 
-  /** Sends again what Envoys of a balancer have refused. */
+  /** Resends the resources that a load balancer's Envoys have rejected (NACK). */
   retry(balancer: string): void {
     for (const stream of this.#streamsOf(balancer)) stream.retry();
   }
 
-  /** The balancer is none of Envoy's any more. Its proxies keep what they have. */
+  /** Stops serving a load balancer. Its Envoys keep their configuration. */
   forget(balancer: string): void {
     if (!this.#wanted.delete(balancer)) return;
     for (const stream of this.#streamsOf(balancer)) stream.end(unknownBalancer(balancer));
   }
 
-  /** Of all Envoys of a balancer: of those that are here as they stand, of others what was committed, unless they are long gone. */
-  lines(balancer: string): readonly LedgerLine[] {
+  /** The status of each Envoy: live if it is connected here, otherwise as committed. Omits those that are long gone. */
+  lines(balancer: string): readonly ProxySyncStatus[] {
     const { replica, clock } = this.#options;
     const { deliveries } = replica.state;
-    const news = { deliveries, nowMs: clock.wallMs() };
+    const records = { deliveries, nowMs: clock.wallMs() };
     const wanted = this.#wanted.get(balancer);
-    // Whoever is connected anywhere has said by then what it makes of it.
+    // A connected Envoy responds quickly, so without a matching record it has lagged since the change.
     const lagMs = wanted === undefined ? 0 : clock.monotonicMs() - wanted.sinceMs;
-    const lines = new Map<string, LedgerLine>();
+    const statuses = new Map<string, ProxySyncStatus>();
     for (const { balancer: of, target, atMs } of deliveries.values()) {
       if (of !== balancer) continue;
       const wantedGeneration = wanted?.bundleFor(target)?.generation ?? "";
-      const line = committedLine(balancer, { ...UNKNOWN, target, wantedGeneration, lagMs }, news);
-      const isSilent = line.state === "unreachable" || (line.state === "behind" && lagMs > GONE_MS);
-      if (!isSilent || news.nowMs - atMs <= FORGOTTEN_MS) lines.set(target, line);
+      const status = committedStatus(
+        balancer,
+        { ...INITIAL_STATUS, target, wantedGeneration, lagMs },
+        records,
+      );
+      const isSilent = status.state === "unreachable" || (status.state === "behind" && lagMs > ENVOY_GONE_MS);
+      if (!isSilent || records.nowMs - atMs <= FORGOTTEN_MS) statuses.set(target, status);
     }
     for (const stream of this.#streamsOf(balancer))
-      if (!stream.isClient) lines.set(stream.proxy, stream.line());
-    return [...lines.values()]
+      if (!stream.isClient) statuses.set(stream.proxy, stream.line());
+    return [...statuses.values()]
       .sort((a, b) => (a.target < b.target ? -1 : 1))
-      .map((line) => ({ ...line, health: this.#loadReports.healthOf(balancer, line.target) }));
+      .map((status) => ({ ...status, health: this.#loadReports.healthOf(balancer, status.target) }));
   }
 
   async close(): Promise<void> {
     this.#unsubscribe();
     this.#cancelLeaderless();
-    this.#cancelLook();
+    this.#cancelPresenceCheck();
     this.#endAll(new ClusterduckError("STOPPING", "This coordinator is stopping"));
     await this.#recorder.close();
   }
@@ -188,7 +191,7 @@ export class EnvoyService {
     requests: AsyncIterable<Request>,
     context: CallContext,
     read: (request: Request, kind: XdsKind) => SubscriptionRequest,
-    write: (answer: Answer, encode: Encode) => Response,
+    write: (response: Answer, encode: XdsEncoder) => Response,
   ): AsyncGenerator<Response> {
     const iterator = requests[Symbol.asyncIterator]();
     const first = await iterator.next();
@@ -198,15 +201,15 @@ export class EnvoyService {
     const onGone = (): void => stream.end(null);
     context.signal.addEventListener("abort", onGone, { once: true });
     if (context.signal.aborted) onGone();
-    const take = (request: Request): void => {
+    const handle = (request: Request): void => {
       const kind = XDS_KINDS.find((each) => request.typeUrl === TYPE_URL_PREFIX + XDS_TYPES[each]);
-      // What else it may ask for nobody has, and it waits for none of that.
+      // Ignore other resource types: none exist here, and Envoy does not wait for them.
       if (kind !== undefined) stream.request(read(request, kind));
     };
-    const readOn = async (): Promise<void> => {
+    const readRequests = async (): Promise<void> => {
       try {
         for (let next = await iterator.next(); next.done !== true; next = await iterator.next())
-          take(next.value);
+          handle(next.value);
         stream.end(null);
       } catch (thrown) {
         stream.end(
@@ -217,23 +220,23 @@ export class EnvoyService {
       }
     };
     try {
-      take(first.value);
-      // Beside the writing below, which it ends when it ends itself.
-      void readOn();
-      for await (const answer of stream.answers()) yield write(answer, encode);
+      handle(first.value);
+      // Reads concurrently with the loop below, and ends that loop when the requests end.
+      void readRequests();
+      for await (const response of stream.answers()) yield write(response, encode);
     } finally {
       context.signal.removeEventListener("abort", onGone);
       this.#close(stream);
     }
   }
 
-  /** @throws ClusterduckError when it may not have what it asks for, or another coordinator should be asked. */
+  /** @throws ClusterduckError If the Envoy is not authorized or should use another coordinator. */
   async #open(form: Form, node: Node | undefined, context: CallContext): Promise<EnvoyStream> {
     const { clock, logger } = this.#options;
     const { id = "", cluster = "" } = node ?? {};
     const isClient = node?.userAgentName.startsWith("gRPC") === true;
     try {
-      assertIsNamed(id, cluster);
+      assertValidEnvoyNode(id, cluster);
       const { identity } = context;
       if (identity !== null && identity.name !== cluster) {
         throw new ClusterduckError(
@@ -246,9 +249,9 @@ export class EnvoyService {
       const balancers = this.#options.replica.state.config.value.balancers;
       if (!Object.hasOwn(balancers, cluster) || balancers[cluster]?.deliver !== "ads")
         throw unknownBalancer(cluster);
-      if (!isClient) this.#assertHasRoom(cluster, id);
+      if (!isClient) this.#assertBelowLimit(cluster, id);
     } catch (thrown) {
-      // It asks again twice a second, for as long as it takes.
+      // Rate-limited, because a refused Envoy retries twice a second indefinitely.
       this.#refusals.warn(`${id} ${cluster}`, "envoy.refused", {
         balancer: cluster,
         proxy: id,
@@ -263,10 +266,10 @@ export class EnvoyService {
       isClient,
       form,
       clock,
-      onSettled: (line) => this.#settled(stream, line, isNew()),
+      onSettled: (status) => this.#onSettled(stream, status, takeIsFirst()),
     });
     let isFirst = true;
-    const isNew = (): boolean => {
+    const takeIsFirst = (): boolean => {
       const was = isFirst;
       isFirst = false;
       return was;
@@ -274,28 +277,28 @@ export class EnvoyService {
     this.#streams.add(stream);
     logger.info("envoy.connected", { balancer: cluster, proxy: id, from: context.caller });
     const wanted = this.#wanted.get(cluster);
-    if (wanted !== undefined) tell(stream, wanted);
+    if (wanted !== undefined) pushSnapshot(stream, wanted);
     return stream;
   }
 
   /**
-   * What another coordinator has told this Envoy was committed before: whoever has applied all of that is not behind.
-   * @throws ClusterduckError UNREACHABLE when this one cannot know.
+   * Waits for a read barrier, so that this coordinator never serves older state than another one already has.
+   * @throws ClusterduckError UNREACHABLE if no leader confirms it in time.
    */
   async #catchUp(): Promise<void> {
     const { replica, log, clock } = this.#options;
-    if (log.leadership().leaderId === null) throw leaderless();
+    if (log.leadership().leaderId === null) throw noLeaderError();
     const caughtUp = replica.readBarrier().then(() => true);
-    if (!(await raceDeadline(clock, CATCH_UP_MS, caughtUp, false))) throw leaderless();
+    if (!(await raceDeadline(clock, CATCH_UP_MS, caughtUp, false))) throw noLeaderError();
   }
 
-  /** Names are free for whoever has the balancer's certificate, and each is remembered for an hour. */
-  #assertHasRoom(balancer: string, proxy: string): void {
+  /** Any holder of the certificate can choose new node IDs, and each is stored for an hour, so limit their number. */
+  #assertBelowLimit(balancer: string, proxy: string): void {
     const { deliveries } = this.#options.replica.state;
     if (deliveries.has(`${balancer}@${proxy}`)) return;
     let known = 0;
     for (const delivery of deliveries.values()) if (delivery.balancer === balancer) known++;
-    if (known >= KNOWN_MAX)
+    if (known >= ENVOYS_MAX)
       throw new ClusterduckError(
         "OVERLOADED",
         `Load balancer "${balancer}" has reached its limit of ${known} Envoys`,
@@ -305,14 +308,14 @@ export class EnvoyService {
       );
   }
 
-  #settled({ balancer, isClient }: EnvoyStream, line: LedgerLine, isFirst: boolean): void {
+  #onSettled({ balancer, isClient }: EnvoyStream, status: ProxySyncStatus, isFirst: boolean): void {
     const { logger } = this.#options;
-    const { target, wantedGeneration, appliedGeneration, durationMs, error } = line;
+    const { target, wantedGeneration, appliedGeneration, durationMs, error } = status;
     const fields = { balancer, target, wanted: wantedGeneration, applied: appliedGeneration, durationMs };
-    if (line.state === "converged") logger.info("delivery.converged", { ...fields, method: line.method });
+    if (status.state === "converged") logger.info("delivery.converged", { ...fields, method: status.method });
     else logger.warn("delivery.failed", { ...fields, error });
-    // The first word of a new stream is committed even if it says nothing new: whoever had the Envoy before looks for it.
-    if (!isClient) this.#recorder.record(balancer, line, { isRepeated: isFirst });
+    // Commit a stream's first result even if it is unchanged, to show that the Envoy has reconnected.
+    if (!isClient) this.#recorder.record(balancer, status, { isRepeated: isFirst });
   }
 
   #close(stream: EnvoyStream): void {
@@ -322,24 +325,24 @@ export class EnvoyService {
     this.#options.logger.info("envoy.disconnected", { balancer, proxy });
   }
 
-  /** Has it committed who is nowhere, and who is back. */
-  #look(): void {
+  /** Commits which Envoys are gone and which have returned. */
+  #checkPresence(): void {
     const { clock, log, logger, replica } = this.#options;
     const { deliveries } = replica.state;
-    this.#cancelLook = clock.after(LOOK_EVERY_MS, () => this.#look());
+    this.#cancelPresenceCheck = clock.after(PRESENCE_CHECK_MS, () => this.#checkPresence());
     for (const stream of this.#streams) {
-      const line = stream.line();
+      const status = stream.line();
       const isLost = deliveries.get(`${stream.balancer}@${stream.proxy}`)?.error === NOT_CONNECTED;
-      // It came in the moment in which it was given up.
-      if (isLost && !stream.isClient && (line.state === "converged" || line.state === "failed"))
-        this.#recorder.record(stream.balancer, line);
+      // The Envoy reconnected just as the leader recorded it as gone.
+      if (isLost && !stream.isClient && (status.state === "converged" || status.state === "failed"))
+        this.#recorder.record(stream.balancer, status);
     }
-    const others = log.leadership().isLeader ? this.#heardOthers() : null;
+    const others = log.leadership().isLeader ? this.#remoteEnvoys() : null;
     const connected = others === null ? null : new Set([...this.connected(), ...others]);
     const known = [...deliveries].filter(
       ([, { balancer, error }]) => this.#wanted.has(balancer) && error !== NOT_CONNECTED,
     );
-    for (const name of this.#absences.look(
+    for (const name of this.#absences.findGone(
       known.map(([key]) => key),
       connected,
       clock.monotonicMs(),
@@ -355,7 +358,7 @@ export class EnvoyService {
   #leaderChanged(leaderId: string | null): void {
     this.#cancelLeaderless();
     if (leaderId === null)
-      this.#cancelLeaderless = this.#options.clock.after(LEADERLESS_MS, () => this.#endAll(leaderless()));
+      this.#cancelLeaderless = this.#options.clock.after(LEADERLESS_MS, () => this.#endAll(noLeaderError()));
   }
 
   #endAll(reason: ClusterduckError): void {
@@ -367,7 +370,7 @@ export class EnvoyService {
   }
 }
 
-function tell(stream: EnvoyStream, wanted: Wanted): void {
+function pushSnapshot(stream: EnvoyStream, wanted: Wanted): void {
   const bundle = wanted.bundleFor(stream.proxy);
   if (bundle === null) return;
   const { generation, files } = bundle;
@@ -390,37 +393,37 @@ function unknownBalancer(name: string): ClusterduckError {
   );
 }
 
-function leaderless(): ClusterduckError {
+function noLeaderError(): ClusterduckError {
   return new ClusterduckError(
     "UNREACHABLE",
     "This coordinator cannot reach a leader, so its data may be stale; try another coordinator",
   );
 }
 
-/** Null: it has refused nothing. */
-function refusalIn(detail: { readonly message: string } | undefined): string | null {
+/** The error of a NACK, or null for any other request. */
+function nackErrorOf(detail: { readonly message: string } | undefined): string | null {
   return detail === undefined ? null : fromText(detail.message);
 }
 
-function readWhole(request: DiscoveryRequest, kind: XdsKind): SubscriptionRequest {
+function readSotwRequest(request: DiscoveryRequest, kind: XdsKind): SubscriptionRequest {
   const { responseNonce: nonce, errorDetail, resourceNames: names } = request;
-  return { kind, nonce, error: refusalIn(errorDetail), names, dropped: [], held: {} };
+  return { kind, nonce, error: nackErrorOf(errorDetail), names, dropped: [], held: {} };
 }
 
-function readChanges(request: DeltaDiscoveryRequest, kind: XdsKind): SubscriptionRequest {
+function readDeltaRequest(request: DeltaDiscoveryRequest, kind: XdsKind): SubscriptionRequest {
   return {
     kind,
     nonce: request.responseNonce,
-    error: refusalIn(request.errorDetail),
+    error: nackErrorOf(request.errorDetail),
     names: request.resourceNamesSubscribe,
     dropped: request.resourceNamesUnsubscribe,
     held: request.initialResourceVersions,
   };
 }
 
-function writeWhole(
+function toSotwResponse(
   { kind, nonce, generation, resources }: Answer,
-  encode: Encode,
+  encode: XdsEncoder,
 ): MessageInitShape<typeof DiscoveryResponseSchema> {
   const typeUrl = TYPE_URL_PREFIX + XDS_TYPES[kind];
   return {
@@ -431,9 +434,9 @@ function writeWhole(
   };
 }
 
-function writeChanges(
+function toDeltaResponse(
   { kind, nonce, generation, resources, removed }: Answer,
-  encode: Encode,
+  encode: XdsEncoder,
 ): MessageInitShape<typeof DeltaDiscoveryResponseSchema> {
   const typeUrl = TYPE_URL_PREFIX + XDS_TYPES[kind];
   return {

@@ -1,7 +1,7 @@
 import { createHash } from "node:crypto";
 
 import type { JsonObject } from "../../../common/config/model.js";
-import type { KnownEndpoints } from "./assignment.js";
+import type { EndpointCache } from "./assignment.js";
 import type { EnvoyResources, XdsKind } from "../../../common/model/envoy-resources.js";
 
 export type Resource = {
@@ -14,7 +14,7 @@ export type Resource = {
   /** For those who ask for it by its name: an Envoy that takes all listeners would refuse it. */
   readonly isForClients: boolean;
   /** Handed on from version to version. */
-  readonly knownEndpoints: KnownEndpoints;
+  readonly knownEndpoints: EndpointCache;
 };
 
 /** Everything that the Envoys of one balancer should have. */

@@ -2,7 +2,7 @@ import { Wakeup } from "../../../common/async/wakeup.js";
 import type { ClusterduckError } from "../../../common/errors.js";
 import type { Clock } from "../../../common/async/clock.js";
 import { waitingState } from "../ledger.js";
-import type { LedgerLine } from "../ledger.js";
+import type { ProxySyncStatus } from "../ledger.js";
 import type { Snapshot } from "./snapshot.js";
 import { Subscriptions } from "./subscriptions.js";
 import type { Answer, Form, SubscriptionRequest } from "./subscriptions.js";
@@ -16,7 +16,7 @@ export type EnvoyStreamOptions = {
   readonly form: Form;
   readonly clock: Clock;
   /** It has taken a generation, or refused something, or refuses it no longer. */
-  readonly onSettled: (line: LedgerLine) => void;
+  readonly onSettled: (line: ProxySyncStatus) => void;
 };
 
 /** What was refused may have been right at a bad moment: a port that was in use. Milliseconds. */
@@ -97,7 +97,7 @@ export class EnvoyStream {
     if (signal.reason !== null) throw signal.reason as ClusterduckError;
   }
 
-  line(): LedgerLine {
+  line(): ProxySyncStatus {
     const { acknowledged, error } = this.#subscriptions;
     const isConverged = this.#isConverged();
     const nowMs = this.#options.clock.monotonicMs();
