@@ -14,7 +14,7 @@ import { encodeFile } from "../file/file-bytes.js";
 import { isHeaderLine } from "../file/marker-block.js";
 import { reloadByProcess } from "../reload-by-process.js";
 import { replaceServerLines } from "../replace-server-lines.js";
-import { validateStagedFile, validateIncludedFile } from "./check.js";
+import { validateStagedFile, validateIncludedFile } from "./validate.js";
 import { HalfClose } from "./half-close.js";
 import { hostLines } from "./host-lines.js";
 import {

@@ -5,7 +5,7 @@ import { createFileApplier } from "../file/applier.js";
 import type { RuntimeStatus, Validation } from "../file/driver.js";
 import { reloadByProcess } from "../reload-by-process.js";
 import { runUserCommand, validateTimeoutOf } from "../file/user-command.js";
-import { withModule } from "./written-by-module.js";
+import { withModule } from "./module-applier.js";
 
 const UNKNOWN_STATUS: RuntimeStatus = {
   kind: "unknown",

@@ -12,7 +12,7 @@ import type { Ballot, BallotEvidence } from "../../common/model/decision.js";
 import type { NodeRef } from "../../common/model/node.js";
 import type { Facts } from "../../common/model/observation.js";
 import type { TlsSource } from "../../common/tls/source.js";
-import type { BalancerSyncStatus } from "../deliver/ledger.js";
+import type { BalancerSyncStatus } from "../deliver/sync-status.js";
 import type { FailoverManager } from "../failover/failover-manager.js";
 import type { Declarations } from "../fleet/declarations.js";
 import type { Fleet } from "../fleet/fleet.js";

@@ -20,15 +20,15 @@ import type { Fleet } from "../fleet/fleet.js";
 import { renderBalancer } from "../render/render.js";
 import type { RolloutRecord } from "../state/model.js";
 import { holdOf, isHolding } from "../state/proxies/rollouts.js";
-import { selectAgents } from "./chosen-agents.js";
-import type { AgentSelection } from "./chosen-agents.js";
-import { BundleTracker } from "./edition.js";
+import { selectAgents } from "./select-agents.js";
+import type { AgentSelection } from "./select-agents.js";
+import { BundleTracker } from "./bundle-tracker.js";
 import type { EnvoyService } from "./envoy/service.js";
-import { LOCAL_TARGET, uniqueProxyName } from "./ledger.js";
-import type { BalancerSyncStatus, ProxySyncStatus } from "./ledger.js";
+import { LOCAL_TARGET, uniqueProxyName } from "./sync-status.js";
+import type { BalancerSyncStatus, ProxySyncStatus } from "./sync-status.js";
 import type { DeliveryRecorder } from "./recorder.js";
 import type { ProxyRolloutState } from "./rollout-watch.js";
-import { ProxyDelivery } from "./target.js";
+import { ProxyDelivery } from "./proxy-delivery.js";
 
 export type BalancerDependencies = {
   readonly coordinatorId: string;

@@ -8,9 +8,9 @@ import type { Fleet } from "../fleet/fleet.js";
 import { BalancerDelivery } from "./balancer-delivery.js";
 import type { BalancerDependencies } from "./balancer-delivery.js";
 import { hasFirstRound } from "./first-round.js";
-import type { BalancerSyncStatus } from "./ledger.js";
+import type { BalancerSyncStatus } from "./sync-status.js";
 import { DeliveryRecorder } from "./recorder.js";
-import { clustersTouched } from "./relevance.js";
+import { clustersTouched } from "./affected-clusters.js";
 import { Rollouts } from "./rollouts.js";
 
 export type DeliveryOptions = Pick<

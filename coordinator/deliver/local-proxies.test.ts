@@ -4,7 +4,7 @@ import { create } from "@bufbuild/protobuf";
 
 import { LocalProxySchema } from "../../proto/gen/clusterduck/v1/tier_pb.js";
 import { HEALTHY_PROXY } from "../../test/support/delivery-fixtures.js";
-import type { BalancerSyncStatus, ProxySyncStatus } from "./ledger.js";
+import type { BalancerSyncStatus, ProxySyncStatus } from "./sync-status.js";
 import { localProxiesToWire, withRemoteProxies } from "./local-proxies.js";
 
 const APPLIED: ProxySyncStatus = {

@@ -4,8 +4,8 @@ import { isManagedElsewhere } from "../../appliers/file/file-owner.js";
 import { proxyHealthsFromWire, proxyHealthToWire } from "../../common/wire/proxy-health.js";
 import type { LocalProxy, LocalProxySchema } from "../../proto/gen/clusterduck/v1/tier_pb.js";
 import type { ToldProxies } from "../decide/loop/vote-receiver.js";
-import { LOCAL_TARGET, uniqueProxyName } from "./ledger.js";
-import type { BalancerSyncStatus, DeliveryState, ProxySyncStatus } from "./ledger.js";
+import { LOCAL_TARGET, uniqueProxyName } from "./sync-status.js";
+import type { BalancerSyncStatus, DeliveryState, ProxySyncStatus } from "./sync-status.js";
 
 /* With `deliver: local`, each coordinator updates the proxy on its own host and reports its status to the leader. */
 

@@ -3,7 +3,7 @@ import type { Logger } from "../../common/logging/logger.js";
 import type { Replica } from "../replica/replica.js";
 import { allows } from "../state/features.js";
 import type { DeliveryRecord } from "../state/model.js";
-import type { ProxySyncStatus } from "./ledger.js";
+import type { ProxySyncStatus } from "./sync-status.js";
 
 type Recorded = Omit<DeliveryRecord, "atMs">;
 

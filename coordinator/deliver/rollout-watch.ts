@@ -1,7 +1,7 @@
 import type { RolloutStep } from "../state/proxies/rollouts.js";
 import type { RolloutRecord } from "../state/model.js";
 import { holdOf } from "../state/proxies/rollouts.js";
-import type { DeliveryState } from "./ledger.js";
+import type { DeliveryState } from "./sync-status.js";
 
 export type ProxyRolloutState = {
   /** See `uniqueProxyName`. */

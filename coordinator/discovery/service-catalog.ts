@@ -2,7 +2,7 @@ import type { Clock } from "../../common/async/clock.js";
 import { NO_SERVICES } from "../../common/model/services.js";
 import type { ServiceNodes, Services } from "../../common/model/services.js";
 import { isSameNodes } from "../../common/wire/services.js";
-import { clustersTouched } from "../deliver/relevance.js";
+import { clustersTouched } from "../deliver/affected-clusters.js";
 import type { ReplicatedLog } from "../log/replicated-log.js";
 import type { AppliedEntry, Replica } from "../replica/replica.js";
 import type { ServicesSource } from "../fleet/sent-services.js";

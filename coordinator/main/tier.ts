@@ -19,7 +19,7 @@ import type { Founder, FoundingView } from "../members/founding.js";
 import { founderOf } from "../members/identity.js";
 import type { EnvoyService } from "../deliver/envoy/service.js";
 import { identify } from "../../common/process/processes.js";
-import type { BalancerSyncStatus } from "../deliver/ledger.js";
+import type { BalancerSyncStatus } from "../deliver/sync-status.js";
 import { localProxiesToWire } from "../deliver/local-proxies.js";
 import type { LivingMember } from "../members/identity.js";
 import { Chronicle } from "../members/chronicle.js";

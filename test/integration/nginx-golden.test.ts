@@ -4,7 +4,7 @@ import { readFile, readdir, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { test } from "node:test";
 
-import { validateStagedFile } from "../../appliers/nginx/check.js";
+import { validateStagedFile } from "../../appliers/nginx/validate.js";
 import { atEnd, temporaryFolder } from "../support/at-end.js";
 import { createAuthority } from "../support/certificates.js";
 import { NGINX_GOLDEN_DIRECTORY, nginxGoldenViews } from "../support/nginx-golden.js";

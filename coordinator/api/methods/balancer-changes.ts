@@ -2,7 +2,7 @@ import type { MessageInitShape } from "@bufbuild/protobuf";
 
 import { displayText } from "../../../common/model/file-texts.js";
 import type { BalancerChangeSchema } from "../../../proto/gen/clusterduck/v1/control_pb.js";
-import { predictApplyMethod } from "../../deliver/price.js";
+import { predictApplyMethod } from "../../deliver/apply-method.js";
 import { renderBalancer } from "../../render/render.js";
 import type { Rendering } from "../../render/rendering.js";
 import type { StateView } from "../../state/model.js";

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 
 import type { NodeRecord } from "../../state/model.js";
-import type { ProxySyncStatus } from "../../deliver/ledger.js";
+import type { ProxySyncStatus } from "../../deliver/sync-status.js";
 import { nodeRecord } from "../../../test/support/fake-replica.js";
 import { consequenceOfLag, lateProxies, trafficWords } from "./consequences.js";
 import type { ControlContext } from "../context.js";

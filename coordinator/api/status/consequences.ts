@@ -1,6 +1,6 @@
 import { nodeKey } from "../../../common/model/node.js";
 import { andList } from "../../../common/text/name-list.js";
-import type { ProxySyncStatus } from "../../deliver/ledger.js";
+import type { ProxySyncStatus } from "../../deliver/sync-status.js";
 import type { NodeRecord, RunRecord } from "../../state/model.js";
 import { isActive } from "../../state/state.js";
 import type { ControlContext } from "../context.js";

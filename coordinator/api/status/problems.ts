@@ -13,7 +13,7 @@ import { currentRuns } from "../../state/triggers/host-runs.js";
 import { hostName, newestOfEachAction, openRuns } from "../../state/triggers/run-records.js";
 import { clusterConfig, listed } from "../../state/state.js";
 import { actionsOf, triggerOf } from "../../triggers/run-end.js";
-import type { BalancerSyncStatus, ProxySyncStatus } from "../../deliver/ledger.js";
+import type { BalancerSyncStatus, ProxySyncStatus } from "../../deliver/sync-status.js";
 import { consequenceOfLag } from "./consequences.js";
 import type { ControlContext, Problem } from "../context.js";
 import { certificateProblems } from "./certificate-problems.js";

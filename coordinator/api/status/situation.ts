@@ -1,6 +1,6 @@
 import type { ClusterConfig } from "../../../common/config/model.js";
 import type { EventType } from "../../../common/events/catalogue.js";
-import type { ProxySyncStatus } from "../../deliver/ledger.js";
+import type { ProxySyncStatus } from "../../deliver/sync-status.js";
 import type { NodeRecord } from "../../state/model.js";
 import { heldStateOf, isJudged, clusterNodes, nodeCounts } from "../../state/state.js";
 import { wholeSecond } from "../../../common/text/time-format.js";

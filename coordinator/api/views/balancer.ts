@@ -5,7 +5,7 @@ import { wholeSecond } from "../../../common/text/time-format.js";
 import { formatAddress } from "../../../common/model/address.js";
 import type { BalancerSchema } from "../../../proto/gen/clusterduck/v1/control_pb.js";
 import { proxyHealthToWire } from "../../../common/wire/proxy-health.js";
-import type { ProxySyncStatus } from "../../deliver/ledger.js";
+import type { ProxySyncStatus } from "../../deliver/sync-status.js";
 import type { ControlContext } from "../context.js";
 
 /** Every balancer of the configuration with the convergence ledger's lines for its proxies. */

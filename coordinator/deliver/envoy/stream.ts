@@ -1,8 +1,8 @@
 import { Wakeup } from "../../../common/async/wakeup.js";
 import type { ClusterduckError } from "../../../common/errors.js";
 import type { Clock } from "../../../common/async/clock.js";
-import { waitingState } from "../ledger.js";
-import type { ProxySyncStatus } from "../ledger.js";
+import { waitingState } from "../sync-status.js";
+import type { ProxySyncStatus } from "../sync-status.js";
 import type { Snapshot } from "./snapshot.js";
 import { Subscriptions } from "./subscriptions.js";
 import type { Answer, Form, SubscriptionRequest } from "./subscriptions.js";

@@ -3,8 +3,8 @@ import { test } from "node:test";
 
 import type { DeliveryRecord } from "../state/model.js";
 import { NOT_CONNECTED } from "../state/proxies/deliveries.js";
-import { withCommittedRecords, committedStatus } from "./ledger.js";
-import type { ProxySyncStatus } from "./ledger.js";
+import { withCommittedRecords, committedStatus } from "./sync-status.js";
+import type { ProxySyncStatus } from "./sync-status.js";
 
 const APPLIED: DeliveryRecord = {
   balancer: "edge",

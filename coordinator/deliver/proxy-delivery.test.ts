@@ -4,8 +4,8 @@ import { test } from "node:test";
 import type { ApplyOutcome } from "../../appliers/applier.js";
 import type { Clock } from "../../common/async/clock.js";
 import { bundleFixture as bundle, outcomeOf } from "../../test/support/delivery-fixtures.js";
-import type { ProxySyncStatus } from "./ledger.js";
-import { ProxyDelivery } from "./target.js";
+import type { ProxySyncStatus } from "./sync-status.js";
+import { ProxyDelivery } from "./proxy-delivery.js";
 
 test("a generation is sent once, and its outcome marks the proxy as in sync", () => {
   const { target, sent, settled } = harness();

@@ -2,8 +2,8 @@ import { jitteredBackoffMs } from "../../common/async/backoff.js";
 import type { Clock } from "../../common/async/clock.js";
 import type { Random } from "../../common/async/random.js";
 import type { ApplyOutcome, Bundle } from "../../appliers/applier.js";
-import { waitingState } from "./ledger.js";
-import type { ProxySyncStatus } from "./ledger.js";
+import { waitingState } from "./sync-status.js";
+import type { ProxySyncStatus } from "./sync-status.js";
 
 export type ProxyDeliveryOptions = {
   readonly target: string;

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
-import { selectAgents } from "./chosen-agents.js";
+import { selectAgents } from "./select-agents.js";
 
 const agent = (id: string, labels: Record<string, string>, proxies = ["lb"]) => ({ id, labels, proxies });
 const WEB = { name: "lb", agents: { role: "web", site: "north" } };

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 
 import { haproxyConfig } from "../../test/support/haproxy-views.js";
-import { BundleTracker } from "./edition.js";
+import { BundleTracker } from "./bundle-tracker.js";
 
 const SETTINGS = haproxyConfig({
   frontends: { writes: { bind: [":6380"], options: [], cluster: "cache", role: "primary" } },
