@@ -18,7 +18,7 @@ import type { ObserverCandidate } from "../coordinator/fleet/observers.js";
 import { encodeCommand } from "../coordinator/state/codec.js";
 import type { Command } from "../coordinator/state/commands.js";
 import { FEATURE_LEVEL } from "../coordinator/state/features.js";
-import { capture, StateMachine } from "../coordinator/state/machine.js";
+import { captureSnapshot, StateMachine } from "../coordinator/state/machine.js";
 import { aReport, PASSED, REFUSED } from "../test/support/decision-fixtures.js";
 import { clusterOf, nodeOf, triggerOf } from "../test/support/cluster-config.js";
 import { readOptions, rounded, textTable } from "./support/figures.js";
@@ -171,7 +171,7 @@ for (const [at, { id }] of agents.entries())
   });
 measureTurn("chores", () => nodeChores(machine.view, nowMs));
 for (
-  const steps = capture(machine.view)[Symbol.iterator]();
+  const steps = captureSnapshot(machine.view)[Symbol.iterator]();
   measureTurn("snapshot: one chunk", () => steps.next()).done !== true;
 );
 

@@ -1,4 +1,4 @@
-import type { Asker } from "../state/requests.js";
+import type { Requester } from "../state/requests.js";
 import type { LogTail } from "../../common/logging/log-tail.js";
 import type { FileTrouble } from "../../common/config/file-trouble.js";
 import type { MessageInitShape } from "@bufbuild/protobuf";
@@ -79,13 +79,13 @@ export interface TierControl {
   /** As `TierWatch.knownAtMs`. */
   knownAtMs(): number | null;
   /** The same request is answered with the same token. @throws ClusterduckError NOT_LEADER, CONFLICT for an id that is or was a member's. */
-  createJoinToken(joiner: Joiner, validMs: number, asker: Asker): Promise<MadeToken>;
+  createJoinToken(joiner: Joiner, validMs: number, asker: Requester): Promise<MadeToken>;
   /** The token that a request has made, for whoever asks again. @throws ClusterduckError NOT_FOUND when it is gone since. */
   tokenOf(requestId: string): MadeToken;
   /** By its id, or the whole token. Resolves to the id. @throws ClusterduckError NOT_LEADER, NOT_FOUND, CONFLICT when it was used. */
-  revokeJoinToken(idOrToken: string, asker: Asker): Promise<string>;
+  revokeJoinToken(idOrToken: string, asker: Requester): Promise<string>;
   /** @throws ClusterduckError NOT_LEADER, NOT_FOUND, CONFLICT with the reason in words. */
-  remove(id: string, asker: Asker): Promise<void>;
+  remove(id: string, asker: Requester): Promise<void>;
   /** @throws as `remove`. */
   promote(id: string): Promise<void>;
   /** Empty: to whoever lacks least. @throws as `remove`. */

@@ -2,7 +2,7 @@
  * What this coordinator heard, and from whom: the last report per node, observer and check. It judges
  * nothing. All times are this coordinator's monotonic milliseconds.
  */
-import { Grouped } from "../state/grouped.js";
+import { GroupedMap } from "../state/grouped.js";
 import { nodeKey } from "../../common/model/node.js";
 import type { NodeKey } from "../../common/model/node.js";
 import type { Facts, ObservationReport } from "../../common/model/observation.js";
@@ -58,7 +58,7 @@ export class Knowledge {
   readonly #observers = new Map<string, ObserverMemory>();
   readonly #nodes = new Map<NodeKey, ByObserver>();
   /** The same by observer and node. */
-  readonly #said = new Grouped<NodeKey, Map<string, CheckMemory>>();
+  readonly #said = new GroupedMap<NodeKey, Map<string, CheckMemory>>();
   readonly #doubtedAtMs = new Map<NodeKey, number>();
 
   /** Takes in one report. False: it is older than what is known, and changed nothing. */

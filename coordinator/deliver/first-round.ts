@@ -1,5 +1,5 @@
 import type { StateView } from "../state/model.js";
-import { isJudged } from "../state/state.js";
+import { isAssessed } from "../state/state.js";
 
 /** How long to wait for the remaining nodes, if some already have a verdict. */
 export const FIRST_ROUND_GRACE_MS = 10_000;
@@ -16,7 +16,7 @@ export function hasFirstRound(state: StateView, cluster: string, waitedMs: numbe
   let undecided = 0;
   for (const node of state.nodes.values()) {
     if (node.cluster !== cluster) continue;
-    if (isJudged(node)) decided++;
+    if (isAssessed(node)) decided++;
     else undecided++;
   }
   if (undecided === 0 || hasNoChecks(state, cluster)) return true;

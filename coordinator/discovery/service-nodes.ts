@@ -5,7 +5,7 @@ import { NO_VERDICT_GRACE_MS } from "../deliver/first-round.js";
 import { networkScopeOf } from "../fleet/assignment.js";
 import { byRole } from "../render/by-role.js";
 import type { NodeRecord, StateView } from "../state/model.js";
-import { isJudged } from "../state/state.js";
+import { isAssessed } from "../state/state.js";
 
 /** Load balancers skip a node with this weight, and so does service discovery. */
 const NO_TRAFFIC = 0;
@@ -26,11 +26,11 @@ export function serviceNodesOf(
     readonly nowMs: number;
   },
 ): { readonly nodes: ServiceNodes; readonly isWaiting: boolean } {
-  const noVerdict = !records.some((record) => record.overlay === null && isJudged(record));
+  const noVerdict = !records.some((record) => record.overlay === null && isAssessed(record));
   const newestMs = Math.max(...records.map(({ sinceMs }) => sinceMs));
   const isWaiting = noVerdict && cluster.checks.length > 0 && context.nowMs - newestMs < NO_VERDICT_GRACE_MS;
   const placed = records.map((record) => {
-    const isAssumedUp = !isJudged(record) && (cluster.checks.length === 0 || (noVerdict && !isWaiting));
+    const isAssumedUp = !isAssessed(record) && (cluster.checks.length === 0 || (noVerdict && !isWaiting));
     return {
       addr: record.addr,
       attributes: record.attributes,

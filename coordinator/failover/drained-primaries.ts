@@ -4,7 +4,7 @@ import type { Logger } from "../../common/logging/logger.js";
 import type { NodeKey, NodeRef } from "../../common/model/node.js";
 import type { Replica } from "../replica/replica.js";
 import type { ReplicatedLog } from "../log/replicated-log.js";
-import { waitingKeys } from "../state/agents/host-drains.js";
+import { pendingSwitchovers } from "../state/agents/host-drains.js";
 import type { StateView } from "../state/model.js";
 
 export type DrainedPrimariesOptions = {
@@ -89,5 +89,5 @@ function refOf(key: NodeKey): NodeRef {
 
 /** Whether an operator has taken a node out of service, or is draining its host. */
 export function isLeaving(state: Pick<StateView, "nodes" | "agents">, key: NodeKey): boolean {
-  return state.nodes.get(key)?.overlay !== null || waitingKeys(state).includes(key);
+  return state.nodes.get(key)?.overlay !== null || pendingSwitchovers(state).includes(key);
 }

@@ -9,7 +9,7 @@ import { counted } from "../../common/text/plural.js";
 import type { Replica } from "../replica/replica.js";
 import type { ReplicatedLog } from "../log/replicated-log.js";
 import type { FailoverEnd, FailoverRecord } from "../state/model.js";
-import type { Asker } from "../state/requests.js";
+import type { Requester } from "../state/requests.js";
 import { clusterConfig } from "../state/state.js";
 import type { SaveDataset } from "./backups.js";
 import { evidenceAfterPromotion } from "./evidence.js";
@@ -59,7 +59,7 @@ export class Executor {
    * @param caller The author of `view.request`.
    * @throws ClusterduckError when the action fails. A server that rejects a command is retried with backoff.
    */
-  async execute(action: Executable, view: ClusterView, caller: Asker | null): Promise<void> {
+  async execute(action: Executable, view: ClusterView, caller: Requester | null): Promise<void> {
     const { observer, journal } = this.#options;
     switch (action.kind) {
       case "fence":
@@ -118,7 +118,7 @@ export class Executor {
     view: ClusterView,
     from: string | null,
     { addr, by, reason }: PrimaryChoice,
-    caller: Asker | null,
+    caller: Requester | null,
   ): Promise<FailoverRecord> {
     const { leases, journal } = this.#options;
     const author = by === null && caller !== null ? caller : { by: by ?? "leader", requestId: "" };
@@ -159,7 +159,7 @@ export class Executor {
     view: ClusterView,
     from: string,
     choice: PrimaryChoice,
-    caller: Asker | null,
+    caller: Requester | null,
   ): Promise<void> {
     const { leases, observer, journal, clock, replica, log } = this.#options;
     const { addr: to } = choice;
@@ -243,7 +243,7 @@ export class Executor {
   }
 
   /** @param confirmedBy The operator who agreed to discard the dataset. */
-  async #attach(view: ClusterView, server: LiveServer, confirmedBy: Asker | null): Promise<void> {
+  async #attach(view: ClusterView, server: LiveServer, confirmedBy: Requester | null): Promise<void> {
     const { observer, journal, logger, checkNow, clock } = this.#options;
     const { addr, status, node } = server;
     const primary = view.record?.to ?? "";

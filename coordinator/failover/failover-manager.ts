@@ -8,7 +8,7 @@ import type { Fleet } from "../fleet/fleet.js";
 import type { Command } from "../state/commands.js";
 import type { FailoverRecord } from "../state/model.js";
 import { currentPrimary, primaryRecord } from "../state/failover/primary.js";
-import type { Asker } from "../state/requests.js";
+import type { Requester } from "../state/requests.js";
 import { clusterConfig } from "../state/state.js";
 import { assess } from "./assessment.js";
 import type { Assessment } from "./assessment.js";
@@ -67,7 +67,11 @@ export class FailoverManager {
    * Makes a node the primary. Resolves when its replicas are reconfigured, or with null if it already was the primary.
    * @throws ClusterduckError CONFLICT or UNREACHABLE, with a hint for the operator.
    */
-  async promote({ cluster, addr }: NodeRef, caller: Asker, isForced = false): Promise<FailoverRecord | null> {
+  async promote(
+    { cluster, addr }: NodeRef,
+    caller: Requester,
+    isForced = false,
+  ): Promise<FailoverRecord | null> {
     const { state } = this.#options.replica;
     const before = primaryRecord(state, cluster)?.id;
     const view = await this.#managedReconciler(cluster)
@@ -107,7 +111,7 @@ export class FailoverManager {
   }
 
   /** Discards a node's dataset without a backup, and makes it a replica of the primary. @throws as `promote`. */
-  async resync({ cluster, addr }: NodeRef, caller: Asker, isDryRun: boolean): Promise<ResyncResult> {
+  async resync({ cluster, addr }: NodeRef, caller: Requester, isDryRun: boolean): Promise<ResyncResult> {
     const request = { kind: "resync", addr } as const;
     const { view, action } = await this.#dryRun(cluster, request);
     const isUnchanged = action.kind === "wait";

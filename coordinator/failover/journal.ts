@@ -7,7 +7,7 @@ import type { Command } from "../state/commands.js";
 import { assertAccepted } from "../state/context.js";
 import { allows } from "../state/features.js";
 import type { FailoverEnd, FailoverRecord, FailoverStep, ReplicationEvidence } from "../state/model.js";
-import type { Asker } from "../state/requests.js";
+import type { Requester } from "../state/requests.js";
 
 export type JournalOptions = {
   readonly cluster: string;
@@ -46,7 +46,7 @@ export class Journal {
   /** @throws ClusterduckError as `Replica.propose`, or CONFLICT. */
   async begin(
     change: Pick<FailoverRecord, "from" | "to"> & { readonly reason: string },
-    { by, requestId }: Asker,
+    { by, requestId }: Requester,
   ): Promise<FailoverRecord> {
     const { cluster, replica } = this.#options;
     if (this.#recordId !== null) await this.flush();

@@ -13,7 +13,7 @@ import { Wakeup } from "../../common/async/wakeup.js";
 import type { Replica } from "../replica/replica.js";
 import type { ReplicatedLog } from "../log/replicated-log.js";
 import type { Fleet } from "../fleet/fleet.js";
-import { recordedGuard } from "../state/agents/agents.js";
+import { fencingAgentOf } from "../state/agents/agents.js";
 import { failoverUnderWay } from "../state/failover/failovers.js";
 import { allows } from "../state/features.js";
 import { primaryRecord } from "../state/failover/primary.js";
@@ -229,7 +229,7 @@ export class Leases {
   #reportOf(node: NodeRef): Report | undefined {
     const report = this.#reports.get(nodeKey(node));
     if (report !== undefined) return report;
-    const agentId = recordedGuard(this.#options.replica.state, node);
+    const agentId = fencingAgentOf(this.#options.replica.state, node);
     if (agentId === undefined) return undefined;
     const reportedMs = Number.NEGATIVE_INFINITY;
     return {

@@ -4,7 +4,7 @@ import { Wakeup } from "../../common/async/wakeup.js";
 import { failoverUnderWay } from "../state/failover/failovers.js";
 import type { FailoverRecord } from "../state/model.js";
 import { primaryRecord } from "../state/failover/primary.js";
-import type { Asker } from "../state/requests.js";
+import type { Requester } from "../state/requests.js";
 import { clusterConfig } from "../state/state.js";
 import { Executor } from "./executor.js";
 import type { Executable, ExecutorOptions } from "./executor.js";
@@ -31,7 +31,7 @@ type Resolvers<Result> = {
 
 type PendingRequest = Resolvers<ClusterView> & {
   readonly request: OperatorRequest;
-  readonly caller: Asker;
+  readonly caller: Requester;
   /** The failover record that this request started. */
   record?: FailoverRecord | undefined;
 };
@@ -81,7 +81,7 @@ export class Reconciler {
   }
 
   /** Resolves with the cluster as it is afterwards. @throws ClusterduckError when the request is refused or fails. */
-  submit(request: OperatorRequest, caller: Asker): Promise<ClusterView> {
+  submit(request: OperatorRequest, caller: Requester): Promise<ClusterView> {
     this.wake();
     return new Promise((resolve, reject) => this.#requests.push({ request, caller, resolve, reject }));
   }

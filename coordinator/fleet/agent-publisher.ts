@@ -10,7 +10,7 @@ import { PrimariesSchema } from "../../proto/gen/clusterduck/v1/agent_pb.js";
 import type { AppliedEntry, Replica } from "../replica/replica.js";
 import { definitionOf } from "../state/commands.js";
 import { isWanted } from "../state/nodes/pool-servers.js";
-import { listed } from "../state/state.js";
+import { quoteList } from "../state/state.js";
 import type { AgentConnection, MessageSources, AgentResponse } from "./agent-connection.js";
 import type { AgentHello } from "./agent-hello.js";
 import type { FleetAgent } from "./agent.js";
@@ -149,7 +149,7 @@ export class AgentPublisher {
     // These nodes are checked remotely, which is slower, and impossible if only their own host can reach them.
     const unverified = this.#plan.unshownOf(id);
     if (unverified.length > 0) {
-      const message = `Agent "${id}" claims to be on the host of ${listed(unverified)}, but neither its source address nor its certificate confirms that`;
+      const message = `Agent "${id}" claims to be on the host of ${quoteList(unverified)}, but neither its source address nor its certificate confirms that`;
       const hint = `duckctl tls issue agent ${id} --host ADDRESS --replace, where ADDRESS is the address of these nodes`;
       this.#refusals.warn(message, "agent.place_not_shown", { agent: id, message, hint });
     }

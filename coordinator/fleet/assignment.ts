@@ -1,6 +1,6 @@
 import { isDeepStrictEqual } from "node:util";
 import type { ScheduledNode } from "../../checks/schedule.js";
-import { Grouped } from "../state/grouped.js";
+import { GroupedMap } from "../state/grouped.js";
 import { formatAddress, parseAddress } from "../../common/model/address.js";
 import type { FencingPolicy } from "../../common/model/assignment.js";
 import { nodeKey } from "../../common/model/node.js";
@@ -32,8 +32,8 @@ export class AssignmentPlan {
   readonly #replica: { readonly state: PlanState };
   readonly #networkIdentity: string;
   readonly #agents = new Map<string, PlannedAgent>();
-  readonly #byHost = new Grouped<string, PlannedAgent>();
-  readonly #byNetwork = new Grouped<string, PlannedAgent>();
+  readonly #byHost = new GroupedMap<string, PlannedAgent>();
+  readonly #byNetwork = new GroupedMap<string, PlannedAgent>();
   /**
    * Agents connected here that the leader has lost. Other agents may take over their nodes, and the log entry does not
    * name the previous owner.

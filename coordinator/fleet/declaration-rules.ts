@@ -3,7 +3,7 @@ import { nodeKey } from "../../common/model/node.js";
 import type { NodeRef } from "../../common/model/node.js";
 import { matchesName } from "../state/name-pattern.js";
 import type { StateView } from "../state/model.js";
-import { clusterConfig, clusterNodes, listed } from "../state/state.js";
+import { clusterConfig, clusterNodes, quoteList } from "../state/state.js";
 
 /** An agent that declares nodes. */
 export type Declarer = {
@@ -63,22 +63,22 @@ export function describeObstacle(
   agentId: string,
   nodes: readonly NodeRef[],
 ): { readonly message: string; readonly hint: string } {
-  const declares = `The agent declares ${listed(nodes.map(nodeKey))}`;
+  const declares = `The agent declares ${quoteList(nodes.map(nodeKey))}`;
   const clusters = [...new Set(nodes.map(({ cluster }) => cluster))].sort();
   switch (obstacle) {
     case "noCluster":
       return {
-        message: `${declares}, but there is no cluster ${listed(clusters)}; nodes without a cluster are not checked`,
+        message: `${declares}, but there is no cluster ${quoteList(clusters)}; nodes without a cluster are not checked`,
         hint: "Correct the cluster name in the agent's configuration file (see duckctl clusters list), or add the cluster",
       };
     case "notLetIn":
       return {
-        message: `${declares}, but is not allowed to add nodes to cluster ${listed(clusters)}`,
+        message: `${declares}, but is not allowed to add nodes to cluster ${quoteList(clusters)}`,
         hint: `Allow the agent: clusters: {${clusters[0]}: {agents: [${agentId}]}}`,
       };
     case "notCertified":
       return {
-        message: `${declares}, but its certificate does not cover cluster ${listed(clusters)}`,
+        message: `${declares}, but its certificate does not cover cluster ${quoteList(clusters)}`,
         hint: `Issue a new certificate with duckctl tls issue agent ${agentId} --replace, and one --cluster for each of its clusters`,
       };
     case "taken":

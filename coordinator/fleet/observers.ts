@@ -1,4 +1,4 @@
-import { Grouped } from "../state/grouped.js";
+import { GroupedMap } from "../state/grouped.js";
 import { nodeKey } from "../../common/model/node.js";
 import type { NodeRef } from "../../common/model/node.js";
 
@@ -50,7 +50,7 @@ const ARCS = 128;
 
 /** A hash ring of agents, which finds the observer candidates for a node without scanning the whole fleet. */
 export class ObserverRing<Agent> {
-  readonly #arcs = new Grouped<string, Agent>();
+  readonly #arcs = new GroupedMap<string, Agent>();
 
   set(id: string, agent: Agent): void {
     this.#arcs.set(arcOf(id, 0), id, agent);

@@ -5,7 +5,7 @@ import writeFileAtomic from "write-file-atomic";
 import { ClusterduckError, messageOf } from "../../common/errors.js";
 import { realDisk } from "../log/storage/disk.js";
 import { newestMembers, readDirectory, readMembersOf } from "../log/storage/read-directory.js";
-import { listed } from "../state/state.js";
+import { quoteList } from "../state/state.js";
 import type { Founder } from "./founding.js";
 
 /** What a data directory knows of the tier it belongs to, beside the log. */
@@ -204,7 +204,7 @@ function tierFileLost(
 ): ClusterduckError {
   const path = join(directory, TIER_FILE);
   const tier = clusterId === "" ? "a coordinator tier" : `coordinator tier ${clusterId}`;
-  const members = others.length === 0 ? "" : ` with ${listed(others)}`;
+  const members = others.length === 0 ? "" : ` with ${quoteList(others)}`;
   return new ClusterduckError(
     "LOG_CORRUPT",
     `Cannot start coordinator "${id}": "${path}" is missing, ` +

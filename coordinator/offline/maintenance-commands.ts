@@ -16,7 +16,7 @@ import { replaceMemberHint, RESTORE_HINT } from "../log/storage/recover.js";
 import { inspectSnapshot, restoreSnapshot } from "../log/storage/restore-snapshot.js";
 import { verifyLog } from "../log/storage/verify.js";
 import type { LogReport } from "../log/storage/verify.js";
-import { listed } from "../state/state.js";
+import { quoteList } from "../state/state.js";
 import { beginTierOf, readTierFile } from "../members/tier-file.js";
 
 /** Commands for a coordinator that is stopped: look at its log, look at snapshots, begin again from one. */
@@ -117,7 +117,7 @@ function firstWords(payload: Uint8Array): string {
 async function confirmRestore(id: string, directory: string, isAgreed: boolean): Promise<void> {
   const tier = await tierIn(directory);
   if (tier === null || tier.others?.length === 0) return;
-  const others = tier.others === null ? "the other coordinators" : listed(tier.others);
+  const others = tier.others === null ? "the other coordinators" : quoteList(tier.others);
   await confirm({
     answer: id,
     stake:

@@ -5,7 +5,7 @@ import { isLoopbackHost } from "../../common/net/loopback.js";
 import type { NodeAttributes, NodeRole, Rotation } from "../../common/model/node.js";
 import { allows } from "../state/features.js";
 import type { NodeRecord, StateView } from "../state/model.js";
-import { isJudged } from "../state/state.js";
+import { isAssessed } from "../state/state.js";
 import { byRole } from "./by-role.js";
 import { checkedTlsOf } from "./node-tls.js";
 import type { CheckedTls } from "./node-tls.js";
@@ -69,7 +69,7 @@ export function balancerView(state: StateView, balancer: BalancerConfig): Balanc
     const isMeant = ip !== undefined && (isOneHost || !isLoopbackHost(ip));
     // Without checks, a keeper's word on its server says nothing against the others.
     const isBeyondJudging = !judged.has(cluster) || clusters[cluster]?.checks.length === 0;
-    const place = isBeyondJudging && !isJudged(record) ? "in" : rotation.place;
+    const place = isBeyondJudging && !isAssessed(record) ? "in" : rotation.place;
     nodes.push(sliceOf(record, place, isMeant ? ip : undefined));
   }
 
@@ -136,7 +136,7 @@ function sliceOf(record: NodeRecord, place: NodeSlice["place"], ip: string | und
 function judgedClusters({ nodes }: StateView): ReadonlySet<string> {
   const judged = new Set<string>();
   for (const node of nodes.values())
-    if (!judged.has(node.cluster) && node.overlay === null && isJudged(node)) judged.add(node.cluster);
+    if (!judged.has(node.cluster) && node.overlay === null && isAssessed(node)) judged.add(node.cluster);
   return judged;
 }
 

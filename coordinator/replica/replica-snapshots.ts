@@ -2,7 +2,7 @@ import type { Clock } from "../../common/async/clock.js";
 import { ClusterduckError, messageOf } from "../../common/errors.js";
 import type { Logger } from "../../common/logging/logger.js";
 import { nextTurn } from "../../common/async/next-turn.js";
-import { capture } from "../state/machine.js";
+import { captureSnapshot } from "../state/machine.js";
 import type { StateMachine } from "../state/machine.js";
 import type { ReplicatedLog } from "../log/replicated-log.js";
 import { isDiskFull } from "../log/storage/disk.js";
@@ -87,7 +87,7 @@ export class Snapshotter {
     const startedAtMs = clock.monotonicMs();
     this.#beginAnew();
     let bytes = 0;
-    const data = inTurns(capture(this.#machine.view), (piece) => (bytes += piece.length));
+    const data = inTurns(captureSnapshot(this.#machine.view), (piece) => (bytes += piece.length));
     await this.#log.saveSnapshot({ last: { index, term }, data });
     const durationMs = Math.round(clock.monotonicMs() - startedAtMs);
     logger.info("replica.snapshot_saved", { index, bytes, durationMs });
@@ -111,7 +111,7 @@ export async function* exportSnapshot(
   if (index === 0) throw new ClusterduckError("NOT_FOUND", "Cannot save a snapshot: the log is empty");
   yield* encodeSnapshot(
     { clusterId, memberId, last: { index, term }, members: log.members(), createdAtMs: clock.wallMs() },
-    inTurns(capture({ ...replica.state, joinSecret: "" })),
+    inTurns(captureSnapshot({ ...replica.state, joinSecret: "" })),
   );
 }
 

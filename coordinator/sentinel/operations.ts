@@ -10,7 +10,7 @@ import type { ControlService } from "../../proto/gen/clusterduck/v1/control_pb.j
 import type { SentinelOperations } from "../../sentinel/admin-commands.js";
 import { failoverUnderWay } from "../state/failover/failovers.js";
 import type { StateView } from "../state/model.js";
-import { clusterNodes, heldStateOf, listed } from "../state/state.js";
+import { clusterNodes, heldStateOf, quoteList } from "../state/state.js";
 
 type Promote = Pick<ServiceHandlers<typeof ControlService>, "promoteNode">["promoteNode"];
 
@@ -58,7 +58,7 @@ export function sentinelOperations({
     },
     recheck: (clusters, from) => {
       if (clusters.length === 0) return;
-      audit({ name: CALLER, from }, `check the nodes of ${listed(clusters)}`, "SENTINEL RESET");
+      audit({ name: CALLER, from }, `check the nodes of ${quoteList(clusters)}`, "SENTINEL RESET");
       checkNow(clusters.flatMap((cluster) => clusterNodes(state, cluster)));
     },
   };

@@ -1,120 +1,124 @@
 /*
- * What the replicated state keeps at most. Everything here is held in memory by every coordinator and
- * written into every snapshot; what must be kept longer belongs into the metrics and log stores of the user.
+ * Size limits of the replicated state, and helpers that enforce them. Every coordinator holds the state in memory and
+ * writes it into every snapshot. Longer history belongs in the operator's metrics and log systems.
  */
 
 export const MAX_EVENTS = 10_000;
 export const MAX_FORMER_CONFIGS = 100;
-/** Of their texts, in characters: the newest of those before stays whatever it holds. */
+/** Total size of the former configurations, in characters. The newest is kept whatever its size. */
 export const MAX_FORMER_CONFIGS_SIZE = 8 * 1024 * 1024;
-export const MAX_CUTS = 2_000;
-/** Those that `explain` tells of. */
-export const MAX_CUTS_PER_NODE = 10;
-/** Changes of primaries that are over. */
+export const MAX_DECISIONS = 2_000;
+/** How many decisions `explain` shows for a node. */
+export const MAX_DECISIONS_PER_NODE = 10;
+/** Counts finished failovers only. */
 export const MAX_FAILOVERS = 200;
-/** Of each; later ones are left out. */
+/** Per failover. Later steps are dropped. */
 export const MAX_FAILOVER_STEPS = 40;
-/** Incidents that are over. */
+/** Counts resolved incidents only. */
 export const MAX_INCIDENTS = 200;
-/** Of each: how often somebody was told. */
-export const MAX_INCIDENT_NEWS = 40;
-/** Finished runs of one cluster's triggers; pending and started ones are always kept. */
+/** Notifications recorded per incident. */
+export const MAX_INCIDENT_NOTIFICATIONS = 40;
+/** Pending and started runs do not count, and are always kept. */
 export const MAX_FINISHED_RUNS_PER_CLUSTER = 1_000;
-/** What these hold at most, in characters of their JSON: what a trigger writes may be long. */
+/** In characters of JSON. A count alone is not enough, because a trigger's output can be long. */
 export const MAX_FINISHED_RUNS_SIZE_PER_CLUSTER = 1024 * 1024;
-/** So long the finished runs of a cluster that is no longer configured are kept, milliseconds. */
-export const RUNS_OF_GONE_KEPT_MS = 86_400_000;
-/** Runs of one trigger that wait before later events join them. */
+/** How long finished runs are kept for a cluster that was removed from the configuration. */
+export const REMOVED_CLUSTER_RUNS_KEPT_MS = 86_400_000;
+/** Once a trigger has this many pending runs, new events are merged into them. */
 export const MAX_WAITING_RUNS = 10;
-/** End of a run's output that is kept, characters. */
+/** How many characters are kept from the end of a run's output. */
 export const MAX_OUTPUT_TAIL = 16_384;
 
-/** Answers of requests, kept for whoever asks again because the first answer was lost. */
+/** Results kept by request ID, for clients that retry after a lost response. */
 export const MAX_REQUESTS = 10_000;
-/** So long after a request its answer is kept, milliseconds of the log's stamps. */
+/** How long a request's result is kept, measured by the timestamps of log entries. */
 export const REQUESTS_KEPT_MS = 600_000;
 
-/** Of the audit trail: what was changed. */
+/** Audit log records of accepted changes. */
 export const MAX_AUDIT = 10_000;
-/** Of the audit trail: what was refused; apart, so that whoever is refused a lot hides no change. */
+/** Audit log records of rejected requests. They have their own limit so that they cannot evict changes. */
 export const MAX_REFUSALS = 2_000;
 
 /**
- * What one of these lists holds at most, in characters of its JSON: a thousand nodes that die together make a record a
- * thousand times as large as one does.
+ * Default size limit of a list, in characters of JSON. A count alone is not enough: one record can describe a thousand
+ * nodes that failed together.
  */
 export const MAX_LIST_SIZE = 16 * 1024 * 1024;
 
-/** How much of a list was measured, and what that holds. A memory of what can be measured again, and no part of the state. */
-const measured = new WeakMap<readonly unknown[], { readonly count: number; readonly size: number }>();
+/** Caches the total size of the first `count` items of each list. It is not part of the replicated state. */
+const listSizes = new WeakMap<readonly unknown[], { readonly count: number; readonly size: number }>();
 
 /**
- * Drops the oldest beyond a number, and beyond what a list may hold; the newest always stays. Returns the newest of those
- * that it has dropped, if any.
+ * Drops the oldest items until the list is within `count` and `maxSize`, but always keeps the newest item. Returns the
+ * newest dropped item, if any.
  */
 export function keepLast<T>(list: T[], count: number, maxSize = MAX_LIST_SIZE): T | undefined {
-  const known = measured.get(list) ?? { count: 0, size: 0 };
-  let size = known.size;
-  for (let at = known.count; at < list.length; at++) size += sizeOfRecord(list[at]);
+  const cached = listSizes.get(list) ?? { count: 0, size: 0 };
+  let size = cached.size;
+  for (let at = cached.count; at < list.length; at++) size += sizeOfRecord(list[at]);
   let excess = 0;
   while (excess < list.length - 1 && (list.length - excess > count || size > maxSize)) {
     size -= sizeOfRecord(list[excess]);
     excess++;
   }
-  // A full list loses one with each that comes: V8 does that in place, where `splice` moves all the others.
+  // A full list usually drops one item. V8 does `shift` in place, whereas `splice` moves all other items.
   const dropped = excess === 1 ? [list.shift()] : list.splice(0, excess);
-  measured.set(list, { count: list.length, size });
+  listSizes.set(list, { count: list.length, size });
   return dropped.at(-1);
 }
 
-/** So much of a full list goes at once, rather than a line with each new one. */
-const GIVEN_WAY = 0.05;
+/** The share of a full list that is freed in one go, so that not every append has to trim it. */
+const TRIM_SHARE = 0.05;
 
-/** Where a list is full the oldest lines go of whoever has most: nobody can push out what others did. */
-export function keepShares<T>(list: T[], count: number, ownerOf: (item: T) => string): void {
+/** Trims a full list by dropping the oldest items of the largest owners, so no owner can evict the others. */
+export function trimFairly<T>(list: T[], count: number, ownerOf: (item: T) => string): void {
   if (list.length <= count) return;
   const counts = new Map<string, number>();
   for (const item of list) counts.set(ownerOf(item), (counts.get(ownerOf(item)) ?? 0) + 1);
-  const share = shareOf([...counts.values()], Math.floor(count * (1 - GIVEN_WAY)));
+  const quota = quotaOf([...counts.values()], Math.floor(count * (1 - TRIM_SHARE)));
   const kept = list.filter((item) => {
     const owner = ownerOf(item);
     const newer = (counts.get(owner) ?? 0) - 1;
     counts.set(owner, newer);
-    return newer < share;
+    return newer < quota;
   });
   list.splice(0, list.length, ...kept);
-  measured.delete(list);
+  listSizes.delete(list);
 }
 
-/** How many each may keep so that all fit into `room`; one at least. */
-function shareOf(counts: readonly number[], room: number): number {
-  let rest = room;
+/** The largest per-owner quota with which all owners fit into `capacity`. At least 1. */
+function quotaOf(counts: readonly number[], capacity: number): number {
+  let rest = capacity;
   for (const [at, count] of counts.toSorted((left, right) => left - right).entries()) {
-    const share = Math.floor(rest / (counts.length - at));
-    if (count > share) return Math.max(1, share);
+    const quota = Math.floor(rest / (counts.length - at));
+    if (count > quota) return Math.max(1, quota);
     rest -= count;
   }
   return Infinity;
 }
 
-/** Whether there is room for one more; the oldest one that is over gives way where there is none. */
-export function makeRoom<T>(records: Map<string, T>, max: number, isOver: (record: T) => boolean): boolean {
+/** Returns whether another record fits. If the map is full, first evicts its oldest evictable record. */
+export function ensureCapacity<T>(
+  records: Map<string, T>,
+  max: number,
+  isEvictable: (record: T) => boolean,
+): boolean {
   if (records.size < max) return true;
-  for (const [id, record] of records) if (isOver(record)) return records.delete(id);
+  for (const [id, record] of records) if (isEvictable(record)) return records.delete(id);
   return false;
 }
 
-/** Of records, which are never changed: those of a new list may have been in another one. */
-const sizes = new WeakMap<object, number>();
+/** Caches record sizes. Records are immutable, so a size stays valid when a record moves to another list. */
+const recordSizes = new WeakMap<object, number>();
 
 export function sizeOfRecord(record: unknown): number {
   if (typeof record !== "object" || record === null) return sizeOf(record);
-  const size = sizes.get(record) ?? sizeOf(record);
-  sizes.set(record, size);
+  const size = recordSizes.get(record) ?? sizeOf(record);
+  recordSizes.set(record, size);
   return size;
 }
 
-/** About as many characters as its JSON has. */
+/** Estimates the length of the value's JSON, in characters. */
 export function sizeOf(value: unknown): number {
   if (typeof value === "string") return value.length + 3;
   if (typeof value !== "object" || value === null) return 6;

@@ -1,9 +1,10 @@
+/** Encodes commands as log entry payloads (JSON), and decodes them. */
 import { ClusterduckError, messageOf } from "../../common/errors.js";
 import { isCommandType } from "./commands.js";
 import type { Command, StampedCommand } from "./commands.js";
 import { migrateConfig } from "./migrate.js";
 
-/** Of the entry around a command. What a command may be, and from when on, is told by features.ts. */
+/** Version of the envelope around a command. The commands themselves are versioned by features.ts. */
 const VERSION = 1;
 
 export function encodeCommand(command: StampedCommand): Uint8Array {
@@ -11,9 +12,9 @@ export function encodeCommand(command: StampedCommand): Uint8Array {
 }
 
 /**
- * Reads a log entry's payload.
- * @throws ClusterduckError VERSION_UNSUPPORTED: a member that skipped an entry would differ from the others
- *   for ever, so it must stop.
+ * Decodes a log entry's payload.
+ * @throws ClusterduckError VERSION_UNSUPPORTED. The coordinator must then stop: skipping an entry would make its state
+ * diverge permanently.
  */
 export function decodeCommand(payload: Uint8Array, index: number): StampedCommand {
   let decoded: Partial<StampedCommand> & { readonly v?: unknown };

@@ -11,7 +11,7 @@ import { noteAccess } from "./access/audit.js";
 import type { AuditedChange } from "./access/audit.js";
 import { noteCondition } from "./tier/conditions.js";
 import { ACCEPTED } from "./context.js";
-import type { Context } from "./context.js";
+import type { ApplyContext } from "./context.js";
 import { applyCut, rotate } from "./nodes/decisions.js";
 import { recordDelivery } from "./proxies/deliveries.js";
 import { beginFailover, endFailover, noteFailover } from "./failover/failovers.js";
@@ -25,15 +25,15 @@ import { initialise, removeMember, setMember } from "./tier/members.js";
 import type { CommandResult, StateView } from "./model.js";
 import { addNode, declareNodes, removeNode, setOverlay } from "./nodes/nodes.js";
 import { endServer, missServer, noteServer, startServer, stopServer } from "./nodes/pool-servers.js";
-import { raiseFeatureLevel } from "./raise-level.js";
+import { applyFeatureLevel } from "./raise-level.js";
 import { moveRollout } from "./proxies/rollouts.js";
 import { finishRun, startRun } from "./triggers/runs.js";
 import { runTrigger } from "./triggers/triggers.js";
 
 type Definition<Each, Audit = Describe<Each> | null> = {
   /** Changes the state. Must be deterministic. */
-  readonly apply: (context: Context, command: Each) => CommandResult;
-  /** Describes the command for the audit log. Null: only coordinators propose it, never on behalf of a user. */
+  readonly apply: (context: ApplyContext, command: Each) => CommandResult;
+  /** Describes the command for the audit log. Null if it is never proposed on behalf of a user. */
   readonly audit: Audit;
   /** The clusters to render again, in addition to those that the command's events name (removed or drained nodes). */
   readonly touches: (command: Each) => readonly string[] | "all";
@@ -41,7 +41,7 @@ type Definition<Each, Audit = Describe<Each> | null> = {
   readonly updates: {
     /** Which agent checks which node. */
     readonly observers: boolean;
-    /** The decision loop. False for what follows from decisions and changes none: most entries of a busy log. */
+    /** The decision loop. False for commands that cannot affect a decision, which are most of a busy log. */
     readonly decider: boolean;
     /** The hosts that triggers run on. The result is replicated state, so changing this needs a feature level. */
     readonly runHosts: boolean;
@@ -303,7 +303,7 @@ const COMMANDS = {
     updates: { observers: false, decider: true, runHosts: false, pools: false, agents: false },
   }),
   raiseFeatureLevel: define({
-    apply: raiseFeatureLevel,
+    apply: applyFeatureLevel,
     audit: null,
     touches: ALL,
     updates: { observers: true, decider: true, runHosts: true, pools: false, agents: false },

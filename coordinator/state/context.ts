@@ -7,15 +7,15 @@ import type { CommandResult, EventRecord, NodeRecord } from "./model.js";
 import { isActive, sparesMissing } from "./state.js";
 import type { State } from "./state.js";
 
-/** What happened to the set of a cluster's nodes in one entry. */
+/** How one log entry changed the nodes of a cluster. */
 export type ClusterChange = {
-  /** Of each node that the entry has touched, by its address: whether it was active before. */
+  /** For each node that the entry touched, by address: whether it was in rotation before. */
   readonly wasActive: Map<string, boolean>;
-  /** Healthy spares missing before the entry. */
+  /** How many healthy spares the cluster lacked before the entry. */
   readonly sparesMissingBefore: number;
   readonly added: string[];
   readonly removed: string[];
-  /** Attributes changed. */
+  /** Nodes whose attributes changed. */
   readonly changed: string[];
 };
 
@@ -36,11 +36,11 @@ export type NewEvent = {
 }[EventType];
 
 /**
- * One entry being applied: the state, the entry's stamp, and what it has changed so far. All changes of
- * nodes go through here, so that what follows from them (spares, panic, events, triggers) is decided
- * once, at the end of the entry.
+ * The context for applying one log entry: the state, the entry's metadata, and its changes so far. All node changes go
+ * through it, so that their consequences (spares, panic mode, events, triggers) are computed once, at the end of the
+ * entry.
  */
-export class Context {
+export class ApplyContext {
   readonly state: State;
   readonly index: number;
   readonly term: number;
@@ -61,15 +61,15 @@ export class Context {
     this.by = stamp.by;
   }
 
-  /** Clusters whose nodes or rules this entry touched, sorted by name. */
+  /** The clusters whose nodes or configuration this entry touched, sorted by name. */
   changes(): readonly (readonly [string, ClusterChange])[] {
     return [...this.#changes].sort(([a], [b]) => (a < b ? -1 : 1));
   }
 
-  /** Must come before the first change to a cluster: it notes how its reserve stood until now. */
+  /** Call this before the first change to a cluster: it records how many spares were missing until then. */
   touch(cluster: string): ClusterChange {
-    const known = this.#changes.get(cluster);
-    if (known !== undefined) return known;
+    const existing = this.#changes.get(cluster);
+    if (existing !== undefined) return existing;
     const change: ClusterChange = {
       wasActive: new Map(),
       sparesMissingBefore: sparesMissing(this.state, cluster),
@@ -87,7 +87,7 @@ export class Context {
     return change;
   }
 
-  /** False also of one that is not there. */
+  /** False if the node does not exist. */
   isActive(node: NodeRef): boolean {
     const record = this.state.nodes.get(nodeKey(node));
     return record !== undefined && isActive(record);
@@ -137,7 +137,7 @@ export function refused(
   return { isAccepted: false, code, message };
 }
 
-/** @throws ClusterduckError with the reason of a refusal. */
+/** @throws ClusterduckError with the code and message of a rejected command. */
 export function assertAccepted(result: CommandResult): void {
   if (!result.isAccepted) throw new ClusterduckError(result.code, result.message);
 }

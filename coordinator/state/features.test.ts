@@ -9,7 +9,7 @@ import { StateMachine } from "./machine.js";
 
 const raise = (level: number): Command => ({ type: "raiseFeatureLevel", level, version: "1.2.0" });
 
-test("the level rises when all present members know it, and never falls", () => {
+test("the feature level rises when all current members support it, and never falls", () => {
   const { machine, propose } = tier();
   propose(member("c1", 1));
   propose(member("c2", undefined));
@@ -30,7 +30,7 @@ test("the level rises when all present members know it, and never falls", () => 
   assert.deepEqual(restoreMachine(snapshotOf(machine)).view.featureLevel, expected);
 });
 
-test("whoever knows less than the tier's level does not become a member, nor comes back as one, and is told why", () => {
+test("a coordinator below the current feature level can neither join nor rejoin, and the error says why", () => {
   const { propose } = tier();
   propose(member("c1", 1));
   propose(raise(1));
@@ -62,13 +62,13 @@ test("a refusal never recommends 1.0.0-alpha.1, the version of all builds up to 
   assert.match(result.isAccepted ? "" : result.message, /upgrade it to version 1\.0\.0-alpha\.15 or newer/);
 });
 
-test("a program stops at a level that it does not know, and names both versions", () => {
-  const words = (thrown: unknown): boolean =>
+test("the state machine throws on an unsupported feature level, and names both versions", () => {
+  const namesBothVersions = (thrown: unknown): boolean =>
     thrown instanceof Error &&
     thrown.message.includes(`version ${VERSION} (feature level ${FEATURE_LEVEL})`) &&
     thrown.message.includes(`feature level ${FEATURE_LEVEL + 1}, from version 1.2.0`);
   const { machine, propose } = tier();
-  assert.throws(() => propose(raise(FEATURE_LEVEL + 1)), words);
+  assert.throws(() => propose(raise(FEATURE_LEVEL + 1)), namesBothVersions);
 
   const [head = "", ...rest] = new TextDecoder().decode(snapshotOf(machine)).split("\n");
   const newer = {
@@ -76,10 +76,10 @@ test("a program stops at a level that it does not know, and names both versions"
     featureLevel: { level: FEATURE_LEVEL + 1, version: "1.2.0" },
   };
   const snapshot = new TextEncoder().encode([JSON.stringify(newer), ...rest].join("\n"));
-  assert.throws(() => restoreMachine(snapshot), words);
+  assert.throws(() => restoreMachine(snapshot), namesBothVersions);
 });
 
-test("a snapshot from before there were levels is one of level 0", () => {
+test("a snapshot without a feature level is read as level 0", () => {
   const [head = "", ...rest] = new TextDecoder().decode(snapshotOf(new StateMachine())).split("\n");
   const { featureLevel: _none, ...older } = JSON.parse(head) as Record<string, unknown>;
   const snapshot = new TextEncoder().encode([JSON.stringify(older), ...rest].join("\n"));
@@ -97,7 +97,7 @@ function tier() {
 }
 
 function member(id: string, featureLevel: number | undefined, version = "1.2.0"): Command {
-  const places = { raftAddress: `${id}:9910`, agentAddress: "", httpAddress: "", networkIdentity: "n" };
+  const addresses = { raftAddress: `${id}:9910`, agentAddress: "", httpAddress: "", networkIdentity: "n" };
   const level = featureLevel === undefined ? {} : { featureLevel };
-  return { type: "setMember", member: { id, ...places, version, diskId: id, ...level } };
+  return { type: "setMember", member: { id, ...addresses, version, diskId: id, ...level } };
 }

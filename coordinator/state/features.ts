@@ -1,81 +1,81 @@
 import { ClusterduckError } from "../../common/errors.js";
 import { VERSION } from "../../common/version.js";
 import { refused } from "./context.js";
-import type { Context } from "./context.js";
+import type { ApplyContext } from "./context.js";
 import type { CommandResult, FeatureLevel, MemberRecord, StateView } from "./model.js";
 
 /**
- * What this program can apply. Raise it by one when the log may hold something that older programs cannot apply, and
- * say below from which level on that is put there. Programs of two levels then form one tier: nobody proposes what is
- * new before all of them know it. Raise the version in package.json with it: level N is version 1.0.0-alpha.N.
+ * The highest feature level that this build supports. Increment it when the log or state gains something that older
+ * builds cannot apply, and add the feature to `SINCE`. A feature is used only once all coordinators support it, which
+ * makes rolling upgrades safe. Also raise the version in package.json: level N is version 1.0.0-alpha.N.
  */
 export const FEATURE_LEVEL: number = 17;
 
-/** From which level on something may stand in the log. */
+/** The feature level at which each feature is enabled. */
 export const SINCE = {
-  /** A command may have the id of the request that it comes from. */
+  /** A command may carry the ID of the client's request. */
   requestIds: 1,
-  /** Coordinators may tell who leads, and when no majority was there. */
+  /** Coordinators report leader elections and losses of quorum. */
   leaderEvents: 2,
-  /** Nodes have a role and a rotation of their own, and time may change the latter. */
+  /** Nodes store a role and a rotation, and the rotation can change when a delay expires. */
   rotation: 2,
-  /** Proxies that are gone for long leave the state. */
+  /** Proxies that have been disconnected for a long time are removed from the state. */
   forgottenProxies: 3,
-  /** Changed settings of balancers are remembered together with those before. */
+  /** A load balancer's previous settings are kept for a rollback. */
   rollouts: 3,
-  /** Access tokens, and an audit trail. */
+  /** Access tokens and the audit log. */
   access: 4,
-  /** Nodes remember where their names lead. */
+  /** Nodes store the IP address that their host name resolves to. */
   places: 4,
-  /** Clusters remember who their primary became. */
+  /** The state records changes of each cluster's primary. */
   failovers: 5,
-  /** Runs that wait are bounded, and what is over leaves the state after a time. */
+  /** Pending runs are limited in number, and finished runs are pruned. */
   boundedRuns: 6,
-  /** What runs of a cluster wrote is bounded, and tokens that are over give way to new ones. */
+  /** The total size of a cluster's finished runs is limited, and unusable tokens are evicted for new ones. */
   madeRoom: 7,
-  /** What was refused stands among the refusals, repeats in one line, and nobody's lines push out those of others. */
+  /** Rejected commands go to `refusals`, repeats are merged, and one caller cannot evict another's records. */
   fairTrail: 8,
-  /** Redis servers take writes only while the agents beside them hold a lease: every coordinator has to grant it. */
+  /** Redis servers accept writes only while their local agent holds a lease. All coordinators must support it. */
   leases: 9,
-  /** Clusters with `failover: auto` have a primary that was chosen, and know which nodes have joined it. */
+  /** Clusters with `failover: auto` have a committed primary, and record which nodes have joined replication. */
   formation: 9,
-  /** Changes of a primary are told step by step, with what they cost. */
+  /** Failovers record their steps and their data loss. */
   failoverSteps: 9,
-  /** Agents are known by the Redis servers that they keep from taking writes, also where nobody has heard from them yet. */
+  /** The state records which Redis servers each agent can fence, so it is known before the agent connects. */
   knownGuards: 10,
-  /** What happens to clusters at about the same time is one incident, and triggers are told of it. */
+  /** Failures at about the same time are grouped into incidents, which fire triggers. */
   incidents: 10,
-  /** Triggers do more than run commands, and run when somebody asks for it. */
+  /** Triggers have action types other than shell commands, and can be run manually. */
   triggerActions: 10,
-  /** Coordinators that are missing, certificates that end, proxies that do not answer and access are told of as events. */
+  /** There are events for unavailable coordinators, expiring certificates, late proxies and access tokens. */
   conditions: 10,
-  /** Triggers and checks may name modules of the user's own. */
+  /** Triggers and health checks may use extension modules. */
   modules: 10,
-  /** Triggers may run on all coordinators, or on agents: each host has runs of its own. */
+  /** Triggers may run on all coordinators or on agents, with separate runs for each host. */
   runOn: 10,
-  /** Agents start and stop servers so that clusters have enough nodes, and spares step in by their order in the file. */
+  /** Agents start and stop pool servers, and spares are activated in configuration order. */
   pools: 11,
-  /** Agents join with a token, and the state knows them by certificates of their own making. */
+  /** Agents can join with a token, and are then identified by self-signed certificates. */
   joinedAgents: 11,
-  /** Former configurations are kept, with who applied each, and why. */
+  /** Former configurations are kept, with their author and reason. */
   configHistory: 11,
-  /** Hosts are emptied before maintenance. */
+  /** A whole host can be drained for maintenance. */
   hostDrains: 11,
-  /** Certificates of agents that end are told of as events. */
+  /** There are events for expiring agent certificates. */
   agentCertificates: 12,
-  /** Failovers tell which entry ended them: proxies follow a new primary from there on. */
+  /** A failover records the index of the entry that ended it. Proxies route to the new primary from then on. */
   failoverEnds: 12,
-  /** Incidents tell with which cluster they began, by which receivers know them. */
+  /** Incident notifications name the first affected cluster, by which receivers identify the incident. */
   incidentNames: 12,
-  /** Triggers may wait for another primary. */
+  /** Triggers can fire on a change of the primary. */
   primaryTriggers: 12,
-  /** The failover that made a cluster's primary stays, however many others have followed elsewhere. */
+  /** The record that names a cluster's current primary is never evicted from the failover history. */
   keptPrimaries: 13,
-  /** An incident begins with a death, not with a lesser trouble that had passed before it. */
+  /** An incident starts when a node goes down, not at an earlier degradation that had already recovered. */
   incidentDeaths: 13,
-  /** Triggers that wait for another primary find it among the active addresses. */
+  /** The event of a `primary` trigger lists the new primary among the active addresses. */
   primaryAddrs: 13,
-  /** Evidence that nobody can ask for any more leaves the state. */
+  /** Decisions that `explain` cannot show are pruned. */
   forgottenEvidence: 14,
   /** The record of a Redis primary holds replication evidence, the reason for the change, and dataset backups. */
   replicationEvidence: 15,
@@ -117,22 +117,22 @@ export function allows(state: Pick<StateView, "featureLevel">, feature: Feature)
   return state.featureLevel.level >= SINCE[feature];
 }
 
-/** Ids of the present members whose program is older than a feature. */
+/** The IDs of the current members whose version does not support a feature. */
 export function membersWithout({ members }: Pick<StateView, "members">, feature: Feature): readonly string[] {
-  return present(members)
+  return currentMembers(members)
     .filter((member) => levelOf(member) < SINCE[feature])
     .map(({ id }) => id)
     .sort();
 }
 
-/** The highest level that all present members have told to know; that of this program where there are none. */
+/** The highest level that this build and all current members support. */
 export function commonLevel(members: StateView["members"]): number {
-  return Math.min(FEATURE_LEVEL, ...present(members).map(levelOf));
+  return Math.min(FEATURE_LEVEL, ...currentMembers(members).map(levelOf));
 }
 
-/** Null: it knows enough to be a member. */
+/** Rejects a coordinator that does not support the current feature level. Null if it does. */
 export function levelRefusal(
-  { state }: Context,
+  { state }: ApplyContext,
   member: Pick<MemberRecord, "id" | "version" | "featureLevel">,
 ): CommandResult | null {
   const { level } = state.featureLevel;
@@ -142,8 +142,8 @@ export function levelRefusal(
   return refused("VERSION_UNSUPPORTED", message);
 }
 
-/** @throws ClusterduckError VERSION_UNSUPPORTED for a state that this program could not go on with. */
-export function assertKnown(required: FeatureLevel): void {
+/** @throws ClusterduckError VERSION_UNSUPPORTED if this build does not support the level. */
+export function assertLevelSupported(required: FeatureLevel): void {
   const { level } = required;
   if (level <= FEATURE_LEVEL) return;
   const version = requiredVersion(required);
@@ -168,6 +168,6 @@ export function levelOf({ featureLevel = 0 }: Pick<MemberRecord, "featureLevel">
   return featureLevel;
 }
 
-export function present(members: StateView["members"]): readonly MemberRecord[] {
+export function currentMembers(members: StateView["members"]): readonly MemberRecord[] {
   return [...members.values()].filter(({ removedAtMs }) => removedAtMs === null);
 }

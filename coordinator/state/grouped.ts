@@ -1,7 +1,7 @@
 const NONE: ReadonlyMap<never, never> = new Map<never, never>();
 
-/** Values by group and key, in the order of their coming. A group exists while somebody is in it. */
-export class Grouped<Key, Value> {
+/** A two-level map: values by group and key, in insertion order. Empty groups are removed. */
+export class GroupedMap<Key, Value> {
   readonly #groups = new Map<string, Map<Key, Value>>();
 
   of(group: string): ReadonlyMap<Key, Value> {
@@ -9,13 +9,13 @@ export class Grouped<Key, Value> {
   }
 
   set(group: string, key: Key, value: Value): void {
-    const known = this.#groups.get(group);
-    if (known === undefined) this.#groups.set(group, new Map([[key, value]]));
-    else known.set(key, value);
+    const values = this.#groups.get(group);
+    if (values === undefined) this.#groups.set(group, new Map([[key, value]]));
+    else values.set(key, value);
   }
 
   delete(group: string, key: Key): void {
-    const known = this.#groups.get(group);
-    if (known?.delete(key) === true && known.size === 0) this.#groups.delete(group);
+    const values = this.#groups.get(group);
+    if (values?.delete(key) === true && values.size === 0) this.#groups.delete(group);
   }
 }

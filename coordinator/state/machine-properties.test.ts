@@ -16,7 +16,7 @@ const ADDRS = ["10.0.0.1:80", "10.0.0.2:80", "10.0.0.3:80", "10.0.0.4:80"] as co
 const STATES: readonly NodeState[] = ["unknown", "healthy", "degraded", "down"];
 const CLUSTERS = ["web", "db"] as const;
 
-/** A command before the state that it needs (epochs, run ids) is known. */
+/** Builds a command from the current state, which supplies epochs and run IDs. */
 type Draft = (machine: StateMachine) => Command;
 
 const clusterName = fc.constantFrom(...CLUSTERS);
@@ -32,15 +32,15 @@ const cluster: fc.Arbitrary<ClusterConfig> = fc
     throttleMs: fc.constantFrom(0, 5_000),
     passes: fc.boolean(),
   })
-  .map((wish) =>
+  .map((options) =>
     clusterOf({
-      name: wish.name,
-      nodes: wish.nodes.map((each, at) =>
-        nodeOf(each, { isSpare: wish.isSpare && at === 0, attributes: { weight: wish.weight } }),
+      name: options.name,
+      nodes: options.nodes.map((each, at) =>
+        nodeOf(each, { isSpare: options.isSpare && at === 0, attributes: { weight: options.weight } }),
       ),
-      minActiveNodes: wish.minActiveNodes,
-      triggers: [triggerOf("t", ["active", "nodes"], wish.throttleMs), triggerOf("s", ["state"])],
-      ...(wish.passes ? { checks: [], passWithoutChecks: true } : {}),
+      minActiveNodes: options.minActiveNodes,
+      triggers: [triggerOf("t", ["active", "nodes"], options.throttleMs), triggerOf("s", ["state"])],
+      ...(options.passes ? { checks: [], passWithoutChecks: true } : {}),
     }),
   );
 
@@ -97,13 +97,13 @@ const draft: fc.Arbitrary<Draft> = fc.oneof(
   }),
 );
 
-/** Few names, so that many come again; without one, a command comes from no request. */
+/** Few distinct IDs, so that duplicates are frequent. Undefined means a command without a request ID. */
 const requestId = fc.option(fc.constantFrom("r1", "r2", "r3", "r4"), { nil: undefined });
 const history = fc.array(fc.tuple(draft, fc.integer({ min: -2_000, max: 20_000 }), requestId), {
   maxLength: 40,
 });
 
-test("the same entries give the same state, to the byte", () => {
+test("the same entries produce a byte-identical state", () => {
   fc.assert(
     fc.property(history, (drafts) => {
       const { machine, entries } = run(drafts);
@@ -116,11 +116,11 @@ test("the same entries give the same state, to the byte", () => {
   );
 });
 
-test("a snapshot, restored, goes on exactly as the state it was taken of", () => {
+test("a state restored from a snapshot behaves exactly like the original", () => {
   fc.assert(
-    fc.property(history, fc.nat(), (drafts, cutAt) => {
+    fc.property(history, fc.nat(), (drafts, splitAt) => {
       const { machine, entries } = run(drafts);
-      const at = cutAt % (entries.length + 1);
+      const at = splitAt % (entries.length + 1);
       const before = new StateMachine();
       for (const entry of entries.slice(0, at)) before.apply(entry);
 
@@ -133,7 +133,7 @@ test("a snapshot, restored, goes on exactly as the state it was taken of", () =>
   );
 });
 
-test("the active events, added up, are the active set", () => {
+test("replaying the active events yields the nodes in rotation", () => {
   fc.assert(
     fc.property(history, (drafts) => {
       const { machine } = run(drafts);
@@ -151,7 +151,7 @@ test("the active events, added up, are the active set", () => {
   );
 });
 
-test("whatever comes, records stay consistent", () => {
+test("records stay consistent under any sequence of commands", () => {
   fc.assert(
     fc.property(history, (drafts) => {
       const { nodes, runs, atMs, config, panics } = run(drafts).machine.view;
@@ -167,7 +167,7 @@ test("whatever comes, records stay consistent", () => {
   );
 });
 
-test("a request that comes again changes nothing, whenever that is, and gets the first answer", () => {
+test("a repeated request changes nothing and gets the first result, whenever it arrives", () => {
   fc.assert(
     fc.property(history, fc.nat(), fc.nat(), (drafts, pick, later) => {
       const { entries, results } = run(drafts);
@@ -179,7 +179,7 @@ test("a request that comes again changes nothing, whenever that is, and gets the
       const machine = new StateMachine();
       for (const entry of entries.slice(0, at)) machine.apply(entry);
       const known = machine.view.requests.get(id);
-      // Long ago: it is forgotten.
+      // The request's result has expired.
       if (known === undefined) return;
       const before = withoutPosition(machine);
 

@@ -10,14 +10,14 @@ import type { Command } from "./commands.js";
 import { FORGOTTEN_MS, NOT_CONNECTED } from "./proxies/deliveries.js";
 import { FEATURE_LEVEL } from "./features.js";
 import { StateMachine } from "./machine.js";
-import type { Applied } from "./machine.js";
+import type { ApplyResult } from "./machine.js";
 import { expiredOverlays } from "../decide/housekeeping.js";
 
 const A = "10.0.0.1:80";
 const B = "10.0.0.2:80";
 const C = "10.0.0.3:80";
 
-test("the file's nodes come in unknown, and their epoch is the entry that added them", () => {
+test("configured nodes start as unknown, and their epoch is the index of the entry that added them", () => {
   const tier = new Tier().configure(
     clusterOf({ name: "web", nodes: [nodeOf(A), nodeOf(B, { isSpare: true })] }),
   );
@@ -31,7 +31,7 @@ test("the file's nodes come in unknown, and their epoch is the entry that added 
   assert.equal(b.overlay?.kind, "spare");
 });
 
-test("without checks and with pass_without_checks nodes are healthy from the beginning", () => {
+test("with no checks and pass_without_checks, nodes start as healthy", () => {
   const tier = new Tier().configure(
     clusterOf({ name: "web", nodes: [nodeOf(A)], checks: [], passWithoutChecks: true }),
   );
@@ -40,7 +40,7 @@ test("without checks and with pass_without_checks nodes are healthy from the beg
   assert.deepEqual(tier.lastEvents("active"), [["active", `1 node in rotation; added "${A}"`]]);
 });
 
-test("a node that the API removed stays away until its own line in the file changes", () => {
+test("a node removed through the API stays removed until its own entry in the file changes", () => {
   const tier = new Tier().configure(clusterOf({ name: "web", nodes: [nodeOf(A), nodeOf(B)] }));
   tier.propose({ type: "removeNode", node: { cluster: "web", addr: A }, reason: "" });
 
@@ -53,7 +53,7 @@ test("a node that the API removed stays away until its own line in the file chan
   assert.equal(tier.node(A).epoch, tier.index);
 });
 
-test("nodes that the API or an agent added stay whatever the file says, until their cluster goes", () => {
+test("nodes added through the API or by an agent survive file changes until their cluster is removed", () => {
   const tier = new Tier().configure(clusterOf({ name: "web", nodes: [nodeOf(A)] }));
   tier.propose({ type: "addNode", node: { cluster: "web", addr: B }, attributes: {}, isIdempotent: false });
   tier.propose({
@@ -70,7 +70,7 @@ test("nodes that the API or an agent added stay whatever the file says, until th
   assert.equal(tier.machine.view.nodes.size, 0);
 });
 
-test("changed attributes keep a node's state and epoch; removing and adding makes another node", () => {
+test("changing attributes keeps a node's state and epoch, and removing and re-adding it resets them", () => {
   const tier = new Tier().configure(clusterOf({ name: "web", nodes: [nodeOf(A)] }));
   tier.cut([[A, "unknown", "healthy"]]);
 
@@ -83,7 +83,7 @@ test("changed attributes keep a node's state and epoch; removing and adding make
   assert.deepEqual([tier.node(A).state, tier.node(A).epoch], ["unknown", tier.index]);
 });
 
-test("the file takes back only an overlay that it set itself", () => {
+test("the file removes only an override that it set itself", () => {
   const tier = new Tier().configure(
     clusterOf({ name: "web", nodes: [nodeOf(A, { isDisabled: true }), nodeOf(B, { isDisabled: true })] }),
   );
@@ -95,7 +95,7 @@ test("the file takes back only an overlay that it set itself", () => {
   assert.equal(tier.node(B).overlay?.kind, "maintenance");
 });
 
-test("a configuration made from another revision is refused and changes nothing", () => {
+test("a configuration based on another revision is rejected and changes nothing", () => {
   const tier = new Tier().configure(clusterOf({ name: "web", nodes: [nodeOf(A)] }));
   const before = tier.machine.view.config;
 
@@ -113,7 +113,7 @@ test("a configuration made from another revision is refused and changes nothing"
   assert.equal(tier.machine.view.config, before);
 });
 
-test("the same configuration again keeps its revision; one from the API keeps the file's hash", () => {
+test("reapplying a configuration keeps its revision, and applying one through the API keeps the file hash", () => {
   const tier = new Tier().configure(clusterOf({ name: "web" }));
   const { revision, fileHash } = tier.machine.view.config;
 
@@ -126,7 +126,7 @@ test("the same configuration again keeps its revision; one from the API keeps th
   assert.equal(tier.machine.view.config.revision, tier.index);
 });
 
-test("adding a node says what would work when it cannot be done", () => {
+test("addNode rejects invalid requests with a message that says how to fix them", () => {
   const tier = new Tier().configure(clusterOf({ name: "web", nodes: [nodeOf(A)] }));
   const add = (cluster: string, addr: string, isIdempotent = false): string => {
     const command = { type: "addNode", node: { cluster, addr }, attributes: {}, isIdempotent } as const;
@@ -145,10 +145,10 @@ test("adding a node says what would work when it cannot be done", () => {
   assert.match(add("constructor", A), /^NOT_FOUND/);
 });
 
-test("a node that is added or declared as a spare, or disabled, begins as one", () => {
+test("a node that is added or declared as spare or disabled starts with that override", () => {
   const tier = new Tier().configure(clusterOf({ name: "web" }));
   const node = { cluster: "web", addr: A };
-  const add = (): Applied =>
+  const add = (): ApplyResult =>
     tier.propose({ type: "addNode", node, attributes: { spare: true, weight: 2 }, isIdempotent: true });
 
   const results = [add(), add()].map(({ result }) => result.isAccepted);
@@ -168,7 +168,7 @@ test("a node that is added or declared as a spare, or disabled, begins as one", 
 
 test("an agent's nodes are those of its last declaration, and other sources stay untouched", () => {
   const tier = new Tier().configure(clusterOf({ name: "web", nodes: [nodeOf(A)] }));
-  const declare = (agentId: string, ...addrs: string[]): Applied =>
+  const declare = (agentId: string, ...addrs: string[]): ApplyResult =>
     tier.propose({
       type: "declareNodes",
       agentId,
@@ -190,7 +190,7 @@ test("an agent's nodes are those of its last declaration, and other sources stay
   assert.match(events[0]?.message ?? "", /cluster "nope", which is not configured/);
 });
 
-test("a cut applies the transitions that still fit, and records only those", () => {
+test("a decision applies and records only the transitions that are not stale", () => {
   const tier = new Tier().configure(clusterOf({ name: "web", nodes: [nodeOf(A), nodeOf(B)] }));
 
   tier.cut([
@@ -209,7 +209,7 @@ test("a cut applies the transitions that still fit, and records only those", () 
   assert.equal(stale.result.isAccepted, false);
 });
 
-test("damping adds a thousand per down and five hundred per degraded, for the worse only, halves in a minute and is capped", () => {
+test("the damping penalty grows only when a node gets worse (down 1000, degraded 500), halves each minute and is capped", () => {
   const tier = new Tier().configure(clusterOf({ name: "web", nodes: [nodeOf(A)] }));
 
   tier.cut([[A, "unknown", "down"]]);
@@ -228,7 +228,7 @@ test("damping adds a thousand per down and five hundred per degraded, for the wo
   assert.deepEqual([first, better, second, tier.node(A).damping.penalty], [1_000, 1_000, 1_000, 12_000]);
 });
 
-test("a node that becomes unknown stays what it was: no trigger, no change of the active set", () => {
+test("a node that becomes unknown fires no trigger and stays in rotation", () => {
   const tier = new Tier().configure(
     clusterOf({ name: "web", nodes: [nodeOf(A)], triggers: [triggerOf("t", ["active", "state", "nodes"])] }),
   );
@@ -245,7 +245,7 @@ test("a node that becomes unknown stays what it was: no trigger, no change of th
   assert.equal(tier.node(A).heldState, "healthy");
 });
 
-test("a node that is known again as what it was fires nothing; as something else it does", () => {
+test("a node that leaves the unknown state fires a trigger only if its last known state changes", () => {
   const tier = new Tier().configure(
     clusterOf({ name: "web", nodes: [nodeOf(A)], triggers: [triggerOf("t", ["state"])] }),
   );
@@ -262,7 +262,7 @@ test("a node that is known again as what it was fires nothing; as something else
   assert.equal(tier.machine.view.runs.size, runs + 1);
 });
 
-test("panic begins over the threshold and ends by itself; nodes out by an operator do not count", () => {
+test("panic mode starts above the threshold, ends automatically, and ignores nodes with an override", () => {
   const tier = new Tier().configure(clusterOf({ name: "web", nodes: [nodeOf(A), nodeOf(B), nodeOf(C)] }));
   const isPanic = (): boolean => tier.machine.view.panics.has("web");
 
@@ -278,7 +278,7 @@ test("panic begins over the threshold and ends by itself; nodes out by an operat
   assert.deepEqual([one, two, drained, isPanic()], [false, true, false, false]);
 });
 
-test("a lone node never panics", () => {
+test("a cluster with one node never enters panic mode", () => {
   const tier = new Tier().configure(clusterOf({ name: "web", nodes: [nodeOf(A)] }));
 
   tier.cut([[A, "unknown", "down"]]);
@@ -286,7 +286,7 @@ test("a lone node never panics", () => {
   assert.equal(tier.machine.view.panics.size, 0);
 });
 
-test("spares step in as the file lists them, whatever their addresses", () => {
+test("spares are activated in configuration order, not in address order", () => {
   const nodes = [nodeOf(C, { isSpare: true }), nodeOf(B, { isSpare: true })];
   const tier = new Tier().configure(clusterOf({ name: "web", nodes, minActiveNodes: 1 }));
   tier.propose({ type: "raiseFeatureLevel", level: FEATURE_LEVEL, version: "test" });
@@ -299,7 +299,7 @@ test("spares step in as the file lists them, whatever their addresses", () => {
   assert.deepEqual([tier.node(C).overlay, tier.node(B).overlay?.kind], [null, "spare"]);
 });
 
-test("a healthy spare steps in for a deficit, but not while others are merely unjudged", () => {
+test("a healthy spare is activated to fill a deficit, but not while other nodes are still unchecked", () => {
   const tier = new Tier().configure(
     clusterOf({
       name: "web",
@@ -329,7 +329,7 @@ test("a healthy spare steps in for a deficit, but not while others are merely un
   );
 });
 
-test("one entry makes one run per trigger of the cluster's events, and one per node on state", () => {
+test("one entry creates one run per trigger for cluster events, and one per node for state events", () => {
   const tier = new Tier().configure(
     clusterOf({
       name: "web",
@@ -357,7 +357,7 @@ test("one entry makes one run per trigger of the cluster's events, and one per n
   assert.deepEqual(runs[0]?.event.activeAddrs, [A, B]);
 });
 
-test("a throttled run waits and takes later events with it", () => {
+test("a throttled run waits, and later events are merged into it", () => {
   const tier = new Tier().configure(
     clusterOf({ name: "web", nodes: [nodeOf(A)], triggers: [triggerOf("t", ["active"], 10_000)] }),
   );
@@ -380,7 +380,7 @@ test("a throttled run waits and takes later events with it", () => {
   assert.equal(second.eventIndex, tier.index);
 });
 
-test("where ten runs of a trigger wait, later events join the newest about the same", () => {
+test("once a trigger has ten pending runs, a new event replaces that of the newest run with the same subject", () => {
   const tier = new Tier();
   tier.propose({ type: "raiseFeatureLevel", level: FEATURE_LEVEL, version: "1" });
   tier.configure(
@@ -413,7 +413,7 @@ test("where ten runs of a trigger wait, later events join the newest about the s
   assert.deepEqual([newest.get(A), newest.get(B)], ["healthy", "down"]);
 });
 
-test("a run that is over no longer holds addresses, and leaves a day after its cluster did", () => {
+test("a finished run drops its addresses, and is pruned after a day if its cluster was removed", () => {
   const tier = new Tier();
   tier.propose({ type: "raiseFeatureLevel", level: FEATURE_LEVEL, version: "1" });
   tier.configure(clusterOf({ name: "web", nodes: [nodeOf(A)], triggers: [triggerOf("t", ["active"])] }));
@@ -436,7 +436,7 @@ test("a run that is over no longer holds addresses, and leaves a day after its c
   assert.deepEqual(seen, [true, false, false]);
 });
 
-test("of runs that wrote much fewer are kept, and the newest always", () => {
+test("fewer runs are kept when their output is large, but the newest is always kept", () => {
   const tier = new Tier();
   tier.propose({ type: "raiseFeatureLevel", level: FEATURE_LEVEL, version: "1" });
   tier.configure(clusterOf({ name: "web", nodes: [nodeOf(A)], triggers: [triggerOf("t", ["state"])] }));
@@ -455,7 +455,7 @@ test("of runs that wrote much fewer are kept, and the newest always", () => {
   assert.ok(size > 900_000 && size < 1_100_000, `${size} characters`);
 });
 
-test("a trigger runs when somebody asks for it, with the state as it is, and does not wait for its throttle", () => {
+test("a manual run uses the current state and ignores the throttle", () => {
   const tier = new Tier().configure(
     clusterOf({
       name: "web",
@@ -465,24 +465,30 @@ test("a trigger runs when somebody asks for it, with the state as it is, and doe
   );
   tier.cut([[A, "unknown", "healthy"]]);
   const before = tier.machine.view.runs.size;
-  const ask = (trigger: string) => tier.propose({ type: "runTrigger", cluster: "web", trigger }).result;
+  const runManually = (trigger: string) =>
+    tier.propose({ type: "runTrigger", cluster: "web", trigger }).result;
 
-  const answers = ["all", "each", "gone"].map((trigger) => ask(trigger).isAccepted);
+  const answers = ["all", "each", "gone"].map((trigger) => runManually(trigger).isAccepted);
 
-  const asked = [...tier.machine.view.runs.values()].slice(before);
+  const manualRuns = [...tier.machine.view.runs.values()].slice(before);
   assert.deepEqual(answers, [true, true, false]);
   assert.deepEqual(
-    asked.map(({ id, trigger, event, notBeforeMs }) => [id, trigger, event.type, notBeforeMs - event.atMs]),
+    manualRuns.map(({ id, trigger, event, notBeforeMs }) => [
+      id,
+      trigger,
+      event.type,
+      notBeforeMs - event.atMs,
+    ]),
     [
       [`${tier.index - 2}.0`, "all", "active", 0],
       [`${tier.index - 1}.0`, "each", "state", 0],
     ],
   );
-  assert.deepEqual(asked[0]?.event.activeAddrs, [A]);
-  assert.deepEqual([asked[1]?.event.node?.addr, asked[1]?.event.node?.to], [A, "healthy"]);
+  assert.deepEqual(manualRuns[0]?.event.activeAddrs, [A]);
+  assert.deepEqual([manualRuns[1]?.event.node?.addr, manualRuns[1]?.event.node?.to], [A, "healthy"]);
 });
 
-test("a run is started once, retried when asked, and finished once", () => {
+test("a run starts once per attempt, can be retried, and finishes once", () => {
   const tier = new Tier().configure(
     clusterOf({ name: "web", nodes: [nodeOf(A)], triggers: [triggerOf("t", ["active"])] }),
   );
@@ -510,7 +516,7 @@ test("a run is started once, retried when asked, and finished once", () => {
   assert.equal(tier.machine.view.events.at(-1)?.type, "run.finished");
 });
 
-test("runs that wait for a trigger which is gone are finished", () => {
+test("pending runs fail when their trigger is removed", () => {
   const tier = new Tier().configure(
     clusterOf({ name: "web", nodes: [nodeOf(A)], triggers: [triggerOf("t", ["active"])] }),
   );
@@ -524,7 +530,7 @@ test("runs that wait for a trigger which is gone are finished", () => {
   );
 });
 
-test("an overlay ends by a command, for which the leader asks what has expired", () => {
+test("an override needs a future end time, and expiredOverlays() lists it once that time is reached", () => {
   const tier = new Tier().configure(clusterOf({ name: "web", nodes: [nodeOf(A), nodeOf(B)] }));
   const untilMs = tier.atMs + 5_000;
   tier.overlay(A, { kind: "drain", reason: "deploy", untilMs });
@@ -538,10 +544,10 @@ test("an overlay ends by a command, for which the leader asks what has expired",
   ]);
 });
 
-test("ending what has run out does not touch an overlay that was set meanwhile", () => {
+test("removing an expired override does not affect one that was set in the meantime", () => {
   const tier = new Tier().configure(clusterOf({ name: "web", nodes: [nodeOf(A)] }));
   const ifUntilMs = tier.atMs + 5_000;
-  const end = (): Applied =>
+  const end = (): ApplyResult =>
     tier.propose({ type: "setOverlay", node: { cluster: "web", addr: A }, overlay: null, ifUntilMs });
   tier.overlay(A, { kind: "maintenance", reason: "disk", untilMs: null });
 
@@ -565,7 +571,7 @@ test("a lost agent can be removed, with the nodes it declared; a connected one c
   });
   const delivery = { balancer: "lb", target: "a1", wantedGeneration: "1", appliedGeneration: "1", error: "" };
   tier.propose({ type: "recordDelivery", delivery });
-  const remove = (agentId: string): Applied => tier.propose({ type: "removeAgent", agentId });
+  const remove = (agentId: string): ApplyResult => tier.propose({ type: "removeAgent", agentId });
 
   const connected = remove("a1");
   tier.propose({ type: "agentLost", agentId: "a1", bootId: "b1", cause: "silent" });
@@ -588,7 +594,7 @@ test("a lost agent can be removed, with the nodes it declared; a connected one c
   assert.equal(gone.result.isAccepted ? "" : gone.result.code, "NOT_FOUND");
 });
 
-test("what proxies have taken is forgotten when the balancer becomes another kind's", () => {
+test("delivery records are dropped when the load balancer changes its type", () => {
   const balancer = (type: BalancerConfig["type"]) => ({ lb: haproxyConfig({ type, name: "lb" }) });
   const tier = new Tier();
   const configure = (balancers: ReplicatedConfig["balancers"]): void =>
@@ -601,8 +607,8 @@ test("what proxies have taken is forgotten when the balancer becomes another kin
       config: { clusters: {}, balancers },
     });
   configure(balancer("haproxy"));
-  const taken = { wantedGeneration: "1", appliedGeneration: "1", error: "" };
-  tier.propose({ type: "recordDelivery", delivery: { balancer: "lb", target: "a1", ...taken } });
+  const delivery = { wantedGeneration: "1", appliedGeneration: "1", error: "" };
+  tier.propose({ type: "recordDelivery", delivery: { balancer: "lb", target: "a1", ...delivery } });
 
   configure({ lb: haproxyConfig({ name: "lb", algorithm: "leastconn" }) });
   assert.equal(tier.machine.view.deliveries.size, 1);
@@ -610,25 +616,25 @@ test("what proxies have taken is forgotten when the balancer becomes another kin
   assert.equal(tier.machine.view.deliveries.size, 0);
 });
 
-test("a proxy that is gone for an hour is forgotten with the next word of another one, once all members do so", () => {
+test("from feature level 3, a proxy that has been disconnected for an hour is pruned with the next delivery record", () => {
   const tier = new Tier();
-  const tell = (target: string, error: string): readonly string[] => {
-    const taken = { balancer: "lb", target, wantedGeneration: "1", appliedGeneration: "1", error };
-    tier.propose({ type: "recordDelivery", delivery: taken });
+  const recordAndList = (target: string, error: string): readonly string[] => {
+    const delivery = { balancer: "lb", target, wantedGeneration: "1", appliedGeneration: "1", error };
+    tier.propose({ type: "recordDelivery", delivery });
     return [...tier.machine.view.deliveries.keys()];
   };
-  tell("gone", NOT_CONNECTED);
-  tell("failed", "port in use");
+  recordAndList("gone", NOT_CONNECTED);
+  recordAndList("failed", "port in use");
 
   tier.atMs += FORGOTTEN_MS;
   tier.propose({ type: "raiseFeatureLevel", level: 2, version: "1" });
   tier.atMs += 1;
-  assert.deepEqual(tell("here", ""), ["lb@gone", "lb@failed", "lb@here"]);
+  assert.deepEqual(recordAndList("here", ""), ["lb@gone", "lb@failed", "lb@here"]);
   tier.propose({ type: "raiseFeatureLevel", level: 3, version: "1" });
-  assert.deepEqual(tell("here", ""), ["lb@failed", "lb@here"]);
+  assert.deepEqual(recordAndList("here", ""), ["lb@failed", "lb@here"]);
 });
 
-test("a reserve says when it is short and when it is full again, not that nobody has looked yet", () => {
+test("events report a shortage of spares and its end, and unchecked spares do not count as missing", () => {
   const tier = new Tier().configure(
     clusterOf({ name: "web", nodes: [nodeOf(A), nodeOf(B, { isSpare: true })], minSpareNodes: 1 }),
   );
@@ -647,12 +653,12 @@ test("a reserve says when it is short and when it is full again, not that nobody
 
 test("agents are found, restarted and lost; a loss of an earlier boot is ignored", () => {
   const tier = new Tier();
-  const found = (bootId: string): Applied =>
+  const found = (bootId: string): ApplyResult =>
     tier.propose({
       type: "agentFound",
       agent: { id: "a1", bootId, host: "h", zone: "z", labels: {}, version: "1", proxies: [] },
     });
-  const lost = (bootId: string): Applied =>
+  const lost = (bootId: string): ApplyResult =>
     tier.propose({ type: "agentLost", agentId: "a1", bootId, cause: "silent" });
 
   const types = [found("b1"), found("b1"), found("b2"), lost("b1"), lost("b2"), lost("b2"), found("b2")].map(
@@ -662,7 +668,7 @@ test("agents are found, restarted and lost; a loss of an earlier boot is ignored
   assert.deepEqual(types, ["agent.found", "", "agent.found", "", "agent.lost", "", "agent.found"]);
 });
 
-test("deliveries make events only when they are news", () => {
+test("a delivery record emits an event only when the outcome changes", () => {
   const tier = new Tier();
   const record = (wantedGeneration: string, appliedGeneration: string, error = ""): string =>
     tier
@@ -685,7 +691,7 @@ test("deliveries make events only when they are news", () => {
   );
 });
 
-test("the tier's identity is given once", () => {
+test("the cluster ID can be set only once", () => {
   const tier = new Tier();
 
   const first = tier.propose({ type: "initialise", clusterId: "01A" });
@@ -695,7 +701,7 @@ test("the tier's identity is given once", () => {
   assert.equal(tier.machine.view.clusterId, "01A");
 });
 
-test("time never runs backwards, whatever the proposers' clocks say", () => {
+test("time never runs backwards, even if the proposer's clock does", () => {
   const tier = new Tier();
   tier.propose({ type: "initialise", clusterId: "01A" });
   const before = tier.machine.view.atMs;
@@ -706,7 +712,7 @@ test("time never runs backwards, whatever the proposers' clocks say", () => {
   assert.equal(tier.machine.view.atMs, before);
 });
 
-test("an entry of a newer version stops this member with a message that says so", () => {
+test("an entry from a newer version throws VERSION_UNSUPPORTED and names the entry", () => {
   const machine = new StateMachine();
   const entry = (text: string) => ({ index: 1, term: 1, payload: new TextEncoder().encode(text) });
 
@@ -715,7 +721,7 @@ test("an entry of a newer version stops this member with a message that says so"
   }
 });
 
-test("finished runs, events and cuts are bounded", () => {
+test("finished runs, events and decisions are bounded", () => {
   const tier = new Tier().configure(
     clusterOf({ name: "web", nodes: [nodeOf(A)], triggers: [triggerOf("t", ["state"])] }),
   );
@@ -737,11 +743,11 @@ test("finished runs, events and cuts are bounded", () => {
   }
 
   const { events, cuts, runs } = tier.machine.view;
-  // One run, of the first cut, was never started: it is kept.
+  // The run of the first decision was never started, so it is kept in addition.
   assert.deepEqual([events.length <= 10_000, cuts.length, runs.size], [true, 2_000, 1_001]);
 });
 
-test("a node remembers where its name leads, and another address alone is a change", () => {
+test("a node stores its resolved IP address, and a new address alone counts as a change", () => {
   const tier = new Tier().configure(clusterOf({ name: "web", nodes: [nodeOf(A)] }));
   const at = (ip: string) => {
     const { state, epoch } = tier.node(A);
@@ -760,13 +766,13 @@ test("a node remembers where its name leads, and another address alone is a chan
   assert.deepEqual(tier.lastEvents("state")[1], ["state", "healthy, now resolves to 10.0.0.8"]);
 });
 
-/** A state machine with a log that is as long as what was proposed. */
+/** A state machine that applies each proposed command immediately. */
 class Tier {
   readonly machine = new StateMachine();
   atMs = 1_000_000;
   index = 0;
 
-  propose(command: Command): Applied {
+  propose(command: Command): ApplyResult {
     this.index++;
     const payload = encodeCommand({ atMs: this.atMs, by: "test", command });
     return this.machine.apply({ index: this.index, term: 1, payload });
@@ -779,14 +785,14 @@ class Tier {
     return this;
   }
 
-  cut(changes: readonly (readonly [string, NodeState, NodeState])[]): Applied {
+  cut(changes: readonly (readonly [string, NodeState, NodeState])[]): ApplyResult {
     const transitions = changes.map(([addr, from, to]) =>
       transition(addr, from, to, this.machine.view.nodes.get(`web/${addr}`)?.epoch ?? 0),
     );
     return this.propose({ type: "cut", transitions });
   }
 
-  overlay(addr: string, overlay: Overlay | null): Applied {
+  overlay(addr: string, overlay: Overlay | null): ApplyResult {
     return this.propose({ type: "setOverlay", node: { cluster: "web", addr }, overlay });
   }
 

@@ -3,55 +3,55 @@ import { audit } from "./access/audit.js";
 import { decodeCommand, encodeCommand } from "./codec.js";
 import { definitionOf } from "./commands.js";
 import type { Command } from "./commands.js";
-import { ACCEPTED, Context } from "./context.js";
+import { ACCEPTED, ApplyContext } from "./context.js";
 import { forgetEvidence } from "./nodes/decisions.js";
-import { assertKnown } from "./features.js";
+import { assertLevelSupported } from "./features.js";
 import { placesOf, settlePlaces } from "./triggers/host-runs.js";
 import type { CommandResult, EventRecord, StateView } from "./model.js";
 import { NodeRecords } from "./nodes/node-records.js";
-import { answerOfRepeat, rememberRequest } from "./requests.js";
+import { resultOfDuplicate, rememberRequest } from "./requests.js";
 import { RunRecords } from "./triggers/run-records.js";
 import { dropRunsOfGone } from "./triggers/runs.js";
-import { settle } from "./settle.js";
+import { applyDerivedChanges } from "./settle.js";
 import { encodeState, StateDecoder } from "./snapshot.js";
 import { emptyState } from "./state.js";
 import type { State } from "./state.js";
 
 const HOUR_MS = 3_600_000;
 
-/** What applying one entry did; the same on every member. */
-export type Applied = {
+/** The effect of applying one log entry. It is identical on every coordinator. */
+export type ApplyResult = {
   readonly position: LogPosition;
-  /** Null for the entries that the log writes for itself, and for a request that came again: it changes nothing. */
+  /** Null for the log's internal entries, and for a duplicate request, which changes nothing. */
   readonly command: Command | null;
   readonly result: CommandResult;
   readonly events: readonly EventRecord[];
 };
 
 /**
- * The replicated state. Deterministic: the same entries give the same state, to the byte, on every member
- * and after every restart. It reads no clock: time is the entry's stamp, and never runs backwards.
+ * The replicated state machine. It is deterministic: the same entries produce a byte-identical state on every
+ * coordinator and after every restart. Its only clock is the entry's timestamp, which it never lets run backwards.
  */
 export class StateMachine {
   readonly #state: State = emptyState();
 
-  /** Live: it changes with every applied entry. */
+  /** A live view: it changes with every applied entry. */
   get view(): StateView {
     return this.#state;
   }
 
   /**
-   * Replaces everything by a snapshot, once all of it is read; `view` stays the same object.
-   * @throws ClusterduckError VERSION_UNSUPPORTED or LOG_CORRUPT, or as `snapshot`.
+   * Replaces the state with a snapshot, once the snapshot is fully read. `view` remains the same object.
+   * @throws ClusterduckError VERSION_UNSUPPORTED or LOG_CORRUPT, or any error from reading `snapshot`.
    */
   async load(snapshot: Pieces): Promise<void> {
     const decoder = new StateDecoder();
-    for await (const piece of snapshot) decoder.write(piece);
+    for await (const chunk of snapshot) decoder.write(chunk);
     Object.assign(this.#state, decoder.end());
   }
 
-  /** @throws ClusterduckError VERSION_UNSUPPORTED: this member must stop, or it would differ from the others. */
-  apply(entry: LogEntry): Applied {
+  /** @throws ClusterduckError VERSION_UNSUPPORTED. The coordinator must then stop, or its state would diverge. */
+  apply(entry: LogEntry): ApplyResult {
     const { index, term } = entry;
     const state = this.#state;
     if (index !== state.index + 1) throw new Error(`Entry ${index} cannot follow entry ${state.index}`);
@@ -61,20 +61,20 @@ export class StateMachine {
       return { position, command: null, result: ACCEPTED, events: [] };
     }
     const { command, by, atMs: stampMs, requestId } = decodeCommand(entry.payload, index);
-    if (command.type === "raiseFeatureLevel") assertKnown(command);
+    if (command.type === "raiseFeatureLevel") assertLevelSupported(command);
     const atMs = Math.max(stampMs, state.atMs);
     const isNewHour = Math.floor(atMs / HOUR_MS) !== Math.floor(state.atMs / HOUR_MS);
     Object.assign(state, position, { atMs });
-    const repeated = requestId === undefined ? null : answerOfRepeat(state, requestId, command.type);
-    if (repeated !== null) return { position, command: null, result: repeated, events: [] };
-    const context = new Context(state, { index, term, atMs, by });
+    const earlierResult = requestId === undefined ? null : resultOfDuplicate(state, requestId, command.type);
+    if (earlierResult !== null) return { position, command: null, result: earlierResult, events: [] };
+    const context = new ApplyContext(state, { index, term, atMs, by });
     const { apply, audit: describe, updates } = definitionOf(command);
     const configured = state.config.value.clusters;
-    // Thousands of agents may come at once, and each moves only its own.
+    // Thousands of agents may connect together, so only this agent's trigger hosts are compared.
     const agentId = command.type === "agentFound" ? command.agent.id : undefined;
-    const places = updates.runHosts ? placesOf(state, agentId) : null;
+    const placements = updates.runHosts ? placesOf(state, agentId) : null;
     const result = apply(context, command);
-    // Where nothing happens, nothing grows either.
+    // Pruning needs no timer, because the state grows only when entries are applied.
     if (isNewHour) {
       dropRunsOfGone(context);
       forgetEvidence(context);
@@ -83,21 +83,24 @@ export class StateMachine {
     const newClusters = Object.keys(state.config.value.clusters).filter(
       (name) => !Object.hasOwn(configured, name),
     );
-    settle(context, new Set(newClusters));
-    if (places !== null) settlePlaces(context, places, agentId);
+    applyDerivedChanges(context, new Set(newClusters));
+    if (placements !== null) settlePlaces(context, placements, agentId);
     if (requestId !== undefined) rememberRequest(context, requestId, { command, result });
     return { position, command, result, events: context.events };
   }
 }
 
-/** A snapshot of a state as it is at this call: applying may go on between its pieces. The same each time it is gone through. */
-export function capture(state: StateView): Iterable<Uint8Array> {
+/**
+ * A snapshot of the state at the time of this call. Entries may be applied between its chunks, and every iteration
+ * yields the same bytes.
+ */
+export function captureSnapshot(state: StateView): Iterable<Uint8Array> {
   const copy = copyOf(state);
   return { [Symbol.iterator]: () => encodeState(copy) };
 }
 
-/** What a command would make of a state, which stays as it is. */
-export function preview(state: StateView, command: Command): StateView {
+/** A dry run: returns the state that a command would produce, and leaves `state` unchanged. */
+export function previewCommand(state: StateView, command: Command): StateView {
   const machine = new StateMachine();
   Object.assign(machine.view, copyOf(state), { nodes: NodeRecords.from(state.nodes) });
   const { index, term, atMs } = state;
@@ -105,7 +108,7 @@ export function preview(state: StateView, command: Command): StateView {
   return machine.view;
 }
 
-/** Records are never changed, so copies of the collections are a copy of the state. */
+/** Records are immutable, so it is enough to copy the collections. */
 function copyOf(state: StateView): State {
   return {
     ...state,

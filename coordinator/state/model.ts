@@ -1,3 +1,7 @@
+/**
+ * The types of the replicated state. All field names and string tags are stored in logs and snapshots, so they must not
+ * be renamed. Points in time are Unix milliseconds, and `index` is a log index.
+ */
 import type { Grant } from "../../common/auth/roles.js";
 import type { BalancerConfig, ReplicatedConfig } from "../../common/config/model.js";
 import type { EventType } from "../../common/events/catalogue.js";
@@ -23,82 +27,82 @@ import type { PoolOrder } from "../../common/model/pool.js";
 import type { CertificateExpiry, CertificateReport } from "../../common/model/node-certificate.js";
 import type { RecipientResult } from "../../common/model/recipient.js";
 
-/** Everything the tier has agreed on. The state machine alone changes it; others read. */
+/** The replicated state, read-only. Only the state machine changes it. */
 export type StateView = {
-  /** Given by the first entry; empty before. */
+  /** Identifies this coordinator tier, not a cluster of nodes. Empty until the `initialise` command. */
   readonly clusterId: string;
   /** Position of the last applied entry. */
   readonly index: number;
   readonly term: number;
-  /** The leader's stamp of that entry, Unix milliseconds; never runs backwards. */
+  /** The leader's timestamp on that entry. It never runs backwards. */
   readonly atMs: number;
   readonly config: ConfigRecord;
-  /** Those before it. Oldest first, bounded. */
+  /** Oldest first, bounded. */
   readonly formerConfigs: readonly FormerConfig[];
   readonly nodes: ReadonlyMap<NodeKey, NodeRecord>;
   readonly agents: ReadonlyMap<string, AgentRecord>;
-  /** Clusters in panic: over `panicThreshold` of their nodes are bad. */
+  /** The clusters in panic mode: more than `panicThreshold` of their nodes are down. */
   readonly panics: ReadonlyMap<string, PanicRecord>;
   /** Oldest first, bounded. */
   readonly events: readonly EventRecord[];
-  /** Index of the newest event that is no longer kept; 0: all are there. */
+  /** The index of the newest event that was evicted, or 0 if none was. */
   readonly eventsLostTo: number;
-  /** Oldest first, bounded. */
-  readonly cuts: readonly CutRecord[];
+  /** The committed decisions. Oldest first, bounded. */
+  readonly cuts: readonly DecisionRecord[];
   /** In the order of creation, bounded; pending and started ones are always kept. */
   readonly runs: ReadonlyMap<string, RunRecord>;
   /** Key: `balancer@target`. */
   readonly deliveries: ReadonlyMap<string, DeliveryRecord>;
-  /** Of the balancers whose settings were changed, the newest. Key: balancer. */
+  /** The newest rollout of each load balancer whose settings changed. Key: the load balancer's name. */
   readonly rollouts: ReadonlyMap<string, RolloutRecord>;
-  /** Changes of a cluster's primary: oldest first, bounded; those under way are always kept. Key: the record's id. */
+  /** Changes of primaries, by ID. Oldest first, bounded. Those in progress are always kept. */
   readonly failovers: ReadonlyMap<string, FailoverRecord>;
-  /** Oldest first, bounded; those that are not over are always kept. Key: the record's id. */
+  /** By ID. Oldest first, bounded. Open incidents are always kept. */
   readonly incidents: ReadonlyMap<string, IncidentRecord>;
-  /** What agents run for pools, and starts that failed lately. Key: the record's id. */
+  /** The servers that agents run for pools, and recently failed ones, by ID. */
   readonly poolServers: ReadonlyMap<string, PoolServerRecord>;
-  /** Coordinators of a tier, also those that were removed: their ids are never used again. */
+  /** The coordinators, including removed ones, whose IDs must never be reused. */
   readonly members: ReadonlyMap<string, MemberRecord>;
-  /** What join tokens are signed with; empty before the first one. */
+  /** The key that signs join tokens. Empty until the first token is created. */
   readonly joinSecret: string;
-  /** Join tokens, until some time after they expired. Key: the token's id. */
+  /** By ID. A token is kept for some time after it expires. */
   readonly joinTokens: ReadonlyMap<string, JoinTokenRecord>;
-  /** Agents that have joined with a token, and what each is known by, newest first. Key: the agent's id. */
+  /** The certificates of the agents that joined with a token, newest first. Key: the agent's ID. */
   readonly joinedAgents: ReadonlyMap<string, readonly AgentCertificate[]>;
-  /** What lets people and tools in, until some time after it expired. Key: the token's id. */
+  /** By ID. A token is kept for some time after it expires. */
   readonly accessTokens: ReadonlyMap<string, AccessTokenRecord>;
-  /** Sessions of the page that were ended before their time. Key: the session's id. */
+  /** Web UI sessions that were revoked before they expired, by ID. */
   readonly revokedSessions: ReadonlyMap<string, { readonly untilMs: number }>;
-  /** What somebody has changed. Oldest first, bounded. */
+  /** The audit log of accepted changes. Oldest first, bounded. */
   readonly audit: readonly AuditRecord[];
-  /** What somebody was refused. Oldest first, bounded. */
+  /** The audit log of rejected requests. Oldest first, bounded. */
   readonly refusals: readonly AuditRecord[];
-  /** What was answered to requests with an id: oldest first, bounded by number and by time. */
+  /** Results by request ID, for deduplication. Oldest first, bounded by count and age. */
   readonly requests: ReadonlyMap<string, RequestRecord>;
-  /** What all members know, so that the log may hold it. Only rises. */
+  /** The level that all coordinators support, which determines what the log may hold. It never falls. */
   readonly featureLevel: FeatureLevel;
-  /** The newest one that has told; null: none has yet. */
+  /** The last leader that announced itself. Null if none has. */
   readonly leader: LeaderRecord | null;
-  /** What was told to have begun, and not to be over. */
+  /** Conditions that were reported and are not resolved yet. Key: `conditionKey()`. */
   readonly conditions: ReadonlyMap<string, ConditionRecord>;
 };
 
-/** What only coordinators can see, and a person should know. Unix milliseconds. */
+/** An ongoing problem that coordinators detect and an operator should know about. */
 export type ConditionRecord =
   | {
-      /** A coordinator takes no part. */
+      /** A coordinator is unavailable. */
       readonly kind: "missing";
       readonly coordinator: string;
       readonly sinceMs: number;
-      /** What it says itself; empty: nothing. */
+      /** The reason that the coordinator itself reports. Empty if there is none. */
       readonly cause: string;
     }
   | {
-      /** A certificate ends soon. */
+      /** A certificate expires soon. */
       readonly kind: "ending";
-      /** Whose it is, in words. */
+      /** The certificate's owner, as text for messages. */
       readonly certificate: string;
-      /** That has it as its own; empty: an authority's, or an agent's. */
+      /** The coordinator that owns it. Empty for the certificate of a CA or an agent. */
       readonly coordinator: string;
       readonly agent?: string;
       readonly endsAtMs: number;
@@ -111,17 +115,16 @@ export type NodeCertificateCondition = CertificateExpiry & {
   readonly coordinator: "";
 };
 
-/** A coordinator that leads, or led, as it told itself once it had done so for a while. */
+/** A current or former leader. A leader records itself only after it has held leadership for a while. */
 export type LeaderRecord = {
   readonly id: string;
   readonly term: number;
-  /** Unix milliseconds. */
   readonly sinceMs: number;
-  /** Somebody has told of the time without a majority before it. */
+  /** The loss of quorum before this leader's election has been reported. */
   readonly isOutageTold: boolean;
 };
 
-/** What applying did, the same on every member. */
+/** Whether a command was accepted. It is identical on every coordinator. */
 export type CommandResult =
   | { readonly isAccepted: true }
   | {
@@ -130,45 +133,44 @@ export type CommandResult =
       readonly message: string;
     };
 
-/** The first of the requests with one id. */
+/** The outcome of the first command with a given request ID. */
 export type RequestRecord = {
-  /** Of the entry that it made. */
+  /** The index and timestamp of the request's log entry. */
   readonly index: number;
-  /** Leader's stamp of that entry. */
   readonly atMs: number;
-  /** Of its command. */
+  /** The command's type. */
   readonly type: string;
   readonly result: CommandResult;
-  /** What it made of the node that it was about, without attributes; absent where it was about none, or was refused. */
+  /** The resulting node, without attributes. Only for an accepted `addNode` or `setOverlay`. */
   readonly node?: NodeRecord;
 };
 
 export type FeatureLevel = {
   readonly level: number;
-  /** Of the program that raised it; empty at level 0. */
+  /** The version of the coordinator that raised the level. Empty at level 0. */
   readonly version: string;
 };
 
 export type ConfigRecord = {
-  /** Index of the entry that set it; 0: none yet. */
+  /** The index of the entry that applied it, or 0 if there is no configuration yet. */
   readonly revision: number;
   readonly source: "file" | "api" | "none";
-  /** Hash of the file text that was last taken from a file, to see whether the file changed since. */
+  /** The hash of the last configuration applied from a file, to detect whether the file has changed. */
   readonly fileHash: string;
-  /** The text it came from. */
+  /** The source text of `value`. */
   readonly yaml: string;
   readonly value: ReplicatedConfig;
   /** Absent in older records. */
   readonly origin?: ConfigOrigin;
 };
 
-/** How a configuration came to be the tier's. */
+/** Who applied a configuration, when and why. */
 export type ConfigOrigin = {
   readonly atMs: number;
   readonly by: string;
-  /** Empty: nobody has said. */
+  /** Empty if no reason was given. */
   readonly reason: string;
-  /** Clusters and balancers that it added, removed or changed, in words. */
+  /** A summary of the clusters and load balancers that it added, removed or changed. */
   readonly what: string;
 };
 
@@ -179,33 +181,30 @@ export type NodeRecord = {
   readonly addr: string;
   readonly attributes: NodeAttributes;
   readonly source: NodeSource;
-  /** The agent that declared it, for source "agent". */
+  /** The agent that declared the node, if `source` is "agent". */
   readonly declaredBy: string | null;
-  /** Index of the entry that added it. */
+  /** The index of the entry that added the node. It distinguishes a re-added node from its predecessor. */
   readonly epoch: number;
   readonly state: NodeState;
-  /**
-   * The last state that was not `unknown` (`unknown` before the first verdict). A cut sets it; being added,
-   * re-added or changed otherwise does not.
-   */
+  /** The last state other than `unknown`, or `unknown` before the first decision. */
   readonly heldState: NodeState;
   readonly cause: string;
   readonly isConclusive: boolean;
-  /** Leader's stamp of the cut (or of the addition). */
+  /** When the node entered its state, or was added. */
   readonly sinceMs: number;
-  /** 0 before the first cut. */
+  /** The index of the last decision about the node, or 0 before the first. */
   readonly cutIndex: number;
   readonly overlay: Overlay | null;
   readonly rotation: Rotation;
-  /** Null: its service knows none, or has not told. */
+  /** Null if the service has no roles, or has not reported one. */
   readonly role: NodeRole | null;
-  /** It has led its cluster, or replicated: no data are on it alone. Absent in older records, and where it has not. */
+  /** The node has been the committed primary or a replica, so it holds no unrelated data. Absent in older records. */
   readonly hasJoined?: true;
-  /** As in `Transition`. */
+  /** Why the node gets no traffic although it is healthy, such as its Redis role. Empty if it is not on standby. */
   readonly standby: string;
-  /** Where its name led when it was last seen well, an IP address; absent: it has no name, or that is not known. */
+  /** The IP address that its host name resolved to when it last responded. Absent if unknown or not a host name. */
   readonly ip?: string;
-  /** Of the agent beside it at the last cut; empty: not known. */
+  /** The zone of the node's local agent at the last decision. Empty if unknown. */
   readonly zone: string;
   readonly damping: { readonly penalty: number; readonly atMs: number };
 };
@@ -220,30 +219,31 @@ export type AgentRecord = {
   readonly state: "connected" | "lost";
   readonly sinceMs: number;
   readonly proxies: readonly string[];
-  /** Names of what triggers may run there; absent in older records, and where there is nothing. */
+  /** The names of the commands that triggers may run on the agent. Absent in older records, or if it has none. */
   readonly commands?: readonly string[];
-  /** Equal for programs to which a loopback address means the same; absent in older records. */
+  /** Equal for processes that share a loopback interface. Absent in older records. */
   readonly networkIdentity?: string;
-  /** Redis servers that take writes only while this agent is told that they may. Left out: none. */
+  /** The Redis servers that this agent fences unless it holds their lease. Absent if there are none. */
   readonly guards?: readonly NodeKey[];
-  /** Left out: its host serves as ever. */
+  /** Absent unless the agent's host is drained. */
   readonly drain?: HostDrain;
 };
 
-/** A host is emptied before maintenance, until somebody gives it back. */
+/** A host that is drained for maintenance. */
 export type HostDrain = {
   readonly sinceMs: number;
   readonly by: string;
   readonly reason: string;
-  /** Unix milliseconds; null: nobody has said. */
+  /** When the drain expires. Null if it lasts until an operator ends it. */
   readonly untilMs: number | null;
-  /** Primaries that have yet to hand over, with what keeps them from it; empty: nothing that is known. */
+  /** Primaries that still need a switchover, each with what prevents it (empty if no obstacle is known). */
   readonly waiting: Readonly<Record<NodeKey, string>>;
 };
 
 export type PanicRecord = { readonly sinceMs: number; readonly index: number };
 
-export type CutRecord = {
+/** A committed decision. Stored names use "cut" for a decision. */
+export type DecisionRecord = {
   readonly index: number;
   readonly term: number;
   readonly atMs: number;
@@ -257,29 +257,29 @@ export type EventRecord = {
   readonly ordinal: number;
   readonly type: EventType;
   readonly atMs: number;
-  /** Empty where it concerns no cluster. */
+  /** Empty if the event concerns no cluster. */
   readonly cluster: string;
   readonly addr: string;
   readonly message: string;
   readonly data: Readonly<Record<string, unknown>>;
 };
 
-/** Where a run belongs. */
+/** The host that must execute a run. */
 export type RunHost = { readonly kind: "coordinator" | "agent"; readonly id: string };
 
-/** One execution of one trigger for one (or, throttled, several) events. */
+/** One execution of a trigger, for one event or for several merged ones. */
 export type RunRecord = {
-  /** `index.ordinal`: the entry that made it and its place there. */
+  /** `index.ordinal`: the entry that created the run, and its position among that entry's runs. */
   readonly id: string;
   readonly cluster: string;
   readonly trigger: string;
-  /** Absent: wherever the leader is. */
+  /** Absent if the run executes on the leader. */
   readonly host?: RunHost;
   readonly event: TriggerEventData;
   readonly eventIndex: number;
   readonly createdAtMs: number;
   readonly outcome: "pending" | "started" | "succeeded" | "failed";
-  /** Earliest start, Unix milliseconds of the leader: later than `createdAtMs` when throttled. */
+  /** The earliest start, by the leader's clock. Throttling and retries move it past `createdAtMs`. */
   readonly notBeforeMs: number;
   readonly startedAtMs: number | null;
   readonly finishedAtMs: number | null;
@@ -288,28 +288,28 @@ export type RunRecord = {
   readonly signal: string | null;
   readonly outputTail: string;
   readonly error: string;
-  /** The coordinator that began the newest attempt, and which of its lives it was; absent in older records. */
+  /** The coordinator that started the latest attempt, with its boot ID. Absent in older records. */
   readonly startedBy?: string;
-  /** Its commands have ended this long after they began, milliseconds; absent in older records. */
+  /** The maximum duration of an attempt's commands. Absent in older records. */
   readonly limitMs?: number;
-  /** The only one of the trigger's actions that it does, from 0; absent: all, one after the other. */
+  /** The zero-based position of the only action to execute. If absent, all actions run in order. */
   readonly action?: number;
-  /** Of the entry that began the newest attempt; only with a host. */
+  /** The index of the entry that started the latest attempt. Only for runs with a `host`. */
   readonly startIndex?: number;
   /** Mail recipients that the next attempt skips. Only while the run is open. */
   readonly recipients?: readonly RecipientResult[];
 };
 
-/** What a trigger's action is told: the seed's environment and JSON come from it. */
+/** The event that a trigger's actions receive, as environment variables and as JSON. */
 export type TriggerEventData = {
   readonly type: "nodes" | "active" | "state" | "primary" | "incident" | "failover" | "certificate";
   readonly cluster: string;
   readonly index: number;
   readonly atMs: number;
-  /** Addresses that traffic may go to, sorted, at the moment of the event. */
+  /** The addresses in rotation at the time of the event, sorted. */
   readonly activeAddrs: readonly string[];
   readonly allAddrs: readonly string[];
-  /** For `state`: which node, from and to; for `primary`: which one leads. */
+  /** For `state`, the node and its transition. For `primary`, the new primary. */
   readonly node:
     | (NodeRef & { readonly from: NodeState; readonly to: NodeState; readonly cause: string })
     | null;
@@ -319,7 +319,7 @@ export type TriggerEventData = {
   readonly certificate?: CertificateReport;
 };
 
-/** The convergence ledger's committed line: failures and convergence, so that a new leader knows. */
+/** The committed delivery status of one proxy (`target`), so that a new leader knows it. */
 export type DeliveryRecord = {
   readonly balancer: string;
   readonly target: string;
@@ -327,52 +327,51 @@ export type DeliveryRecord = {
   readonly appliedGeneration: string;
   readonly error: string;
   readonly atMs: number;
-  /** It was ordered a while ago, and has not said what became of that. */
+  /** The proxy has not confirmed the wanted generation in time. */
   readonly isLate?: true;
 };
 
-/** Changed settings of a balancer on their way to its proxies. */
+/** The rollout of a load balancer's changed settings to its proxies. */
 export type RolloutRecord = {
   readonly balancer: string;
-  /** Of the configuration that changed them. */
+  /** The revision of the configuration that changed the settings. */
   readonly revision: number;
-  /** What its proxies had before, and can go back to. */
+  /** The previous settings, for a rollback. */
   readonly before: BalancerConfig;
   /**
-   * `canary`: one proxy has them. `everywhere`: all do, and are watched. `settled`: they have proven well. `returned`:
-   * all proxies have those from before again.
+   * `canary`: one proxy has the new settings. `everywhere`: all have them and are monitored. `settled`: the settings
+   * are final. `returned`: all proxies were rolled back.
    */
   readonly phase: "canary" | "everywhere" | "settled" | "returned";
-  /** In phase `canary`: who goes first; empty: nobody was chosen yet. */
+  /** In phase `canary`, the proxy that goes first. Empty until one is chosen. */
   readonly canary: string;
-  /** In phase `returned`: why; empty: somebody asked for it. */
+  /** In phase `returned`, the reason for the rollback. Empty if an operator requested it. */
   readonly reason: string;
-  /** In the other phases: proxies that went back alone, and why. */
+  /** In the other phases, the proxies that were rolled back individually, each with its reason. */
   readonly returned: Readonly<Record<string, string>>;
-  /** Of the newest step. */
+  /** The time of the latest step. */
   readonly atMs: number;
 };
 
-/** Another node of a cluster becomes its primary. */
+/** A change of a cluster's primary, such as a failover or a switchover. */
 export type FailoverRecord = {
-  /** Index of the entry that began it. */
+  /** The index of the entry that began it. */
   readonly id: string;
   readonly cluster: string;
-  /** The primary that takes part in a planned switchover. Null: the change happens without the old primary. */
+  /** The primary that takes part in a switchover. Null if the change happens without the old primary. */
   readonly from: string | null;
   /** The committed primary when the change began, even if it was down. Absent in older records and for a first primary. */
   readonly replaced?: string;
   /** Why the primary was changed, such as "10.0.0.1:6379 was unreachable for 1 s". Absent in older records. */
   readonly reason?: string;
   readonly to: string;
-  /** Who asked. */
   readonly by: string;
   readonly beganAtMs: number;
-  /** Null: under way. */
+  /** Null while the change is in progress. */
   readonly end: FailoverEnd | null;
-  /** In order; absent in older records, and until they are told. */
+  /** In order. Absent in older records, and until the leader records them. */
   readonly steps?: readonly FailoverStep[];
-  /** What the old primary had taken and the new one never got, in bytes of the replication stream; absent: not known. */
+  /** Bytes of the old primary's replication stream that never reached the new one. Absent if unknown. */
   readonly lostBytes?: number;
   /** Datasets that were saved before their servers were resynchronised from `to`. Oldest first, bounded. */
   readonly backups?: readonly DatasetBackup[];
@@ -421,57 +420,63 @@ export type ReplicationEpoch = {
 export type ReplicaEvidence = {
   /** The `run_id` of the process that was last seen in sync. */
   readonly runId: string;
-  /** When the replica was last in sync, Unix milliseconds. Null: it is in sync. */
+  /** When the replica was last in sync. Null if it is in sync now. */
   readonly behindSinceMs: number | null;
-  /** Null: automatic failover may promote it. `syncing`: it may be overwritten, but has not caught up yet. */
+  /**
+   * Why automatic failover must not promote it; null if it may. `syncing`: it may be overwritten, but has not caught
+   * up.
+   */
   readonly exclusion: "syncing" | "lagging" | "disconnected" | "restarted" | null;
   /** While `syncing`: the replication ID of the dataset that the sync may overwrite. */
   readonly releasedId?: string;
 };
 
-/** What was found or done, in words. */
+/** An observation or action during a failover, as text for operators. */
 export type FailoverStep = { readonly atMs: number; readonly text: string };
 
 export type FailoverEnd = {
   readonly atMs: number;
-  /** Of the entry that ended it; absent in older records. */
+  /** The index of the entry that ended it. Absent in older records. */
   readonly index?: number;
-  /** False: the primary is who it was. */
+  /** False if the change was aborted. */
   readonly isDone: boolean;
-  /** What a person should know; empty: nothing. */
+  /** A remark for operators. May be empty. */
   readonly note: string;
-  /** How long nobody took writes, milliseconds; null: nobody knows. */
+  /** How long writes were unavailable. Null if unknown. */
   readonly pauseMs: number | null;
-  /** Which start of its server leads: after another one it may lack what its replicas have. Absent: not known. */
+  /**
+   * The `run_id` of the promoted process. After a restart it may lack data that its replicas have. Absent if unknown.
+   */
   readonly run?: string;
   /** The change was abandoned, and its target was certainly not promoted. */
   readonly isUntouched?: true;
 };
 
-/** What happened to clusters at about the same time, until all of them have been well for a while. */
+/** Failures that began at about the same time. It closes once all its clusters have been healthy for a while. */
 export type IncidentRecord = {
-  /** Index of the entry that began it. */
+  /** The index of the entry that opened it, plus a cluster name if that entry opened several. */
   readonly id: string;
   readonly openedAtMs: number;
-  /** As each stood at its worst; the first is the one that it began with. */
+  /** Each cluster at its worst. The first is the one that opened the incident. */
   readonly clusters: readonly [AffectedCluster, ...AffectedCluster[]];
-  /** Null: something is not well. */
+  /** Since when all its clusters have been healthy. Null while one is not. */
   readonly wellSinceMs: number | null;
-  /** Null: it is not over. */
+  /** Null while the incident is open. */
   readonly closedAtMs: number | null;
-  /** How grave it was, by cluster, when somebody was told last. */
+  /** By cluster, the severity (0 to 3) at the last notification. It is lowered when the cluster partly recovers. */
   readonly told: Readonly<Record<string, number>>;
   /** By cluster, the failed nodes that the last message counted and named. Absent in older records. */
   readonly reported?: Readonly<Record<string, { readonly lost: number; readonly addrs: readonly string[] }>>;
-  /** It is graver than was told; null: it is not. */
+  /**
+   * Set while the incident is worse than last notified. `isNobodyLeft`: a cluster has no healthy node or no primary.
+   */
   readonly worse: { readonly sinceMs: number; readonly isNobodyLeft: boolean } | null;
-  /** Which triggers were told, and why. Oldest first. */
+  /** The notifications so far, each with the triggers that it fired. Oldest first. */
   readonly news: readonly {
     readonly phase: IncidentPhase;
     readonly atMs: number;
     readonly triggers: readonly string[];
   }[];
-  /** Null: nobody has said that they look after it. */
   readonly acknowledged: Acknowledgement | null;
   /** Its start was moved to the failure of other nodes, after the first ones had recovered. */
   readonly isRestarted?: true;
@@ -483,41 +488,41 @@ export type IncidentRecord = {
 export type PoolServerRecord = Omit<PoolOrder, "isReplaced"> & {
   readonly agentId: string;
   readonly phase: "starting" | "serving" | "missing" | "stopping" | "failed";
-  /** Empty until it answers. */
+  /** Empty until the server responds. */
   readonly addr: string;
-  /** Why it failed, or is given up; empty: it is well, or simply too many. */
+  /** Why it failed or is being stopped. Empty if it is healthy, or is stopped only because it is surplus. */
   readonly error: string;
-  /** Of the phase. */
+  /** When it entered its phase. */
   readonly sinceMs: number;
 };
 
-/** A coordinator of a tier, as it told of itself. Who votes in the log stands there, not here. */
+/** A coordinator, as it describes itself. The log keeps the set of voters separately. */
 export type MemberRecord = {
   readonly id: string;
   /** Where the other coordinators reach it, host:port. */
   readonly raftAddress: string;
-  /** Where agents and duckctl reach it; empty until it has told. */
+  /** Where agents and duckctl reach it. Empty until it has reported this. */
   readonly agentAddress: string;
-  /** Empty: none, or not told yet. */
+  /** Empty if it has none, or has not reported it yet. */
   readonly httpAddress: string;
-  /** Where clients of Redis Sentinel are answered; left out: nowhere. */
+  /** Where it serves Redis Sentinel clients. Absent if it does not. */
   readonly sentinelAddress?: string;
   readonly version: string;
-  /** Equal for coordinators to which a loopback address means the same. */
+  /** Equal for coordinators that share a loopback interface. */
   readonly networkIdentity: string;
-  /** Made once for each data directory: a coordinator that comes back with another one has forgotten its votes. */
+  /** Generated once per data directory. A coordinator that returns with another ID has lost its Raft votes. */
   readonly diskId: string;
-  /** The highest feature level that its program knows; absent, thus 0, in older records. */
+  /** The highest feature level that it supports. Absent in older records, which means 0. */
   readonly featureLevel?: number;
   readonly sinceMs: number;
   /** Null while it is a member. */
   readonly removedAtMs: number | null;
 };
 
-/** An access token, without what makes it one: its hash lets nobody in. */
+/** An access token. Only the hash of its secret is stored, so reading the state grants no access. */
 export type AccessTokenRecord = Grant & {
   readonly id: string;
-  /** What it is for, or whose it is. */
+  /** The token's purpose or owner. */
   readonly name: string;
   /** SHA-256, hexadecimal. */
   readonly hash: string;
@@ -527,39 +532,36 @@ export type AccessTokenRecord = Grant & {
   readonly revokedAtMs: number | null;
 };
 
-/** One line of the audit trail. */
 export type AuditRecord = {
   readonly index: number;
   readonly atMs: number;
-  /** Who, and from where. */
+  /** The caller's identity and address. */
   readonly by: string;
   readonly what: string;
-  /** The reason that was given, or why it was refused. */
+  /** The reason that the caller gave, or why the request was rejected. */
   readonly why: string;
   readonly isRefused: boolean;
-  /** How often, within a minute. */
+  /** How often this happened within a minute. */
   readonly count: number;
 };
 
-/** A certificate that an agent has made itself. */
+/** An agent's self-signed certificate. */
 export type AgentCertificate = {
-  /** SHA-256 over all of it, hexadecimal. */
+  /** SHA-256 of the whole certificate, hexadecimal. */
   readonly fingerprint: string;
-  /** Unix milliseconds. */
   readonly endsAtMs: number;
 };
 
-/** A join token, without what makes it one: who reads the state cannot join with it. */
+/** The metadata of a join token. The token itself is not stored. */
 export type JoinTokenRecord = {
   readonly id: string;
-  /** The coordinator that may join with it; empty: agents may. */
+  /** The coordinator that may join with it. Empty in a token for agents. */
   readonly coordinatorId: string;
-  /** Those that may: what they are called, how many, and how many have. */
+  /** In a token for agents: the pattern of their names, how many may join, and how many have joined. */
   readonly agents?: { readonly names: string; readonly uses: number; readonly used: number };
-  /** Who made it. */
   readonly by: string;
   readonly madeAtMs: number;
   readonly expiresAtMs: number;
-  /** What ended it before its time; null: nothing. */
+  /** Null unless the token was used up or revoked. */
   readonly end: { readonly kind: "used" | "revoked"; readonly atMs: number; readonly by: string } | null;
 };

@@ -1,4 +1,4 @@
-/** Whether a name is among those that a pattern means: `*` stands for any characters, also none. */
+/** Matches a name against a glob pattern, in which `*` stands for zero or more characters. */
 export function matchesName(pattern: string, name: string): boolean {
   const [first = "", ...others] = pattern.split("*");
   const last = others.pop();

@@ -1,11 +1,11 @@
 import { nodeKey } from "../../common/model/node.js";
 import { beginHistory } from "./config/config-history.js";
 import { ACCEPTED, refused } from "./context.js";
-import type { Context } from "./context.js";
-import { SINCE, allows, levelOf, present } from "./features.js";
+import type { ApplyContext } from "./context.js";
+import { SINCE, allows, levelOf, currentMembers } from "./features.js";
 import type { CommandResult } from "./model.js";
 import { firstRotation } from "./nodes/rotation.js";
-import { listed } from "./state.js";
+import { quoteList } from "./state.js";
 
 type RaiseFeatureLevelCommand = {
   readonly type: "raiseFeatureLevel";
@@ -15,38 +15,40 @@ type RaiseFeatureLevelCommand = {
   readonly version: string;
 };
 
-/** Never lowers it. What a member has told counts, so that whoever proposes it may look at older records than these. */
-export function raiseFeatureLevel(
-  context: Context,
+/**
+ * Raises the feature level, and never lowers it. Checks the members again, because the proposer's view may be stale.
+ */
+export function applyFeatureLevel(
+  context: ApplyContext,
   { level, version }: RaiseFeatureLevelCommand,
 ): CommandResult {
   const { state } = context;
   if (level <= state.featureLevel.level) return ACCEPTED;
-  const behind = present(state.members).filter((member) => levelOf(member) < level);
+  const behind = currentMembers(state.members).filter((member) => levelOf(member) < level);
   if (behind.length > 0) {
-    const names = listed(behind.map(({ id }) => id).sort());
+    const names = quoteList(behind.map(({ id }) => id).sort());
     return refused("CONFLICT", `Cannot raise the feature level to ${level}: upgrade ${names} first`);
   }
-  if (!allows(state, "rotation") && level >= SINCE.rotation) beginRotations(context);
-  if (!allows(state, "formation") && level >= SINCE.formation) beginFormation(context);
+  if (!allows(state, "rotation") && level >= SINCE.rotation) initRotations(context);
+  if (!allows(state, "formation") && level >= SINCE.formation) markJoinedNodes(context);
   if (!allows(state, "configHistory") && level >= SINCE.configHistory) beginHistory(context);
   state.featureLevel = { level, version };
   return ACCEPTED;
 }
 
-/** Until now each member may have had its own, for older programs had none: from here on they are the same. */
-function beginRotations(context: Context): void {
+/** Below this level the stored rotations may differ between coordinators, so all reset them to the same values. */
+function initRotations(context: ApplyContext): void {
   for (const node of [...context.state.nodes.values()]) {
     const rotation = firstRotation(node, context.atMs);
     context.replaceNode({ ...node, role: null, standby: "", zone: "", rotation });
   }
 }
 
-/** Who replicates by now, or was made a primary, is no stranger. */
-function beginFormation({ state }: Context): void {
-  const led = new Set(
+/** Marks the existing replicas and the nodes that were promoted as having joined replication. */
+function markJoinedNodes({ state }: ApplyContext): void {
+  const promoted = new Set(
     [...state.failovers.values()].map(({ cluster, to: addr }) => nodeKey({ cluster, addr })),
   );
   for (const [key, node] of state.nodes)
-    if (node.role === "replica" || led.has(key)) state.nodes.set(key, { ...node, hasJoined: true });
+    if (node.role === "replica" || promoted.has(key)) state.nodes.set(key, { ...node, hasJoined: true });
 }

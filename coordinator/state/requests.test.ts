@@ -11,7 +11,7 @@ const node = { cluster: "web", addr: "10.0.0.1:80" };
 const add: Command = { type: "addNode", node, attributes: {}, isIdempotent: false };
 const remove: Command = { type: "removeNode", node, reason: "" };
 
-test("an answer is remembered with what was made of the node, also after the node is gone and over a snapshot", () => {
+test("a request's result and resulting node survive the node's removal and a snapshot", () => {
   const { machine, propose } = tier();
   const first = propose(add, "r1");
   propose(remove, "r2");
@@ -25,7 +25,7 @@ test("an answer is remembered with what was made of the node, also after the nod
   assert.equal(machine.view.nodes.size, 0);
 });
 
-test("attributes are not kept with every answer: thousands of them would fill memory and snapshots", () => {
+test("request records omit node attributes, which would bloat memory and snapshots", () => {
   const { machine, propose } = tier();
   const attributes = { note: "x".repeat(10_000) };
   for (let at = 0; at < 20; at++) {
@@ -36,7 +36,7 @@ test("attributes are not kept with every answer: thousands of them would fill me
   assert.ok(snapshotOf(machine).length < 30_000, `${snapshotOf(machine).length} bytes`);
 });
 
-test("a refusal is an answer, too: what was refused once is not done by asking again", () => {
+test("a rejected request stays rejected when it is retried", () => {
   const { machine, propose } = tier();
   const refusal = propose(remove, "r1").result;
   propose(add);
@@ -46,7 +46,7 @@ test("a refusal is an answer, too: what was refused once is not done by asking a
   assert.equal(machine.view.nodes.size, 1);
 });
 
-test("one id for two changes is refused in words, and the first keeps its answer", () => {
+test("reusing a request ID for another change is rejected, and the first change keeps its result", () => {
   const { propose } = tier();
   const { position } = propose(add, "r1");
 
@@ -58,7 +58,7 @@ test("one id for two changes is refused in words, and the first keeps its answer
   assert.equal(propose(add, "r1").result.isAccepted, true);
 });
 
-test("a request that is closed before it was made comes too late; one that was made keeps its answer", () => {
+test("closing a request rejects it if it arrives later, but keeps its result if it was already applied", () => {
   const { machine, propose } = tier();
   propose(add);
   propose({ type: "closeRequest" }, "r1");
@@ -71,19 +71,19 @@ test("a request that is closed before it was made comes too late; one that was m
   assert.equal(propose(remove, "r2").result.isAccepted, true);
 });
 
-test("answers are kept for their time by the log's stamps, and no longer", () => {
+test("results expire by the timestamps of the log", () => {
   const { machine, propose } = tier();
   propose(add, "r1", 0);
   propose(remove, "r2", REQUESTS_KEPT_MS - 1);
   assert.equal(machine.view.requests.has("r1"), true);
-  // A stamp that lies in the past makes nobody younger.
+  // A timestamp in the past does not move the state's time back.
   propose(remove, "r3", 1);
   propose(remove, "r4", REQUESTS_KEPT_MS);
 
   assert.deepEqual([...machine.view.requests.keys()], ["r2", "r3", "r4"]);
 });
 
-test("there are never more answers than the bound, and the oldest go first", () => {
+test("the number of stored results is bounded, and the oldest are evicted first", () => {
   const { machine, propose } = tier();
   for (let at = 0; at <= MAX_REQUESTS; at++) propose(remove, `r${at}`);
 

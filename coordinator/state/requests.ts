@@ -1,33 +1,34 @@
+/** Deduplicates commands by request ID, so that a client can safely retry a change. */
 import { nodeKey } from "../../common/model/node.js";
 import { MAX_REQUESTS, REQUESTS_KEPT_MS } from "./bounds.js";
 import type { Command } from "./commands.js";
 import { refused } from "./context.js";
-import type { Context } from "./context.js";
+import type { ApplyContext } from "./context.js";
 import type { CommandResult, RequestRecord, StateView } from "./model.js";
 
-/** Who asked for a change, for the record, and the id of the request; empty: none. */
-export type Asker = { readonly by: string; readonly requestId: string };
+/** The caller of a change, for the audit log, and the request ID (empty if there is none). */
+export type Requester = { readonly by: string; readonly requestId: string };
 
-/** What the first one with this id was answered; null: this is the first one. */
-export function answerOfRepeat(
+/** The result for a request ID that was already applied. Null if the ID is new. */
+export function resultOfDuplicate(
   { requests }: Pick<StateView, "requests">,
   requestId: string,
   type: Command["type"],
 ): CommandResult | null {
-  const known = requests.get(requestId);
-  if (known === undefined) return null;
-  if (known.type === type) return known.result;
-  if (known.type === "closeRequest")
+  const first = requests.get(requestId);
+  if (first === undefined) return null;
+  if (first.type === type) return first.result;
+  if (first.type === "closeRequest")
     return refused("CONFLICT", "Nothing was changed: this request was already rejected");
   return refused(
     "CONFLICT",
-    `Request ID "${requestId}" was already used for another change (${known.type} at index ${known.index}): use a new ID for each change`,
+    `Request ID "${requestId}" was already used for another change (${first.type} at index ${first.index}): use a new ID for each change`,
   );
 }
 
-/** Remembers an answer, and forgets the oldest ones: by number and by the stamps of the log, so the same on every member. */
+/** Stores a result and evicts old ones. Age is measured by log timestamps, so all coordinators evict the same. */
 export function rememberRequest(
-  { state, index, atMs }: Context,
+  { state, index, atMs }: ApplyContext,
   requestId: string,
   { command, result }: { readonly command: Command; readonly result: CommandResult },
 ): void {
@@ -35,7 +36,7 @@ export function rememberRequest(
   const isOfNode = command.type === "addNode" || command.type === "setOverlay";
   const node = isOfNode && result.isAccepted ? nodes.get(nodeKey(command.node)) : undefined;
   const record: RequestRecord = { index, atMs, type: command.type, result };
-  // Attributes may be long, and there may be thousands of requests: they stay with the node alone.
+  // Attributes are omitted, because they may be large and there may be thousands of requests.
   requests.set(requestId, node === undefined ? record : { ...record, node: { ...node, attributes: {} } });
   for (const [id, oldest] of requests) {
     if (requests.size <= MAX_REQUESTS && oldest.atMs + REQUESTS_KEPT_MS > atMs) break;

@@ -1,52 +1,51 @@
 import { counted } from "../../common/text/plural.js";
-import type { ClusterChange, Context } from "./context.js";
+import type { ClusterChange, ApplyContext } from "./context.js";
 import { followIncidents } from "./triggers/incidents.js";
 import { allows } from "./features.js";
 import { overlayNode } from "./nodes/nodes.js";
 import { dueRotations, protectedNodes } from "./nodes/rotation.js";
-import { activeAddrs, clusterConfig, clusterNodes, heldStateOf, listed, sparesMissing } from "./state.js";
+import { activeAddrs, clusterConfig, clusterNodes, heldStateOf, quoteList, sparesMissing } from "./state.js";
 import { createRuns } from "./triggers/triggers.js";
 import type { Firing } from "./triggers/triggers.js";
 
-/** What follows from an entry's changes: spares step in, panic begins or ends, events and runs appear. */
-export function settle(context: Context, newClusters: ReadonlySet<string>): void {
+/** Runs after every command and derives its consequences: spares, panic mode, rotation, events, runs and incidents. */
+export function applyDerivedChanges(context: ApplyContext, newClusters: ReadonlySet<string>): void {
   const firings: Firing[] = [];
   for (const [cluster, change] of context.changes()) {
     activateSpares(context, cluster);
     updatePanic(context, cluster);
     for (const node of dueRotations(context.state, cluster, context.atMs)) context.replaceNode(node);
     for (const node of context.transitions) {
-      // Not knowing is no reason to act.
+      // A transition to `unknown` never fires a trigger.
       if (node.cluster === cluster && node.to !== "unknown") firings.push({ type: "state", cluster, node });
     }
-    // A cluster that has just been configured has not changed, and nothing is known of its nodes yet:
-    // its triggers wait for the first verdicts.
-    if (announceNodes(context, cluster, change) && !newClusters.has(cluster)) {
+    // A newly configured cluster fires no `nodes` trigger: its triggers wait for the first verdicts.
+    if (emitNodesEvent(context, cluster, change) && !newClusters.has(cluster)) {
       firings.push({ type: "nodes", cluster });
     }
-    if (announceActive(context, cluster, change)) firings.push({ type: "active", cluster });
-    announceSpares(context, cluster, change);
+    if (emitActiveEvent(context, cluster, change)) firings.push({ type: "active", cluster });
+    emitSparesEvent(context, cluster, change);
   }
   createRuns(context, firings);
   followIncidents(context);
 }
 
 /**
- * Fills a deficit of healthy nodes, whatever their role, from the healthy spares, in the order of the file. Nodes that nobody has judged yet
- * count as healthy: at the first start the spares' verdicts may come first.
+ * Activates healthy spares, in configuration order, until `min_active_nodes` nodes of any role are healthy. Nodes
+ * without a verdict count as healthy, because at the first start the spares' verdicts may arrive first.
  */
-function activateSpares(context: Context, cluster: string): void {
+function activateSpares(context: ApplyContext, cluster: string): void {
   const config = clusterConfig(context.state, cluster);
   const minActive = config?.minActiveNodes ?? 0;
   if (minActive === 0) return;
   const nodes = clusterNodes(context.state, cluster);
   const healthy = nodes.filter((node) => node.overlay === null && heldStateOf(node) === "healthy").length;
-  const unjudged = nodes.filter(
+  const unchecked = nodes.filter(
     (node) => node.overlay === null && node.cutIndex === 0 && node.state === "unknown",
   );
-  const deficit = minActive - healthy - unjudged.length;
+  const deficit = minActive - healthy - unchecked.length;
   const inOrder = allows(context.state, "pools") ? (config?.nodes ?? []).map(({ addr }) => addr) : [];
-  // Those that the file does not name come last.
+  // Spares that are not in the configuration come last.
   const rank = (addr: string): number => (inOrder.includes(addr) ? inOrder.indexOf(addr) : inOrder.length);
   const spares = nodes
     .filter((node) => node.overlay?.kind === "spare" && node.state === "healthy")
@@ -62,14 +61,14 @@ function activateSpares(context: Context, cluster: string): void {
   }
 }
 
-function announceNodes(context: Context, cluster: string, change: ClusterChange): boolean {
+function emitNodesEvent(context: ApplyContext, cluster: string, change: ClusterChange): boolean {
   const added = [...change.added].sort();
   const removed = [...change.removed].sort();
   const changed = [...change.changed].sort();
   const parts = [
-    added.length > 0 ? `added ${listed(added)}` : "",
-    removed.length > 0 ? `removed ${listed(removed)}` : "",
-    changed.length > 0 ? `changed ${listed(changed)}` : "",
+    added.length > 0 ? `added ${quoteList(added)}` : "",
+    removed.length > 0 ? `removed ${quoteList(removed)}` : "",
+    changed.length > 0 ? `changed ${quoteList(changed)}` : "",
   ].filter((part) => part !== "");
   if (parts.length === 0) return false;
   const data = { added, removed, changed, by: context.by };
@@ -77,7 +76,7 @@ function announceNodes(context: Context, cluster: string, change: ClusterChange)
   return true;
 }
 
-function announceActive(context: Context, cluster: string, change: ClusterChange): boolean {
+function emitActiveEvent(context: ApplyContext, cluster: string, change: ClusterChange): boolean {
   const { wasActive } = change;
   const moved = [...wasActive.keys()]
     .filter((addr) => wasActive.get(addr) !== context.isActive({ cluster, addr }))
@@ -87,16 +86,16 @@ function announceActive(context: Context, cluster: string, change: ClusterChange
   const left = moved.filter((addr) => wasActive.get(addr) === true);
   const active = activeAddrs(context.state, cluster);
   const parts = [
-    joined.length > 0 ? `added ${listed(joined)}` : "",
-    left.length > 0 ? `removed ${listed(left)}` : "",
+    joined.length > 0 ? `added ${quoteList(joined)}` : "",
+    left.length > 0 ? `removed ${quoteList(left)}` : "",
   ].filter((part) => part !== "");
   const message = `${counted(active.length, "node")} in rotation; ${parts.join("; ")}`;
   context.emit({ type: "active", cluster, message, data: { active, joined, left } });
   return true;
 }
 
-/** The reserve says so when it is short, and when it is full again. */
-function announceSpares(context: Context, cluster: string, change: ClusterChange): void {
+/** Emits an event when the number of missing spares changes. */
+function emitSparesEvent(context: ApplyContext, cluster: string, change: ClusterChange): void {
   const missing = sparesMissing(context.state, cluster);
   if (missing === change.sparesMissingBefore) return;
   const wanted = clusterConfig(context.state, cluster)?.minSpareNodes ?? 0;
@@ -107,8 +106,8 @@ function announceSpares(context: Context, cluster: string, change: ClusterChange
   context.emit({ type: "spares", cluster, message, data: { missing, wanted } });
 }
 
-/** Panic looks at what is committed only, and at two nodes or more: one alone has no company to compare it with. */
-function updatePanic(context: Context, cluster: string): void {
+/** Panic mode uses committed states only, and needs at least two nodes: one failure alone is no mass failure. */
+function updatePanic(context: ApplyContext, cluster: string): void {
   const { panics } = context.state;
   const config = clusterConfig(context.state, cluster);
   const nodes = protectedNodes(clusterNodes(context.state, cluster));

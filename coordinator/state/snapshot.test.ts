@@ -14,8 +14,8 @@ import type { EventRecord } from "./model.js";
 import { encodeState } from "./snapshot.js";
 import { emptyState } from "./state.js";
 
-longTest("a snapshot that is longer than any string can be comes back as it was", async () => {
-  // One text, and one string's memory, in every record.
+longTest("a snapshot that exceeds the maximum string length is restored intact", async () => {
+  // All records share one string, to save memory.
   const message = "x".repeat(constants.MAX_STRING_LENGTH / 4);
   const events = Array.from({ length: 5 }, (_, at): EventRecord => ({ ...EVENT, index: at + 1, message }));
 
@@ -30,7 +30,7 @@ longTest("a snapshot that is longer than any string can be comes back as it was"
   );
 });
 
-test("a snapshot may be cut into pieces anywhere, and one that ends early changes nothing", async () => {
+test("a snapshot may be split at any byte, and a truncated one changes nothing", async () => {
   const events = [{ ...EVENT, message: "healthy → down 🦆" }];
   const bytes = [...Buffer.concat([...encodeState({ ...emptyState(), events })])].map((byte) =>
     Buffer.of(byte),
@@ -46,7 +46,7 @@ test("a snapshot may be cut into pieces anywhere, and one that ends early change
   assert.deepEqual(machine.view.events, events);
 });
 
-test("runs that thousands of nodes have called for at once take no more room than the nodes do", () => {
+test("runs created by a mass failure share their address lists in a snapshot", () => {
   const machine = new StateMachine();
   const apply = (command: Command): void => {
     const payload = encodeCommand({ atMs: 1, by: "test", command });
@@ -80,7 +80,7 @@ test("runs that thousands of nodes have called for at once take no more room tha
   assert.deepEqual(snapshotOf(restored), bytes);
 });
 
-test("a list keeps the newest that fit, by number and by what they hold, however it came to be", () => {
+test("keepLast() keeps the newest items that fit the count and size limits", () => {
   const record = (size: number): string => "x".repeat(size);
   const list = [record(50), record(10), record(10), record(10)];
 
@@ -104,7 +104,7 @@ test("a list keeps the newest that fit, by number and by what they hold, however
   );
 });
 
-test("what a record is said to hold is about the length of its JSON", () => {
+test("sizeOf() is close to the length of the record's JSON", () => {
   const record = {
     ...EVENT,
     message: "web is gone",

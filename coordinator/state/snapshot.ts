@@ -1,20 +1,20 @@
 import { ClusterduckError, messageOf } from "../../common/errors.js";
 import { counted } from "../../common/text/plural.js";
-import { allows, assertKnown } from "./features.js";
+import { allows, assertLevelSupported } from "./features.js";
 import { asStored, migrateConfig, migrateRecord } from "./migrate.js";
 import type { FeatureLevel, LeaderRecord, RunRecord, TriggerEventData } from "./model.js";
 import { emptyState } from "./state.js";
 import type { State } from "./state.js";
 
 /*
- * A state as lines of JSON: one of what stands alone, then one per record, then the number of records.
- * Lines keep the pieces small, and a snapshot readable with everyday tools. Each is written and read by itself: what
- * could be written can be read, however long the whole is.
+ * The snapshot format is JSON Lines: a header with the single-valued fields, one line per record, and a trailer with
+ * the record count. Each line is encoded and parsed separately, so a snapshot may exceed the maximum string length.
+ * Standard tools can read it.
  */
 const FORMAT = "clusterduck-state";
 const VERSION = 1;
-/** Encoded in one go: some milliseconds. Characters. */
-const PIECE_SIZE = 256 * 1024;
+/** In characters. Encoding one chunk takes a few milliseconds. */
+const CHUNK_SIZE = 256 * 1024;
 
 const NEWLINE = 10;
 const MAPS = [
@@ -37,69 +37,70 @@ const MAPS = [
 ] as const;
 const LISTS = ["formerConfigs", "events", "cuts", "audit", "refusals"] as const;
 
-/** In pieces, so that the caller can let others run in between. */
+/** Yields chunks, so that the caller can return to the event loop between them. */
 export function* encodeState(state: State): Generator<Uint8Array> {
   const encoder = new TextEncoder();
   const { clusterId, index, term, atMs, joinSecret, featureLevel, leader, eventsLostTo } = state;
   const config = { ...state.config, value: asStored(state.config.value) };
-  const own = { clusterId, index, term, atMs, config, joinSecret, featureLevel, leader, eventsLostTo };
-  const head = { format: FORMAT, version: VERSION, ...own };
+  const fields = { clusterId, index, term, atMs, config, joinSecret, featureLevel, leader, eventsLostTo };
+  const head = { format: FORMAT, version: VERSION, ...fields };
   yield encoder.encode(`${JSON.stringify(head)}\n`);
   let count = 0;
-  let piece = "";
+  let chunk = "";
   for (const record of records(state)) {
     const line = `${JSON.stringify(record)}\n`;
     count++;
-    if (piece !== "" && piece.length + line.length > PIECE_SIZE) {
-      yield encoder.encode(piece);
-      piece = "";
+    if (chunk !== "" && chunk.length + line.length > CHUNK_SIZE) {
+      yield encoder.encode(chunk);
+      chunk = "";
     }
-    piece += line;
+    chunk += line;
   }
-  yield encoder.encode(piece);
+  yield encoder.encode(chunk);
   yield encoder.encode(`${JSON.stringify(["end", count])}\n`);
 }
 
-/** Reads a state as its pieces come. Both methods throw ClusterduckError VERSION_UNSUPPORTED or LOG_CORRUPT. */
+/** Decodes a snapshot chunk by chunk. Both methods throw ClusterduckError VERSION_UNSUPPORTED or LOG_CORRUPT. */
 export class StateDecoder {
   readonly #text = new TextDecoder("utf-8", { fatal: true });
-  /** Of addresses, by their numbers. */
-  readonly #lists: (readonly string[])[] = [];
-  /** Of a line that has not ended yet. */
-  readonly #begun: Uint8Array[] = [];
+  /** The address lists that runs refer to by number. */
+  readonly #addrLists: (readonly string[])[] = [];
+  readonly #partialLine: Uint8Array[] = [];
   #state: State | null = null;
   #count = 0;
-  #isWhole = false;
+  #isComplete = false;
 
-  write(piece: Uint8Array): void {
+  write(chunk: Uint8Array): void {
     let at = 0;
-    for (let end = piece.indexOf(NEWLINE); end !== -1; end = piece.indexOf(NEWLINE, at)) {
-      const rest = piece.subarray(at, end);
-      this.#takeLine(this.#begun.length === 0 ? rest : Buffer.concat([...this.#begun.splice(0), rest]));
+    for (let end = chunk.indexOf(NEWLINE); end !== -1; end = chunk.indexOf(NEWLINE, at)) {
+      const rest = chunk.subarray(at, end);
+      this.#readLine(
+        this.#partialLine.length === 0 ? rest : Buffer.concat([...this.#partialLine.splice(0), rest]),
+      );
       at = end + 1;
     }
-    if (at < piece.length) this.#begun.push(piece.subarray(at));
+    if (at < chunk.length) this.#partialLine.push(chunk.subarray(at));
   }
 
   end(): State {
-    if (this.#state !== null && this.#isWhole) return this.#state;
+    if (this.#state !== null && this.#isComplete) return this.#state;
     throw unreadable(new Error(`it is truncated after ${counted(this.#count, "record")}`));
   }
 
-  #takeLine(line: Uint8Array): void {
+  #readLine(line: Uint8Array): void {
     try {
       const value: unknown = JSON.parse(this.#text.decode(line));
-      if (this.#state === null) this.#state = decodeHead(value as Head);
-      else this.#takeRecord(this.#state, value as readonly [string, ...unknown[]]);
+      if (this.#state === null) this.#state = decodeHeader(value as Header);
+      else this.#readRecord(this.#state, value as readonly [string, ...unknown[]]);
     } catch (thrown) {
       throw thrown instanceof ClusterduckError ? thrown : unreadable(thrown);
     }
   }
 
-  #takeRecord(state: State, record: readonly [string, ...unknown[]]): void {
-    this.#isWhole = record[0] === "end" && record[1] === this.#count;
+  #readRecord(state: State, record: readonly [string, ...unknown[]]): void {
+    this.#isComplete = record[0] === "end" && record[1] === this.#count;
     if (record[0] === "end") return;
-    take(state, record, this.#lists);
+    restoreRecord(state, record, this.#addrLists);
     this.#count++;
   }
 }
@@ -111,20 +112,17 @@ function unreadable(cause: unknown): ClusterduckError {
   });
 }
 
-type Head = Pick<State, "clusterId" | "index" | "term" | "atMs" | "config"> & {
-  /** Absent in snapshots from before there were tiers. */
+type Header = Pick<State, "clusterId" | "index" | "term" | "atMs" | "config"> & {
+  /** These four fields are absent in snapshots from older versions. */
   readonly joinSecret?: string;
-  /** Absent in snapshots from before there were levels. */
   readonly featureLevel?: FeatureLevel;
-  /** Absent in snapshots from before leaders told. */
   readonly leader?: LeaderRecord | null;
-  /** Absent in snapshots from before events were bounded by what they hold. */
   readonly eventsLostTo?: number;
   readonly format: unknown;
   readonly version: unknown;
 };
 
-function decodeHead(head: Head): State {
+function decodeHeader(head: Header): State {
   if (head.format !== FORMAT)
     throw new Error(`its format is ${JSON.stringify(head.format)}, not "${FORMAT}"`);
   if (head.version !== VERSION) {
@@ -138,13 +136,13 @@ function decodeHead(head: Head): State {
   const { clusterId, index, term, atMs } = head;
   const { joinSecret = empty.joinSecret, featureLevel = empty.featureLevel, leader = null } = head;
   const { eventsLostTo = 0 } = head;
-  assertKnown(featureLevel);
+  assertLevelSupported(featureLevel);
   const config = { ...head.config, value: migrateConfig(head.config.value) };
   return { ...empty, clusterId, index, term, atMs, config, joinSecret, featureLevel, leader, eventsLostTo };
 }
 
-/** A run as it is written: instead of lists of addresses may stand their numbers. */
-type WrittenRun = Omit<RunRecord, "event"> & {
+/** A run as stored in a snapshot, where an address list may be replaced by its number. */
+type StoredRun = Omit<RunRecord, "event"> & {
   readonly event: Omit<TriggerEventData, "activeAddrs" | "allAddrs"> & {
     readonly activeAddrs: readonly string[] | number;
     readonly allAddrs: readonly string[] | number;
@@ -152,8 +150,8 @@ type WrittenRun = Omit<RunRecord, "event"> & {
 };
 
 /**
- * When thousands of nodes change at once there are thousands of runs, and each names all nodes of its cluster: every list is
- * written once, before the first run that has it.
+ * Writes each shared address list once, before the first run that uses it. A mass failure creates thousands of runs,
+ * and each lists all nodes of its cluster.
  */
 function* runRecords(state: State): Generator<readonly unknown[]> {
   const numbers = new Map<readonly string[], number>();
@@ -175,7 +173,7 @@ function* runRecords(state: State): Generator<readonly unknown[]> {
 
 const ADDRS = "addrs";
 
-function wholeRun(run: WrittenRun, lists: readonly (readonly string[])[]): RunRecord {
+function expandRun(run: StoredRun, lists: readonly (readonly string[])[]): RunRecord {
   const listOf = (addrs: readonly string[] | number): readonly string[] =>
     typeof addrs === "number" ? (lists[addrs] ?? []) : addrs;
   const { activeAddrs, allAddrs } = run.event;
@@ -193,15 +191,18 @@ function* records(state: State): Generator<readonly unknown[]> {
   for (const name of LISTS) for (const value of state[name]) yield [name, value];
 }
 
-/** `lists`: of addresses, by their numbers. */
-function take(state: State, record: readonly [string, ...unknown[]], lists: (readonly string[])[]): void {
+function restoreRecord(
+  state: State,
+  record: readonly [string, ...unknown[]],
+  lists: (readonly string[])[],
+): void {
   const [name, first, second] = record;
   if (name === ADDRS) {
     lists.push(second as readonly string[]);
     return;
   }
   if (name === "runs") {
-    state.runs.set(String(first), migrateRecord(name, wholeRun(second as WrittenRun, lists)) as RunRecord);
+    state.runs.set(String(first), migrateRecord(name, expandRun(second as StoredRun, lists)) as RunRecord);
     return;
   }
   const map = MAPS.find((each) => each === name);

@@ -1,3 +1,4 @@
+/** The writable state, and common queries over it. */
 import type { ClusterConfig } from "../../common/config/model.js";
 import type { NodeState } from "../../common/model/node.js";
 import { countNodes } from "../../common/display/node-counts.js";
@@ -65,23 +66,23 @@ export function clusterNodes({ nodes }: Pick<StateView, "nodes">, cluster: strin
   return [...nodes.values()].filter((node) => node.cluster === cluster);
 }
 
-/** In no order that members agree on. */
+/** The order may differ between coordinators. */
 export function declaredNodes({ nodes }: Pick<StateView, "nodes">, agentId: string): readonly NodeRecord[] {
   if (nodes instanceof NodeRecords) return nodes.declaredBy(agentId);
   return [...nodes.values()].filter((node) => node.declaredBy === agentId);
 }
 
-/** The last state that was a verdict: not knowing changes nothing. */
+/** The node's last known state: `unknown` falls back to the state before it. */
 export function heldStateOf(node: Pick<NodeRecord, "state" | "heldState">): NodeState {
   return node.state === "unknown" ? node.heldState : node.state;
 }
 
-/** Somebody has said how it is: a quorum, or an operator. */
-export function isJudged(node: Pick<NodeRecord, "cutIndex" | "overlay" | "state">): boolean {
+/** Whether the node has had a decision, has an override, or is healthy without checks. */
+export function isAssessed(node: Pick<NodeRecord, "cutIndex" | "overlay" | "state">): boolean {
   return node.cutIndex > 0 || node.overlay !== null || node.state !== "unknown";
 }
 
-/** Whether new traffic goes to a node. */
+/** Whether the node is in rotation. */
 export function isActive({ rotation }: Pick<NodeRecord, "rotation">): boolean {
   return rotation.place === "in";
 }
@@ -96,7 +97,7 @@ export function nodeCounts(nodes: readonly NodeRecord[]): NodeCounts {
   );
 }
 
-/** Addresses of a cluster, sorted. */
+/** The addresses of a cluster's nodes, sorted. */
 export function allAddrs(state: Pick<StateView, "nodes">, cluster: string): readonly string[] {
   if (state.nodes instanceof NodeRecords) return state.nodes.addrsOf(cluster);
   return clusterNodes(state, cluster)
@@ -104,16 +105,16 @@ export function allAddrs(state: Pick<StateView, "nodes">, cluster: string): read
     .sort();
 }
 
-/** Those that traffic goes to, sorted. */
+/** The addresses in rotation, sorted. */
 export function activeAddrs(state: Pick<StateView, "nodes">, cluster: string): readonly string[] {
-  const others = new Set<string>();
-  for (const node of clusterNodes(state, cluster)) if (!isActive(node)) others.add(node.addr);
-  return allAddrs(state, cluster).filter((addr) => !others.has(addr));
+  const inactive = new Set<string>();
+  for (const node of clusterNodes(state, cluster)) if (!isActive(node)) inactive.add(node.addr);
+  return allAddrs(state, cluster).filter((addr) => !inactive.has(addr));
 }
 
 /**
- * How many spares a cluster lacks of its `min_spare_nodes`. One that nobody has judged yet is not missing:
- * at the first start that would be an alarm about nothing.
+ * How many spares a cluster lacks of its `min_spare_nodes`. A spare without a verdict counts as available, to avoid a
+ * false alarm at the first start.
  */
 export function sparesMissing(state: Pick<StateView, "nodes" | "config">, cluster: string): number {
   const wanted = clusterConfig(state, cluster)?.minSpareNodes ?? 0;
@@ -126,12 +127,12 @@ export function sparesMissing(state: Pick<StateView, "nodes" | "config">, cluste
 }
 
 /** `"a", "b" and 3 more`, for messages. */
-export function listed(names: readonly string[], limit = 8): string {
+export function quoteList(names: readonly string[], limit = 8): string {
   const quoted = names.map((name) => `"${name}"`);
   return names.length === 0 ? "none" : commaList(quoted, limit);
 }
 
-/** JSON with sorted keys: equal values give equal texts. */
+/** JSON with sorted keys, so that equal values produce equal strings. */
 export function stableJson(value: unknown): string {
   return JSON.stringify(value, (_key, each: unknown) =>
     typeof each === "object" && each !== null && !Array.isArray(each)

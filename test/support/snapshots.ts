@@ -8,7 +8,7 @@ import type { Pieces } from "../../coordinator/log/replicated-log.js";
 import { realDisk } from "../../coordinator/log/storage/disk.js";
 import { readSnapshotFile } from "../../coordinator/log/storage/snapshot-file.js";
 import type { SnapshotContent } from "../../coordinator/log/transport/peer-transport.js";
-import { capture, StateMachine } from "../../coordinator/state/machine.js";
+import { captureSnapshot, StateMachine } from "../../coordinator/state/machine.js";
 import { StateDecoder } from "../../coordinator/state/snapshot.js";
 import type { ControlService } from "../../proto/gen/clusterduck/v1/control_pb.js";
 
@@ -23,7 +23,7 @@ export function contentOf(bytes: Uint8Array): SnapshotContent {
 }
 
 export function snapshotOf(machine: StateMachine): Uint8Array {
-  return Buffer.concat([...capture(machine.view)]);
+  return Buffer.concat([...captureSnapshot(machine.view)]);
 }
 
 export function restoreMachine(snapshot: Uint8Array): StateMachine {

@@ -3,7 +3,7 @@ import { messageOf } from "../../../common/errors.js";
 import type { Logger } from "../../../common/logging/logger.js";
 import { shortened } from "../../../common/text/truncate.js";
 import type { Replica } from "../../replica/replica.js";
-import { JOINED_MS, whoOf } from "../../state/access/audit.js";
+import { REFUSAL_MERGE_MS, auditActorOf } from "../../state/access/audit.js";
 import type { AuditRecord } from "../../state/model.js";
 import { allows } from "../../state/features.js";
 
@@ -48,7 +48,7 @@ export class AuditNotes {
       known.count++;
       return;
     }
-    this.#cancel ??= this.#options.clock.after(JOINED_MS, () => this.#flush());
+    this.#cancel ??= this.#options.clock.after(REFUSAL_MERGE_MS, () => this.#flush());
     this.#joined.set(keyOf(note), { ...note, count: 0 });
     this.#options.logger.info(note.isRefused ? "access.refused" : "access.used", {
       by: note.by,
@@ -64,7 +64,7 @@ export class AuditNotes {
 
   #hasLineFor({ by, isRefused }: Note): boolean {
     if (!isRefused) return true;
-    const caller = whoOf({ by });
+    const caller = auditActorOf({ by });
     const [ofPlace = 0, ofCaller = 0, ofAll = 0] = [by, caller, ALL].map((key) => this.#lines.get(key));
     const isFree = ofPlace < LINES_MAX.ofPlace && ofCaller < LINES_MAX.ofCaller && ofAll < LINES_MAX.ofAll;
     if (isFree)
@@ -98,7 +98,7 @@ function keyOf({ by, what, why, isRefused }: Note): string {
 /** One line for all that a caller is refused beyond those. */
 function togetherWith({ by }: Note): Note {
   return {
-    by: whoOf({ by }),
+    by: auditActorOf({ by }),
     what: "various",
     why: "further denied requests, not listed individually",
     isRefused: true,

@@ -11,9 +11,9 @@ import type {
   ApplyConfigRequest,
   ApplyConfigResponseSchema,
 } from "../../../proto/gen/clusterduck/v1/control_pb.js";
-import { preview } from "../../state/machine.js";
-import { listed } from "../../state/state.js";
-import type { Asker } from "../../state/requests.js";
+import { previewCommand } from "../../state/machine.js";
+import { quoteList } from "../../state/state.js";
+import type { Requester } from "../../state/requests.js";
 import { tierSecret } from "../../members/tier-secret.js";
 import { admitModules } from "./admit-modules.js";
 import { balancerChanges } from "./balancer-changes.js";
@@ -85,7 +85,7 @@ async function wishOf(context: ControlContext, request: ApplyConfigRequest): Pro
 
 async function apply(
   context: ControlContext,
-  asker: Asker,
+  asker: Requester,
   request: ApplyConfigRequest,
   replicated: ReplicatedConfig,
 ): Promise<MessageInitShape<typeof ApplyConfigResponseSchema>> {
@@ -101,7 +101,7 @@ async function apply(
   }
   const clusters = Object.keys(before.value.clusters);
   if (isBlank(request.yaml) && clusters.length > 0) {
-    const message = `The configuration is empty, and would remove ${listed(clusters)}`;
+    const message = `The configuration is empty, and would remove ${quoteList(clusters)}`;
     throw new ClusterduckError("INVALID_ARGUMENT", message, {
       hint: 'To remove all clusters, apply "clusters: {}"',
     });
@@ -124,7 +124,7 @@ async function apply(
   const balancers =
     changes.length === 0
       ? []
-      : balancerChanges(replica.state, preview(replica.state, command), request.withRendered).map(
+      : balancerChanges(replica.state, previewCommand(replica.state, command), request.withRendered).map(
           (change) => ({ ...change, connections: openConnections(context, change.name) }),
         );
   const plan = { changes, losses, balancers };

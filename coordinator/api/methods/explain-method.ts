@@ -1,7 +1,7 @@
 import { formatDuration } from "../../../common/text/duration.js";
 import { counted } from "../../../common/text/plural.js";
 import { ballotToWire } from "../../../common/wire/ballot.js";
-import { MAX_CUTS_PER_NODE } from "../../state/bounds.js";
+import { MAX_DECISIONS_PER_NODE } from "../../state/bounds.js";
 import { previousPrimary } from "../../state/failover/failover-report.js";
 import type { NodeRecord, StateView } from "../../state/model.js";
 import { allowedRemovals } from "../../state/nodes/removal-budget.js";
@@ -87,7 +87,7 @@ function cutsOf(node: NodeRecord, state: StateView): StateView["cuts"] {
       ),
     }))
     .filter((cut) => cut.transitions.length > 0)
-    .slice(-MAX_CUTS_PER_NODE)
+    .slice(-MAX_DECISIONS_PER_NODE)
     .reverse();
 }
 

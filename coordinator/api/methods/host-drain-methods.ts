@@ -1,7 +1,7 @@
 import { ClusterduckError } from "../../../common/errors.js";
-import { lossWords, planDrain } from "../../state/agents/host-drains.js";
+import { drainRefusalText, planDrain } from "../../state/agents/host-drains.js";
 import type { AgentRecord } from "../../state/model.js";
-import { listed } from "../../state/state.js";
+import { quoteList } from "../../state/state.js";
 import type { ControlContext, ControlHandlers } from "../context.js";
 import { knownToAll } from "../rpc/feature-gate.js";
 import { askerOf, once, proposeFor } from "../rpc/propose.js";
@@ -36,7 +36,7 @@ export function hostDrainMethods(context: ControlContext): ControlHandlers<"drai
           if (request.isDryRun) return { ...plan, losses: [...losses], index: BigInt(replica.state.index) };
           const { isForced } = request;
           if (losses.length > 0 && !isForced)
-            throw new ClusterduckError("CONFLICT", lossWords(agentId, losses), {
+            throw new ClusterduckError("CONFLICT", drainRefusalText(agentId, losses), {
               hint: `Add nodes on other hosts first, or drain anyway: duckctl agents drain ${agentId} --force`,
             });
           const command = { type: "drainAgent", agentId, nodes, reason, untilMs, isForced } as const;
@@ -80,12 +80,12 @@ function requireAgent({ replica }: ControlContext, name: string): AgentRecord {
   if (agent === undefined)
     throw new ClusterduckError(
       "NOT_FOUND",
-      `No agent has the ID or host ${JSON.stringify(name)}; known agents: ${listed([...agents.keys()].sort())}`,
+      `No agent has the ID or host ${JSON.stringify(name)}; known agents: ${quoteList([...agents.keys()].sort())}`,
       { hint: "duckctl agents list" },
     );
   if (more.length === 0) return agent;
   const ids = [agent, ...more].flatMap((each) => each?.id ?? []);
-  throw new ClusterduckError("INVALID_ARGUMENT", `Several agents run on ${name}: ${listed(ids)}`, {
+  throw new ClusterduckError("INVALID_ARGUMENT", `Several agents run on ${name}: ${quoteList(ids)}`, {
     hint: "Run the command once for each agent ID",
   });
 }

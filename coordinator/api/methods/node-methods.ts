@@ -4,7 +4,7 @@ import { nodeKey } from "../../../common/model/node.js";
 import type { NodeRef, Overlay, OverlayKind } from "../../../common/model/node.js";
 import type { Command } from "../../state/commands.js";
 import type { NodeRecord, RequestRecord } from "../../state/model.js";
-import type { Asker } from "../../state/requests.js";
+import type { Requester } from "../../state/requests.js";
 import type { ControlContext, ControlHandlers } from "../context.js";
 import { nodesOf, readNodeRef, requireCluster, requireNode } from "../rpc/lookup.js";
 import { nodeRemoval, removeAfterSwitchovers } from "./primary-removal.js";
@@ -130,7 +130,7 @@ function recalled({ replica }: ControlContext, ref: NodeRef, first: RequestRecor
 /** Commits a change of a node, and tells what it made of the node: by now others may have changed or removed it. */
 async function proposeOf(
   context: ControlContext,
-  asker: Asker,
+  asker: Requester,
   command: Extract<Command, { readonly type: "addNode" | "setOverlay" }>,
 ): Promise<Changed> {
   const { replica } = context;

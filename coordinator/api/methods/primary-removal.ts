@@ -4,7 +4,7 @@ import { ClusterduckError, messageOf } from "../../../common/errors.js";
 import { nodeKey } from "../../../common/model/node.js";
 import type { NodeRef } from "../../../common/model/node.js";
 import { isLeaving } from "../../failover/drained-primaries.js";
-import { recordedGuard } from "../../state/agents/agents.js";
+import { fencingAgentOf } from "../../state/agents/agents.js";
 import type { NodeRecord } from "../../state/model.js";
 import { currentPrimary } from "../../state/failover/primary.js";
 import { clusterConfig, clusterNodes } from "../../state/state.js";
@@ -32,7 +32,7 @@ export function agentRemoval(context: ControlContext, agentId: string): Removal 
   const { replica, fleet } = context;
   const { state } = replica;
   const affects = (node: NodeRecord): boolean =>
-    node.declaredBy === agentId || (fleet.agentBeside(node) ?? recordedGuard(state, node)) === agentId;
+    node.declaredBy === agentId || (fleet.agentBeside(node) ?? fencingAgentOf(state, node)) === agentId;
   const primaries = Object.values(state.config.value.clusters).flatMap(({ name, failover }) => {
     const primary = workingPrimary(context, name);
     if (primary === undefined || !affects(primary)) return [];

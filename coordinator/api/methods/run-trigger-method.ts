@@ -6,7 +6,7 @@ import { ClusterduckError } from "../../../common/errors.js";
 import type { TriggerActionSchema } from "../../../proto/gen/clusterduck/v1/control_pb.js";
 import { describeAction, describeCommand, isMessage } from "../../../triggers/describe-action.js";
 import { hostsOf } from "../../state/triggers/host-runs.js";
-import { preview } from "../../state/machine.js";
+import { previewCommand } from "../../state/machine.js";
 import type { RunRecord, StateView } from "../../state/model.js";
 import { environmentOf, eventJson, eventVariables } from "../../triggers/environment.js";
 import type { ControlContext, ControlHandlers } from "../context.js";
@@ -31,7 +31,7 @@ export function runTriggerMethod(context: ControlContext): ControlHandlers["runT
     const { cluster, id, actions, env, runOn } = trigger;
     const commands = runOn?.kind === "agents" ? runOn.commands.map(describeCommand) : [];
     const command = { type: "runTrigger", cluster, trigger: id } as const;
-    const next = preview(replica.state, command);
+    const next = previewCommand(replica.state, command);
     // Where one waits already on a host, it takes the event.
     const run = [...next.runs.values()].findLast(({ eventIndex }) => eventIndex === next.index);
     if (run !== undefined && request.isTest) {

@@ -8,7 +8,7 @@ import { addsItself } from "../../log/etcd/members.js";
 import type { ReplicatedLog } from "../../log/replicated-log.js";
 import type { Replica } from "../../replica/replica.js";
 import { assertAccepted } from "../../state/context.js";
-import { listed } from "../../state/state.js";
+import { quoteList } from "../../state/state.js";
 import {
   caFingerprintOf,
   isJoinToken,
@@ -47,7 +47,7 @@ export function tierControl(options: TierControlOptions): TierControl {
   const requireMember = (id: string): void => {
     const { members } = log.status();
     if (members.some((each) => each.id === id)) return;
-    const names = listed(members.map((each) => each.id));
+    const names = quoteList(members.map((each) => each.id));
     throw new ClusterduckError(
       "NOT_FOUND",
       `No coordinator ${JSON.stringify(id)}: the coordinators are ${names}`,

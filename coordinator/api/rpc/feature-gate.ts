@@ -9,7 +9,7 @@ import { ClusterduckError } from "../../../common/errors.js";
 import { ELECTION_PATIENCE_MS } from "../../members/with-leader.js";
 import { allows, membersWithout } from "../../state/features.js";
 import type { Feature } from "../../state/features.js";
-import { listed } from "../../state/state.js";
+import { quoteList } from "../../state/state.js";
 import type { ControlContext } from "../context.js";
 
 const LOOK_AGAIN_MS = 50;
@@ -96,7 +96,7 @@ export async function knownToAll(
     if (older.length > 0)
       throw new ClusterduckError(
         "VERSION_UNSUPPORTED",
-        `Cannot use ${what} until all coordinators are upgraded: ${listed(older)} ${older.length === 1 ? "runs" : "run"} an older version`,
+        `Cannot use ${what} until all coordinators are upgraded: ${quoteList(older)} ${older.length === 1 ? "runs" : "run"} an older version`,
         { hint: "Upgrade all coordinators; duckctl coordinators list shows their versions" },
       );
     if (clock.monotonicMs() >= deadlineMs)

@@ -3,8 +3,8 @@ import type { Replica } from "../../replica/replica.js";
 import type { Command } from "../../state/commands.js";
 import { assertAccepted } from "../../state/context.js";
 import type { RequestRecord } from "../../state/model.js";
-import { answerOfRepeat } from "../../state/requests.js";
-import type { Asker } from "../../state/requests.js";
+import { resultOfDuplicate } from "../../state/requests.js";
+import type { Requester } from "../../state/requests.js";
 
 const REQUEST_ID = /^[\w-]{0,64}$/;
 
@@ -12,7 +12,7 @@ const REQUEST_ID = /^[\w-]{0,64}$/;
 export function askerOf(
   { requestId }: { readonly requestId: string },
   { caller }: { readonly caller: string },
-): Asker {
+): Requester {
   if (REQUEST_ID.test(requestId)) return { by: `api:${caller}`, requestId };
   throw new ClusterduckError(
     "INVALID_ARGUMENT",
@@ -26,7 +26,7 @@ export function askerOf(
  */
 export async function proposeFor(
   { replica }: { readonly replica: Replica },
-  { by, requestId }: Asker,
+  { by, requestId }: Requester,
   command: Command,
 ): Promise<number> {
   const { result, position } = await replica.propose(command, by, requestId);
@@ -48,7 +48,7 @@ export async function once<Answer>(
   const { requestId, type } = request;
   const repeated = (): Answer | Promise<Answer> | null => {
     const first = replica.state.requests.get(requestId);
-    const result = answerOfRepeat(replica.state, requestId, type);
+    const result = resultOfDuplicate(replica.state, requestId, type);
     if (first === undefined || result === null) return null;
     assertAccepted(result);
     return recall(first);
@@ -67,7 +67,7 @@ export async function once<Answer>(
 /** Commits a command once per request ID. `respond` builds the response, for the first request and for a repeat. */
 export function proposeOnce<Response>(
   context: { readonly replica: Replica },
-  asker: Asker,
+  asker: Requester,
   command: Command,
   respond: () => Response,
 ): Promise<Response> {

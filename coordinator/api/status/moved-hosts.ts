@@ -4,7 +4,7 @@ import { nodeKey } from "../../../common/model/node.js";
 import { canonicalHost } from "../../fleet/agent-location.js";
 import type { AgentSession } from "../../fleet/fleet.js";
 import type { NodeRecord } from "../../state/model.js";
-import { listed } from "../../state/state.js";
+import { quoteList } from "../../state/state.js";
 import type { ControlContext, Problem } from "../context.js";
 
 type Context = Pick<ControlContext, "replica" | "fleet">;
@@ -45,7 +45,7 @@ export function movedHostProblems(context: Context): Problem[] {
       {
         severity: "warning",
         subject: `agent ${id}`,
-        message: `${change}, but ${listed(nodes.map(nodeKey))} ${nodes.length === 1 ? "is" : "are"} still registered at the old address`,
+        message: `${change}, but ${quoteList(nodes.map(nodeKey))} ${nodes.length === 1 ? "is" : "are"} still registered at the old address`,
         consequence: "Health checks and traffic go to the old address",
         hint: nodes.every(({ declaredBy }) => declaredBy === id)
           ? "Change the address under agent.nodes in the agent's configuration file, then reload the agent"

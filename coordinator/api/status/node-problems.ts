@@ -8,7 +8,7 @@ import { counted } from "../../../common/text/plural.js";
 import { commaList } from "../../../common/text/name-list.js";
 import type { NodeRecord } from "../../state/model.js";
 import { isHeld } from "../../state/nodes/rotation.js";
-import { heldStateOf, isActive, isJudged, nodeCounts } from "../../state/state.js";
+import { heldStateOf, isActive, isAssessed, nodeCounts } from "../../state/state.js";
 import { consequenceOfState } from "./consequences.js";
 import type { ControlContext, Problem } from "../context.js";
 import { failoverProblems, replicaProblems } from "./role-problems.js";
@@ -80,7 +80,7 @@ function outageProblems(
   nodes: readonly NodeRecord[],
   context: ControlContext,
 ): Problem[] {
-  if (nodes.some(isActive) || !nodes.some(isJudged)) return [];
+  if (nodes.some(isActive) || !nodes.some(isAssessed)) return [];
   const isSetAside = nodes.every((node) => node.overlay !== null);
   const successor = heirOf(nodes);
   const primary = nodes.find((node) => routedRole(context.replica.state, node) === "primary");

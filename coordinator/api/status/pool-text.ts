@@ -5,7 +5,7 @@ import { timeWords } from "../../../common/text/time-format.js";
 import { allows } from "../../state/features.js";
 import type { PoolServerRecord } from "../../state/model.js";
 import { ableAgents, failedServersOf, poolServersOf, standingOf } from "../../state/nodes/pool-servers.js";
-import { listed, sparesMissing } from "../../state/state.js";
+import { quoteList, sparesMissing } from "../../state/state.js";
 import type { ControlContext, Problem } from "../context.js";
 
 const WORDS: Readonly<Record<PoolServerRecord["phase"], string>> = {
@@ -64,7 +64,7 @@ function obstacle(
     return `no agent can start a server. An agent must be connected, not drained, allowed to add nodes to this cluster, and have a command "${start}" with ports in its configuration file`;
   const countOn = (id: string): number => servers.filter(({ agentId }) => agentId === id).length;
   if (able.every(({ id }) => countOn(id) >= maxPerAgent))
-    return `max_per_agent (${maxPerAgent}) is reached on ${listed(able.map(({ id }) => id))}`;
+    return `max_per_agent (${maxPerAgent}) is reached on ${quoteList(able.map(({ id }) => id))}`;
   const failed = failedServersOf(replica.state, cluster).at(-1);
   return failed === undefined
     ? "a server will be started shortly"

@@ -11,7 +11,7 @@ import { quorumOf } from "../../members/tier-health.js";
 import type { RunRecord } from "../../state/model.js";
 import { currentRuns } from "../../state/triggers/host-runs.js";
 import { hostName, newestOfEachAction, openRuns } from "../../state/triggers/run-records.js";
-import { clusterConfig, listed } from "../../state/state.js";
+import { clusterConfig, quoteList } from "../../state/state.js";
 import { actionsOf, triggerOf } from "../../triggers/run-end.js";
 import type { BalancerSyncStatus, ProxySyncStatus } from "../../deliver/sync-status.js";
 import { consequenceOfLag } from "./consequences.js";
@@ -208,7 +208,7 @@ function balancerProblems(
   const lonely = proxies.flatMap(({ target, health }): Problem[] => {
     const servers = health?.unanswered ?? [];
     if (servers.length === 0) return [];
-    const message = `The proxy gets no response from ${listed(servers)}, although ${servers.length === 1 ? "it is" : "they are"} in rotation`;
+    const message = `The proxy gets no response from ${quoteList(servers)}, although ${servers.length === 1 ? "it is" : "they are"} in rotation`;
     const help =
       "Test the connection from the proxy's host, as the proxy's user: a chroot, network namespace or firewall may block it";
     return [{ severity: "error", subject: `balancer ${name} at ${target}`, message, hint: help }];
@@ -332,7 +332,7 @@ export function runProblems({ replica }: Pick<ControlContext, "replica">): Probl
     subject,
     message: [
       `Run ${run.id} ${run.outcome === "failed" ? "failed" : "keeps failing"}`,
-      hosts.length === 0 ? "" : ` on ${listed(hosts)}`,
+      hosts.length === 0 ? "" : ` on ${quoteList(hosts)}`,
       run.error === "" ? "" : `: ${run.error}`,
     ].join(""),
     hint: `duckctl triggers runs ${run.cluster} ${run.trigger}`,

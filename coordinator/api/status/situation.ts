@@ -2,7 +2,7 @@ import type { ClusterConfig } from "../../../common/config/model.js";
 import type { EventType } from "../../../common/events/catalogue.js";
 import type { ProxySyncStatus } from "../../deliver/sync-status.js";
 import type { NodeRecord } from "../../state/model.js";
-import { heldStateOf, isJudged, clusterNodes, nodeCounts } from "../../state/state.js";
+import { heldStateOf, isAssessed, clusterNodes, nodeCounts } from "../../state/state.js";
 import { wholeSecond } from "../../../common/text/time-format.js";
 import { consequenceOfLag, trafficWords } from "./consequences.js";
 import { isMajorityAway } from "../../members/tier-health.js";
@@ -70,7 +70,7 @@ export function standingOf(
   return {
     name,
     ...nodeCounts(all),
-    judged: nodes.filter((node) => isJudged(node) || nowMs - node.sinceMs > LISTENING_MS).length,
+    judged: nodes.filter((node) => isAssessed(node) || nowMs - node.sinceMs > LISTENING_MS).length,
     lost: nodes.filter(isLost).length,
     lacksPrimary: nodes.some(({ role }) => role !== null) && !hasPrimary,
   };

@@ -5,7 +5,7 @@ import { timestampFromMs } from "@bufbuild/protobuf/wkt";
 import { ballotToWire, nodeStateToWire } from "../../../common/wire/ballot.js";
 import type { EventSchema } from "../../../proto/gen/clusterduck/v1/control_pb.js";
 import type { CutSchema } from "../../../proto/gen/clusterduck/v1/model_pb.js";
-import type { CutRecord, EventRecord, StateView } from "../../state/model.js";
+import type { DecisionRecord, EventRecord, StateView } from "../../state/model.js";
 
 export function eventView(
   event: EventRecord,
@@ -25,7 +25,7 @@ export function eventView(
   };
 }
 
-export function cutView(cut: CutRecord): MessageInitShape<typeof CutSchema> {
+export function cutView(cut: DecisionRecord): MessageInitShape<typeof CutSchema> {
   return {
     index: BigInt(cut.index),
     term: BigInt(cut.term),

@@ -1,25 +1,28 @@
 /** The audit log: who changed what, and which requests were rejected. */
-import { MAX_AUDIT, MAX_REFUSALS, keepLast, keepShares } from "../bounds.js";
+import { MAX_AUDIT, MAX_REFUSALS, keepLast, trimFairly } from "../bounds.js";
 import { ACCEPTED } from "../context.js";
-import type { Context } from "../context.js";
+import type { ApplyContext } from "../context.js";
 import { allows } from "../features.js";
 import type { AuditRecord, CommandResult } from "../model.js";
 import type { State } from "../state.js";
 
-/** Within this time the same refusal is one line of the trail, milliseconds. */
-export const JOINED_MS = 60_000;
-/** Where it is among so many newest lines: each refusal is looked for. */
-const JOINED_AMONG = 100;
+/** Identical rejections within this time are merged into one record. */
+export const REFUSAL_MERGE_MS = 60_000;
+/** Every rejection searches for a record to merge with, so the search is limited to this many newest ones. */
+const MERGE_SEARCH_DEPTH = 100;
 
 type NoteAccessCommand = {
   readonly type: "noteAccess";
   readonly notes: readonly Omit<AuditRecord, "index" | "atMs">[];
 };
 
-/** What did not go through the log as a change of its own: refusals, sign-ins, and what proxies or the log itself were told. */
-export function noteAccess({ state, index, atMs }: Context, { notes }: NoteAccessCommand): CommandResult {
+/** Records activity without a command of its own: rejected requests, sign-ins, and operations on proxies or the log. */
+export function noteAccess(
+  { state, index, atMs }: ApplyContext,
+  { notes }: NoteAccessCommand,
+): CommandResult {
   for (const note of notes) (note.isRefused ? state.refusals : state.audit).push({ ...note, index, atMs });
-  boundTrail(state);
+  trimAuditLog(state);
   return ACCEPTED;
 }
 
@@ -27,11 +30,11 @@ export type AuditedChange = { readonly what: string; readonly why?: string };
 
 /** Records a command that a user requested, whether it was accepted or rejected. */
 export function audit(
-  { state, index, atMs, by }: Context,
+  { state, index, atMs, by }: ApplyContext,
   describe: () => AuditedChange | null,
   result: CommandResult,
 ): void {
-  if (!by.startsWith(ASKED) || !allows(state, "access")) return;
+  if (!by.startsWith(API_PREFIX) || !allows(state, "access")) return;
   const change = describe();
   if (change === null) return;
   const { what, why = "" } = change;
@@ -39,7 +42,7 @@ export function audit(
   const record: AuditRecord = {
     index,
     atMs,
-    by: by.slice(ASKED.length),
+    by: by.slice(API_PREFIX.length),
     what,
     why: result.isAccepted ? why : result.message,
     isRefused,
@@ -47,38 +50,38 @@ export function audit(
   };
   if (isRefused && allows(state, "fairTrail")) addRefusal(state.refusals, record);
   else state.audit.push(record);
-  boundTrail(state);
+  trimAuditLog(state);
 }
 
-/** Each connection has a port of its own: without it, what one caller repeats is the same. */
+/** Merges repeats. The source port is removed first, because it differs for each connection of one caller. */
 function addRefusal(refusals: AuditRecord[], record: AuditRecord): void {
   const refusal = { ...record, by: record.by.replace(/:\d+(?= via \S+$|$)/, "") };
-  const newest = Math.max(0, refusals.length - JOINED_AMONG);
-  for (let at = refusals.length - 1; at >= newest; at--) {
-    const known = refusals[at];
-    if (known === undefined || refusal.atMs - known.atMs >= JOINED_MS) break;
-    if (known.what !== refusal.what || known.by !== refusal.by || known.why !== refusal.why) continue;
-    refusals[at] = { ...known, count: known.count + 1 };
+  const oldestAt = Math.max(0, refusals.length - MERGE_SEARCH_DEPTH);
+  for (let at = refusals.length - 1; at >= oldestAt; at--) {
+    const earlier = refusals[at];
+    if (earlier === undefined || refusal.atMs - earlier.atMs >= REFUSAL_MERGE_MS) break;
+    if (earlier.what !== refusal.what || earlier.by !== refusal.by || earlier.why !== refusal.why) continue;
+    refusals[at] = { ...earlier, count: earlier.count + 1 };
     return;
   }
   refusals.push(refusal);
 }
 
-function boundTrail(state: State): void {
+function trimAuditLog(state: State): void {
   const { audit: changes, refusals } = state;
   if (allows(state, "fairTrail")) {
-    keepShares(changes, MAX_AUDIT, whoOf);
-    keepShares(refusals, MAX_REFUSALS, whoOf);
+    trimFairly(changes, MAX_AUDIT, auditActorOf);
+    trimFairly(refusals, MAX_REFUSALS, auditActorOf);
   }
   keepLast(changes, MAX_AUDIT);
   keepLast(refusals, MAX_REFUSALS);
 }
 
-/** Wherever it came from: `token "phone"`. */
-export function whoOf({ by }: Pick<AuditRecord, "by">): string {
+/** The caller's identity without its address, such as `token "phone"`. */
+export function auditActorOf({ by }: Pick<AuditRecord, "by">): string {
   const at = by.lastIndexOf(" at ");
   return at === -1 ? by : by.slice(0, at);
 }
 
 /** The prefix of `by` for commands that a user requested through the control service. */
-const ASKED = "api:";
+const API_PREFIX = "api:";

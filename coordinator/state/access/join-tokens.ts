@@ -1,16 +1,17 @@
+/** Commands that create, revoke and redeem join tokens. */
 import { counted } from "../../../common/text/plural.js";
-import { makeRoom } from "../bounds.js";
+import { ensureCapacity } from "../bounds.js";
 import { ACCEPTED, refused } from "../context.js";
-import type { Context } from "../context.js";
+import type { ApplyContext } from "../context.js";
 import { allows } from "../features.js";
 import type { CommandResult, JoinTokenRecord, MemberRecord } from "../model.js";
 
-/** So long after a token's end it is still listed, milliseconds: whoever wonders who used it looks within days. */
+/** How long an expired token stays listed, so that an operator can see who used it. */
 const KEPT_MS = 7 * 86_400_000;
 const TOKENS_MAX = 1_000;
 const HINT = "create a new one with duckctl tokens create ID";
 
-/** Whom it lets in. */
+/** Describes who may join with a token, for messages. */
 export function describeJoiner({
   coordinatorId,
   agents,
@@ -23,7 +24,7 @@ export function describeJoiner({
 /** Only the first secret takes effect. */
 type SetJoinSecretCommand = { readonly type: "setJoinSecret"; readonly secret: string };
 
-export function setJoinSecret(context: Context, { secret }: SetJoinSecretCommand): CommandResult {
+export function setJoinSecret(context: ApplyContext, { secret }: SetJoinSecretCommand): CommandResult {
   if (context.state.joinSecret === "") context.state.joinSecret = secret;
   return ACCEPTED;
 }
@@ -34,21 +35,21 @@ type AddJoinTokenCommand = {
   readonly token: Pick<JoinTokenRecord, "id" | "coordinatorId" | "expiresAtMs" | "agents">;
 };
 
-export function addJoinToken(context: Context, { token }: AddJoinTokenCommand): CommandResult {
+export function addJoinToken(context: ApplyContext, { token }: AddJoinTokenCommand): CommandResult {
   const { state, atMs, by } = context;
   for (const { id, expiresAtMs } of state.joinTokens.values())
     if (expiresAtMs + KEPT_MS <= atMs) state.joinTokens.delete(id);
-  const isOver = ({ end, expiresAtMs: untilMs }: JoinTokenRecord): boolean =>
+  const isEvictable = ({ end, expiresAtMs: untilMs }: JoinTokenRecord): boolean =>
     allows(state, "madeRoom") && (end !== null || untilMs <= atMs);
-  if (!makeRoom(state.joinTokens, TOKENS_MAX, isOver))
+  if (!ensureCapacity(state.joinTokens, TOKENS_MAX, isEvictable))
     return refused(
       "CONFLICT",
       `The limit of ${TOKENS_MAX} join tokens is reached: revoke some, or wait until they expire`,
     );
   const { id, coordinatorId, expiresAtMs, agents } = token;
   if (state.joinTokens.has(id)) return refused("CONFLICT", `Join token "${id}" already exists`);
-  const made = { id, coordinatorId, by, madeAtMs: atMs, expiresAtMs, end: null };
-  state.joinTokens.set(id, agents === undefined ? made : { ...made, agents });
+  const record = { id, coordinatorId, by, madeAtMs: atMs, expiresAtMs, end: null };
+  state.joinTokens.set(id, agents === undefined ? record : { ...record, agents });
   context.emit({
     type: "token.created",
     message: `A join token for ${describeJoiner(token)} was created; it expires at ${dateOf(expiresAtMs)}`,
@@ -59,8 +60,8 @@ export function addJoinToken(context: Context, { token }: AddJoinTokenCommand): 
 
 type RevokeJoinTokenCommand = { readonly type: "revokeJoinToken"; readonly tokenId: string };
 
-/** Idempotent, but for one that was used: whoever joined with it is a member, and revoking would not change that. */
-export function revokeJoinToken(context: Context, { tokenId }: RevokeJoinTokenCommand): CommandResult {
+/** Idempotent. A token that is used up is rejected, because revoking it would not remove what has joined. */
+export function revokeJoinToken(context: ApplyContext, { tokenId }: RevokeJoinTokenCommand): CommandResult {
   const { state, atMs, by } = context;
   const token = state.joinTokens.get(tokenId);
   if (token === undefined) return refused("NOT_FOUND", `Join token "${tokenId}" not found`);
@@ -68,7 +69,7 @@ export function revokeJoinToken(context: Context, { tokenId }: RevokeJoinTokenCo
     const [used, remedy] =
       token.agents === undefined
         ? [
-            wasUsed(token),
+            describeUse(token),
             `to remove that coordinator, run duckctl coordinators remove ${token.coordinatorId}`,
           ]
         : ["has no uses left", "to remove an agent, run duckctl agents remove AGENT"];
@@ -84,12 +85,12 @@ export function revokeJoinToken(context: Context, { tokenId }: RevokeJoinTokenCo
   return ACCEPTED;
 }
 
-/** Why a member may not join with a token; null: it may. The same one may show it again, as its answer may get lost. */
+/** Rejects a coordinator's join token, or returns null. The same coordinator may retry after a lost response. */
 export function tokenRefusal(
-  { state, atMs }: Context,
+  { state, atMs }: ApplyContext,
   id: string,
   member: Pick<MemberRecord, "id" | "diskId">,
-  known: MemberRecord | undefined,
+  existing: MemberRecord | undefined,
 ): CommandResult | null {
   const token = state.joinTokens.get(id);
   if (token === undefined)
@@ -101,23 +102,23 @@ export function tokenRefusal(
     return refused("NOT_ADMITTED", `The join token was revoked at ${when}: ${HINT}`);
   }
   if (token.end !== null) {
-    const isRepeated = known?.removedAtMs === null && known.diskId === member.diskId;
+    const isRepeated = existing?.removedAtMs === null && existing.diskId === member.diskId;
     return isRepeated
       ? null
-      : refused("NOT_ADMITTED", `The join token is single-use and ${wasUsed(token)}: ${HINT}`);
+      : refused("NOT_ADMITTED", `The join token is single-use and ${describeUse(token)}: ${HINT}`);
   }
   if (token.expiresAtMs <= atMs)
     return refused("NOT_ADMITTED", `The join token expired at ${dateOf(token.expiresAtMs)}: ${HINT}`);
   return null;
 }
 
-/** After `tokenRefusal` found nothing. */
-export function spend({ state, atMs, by }: Context, id: string): void {
+/** Call this only after `tokenRefusal` returned null. */
+export function redeemJoinToken({ state, atMs, by }: ApplyContext, id: string): void {
   const token = state.joinTokens.get(id);
   if (token?.end === null) state.joinTokens.set(id, { ...token, end: { kind: "used", atMs, by } });
 }
 
-function wasUsed({ coordinatorId, end }: JoinTokenRecord): string {
+function describeUse({ coordinatorId, end }: JoinTokenRecord): string {
   return `was already used by coordinator "${coordinatorId}" at ${dateOf(end?.atMs ?? 0)}`;
 }
 

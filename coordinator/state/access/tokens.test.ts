@@ -16,7 +16,7 @@ const TOKEN = {
   expiresAtMs: 1e12,
 } as const;
 
-test("what somebody asks for is in the trail, done or refused, and survives a snapshot", () => {
+test("accepted and rejected API requests are in the audit log, and survive a snapshot", () => {
   const { machine, apply } = tier();
 
   apply({ type: "removeNode", node: NODE, reason: "gone" }, 'api:client "alice" at 10.0.0.1');
@@ -35,7 +35,7 @@ test("what somebody asks for is in the trail, done or refused, and survives a sn
   assert.match(trail[0]?.why ?? "", /web/);
 });
 
-test("from feature level 17, the audit log records an acknowledgement, and tells a rollback from its undo", () => {
+test("from feature level 17, the audit log records an acknowledgement, and distinguishes a rollback from its undo", () => {
   const recorded = (level: number) => {
     const { machine, apply } = tier(level);
     apply({ type: "acknowledgeIncident", id: "7", untilMs: 60_000 }, "api:anna");
@@ -50,7 +50,7 @@ test("from feature level 17, the audit log records an acknowledgement, and tells
   assert.deepEqual(recorded(16), ["roll back balancer edge"]);
 });
 
-test("refusals push no change out of the trail", () => {
+test("rejected requests do not evict changes from the audit log", () => {
   const { machine, apply } = tier();
   apply({ type: "addAccessToken", token: TOKEN }, 'api:user "root"');
   const note = { by: "guest", what: "x", why: "", isRefused: true, count: 9 };
@@ -62,7 +62,7 @@ test("refusals push no change out of the trail", () => {
   assert.ok(machine.view.refusals.length <= 2_000);
 });
 
-test("whoever is refused, or changes things, ten thousand times leaves what others did and tried in the trail", () => {
+test("ten thousand requests from one caller do not evict other callers' audit records", () => {
   const { machine, apply } = tier();
   const [other, phone] = ['api:client "alice" at 10.0.0.1:9', 'api:token "phone" at 10.0.0.7'];
   apply({ type: "addAccessToken", token: TOKEN }, other);
@@ -86,7 +86,7 @@ test("whoever is refused, or changes things, ten thousand times leaves what othe
   assert.deepEqual(restoreMachine(snapshotOf(machine)).view.audit, audit);
 });
 
-test("a refusal that is repeated within a minute is one line with a count", () => {
+test("a rejection that is repeated within a minute is one record with a count", () => {
   const { machine, apply } = tier();
   const repeat = (port: number) =>
     apply({ type: "removeNode", node: NODE, reason: "" }, `api:guest at 10.0.0.7:${port} via c2`);
@@ -106,7 +106,7 @@ test("a refusal that is repeated within a minute is one line with a count", () =
   );
 });
 
-test("a tier with older programs keeps its trail as they do", () => {
+test("below feature level 8, rejected commands are recorded among the changes", () => {
   const { machine, apply } = tier(7);
 
   for (let at = 0; at < 3; at++) apply({ type: "removeNode", node: NODE, reason: "" }, "api:guest at ::1:9");
@@ -114,7 +114,7 @@ test("a tier with older programs keeps its trail as they do", () => {
   assert.deepEqual([machine.view.audit.length, machine.view.refusals.length], [3, 0]);
 });
 
-test("a revoked token stays revoked, a session is known by its id, and nothing else is", () => {
+test("revoking is idempotent for a token, works for any session ID, and fails for an unknown token", () => {
   const { machine, apply } = tier();
   apply({ type: "addAccessToken", token: TOKEN }, "x");
 
@@ -129,18 +129,18 @@ test("a revoked token stays revoked, a session is known by its id, and nothing e
   assert.ok(!apply({ type: "revokeAccess", id: "t2" }, "x").isAccepted);
 });
 
-test("a thousand tokens that are over keep nobody from making another one, and a thousand that work do", () => {
+test("expired tokens are evicted to make space for new ones, but valid tokens are not", () => {
   const { machine, apply } = tier();
   const make = (id: string, expiresAtMs: number) => [
     apply({ type: "addAccessToken", token: { ...TOKEN, id, expiresAtMs } }, "x").isAccepted,
     apply({ type: "addJoinToken", token: { id, coordinatorId: "c4", expiresAtMs } }, "x").isAccepted,
   ];
 
-  const over = Array.from({ length: 1_500 }, (_, at) => make(`over-${at}`, 1)).flat();
-  const working = Array.from({ length: 1_000 }, (_, at) => make(`working-${at}`, 1e12)).flat();
+  const expired = Array.from({ length: 1_500 }, (_, at) => make(`over-${at}`, 1)).flat();
+  const valid = Array.from({ length: 1_000 }, (_, at) => make(`working-${at}`, 1e12)).flat();
   const more = make("more", 1e12);
 
-  assert.ok([...over, ...working].every(Boolean));
+  assert.ok([...expired, ...valid].every(Boolean));
   assert.deepEqual(more, [false, false]);
   assert.deepEqual([machine.view.accessTokens.size, machine.view.joinTokens.size], [1_000, 1_000]);
 });

@@ -1,12 +1,13 @@
-import { makeRoom } from "../bounds.js";
+/** Commands that create and revoke access tokens, and revoke web UI sessions. */
+import { ensureCapacity } from "../bounds.js";
 import { ACCEPTED, refused } from "../context.js";
-import type { Context } from "../context.js";
+import type { ApplyContext } from "../context.js";
 import { allows } from "../features.js";
 import type { AccessTokenRecord, CommandResult } from "../model.js";
 
-/** So long after its end a token is still listed, milliseconds. */
+/** How long an expired token stays listed. */
 const KEPT_MS = 30 * 86_400_000;
-/** No session of the page lasts longer, milliseconds. */
+/** The maximum lifetime of a web UI session. */
 export const SESSION_MAX_MS = 30 * 86_400_000;
 const TOKENS_MAX = 1_000;
 const REVOKED_SESSIONS_MAX = 10_000;
@@ -17,14 +18,14 @@ type AddAccessTokenCommand = {
   readonly token: Omit<AccessTokenRecord, "by" | "madeAtMs" | "revokedAtMs">;
 };
 
-export function addAccessToken(context: Context, { token }: AddAccessTokenCommand): CommandResult {
+export function addAccessToken(context: ApplyContext, { token }: AddAccessTokenCommand): CommandResult {
   const { state, atMs, by } = context;
   const { accessTokens } = state;
   for (const { id, expiresAtMs } of accessTokens.values())
     if (expiresAtMs + KEPT_MS <= atMs) accessTokens.delete(id);
-  const isOver = ({ expiresAtMs, revokedAtMs }: AccessTokenRecord): boolean =>
+  const isEvictable = ({ expiresAtMs, revokedAtMs }: AccessTokenRecord): boolean =>
     allows(state, "madeRoom") && (revokedAtMs !== null || expiresAtMs <= atMs);
-  if (!makeRoom(accessTokens, TOKENS_MAX, isOver))
+  if (!ensureCapacity(accessTokens, TOKENS_MAX, isEvictable))
     return refused(
       "CONFLICT",
       `The limit of ${TOKENS_MAX} access tokens is reached: revoke some, or wait until they expire`,
@@ -42,8 +43,8 @@ export function addAccessToken(context: Context, { token }: AddAccessTokenComman
 /** `id` identifies a token or a session. */
 type RevokeAccessCommand = { readonly type: "revokeAccess"; readonly id: string };
 
-/** Idempotent. Sessions are known to those who have them only: one that is revoked is remembered until it would have ended. */
-export function revokeAccess(context: Context, { id }: RevokeAccessCommand): CommandResult {
+/** Idempotent. Sessions are not stored, so a revoked one stays on a deny list until it must have expired. */
+export function revokeAccess(context: ApplyContext, { id }: RevokeAccessCommand): CommandResult {
   const { state, atMs, by } = context;
   const { accessTokens, revokedSessions } = state;
   const token = accessTokens.get(id);
@@ -67,5 +68,5 @@ export function revokeAccess(context: Context, { id }: RevokeAccessCommand): Com
   return ACCEPTED;
 }
 
-/** Tells ids of sessions from those of tokens. */
+/** Distinguishes session IDs from token IDs. */
 export const SESSION_PREFIX = "session-";

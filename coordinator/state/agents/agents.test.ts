@@ -1,22 +1,22 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
-import { agentFound, agentLost, recordedGuard } from "./agents.js";
-import type { Context } from "../context.js";
+import { agentFound, agentLost, fencingAgentOf } from "./agents.js";
+import type { ApplyContext } from "../context.js";
 import type { AgentRecord } from "../model.js";
 
-test("a Redis stays guarded by an agent that was cut off, and not by one that has ended", () => {
+test("a partitioned agent still counts as fencing its Redis server, but an exited agent does not", () => {
   const state = { agents: new Map<string, AgentRecord>() };
-  const context = { state, atMs: 1, emit: () => undefined } as unknown as Context;
+  const context = { state, atMs: 1, emit: () => undefined } as unknown as ApplyContext;
   const node = { cluster: "cache", addr: "a:1" };
-  const known = { bootId: "b1", host: "h", zone: "z", labels: {}, version: "1", proxies: [] };
-  const guardAfter = (hasEnded: boolean): string | undefined => {
-    agentFound(context, { type: "agentFound", agent: { ...known, id: "a", guards: ["cache/a:1"] } });
+  const details = { bootId: "b1", host: "h", zone: "z", labels: {}, version: "1", proxies: [] };
+  const fencingAgentAfter = (hasEnded: boolean): string | undefined => {
+    agentFound(context, { type: "agentFound", agent: { ...details, id: "a", guards: ["cache/a:1"] } });
     const lost = { type: "agentLost", agentId: "a", bootId: "b1", cause: "" } as const;
     agentLost(context, hasEnded ? { ...lost, hasEnded } : lost);
-    return recordedGuard(state, node);
+    return fencingAgentOf(state, node);
   };
 
-  assert.equal(guardAfter(false), "a");
-  assert.equal(guardAfter(true), undefined);
+  assert.equal(fencingAgentAfter(false), "a");
+  assert.equal(fencingAgentAfter(true), undefined);
 });

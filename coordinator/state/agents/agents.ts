@@ -1,13 +1,14 @@
+/** Commands that record when agents connect, disconnect and are removed. */
 import { nodeKey } from "../../../common/model/node.js";
 import type { NodeRef } from "../../../common/model/node.js";
 import { forgetCertificateOf } from "../tier/conditions.js";
 import type { AgentRecord, CommandResult, StateView } from "../model.js";
 import { ACCEPTED, refused } from "../context.js";
-import type { Context } from "../context.js";
-import { listed } from "../state.js";
+import type { ApplyContext } from "../context.js";
+import { quoteList } from "../state.js";
 
-/** The agent that was last known to keep a Redis from taking writes unless it may, and has not ended since. */
-export function recordedGuard(state: Pick<StateView, "agents">, node: NodeRef): string | undefined {
+/** The ID of the agent that fences a Redis server, according to its last report. An exited agent does not count. */
+export function fencingAgentOf(state: Pick<StateView, "agents">, node: NodeRef): string | undefined {
   const key = nodeKey(node);
   return [...state.agents.values()].find(({ guards }) => guards?.includes(key) === true)?.id;
 }
@@ -17,19 +18,20 @@ type AgentFoundCommand = {
   readonly agent: Omit<AgentRecord, "state" | "sinceMs" | "drain">;
 };
 
-/** An agent has connected, or tells something new about itself. */
-export function agentFound(context: Context, { agent }: AgentFoundCommand): CommandResult {
-  const known = context.state.agents.get(agent.id);
-  const isNews = known === undefined || known.state === "lost" || known.bootId !== agent.bootId;
-  const sinceMs = isNews ? context.atMs : known.sinceMs;
-  const drain = known?.drain === undefined ? {} : { drain: known.drain };
-  // Not the spread first: Node 20 then gives each record a shape of its own, and reads them ten times as slowly.
+/** Records that an agent has connected, or that its details have changed. */
+export function agentFound(context: ApplyContext, { agent }: AgentFoundCommand): CommandResult {
+  const existing = context.state.agents.get(agent.id);
+  const isNewConnection =
+    existing === undefined || existing.state === "lost" || existing.bootId !== agent.bootId;
+  const sinceMs = isNewConnection ? context.atMs : existing.sinceMs;
+  const drain = existing?.drain === undefined ? {} : { drain: existing.drain };
+  // Keep the spread last. Otherwise Node 20 gives each record its own hidden class, and reads are ten times slower.
   context.state.agents.set(agent.id, { state: "connected", sinceMs, ...agent, ...drain });
-  if (!isNews) return ACCEPTED;
+  if (!isNewConnection) return ACCEPTED;
   const how =
-    known === undefined
+    existing === undefined
       ? "connected for the first time"
-      : known.bootId === agent.bootId
+      : existing.bootId === agent.bootId
         ? "reconnected"
         : "restarted";
   context.emit({
@@ -55,24 +57,24 @@ type AgentLostCommand = {
   readonly hasEnded?: true;
 };
 
-/** Says nothing about the nodes beside the agent: they keep their states. */
-export function agentLost(context: Context, command: AgentLostCommand): CommandResult {
+/** Marks an agent as lost. The nodes on its host keep their states. */
+export function agentLost(context: ApplyContext, command: AgentLostCommand): CommandResult {
   const { agentId, bootId, cause, hasEnded } = command;
-  const known = context.state.agents.get(agentId);
-  if (known === undefined) return unknownAgent(context, agentId);
-  if (known.bootId !== bootId) {
+  const existing = context.state.agents.get(agentId);
+  if (existing === undefined) return unknownAgent(context, agentId);
+  if (existing.bootId !== bootId) {
     return refused(
       "CONFLICT",
-      `Agent "${agentId}" has restarted in the meantime (boot ID ${known.bootId}, not ${bootId})`,
+      `Agent "${agentId}" has restarted in the meantime (boot ID ${existing.bootId}, not ${bootId})`,
     );
   }
-  if (known.state === "lost") return ACCEPTED;
+  if (existing.state === "lost") return ACCEPTED;
   const guards = hasEnded === true ? { guards: [] } : {};
-  context.state.agents.set(agentId, { ...known, ...guards, state: "lost", sinceMs: context.atMs });
+  context.state.agents.set(agentId, { ...existing, ...guards, state: "lost", sinceMs: context.atMs });
   context.emit({
     type: "agent.lost",
-    message: `Agent "${agentId}" on ${known.host} disconnected: ${cause}`,
-    data: { agent: agentId, host: known.host, zone: known.zone, cause },
+    message: `Agent "${agentId}" on ${existing.host} disconnected: ${cause}`,
+    data: { agent: agentId, host: existing.host, zone: existing.zone, cause },
   });
   return ACCEPTED;
 }
@@ -96,21 +98,21 @@ export function isRemovable(
   return isForGood === true && isConnectedToo === true && state.joinedAgents.has(agentId);
 }
 
-export function removeAgent(context: Context, command: RemoveAgentCommand): CommandResult {
+export function removeAgent(context: ApplyContext, command: RemoveAgentCommand): CommandResult {
   const { agentId, isForGood } = command;
-  const known = context.state.agents.get(agentId);
+  const existing = context.state.agents.get(agentId);
   const hasJoined = isForGood === true && context.state.joinedAgents.has(agentId);
-  if (known !== undefined && !isRemovable(context.state, command)) {
-    const message = `Cannot remove agent "${agentId}": it is still connected; stop it on ${known.host}, wait a few seconds, and try again`;
+  if (existing !== undefined && !isRemovable(context.state, command)) {
+    const message = `Cannot remove agent "${agentId}": it is still connected; stop it on ${existing.host}, wait a few seconds, and try again`;
     return refused("CONFLICT", message);
   }
   if (hasJoined) context.state.joinedAgents.delete(agentId);
-  if (known === undefined) return hasJoined ? ACCEPTED : unknownAgent(context, agentId);
+  if (existing === undefined) return hasJoined ? ACCEPTED : unknownAgent(context, agentId);
   const nodes = [...context.state.nodes.values()].filter((node) => node.declaredBy === agentId);
   for (const node of nodes) context.removeNode(node);
   context.state.agents.delete(agentId);
   forgetCertificateOf(context.state, agentId);
-  // Nobody can give the others back any more but one by one.
+  // With the agent gone, its host cannot be undrained. The overrides on its remaining nodes become ordinary ones.
   for (const node of context.state.nodes.values()) {
     if (node.overlay?.host !== agentId) continue;
     const { host: _gone, ...overlay } = node.overlay;
@@ -119,16 +121,16 @@ export function removeAgent(context: Context, command: RemoveAgentCommand): Comm
   for (const [key, { target }] of context.state.deliveries) {
     if (target === agentId) context.state.deliveries.delete(key);
   }
-  const what = nodes.length === 0 ? "" : ` with the nodes it declared: ${listed(nodes.map(nodeKey))}`;
+  const what = nodes.length === 0 ? "" : ` with the nodes it declared: ${quoteList(nodes.map(nodeKey))}`;
   context.emit({
     type: "agent.removed",
-    message: `Agent "${agentId}" on ${known.host} was removed${what}`,
-    data: { agent: agentId, host: known.host, nodes: nodes.map(nodeKey), by: context.by },
+    message: `Agent "${agentId}" on ${existing.host} was removed${what}`,
+    data: { agent: agentId, host: existing.host, nodes: nodes.map(nodeKey), by: context.by },
   });
   return ACCEPTED;
 }
 
-function unknownAgent(context: Context, agentId: string): CommandResult {
-  const names = listed([...context.state.agents.keys()].sort());
+function unknownAgent(context: ApplyContext, agentId: string): CommandResult {
+  const names = quoteList([...context.state.agents.keys()].sort());
   return refused("NOT_FOUND", `Agent "${agentId}" not found; known agents: ${names}`);
 }

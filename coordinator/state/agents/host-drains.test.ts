@@ -15,7 +15,7 @@ const web = (addr: string): NodeRef => ({ cluster: "web", addr });
 const cache = (addr: string): NodeRef => ({ cluster: "cache", addr });
 const HOST_A = [web("a:1"), web("a:2"), cache("a:3")];
 
-test("a host is emptied but for what leads, and gets back what was taken, and nothing else", () => {
+test("a host drain waits for a switchover of its primaries, and undraining removes only its own overrides", () => {
   const { apply, machine, overlays } = tier();
   const disabled: Overlay = { kind: "disabled", reason: "broken", untilMs: null };
   apply({ type: "setOverlay", node: web("a:2"), overlay: disabled });
@@ -24,7 +24,7 @@ test("a host is emptied but for what leads, and gets back what was taken, and no
   assert.deepEqual(overlays(), { "web/a:1": "drain", "web/a:2": "disabled" });
   assert.deepEqual(machine.view.agents.get("a")?.drain?.waiting, { "cache/a:3": "" });
 
-  // Somebody starts a server there, and the agent anew.
+  // The agent restarts and declares a new server.
   apply(agentOf("a", "b2"));
   apply({ type: "declareNodes", agentId: "a", nodes: [{ ...web("a:9"), attributes: {} }] });
   apply({ type: "noteHandOver", agentId: "a", node: cache("a:3"), problem: "late" });
@@ -42,7 +42,7 @@ test("a host is emptied but for what leads, and gets back what was taken, and no
   assert.equal(machine.view.agents.get("a")?.drain, undefined);
 });
 
-test("the last node of a cluster is taken by force only, also where two hosts are drained at once", () => {
+test("draining the last node of a cluster requires force, even if two hosts are drained together", () => {
   const { propose, apply, overlays } = tier();
   apply(drainOf("a", HOST_A));
 
@@ -53,13 +53,13 @@ test("the last node of a cluster is taken by force only, also where two hosts ar
     refused.message,
     /^Cannot drain agent "b": cluster "web" would have no nodes in rotation without b:1; /,
   );
-  // The one that leads now is about to leave, too.
+  // The current primary is on a drained host too.
   assert.match(refused.message, /cluster "cache" would have no nodes in rotation without b:3$/);
   apply({ ...drainOf("b", [web("b:1"), cache("b:3")]), isForced: true });
   assert.deepEqual(Object.keys(overlays()), ["cache/b:3", "web/a:1", "web/a:2", "web/b:1"]);
 });
 
-test("a primary that nobody elsewhere can follow is named", () => {
+test("a drain is rejected if no replica on another host can replace the primary", () => {
   const { propose, apply } = tier();
   apply({ type: "setOverlay", node: cache("b:3"), overlay: { kind: "disabled", reason: "", untilMs: null } });
 
@@ -71,7 +71,7 @@ test("a primary that nobody elsewhere can follow is named", () => {
   );
 });
 
-test("a host whose time is over serves again, all of it at the same entry", () => {
+test("an expired host drain is removed from all nodes in one entry", () => {
   const { apply, machine, overlays } = tier();
   apply({ ...drainOf("a", HOST_A), untilMs: 5_000 });
   assert.deepEqual(nodeChores(machine.view, 4_999), []);
@@ -83,7 +83,7 @@ test("a host whose time is over serves again, all of it at the same entry", () =
   assert.deepEqual(overlays(), {});
 });
 
-test("what a removed agent's host had taken away stays so, and ends like any other drain", () => {
+test("the drained nodes of a removed agent stay drained, and expire like other overrides", () => {
   const { apply, machine, overlays } = tier();
   apply({ ...drainOf("a", HOST_A), untilMs: 5_000 });
   apply({ type: "agentLost", agentId: "a", bootId: "b1", cause: "" });
@@ -104,7 +104,7 @@ function agentOf(id: string, bootId = "b1"): Command {
   return { type: "agentFound", agent };
 }
 
-/** Two hosts, all of whose nodes are well; cache/a:3 leads. */
+/** Two hosts with only healthy nodes. cache/a:3 is the primary. */
 function tier() {
   const machine = new StateMachine();
   const propose = (command: Command) => {

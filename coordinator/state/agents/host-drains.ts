@@ -2,70 +2,70 @@ import { managesRoles } from "../../../common/config/cluster-types.js";
 import { nodeKey } from "../../../common/model/node.js";
 import type { NodeKey, NodeRef } from "../../../common/model/node.js";
 import { ACCEPTED, refused } from "../context.js";
-import type { Context } from "../context.js";
+import type { ApplyContext } from "../context.js";
 import type { CommandResult, HostDrain, NodeRecord, StateView } from "../model.js";
 import { hostOverlay, overlayNode } from "../nodes/nodes.js";
-import { clusterConfig, clusterNodes, heldStateOf, isActive, listed } from "../state.js";
+import { clusterConfig, clusterNodes, heldStateOf, isActive, quoteList } from "../state.js";
 
 /*
- * Before maintenance a whole host is emptied: all nodes beside its agent are taken out at once, but for primaries, which
- * first hand over to one elsewhere (coordinator/failover/drained-primaries.ts). What was taken is marked, and that alone is
- * given back: an operator's other words stay.
+ * Drains a whole host for maintenance. All nodes on it are drained immediately, except primaries, which first switch
+ * over to another host (coordinator/failover/drained-primaries.ts). The overrides are tagged with the agent's ID, so
+ * that undraining removes only those and keeps other overrides.
  */
 
 type DrainState = Pick<StateView, "nodes" | "agents" | "config">;
 
 export type DrainPlan = {
-  /** Nothing more goes there, at once. */
+  /** Nodes that are drained immediately. */
   readonly taken: readonly NodeRecord[];
-  /** They lead, and hand over first. */
+  /** Primaries that need a switchover first. */
   readonly leading: readonly NodeRecord[];
-  /** Somebody had set them aside before: they stay as they are. */
+  /** Nodes that already have another override, and keep it. */
   readonly kept: readonly NodeRecord[];
-  /** What nobody would do any more, in words. */
+  /** Descriptions of the outages that the drain would cause. */
   readonly losses: readonly string[];
 };
 
-/** What it means to drain the host of an agent, beside which these nodes stand. */
+/** Computes the effect of draining an agent's host. `nodes` are the nodes on that host. */
 export function planDrain(state: DrainState, agentId: string, nodes: readonly NodeRef[]): DrainPlan {
   const present = nodes.flatMap((node) => state.nodes.get(nodeKey(node)) ?? []);
-  const isKept = ({ overlay }: NodeRecord): boolean => overlay !== null && overlay.host !== agentId;
-  const leavingKeys = new Set([...present.map(nodeKey), ...waitingKeys(state)]);
+  const hasOtherOverlay = ({ overlay }: NodeRecord): boolean => overlay !== null && overlay.host !== agentId;
+  const leavingKeys = new Set([...present.map(nodeKey), ...pendingSwitchovers(state)]);
   const taken: NodeRecord[] = [];
   const leading: NodeRecord[] = [];
   const lost = new Map<string, string[]>();
-  for (const node of present.filter((each) => !isKept(each))) {
+  for (const node of present.filter((each) => !hasOtherOverlay(each))) {
     const cluster = clusterNodes(state, node.cluster);
     const others = cluster.filter((each) => !leavingKeys.has(nodeKey(each)));
-    // Without replicas each serves for itself.
-    const isLeading =
+    // In a cluster without replicas, each primary is an independent server.
+    const isPrimary =
       node.role === "primary" && node.overlay === null && cluster.some(({ role }) => role === "replica");
-    if (isLeading && managesRoles(clusterConfig(state, node.cluster)) && others.some(canLead)) {
+    if (isPrimary && managesRoles(clusterConfig(state, node.cluster)) && others.some(isPromotable)) {
       leading.push(node);
       continue;
     }
     taken.push(node);
-    if (!isActive(node) || (!isLeading && others.some((each) => canServe(state, each)))) continue;
-    const words = isLeading
+    if (!isActive(node) || (!isPrimary && others.some((each) => canServe(state, each)))) continue;
+    const problem = isPrimary
       ? "would have no primary: no replica on another host can take over from"
       : "would have no nodes in rotation without";
-    const key = `cluster "${node.cluster}" ${words}`;
+    const key = `cluster "${node.cluster}" ${problem}`;
     lost.set(key, [...(lost.get(key) ?? []), node.addr]);
   }
-  const losses = [...lost].map(([words, addrs]) => `${words} ${addrs.join(", ")}`);
-  return { taken, leading, kept: present.filter(isKept), losses };
+  const losses = [...lost].map(([problem, addrs]) => `${problem} ${addrs.join(", ")}`);
+  return { taken, leading, kept: present.filter(hasOtherOverlay), losses };
 }
 
-function canLead(node: NodeRecord): boolean {
-  return node.role === "replica" && node.overlay === null && isWell(node);
+function isPromotable(node: NodeRecord): boolean {
+  return node.role === "replica" && node.overlay === null && isHealthy(node);
 }
 
-/** Who leads on another host that is drained, and thus leaves too. */
-export function waitingKeys({ agents }: Pick<StateView, "agents">): readonly NodeKey[] {
+/** The primaries on drained hosts that still wait for a switchover. */
+export function pendingSwitchovers({ agents }: Pick<StateView, "agents">): readonly NodeKey[] {
   return [...agents.values()].flatMap(({ drain }) => Object.keys(drain?.waiting ?? {}));
 }
 
-function isWell(node: NodeRecord): boolean {
+function isHealthy(node: NodeRecord): boolean {
   return heldStateOf(node) === "healthy";
 }
 
@@ -73,7 +73,7 @@ function canServe(state: DrainState, node: NodeRecord): boolean {
   if (isActive(node)) return true;
   const isSpare =
     node.overlay?.kind === "spare" && (clusterConfig(state, node.cluster)?.minActiveNodes ?? 0) > 0;
-  return isWell(node) && (node.overlay === null || isSpare);
+  return isHealthy(node) && (node.overlay === null || isSpare);
 }
 
 /** Takes the nodes on an agent's host out of rotation for maintenance. */
@@ -88,9 +88,9 @@ type DrainAgentCommand = {
   readonly isForced: boolean;
 };
 
-/** Takes what stands beside an agent; again, for what has come since. */
+/** Repeating the command also drains the nodes that were added since. */
 export function drainAgent(
-  context: Context,
+  context: ApplyContext,
   { agentId, nodes, reason, untilMs, isForced }: DrainAgentCommand,
 ): CommandResult {
   const { state, atMs, by } = context;
@@ -99,8 +99,8 @@ export function drainAgent(
   if (untilMs !== null && untilMs <= atMs)
     return refused("INVALID_ARGUMENT", `Cannot drain agent "${agentId}": the end time is in the past`);
   const { taken, leading, losses } = planDrain(state, agentId, nodes);
-  // Judged here, as others may drain other hosts at the same moment.
-  if (losses.length > 0 && !isForced) return refused("CONFLICT", lossWords(agentId, losses));
+  // Checked in the state machine, because other hosts may be drained concurrently.
+  if (losses.length > 0 && !isForced) return refused("CONFLICT", drainRefusalText(agentId, losses));
   const waiting = Object.fromEntries(leading.map((node) => [nodeKey(node), ""]));
   const drain: HostDrain = { sinceMs: agent.drain?.sinceMs ?? atMs, by, reason, untilMs, waiting };
   state.agents.set(agentId, { ...agent, drain });
@@ -109,13 +109,13 @@ export function drainAgent(
   const why = reason === "" ? "" : `: ${reason}`;
   context.emit({
     type: "agent.drained",
-    message: `Draining the host of agent "${agentId}" (nodes: ${listed(all)})${why}`,
+    message: `Draining the host of agent "${agentId}" (nodes: ${quoteList(all)})${why}`,
     data: { agent: agentId, host: agent.host, nodes: all, reason, by },
   });
   return ACCEPTED;
 }
 
-export function lossWords(agentId: string, losses: readonly string[]): string {
+export function drainRefusalText(agentId: string, losses: readonly string[]): string {
   return `Cannot drain agent "${agentId}": ${losses.join("; ")}`;
 }
 
@@ -127,9 +127,9 @@ type NoteHandOverCommand = {
   readonly problem: string;
 };
 
-/** A node that led has handed over, or is kept from it. */
+/** Records the outcome of a switchover that a host drain waits for. */
 export function noteHandOver(
-  context: Context,
+  context: ApplyContext,
   { agentId, node, problem }: NoteHandOverCommand,
 ): CommandResult {
   const { state } = context;
@@ -142,7 +142,7 @@ export function noteHandOver(
   const changed = { ...agent, drain: { ...agent.drain, waiting } };
   state.agents.set(agentId, changed);
   const record = state.nodes.get(key);
-  // An operator may have said something else of it meanwhile.
+  // An operator may have set another override in the meantime.
   if (problem === "" && record !== undefined && record.overlay === null)
     overlayNode(context, record, hostOverlay(changed), agent.drain.reason);
   return ACCEPTED;
@@ -155,8 +155,11 @@ type UndrainAgentCommand = {
   readonly ifUntilMs?: number;
 };
 
-/** Gives back what was taken. */
-export function undrainAgent(context: Context, { agentId, ifUntilMs }: UndrainAgentCommand): CommandResult {
+/** Removes the overrides that the drain set. */
+export function undrainAgent(
+  context: ApplyContext,
+  { agentId, ifUntilMs }: UndrainAgentCommand,
+): CommandResult {
   const { state, by } = context;
   const agent = state.agents.get(agentId);
   if (agent?.drain === undefined) return refused("CONFLICT", `The host of agent "${agentId}" is not drained`);
@@ -169,7 +172,7 @@ export function undrainAgent(context: Context, { agentId, ifUntilMs }: UndrainAg
   const nodes = taken.map(nodeKey).sort();
   context.emit({
     type: "agent.undrained",
-    message: `The drain of agent "${agentId}" has ended (nodes enabled: ${listed(nodes)})`,
+    message: `The drain of agent "${agentId}" has ended (nodes enabled: ${quoteList(nodes)})`,
     data: { agent: agentId, host: agent.host, nodes, by },
   });
   return ACCEPTED;

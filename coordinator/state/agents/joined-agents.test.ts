@@ -26,28 +26,28 @@ function tierWith(names = "web-*", uses = 2) {
   return { machine, apply, join };
 }
 
-function why(result: CommandResult): string {
+function refusalOf(result: CommandResult): string {
   assert.ok(!result.isAccepted, "it was accepted");
   return result.message;
 }
 
-test("a token lets in as many agents as it says, by the names that it says, while it lasts", () => {
+test("a join token limits the number and the names of agents, and can expire or be revoked", () => {
   const { machine, join, apply } = tierWith();
 
-  assert.match(why(join("db-1", "aa")), /for agents named "web-\*", but this agent's ID is "db-1"/);
+  assert.match(refusalOf(join("db-1", "aa")), /for agents named "web-\*", but this agent's ID is "db-1"/);
   assert.ok(join("web-1", "aa").isAccepted);
-  assert.match(why(join("web-2", "bb", DAY_MS)), /expired at/);
+  assert.match(refusalOf(join("web-2", "bb", DAY_MS)), /expired at/);
   const { machine: other, join: joinOther } = tierWith("*", 1);
   assert.ok(joinOther("a", "aa").isAccepted);
-  assert.match(why(joinOther("b", "bb")), /has no uses left \(it was valid for 1 agent\)/);
+  assert.match(refusalOf(joinOther("b", "bb")), /has no uses left \(it was valid for 1 agent\)/);
   assert.equal(other.view.joinTokens.get("t1")?.end?.kind, "used");
 
   assert.equal(machine.view.joinTokens.get("t1")?.agents?.used, 1);
   assert.ok(apply({ type: "revokeJoinToken", tokenId: "t1" }).isAccepted);
-  assert.match(why(join("web-3", "cc")), /was revoked/);
+  assert.match(refusalOf(join("web-3", "cc")), /was revoked/);
 });
 
-test("the same agent may ask again, as the answer may get lost, and another one never gets its name", () => {
+test("an agent may retry its join, but another agent cannot take its name", () => {
   const { machine, join } = tierWith("*", 2);
 
   join("web-1", "aa");
@@ -55,22 +55,22 @@ test("the same agent may ask again, as the answer may get lost, and another one 
   const thief = join("web-1", "bb");
 
   assert.ok(again.isAccepted);
-  assert.match(why(thief), /Agent "web-1" already exists: .*--id.*duckctl agents remove web-1/);
+  assert.match(refusalOf(thief), /Agent "web-1" already exists: .*--id.*duckctl agents remove web-1/);
   assert.equal(machine.view.joinTokens.get("t1")?.agents?.used, 1);
-  // Once its certificate has ended it is nobody any more.
+  // Even with a short-lived certificate, this join takes the token's last use.
   assert.ok(join("web-2", "cc", 1_000, 2_000).isAccepted);
-  assert.match(why(join("web-2", "dd", 1_999)), /it was valid for 2 agents\)/);
+  assert.match(refusalOf(join("web-2", "dd", 1_999)), /it was valid for 2 agents\)/);
 });
 
-test("the name of an agent with a certificate of an authority is taken, too", () => {
+test("the name of an agent with a CA-signed certificate is taken too", () => {
   const { apply, join } = tierWith();
   const agent = { id: "web-1", bootId: "b", host: "web-1", zone: "", labels: {}, version: "1", proxies: [] };
   apply({ type: "agentFound", agent });
 
-  assert.match(why(join("web-1", "aa")), /Agent "web-1" already exists on web-1/);
+  assert.match(refusalOf(join("web-1", "aa")), /Agent "web-1" already exists on web-1/);
 });
 
-test("an agent is known by its next certificate and the one that it has, and renews only its own", () => {
+test("a renewal keeps the current certificate valid, and an agent can renew only its own", () => {
   const { machine, join, apply } = tierWith();
   join("web-1", "aa");
   join("web-2", "bb");
@@ -82,10 +82,10 @@ test("an agent is known by its next certificate and the one that it has, and ren
       shown: { certificate: from },
     });
 
-  assert.match(why(renew("web-1", "bb", "xx")), /certificate of agent "web-1" is not registered/);
+  assert.match(refusalOf(renew("web-1", "bb", "xx")), /certificate of agent "web-1" is not registered/);
   assert.ok(renew("web-1", "aa", "a2").isAccepted);
-  assert.match(why(renew("web-1", "aa", "a3")), /in the last 24 hours/);
-  // It could not keep that one, and tries again.
+  assert.match(refusalOf(renew("web-1", "aa", "a3")), /in the last 24 hours/);
+  // The agent failed to save that certificate, and renews again.
   assert.ok(renew("web-1", "aa", "a3", 92).isAccepted);
 
   const known = machine.view.joinedAgents.get("web-1") ?? [];
@@ -95,14 +95,14 @@ test("an agent is known by its next certificate and the one that it has, and ren
   );
 });
 
-test("who removes an agent ends its certificate, which tidying up does not", () => {
+test("removal by an operator revokes an agent's certificate, but automatic cleanup does not", () => {
   const { machine, join, apply } = tierWith();
   join("web-1", "aa");
   const agent = { id: "web-1", bootId: "b", host: "web-1", zone: "", labels: {}, version: "1", proxies: [] };
   apply({ type: "agentFound", agent });
   const remove = { type: "removeAgent", agentId: "web-1", isForGood: true } as const;
 
-  assert.match(why(apply(remove)), /it is still connected/);
+  assert.match(refusalOf(apply(remove)), /it is still connected/);
   apply({ type: "agentLost", agentId: "web-1", bootId: "b", cause: "" });
   apply({ type: "removeAgent", agentId: "web-1" });
   assert.ok(machine.view.joinedAgents.has("web-1"));
@@ -110,13 +110,13 @@ test("who removes an agent ends its certificate, which tidying up does not", () 
   apply({ type: "agentFound", agent });
   assert.ok(apply({ ...remove, isConnectedToo: true }).isAccepted);
   assert.ok(!machine.view.joinedAgents.has("web-1") && !machine.view.agents.has("web-1"));
-  // A host that was never heard of again has its name back, too.
+  // Removal also frees the name of an agent that joined but never connected.
   join("web-2", "bb");
   assert.ok(apply({ ...remove, agentId: "web-2" }).isAccepted);
-  assert.match(why(apply({ ...remove, agentId: "web-2" })), /Agent "web-2" not found/);
+  assert.match(refusalOf(apply({ ...remove, agentId: "web-2" })), /Agent "web-2" not found/);
 });
 
-test("who joined with which token is in the audit trail, and stays in snapshots", () => {
+test("a join is recorded in the audit log with its token, and survives a snapshot", () => {
   const { machine, join } = tierWith();
   join("web-1", "aa");
 

@@ -1,18 +1,18 @@
 import { matchesName } from "../name-pattern.js";
 import { counted } from "../../../common/text/plural.js";
 import { ACCEPTED, refused } from "../context.js";
-import type { Context } from "../context.js";
+import type { ApplyContext } from "../context.js";
 import type { AgentCertificate, CommandResult, JoinTokenRecord, StateView } from "../model.js";
 
 /*
- * Agents that have joined with a token. Nobody signs their certificates: this state says which one is whose, as long as it
- * lasts and nobody has removed the agent.
+ * Agents that joined with a token use self-signed certificates. The state maps each such agent to its fingerprints,
+ * which are valid until the certificate expires or an operator removes the agent.
  */
 
 const HINT = "create a new join token with duckctl agents add";
 
-/** At most: nobody fills the log with certificates. Milliseconds. */
-const RENEWED_EVERY_MS = 86_400_000;
+/** The minimum time between renewals, so that an agent cannot flood the log. */
+const RENEWAL_INTERVAL_MIN_MS = 86_400_000;
 
 /** Registers the self-signed certificate that identifies an agent. */
 export type CertifyAgent = {
@@ -23,48 +23,50 @@ export type CertifyAgent = {
   readonly shown: { readonly token: string } | { readonly certificate: string };
 };
 
-/** An agent is known by this certificate, because of a token or of the certificate that it has so far. */
-export function certifyAgent(context: Context, command: CertifyAgent): CommandResult {
+/** Handles both a join (with a token) and a renewal (with the current certificate). */
+export function certifyAgent(context: ApplyContext, command: CertifyAgent): CommandResult {
   const { state, atMs } = context;
   const { agentId, certificate, shown } = command;
   const refusal = refusalToCertify(state, command, atMs);
   if (refusal !== null) return refused("NOT_ADMITTED", refusal);
-  const known = lasting(state.joinedAgents.get(agentId), atMs);
-  if (isAmong(known, certificate.fingerprint)) return ACCEPTED;
+  const existing = unexpired(state.joinedAgents.get(agentId), atMs);
+  if (hasFingerprint(existing, certificate.fingerprint)) return ACCEPTED;
   for (const [id, certificates] of state.joinedAgents)
-    if (lasting(certificates, atMs).length === 0) state.joinedAgents.delete(id);
-  // The one that it has counts until it ends: the agent may fail to keep the new one.
-  const shownOne = known.filter(
+    if (unexpired(certificates, atMs).length === 0) state.joinedAgents.delete(id);
+  // The current certificate stays valid until it expires, because the agent may fail to save the new one.
+  const presented = existing.filter(
     ({ fingerprint }) => "certificate" in shown && fingerprint === shown.certificate,
   );
-  state.joinedAgents.set(agentId, [certificate, ...shownOne]);
+  state.joinedAgents.set(agentId, [certificate, ...presented]);
   const token = "token" in shown ? state.joinTokens.get(shown.token) : undefined;
-  if (token?.agents !== undefined) use(context, token, token.agents);
+  if (token?.agents !== undefined) countTokenUse(context, token, token.agents);
   return ACCEPTED;
 }
 
-/** Why an agent will not be known by a certificate; null: it will. */
+/** Why the certificate cannot be registered. Null if it can. */
 export function refusalToCertify(
   state: Pick<StateView, "agents" | "joinedAgents" | "joinTokens">,
   { agentId, certificate, shown }: Omit<CertifyAgent, "type">,
   atMs: number,
 ): string | null {
-  const known = lasting(state.joinedAgents.get(agentId), atMs);
-  // The answer was lost, and it asks again.
-  if (isAmong(known, certificate.fingerprint)) return null;
+  const existing = unexpired(state.joinedAgents.get(agentId), atMs);
+  // A retry after a lost response.
+  if (hasFingerprint(existing, certificate.fingerprint)) return null;
   if ("certificate" in shown) {
-    if (!isAmong(known, shown.certificate))
+    if (!hasFingerprint(existing, shown.certificate))
       return `The certificate of agent "${agentId}" is not registered with the coordinators: ${HINT}`;
-    const isSoon = known.some(({ endsAtMs }) => certificate.endsAtMs < endsAtMs + RENEWED_EVERY_MS);
-    return isSoon ? `Agent "${agentId}" has already renewed its certificate in the last 24 hours` : null;
+    const isTooSoon = existing.some(
+      ({ endsAtMs }) => certificate.endsAtMs < endsAtMs + RENEWAL_INTERVAL_MIN_MS,
+    );
+    return isTooSoon ? `Agent "${agentId}" has already renewed its certificate in the last 24 hours` : null;
   }
   return (
     tokenRefusal(state.joinTokens.get(shown.token), agentId, atMs) ??
-    nameRefusal(state, agentId, known.length > 0)
+    nameRefusal(state, agentId, existing.length > 0)
   );
 }
 
-function isAmong(certificates: readonly AgentCertificate[], wanted: string): boolean {
+function hasFingerprint(certificates: readonly AgentCertificate[], wanted: string): boolean {
   return certificates.some(({ fingerprint }) => fingerprint === wanted);
 }
 
@@ -81,20 +83,20 @@ function tokenRefusal(token: JoinTokenRecord | undefined, agentId: string, atMs:
     : `The join token is for agents named "${agents.names}", but this agent's ID is "${agentId}"`;
 }
 
-/** Also one whose certificate an authority has signed has its name for itself. */
+/** The name of an agent with a CA-signed certificate is taken too. */
 function nameRefusal(
   { agents }: Pick<StateView, "agents">,
   agentId: string,
   hasJoined: boolean,
 ): string | null {
-  const known = agents.get(agentId);
-  if (known === undefined && !hasJoined) return null;
-  const where = known === undefined ? "" : ` on ${known.host}`;
+  const existing = agents.get(agentId);
+  if (existing === undefined && !hasJoined) return null;
+  const where = existing === undefined ? "" : ` on ${existing.host}`;
   return `Agent "${agentId}" already exists${where}: choose another ID with --id, or remove the old agent with duckctl agents remove ${agentId}`;
 }
 
-function use(
-  { state, atMs, by }: Context,
+function countTokenUse(
+  { state, atMs, by }: ApplyContext,
   token: JoinTokenRecord,
   agents: NonNullable<JoinTokenRecord["agents"]>,
 ): void {
@@ -103,7 +105,7 @@ function use(
   state.joinTokens.set(token.id, { ...token, agents: { ...agents, used }, end });
 }
 
-function lasting(
+function unexpired(
   certificates: readonly AgentCertificate[] | undefined,
   atMs: number,
 ): readonly AgentCertificate[] {

@@ -2,7 +2,7 @@ import { nodeKey } from "../../../common/model/node.js";
 import type { ClusterConfig, NodeConfig, ReplicatedConfig } from "../../../common/config/model.js";
 import { counted } from "../../../common/text/plural.js";
 import { ACCEPTED, refused } from "../context.js";
-import type { Context } from "../context.js";
+import type { ApplyContext } from "../context.js";
 import { differenceOf, keepFormer, wordsOf } from "./config-history.js";
 import { asStored, configAtLevel } from "../migrate.js";
 import type { CommandResult, ConfigRecord, NodeRecord, StateView } from "../model.js";
@@ -37,7 +37,7 @@ type ApplyConfigCommand = {
  * a node that the API removed stays away as long as its own line is unchanged, and nodes that the API or
  * an agent added stay whatever the text says (docs/decisions/file-and-api-nodes.md).
  */
-export function applyConfig(context: Context, command: ApplyConfigCommand): CommandResult {
+export function applyConfig(context: ApplyContext, command: ApplyConfigCommand): CommandResult {
   const { state } = context;
   const before = state.config;
   if (command.ifRevision !== null && command.ifRevision !== before.revision) {
@@ -135,18 +135,22 @@ function missedPrimary(nodes: readonly NodeRecord[], gone: ReadonlySet<string>):
   return isFollowed && primaries.every(({ addr }) => gone.has(addr)) ? primaries[0] : undefined;
 }
 
-function touchAll(context: Context, ...names: readonly (readonly string[])[]): void {
+function touchAll(context: ApplyContext, ...names: readonly (readonly string[])[]): void {
   for (const name of names.flat()) context.touch(name);
 }
 
-function removeClusters(context: Context, before: ConfigRecord): void {
+function removeClusters(context: ApplyContext, before: ConfigRecord): void {
   for (const name of Object.keys(before.value.clusters)) {
     if (clusterConfig(context.state, name) !== undefined) continue;
     for (const node of clusterNodes(context.state, name)) context.removeNode(node);
   }
 }
 
-function applyCluster(context: Context, cluster: ClusterConfig, before: ClusterConfig | undefined): void {
+function applyCluster(
+  context: ApplyContext,
+  cluster: ClusterConfig,
+  before: ClusterConfig | undefined,
+): void {
   const former = new Map((before?.nodes ?? []).map((node) => [node.addr, node]));
   const listed = new Set(cluster.nodes.map((node) => node.addr));
   for (const { addr } of former.values()) {
@@ -160,7 +164,7 @@ function applyCluster(context: Context, cluster: ClusterConfig, before: ClusterC
 }
 
 function applyNode(
-  context: Context,
+  context: ApplyContext,
   cluster: ClusterConfig,
   wanted: NodeConfig,
   former: NodeConfig | undefined,
@@ -181,7 +185,7 @@ function applyNode(
 
 /** The text changes only an overlay that it set itself: an operator's word stays. */
 function applyConfiguredOverlay(
-  context: Context,
+  context: ApplyContext,
   existing: NodeRecord,
   wanted: NodeConfig,
   former: NodeConfig | undefined,
@@ -195,7 +199,7 @@ function applyConfiguredOverlay(
   overlayNode(context, node, after, after?.reason ?? "changed in the configuration");
 }
 
-function trustAll(context: Context, cluster: ClusterConfig): void {
+function trustAll(context: ApplyContext, cluster: ClusterConfig): void {
   for (const node of clusterNodes(context.state, cluster.name)) {
     if (node.state === "healthy") continue;
     const { addr, state: from } = node;
@@ -225,7 +229,7 @@ function isSameNode(a: NodeConfig, b: NodeConfig): boolean {
 }
 
 /** What proxies have taken says nothing of those of another type, or of those that others write to. */
-function dropDeliveries({ state }: Context, before: ReplicatedConfig["balancers"]): void {
+function dropDeliveries({ state }: ApplyContext, before: ReplicatedConfig["balancers"]): void {
   const { deliveries, config } = state;
   for (const [key, { balancer }] of deliveries) {
     const [old, next] = [before, config.value.balancers].map((each) =>

@@ -1,14 +1,14 @@
 import type { ReplicatedConfig } from "../../../common/config/model.js";
 import { keepLast, MAX_FORMER_CONFIGS, MAX_FORMER_CONFIGS_SIZE } from "../bounds.js";
-import type { Context } from "../context.js";
+import type { ApplyContext } from "../context.js";
 import { allows } from "../features.js";
 import { configAtLevel } from "../migrate.js";
 import type { ConfigRecord } from "../model.js";
-import { listed, stableJson } from "../state.js";
+import { quoteList, stableJson } from "../state.js";
 
 /** Puts the present configuration among the former ones; returns what is to be remembered of the one that follows it. */
 export function keepFormer(
-  { state, atMs, by }: Context,
+  { state, atMs, by }: ApplyContext,
   { config, reason = "" }: { readonly config: ReplicatedConfig; readonly reason?: string },
 ): Pick<ConfigRecord, "origin"> {
   if (!allows(state, "configHistory")) return {};
@@ -28,7 +28,7 @@ export function keepFormer(
 }
 
 /** A tier takes its first configuration before its coordinators have told what they know: its event says whose it was. */
-export function beginHistory({ state }: Context): void {
+export function beginHistory({ state }: ApplyContext): void {
   const { config, events } = state;
   const event = events.findLast(
     ({ type, data }) => type === "config" && data["revision"] === config.revision,
@@ -44,7 +44,7 @@ type Difference = Readonly<Record<"added" | "removed" | "changed", readonly stri
 
 export function wordsOf(difference: Difference): readonly string[] {
   return Object.entries(difference).flatMap(([verb, names]) =>
-    names.length === 0 ? [] : [`${verb} ${listed(names)}`],
+    names.length === 0 ? [] : [`${verb} ${quoteList(names)}`],
   );
 }
 

@@ -2,13 +2,13 @@
 import { failoverText } from "../../../common/display/failover-text.js";
 import { nodeKey } from "../../../common/model/node.js";
 import { formatBytes } from "../../../common/text/format-bytes.js";
-import type { Context } from "../context.js";
+import type { ApplyContext } from "../context.js";
 import { failoverReport } from "./failover-report.js";
 import { allows } from "../features.js";
 import type { DatasetBackup, FailoverEnd, FailoverRecord } from "../model.js";
 import { createFailoverRuns, createRuns } from "../triggers/triggers.js";
 
-export function reportBegin(context: Context, record: FailoverRecord): void {
+export function reportBegin(context: ApplyContext, record: FailoverRecord): void {
   if (!allows(context.state, "conditions")) return;
   const { id, cluster, from, to, by } = record;
   emit(context, "failover.started", record, {
@@ -18,7 +18,7 @@ export function reportBegin(context: Context, record: FailoverRecord): void {
 }
 
 export function reportEnd(
-  context: Context,
+  context: ApplyContext,
   record: FailoverRecord,
   { end, isNewPrimary }: { readonly end: Omit<FailoverEnd, "atMs">; readonly isNewPrimary: boolean },
 ): void {
@@ -47,7 +47,7 @@ export function reportEnd(
 
 /** Reports lost writes or a backup. Both may become known long after the change, when the old primary returns. */
 export function reportLoss(
-  context: Context,
+  context: ApplyContext,
   before: FailoverRecord,
   {
     lostBytes = 0,
@@ -68,7 +68,7 @@ export function reportLoss(
 
 /** Below the feature level, `base` is emitted unchanged: older coordinators must compute the same state. */
 function emit(
-  context: Context,
+  context: ApplyContext,
   type: "failover" | "failover.started",
   record: FailoverRecord,
   base: { readonly message: string; readonly data: Readonly<Record<string, unknown>> },

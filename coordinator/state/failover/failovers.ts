@@ -1,7 +1,7 @@
 import { nodeKey } from "../../../common/model/node.js";
 import { MAX_FAILOVERS, MAX_FAILOVER_STEPS } from "../bounds.js";
 import { ACCEPTED, refused } from "../context.js";
-import type { Context } from "../context.js";
+import type { ApplyContext } from "../context.js";
 import { reportBegin, reportEnd, reportLoss } from "./failover-events.js";
 import { allows } from "../features.js";
 import type {
@@ -43,7 +43,7 @@ type BeginFailoverCommand = {
 };
 
 export function beginFailover(
-  context: Context,
+  context: ApplyContext,
   { cluster, from, to, reason }: BeginFailoverCommand,
 ): CommandResult {
   const { state, index, atMs, by } = context;
@@ -67,14 +67,14 @@ export function beginFailover(
 }
 
 /** Without `failover: auto` there may be no committed primary, or other tools may have changed the roles since. */
-function lostPrimary({ state }: Context, cluster: string, to: string): string | null {
+function lostPrimary({ state }: ApplyContext, cluster: string, to: string): string | null {
   const isManual = clusterConfig(state, cluster)?.failover !== "auto";
   const observed = isManual ? currentPrimary(state, cluster)?.node.addr : undefined;
   return observed !== undefined && observed !== to ? observed : (primaryRecord(state, cluster)?.to ?? null);
 }
 
 /** The newest completed record of a cluster names its primary, and is always kept. */
-function forgetOldest(state: Context["state"]): void {
+function forgetOldest(state: ApplyContext["state"]): void {
   const over = [...state.failovers.values()].filter(({ end }) => end !== null);
   const inForce = new Map<string, string>();
   if (allows(state, "keptPrimaries"))
@@ -91,7 +91,7 @@ type EndFailoverCommand = Omit<FailoverEnd, "atMs"> & {
 };
 
 export function endFailover(
-  context: Context,
+  context: ApplyContext,
   { type: _type, id, replication, ...end }: EndFailoverCommand,
 ): CommandResult {
   const { state, atMs, index } = context;
@@ -125,7 +125,7 @@ type NoteFailoverCommand = {
 };
 
 export function noteFailover(
-  context: Context,
+  context: ApplyContext,
   { id, steps, lostBytes, backup, replication }: NoteFailoverCommand,
 ): CommandResult {
   const { state } = context;

@@ -2,9 +2,9 @@ import { formatCause } from "../../../common/display/cause-text.js";
 import { nodeKey } from "../../../common/model/node.js";
 import type { Transition } from "../../../common/model/decision.js";
 import { counted } from "../../../common/text/plural.js";
-import { keepLast, MAX_CUTS, MAX_CUTS_PER_NODE } from "../bounds.js";
+import { keepLast, MAX_DECISIONS, MAX_DECISIONS_PER_NODE } from "../bounds.js";
 import { ACCEPTED, refused } from "../context.js";
-import type { Context } from "../context.js";
+import type { ApplyContext } from "../context.js";
 import { dampingAfter } from "./damping.js";
 import { allows } from "../features.js";
 import type { CommandResult, NodeRecord } from "../model.js";
@@ -21,7 +21,7 @@ type CutCommand = {
  * Applies the transitions that still fit: those whose node is the one that was judged (its epoch) and in
  * the state it was judged in. The others were overtaken and are left out of the record.
  */
-export function applyCut(context: Context, command: CutCommand): CommandResult {
+export function applyCut(context: ApplyContext, command: CutCommand): CommandResult {
   const { index, term, atMs } = context;
   if (command.term !== undefined && command.term !== term) {
     return refused(
@@ -42,12 +42,12 @@ export function applyCut(context: Context, command: CutCommand): CommandResult {
     return refused("CONFLICT", message);
   }
   context.state.cuts.push({ index, term, atMs, transitions: applied });
-  keepLast(context.state.cuts, MAX_CUTS);
+  keepLast(context.state.cuts, MAX_DECISIONS);
   return ACCEPTED;
 }
 
 /** Drops the transitions that `explain` shows no more: those of nodes that are gone, and all but the newest of the others. */
-export function forgetEvidence({ state }: Context): void {
+export function forgetEvidence({ state }: ApplyContext): void {
   if (!allows(state, "forgottenEvidence")) return;
   const counts = new Map<NodeRecord, number>();
   const isShown = (transition: Transition): boolean => {
@@ -55,7 +55,7 @@ export function forgetEvidence({ state }: Context): void {
     if (node?.epoch !== transition.epoch) return false;
     const newer = counts.get(node) ?? 0;
     counts.set(node, newer + 1);
-    return newer < MAX_CUTS_PER_NODE;
+    return newer < MAX_DECISIONS_PER_NODE;
   };
   const newestFirst = state.cuts.toReversed().flatMap((cut) => {
     const transitions = cut.transitions.filter(isShown);
@@ -78,7 +78,7 @@ function fits(node: NodeRecord, transition: Transition): boolean {
   );
 }
 
-function change(context: Context, node: NodeRecord, transition: Transition): void {
+function change(context: ApplyContext, node: NodeRecord, transition: Transition): void {
   const { from, to, cause, isConclusive } = transition;
   const { role = node.role, standby = node.standby, zone = node.zone, ip = node.ip } = transition;
   const hasMoved = from !== to;
@@ -126,7 +126,7 @@ function changeWords(node: NodeRecord, transition: Transition, role: NodeRecord[
 type RotateCommand = { readonly type: "rotate"; readonly clusters: readonly string[] };
 
 /** Evaluates clusters again after a delay has expired that held nodes in or out of rotation, or held back an incident. */
-export function rotate(context: Context, { clusters }: RotateCommand): CommandResult {
+export function rotate(context: ApplyContext, { clusters }: RotateCommand): CommandResult {
   for (const cluster of clusters) context.touch(cluster);
   return ACCEPTED;
 }

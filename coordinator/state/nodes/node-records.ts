@@ -1,11 +1,11 @@
-import { Grouped } from "../grouped.js";
+import { GroupedMap } from "../grouped.js";
 import type { NodeKey } from "../../../common/model/node.js";
 import type { NodeRecord } from "../model.js";
 
 /** All nodes by their keys. An entry is about few of a hundred thousand: those of one cluster or agent are found directly. */
 export class NodeRecords extends Map<NodeKey, NodeRecord> {
-  readonly #byCluster = new Grouped<NodeKey, NodeRecord>();
-  readonly #byAgent = new Grouped<NodeKey, NodeRecord>();
+  readonly #byCluster = new GroupedMap<NodeKey, NodeRecord>();
+  readonly #byAgent = new GroupedMap<NodeKey, NodeRecord>();
   /** By cluster, until it gains or loses a node: every cut names all of them, and to sort 10,000 takes milliseconds. */
   readonly #sorted = new Map<string, readonly string[]>();
 

@@ -4,10 +4,10 @@ import { messageOf } from "../../../common/errors.js";
 import { nodeKey } from "../../../common/model/node.js";
 import type { NodeAttributes, NodeRef, NodeSource, Overlay } from "../../../common/model/node.js";
 import { ACCEPTED, refused } from "../context.js";
-import type { Context } from "../context.js";
+import type { ApplyContext } from "../context.js";
 import type { AgentRecord, CommandResult, NodeRecord } from "../model.js";
 import { firstRotation } from "./rotation.js";
-import { clusterConfig, declaredNodes, listed, stableJson } from "../state.js";
+import { clusterConfig, declaredNodes, quoteList, stableJson } from "../state.js";
 import type { State } from "../state.js";
 
 export type NewNode = {
@@ -20,7 +20,7 @@ export type NewNode = {
 };
 
 /** A node that enters the state: another one than any that had its address before. */
-export function newNode(context: Context, wish: NewNode): NodeRecord {
+export function newNode(context: ApplyContext, wish: NewNode): NodeRecord {
   const isTrusted = passesWithoutChecks(wish.cluster);
   const state = isTrusted ? "healthy" : "unknown";
   return {
@@ -76,7 +76,7 @@ type AddNodeCommand = {
   readonly isIdempotent: boolean;
 };
 
-export function addNode(context: Context, command: AddNodeCommand): CommandResult {
+export function addNode(context: ApplyContext, command: AddNodeCommand): CommandResult {
   const { state } = context;
   const { node } = command;
   const { attributes, overlay } = readWish(command.attributes, "when it was added");
@@ -105,7 +105,7 @@ export function addNode(context: Context, command: AddNodeCommand): CommandResul
 
 type RemoveNodeCommand = { readonly type: "removeNode"; readonly node: NodeRef; readonly reason: string };
 
-export function removeNode(context: Context, { node }: RemoveNodeCommand): CommandResult {
+export function removeNode(context: ApplyContext, { node }: RemoveNodeCommand): CommandResult {
   if (!context.state.nodes.has(nodeKey(node))) return unknownNode(context.state, "remove", node);
   context.removeNode(node);
   return ACCEPTED;
@@ -122,7 +122,7 @@ type DeclareNodesCommand = {
  * Nodes of clusters that are not configured are skipped, and an event says so: the rest of the agent's
  * nodes must not wait for them.
  */
-export function declareNodes(context: Context, command: DeclareNodesCommand): CommandResult {
+export function declareNodes(context: ApplyContext, command: DeclareNodesCommand): CommandResult {
   const { state } = context;
   const { agentId } = command;
   for (const { addr } of command.nodes) {
@@ -137,7 +137,7 @@ export function declareNodes(context: Context, command: DeclareNodesCommand): Co
 }
 
 function declareNode(
-  context: Context,
+  context: ApplyContext,
   agentId: string,
   node: NodeRef & { readonly attributes: NodeAttributes },
 ): void {
@@ -169,7 +169,7 @@ function declareNode(
 }
 
 /** Replaces a node's record, noting whether its attributes became others. Its state and epoch stay. */
-export function changeAttributes(context: Context, node: NodeRecord, attributes: NodeAttributes): void {
+export function changeAttributes(context: ApplyContext, node: NodeRecord, attributes: NodeAttributes): void {
   if (!sameAttributes(node.attributes, attributes)) context.touch(node.cluster).changed.push(node.addr);
   context.replaceNode({ ...node, attributes });
 }
@@ -182,7 +182,7 @@ type SetOverlayCommand = {
   readonly ifUntilMs?: number;
 };
 
-export function setOverlay(context: Context, command: SetOverlayCommand): CommandResult {
+export function setOverlay(context: ApplyContext, command: SetOverlayCommand): CommandResult {
   const { node, overlay, ifUntilMs } = command;
   const existing = context.state.nodes.get(nodeKey(node));
   if (existing === undefined) return unknownNode(context.state, "change", node);
@@ -205,7 +205,12 @@ export function hostOverlay({ id, host, drain }: Pick<AgentRecord, "id" | "host"
 }
 
 /** Puts an overlay on a node or takes it away, and says so. */
-export function overlayNode(context: Context, node: NodeRecord, overlay: Overlay | null, why: string): void {
+export function overlayNode(
+  context: ApplyContext,
+  node: NodeRecord,
+  overlay: Overlay | null,
+  why: string,
+): void {
   if (stableJson(node.overlay) === stableJson(overlay)) return;
   context.replaceNode({ ...node, overlay });
   const what = overlay === null ? `override removed (was ${node.overlay?.kind ?? ""})` : overlay.kind;
@@ -237,7 +242,7 @@ function sourceText(node: NodeRecord): string {
 }
 
 function unknownCluster(state: State, action: string, cluster: string): CommandResult {
-  const known = listed(Object.keys(state.config.value.clusters).sort());
+  const known = quoteList(Object.keys(state.config.value.clusters).sort());
   return refused("NOT_FOUND", `Cannot ${action}: cluster "${cluster}" not found; known clusters: ${known}`);
 }
 
@@ -247,6 +252,6 @@ function unknownNode(state: State, action: string, node: NodeRef): CommandResult
   }
   const known: string[] = [];
   for (const each of state.nodes.values()) if (each.cluster === node.cluster) known.push(each.addr);
-  const message = `Cannot ${action} node "${node.addr}": not found in cluster "${node.cluster}"; known nodes: ${listed(known.sort())}`;
+  const message = `Cannot ${action} node "${node.addr}": not found in cluster "${node.cluster}"; known nodes: ${quoteList(known.sort())}`;
   return refused("NOT_FOUND", message);
 }

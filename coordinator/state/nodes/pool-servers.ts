@@ -1,7 +1,7 @@
 import type { ClusterConfig } from "../../../common/config/model.js";
 import { matchesName } from "../name-pattern.js";
 import { ACCEPTED, refused } from "../context.js";
-import type { Context } from "../context.js";
+import type { ApplyContext } from "../context.js";
 import type { CommandResult, NodeRecord, PoolServerRecord, StateView } from "../model.js";
 import { clusterConfig, clusterNodes, heldStateOf } from "../state.js";
 
@@ -109,7 +109,7 @@ type StartServerCommand = {
 };
 
 /** Who decided on it has to have seen the same servers: of two leaders that see one gap, one fills it. */
-export function startServer(context: Context, command: StartServerCommand): CommandResult {
+export function startServer(context: ApplyContext, command: StartServerCommand): CommandResult {
   const { state, index, atMs } = context;
   const { cluster, agentId, isSpare, reason, besides } = command;
   if (clusterConfig(state, cluster) === undefined)
@@ -128,7 +128,7 @@ export function startServer(context: Context, command: StartServerCommand): Comm
 /** The server responds, for the first time or again. */
 type NoteServerCommand = { readonly type: "noteServer"; readonly id: string; readonly addr: string };
 
-export function noteServer(context: Context, { id, addr }: NoteServerCommand): CommandResult {
+export function noteServer(context: ApplyContext, { id, addr }: NoteServerCommand): CommandResult {
   const known = context.state.poolServers.get(id);
   if (known === undefined || !isWanted(known)) return notWanted(id);
   const server = { ...known, addr, phase: "serving", sinceMs: context.atMs } as const;
@@ -140,7 +140,7 @@ export function noteServer(context: Context, { id, addr }: NoteServerCommand): C
 /** The server is not serving, though it may still run. Another server may replace it. */
 type MissServerCommand = { readonly type: "missServer"; readonly id: string; readonly reason: string };
 
-export function missServer(context: Context, { id, reason }: MissServerCommand): CommandResult {
+export function missServer(context: ApplyContext, { id, reason }: MissServerCommand): CommandResult {
   const known = context.state.poolServers.get(id);
   if (known?.phase !== "serving") return notWanted(id);
   const server = { ...known, phase: "missing", sinceMs: context.atMs } as const;
@@ -157,7 +157,10 @@ type StopServerCommand = {
   readonly isFailure: boolean;
 };
 
-export function stopServer(context: Context, { id, reason, isFailure }: StopServerCommand): CommandResult {
+export function stopServer(
+  context: ApplyContext,
+  { id, reason, isFailure }: StopServerCommand,
+): CommandResult {
   const known = context.state.poolServers.get(id);
   if (known === undefined || !isWanted(known)) return notWanted(id);
   const error = isFailure ? reason : "";
@@ -180,7 +183,7 @@ function notWanted(id: string): CommandResult {
 type EndServerCommand = { readonly type: "endServer"; readonly id: string; readonly error: string };
 
 /** What failed is remembered until it ends once more, so that the next start waits. */
-export function endServer(context: Context, { id, error }: EndServerCommand): CommandResult {
+export function endServer(context: ApplyContext, { id, error }: EndServerCommand): CommandResult {
   const { poolServers } = context.state;
   const known = poolServers.get(id);
   if (known === undefined) return refused("CONFLICT", `Server ${id} has already stopped`);
@@ -203,7 +206,7 @@ export function endServer(context: Context, { id, error }: EndServerCommand): Co
 }
 
 function tell(
-  context: Context,
+  context: ApplyContext,
   { id, cluster, agentId, addr, phase }: PoolServerRecord,
   message: string,
   now: PoolServerRecord["phase"] | "stopped" = phase,

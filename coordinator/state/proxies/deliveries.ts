@@ -1,6 +1,6 @@
 import type { CommandResult, DeliveryRecord } from "../model.js";
 import { ACCEPTED } from "../context.js";
-import type { Context } from "../context.js";
+import type { ApplyContext } from "../context.js";
 import { allows } from "../features.js";
 
 /**
@@ -17,7 +17,7 @@ type RecordDeliveryCommand = {
 };
 
 /** Notes how a balancer's target stands; an event only when that is news. */
-export function recordDelivery(context: Context, { delivery }: RecordDeliveryCommand): CommandResult {
+export function recordDelivery(context: ApplyContext, { delivery }: RecordDeliveryCommand): CommandResult {
   const { balancer, target, wantedGeneration, appliedGeneration, error } = delivery;
   const key = `${balancer}@${target}`;
   const before = context.state.deliveries.get(key);
@@ -48,7 +48,7 @@ export function recordDelivery(context: Context, { delivery }: RecordDeliveryCom
 }
 
 /** Where machines come and go, each has an Envoy with a name of its own. */
-function forgetOthers({ state: { deliveries }, atMs }: Context): void {
+function forgetOthers({ state: { deliveries }, atMs }: ApplyContext): void {
   for (const [key, delivery] of deliveries)
     if (delivery.error === NOT_CONNECTED && atMs - delivery.atMs > FORGOTTEN_MS) deliveries.delete(key);
 }

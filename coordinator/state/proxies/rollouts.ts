@@ -1,6 +1,6 @@
 import type { BalancerConfig, ReplicatedConfig } from "../../../common/config/model.js";
 import { ACCEPTED, refused } from "../context.js";
-import type { Context } from "../context.js";
+import type { ApplyContext } from "../context.js";
 import { allows } from "../features.js";
 import { balancerAtLevel } from "../migrate.js";
 import type { CommandResult, RolloutRecord, StateView } from "../model.js";
@@ -33,7 +33,7 @@ export function isHolding({ phase, returned }: RolloutRecord): boolean {
 }
 
 /** Begins one for each balancer whose settings a configuration has changed, as far as its proxies could go back. */
-export function beginRollouts(context: Context, former: ReplicatedConfig["balancers"]): void {
+export function beginRollouts(context: ApplyContext, former: ReplicatedConfig["balancers"]): void {
   const { state, index, atMs } = context;
   if (!allows(state, "rollouts")) return;
   const { balancers } = state.config.value;
@@ -73,7 +73,7 @@ export type RolloutStep =
   | { readonly kind: "returned"; readonly proxy: string | null; readonly reason: string };
 
 export function moveRollout(
-  context: Context,
+  context: ApplyContext,
   { balancer, revision, step }: MoveRolloutCommand,
 ): CommandResult {
   const { state, atMs } = context;

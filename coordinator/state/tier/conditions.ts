@@ -4,7 +4,7 @@ import { expiryDay } from "../../../common/model/node-certificate.js";
 import type { CertificateReport } from "../../../common/model/node-certificate.js";
 import { timeWords } from "../../../common/text/time-format.js";
 import { ACCEPTED } from "../context.js";
-import type { Context } from "../context.js";
+import type { ApplyContext } from "../context.js";
 import type { CommandResult, ConditionRecord, NodeCertificateCondition } from "../model.js";
 import type { State } from "../state.js";
 import { createCertificateRuns } from "../triggers/triggers.js";
@@ -16,7 +16,10 @@ type NoteConditionCommand = {
 };
 
 /** Told once when it begins, and once when it is over, whoever sees it and however often. */
-export function noteCondition(context: Context, { condition, isOver }: NoteConditionCommand): CommandResult {
+export function noteCondition(
+  context: ApplyContext,
+  { condition, isOver }: NoteConditionCommand,
+): CommandResult {
   const { conditions } = context.state;
   const key = conditionKey(condition);
   const known = conditions.get(key);
@@ -57,7 +60,7 @@ export function forgetCertificateOf({ conditions }: State, agent: string): void 
     if (condition.kind === "ending" && condition.agent === agent) conditions.delete(key);
 }
 
-function announce(context: Context, condition: ConditionRecord, isOver: boolean): void {
+function announce(context: ApplyContext, condition: ConditionRecord, isOver: boolean): void {
   if (condition.kind === "nodeCertificate") return announceNodeCertificate(context, condition, isOver);
   const { atMs } = context;
   if (condition.kind === "missing") {
@@ -90,7 +93,7 @@ function announce(context: Context, condition: ConditionRecord, isOver: boolean)
 }
 
 function announceNodeCertificate(
-  context: Context,
+  context: ApplyContext,
   condition: NodeCertificateCondition,
   isOver: boolean,
 ): void {

@@ -1,6 +1,6 @@
 import { timeWords } from "../../../common/text/time-format.js";
 import { ACCEPTED, refused } from "../context.js";
-import type { Context } from "../context.js";
+import type { ApplyContext } from "../context.js";
 import type { CommandResult, StateView } from "../model.js";
 
 /** Without a majority for less than this, it was an election. Milliseconds. */
@@ -20,7 +20,7 @@ type NoteLeaderCommand = {
 
 /** Who leads, from when on, and what became of the one before. */
 export function noteLeader(
-  context: Context,
+  context: ApplyContext,
   { leaderId, term, sinceMs, reason }: NoteLeaderCommand,
 ): CommandResult {
   const { state } = context;
@@ -56,7 +56,10 @@ type Absence = { readonly id: string; readonly fromMs: number; readonly untilMs:
  * What one that was there all the time knows of a time without a leader. The first word counts: others tell the same.
  * One that was only cut off itself knows of no such time: somebody led meanwhile, and things went on happening.
  */
-export function noteOutage(context: Context, { term, fromMs, missing }: NoteOutageCommand): CommandResult {
+export function noteOutage(
+  context: ApplyContext,
+  { term, fromMs, missing }: NoteOutageCommand,
+): CommandResult {
   const { state, atMs } = context;
   const { leader } = state;
   if (term !== context.term || leader?.term !== term) return overtaken(context, term);
@@ -90,7 +93,7 @@ function dataOf({ id, fromMs, untilMs }: Absence) {
   return { coordinator: id, from: new Date(fromMs).toISOString(), until };
 }
 
-function overtaken({ term }: Context, told: number): CommandResult {
+function overtaken({ term }: ApplyContext, told: number): CommandResult {
   return refused(
     "CONFLICT",
     `The report is outdated: it was made in term ${told}, and the current term is ${term}`,

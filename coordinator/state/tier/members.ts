@@ -1,10 +1,10 @@
 import { forgetConditionsOf } from "./conditions.js";
 import { ACCEPTED, refused } from "../context.js";
-import type { Context } from "../context.js";
+import type { ApplyContext } from "../context.js";
 import { levelRefusal } from "../features.js";
-import { spend, tokenRefusal } from "../access/join-tokens.js";
+import { redeemJoinToken, tokenRefusal } from "../access/join-tokens.js";
 import type { CommandResult, JoinTokenRecord, MemberRecord } from "../model.js";
-import { listed } from "../state.js";
+import { quoteList } from "../state.js";
 
 /** A coordinator joins, or updates its record. */
 type SetMemberCommand = {
@@ -20,7 +20,10 @@ type SetMemberCommand = {
  * A coordinator joins, or tells something new about itself. One that comes back under its id with an empty
  * disk has forgotten which votes it gave: it is refused, or two leaders of one term could be elected.
  */
-export function setMember(context: Context, { member, token, isLeader }: SetMemberCommand): CommandResult {
+export function setMember(
+  context: ApplyContext,
+  { member, token, isLeader }: SetMemberCommand,
+): CommandResult {
   const { state, atMs } = context;
   const known = state.members.get(member.id);
   const refusal =
@@ -28,7 +31,7 @@ export function setMember(context: Context, { member, token, isLeader }: SetMemb
     (token === undefined ? null : tokenRefusal(context, token.id, member, known)) ??
     (known === undefined ? null : refusalOf(known, member, isLeader === true));
   if (refusal !== null) return refusal;
-  if (token !== undefined) spend(context, token.id);
+  if (token !== undefined) redeemJoinToken(context, token.id);
   state.members.set(member.id, { ...member, sinceMs: known?.sinceMs ?? atMs, removedAtMs: null });
   if (known !== undefined) return ACCEPTED;
   const { id, raftAddress, version } = member;
@@ -44,11 +47,11 @@ export function setMember(context: Context, { member, token, isLeader }: SetMemb
 type RemoveMemberCommand = { readonly type: "removeMember"; readonly memberId: string };
 
 /** Idempotent, as whoever leads makes sure of it. */
-export function removeMember(context: Context, { memberId }: RemoveMemberCommand): CommandResult {
+export function removeMember(context: ApplyContext, { memberId }: RemoveMemberCommand): CommandResult {
   const { state, atMs } = context;
   const known = state.members.get(memberId);
   if (known === undefined) {
-    const message = `Coordinator "${memberId}" not found; known coordinators: ${listed(currentIds(context))}`;
+    const message = `Coordinator "${memberId}" not found; known coordinators: ${quoteList(currentIds(context))}`;
     return refused("NOT_FOUND", message);
   }
   if (known.removedAtMs !== null) return ACCEPTED;
@@ -78,7 +81,7 @@ function refusalOf(
   return refused("CONFLICT", message);
 }
 
-function currentIds({ state }: Context): readonly string[] {
+function currentIds({ state }: ApplyContext): readonly string[] {
   return [...state.members.values()]
     .filter((member) => member.removedAtMs === null)
     .map(({ id }) => id)
@@ -87,7 +90,7 @@ function currentIds({ state }: Context): readonly string[] {
 
 type InitialiseCommand = { readonly type: "initialise"; readonly clusterId: string };
 
-export function initialise(context: Context, { clusterId }: InitialiseCommand): CommandResult {
+export function initialise(context: ApplyContext, { clusterId }: InitialiseCommand): CommandResult {
   const { state } = context;
   if (state.clusterId !== "" && state.clusterId !== clusterId) {
     return refused(

@@ -1,11 +1,11 @@
 import type { AgentCommand, TriggerConfig } from "../../../common/config/model.js";
-import type { Context } from "../context.js";
-import { allows, present } from "../features.js";
+import type { ApplyContext } from "../context.js";
+import { allows, currentMembers } from "../features.js";
 import type { AgentRecord, RunHost, RunRecord, StateView, TriggerEventData } from "../model.js";
 import { addrsOf, newRun, runIds } from "./new-run.js";
 import { hostName, newestRuns, placeOf } from "./run-records.js";
 import { failRun } from "./runs.js";
-import { clusterConfig, clusterNodes, isJudged } from "../state.js";
+import { clusterConfig, clusterNodes, isAssessed } from "../state.js";
 
 /*
  * Triggers that run on many hosts. Each host has its own run of an event, and of the runs that wait there only the newest
@@ -19,7 +19,7 @@ export function hostsOf(state: StateView, { runOn }: TriggerConfig): readonly Ru
     const chosen = [...state.agents.values()].filter((agent) => bearsAll(agent, runOn.labels));
     return chosen.map(({ id }) => ({ kind: "agent", id }));
   }
-  const members = present(state.members);
+  const members = currentMembers(state.members);
   // One that stands alone is not called a member.
   return members.length === 0 ? null : members.map(({ id }) => ({ kind: "coordinator", id }));
 }
@@ -33,7 +33,7 @@ function bearsAll(
 
 /** Makes a run on each host for each event. `newId` gives the ids of new ones. */
 export function createHostRuns(
-  context: Context,
+  context: ApplyContext,
   wanted: {
     readonly trigger: TriggerConfig;
     readonly hosts: readonly RunHost[];
@@ -130,7 +130,7 @@ function isGone({ agents, members }: StateView, { kind, id }: RunHost): boolean 
  * missed all that was said before; what waits for one that is no longer among them will never begin.
  * @param agentId As `before` was made with.
  */
-export function settlePlaces(context: Context, before: Places, agentId?: string): void {
+export function settlePlaces(context: ApplyContext, before: Places, agentId?: string): void {
   const { state, index, atMs } = context;
   const after = placesOf(state, agentId);
   for (const run of [...state.runs.open.values()]) {
@@ -145,7 +145,8 @@ export function settlePlaces(context: Context, before: Places, agentId?: string)
   for (const [key, { cluster, trigger, host, isAble }] of after) {
     const type = trigger.on.find((word) => word === "active" || word === "nodes");
     if (!isAble || before.get(key)?.isAble === true || type === undefined) continue;
-    if (clusterConfig(state, cluster) === undefined || !clusterNodes(state, cluster).some(isJudged)) continue;
+    if (clusterConfig(state, cluster) === undefined || !clusterNodes(state, cluster).some(isAssessed))
+      continue;
     const event = { type, cluster, index, atMs, ...addrsOf(state, cluster), node: null };
     createHostRuns(context, { trigger, hosts: [host], events: [event], newId });
   }

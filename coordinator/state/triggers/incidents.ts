@@ -6,9 +6,9 @@ import { CONFIG_DEFAULTS } from "../../../common/config/defaults.js";
 import type { IncidentTimes, TriggerConfig } from "../../../common/config/model.js";
 import type { AffectedCluster, IncidentReport, IncidentPhase } from "../../../common/model/incident.js";
 import { incidentText } from "../../../common/display/incident-text.js";
-import { MAX_INCIDENTS, MAX_INCIDENT_NEWS } from "../bounds.js";
+import { MAX_INCIDENTS, MAX_INCIDENT_NOTIFICATIONS } from "../bounds.js";
 import { ACCEPTED, refused } from "../context.js";
-import type { Context } from "../context.js";
+import type { ApplyContext } from "../context.js";
 import { allows } from "../features.js";
 import type { CommandResult, IncidentRecord, NodeRecord, StateView } from "../model.js";
 import { clusterConfig, heldStateOf, clusterNodes, nodeCounts, stableJson } from "../state.js";
@@ -30,7 +30,7 @@ type IncidentState = Pick<StateView, "config" | "incidents">;
 type LookAt = (cluster: string) => AffectedCluster;
 
 /** Follows what an entry has changed, and what time alone has brought. */
-export function followIncidents(context: Context): void {
+export function followIncidents(context: ApplyContext): void {
   const { state, atMs } = context;
   if (!allows(state, "incidents")) return;
   const touched = new Set(context.changes().map(([name]) => name));
@@ -64,7 +64,7 @@ type AcknowledgeIncidentCommand = {
 };
 
 export function acknowledgeIncident(
-  context: Context,
+  context: ApplyContext,
   { id, untilMs }: AcknowledgeIncidentCommand,
 ): CommandResult {
   const { state, atMs, by } = context;
@@ -93,7 +93,7 @@ function openIncidents({ incidents }: Pick<StateView, "incidents">): readonly In
   return [...incidents.values()].filter(({ closedAtMs }) => closedAtMs === null);
 }
 
-function begin(context: Context, name: string, lookAt: LookAt): void {
+function begin(context: ApplyContext, name: string, lookAt: LookAt): void {
   const { state, atMs, index } = context;
   const audience = audienceOf(state, name);
   const other = openIncidents(state).find(
@@ -128,7 +128,7 @@ function begin(context: Context, name: string, lookAt: LookAt): void {
 
 /** Brings an incident up to date with its clusters and with the time, and tells whoever has to know. */
 function advance(
-  context: Context,
+  context: ApplyContext,
   before: IncidentRecord,
   lookAt: LookAt,
   earlier: readonly AffectedCluster[] = before.clusters,
@@ -210,7 +210,7 @@ function reportedOf(clusters: readonly AffectedCluster[]): Reported {
   );
 }
 
-function close(context: Context, incident: IncidentRecord, wellSinceMs: number): void {
+function close(context: ApplyContext, incident: IncidentRecord, wellSinceMs: number): void {
   const { state, atMs } = context;
   // What was over before anybody had to know was none.
   if (incident.news.length === 0 && wellSinceMs < incident.openedAtMs + timesOf(state, incident).waitMs)
@@ -270,7 +270,7 @@ function escalationMs(incident: IncidentRecord, { id, escalateAfterMs }: Trigger
 
 /** @param now How its clusters stand; left out: as each stood at its worst. */
 function tell(
-  context: Context,
+  context: ApplyContext,
   before: IncidentRecord,
   phase: IncidentPhase,
   now: readonly AffectedCluster[] = before.clusters,
@@ -325,7 +325,7 @@ function newsOf(
 
 /** Who was told of the beginning has to be told of the end: that stays. */
 function roomFor(news: IncidentRecord["news"]): IncidentRecord["news"] {
-  if (news.length < MAX_INCIDENT_NEWS) return news;
+  if (news.length < MAX_INCIDENT_NOTIFICATIONS) return news;
   const least = news.findIndex(({ phase }) => phase === "worse" || phase === "acknowledged");
   return news.toSpliced(least, 1);
 }

@@ -1,4 +1,4 @@
-import type { Context } from "../context.js";
+import type { ApplyContext } from "../context.js";
 import type { RunRecord, StateView, TriggerEventData } from "../model.js";
 import { activeAddrs, allAddrs } from "../state.js";
 
@@ -29,7 +29,7 @@ export function newRun(
 }
 
 /** Gives the ids of the runs that an entry makes, in order. */
-export function runIds({ state, index }: Context): () => string {
+export function runIds({ state, index }: ApplyContext): () => string {
   let ordinal = 0;
   return () => {
     while (state.runs.has(`${index}.${ordinal}`)) ordinal++;

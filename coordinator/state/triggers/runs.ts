@@ -3,10 +3,10 @@ import {
   MAX_FINISHED_RUNS_PER_CLUSTER,
   MAX_FINISHED_RUNS_SIZE_PER_CLUSTER,
   MAX_OUTPUT_TAIL,
-  RUNS_OF_GONE_KEPT_MS,
+  REMOVED_CLUSTER_RUNS_KEPT_MS,
 } from "../bounds.js";
 import { ACCEPTED, refused } from "../context.js";
-import type { Context } from "../context.js";
+import type { ApplyContext } from "../context.js";
 import { allows } from "../features.js";
 import type { CommandResult, RunRecord } from "../model.js";
 import { hostName } from "./run-records.js";
@@ -20,7 +20,7 @@ type StartRunCommand = {
 };
 
 /** The fence of a run: of all who want to start it, one gets "accepted". */
-export function startRun(context: Context, { runId, limitMs }: StartRunCommand): CommandResult {
+export function startRun(context: ApplyContext, { runId, limitMs }: StartRunCommand): CommandResult {
   const run = context.state.runs.get(runId);
   if (run === undefined) return unknownRun(runId);
   if (run.outcome !== "pending")
@@ -53,7 +53,7 @@ type FinishRunCommand = {
   readonly recipients?: readonly RecipientResult[];
 };
 
-export function finishRun(context: Context, command: FinishRunCommand): CommandResult {
+export function finishRun(context: ApplyContext, command: FinishRunCommand): CommandResult {
   const run = context.state.runs.get(command.runId);
   if (run === undefined) return unknownRun(command.runId);
   if (run.outcome !== "started") {
@@ -82,7 +82,7 @@ export function finishRun(context: Context, command: FinishRunCommand): CommandR
 }
 
 /** Runs that wait for a trigger which the configuration no longer has would wait for ever. */
-export function cancelOrphanedRuns(context: Context): void {
+export function cancelOrphanedRuns(context: ApplyContext): void {
   for (const run of [...context.state.runs.open.values()]) {
     if (run.outcome !== "pending") continue;
     const cluster = clusterConfig(context.state, run.cluster);
@@ -91,11 +91,11 @@ export function cancelOrphanedRuns(context: Context): void {
   }
 }
 
-export function failRun(context: Context, run: RunRecord, error: string): void {
+export function failRun(context: ApplyContext, run: RunRecord, error: string): void {
   settleRun(context, { ...run, outcome: "failed", finishedAtMs: context.atMs, error });
 }
 
-function settleRun(context: Context, { recipients: _settled, ...run }: RunRecord): void {
+function settleRun(context: ApplyContext, { recipients: _settled, ...run }: RunRecord): void {
   const { id, cluster, trigger, outcome, exitCode, signal, attempts, error } = run;
   const host = run.host === undefined ? null : hostName(run.host);
   context.state.runs.set(id, allows(context.state, "boundedRuns") ? withoutAddrs(run) : run);
@@ -115,11 +115,11 @@ function withoutAddrs(run: RunRecord): RunRecord {
 }
 
 /** Of clusters that are no longer configured, once some time has passed. */
-export function dropRunsOfGone({ state, atMs }: Context): void {
+export function dropRunsOfGone({ state, atMs }: ApplyContext): void {
   if (!allows(state, "boundedRuns")) return;
   for (const { id, cluster, finishedAtMs, outcome } of state.runs.values()) {
     const isOver = outcome === "succeeded" || outcome === "failed";
-    const isOld = finishedAtMs !== null && finishedAtMs + RUNS_OF_GONE_KEPT_MS <= atMs;
+    const isOld = finishedAtMs !== null && finishedAtMs + REMOVED_CLUSTER_RUNS_KEPT_MS <= atMs;
     if (isOver && isOld && clusterConfig(state, cluster) === undefined) state.runs.delete(id);
   }
 }

@@ -6,7 +6,7 @@ import { nodeKey } from "../../../common/model/node.js";
 import type { NodeRef } from "../../../common/model/node.js";
 import { MAX_WAITING_RUNS } from "../bounds.js";
 import { ACCEPTED, refused } from "../context.js";
-import type { Context } from "../context.js";
+import type { ApplyContext } from "../context.js";
 import { allows } from "../features.js";
 import { createHostRuns, hostsOf } from "./host-runs.js";
 import type { CommandResult, RunRecord, TriggerEventData } from "../model.js";
@@ -29,7 +29,7 @@ export type Firing =
  * Makes the runs that an entry's events call for, alike on every member. A trigger on both `active` and
  * `nodes` gets one run when both happened at once, and one per node on `state` or `primary`.
  */
-export function createRuns(context: Context, firings: readonly Firing[]): void {
+export function createRuns(context: ApplyContext, firings: readonly Firing[]): void {
   const newId = runIds(context);
   const clusters = [...new Set(firings.map((firing) => firing.cluster))];
   for (const name of clusters) {
@@ -61,7 +61,10 @@ export function createRuns(context: Context, firings: readonly Firing[]): void {
 type RunTriggerCommand = { readonly type: "runTrigger"; readonly cluster: string; readonly trigger: string };
 
 /** Makes a run of its own for whoever asks, or one on each host, with the state as it is for an event. */
-export function runTrigger(context: Context, { cluster, trigger: id }: RunTriggerCommand): CommandResult {
+export function runTrigger(
+  context: ApplyContext,
+  { cluster, trigger: id }: RunTriggerCommand,
+): CommandResult {
   const { state } = context;
   const trigger = clusterConfig(state, cluster)?.triggers.find((each) => each.id === id);
   if (trigger === undefined) {
@@ -135,7 +138,7 @@ class WaitingRuns {
  * delivered yet takes the newest, which says it all.
  */
 export function createIncidentRuns(
-  context: Context,
+  context: ApplyContext,
   told: {
     readonly cluster: string;
     readonly triggers: readonly TriggerConfig[];
@@ -183,7 +186,7 @@ export function createIncidentRuns(
  * Reports a failover through the `notify` actions of incident triggers, because most failovers are over before an
  * incident opens. Other actions expect an incident, and escalations wait for one, so neither runs.
  */
-export function createFailoverRuns(context: Context, failover: FailoverReport): void {
+export function createFailoverRuns(context: ApplyContext, failover: FailoverReport): void {
   const { state, atMs, index } = context;
   if (!allows(state, "failoverReports")) return;
   const { cluster } = failover;
@@ -199,7 +202,7 @@ export function createFailoverRuns(context: Context, failover: FailoverReport): 
 }
 
 /** Reports expiring node certificates to the same receivers as failovers. They are no incident: the nodes are healthy. */
-export function createCertificateRuns(context: Context, certificate: CertificateReport): void {
+export function createCertificateRuns(context: ApplyContext, certificate: CertificateReport): void {
   const { state, atMs, index } = context;
   const { cluster, sinceMs, endsAtMs } = certificate;
   const addrs = addrsOf(state, cluster);
@@ -221,7 +224,7 @@ export function createCertificateRuns(context: Context, certificate: Certificate
 
 /** @param outdatedOf Picks the waiting run, if any, that takes this event in place of its own. */
 function createReportRuns(
-  context: Context,
+  context: ApplyContext,
   event: TriggerEventData,
   outdatedOf: (waiting: readonly RunRecord[]) => RunRecord | undefined,
 ): void {
@@ -254,7 +257,7 @@ function pendingRuns(
 
 /** A run that has not begun yet may take the event instead. */
 function createRun(
-  context: Context,
+  context: ApplyContext,
   trigger: TriggerConfig,
   event: TriggerEventData,
   newId: () => string,
@@ -277,7 +280,7 @@ function lastRun(state: State, cluster: string, trigger: string): RunRecord | un
 }
 
 function eventData(
-  { index, atMs }: Context,
+  { index, atMs }: ApplyContext,
   firing: Firing,
   addrs: ReturnType<typeof addrsOf>,
 ): TriggerEventData {
