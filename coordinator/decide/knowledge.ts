@@ -2,7 +2,7 @@
  * What this coordinator heard, and from whom: the last report per node, observer and check. It judges
  * nothing. All times are this coordinator's monotonic milliseconds.
  */
-import { GroupedMap } from "../state/grouped.js";
+import { GroupedMap } from "../state/grouped-map.js";
 import { nodeKey } from "../../common/model/node.js";
 import type { NodeKey } from "../../common/model/node.js";
 import type { Facts, ObservationReport } from "../../common/model/observation.js";

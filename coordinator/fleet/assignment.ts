@@ -1,6 +1,6 @@
 import { isDeepStrictEqual } from "node:util";
 import type { ScheduledNode } from "../../checks/schedule.js";
-import { GroupedMap } from "../state/grouped.js";
+import { GroupedMap } from "../state/grouped-map.js";
 import { formatAddress, parseAddress } from "../../common/model/address.js";
 import type { FencingPolicy } from "../../common/model/assignment.js";
 import { nodeKey } from "../../common/model/node.js";

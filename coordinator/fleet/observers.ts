@@ -1,4 +1,4 @@
-import { GroupedMap } from "../state/grouped.js";
+import { GroupedMap } from "../state/grouped-map.js";
 import { nodeKey } from "../../common/model/node.js";
 import type { NodeRef } from "../../common/model/node.js";
 

@@ -12,7 +12,7 @@ import { NodeRecords } from "./nodes/node-records.js";
 import { resultOfDuplicate, rememberRequest } from "./requests.js";
 import { RunRecords } from "./triggers/run-records.js";
 import { dropRunsOfGone } from "./triggers/runs.js";
-import { applyDerivedChanges } from "./settle.js";
+import { applyDerivedChanges } from "./derived-changes.js";
 import { encodeState, StateDecoder } from "./snapshot.js";
 import { emptyState } from "./state.js";
 import type { State } from "./state.js";

@@ -1,4 +1,4 @@
-import { GroupedMap } from "../grouped.js";
+import { GroupedMap } from "../grouped-map.js";
 import type { NodeKey } from "../../../common/model/node.js";
 import type { NodeRecord } from "../model.js";
 
