@@ -1,6 +1,6 @@
 import { resolve } from "node:path";
 import { isDeepStrictEqual } from "node:util";
-import { FileTroubleKeeper } from "../common/config/file-trouble.js";
+import { FileTroubleTracker } from "../common/config/file-trouble.js";
 import { ClusterduckError, messageOf } from "../common/errors.js";
 import type { AgentConfig } from "../common/config/model.js";
 import { readFileConfig } from "../common/config/load.js";
@@ -37,9 +37,9 @@ export async function runAgentService(options: AgentServiceOptions): Promise<voi
   let running: RunningAgentProgram | null = null;
   /** Receives the result of the next start. */
   let onStart: (error: Error | null) => void = () => undefined;
-  const configProblems = new FileTroubleKeeper({
+  const configProblems = new FileTroubleTracker({
     path: resolve(file),
-    isSettled: async () => isDeepStrictEqual(readFileConfig(file).agent, config),
+    matchesRunning: async () => isDeepStrictEqual(readFileConfig(file).agent, config),
     clock: systemClock,
   });
   const reload = async (): Promise<readonly string[]> => {
@@ -68,10 +68,10 @@ export async function runAgentService(options: AgentServiceOptions): Promise<voi
     onReload: async () => {
       try {
         const remarks = await reload();
-        configProblems.taken();
+        configProblems.clear();
         return remarks;
       } catch (error) {
-        configProblems.refused(error);
+        configProblems.recordRejection(error);
         logger.error("config.reload_failed", { file, error });
         throw error;
       }

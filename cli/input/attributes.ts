@@ -1,4 +1,4 @@
-import { interpretAttributes } from "../../common/config/node-attributes.js";
+import { coerceAttributes } from "../../common/config/node-attributes.js";
 import { ClusterduckError } from "../../common/errors.js";
 import { SILENT_IO } from "../io.js";
 import type { CliIo } from "../io.js";
@@ -41,5 +41,5 @@ export function parseAttributes(
     }
     attributes[name] = word.slice(at + 1);
   }
-  return interpretAttributes(attributes, (message) => io.err(`warning: ${message}\n`));
+  return coerceAttributes(attributes, (message) => io.err(`warning: ${message}\n`));
 }

@@ -1,8 +1,8 @@
 import { isDeepStrictEqual } from "node:util";
 
 import { ClusterduckError } from "../errors.js";
-import { listenersOf } from "./listeners.js";
-import type { Listener } from "./listeners.js";
+import { bindListenersOf } from "./listeners.js";
+import type { BindListener } from "./listeners.js";
 import type { BalancerConfig, ReplicatedConfig } from "./model.js";
 
 /*
@@ -24,7 +24,7 @@ export function balancerConflicts(config: ReplicatedConfig): readonly BalancerCo
   const conflicts =
     conflictCache.get(config) ??
     Object.values(config.balancers).flatMap((balancer) => [
-      ...addressConflicts(balancer, listenersOf(balancer, config)),
+      ...addressConflicts(balancer, bindListenersOf(balancer, config)),
       ...upstreamConflicts(balancer),
     ]);
   conflictCache.set(config, conflicts);
@@ -58,7 +58,7 @@ export function sharedAddressWarnings(config: ReplicatedConfig): readonly string
   const local = Object.values(config.balancers)
     .filter(({ deliver }) => deliver === "local")
     .flatMap((balancer) =>
-      listenersOf(balancer, config).map((listener) => ({ name: balancer.name, listener })),
+      bindListenersOf(balancer, config).map((listener) => ({ name: balancer.name, listener })),
     );
   return local.flatMap(({ name, listener }) => {
     const first = local.find(
@@ -72,10 +72,10 @@ export function sharedAddressWarnings(config: ReplicatedConfig): readonly string
 
 function addressConflicts(
   balancer: BalancerConfig,
-  listeners: readonly Listener[],
+  listeners: readonly BindListener[],
 ): readonly BalancerConflict[] {
   const conflicts: BalancerConflict[] = [];
-  const earlier: Listener[] = [];
+  const earlier: BindListener[] = [];
   for (const second of listeners) {
     for (const first of earlier) {
       const clash = sharePort(first, second) ? clashOf(balancer, first, second) : null;
@@ -105,7 +105,7 @@ function addressConflicts(
 type Clash = { readonly reason: string; readonly hint?: string };
 
 /** Why two listeners with a common port cannot both work; null if they can. A specific address wins over a wildcard. */
-function clashOf(balancer: BalancerConfig, first: Listener, second: Listener): Clash | null {
+function clashOf(balancer: BalancerConfig, first: BindListener, second: BindListener): Clash | null {
   const isSame = first.host === second.host;
   if (!isSame && !covers(balancer, first, second) && !covers(balancer, second, first)) return null;
   switch (balancer.type) {
@@ -129,7 +129,11 @@ function clashOf(balancer: BalancerConfig, first: Listener, second: Listener): C
 }
 
 /** HAProxy binds with SO_REUSEPORT, so it reports no error, and the kernel distributes the connections. */
-function haproxyClash({ globalOptions }: BalancerConfig, first: Listener, second: Listener): Clash | null {
+function haproxyClash(
+  { globalOptions }: BalancerConfig,
+  first: BindListener,
+  second: BindListener,
+): Clash | null {
   if (differIn(["interface", "namespace"], first, second)) return null;
   if (globalOptions.some((line) => line.trim() === "noreuseport"))
     return { reason: "but with noreuseport HAProxy can bind an address only once" };
@@ -146,7 +150,7 @@ function haproxyClash({ globalOptions }: BalancerConfig, first: Listener, second
 }
 
 /** Whether it makes no difference which of two HAProxy listeners gets a connection. */
-function routeIdentically(first: Listener, second: Listener): boolean {
+function routeIdentically(first: BindListener, second: BindListener): boolean {
   const [a, b] = [first.frontend, second.frontend];
   if (a === null || b === null) return first.owner === second.owner;
   if (a.cluster === b.cluster && a.role === b.role && isDeepStrictEqual(a.options, b.options)) return true;
@@ -154,7 +158,7 @@ function routeIdentically(first: Listener, second: Listener): boolean {
   return [a, b].every(({ options }) => options.some((line) => /^\s*use_backend\s/.test(line)));
 }
 
-function nginxClash(first: Listener, second: Listener): Clash | null {
+function nginxClash(first: BindListener, second: BindListener): Clash | null {
   if (first.owner === second.owner)
     return { reason: "but nginx uses only one bind per address and frontend" };
   if (differInFlags(first, second))
@@ -171,26 +175,26 @@ function nginxClash(first: Listener, second: Listener): Clash | null {
   };
 }
 
-function sharePort({ ports: a }: Listener, { ports: b }: Listener): boolean {
+function sharePort({ ports: a }: BindListener, { ports: b }: BindListener): boolean {
   return a[0] <= b[1] && b[0] <= a[1];
 }
 
 /** Whether `wide` is a wildcard that includes the other address. For nginx, `::` is rendered as IPv6-only. */
-function covers({ type }: BalancerConfig, wide: Listener, { host }: Listener): boolean {
+function covers({ type }: BalancerConfig, wide: BindListener, { host }: BindListener): boolean {
   const isIpv6 = host.includes(":");
   if (wide.host === "0.0.0.0") return !isIpv6;
   return wide.host === "::" && (isIpv6 || (type !== "nginx" && !wide.parameters.includes("v6only")));
 }
 
 /** Whether clients must open their connections differently. */
-function differInFlags(first: Listener, second: Listener): boolean {
+function differInFlags(first: BindListener, second: BindListener): boolean {
   return ["ssl", "accept-proxy"].some(
     (flag) => first.parameters.includes(flag) !== second.parameters.includes(flag),
   );
 }
 
-function differIn(names: readonly string[], first: Listener, second: Listener): boolean {
-  const valueOf = ({ parameters }: Listener, name: string) =>
+function differIn(names: readonly string[], first: BindListener, second: BindListener): boolean {
+  const valueOf = ({ parameters }: BindListener, name: string) =>
     parameters.find((_, at) => parameters[at - 1] === name);
   return names.some((name) => valueOf(first, name) !== valueOf(second, name));
 }

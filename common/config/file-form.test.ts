@@ -126,7 +126,7 @@ function keysIn(value: JsonValue): readonly string[] {
   return Object.entries(value).flatMap(([key, item]) => [key, ...keysIn(item)]);
 }
 
-/** Turns the mappings by name back into the lists of a file. */
+/** Converts the mappings keyed by name back to the lists that a file uses. */
 function asFile(form: JsonObject): JsonObject {
   type Named = Readonly<Record<string, JsonObject>>;
   const listed = (named: JsonValue | undefined): readonly JsonObject[] =>
@@ -164,9 +164,9 @@ test("the file form loads as the same configuration, so it has no internal name 
     })),
   });
 
-  const again = read(JSON.stringify(asFile(toFileForm(config))));
+  const reloaded = read(JSON.stringify(asFile(toFileForm(config))));
 
-  assert.deepEqual(withDefaults(again), withDefaults(config));
+  assert.deepEqual(withDefaults(reloaded), withDefaults(config));
 });
 
 test("the file form has no duration as a number of milliseconds", () => {

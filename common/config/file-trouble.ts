@@ -4,9 +4,9 @@ import type { Clock } from "../async/clock.js";
 import { ClusterduckError, messageOf } from "../errors.js";
 import { ConfigError } from "./problem.js";
 
-/** A configuration file that its program could not take, for whoever asks how things stand. */
+/** Why a daemon rejected its configuration file, for status reports. Named after the protobuf message. */
 export type FileTrouble = {
-  /** Names the file, the place in it and the value; a sentence without its end. */
+  /** Names the file, the position and the value. It has no final period. */
   readonly message: string;
   readonly hint: string;
   /** Monotonic milliseconds. */
@@ -14,25 +14,23 @@ export type FileTrouble = {
 };
 
 export type FileTroubleOptions = {
-  /** Null: it runs from no file. */
+  /** Null if the daemon runs without a configuration file. */
   readonly path: string | null;
-  /**
-   * Whether the file, read again, says only what runs already. What it throws is another reason why it does not.
-   */
-  readonly isSettled: () => Promise<boolean>;
-  /** Changes whenever the answer may have changed although the file has not; default: never. */
+  /** Re-reads the file and compares it with the running configuration. A rejection counts as false. */
+  readonly matchesRunning: () => Promise<boolean>;
+  /** Changes whenever the running configuration may have changed. Default: a constant. */
   readonly revision?: () => number;
   readonly clock: Clock;
 };
 
-const LOOK_EVERY_MS = 2_000;
+const POLL_INTERVAL_MS = 2_000;
 
-/** Remembers that a file was refused until a later reload succeeds, or the file says again what runs. */
-export class FileTroubleKeeper {
+/** Remembers a rejected file until a reload succeeds or the file matches the running configuration again. */
+export class FileTroubleTracker {
   readonly #options: FileTroubleOptions;
   #trouble: FileTrouble | null = null;
-  #looked = "";
-  #cancel: () => void = () => undefined;
+  #lastFingerprint = "";
+  #cancelPoll: () => void = () => undefined;
 
   constructor(options: FileTroubleOptions) {
     this.#options = options;
@@ -42,65 +40,65 @@ export class FileTroubleKeeper {
     return this.#trouble;
   }
 
-  refused(error: unknown): void {
+  recordRejection(error: unknown): void {
     const { path, clock } = this.#options;
-    const { message, hint } = describeRefusal(error, path);
+    const { message, hint } = describeRejection(error, path);
     this.#trouble = { message, hint, sinceMs: this.#trouble?.sinceMs ?? clock.monotonicMs() };
-    this.#looked = this.#mark();
-    this.#lookLater();
+    this.#lastFingerprint = this.#fingerprint();
+    this.#schedulePoll();
   }
 
-  taken(): void {
+  clear(): void {
     this.#trouble = null;
-    this.#cancel();
+    this.#cancelPoll();
   }
 
   close(): void {
-    this.#cancel();
+    this.#cancelPoll();
   }
 
-  #lookLater(): void {
-    this.#cancel();
-    this.#cancel = this.#options.clock.after(LOOK_EVERY_MS, () => void this.#look());
+  #schedulePoll(): void {
+    this.#cancelPoll();
+    this.#cancelPoll = this.#options.clock.after(POLL_INTERVAL_MS, () => void this.#poll());
   }
 
-  async #look(): Promise<void> {
+  async #poll(): Promise<void> {
     const before = this.#trouble;
-    const mark = this.#mark();
-    const isNews = mark !== this.#looked;
-    this.#looked = mark;
-    // A file that was edited and not reloaded is no more wrong than before: the first reason stands.
-    const isSettled = isNews && (await this.#options.isSettled().catch(() => false));
-    // A reload may have decided meanwhile.
+    const fingerprint = this.#fingerprint();
+    const hasChanged = fingerprint !== this.#lastFingerprint;
+    this.#lastFingerprint = fingerprint;
+    // If the file was edited but not reloaded, and still differs, the original error is kept.
+    const matchesRunning = hasChanged && (await this.#options.matchesRunning().catch(() => false));
+    // A reload may have finished in the meantime.
     if (this.#trouble !== before || before === null) return;
-    if (isSettled) this.taken();
-    else this.#lookLater();
+    if (matchesRunning) this.clear();
+    else this.#schedulePoll();
   }
 
-  /** Equal while neither the file nor what runs has changed: a large file is not read for nothing. */
-  #mark(): string {
+  /** Changes with the file or the running configuration, so that an unchanged file is not parsed again. */
+  #fingerprint(): string {
     const { path, revision = () => 0 } = this.#options;
     const stat = path === null ? undefined : statSync(path, { throwIfNoEntry: false });
     return `${revision()} ${stat?.ino} ${stat?.size} ${stat?.mtimeMs}`;
   }
 }
 
-/** One sentence where the error itself has a page. */
-function describeRefusal(error: unknown, path: string | null): Pick<FileTrouble, "message" | "hint"> {
+/** Condenses a multi-line error report into one sentence. */
+function describeRejection(error: unknown, path: string | null): Pick<FileTrouble, "message" | "hint"> {
   const hint = "fix the file and reload; `duckctl config validate FILE` lists all problems";
   if (!(error instanceof ConfigError)) {
     const message = messageOf(error);
-    const isNamed = path === null || message.includes(path);
-    const own = error instanceof ClusterduckError ? error.hint : undefined;
-    return { message: isNamed ? message : `${path}: ${message}`, hint: own ?? hint };
+    const mentionsPath = path === null || message.includes(path);
+    const ownHint = error instanceof ClusterduckError ? error.hint : undefined;
+    return { message: mentionsPath ? message : `${path}: ${message}`, hint: ownHint ?? hint };
   }
   const [first, ...others] = error.problems;
   if (first === undefined) return { message: messageOf(error), hint };
-  const { file, line, column, path: place, message, value } = first;
+  const { file, line, column, path: keyPath, message, value } = first;
   const shown = value === null || message.includes(value) ? "" : ` (${value})`;
   const more = others.length === 0 ? "" : `; and ${others.length} more`;
   return {
-    message: `${file}:${line}:${column}: ${place === "" ? "" : `${place}: `}${message}${shown}${more}`,
+    message: `${file}:${line}:${column}: ${keyPath === "" ? "" : `${keyPath}: `}${message}${shown}${more}`,
     hint,
   };
 }

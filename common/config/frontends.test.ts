@@ -11,7 +11,7 @@ balancers: {edge: {type: envoy, clusters: [cache, web], frontends: ${frontends}}
     {},
   );
 
-test("a frontend may lead to another cluster than it is called after, and ask for a role", () => {
+test("a frontend can route to a cluster with a different name and select a role", () => {
   const { balancers } = parse("{reads: {bind: 6381, cluster: cache, role: replica}}").replicated;
 
   assert.deepEqual(balancers["edge"]?.frontends, {
@@ -19,7 +19,7 @@ test("a frontend may lead to another cluster than it is called after, and ask fo
   });
 });
 
-test("a frontend that leads nowhere, or asks for what there is not, is refused", () => {
+test("a frontend with an unknown cluster, an unsupported role or a misleading name is rejected", () => {
   const refusals: readonly (readonly [string, RegExp])[] = [
     ["{reads: {bind: 1}}", /"reads" is not one of this load balancer's clusters/],
     ["{reads: {bind: 1, cluster: cash}}", /cluster: "cash" is not one of this load balancer's clusters/],

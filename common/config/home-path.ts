@@ -2,9 +2,9 @@ import { readdirSync, statSync } from "node:fs";
 import { join, resolve } from "node:path";
 
 /**
- * Replaces a leading `~/` with the home directory. Earlier versions created a directory named `~` next to the
- * configuration file instead, so a file or a non-empty directory there takes precedence.
- * @param base The configuration file's directory; null if there is none.
+ * Replaces a leading `~/` with the home directory. Existing data under a directory literally named `~` next to the
+ * configuration file takes precedence, because older versions stored their data there.
+ * @param base The configuration file's directory, or null if there is no file.
  */
 export function expandHome(path: string, base: string | null, home: () => string): string {
   if (path !== "~" && !path.startsWith("~/")) return path;

@@ -3,7 +3,7 @@ import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
-import { parseConfigText, readOwnSections } from "./load.js";
+import { parseConfigText, readDaemonSections } from "./load.js";
 import { mergeConfigs } from "./merge.js";
 import type { FileConfig } from "./model.js";
 import { formatWarnings } from "./problem.js";
@@ -20,7 +20,7 @@ const SPELLINGS = "0123 1.10 1e3 0x1F 0o17 +1 1_000 -0 .5 12345678901234567890 .
   " ",
 );
 
-/** A file with `value` in every kind of place that takes text. An unquoted FALSE would turn the cookie off. */
+/** A file that uses `value` everywhere that text is accepted. An unquoted FALSE would turn the cookie off. */
 const everywhere = (value: string): string => `
 clusters:
   a:
@@ -108,7 +108,7 @@ test("custom attributes stay numbers and flags unless that changes their text", 
   assert.deepEqual(agent.nodes[0]?.attributes, { rack: "007", v: "1.10", n: 7, ssl: true, id: 10 });
 });
 
-test("null is text in a list and from a variable, and an empty label with a warning", () => {
+test("null is text in a list or from a variable; as a label, it is empty and causes a warning", () => {
   const text = "agent:\n  commands: {c: [ls, ~, NULL]}\n  labels:\n    a: ${V}\n    b: null\n    c:\n";
 
   const { agent, warnings } = parse(text, { V: "null" });
@@ -232,7 +232,7 @@ test("~ is the home directory, unless a directory named ~ already has the data",
   assert.equal(dataDir(), join(folder, "~/duck"));
 });
 
-test("the host's own sections of an invalid file are read with their spelling", (context) => {
+test("the coordinator and agent sections of an invalid file keep their spelling", (context) => {
   const folder = mkdtempSync(join(tmpdir(), "duck-config-"));
   context.after(() => rmSync(folder, { recursive: true }));
   writeFileSync(join(folder, "a.yaml"), "x-a: &a {state_dir: 007}\nagent: {<<: *a}\nclusters: [${UNSET}\n");
@@ -240,7 +240,7 @@ test("the host's own sections of an invalid file are read with their spelling", 
   writeFileSync(join(folder, "deep.yaml"), `agent: {state_dir: 007}\nclusters: ${"[".repeat(200)}`);
 
   for (const name of ["a.yaml", "deep.yaml"])
-    assert.equal(readOwnSections(join(folder, name), {}).agent.stateDir, join(folder, "007"), name);
+    assert.equal(readDaemonSections(join(folder, name), {}).agent.stateDir, join(folder, "007"), name);
 });
 
 test("masking and unmasking secrets keeps their spelling, also behind anchors", () => {

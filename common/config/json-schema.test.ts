@@ -12,7 +12,7 @@ function at(...path: readonly string[]): JsonObject {
   return value as JsonObject;
 }
 
-test("the JSON Schema is draft 2020-12 and refuses unknown keys that are no cluster", () => {
+test("the JSON Schema is draft 2020-12 and rejects unknown keys that are not clusters", () => {
   assert.equal(schema["$schema"], "https://json-schema.org/draft/2020-12/schema");
   assert.deepEqual(schema["additionalProperties"], { $ref: "#/$defs/cluster" });
   assert.deepEqual(at("properties", "clusters", "additionalProperties"), { $ref: "#/$defs/cluster" });
@@ -20,7 +20,7 @@ test("the JSON Schema is draft 2020-12 and refuses unknown keys that are no clus
   assert.deepEqual(at("$defs", "cluster")["required"], ["type"]);
 });
 
-test("the JSON Schema describes what the file says, not what is made of it", () => {
+test("the JSON Schema describes the YAML input, not the parsed model", () => {
   assert.deepEqual(at("$defs", "cluster", "properties", "type")["enum"], [
     "redis",
     "http",
@@ -39,15 +39,15 @@ test("the JSON Schema describes what the file says, not what is made of it", () 
 });
 
 test("every key of the sections has a description", () => {
-  const described = (section: JsonObject): string[] =>
+  const undescribedKeys = (section: JsonObject): string[] =>
     Object.entries(section["properties"] as JsonObject).flatMap(([key, value]) =>
       (value as JsonObject)["description"] === undefined ? [key] : [],
     );
 
-  assert.deepEqual(described(schema), []);
-  assert.deepEqual(described(at("$defs", "cluster")), []);
-  assert.deepEqual(described(at("properties", "coordinator")), []);
-  assert.deepEqual(described(at("properties", "agent")), []);
+  assert.deepEqual(undescribedKeys(schema), []);
+  assert.deepEqual(undescribedKeys(at("$defs", "cluster")), []);
+  assert.deepEqual(undescribedKeys(at("properties", "coordinator")), []);
+  assert.deepEqual(undescribedKeys(at("properties", "agent")), []);
 });
 
 test("the JSON Schema is plain JSON", () => {

@@ -7,8 +7,8 @@ import { ATTRIBUTE_NAME, nodeAttributes } from "./schema/node.js";
 export const JSON_SCHEMA_ID = "urn:clusterduck:configuration";
 
 /**
- * The file's form as JSON Schema (draft 2020-12), for editors. A file names it in a comment:
- * `# yaml-language-server: $schema=./clusterduck.schema.json`.
+ * The configuration's JSON Schema (draft 2020-12), for editors. A YAML file selects it with the comment `#
+ * yaml-language-server: $schema=./clusterduck.schema.json`.
  */
 export function configJsonSchema(): JsonObject {
   const file = toJsonSchema(fileSchema);
@@ -23,17 +23,17 @@ export function configJsonSchema(): JsonObject {
     properties: {
       ...properties,
       clusters: { ...clusters, additionalProperties: { $ref: "#/$defs/cluster" } },
-      // See `isClusterAtTop`.
+      // The key can also be a top-level cluster: see `isTopLevelCluster`.
       notifications: { description, anyOf: [receivers, { $ref: "#/$defs/cluster" }] },
     },
     patternProperties: { "^x-": { description: "Holds YAML anchors" } },
-    // The seed's README shows a cluster at the top level of the file, so the file may look like that.
+    // The original clusterduck allows clusters at the top level of the file.
     additionalProperties: { $ref: "#/$defs/cluster" },
     $defs: { ...(file["$defs"] as JsonObject | undefined), cluster: withoutDialect(toJsonSchema(cluster)) },
   };
 }
 
-/** What a node may have beside its address. */
+/** The JSON Schema of a node's attributes, without its address. */
 export function attributesJsonSchema(): JsonObject {
   const names = { propertyNames: { pattern: ATTRIBUTE_NAME.source } };
   return { ...withoutDialect(toJsonSchema(nodeAttributes)), ...names };
@@ -45,7 +45,7 @@ function toJsonSchema(schema: z.ZodType): JsonObject {
     io: "input",
     unrepresentable: "any",
     override: ({ jsonSchema }) => {
-      // An editor shows the empty key as in use: a section without entries is the same as none.
+      // An empty `required` list has no effect.
       if (jsonSchema.type === "object" && jsonSchema.required?.length === 0) delete jsonSchema.required;
     },
   });

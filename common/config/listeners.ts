@@ -6,16 +6,16 @@ import { serverNamesOf } from "./nginx-directives.js";
 import { protocolOf } from "./protocol.js";
 
 /** One address, or range of ports, that a load balancer's proxies listen on. */
-export type Listener = {
+export type BindListener = {
   /** For messages: `frontend "shop"`, `the admin interface`. */
   readonly owner: string;
   /** As the user wrote it. */
   readonly address: string;
-  /** An IP address in one spelling. Host names, paths and other address families are compared as text. */
+  /** An IP address in canonical form. Host names, paths and other address families are compared as text. */
   readonly host: string;
   /** The first and the last port; 0 for an address without ports. */
   readonly ports: readonly [number, number];
-  /** The words that follow the address in the bind. */
+  /** The parameters that follow the address in the bind. */
   readonly parameters: readonly string[];
   /** Null for a listener that does not route to a cluster. */
   readonly frontend: Frontend | null;
@@ -28,8 +28,11 @@ type Frontend = FrontendConfig & {
   readonly serverNames: ReadonlySet<string> | null;
 };
 
-/** All listeners that the configuration shows, frontends in the order in which they are rendered. */
-export function listenersOf(balancer: BalancerConfig, { clusters }: ReplicatedConfig): readonly Listener[] {
+/** All listeners that are known from the configuration. Frontends come first, in rendering order. */
+export function bindListenersOf(
+  balancer: BalancerConfig,
+  { clusters }: ReplicatedConfig,
+): readonly BindListener[] {
   if (balancer.mode !== "file") return [];
   const isHaproxy = balancer.type === "haproxy";
   const frontends = Object.entries(balancer.frontends)
@@ -50,7 +53,7 @@ export function listenersOf(balancer: BalancerConfig, { clusters }: ReplicatedCo
   return [...frontends, ...managementListeners(balancer)];
 }
 
-function managementListeners(balancer: BalancerConfig): readonly Listener[] {
+function managementListeners(balancer: BalancerConfig): readonly BindListener[] {
   const { envoy, target, globalOptions, defaultsOptions } = balancer;
   if (envoy?.admin != null)
     return readBind(formatAddress({ kind: "tcp", ...envoy.admin }), "the admin interface");
@@ -72,19 +75,19 @@ function bindsIn(lines: readonly string[]): readonly string[] {
 }
 
 /** Unlike `parseBind`, accepts everything that HAProxy may understand. */
-function readBind(text: string, owner: string, frontend: Frontend | null = null): readonly Listener[] {
+function readBind(text: string, owner: string, frontend: Frontend | null = null): readonly BindListener[] {
   const [addresses = "", ...parameters] = text.trim().split(/\s+/);
   return addresses
     .split(",")
     .map((address) => ({ owner, address, ...socketOf(address), parameters, frontend }));
 }
 
-function socketOf(address: string): Pick<Listener, "host" | "ports"> {
+function socketOf(address: string): Pick<BindListener, "host" | "ports"> {
   const match = /^(?:(?:ipv|tcp)([46]?)@)?([^@/]*):(\d+)(?:-(\d+))?$/.exec(address);
   if (match === null) return { host: address.replace(/^unix@/, ""), ports: [0, 0] };
-  const [, family, written = "", first, last = first] = match;
-  const any = family === "6" ? "::" : "0.0.0.0";
-  const host = written === "" || written === "*" ? any : written.replace(/^\[(.*)\]$/, "$1");
+  const [, family, hostText = "", first, last = first] = match;
+  const wildcard = family === "6" ? "::" : "0.0.0.0";
+  const host = hostText === "" || hostText === "*" ? wildcard : hostText.replace(/^\[(.*)\]$/, "$1");
   return {
     host: ipaddr.isValid(host) ? ipaddr.process(host).toString() : host.toLowerCase(),
     ports: [Number(first), Number(last)],

@@ -13,7 +13,7 @@ import { shellOf } from "../../test/support/cluster-config.js";
 const parse = (text: string, env: Readonly<Record<string, string>> = {}) =>
   parseConfigText(text, "/etc/duck.yaml", env);
 
-/** What is wrong with a text, as `path: message`. */
+/** The problems of a text, as `path: message`. */
 function problemsOf(text: string, env: Readonly<Record<string, string>> = {}): string[] {
   try {
     parseConfigText(text, "duck.yaml", env);
@@ -31,7 +31,7 @@ function temporaryDirectory(context: TestContext): string {
   return directory;
 }
 
-test("what a webhook cannot be is refused with its place, and its URL is told to nobody", () => {
+test("an invalid webhook is reported with its path and without its URL", () => {
   const withAction = (action: string): string =>
     `clusters: {a: {type: tcp, triggers: [{on: nodes, do: [{type: webhook, ${action}}]}]}}`;
   const place = "clusters.a.triggers[0].do[0]";
@@ -74,7 +74,7 @@ test("an empty file is an empty configuration with every default", () => {
   }
 });
 
-test("a check gets the documented defaults, and ids are numbered without taking a given name", () => {
+test("a check gets the documented defaults, and generated ids avoid explicit names", () => {
   const { clusters } = parse(`
 clusters:
   a:
@@ -98,7 +98,7 @@ clusters:
   );
 });
 
-test("interval_after_fail looks more often while a check fails, never less often", () => {
+test("interval_after_fail can shorten the interval of a failing check, but not lengthen it", () => {
   const check = (words: string) =>
     parse(`clusters: {a: {type: tcp, health_checks: [{type: tcp, ${words}}]}}`).replicated.clusters["a"]
       ?.checks[0];
@@ -107,7 +107,7 @@ test("interval_after_fail looks more often while a check fails, never less often
   assert.equal(check("every: 1s, interval_after_fail: 30s")?.failingEveryMs, undefined);
 });
 
-test("clusters may stand at the top level when their type says what they are", () => {
+test("a top-level key with a valid type is a cluster", () => {
   const { clusters } = parse("a: {type: redis}\nclusters: {b: {type: grpc}}\n").replicated;
 
   assert.deepEqual(Object.keys(clusters).sort(), ["a", "b"]);
@@ -117,7 +117,7 @@ test("clusters may stand at the top level when their type says what they are", (
   assert.deepEqual(problemsOf("a: {type: redis}\nclusters: {a: {type: redis}}"), ['a: unknown key "a"']);
 });
 
-test("a problem in a cluster at the top level is shown where it stands in the file", () => {
+test("a problem in a top-level cluster is reported at its position in the file", () => {
   assert.throws(
     () => parse("web:\n  type: http\n  nods: []\n"),
     (thrown: ConfigError) => {
@@ -130,7 +130,7 @@ test("a problem in a cluster at the top level is shown where it stands in the fi
   );
 });
 
-test("variables are expanded everywhere but in commands that a shell reads", () => {
+test("variables are expanded everywhere except in commands", () => {
   const text = `
 clusters:
   a:
@@ -177,7 +177,7 @@ balancers:
   });
 });
 
-test("an unset variable is a problem that names it, once", () => {
+test("an unset variable is reported by name, once per use", () => {
   assert.deepEqual(problemsOf("clusters: {a: {type: redis, nodes: ['${HOST}:1', {addr: '${HOST}'}]}}"), [
     "clusters.a.nodes[0]: environment variable HOST is not set: set it, or add a default with ${HOST:-default}",
     "clusters.a.nodes[1].addr: environment variable HOST is not set: set it, or add a default with ${HOST:-default}",
@@ -206,7 +206,7 @@ clusters:
   assert.deepEqual(clusters["c"]?.checks, clusters["a"]?.checks);
 });
 
-test("a socket's path that HAProxy would not take is refused with its place, its length and the limit", () => {
+test("a socket path that is too long for HAProxy is rejected with its length and the limit", () => {
   const long = `/run/${"x".repeat(100)}`;
 
   assert.throws(
@@ -230,7 +230,7 @@ agent:
   );
 });
 
-test("balancers of clusters and of the file end up in one place", () => {
+test("load balancers defined in clusters and at the top level are merged into one mapping", () => {
   const { balancers } = parse(`
 clusters:
   web:
@@ -276,7 +276,7 @@ balancers:
   });
 });
 
-test("a balancer whose keys do not go together is refused with what would work", () => {
+test("conflicting load balancer keys are rejected with advice", () => {
   const balancer = (keys: string): string[] =>
     problemsOf(`clusters: {web: {type: http}, api: {type: http}}\nbalancers: {lb: {type: haproxy, ${keys}}}`);
 
@@ -312,7 +312,7 @@ test("a balancer whose keys do not go together is refused with what would work",
   );
 });
 
-test("a balancer that agents deliver refuses what only one host can know", () => {
+test("a load balancer with deliver: agents rejects host-specific keys", () => {
   const problems = problemsOf(`
 clusters: {a: {type: tcp}}
 balancers: {lb: {type: haproxy, clusters: a, deliver: agents, stats_socket: /run/s, quiet: 1s, extra_files: /x}}
@@ -327,7 +327,7 @@ balancers: {lb: {type: haproxy, clusters: a, deliver: agents, stats_socket: /run
   ]);
 });
 
-test("a balancer may choose its agents by their labels, which no other way of delivery has", () => {
+test("only a load balancer with deliver: agents can select agents by label", () => {
   const { balancers } = parse(`
 clusters: {a: {type: tcp}}
 balancers:
@@ -349,7 +349,7 @@ balancers:
   ]);
 });
 
-test("a template may be several files: both of its keys have them by the same names", () => {
+test("a template load balancer can have several files if path and template use the same names", () => {
   const config = parse(`
 clusters: {a: {type: tcp}}
 balancers:
@@ -380,7 +380,7 @@ agent: {proxies: {lb: {reload: none, path: {../a: /a}}}}
   ]);
 });
 
-test("a persistent tcp check whose service speaks first is refused: it greets once for each connection", () => {
+test("a persistent tcp check cannot start with expect, because a service greets only once per connection", () => {
   const problemsWith = (check: string): readonly string[] =>
     problemsOf(`clusters: {a: {type: tcp, health_checks: [{type: tcp, persistent: true, ${check}}]}}`);
 
@@ -393,7 +393,7 @@ test("a persistent tcp check whose service speaks first is refused: it greets on
   assert.deepEqual(problemsWith("flow: [{send: x}, {expect: hi}]"), []);
 });
 
-test("a trigger runs on the leader, on coordinators, or on agents, which are told names alone", () => {
+test("a trigger runs on the leader, on all coordinators, or on agents, which run only named commands", () => {
   const runOnOf = (text: string): unknown =>
     parse(`clusters: {a: {type: tcp, triggers: [{on: active, ${text}}]}}`).replicated.clusters["a"]
       ?.triggers[0]?.runOn;
@@ -424,7 +424,7 @@ test("a trigger runs on the leader, on coordinators, or on agents, which are tol
   assert.match(refused(`run_on: coordinators, ${notify}`), /run_on: coordinators cannot be used with notify/);
 });
 
-test("an agent's commands are read with the ports of the servers that they start", () => {
+test("an agent's commands are parsed with their port ranges and timeouts", () => {
   const { agent } = parse(
     "agent: {commands: {redis: {command: [redis-server, --save, '', --port, '{port}'], ports: 7000-7099}, one: [date]}}",
   );
@@ -440,7 +440,7 @@ test("an agent's commands are read with the ports of the servers that they start
   );
 });
 
-test("where a value may have several forms, the problem is that of the form that was meant", () => {
+test("a value with several allowed forms is reported against the closest form", () => {
   assert.deepEqual(problemsOf("agent: {exec_checks: {a: {cmd: x}}}"), [
     "agent.exec_checks.a.command: is missing: expected text, or a list",
     'agent.exec_checks.a.cmd: unknown key "cmd"',
@@ -452,7 +452,7 @@ test("where a value may have several forms, the problem is that of the form that
   assert.deepEqual(problemsOf("nodes: [h:1]"), ["nodes: is a cluster setting: move it under clusters.NAME"]);
 });
 
-test("without TLS only loopback is listened on, and the refusal says how to come by it", () => {
+test("a non-loopback listen address requires TLS, and the error says how to set it up", () => {
   const { coordinator } = parse(
     "coordinator: {listen: 7500, http: 'localhost:0'}\ntransports: [{type: raft, address: 'tls://[::1]:1'}]",
   );
@@ -485,7 +485,7 @@ test("without TLS only loopback is listened on, and the refusal says how to come
   assert.match(problemsOf("coordinator: {listen: 70000}")[0] ?? "", /a port up to 65535/);
 });
 
-test("nodes that are one node, and addresses that could break a proxy's file, are refused", () => {
+test("duplicate nodes, and addresses that could corrupt a proxy's file, are rejected", () => {
   assert.deepEqual(problemsOf("clusters: {a: {type: http, nodes: [h:1, 'tcp://H:1', {addr: 'h:01'}]}}"), [
     "clusters.a.nodes[1]: duplicate node h:1: it is already listed at clusters.a.nodes[0]",
     "clusters.a.nodes[2].addr: duplicate node h:1: it is already listed at clusters.a.nodes[0]",
@@ -504,9 +504,9 @@ test("nodes that are one node, and addresses that could break a proxy's file, ar
   );
 });
 
-test("a key that no object can hold is refused wherever a key is free, with its place", () => {
+test("the key __proto__ is rejected wherever keys are user-defined", () => {
   const inCluster = (text: string): string => `clusters: {web: {type: http, ${text}}}`;
-  const places = [
+  const texts = [
     "clusters: {__proto__: {type: http}}",
     "balancers: {__proto__: {type: haproxy}}",
     "__proto__: 1",
@@ -524,12 +524,12 @@ test("a key that no object can hold is refused wherever a key is free, with its 
     inCluster("nodes: [{addr: h:1, <<: {__proto__: 1}}]"),
     inCluster('nodes: [{addr: h:1, "__proto__": 1}]'),
   ];
-  for (const text of places) {
+  for (const text of texts) {
     assert.match(problemsOf(text).join(), /the key "__proto__" is not allowed: use another name/, text);
   }
 });
 
-test("names that could not be told apart or written down are refused", () => {
+test("invalid and duplicate names are rejected", () => {
   for (const name of ["a/b", "a b", "''", "-a", "constructor", "ä", '"a\\nb"']) {
     assert.equal(problemsOf(`clusters: {${name}: {type: http}}`).length, 1, name);
   }
@@ -545,7 +545,7 @@ test("names that could not be told apart or written down are refused", () => {
   );
 });
 
-test("text that is no YAML, too deep or too large for its size is refused quickly", () => {
+test("invalid YAML, excessive nesting and alias bombs are rejected", () => {
   const bomb = [
     "a: &a [x,x,x,x,x,x,x,x,x,x]",
     ..."bcdefghi"
@@ -575,7 +575,7 @@ test("text that is no YAML, too deep or too large for its size is refused quickl
     assert.match(problemsOf(text).join("\n"), expected, text.slice(0, 60));
 });
 
-test("a file that cannot be read says why and what to do", (context) => {
+test("the error for an unreadable file gives the reason and a hint", (context) => {
   const directory = temporaryDirectory(context);
   const file = (name: string, content: string | Uint8Array): string => {
     writeFileSync(join(directory, name), content);
@@ -601,7 +601,7 @@ test("a file that cannot be read says why and what to do", (context) => {
   }
 });
 
-test("relative paths count from the file, and are refused in what comes over the network", (context) => {
+test("relative paths are resolved against the file, and rejected in a configuration sent through the API", (context) => {
   const directory = temporaryDirectory(context);
   const text = `
 coordinator: {data_dir: data, pid_file: run/pid}
@@ -647,7 +647,7 @@ agent:
   ]);
 });
 
-test("ten thousand nodes load in a few seconds of work", () => {
+test("ten thousand nodes load in less than five seconds of CPU time", () => {
   const nodes = Array.from(
     { length: 10_000 },
     (_, index) => `      - {addr: "10.0.${index >> 8}.${index & 255}:80", weight: 5}\n`,
@@ -657,11 +657,11 @@ test("ten thousand nodes load in a few seconds of work", () => {
   const config = parse(`clusters:\n  web:\n    type: http\n    nodes:\n${nodes.join("")}`);
 
   assert.equal(config.replicated.clusters["web"]?.nodes.length, 10_000);
-  // Of the processor's time: that of the clock depends on who else is at work.
+  // CPU time, because wall-clock time depends on the machine's load.
   assert.ok(process.cpuUsage(before).user < 5_000_000);
 });
 
-test("Envoy's own words are read for Envoy, and refused elsewhere with what is nearest", () => {
+test("Envoy's settings are parsed for Envoy, and settings for the wrong proxy type are rejected with advice", () => {
   const balancer = (keys: string): string =>
     `clusters: {web: {type: http}}\nbalancers: {lb: {clusters: web, ${keys}}}`;
 

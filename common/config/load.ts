@@ -4,8 +4,8 @@ import { preprocess, isExtensionKey, isObject } from "./preprocess.js";
 import { crossCheck } from "./cross-checks.js";
 import { CONFIG_DEFAULTS } from "./defaults.js";
 import type { Environment } from "./expand.js";
-import { interpret } from "./interpret.js";
-import { findManyIssues } from "./many-issues.js";
+import { coerceTypes } from "./interpret.js";
+import { validateInChunks } from "./many-issues.js";
 import type { FileConfig, JsonObject, ReplicatedConfig } from "./model.js";
 import { normalise } from "./normalise.js";
 import { ConfigError, formatPath } from "./problem.js";
@@ -24,7 +24,7 @@ import { PARSE_OPTIONS, reportIssues } from "./zod-problems.js";
 
 export const emptyReplicatedConfig: ReplicatedConfig = { clusters: {}, balancers: {} };
 
-export type ConfigSource =
+export type ConfigInput =
   | { readonly path: string; readonly env?: Environment }
   | { readonly text: string; readonly fileName: string; readonly env?: Environment };
 
@@ -33,24 +33,23 @@ const FILE_SHAPE = new Shape([fileSchema]);
 const SAMPLE_LENGTH = 16 * 1024;
 
 /**
- * Reads and checks a configuration. Relative paths count from the file's directory.
- * @throws ConfigError (CONFIG_INVALID) with every problem at once
- * @throws ClusterduckError CONFIG_UNREADABLE when the file is not there or cannot be read as text
+ * Reads and validates a configuration. Relative paths are resolved against the file's directory.
+ * @throws ConfigError (CONFIG_INVALID) that lists all problems
+ * @throws ClusterduckError CONFIG_UNREADABLE if the file is missing or cannot be read as text
  */
-export function loadConfig(source: ConfigSource): FileConfig {
+export function loadConfig(source: ConfigInput): FileConfig {
   const env = source.env ?? process.env;
   return "path" in source
     ? readFileConfig(source.path, env)
     : parseConfigText(source.text, source.fileName, env);
 }
 
-/** `loadConfig` of a file, for the daemons. */
 export function readFileConfig(path: string, env: Environment = process.env): FileConfig {
   return parseConfigText(readConfigText(path), resolve(path), env);
 }
 
-/** The `coordinator` and `agent` sections of an invalid file, to find a daemon's pid file and state. Never throws. */
-export function readOwnSections(path: string, env: Environment = process.env): FileConfig {
+/** Reads only `coordinator` and `agent`, to locate a daemon even if the file is invalid. Never throws. */
+export function readDaemonSections(path: string, env: Environment = process.env): FileConfig {
   const fileName = resolve(path);
   try {
     const whole = readConfigText(path);
@@ -61,99 +60,101 @@ export function readOwnSections(path: string, env: Environment = process.env): F
       sections: ["coordinator", "agent"],
       errorsBefore: 0,
     });
-    const config = isObject(source.data) ? check(source, source.data, problems, fileName, env) : undefined;
+    const config = isObject(source.data) ? validate(source, source.data, problems, fileName, env) : undefined;
     if (config !== undefined && problems.problems.length === 0) return config;
   } catch {
-    // The defaults apply.
+    // Fall back to the defaults.
   }
   return parseConfigText("", fileName, env);
 }
 
 /**
- * Checks the text of a configuration. `fileName` is for messages; when it is absolute, relative paths
- * count from its directory.
- * @throws ConfigError with every problem at once
+ * Parses and validates a configuration text. `fileName` is used in messages and, if it is absolute, to resolve relative
+ * paths.
+ * @throws ConfigError that lists all problems
  */
 export function parseConfigText(text: string, fileName: string, env: Environment = process.env): FileConfig {
   assertConfigSize(fileName, Buffer.byteLength(text));
   const yaml = text.startsWith("\ufeff") ? text.slice(1) : text;
-  const found = new YamlProblems(yaml, fileName);
+  const collector = new YamlProblems(yaml, fileName);
   const excess = findExcess(yaml);
   if (excess !== null) {
-    found.addUnparsed(excess.offset, `the file ${excess.message}`);
-    throw new ConfigError(fileName, found.problems);
+    collector.addUnparsed(excess.offset, `the file ${excess.message}`);
+    throw new ConfigError(fileName, collector.problems);
   }
-  if (yaml.length > 8 * SAMPLE_LENGTH) refuseByStart(yaml, fileName, env);
+  if (yaml.length > 8 * SAMPLE_LENGTH) validateStart(yaml, fileName, env);
   try {
-    const source = new YamlSource(yaml, env, found);
+    const source = new YamlSource(yaml, env, collector);
     const data = source.data === undefined ? undefined : (yamlValue(source.data) ?? {});
-    if (data !== undefined && !isObject(data)) found.report([], NO_MAPPING);
-    const config = isObject(data) ? check(source, data, found, fileName, env) : undefined;
-    if (found.problems.length === 0 && config !== undefined)
-      return found.warnings.length === 0 ? config : { ...config, warnings: found.warnings.sort(byPosition) };
+    if (data !== undefined && !isObject(data)) collector.report([], NOT_A_MAPPING);
+    const config = isObject(data) ? validate(source, data, collector, fileName, env) : undefined;
+    if (collector.problems.length === 0 && config !== undefined)
+      return collector.warnings.length === 0
+        ? config
+        : { ...config, warnings: collector.warnings.sort(byPosition) };
   } catch (thrown) {
     if (!(thrown instanceof TooManyProblems)) throw thrown;
   }
-  throw new ConfigError(fileName, found.problems.sort(byPosition));
+  throw new ConfigError(fileName, collector.problems.sort(byPosition));
 }
 
 /**
- * Parsing a megabyte takes seconds, which is wasted on a text whose beginning is already full of problems.
+ * Fails fast if the start of a long text is already full of problems: parsing a megabyte takes seconds.
  * @throws ConfigError with those problems.
  */
-function refuseByStart(yaml: string, fileName: string, env: Environment): void {
+function validateStart(yaml: string, fileName: string, env: Environment): void {
   const sample = yaml.slice(0, SAMPLE_LENGTH);
-  const found = new YamlProblems(sample, fileName);
+  const collector = new YamlProblems(sample, fileName);
   try {
-    // The cut itself causes syntax errors.
-    const source = new YamlSource(sample, env, found, { errorsBefore: SAMPLE_LENGTH - 256 });
-    if (isObject(source.data)) prepare(source, source.data, found);
+    // Truncating the text causes syntax errors near its end.
+    const source = new YamlSource(sample, env, collector, { errorsBefore: SAMPLE_LENGTH - 256 });
+    if (isObject(source.data)) prepare(source, source.data, collector);
   } catch (thrown) {
     if (!(thrown instanceof TooManyProblems)) throw thrown;
-    throw new ConfigError(fileName, found.problems.sort(byPosition));
+    throw new ConfigError(fileName, collector.problems.sort(byPosition));
   }
 }
 
 type Report = (path: readonly PathSegment[], message: string, details?: ProblemDetails) => void;
 
-/** Brings the data into the form and types of the schema. @throws TooManyProblems */
+/** Converts the data to the layout and types that the schema expects. @throws TooManyProblems */
 function prepare(
   source: YamlSource,
   data: JsonObject,
-  found: YamlProblems,
+  collector: YamlProblems,
 ): { readonly typed: JsonObject; readonly report: Report } {
-  const { data: arranged, pathInFile, topLevelClusterNames } = preprocess(data, source.anchorKeys);
+  const { data: preprocessed, pathInFile, topLevelClusterNames } = preprocess(data, source.anchorKeys);
   source.reportDeferred(topLevelClusterNames);
   for (const name of topLevelClusterNames.filter(isExtensionKey))
-    found.warn([name], EXTENSION_AS_CLUSTER, true);
-  const typed = interpret(FILE_SHAPE, arranged, {
-    refuse: (path, message) => found.report(pathInFile(path), message),
-    warn: (path, message, isAboutKey) => found.warn(pathInFile(path), message, isAboutKey),
+    collector.warn([name], EXTENSION_AS_CLUSTER, true);
+  const typed = coerceTypes(FILE_SHAPE, preprocessed, {
+    refuse: (path, message) => collector.report(pathInFile(path), message),
+    warn: (path, message, isAboutKey) => collector.warn(pathInFile(path), message, isAboutKey),
   }) as JsonObject;
   // These values could not be read. Validating their placeholders would only repeat the problem.
-  const unread = new Set(found.problems.map((problem) => problem.path));
+  const failedPaths = new Set(collector.problems.map((problem) => problem.path));
   const report: Report = (path, message, details) => {
-    if (unread.size > 0 && unread.has(formatPath(pathInFile(path)))) return;
-    found.report(pathInFile(path), isStrayClusterKey(path) ? STRAY_CLUSTER_KEY : message, details);
+    if (failedPaths.size > 0 && failedPaths.has(formatPath(pathInFile(path)))) return;
+    collector.report(pathInFile(path), isStrayClusterKey(path) ? STRAY_CLUSTER_KEY : message, details);
   };
-  const manyIssues = findManyIssues(FILE_SHAPE, typed);
+  const manyIssues = validateInChunks(FILE_SHAPE, typed);
   if (manyIssues === null) return { typed, report };
   reportIssues(manyIssues, typed, report);
   throw new TooManyProblems();
 }
 
-function check(
+function validate(
   source: YamlSource,
   data: JsonObject,
-  found: YamlProblems,
+  collector: YamlProblems,
   fileName: string,
   env: Environment,
 ): FileConfig | undefined {
-  const { typed, report } = prepare(source, data, found);
+  const { typed, report } = prepare(source, data, collector);
   const parsed = fileSchema.safeParse(typed, PARSE_OPTIONS);
   if (!parsed.success) reportIssues(parsed.error.issues, typed, report);
   crossCheck(typed, report);
-  if (!parsed.success || found.problems.length > 0) return undefined;
+  if (!parsed.success || collector.problems.length > 0) return undefined;
   const baseDirectory = isAbsolute(fileName) ? dirname(fileName) : null;
   const stateDirs = {
     coordinator: defaultStateDir(CONFIG_DEFAULTS.coordinator.dataDir, "coordinator", env),
@@ -163,7 +164,7 @@ function check(
   return normalise(parsed.data, { baseDirectory, home, hostName: hostname(), stateDirs }, report);
 }
 
-const NO_MAPPING =
+const NOT_A_MAPPING =
   "expected a mapping with clusters, balancers, notifications, transports, coordinator or agent";
 const STRAY_CLUSTER_KEY = "is a cluster setting: move it under clusters.NAME";
 const EXTENSION_AS_CLUSTER =

@@ -6,56 +6,55 @@ import type { PathSegment } from "./problem.js";
 import type { Shape } from "./shape.js";
 import { PARSE_OPTIONS } from "./zod-problems.js";
 
-/** Data with fewer values is cheap to validate whole, even if every value is wrong. */
+/** Data with at most this many values is cheap to validate in one pass, even if every value is wrong. */
 const LARGE_VALUES = 1_000;
-const PIECE_VALUES = 500;
+const CHUNK_VALUES = 500;
 
 type Issue = z.core.$ZodIssue;
 
 /**
- * Zod collects every issue before it returns, at several kilobytes each. This validates large data in small pieces
- * and stops early.
- * @returns The first issues if there are more than can be reported, or if a large list or mapping has the wrong type.
- * Otherwise null. The result also holds for any text of which `data` is only the beginning.
+ * Validates large data in chunks and stops early, because Zod collects every issue, at several kilobytes each, before
+ * it returns. The result also holds for any longer text that starts with `data`.
+ * @returns The first issues if there are too many to report or a large collection has the wrong type, else null.
  */
-export function findManyIssues(shape: Shape, data: JsonValue): readonly Issue[] | null {
+export function validateInChunks(shape: Shape, data: JsonValue): readonly Issue[] | null {
   if (countValues(data, LARGE_VALUES) <= LARGE_VALUES) return null;
   const issues: Issue[] = [];
-  for (const piece of piecesOf(shape, data, [])) {
-    const found = issuesOf(piece);
+  for (const chunk of chunksOf(shape, data, [])) {
+    const found = issuesOf(chunk);
     issues.push(...found);
-    if (issues.length > CONFIG_LIMITS.problems || (piece.kind === "wrongType" && found.length > 0))
+    if (issues.length > CONFIG_LIMITS.problems || (chunk.kind === "wrongType" && found.length > 0))
       return issues;
   }
   return null;
 }
 
-/** A small value to validate. For a wrong type or an unknown key, it is a stand-in with the same fault. */
-type Piece = {
+/** A small value to validate. For a wrong type or an unknown key, it is a placeholder with the same fault. */
+type Chunk = {
   readonly kind: "value" | "wrongType" | "unknownKey";
   readonly shape: Shape;
   readonly value: JsonValue;
   readonly path: readonly PathSegment[];
 };
 
-function* piecesOf(shape: Shape, value: JsonValue, path: readonly PathSegment[]): Iterable<Piece> {
+function* chunksOf(shape: Shape, value: JsonValue, path: readonly PathSegment[]): Iterable<Chunk> {
   if (shape.schemas.length === 0 || shape.isJson) return;
   const { types } = shape;
   const isList = Array.isArray(value);
-  if (countValues(value, PIECE_VALUES) <= PIECE_VALUES) yield { kind: "value", shape, value, path };
+  if (countValues(value, CHUNK_VALUES) <= CHUNK_VALUES) yield { kind: "value", shape, value, path };
   else if (isList ? !types.has("array") : !types.has("object") && !types.has("record"))
     yield { kind: "wrongType", shape, value: isList ? [] : {}, path };
   else {
     const variant = shape.variantFor(value);
     for (const [segment, item] of entriesOf(value)) {
       const child = variant.child(segment);
-      if (child.schemas.length > 0) yield* piecesOf(child, item, [...path, segment]);
+      if (child.schemas.length > 0) yield* chunksOf(child, item, [...path, segment]);
       else yield { kind: "unknownKey", shape: variant, value: { [segment]: null }, path };
     }
   }
 }
 
-function issuesOf({ kind, shape, value, path }: Piece): readonly Issue[] {
+function issuesOf({ kind, shape, value, path }: Chunk): readonly Issue[] {
   const errors = shape.schemas.map((schema) => z.safeParse(schema, value, PARSE_OPTIONS).error);
   if (errors.includes(undefined)) return [];
   return (errors[0]?.issues ?? [])

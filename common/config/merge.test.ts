@@ -16,7 +16,7 @@ function merged(ours: string, theirs: string, base = BASE): unknown {
   return outcome.kind === "merged" ? (parseDocument(outcome.text, { merge: true }).toJS() as unknown) : null;
 }
 
-test("what the file changed is taken, and what others changed elsewhere stays, down to single nodes", () => {
+test("changes to the file and to the running configuration are both kept, down to single nodes", () => {
   const ours = BASE.replace("a:1, b:1, c:1", "a:1, b:1, d:1").replace("  old: {type: tcp}\n", "");
   const theirs = BASE.replace("a:1, b:1", "a:1, {addr: b:1, weight: 5}, e:1") + "  api: {type: grpc}\n";
 
@@ -31,13 +31,13 @@ test("what the file changed is taken, and what others changed elsewhere stays, d
   });
 });
 
-test("a file that alone has changed stays as it was written, to the byte", () => {
+test("if only the file changed, its text is kept byte for byte", () => {
   const ours = `${BASE}# new\nbalancers:\n`;
 
   assert.deepEqual(mergeConfigs({ base: BASE, ours, theirs: BASE }), { kind: "merged", text: ours });
 });
 
-test("the same place changed in two ways is a conflict, named without values", () => {
+test("different changes to the same key are a conflict, reported without the values", () => {
   const conflict = (ours: string, theirs: string) => mergeConfigs({ base: BASE, ours, theirs });
 
   assert.deepEqual(
@@ -47,7 +47,7 @@ test("the same place changed in two ways is a conflict, named without values", (
     ),
     { kind: "conflict", places: ["clusters.web.min_active_nodes"] },
   );
-  // Removed here, changed there.
+  // Removed on one side, changed on the other.
   assert.deepEqual(
     conflict(BASE.replace("  old: {type: tcp}\n", ""), BASE.replace("old: {type: tcp}", "old: {type: grpc}")),
     {
@@ -61,7 +61,7 @@ test("the same place changed in two ways is a conflict, named without values", (
   });
 });
 
-test("clusters at the top, anchors and empty sections are no obstacle", () => {
+test("top-level clusters, anchors and empty sections can be merged", () => {
   const base = "web: &w {type: http, nodes: [a:1]}\nshop: {<<: *w}\nbalancers:\n";
   const theirs =
     "clusters: {web: {type: http, nodes: [a:1, b:1]}, shop: {type: http, nodes: [a:1]}}\nbalancers: {lb: {type: haproxy}}\n";

@@ -9,25 +9,25 @@ import type { PathSegment } from "./problem.js";
 import { editableYaml, toData } from "./yaml-document.js";
 import { anchorKeysOf } from "./yaml-nodes.js";
 
-/** One configuration and two that were made from it. Texts, as they were written. */
-export type ThreeTexts = {
+/** The YAML texts of a three-way merge: the common ancestor and the two versions derived from it. */
+export type MergeInput = {
   readonly base: string;
-  /** The file, as it is now. */
+  /** The current contents of the file. */
   readonly ours: string;
-  /** What runs, after what others have changed. */
+  /** The running configuration, which may have been changed through the API. */
   readonly theirs: string;
 };
 
-export type Merged =
+export type MergeResult =
   | { readonly kind: "merged"; readonly text: string }
-  /** Both changed these places, each in its own way. */
+  /** Both sides changed these paths in different ways. */
   | { readonly kind: "conflict"; readonly places: readonly string[] };
 
 /**
- * Takes what the file changed and keeps what others have changed elsewhere, in the replicated sections. Nodes are
- * told apart by address; any other list counts as one value. The rest of the text is the file's.
+ * Three-way merge of the replicated sections. Nodes are matched by address; any other list is merged as a single value.
+ * The rest of the text comes from `ours`.
  */
-export function mergeConfigs({ base, ours, theirs }: ThreeTexts): Merged {
+export function mergeConfigs({ base, ours, theirs }: MergeInput): MergeResult {
   const file = read(ours);
   const sources = [read(base), file, read(theirs)];
   const conflicts: (readonly PathSegment[])[] = [];
@@ -48,7 +48,7 @@ export function mergeConfigs({ base, ours, theirs }: ThreeTexts): Merged {
 const SECTIONS = ["clusters", "balancers", "notifications"] as const;
 type Sections = Readonly<Record<(typeof SECTIONS)[number], JsonObject>>;
 type Versions = readonly [base: Value, ours: Value, theirs: Value];
-/** Undefined: it is not there. */
+/** Undefined if the key is absent. */
 type Value = JsonValue | undefined;
 
 function merge(
@@ -68,51 +68,51 @@ function merge(
   }
   const names = new Set(parts.slice(1).flatMap((part) => Object.keys(part)));
   const entries = [...names].flatMap((name) => {
-    const own = parts.map((part) =>
+    const children = parts.map((part) =>
       Object.hasOwn(part, name) ? part[name] : undefined,
     ) as unknown as Versions;
-    const value = merge(own, [...path, name], conflicts);
+    const value = merge(children, [...path, name], conflicts);
     return value === undefined ? [] : [[name, value] as const];
   });
   return isNodes ? entries.map(([, value]) => value) : Object.fromEntries(entries);
 }
 
-/** Undefined for what is no list of nodes. */
+/** Keys a node list by address. Undefined if the value is not a list. */
 function byAddress(nodes: Value): Value {
   if (nodes === undefined) return {};
   if (!Array.isArray(nodes)) return undefined;
-  const named = (nodes as readonly JsonValue[]).map(
+  const pairs = (nodes as readonly JsonValue[]).map(
     (node) => [isObject(node) ? node["addr"] : node, node] as const,
   );
-  return Object.fromEntries(named.map(([addr, node]) => [JSON.stringify(addr), node]));
+  return Object.fromEntries(pairs.map(([addr, node]) => [JSON.stringify(addr), node]));
 }
 
-type Source = ReturnType<typeof preprocess>;
+type ParsedText = ReturnType<typeof preprocess>;
 
-function read(text: string): Source {
+function read(text: string): ParsedText {
   const document = editableYaml(text);
   const data = toData(document);
   return preprocess(isObject(data) ? data : {}, anchorKeysOf(document));
 }
 
-/** Into the file's own text, with its comments, where that can be. */
-function write(text: string, { data, pathInFile }: Source, merged: Sections): string {
+/** Applies the merged sections to the file's own text, preserving its comments where possible. */
+function write(text: string, { data, pathInFile }: ParsedText, merged: Sections): string {
   if (isDeepStrictEqual(merged, sectionsOf(data))) return text;
   const document = editableYaml(text);
   try {
     for (const section of SECTIONS) {
       const before = sectionsOf(data)[section];
       for (const name of new Set([...Object.keys(before), ...Object.keys(merged[section])])) {
-        const [was, is] = [before[name], merged[section][name]];
+        const [oldValue, newValue] = [before[name], merged[section][name]];
         const path = pathInFile([section, name]);
-        if (isDeepStrictEqual(was, is)) continue;
-        if (is === undefined) document.deleteIn(path);
-        else if (!isObject(was) || !isObject(is)) setIn(document, path, is);
+        if (isDeepStrictEqual(oldValue, newValue)) continue;
+        if (newValue === undefined) document.deleteIn(path);
+        else if (!isObject(oldValue) || !isObject(newValue)) setIn(document, path, newValue);
         else {
-          for (const key of new Set([...Object.keys(was), ...Object.keys(is)])) {
-            if (isDeepStrictEqual(was[key], is[key])) continue;
-            if (is[key] === undefined) document.deleteIn([...path, key]);
-            else setIn(document, [...path, key], is[key]);
+          for (const key of new Set([...Object.keys(oldValue), ...Object.keys(newValue)])) {
+            if (isDeepStrictEqual(oldValue[key], newValue[key])) continue;
+            if (newValue[key] === undefined) document.deleteIn([...path, key]);
+            else setIn(document, [...path, key], newValue[key]);
           }
         }
       }
@@ -120,7 +120,7 @@ function write(text: string, { data, pathInFile }: Source, merged: Sections): st
     const written = document.toString();
     if (isDeepStrictEqual(sectionsOf(read(written).data), merged)) return written;
   } catch {
-    // An alias stands in the way.
+    // An alias prevents editing in place, so the document is generated from scratch.
   }
   const { notifications, ...sections } = merged;
   // Older versions reject this key even when it is empty.
@@ -131,7 +131,7 @@ function write(text: string, { data, pathInFile }: Source, merged: Sections): st
 }
 
 function setIn(document: Document, path: readonly PathSegment[], value: JsonValue): void {
-  // An empty section holds null, where nothing can be put in.
+  // An empty section is null, and `setIn` cannot add keys to null.
   if (document.getIn(path.slice(0, 1)) === null) document.deleteIn(path.slice(0, 1));
   document.setIn(path, document.createNode(value));
 }

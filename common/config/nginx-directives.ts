@@ -1,4 +1,4 @@
-/** Stands for a frontend without a name, or with only `_`, the conventional name of a catch-all server. */
+/** Represents a frontend without a name, or with only `_`, the conventional name of a catch-all server. */
 const CATCH_ALL = "";
 
 /** The host names that an nginx frontend's `server_name` lines declare. Null if they may be in an included file. */

@@ -1,14 +1,14 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { readNodeAttributes } from "./node-attributes.js";
+import { validateNodeAttributes } from "./node-attributes.js";
 
-test("attributes of a command are those that a file may give", () => {
+test("a command accepts the same attributes as a file", () => {
   const given = { weight: 10, spare: true, cookie: 7, comment: "the new one", rack: "r1" };
 
-  assert.deepEqual(readNodeAttributes(given), given);
+  assert.deepEqual(validateNodeAttributes(given), given);
 });
 
-test("attributes of a command are refused as in a file, with their names and what is allowed", () => {
+test("invalid attributes of a command are rejected by name, with the same rules as in a file", () => {
   const refusals: readonly (readonly [Record<string, unknown>, RegExp])[] = [
     [{ weight: "banana" }, /"weight": expected a number, found the text "banana"/],
     [{ weight: 70_000 }, /"weight": is 70000, must be at most 65535/],
@@ -22,12 +22,12 @@ test("attributes of a command are refused as in a file, with their names and wha
     [{ weight: -1, down: 1 }, /"weight".*; Invalid attribute "down"/],
   ];
   for (const [given, message] of refusals) {
-    assert.throws(() => readNodeAttributes(given), { code: "INVALID_ARGUMENT", message });
+    assert.throws(() => validateNodeAttributes(given), { code: "INVALID_ARGUMENT", message });
   }
 });
 
-test("attributes of a command have a measure", () => {
+test("the total size of a command's attributes is limited", () => {
   const many = Object.fromEntries(Array.from({ length: 300 }, (_, at) => [`rack${at}`, "x".repeat(100)]));
 
-  assert.throws(() => readNodeAttributes(many), { message: /characters in total, the limit is 8192/ });
+  assert.throws(() => validateNodeAttributes(many), { message: /characters in total, the limit is 8192/ });
 });

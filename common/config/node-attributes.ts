@@ -1,6 +1,6 @@
 import { ClusterduckError } from "../errors.js";
 import type { NodeAttributes } from "../model/node.js";
-import { interpret } from "./interpret.js";
+import { coerceTypes } from "./interpret.js";
 import type { JsonValue } from "./model.js";
 import { nodeAttributes } from "./schema/node.js";
 import { Shape } from "./shape.js";
@@ -8,22 +8,21 @@ import { readUnquoted, yamlValue } from "./spelled.js";
 import { UNUSABLE_KEY } from "./yaml-nodes.js";
 import { PARSE_OPTIONS, reportIssues } from "./zod-problems.js";
 
-/** Of all attributes of a node, in characters: each coordinator keeps them, and each proxy's file has a line for them. */
+/** Characters in all attributes of a node. They are stored on every coordinator and rendered for every proxy. */
 const SIZE_MAX = 8_192;
 
 /**
- * Attributes that come in a message or a command, under the rules of those in a file: what a file could not
- * say must not enter the state another way.
- * @throws ClusterduckError INVALID_ARGUMENT that names every wrong attribute and what is allowed.
+ * Validates attributes from a request or command by the rules of the file, so that the API cannot bypass them.
+ * @throws ClusterduckError INVALID_ARGUMENT that names every invalid attribute and what is allowed.
  */
-export function readNodeAttributes(given: Readonly<Record<string, unknown>>): NodeAttributes {
-  if (Object.hasOwn(given, "addr")) {
+export function validateNodeAttributes(input: Readonly<Record<string, unknown>>): NodeAttributes {
+  if (Object.hasOwn(input, "addr")) {
     throw new ClusterduckError(
       "INVALID_ARGUMENT",
       'Invalid attribute "addr": specify the address separately, not as an attribute',
     );
   }
-  const size = Object.entries(given).reduce(
+  const size = Object.entries(input).reduce(
     (sum, [name, value]) => sum + name.length + String(value).length,
     0,
   );
@@ -33,37 +32,37 @@ export function readNodeAttributes(given: Readonly<Record<string, unknown>>): No
       `The node's attributes have ${size} characters in total, the limit is ${SIZE_MAX}`,
     );
   }
-  // The schema would pass over it, and no message could carry it: it must not vanish without a word.
-  if (Object.hasOwn(given, UNUSABLE_KEY)) {
+  // The schema would silently drop this key, and protobuf cannot carry it.
+  if (Object.hasOwn(input, UNUSABLE_KEY)) {
     throw new ClusterduckError(
       "INVALID_ARGUMENT",
       `Invalid attribute "${UNUSABLE_KEY}": is a reserved name: use another name`,
     );
   }
-  const parsed = nodeAttributes.safeParse(given, PARSE_OPTIONS);
-  if (parsed.success) return definedOf(parsed.data);
+  const parsed = nodeAttributes.safeParse(input, PARSE_OPTIONS);
+  if (parsed.success) return omitUndefined(parsed.data);
   const problems: string[] = [];
-  reportIssues(parsed.error.issues, given as JsonValue, (path, message) => {
+  reportIssues(parsed.error.issues, input as JsonValue, (path, message) => {
     problems.push(`Invalid attribute ${JSON.stringify(path.join("."))}: ${message}`);
   });
   throw new ClusterduckError("INVALID_ARGUMENT", problems.join("; "));
 }
 
 /** Gives the `NAME=VALUE` arguments of a command the types that they would have in a file. Does not validate them. */
-export function interpretAttributes(
+export function coerceAttributes(
   texts: Readonly<Record<string, string>>,
   warn: (message: string) => void,
 ): NodeAttributes {
-  const written = Object.entries(texts).map(([name, text]) => {
+  const scalars = Object.entries(texts).map(([name, text]) => {
     const value = readUnquoted(text);
     return [name, yamlValue(value) === null ? text : value] as const;
   });
   const report = (path: readonly unknown[], message: string): void => warn(`"${path.join(".")}" ${message}`);
-  const findings = { refuse: report, warn: report };
-  return interpret(new Shape([nodeAttributes]), Object.fromEntries(written), findings) as NodeAttributes;
+  const reporter = { refuse: report, warn: report };
+  return coerceTypes(new Shape([nodeAttributes]), Object.fromEntries(scalars), reporter) as NodeAttributes;
 }
 
-function definedOf(
+function omitUndefined(
   attributes: Readonly<Record<string, string | number | boolean | undefined>>,
 ): NodeAttributes {
   return Object.fromEntries(

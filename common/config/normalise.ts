@@ -28,22 +28,22 @@ import type { SentinelEntry } from "./schema/sentinel.js";
 import type { StoreEntry } from "./schema/store.js";
 import { filesOfPattern, isPem } from "./schema/tls.js";
 
-export type Surroundings = {
-  /** Relative paths count from here; null for a text that came over the network, which then may hold none. */
+export type LoadContext = {
+  /** Base for relative paths. Null for a text sent through the API, whose replicated paths must be absolute. */
   readonly baseDirectory: string | null;
-  /** The directory that `~` stands for. */
+  /** The expansion of `~`. */
   readonly home: () => string;
   /** The default id of coordinator and agent. */
   readonly hostName: string;
-  /** Where they keep their state by default. */
+  /** The default state directories. */
   readonly stateDirs: { readonly coordinator: string; readonly agent: string };
 };
 
 type Report = (path: readonly PathSegment[], message: string) => void;
 
-/** From the file's words to the model: names and ids given, balancers in one place, paths absolute. */
-export function normalise(file: FileEntries, around: Surroundings, report: Report): FileConfig {
-  const paths = new Paths(around, report);
+/** Converts the validated file to the model: assigns ids, collects all load balancers and resolves paths. */
+export function normalise(file: FileEntries, context: LoadContext, report: Report): FileConfig {
+  const paths = new PathResolver(context, report);
   const clusters = Object.entries(file.clusters).map(
     ([name, entry]) => [name, toCluster(name, entry, file.notifications, paths)] as const,
   );
@@ -55,17 +55,22 @@ export function normalise(file: FileEntries, around: Surroundings, report: Repor
       ),
       ...(Object.keys(file.notifications).length === 0 ? {} : { notifications: file.notifications }),
     },
-    coordinator: toCoordinator(file, around, paths),
-    agent: toAgent(file, around, paths, report),
+    coordinator: toCoordinator(file, context, paths),
+    agent: toAgent(file, context, paths, report),
   };
 }
 
 type Receivers = FileEntries["notifications"];
 
-function toCluster(name: string, entry: ClusterEntry, receivers: Receivers, paths: Paths): ClusterConfig {
+function toCluster(
+  name: string,
+  entry: ClusterEntry,
+  receivers: Receivers,
+  paths: PathResolver,
+): ClusterConfig {
   const { balancers: _, checks, triggers, ...rest } = entry;
-  const checkIds = numbered(checks.map((check) => ({ given: check.name, proposed: check.type })));
-  const triggerIds = numbered(
+  const checkIds = assignIds(checks.map((check) => ({ given: check.name, proposed: check.type })));
+  const triggerIds = assignIds(
     triggers.map((trigger) => ({ given: trigger.name, proposed: trigger.on.join("+") })),
     Object.keys(receivers),
   );
@@ -74,10 +79,10 @@ function toCluster(name: string, entry: ClusterEntry, receivers: Receivers, path
     ...trigger,
     actions: trigger.actions.map((action, position): ActionConfig => {
       if (action.type !== "shell" && action.type !== "module") return action;
-      const place = ["clusters", name, "triggers", index, "do", position];
-      const cwd = action.cwd === null ? null : paths.replicated(action.cwd, [...place, "cwd"]);
+      const keyPath = ["clusters", name, "triggers", index, "do", position];
+      const cwd = action.cwd === null ? null : paths.replicated(action.cwd, [...keyPath, "cwd"]);
       if (action.type !== "module") return { ...action, cwd };
-      return { ...action, cwd, path: paths.replicated(action.path, [...place, "path"]) };
+      return { ...action, cwd, path: paths.replicated(action.path, [...keyPath, "path"]) };
     }),
   }));
   return {
@@ -92,12 +97,12 @@ function toCluster(name: string, entry: ClusterEntry, receivers: Receivers, path
 }
 
 /**
- * One incident trigger per shared receiver. Clusters with equal incident triggers share an incident, so a failure that
- * hits several of them is one message. Sorted, so that reordering the file is not a change.
+ * One incident trigger per shared receiver. Clusters with equal incident triggers share an incident, so a failure in
+ * several of them causes one notification. Sorted, so that reordering the file is not a change.
  */
-function sharedTriggers(receivers: Receivers, chosen: readonly string[] | undefined): TriggerConfig[] {
+function sharedTriggers(receivers: Receivers, selected: readonly string[] | undefined): TriggerConfig[] {
   return Object.entries(receivers)
-    .filter(([id]) => chosen?.includes(id) ?? true)
+    .filter(([id]) => selected?.includes(id) ?? true)
     .sort(([left], [right]) => (left < right ? -1 : 1))
     .map(([id, { escalateAfterMs, ...action }]) => ({
       id,
@@ -109,8 +114,8 @@ function sharedTriggers(receivers: Receivers, chosen: readonly string[] | undefi
     }));
 }
 
-/** The given names, and `word`, `word-2`, … for the others; none twice. */
-function numbered(
+/** Keeps explicit names, and generates unique ids (`proposed`, `proposed-2`, …) for the other entries. */
+function assignIds(
   entries: readonly { readonly given: string | undefined; readonly proposed: string }[],
   reserved: readonly string[] = [],
 ): string[] {
@@ -127,33 +132,33 @@ function numbered(
   });
 }
 
-function toBalancers(file: FileEntries, paths: Paths, report: Report): BalancerConfig[] {
-  type Found = {
+function toBalancers(file: FileEntries, paths: PathResolver, report: Report): BalancerConfig[] {
+  type Definition = {
     readonly entry: BalancerEntry;
     readonly cluster: string | null;
     readonly path: readonly PathSegment[];
   };
-  const found: Found[] = Object.entries(file.balancers).map(([name, entry]) => ({
+  const definitions: Definition[] = Object.entries(file.balancers).map(([name, entry]) => ({
     entry: { ...entry, name },
     cluster: null,
     path: ["balancers", name],
   }));
   for (const [cluster, { balancers }] of Object.entries(file.clusters)) {
     for (const { key, ...entry } of balancers) {
-      found.push({ entry, cluster, path: ["clusters", cluster, "balancers", key] });
+      definitions.push({ entry, cluster, path: ["clusters", cluster, "balancers", key] });
     }
   }
-  const names = numbered(
-    found.map(({ entry, cluster }) => ({
+  const names = assignIds(
+    definitions.map(({ entry, cluster }) => ({
       given: entry.name,
       proposed: `${cluster ?? ""}-${entry.config.type}`,
     })),
   );
-  return found.map(({ entry, cluster, path }, index) => {
+  return definitions.map(({ entry, cluster, path }, index) => {
     const served = entry.clusters ?? (cluster === null ? [] : [cluster]);
     const [only] = served;
-    const { target: written, frontends, ...config } = entry.config;
-    const target = written === null ? null : toTarget(written, (value) => paths.replicated(value, path));
+    const { target: rawTarget, frontends, ...config } = entry.config;
+    const target = rawTarget === null ? null : toTarget(rawTarget, (value) => paths.replicated(value, path));
     if (target !== null) reportLongSockets(target, path, report);
     if (config.type === "nginx" && config.mode === "include") {
       const types = served.flatMap((name) => file.clusters[name]?.type ?? []);
@@ -183,7 +188,7 @@ function toTarget(target: ProxyTargetConfig, absolute: (path: string) => string)
     ...(target.module === undefined
       ? {}
       : { module: { ...target.module, path: absolute(target.module.path) } }),
-    // A program's bare name is looked up in PATH.
+    // A bare program name is looked up in PATH.
     program: target.program.includes("/") ? absolute(target.program) : target.program,
     extraFiles: target.extraFiles.map(absolute),
     reload: toReload(target.reload, absolute),
@@ -191,10 +196,10 @@ function toTarget(target: ProxyTargetConfig, absolute: (path: string) => string)
   };
 }
 
-/** HAProxy listens under a longer name first, which leaves this much of the kernel's 107. Bytes. */
+/** The kernel allows 107 bytes, but HAProxy first binds to a temporary name that is longer. */
 const SOCKET_PATH_BYTES_MAX = 97;
 
-function reportLongSockets(target: ProxyTargetConfig, place: readonly PathSegment[], report: Report): void {
+function reportLongSockets(target: ProxyTargetConfig, keyPath: readonly PathSegment[], report: Report): void {
   const { statsSocket, reload } = target;
   const sockets = [
     { key: ["stats_socket"], path: statsSocket ?? "" },
@@ -204,7 +209,7 @@ function reportLongSockets(target: ProxyTargetConfig, place: readonly PathSegmen
     const bytes = Buffer.byteLength(path);
     if (bytes <= SOCKET_PATH_BYTES_MAX) continue;
     report(
-      [...place, ...key],
+      [...keyPath, ...key],
       `the path ${JSON.stringify(path)} has ${bytes} bytes, the limit for an HAProxy socket is ${SOCKET_PATH_BYTES_MAX}: use a shorter one, such as /run/haproxy/admin.sock`,
     );
   }
@@ -222,23 +227,23 @@ function toReload(reload: ReloadConfig, absolute: (path: string) => string): Rel
   return reload.kind === "pidFile" ? { ...reload, path: absolute(reload.path) } : reload;
 }
 
-function toCoordinator(file: FileEntries, around: Surroundings, paths: Paths): CoordinatorConfig {
+function toCoordinator(file: FileEntries, context: LoadContext, paths: PathResolver): CoordinatorConfig {
   const { coordinator, transports } = file;
   const raft = transports.find((transport) => transport.type === "raft");
   const http = transports.find((transport) => transport.type === "http")?.listen ?? coordinator.http;
   const group = coordinator.control_group === undefined ? {} : { controlGroup: coordinator.control_group };
   return {
-    id: coordinator.id ?? around.hostName,
-    dataDir: paths.local(coordinator.data_dir ?? around.stateDirs.coordinator),
+    id: coordinator.id ?? context.hostName,
+    dataDir: paths.local(coordinator.data_dir ?? context.stateDirs.coordinator),
     grpc: { ...coordinator.listen, ...group },
     http: toListen(http, CONFIG_DEFAULTS.coordinator.http),
     sentinel: toSentinel(coordinator.sentinel, paths),
-    httpTls: toShown(coordinator.http_tls, paths),
+    httpTls: toServerTls(coordinator.http_tls, paths),
     advertise: coordinator.advertise ?? null,
     tls: toTls(coordinator.tls ?? tlsOfRaft(raft), paths),
     caKey: paths.localOrNull(coordinator.ca_key),
     raft: {
-      // Those that meet in etcd still tell each other their votes.
+      // With etcd, coordinators still use this transport to exchange health votes.
       isEnabled: raft !== undefined || coordinator.store !== undefined,
       advertise: raft?.advertise ?? null,
       heartbeatMs: raft?.heartbeat_interval ?? CONFIG_DEFAULTS.raft.heartbeatMs,
@@ -258,7 +263,7 @@ function toCoordinator(file: FileEntries, around: Surroundings, paths: Paths): C
   };
 }
 
-function toEtcd(etcd: StoreEntry["etcd"], paths: Paths): EtcdConfig {
+function toEtcd(etcd: StoreEntry["etcd"], paths: PathResolver): EtcdConfig {
   const { endpoints, tls, user, password_file: passwordFile, prefix } = etcd;
   const isTls = tls !== undefined || endpoints.some((endpoint) => endpoint.isTls);
   const { ca, cert, key } = tls ?? {};
@@ -284,25 +289,25 @@ function toEtcd(etcd: StoreEntry["etcd"], paths: Paths): EtcdConfig {
 
 function toListen(
   entry: ListenConfig | false | "off" | undefined,
-  byDefault: ListenConfig | null,
+  fallback: ListenConfig | null,
 ): ListenConfig | null {
-  return entry === false || entry === "off" ? null : (entry ?? byDefault);
+  return entry === false || entry === "off" ? null : (entry ?? fallback);
 }
 
-function toSentinel(entry: SentinelEntry | undefined, paths: Paths): SentinelConfig | null {
+function toSentinel(entry: SentinelEntry | undefined, paths: PathResolver): SentinelConfig | null {
   if (entry === undefined || entry === "off") return null;
   return {
     listen: entry.listen,
     username: entry.username ?? null,
     passwordFile: paths.localOrNull(entry.password_file),
-    tls: toShown(entry.tls, paths),
+    tls: toServerTls(entry.tls, paths),
   };
 }
 
-/** What is shown to those that have no certificate themselves. */
-function toShown(
+/** The certificate of a listener that does not require client certificates. */
+function toServerTls(
   files: Pick<TlsConfig, "cert" | "key"> | undefined,
-  paths: Paths,
+  paths: PathResolver,
 ): Pick<TlsConfig, "cert" | "key"> | null {
   return files === undefined ? null : { cert: paths.local(files.cert), key: paths.local(files.key) };
 }
@@ -314,36 +319,36 @@ function toAddress(raft: RaftEntry | undefined): ListenConfig {
   return { host, port };
 }
 
-/** As in the original, `tls://` without `tls` means the files of the default pattern. Loopback needs none. */
+/** As in the original clusterduck, `tls://` without `tls` selects the default files, except on loopback. */
 function tlsOfRaft(raft: RaftEntry | undefined): TlsConfig | undefined {
   if (raft?.tls !== undefined) return filesOfPattern(raft.tls);
   const isNeeded = raft?.address?.isTls === true && !isLoopbackHost(raft.address.host);
   return isNeeded ? filesOfPattern(CONFIG_DEFAULTS.raft.tls) : undefined;
 }
 
-function toPassphrase(raft: RaftEntry | undefined, paths: Paths): SecretConfig | null {
+function toPassphrase(raft: RaftEntry | undefined, paths: PathResolver): SecretConfig | null {
   if (raft?.passphrase_file !== undefined) return { file: paths.local(raft.passphrase_file) };
   return raft?.passphrase === undefined ? null : { text: raft.passphrase };
 }
 
-function toTls(tls: TlsConfig | undefined, paths: Paths): TlsConfig | null {
+function toTls(tls: TlsConfig | undefined, paths: PathResolver): TlsConfig | null {
   if (tls === undefined) return null;
   return { ca: toPem(tls.ca, paths), cert: toPem(tls.cert, paths), key: toPem(tls.key, paths) };
 }
 
-/** The text itself, or the absolute path of the file that holds it. */
-function toPem(value: string, paths: Paths): string {
+/** Returns inline PEM text unchanged, or else the file's absolute path. */
+function toPem(value: string, paths: PathResolver): string {
   return isPem(value) ? value : paths.local(value);
 }
 
-function toAgent(file: FileEntries, around: Surroundings, paths: Paths, report: Report): AgentConfig {
+function toAgent(file: FileEntries, context: LoadContext, paths: PathResolver, report: Report): AgentConfig {
   const { agent } = file;
-  const proxies = Object.entries(agent.proxies).map(([balancer, written]) => {
-    const target = { type: written.type, ...toTarget(written, (path) => paths.local(path)) };
+  const proxies = Object.entries(agent.proxies).map(([balancer, rawTarget]) => {
+    const target = { type: rawTarget.type, ...toTarget(rawTarget, (path) => paths.local(path)) };
     reportLongSockets(target, ["agent", "proxies", balancer], report);
     return [balancer, target] as const;
   });
-  const inPlace = <Command extends { readonly cwd: string | null }>(
+  const resolveCwds = <Command extends { readonly cwd: string | null }>(
     commands: Readonly<Record<string, Command>>,
   ): Readonly<Record<string, Command>> => {
     const entries = Object.entries(commands).map(
@@ -359,15 +364,15 @@ function toAgent(file: FileEntries, around: Surroundings, paths: Paths, report: 
         "is the agent's own DNS address: use the address of another DNS server",
       );
   return {
-    id: agent.id ?? around.hostName,
+    id: agent.id ?? context.hostName,
     coordinators: [...new Set(agent.coordinators)],
     tls: toTls(agent.tls, paths),
     zone: agent.zone,
     labels: agent.labels,
     nodes: agent.nodes,
     proxies: Object.fromEntries(proxies),
-    execChecks: inPlace(agent.exec_checks),
-    commands: inPlace(agent.commands),
+    execChecks: resolveCwds(agent.exec_checks),
+    commands: resolveCwds(agent.commands),
     extensions: mapValues(agent.extensions, (path) => paths.local(path)),
     dns,
     http: toListen(agent.http, CONFIG_DEFAULTS.agent.http),
@@ -375,24 +380,24 @@ function toAgent(file: FileEntries, around: Surroundings, paths: Paths, report: 
     dnsTrustedClients: agent.dns_trusted_clients,
     agentCheck: toListen(agent.agent_check, null),
     sentinel: toSentinel(agent.sentinel, paths),
-    stateDir: paths.local(agent.state_dir ?? around.stateDirs.agent),
+    stateDir: paths.local(agent.state_dir ?? context.stateDirs.agent),
     logDir: paths.localOrNull(agent.log_dir),
     pidFile: paths.localOrNull(agent.pid_file),
   };
 }
 
-class Paths {
+class PathResolver {
   readonly #base: string | null;
   readonly #home: () => string;
   readonly #report: Report;
 
-  constructor({ baseDirectory, home }: Surroundings, report: Report) {
+  constructor({ baseDirectory, home }: LoadContext, report: Report) {
     this.#base = baseDirectory;
     this.#home = home;
     this.#report = report;
   }
 
-  /** A path in a section that only its own host reads. */
+  /** Resolves a path in a section that only this host reads. */
   local(path: string): string {
     const expanded = expandHome(path, this.#base, this.#home);
     return this.#base === null ? expanded : resolve(this.#base, expanded);
@@ -402,11 +407,11 @@ class Paths {
     return path === undefined ? null : this.local(path);
   }
 
-  /** A path that every coordinator will read: where the file lay says nothing there. */
-  replicated(path: string, place: readonly PathSegment[]): string {
+  /** Resolves a path that every coordinator uses, so it must end up absolute. */
+  replicated(path: string, keyPath: readonly PathSegment[]): string {
     if (isAbsolute(path) || this.#base !== null) return this.local(path);
     this.#report(
-      place,
+      keyPath,
       `the relative path ${JSON.stringify(path)} cannot be resolved in a configuration sent through the API: use an absolute path`,
     );
     return path;

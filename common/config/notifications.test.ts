@@ -70,7 +70,7 @@ test("a top-level cluster named notifications is still a cluster", () => {
   assert.equal(maskSecrets(text, "key"), text);
 });
 
-test("mistakes are reported with their place, and without the secret", () => {
+test("mistakes are reported with their path and without the secret", () => {
   const url = "url: 'https://chat/hunter'";
   const cases: readonly (readonly [string, RegExp])[] = [
     [

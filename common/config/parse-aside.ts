@@ -5,101 +5,97 @@ import { nextTurn } from "../async/next-turn.js";
 import { forkHelper } from "../process/child.js";
 import { parseConfigText } from "./load.js";
 import type { FileConfig } from "./model.js";
-import type { ParseAnswer, ParseQuestion } from "./parse-messages.js";
+import type { ParseResponse, ParseRequest } from "./parse-messages.js";
 import { ConfigError } from "./problem.js";
 
 const PROGRAM = import.meta.url.endsWith(".ts") ? "./parse-program.ts" : "./duck-config-parser.js";
-/**
- * Shorter texts are read at once: within some milliseconds, and within some ten where each character is a mistake of its own.
- * Characters.
- */
-const ASIDE_FROM_LENGTH = 2 * 1024;
+/** Shorter texts (in characters) are parsed in this process, which takes tens of milliseconds at worst. */
+const OFFLOAD_LENGTH_MIN = 2 * 1024;
 
 type Environment = Readonly<Record<string, string | undefined>>;
 
 /**
- * `parseConfigText` for a program that has to go on meanwhile: a megabyte takes half a second, and a coordinator
- * that stands still for a second or two is no longer taken for the leader. Large texts are read by a process of
- * their own, which takes its garbage with it.
- * @throws ConfigError with every problem at once
+ * `parseConfigText` without blocking the event loop: a megabyte takes half a second, and a leader that stalls for a
+ * second or two loses its leadership. Large texts go to a child process, which also isolates the garbage.
+ * @throws ConfigError that lists all problems
  */
-export async function parseConfigAside(
+export async function parseConfigAsync(
   text: string,
   fileName: string,
   env: Environment,
 ): Promise<FileConfig> {
   // Aliases can make a short text as costly as a long one.
-  if (text.length < ASIDE_FROM_LENGTH && !/[\s[,]\*\S/.test(text)) {
-    // Several may come at once.
+  if (text.length < OFFLOAD_LENGTH_MIN && !/[\s[,]\*\S/.test(text)) {
+    // Yield, so that a burst of small texts does not block the event loop.
     await nextTurn();
     return parseConfigText(text, fileName, env);
   }
-  const answer = await ask({ text, fileName, env: { ...env } });
-  switch (answer.kind) {
+  const response = await enqueue({ text, fileName, env: { ...env } });
+  switch (response.kind) {
     case "config":
-      return answer.config;
+      return response.config;
     case "problems":
-      throw new ConfigError(fileName, answer.problems);
+      throw new ConfigError(fileName, response.problems);
     case "refused": {
-      const { code, message, hint } = answer;
+      const { code, message, hint } = response;
       throw new ClusterduckError(code, message, hint === null ? {} : { hint });
     }
   }
 }
 
-/** To start one costs the coordinator some ten milliseconds: it stays for the texts that follow. */
-const READER_STAYS_MS = 5_000;
+/** Starting the parser costs about ten milliseconds, so it is kept for later requests. */
+const PARSER_IDLE_MS = 5_000;
 
-let reader: ChildProcess | null = null;
-let dismissal: NodeJS.Timeout | undefined;
-/** Settles when the reader has answered all before. */
-let answered: Promise<unknown> = Promise.resolve();
+let parser: ChildProcess | null = null;
+let idleTimer: NodeJS.Timeout | undefined;
+/** Settles when all earlier requests have completed. The parser handles one at a time. */
+let queue: Promise<unknown> = Promise.resolve();
 
-function ask(question: ParseQuestion): Promise<ParseAnswer> {
-  const answer = answered.then(() => askReader(question));
-  answered = answer.catch(() => undefined);
-  return answer;
+function enqueue(request: ParseRequest): Promise<ParseResponse> {
+  const response = queue.then(() => sendToParser(request));
+  queue = response.catch(() => undefined);
+  return response;
 }
 
-async function askReader(question: ParseQuestion): Promise<ParseAnswer> {
-  clearTimeout(dismissal);
-  const child = (reader ??= startReader());
+async function sendToParser(request: ParseRequest): Promise<ParseResponse> {
+  clearTimeout(idleTimer);
+  const child = (parser ??= startParser());
   child.ref();
   child.channel?.ref();
-  const over = new AbortController();
+  const cleanup = new AbortController();
   try {
-    const { signal } = over;
-    const ended = once(child, "exit", { signal }).then(([code, by]) => {
-      const how = code === null ? `was killed by ${by}` : `exited with code ${code}`;
+    const { signal } = cleanup;
+    const exited = once(child, "exit", { signal }).then(([code, exitSignal]) => {
+      const outcome = code === null ? `was killed by ${exitSignal}` : `exited with code ${code}`;
       throw new ClusterduckError(
         "COMMAND_FAILED",
-        `Cannot read "${question.fileName}": the parser process ${how}`,
+        `Cannot read "${request.fileName}": the parser process ${outcome}`,
       );
     });
-    const said = once(child, "message", { signal }) as Promise<[ParseAnswer]>;
-    child.send(question);
-    const [answer] = await Promise.race([said, ended]);
-    return answer;
+    const received = once(child, "message", { signal }) as Promise<[ParseResponse]>;
+    child.send(request);
+    const [response] = await Promise.race([received, exited]);
+    return response;
   } finally {
-    over.abort();
-    // Whoever has nothing else to do may end, and the reader then does too.
+    cleanup.abort();
+    // An idle parser must not keep this process alive. It exits when this process does.
     child.unref();
     child.channel?.unref();
-    dismissal = setTimeout(() => {
-      // What is asked before it has ended must not go to it.
-      if (reader === child) reader = null;
+    idleTimer = setTimeout(() => {
+      // A request that arrives before the process has exited must start a new one.
+      if (parser === child) parser = null;
       child.kill("SIGKILL");
-    }, READER_STAYS_MS).unref();
+    }, PARSER_IDLE_MS).unref();
   }
 }
 
-function startReader(): ChildProcess {
+function startParser(): ChildProcess {
   const child = forkHelper(new URL(PROGRAM, import.meta.url), {
     stdio: ["ignore", "ignore", "inherit", "ipc"],
     serialization: "advanced",
   });
   child.once("exit", () => {
-    if (reader === child) reader = null;
+    if (parser === child) parser = null;
   });
   return child;
 }

@@ -2,15 +2,15 @@ import type { ErrorCode } from "../errors.js";
 import type { FileConfig } from "./model.js";
 import type { ConfigProblem } from "./problem.js";
 
-/** What the process that reads a configuration is asked. */
-export type ParseQuestion = {
+/** The IPC request to the parser process. */
+export type ParseRequest = {
   readonly text: string;
   readonly fileName: string;
   readonly env: Readonly<Record<string, string | undefined>>;
 };
 
-/** What it answers; errors lose their class between processes. */
-export type ParseAnswer =
+/** The parser's response. Errors are sent as plain data, because IPC does not preserve their class. */
+export type ParseResponse =
   | { readonly kind: "config"; readonly config: FileConfig }
   | { readonly kind: "problems"; readonly problems: readonly ConfigProblem[] }
   | {

@@ -1,12 +1,12 @@
-/** The process that reads large configurations, one after the other: see parse-aside.ts. */
+/** The child process that parses large configurations, one at a time. See parse-async.ts. */
 import { ClusterduckError } from "../errors.js";
 import { parseConfigText } from "./load.js";
-import type { ParseAnswer, ParseQuestion } from "./parse-messages.js";
+import type { ParseResponse, ParseRequest } from "./parse-messages.js";
 import { ConfigError } from "./problem.js";
 
-process.on("message", (question: ParseQuestion) => process.send?.(answerTo(question)));
+process.on("message", (request: ParseRequest) => process.send?.(handleRequest(request)));
 
-function answerTo({ text, fileName, env }: ParseQuestion): ParseAnswer {
+function handleRequest({ text, fileName, env }: ParseRequest): ParseResponse {
   try {
     return { kind: "config", config: parseConfigText(text, fileName, env) };
   } catch (thrown) {

@@ -13,7 +13,7 @@ function messageOfConfig(text: string, env: Readonly<Record<string, string>> = {
   throw new Error("The configuration was accepted");
 }
 
-test("the report of a file with many mistakes reads like a compiler's", () => {
+test("a file with many mistakes gets a compiler-style report", () => {
   const text = `clusters:
   web:
     type: htpp
@@ -103,7 +103,7 @@ clusterduck.yaml:20:7: coordinator.id: environment variable HOST_ID is not set: 
   );
 });
 
-test("a cluster whose primary is to be replaced has one, and a check that tells who it is", () => {
+test("failover: auto requires a Redis cluster with an info check", () => {
   const cluster = (rest: string): string => `clusters: {a: {failover: auto, ${rest}}}`;
   assert.match(
     messageOfConfig(cluster("type: http")),
@@ -115,7 +115,7 @@ test("a cluster whose primary is to be replaced has one, and a check that tells 
   );
 });
 
-test("a syntax error is shown with its place", () => {
+test("a syntax error is reported with its position", () => {
   assert.equal(
     messageOfConfig("clusters:\n  web: {type: http\n"),
     `Cannot use configuration "clusterduck.yaml": 1 problem
@@ -143,7 +143,7 @@ test("a secret is never shown, neither as a value nor in its line", () => {
   assert.doesNotMatch(expanded, /s3cr3t/);
 });
 
-test("a report of very many problems stays readable, and the error carries all of them", () => {
+test("a report of many problems is truncated, but the error carries all of them", () => {
   const nodes = Array.from({ length: 200 }, (_, index) => `    - bad${index}\n`).join("");
 
   assert.throws(
@@ -156,13 +156,13 @@ test("a report of very many problems stays readable, and the error carries all o
   );
 });
 
-test("the file cannot write to the terminal through a report", () => {
+test("control characters from the file do not reach the terminal through a report", () => {
   const message = messageOfConfig('clusters: {a: {type: "\u001b[31mx"}}\n"\u009b2J": 1\n');
 
   assert.doesNotMatch(message, /[\u0000-\u0009\u000b-\u001f\u007f-\u009f]/);
 });
 
-test("a problem carries its parts for programs", () => {
+test("a problem has machine-readable fields", () => {
   try {
     parseConfigText("clusters:\n  a: {type: redsi}\n", "a.yaml", {});
     assert.fail("accepted");

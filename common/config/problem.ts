@@ -5,30 +5,30 @@ import type { FileConfig, JsonValue } from "./model.js";
 
 export type PathSegment = string | number;
 
-/** One thing to mend in a configuration, and where. */
+/** One error in a configuration, with its position. */
 export type ConfigProblem = {
   readonly file: string;
-  /** From 1. */
+  /** Starts at 1. */
   readonly line: number;
-  /** From 1, in UTF-16 units. */
+  /** Starts at 1, in UTF-16 code units. */
   readonly column: number;
   /** `clusters.web.nodes[3].weight`; empty for the file as a whole. */
   readonly path: string;
   /** What is wrong, without the path. */
   readonly message: string;
-  /** The value as JSON, cut and never of a secret; null: there is none, or it must not be shown. */
+  /** The value as truncated JSON. Null if there is no value, or if it may be a secret. */
   readonly value: string | null;
-  /** What would be accepted: keys or values; empty when the message says it all. */
+  /** The keys or values that would be accepted. May be empty. */
   readonly allowed: readonly string[];
-  /** The nearest of `allowed`. */
+  /** The entry of `allowed` that was most likely meant. */
   readonly suggestion: string | null;
-  /** The line of the file, to show beneath; null when it holds a secret or there is none. */
+  /** The source line, for the excerpt. Null if it is empty or may contain a secret. */
   readonly sourceLine: string | null;
   /** Characters to underline. */
   readonly length: number;
 };
 
-/** A configuration that cannot be used, with every problem at once. */
+/** An invalid configuration. Lists all problems that were found. */
 export class ConfigError extends ClusterduckError {
   readonly problems: readonly ConfigProblem[];
 
@@ -41,8 +41,8 @@ export class ConfigError extends ClusterduckError {
     this.problems = problems;
   }
 
-  /** The same of a text that its reader knows by another name. */
-  called(fileName: string): ConfigError {
+  /** Returns the same problems, attributed to another file name. */
+  withFileName(fileName: string): ConfigError {
     return new ConfigError(
       fileName,
       this.problems.map((problem) => ({ ...problem, file: fileName })),
@@ -52,7 +52,7 @@ export class ConfigError extends ClusterduckError {
 
 const SHOWN_MAX = 50;
 
-/** Like a compiler: place, what, the line with a mark beneath, and what would work. */
+/** Formats problems like a compiler: position, message, underlined source line and suggestions. */
 export function formatProblems(problems: readonly ConfigProblem[]): string {
   const shown = problems.slice(0, SHOWN_MAX).map(formatProblem);
   const hidden = problems.length - shown.length;
@@ -81,7 +81,7 @@ export function formatWarnings({ warnings = [] }: Pick<FileConfig, "warnings">, 
 const EXCERPT_MAX = 100;
 
 function excerpt(problem: ConfigProblem, source: string): string[] {
-  // Long lines are shown from shortly before the mark, so that the mark is on the screen.
+  // A long line is shown from shortly before the problem, so that the underline stays on the screen.
   const start = problem.column > EXCERPT_MAX - 20 ? problem.column - 21 : 0;
   const text = printable(source.slice(start, start + EXCERPT_MAX));
   const number = String(problem.line).padStart(4);
@@ -103,17 +103,20 @@ export function formatPath(path: readonly PathSegment[]): string {
     .join("");
 }
 
-/** Keys whose values are never shown. A `*_file` holds a path, which may be. */
-export function isSecret(path: readonly PathSegment[]): boolean {
+/** Whether the value at `path` must never be shown. A `*_file` key holds a path, which is not secret. */
+export function isSecretPath(path: readonly PathSegment[]): boolean {
   if (path.at(-2) === "tls" && path.at(-1) === "key") return true;
-  // Who knows the address of a chat may write there.
-  const action = path.findLastIndex((segment) =>
+  // A chat webhook's URL is a credential: it is enough to post messages.
+  const actionIndex = path.findLastIndex((segment) =>
     ["do", "actions", "notifications"].includes(String(segment)),
   );
   // The URL may be under a wrong key, or under none. Callers can append the source line and the value to the path.
-  if (action >= 0 && path.slice(action).some((segment) => /\burl\b|https?:\/\//.test(String(segment))))
+  if (
+    actionIndex >= 0 &&
+    path.slice(actionIndex).some((segment) => /\burl\b|https?:\/\//.test(String(segment)))
+  )
     return true;
-  // An environment, or an address with a name and a password in it.
+  // An environment variable, or a URL with a user name and password.
   if (path.includes("env") || /:\/\/[^/\s:]*:[^/\s]*@/.test(String(path.at(-1)) + String(path.at(-2))))
     return true;
   return path.some(
@@ -135,7 +138,7 @@ function shorten(text: string): string {
   return text.length > 80 ? `${text.slice(0, 79)}…` : text;
 }
 
-/** Keeps one column per character, and terminals out of the control of the file. */
+/** Replaces control characters with spaces, which keeps the columns and prevents terminal escape injection. */
 function printable(text: string): string {
   return text.replaceAll(/[\u0000-\u001f\u007f-\u009f\u2028\u2029\u202a-\u202e\u2066-\u2069]/g, " ");
 }

@@ -8,7 +8,7 @@ import { ConfigError } from "./problem.js";
 import { fc, runs } from "../../test/support/properties.js";
 import { shellOf } from "../../test/support/cluster-config.js";
 
-/** Everything but a ConfigError is a fault of ours. */
+/** Any error other than a ConfigError is a bug in the loader. */
 function outcomeOf(text: string): "accepted" | ConfigError {
   try {
     parseConfigText(text, "any.yaml", { HOME: "/root" });
@@ -87,7 +87,7 @@ const WORDS = [
   "\u2028",
 ];
 
-test("no text makes reading throw anything but a ConfigError", () => {
+test("parsing arbitrary text throws only ConfigError", () => {
   fc.assert(
     fc.property(fc.string({ unit: "binary", maxLength: 200 }), (text) => void outcomeOf(text)),
     runs(300),
@@ -99,7 +99,7 @@ test("no text makes reading throw anything but a ConfigError", () => {
   );
 });
 
-test("no structure makes checking throw anything but a ConfigError", () => {
+test("validating an arbitrary structure throws only ConfigError", () => {
   const key = fc.constantFrom(
     "clusters",
     "balancers",
@@ -220,7 +220,7 @@ const cluster = fc.record(
 );
 const file = fc.dictionary(word, cluster, { maxKeys: 4, noNullPrototype: true });
 
-test("a valid configuration comes back as it was written, in whatever form YAML puts it", () => {
+test("a valid configuration round-trips in both block and flow style", () => {
   fc.assert(
     fc.property(file, fc.boolean(), (clusters, isFlow) => {
       const text = stringify(
@@ -258,7 +258,7 @@ test("a valid configuration comes back as it was written, in whatever form YAML 
   );
 });
 
-test("a configuration is plain JSON: it passes through the log unchanged", () => {
+test("a configuration is plain JSON, so the replicated log stores it unchanged", () => {
   fc.assert(
     fc.property(file, (clusters) => {
       const { replicated } = parseConfigText(stringify({ clusters }), "any.yaml", {});
@@ -272,16 +272,16 @@ test("a configuration is plain JSON: it passes through the log unchanged", () =>
   );
 });
 
-test("the differences from one configuration to another mirror those back", () => {
+test("the diff from A to B is the inverse of the diff from B to A", () => {
   fc.assert(
     fc.property(file, file, (left, right) => {
       const [before, after] = [left, right].map(
         (clusters) => parseConfigText(stringify({ clusters }), "any.yaml", {}).replicated,
       ) as [ReplicatedConfig, ReplicatedConfig];
-      const turned = { add: "remove", remove: "add", change: "change" } as const;
+      const inverse = { add: "remove", remove: "add", change: "change" } as const;
 
       const back = diffConfig(after, before).map((change) => ({
-        kind: turned[change.kind],
+        kind: inverse[change.kind],
         path: change.path,
         before: change.after,
         after: change.before,

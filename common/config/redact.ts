@@ -1,5 +1,5 @@
 import type { JsonValue } from "./model.js";
-import { isSecret } from "./problem.js";
+import { isSecretPath } from "./problem.js";
 import type { PathSegment } from "./problem.js";
 import { describeWithoutSecrets, HOLDERS, SECRET_INSIDE } from "./secrets.js";
 
@@ -29,7 +29,7 @@ export function containsSecret(text: string): boolean {
 
 /** Whether a message must not show the value at `path`. */
 export function isHiddenValue(path: readonly PathSegment[], value: JsonValue | undefined): boolean {
-  if (isSecret(path) || path.slice(2).some((segment) => HOLDERS.includes(String(segment)))) return true;
+  if (isSecretPath(path) || path.slice(2).some((segment) => HOLDERS.includes(String(segment)))) return true;
   return typeof value === "string" && containsSecret(value);
 }
 
@@ -48,7 +48,7 @@ export function withoutSecrets(value: JsonValue, path: readonly PathSegment[]): 
 /** Whether a line of the file can hold a secret, judged without its context. */
 export function looksSecret(line: string): boolean {
   const rest = line.replaceAll(/\burl["']?: {1,20}["']?\//g, "");
-  return SECRET_KEY.test(rest) || containsSecret(rest) || isSecret([rest]);
+  return SECRET_KEY.test(rest) || containsSecret(rest) || isSecretPath([rest]);
 }
 
 /** How far back the parents of a line are searched, in characters. */

@@ -7,7 +7,7 @@ import { ClusterduckError } from "../errors.js";
 import { isExtensionKey } from "./preprocess.js";
 import { CONFIG_LIMITS } from "./defaults.js";
 import type { JsonValue } from "./model.js";
-import { isSecret } from "./problem.js";
+import { isSecretPath } from "./problem.js";
 import type { PathSegment } from "./problem.js";
 import { forEachNode, parseYaml } from "./yaml-document.js";
 import { findExcess, tokensOf } from "./yaml-limits.js";
@@ -101,7 +101,7 @@ function isSecretPlace(path: readonly PathSegment[]): boolean {
   // The length excludes the health checks of a top-level cluster named "notifications".
   if (path[0] === "notifications" && path.length <= 3 && name === "url") return true;
   return (
-    isSecret([["tls", "do", "actions"].includes(holder) ? holder : "", name]) ||
+    isSecretPath([["tls", "do", "actions"].includes(holder) ? holder : "", name]) ||
     (HOLDERS.includes(holder) && !name.endsWith("_file"))
   );
 }

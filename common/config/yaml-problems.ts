@@ -3,7 +3,7 @@ import type { Document, Pair, YAMLError } from "yaml";
 import { isExtensionKey } from "./preprocess.js";
 import { CONFIG_LIMITS } from "./defaults.js";
 import type { ConfigWarning, JsonValue } from "./model.js";
-import { formatPath, isSecret, showValue } from "./problem.js";
+import { formatPath, isSecretPath, showValue } from "./problem.js";
 import type { ConfigProblem, PathSegment } from "./problem.js";
 import {
   containsSecret,
@@ -142,7 +142,7 @@ export class YamlProblems {
     const isHidden =
       details.isLineHidden === true ||
       isHiddenValue(path, value) ||
-      isSecret([...path, url, text, suggestion ?? ""]) ||
+      isSecretPath([...path, url, text, suggestion ?? ""]) ||
       this.#isSecretLine(from);
     const invisible = this.document === undefined ? null : findInvisible(text);
     const redacted = redactMessage(message.slice(0, 4 * MESSAGE_LENGTH_MAX), this.secretValues);

@@ -6,7 +6,7 @@ import { CONFIG_LIMITS } from "./defaults.js";
 import { isCommandPath, expandVariables } from "./expand.js";
 import type { Environment } from "./expand.js";
 import type { JsonValue } from "./model.js";
-import { isSecret } from "./problem.js";
+import { isSecretPath } from "./problem.js";
 import type { PathSegment } from "./problem.js";
 import { isHiddenValue } from "./redact.js";
 import { readUnquoted, spell } from "./spelled.js";
@@ -159,7 +159,7 @@ export class YamlSource {
       return this.#reject(node, path, "must be text, a number, true, false or null");
     if (!value.includes("$") || isCommandPath(path)) return value;
     const { text, problems } = expandVariables(value, this.#env, (name, used) => {
-      if (used !== "" && isSecret([name])) this.#problems.secretValues.add(used);
+      if (used !== "" && isSecretPath([name])) this.#problems.secretValues.add(used);
     });
     for (const problem of problems) {
       const isHidden = problem.startsWith('"') && isHiddenValue(path, value);

@@ -6,7 +6,7 @@ import { Command, CommanderError, InvalidArgumentError, Option } from "commander
 import { clean } from "../text/sanitize.js";
 import { systemClock } from "../async/clock.js";
 import { DEFAULT_CONFIG_PATH } from "../config/defaults.js";
-import { readFileConfig, readOwnSections } from "../config/load.js";
+import { readFileConfig, readDaemonSections } from "../config/load.js";
 import type { FileConfig } from "../config/model.js";
 import { formatWarnings } from "../config/problem.js";
 import { bareNumberAdvice, formatDuration, parseDuration } from "../text/duration.js";
@@ -341,7 +341,7 @@ function readConfigForPaths(path: string): { readonly config: FileConfig; readon
   try {
     return { config: readFileConfig(path), error: null };
   } catch (error) {
-    return { config: readOwnSections(path), error };
+    return { config: readDaemonSections(path), error };
   }
 }
 

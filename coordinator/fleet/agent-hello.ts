@@ -1,4 +1,4 @@
-import { readNodeAttributes } from "../../common/config/node-attributes.js";
+import { validateNodeAttributes } from "../../common/config/node-attributes.js";
 import { messageOf } from "../../common/errors.js";
 import { canonicalAddress } from "../../common/model/address.js";
 import type { ApplyOutcome } from "../../common/model/delivery.js";
@@ -126,7 +126,7 @@ function decodeNodes(wire: Hello): readonly DeclaredNode[] {
 /** Declared attributes are validated by the same rules as those in the configuration file. */
 function attributesOf(node: NodeRef, attributes: Readonly<Record<string, unknown>>): NodeAttributes {
   try {
-    return readNodeAttributes(attributes);
+    return validateNodeAttributes(attributes);
   } catch (thrown) {
     throw invalid(`node "${nodeKey(node)}": ${messageOf(thrown)}`);
   }

@@ -4,7 +4,7 @@ import writeFileAtomic from "write-file-atomic";
 import type { Clock } from "../../common/async/clock.js";
 import { isExtensionKey } from "../../common/config/preprocess.js";
 import { assertNoNewConflicts } from "../../common/config/balancer-conflicts.js";
-import { FileTroubleKeeper } from "../../common/config/file-trouble.js";
+import { FileTroubleTracker } from "../../common/config/file-trouble.js";
 import type { FileTrouble } from "../../common/config/file-trouble.js";
 import { mergeConfigs } from "../../common/config/merge.js";
 import { withoutPassphrase } from "../../common/config/without-passphrase.js";
@@ -50,14 +50,14 @@ const ATTEMPTS_MAX = 10;
  */
 export class ConfigFileSync {
   readonly #options: ConfigFileSyncOptions;
-  readonly #trouble: FileTroubleKeeper;
+  readonly #trouble: FileTroubleTracker;
 
   constructor(options: ConfigFileSyncOptions) {
     const { source, replica, clock } = options;
     this.#options = options;
-    this.#trouble = new FileTroubleKeeper({
+    this.#trouble = new FileTroubleTracker({
       path: source?.path ?? null,
-      isSettled: () => this.#isSettled(),
+      matchesRunning: () => this.#isSettled(),
       revision: () => replica.state.config.revision,
       clock,
     });
@@ -69,7 +69,7 @@ export class ConfigFileSync {
   }
 
   refused(error: unknown): void {
-    this.#trouble.refused(error);
+    this.#trouble.recordRejection(error);
   }
 
   close(): void {
@@ -120,7 +120,7 @@ export class ConfigFileSync {
       logger.warn("config.file_differs", { message });
     }
     if (seen?.hash !== hash) await this.#writeSeen({ hash, text: file.text });
-    this.#trouble.taken();
+    this.#trouble.clear();
     return hasChanged;
   }
 

@@ -2,7 +2,7 @@ import { dirname, join } from "node:path";
 
 import type { FileTrouble } from "../../common/config/file-trouble.js";
 import { CONFIG_LIMITS } from "../../common/config/defaults.js";
-import { parseConfigAside } from "../../common/config/parse-aside.js";
+import { parseConfigAsync } from "../../common/config/parse-aside.js";
 import { createGrpcServer } from "../../common/grpc/server.js";
 import type { CertificateSummary } from "../../common/grpc/tls-listener.js";
 import type { BoundService } from "../../common/grpc/service.js";
@@ -275,7 +275,7 @@ function controlContext(
     },
     // As in the file that this coordinator was started with, relative paths count from that one's folder.
     parseConfig: (yaml) =>
-      parseConfigAside(yaml, join(dirname(options.source?.path ?? ""), "configuration"), options.env),
+      parseConfigAsync(yaml, join(dirname(options.source?.path ?? ""), "configuration"), options.env),
     extensions: options.file.config.agent.extensions,
     tls,
     fileTroubles,

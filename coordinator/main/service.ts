@@ -1,7 +1,7 @@
 import { resolve } from "node:path";
 
 import { systemClock } from "../../common/async/clock.js";
-import { parseConfigAside } from "../../common/config/parse-aside.js";
+import { parseConfigAsync } from "../../common/config/parse-aside.js";
 import { readConfigText } from "../../common/config/read-file.js";
 import type { ReloadConsent } from "../../common/daemon/reload.js";
 import { enterService } from "../../common/daemon/service.js";
@@ -102,7 +102,7 @@ export async function runCoordinatorService(request: ServiceRequest): Promise<vo
 export function configSource(path: string): ConfigSource {
   const parse = async (text: string): Promise<ConfigFile> =>
     // Relative paths in it count from its own folder.
-    ({ text, config: await parseConfigAside(text, resolve(path), process.env) });
+    ({ text, config: await parseConfigAsync(text, resolve(path), process.env) });
   return { path: resolve(path), parse, read: async () => parse(readConfigText(path)) };
 }
 

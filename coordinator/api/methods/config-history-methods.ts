@@ -84,7 +84,7 @@ async function valueOf(
   const { config } = replica.state;
   if (revision === config.revision) return config.value;
   const { replicated } = await parseConfig(yaml).catch((thrown: unknown) => {
-    throw thrown instanceof ConfigError ? thrown.called(`revision ${revision}`) : thrown;
+    throw thrown instanceof ConfigError ? thrown.withFileName(`revision ${revision}`) : thrown;
   });
   return replicated;
 }

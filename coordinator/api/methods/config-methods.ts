@@ -43,7 +43,7 @@ export function configMethods(context: ControlContext): ControlHandlers<"getConf
           const wish = await wishOf(context, request);
           const fileName = wish.fileName || "configuration";
           const parsed = await context.parseConfig(wish.yaml).catch((thrown: unknown) => {
-            throw thrown instanceof ConfigError ? thrown.called(fileName) : thrown;
+            throw thrown instanceof ConfigError ? thrown.withFileName(fileName) : thrown;
           });
           const plan = await apply(context, asker, wish, parsed.replicated);
           return { ...plan, warnings: formatWarnings(parsed, fileName) };

@@ -1,5 +1,5 @@
 import { ClusterduckError } from "../../../common/errors.js";
-import { readNodeAttributes } from "../../../common/config/node-attributes.js";
+import { validateNodeAttributes } from "../../../common/config/node-attributes.js";
 import { nodeKey } from "../../../common/model/node.js";
 import type { NodeRef, Overlay, OverlayKind } from "../../../common/model/node.js";
 import type { Command } from "../../state/commands.js";
@@ -42,7 +42,7 @@ export function nodeMethods(context: ControlContext): NodeMethods {
     addNode: async (request, call) => {
       const asker = askerOf(request, call);
       const node = readNodeRef(request.node);
-      const attributes = readNodeAttributes(request.attributes ?? {});
+      const attributes = validateNodeAttributes(request.attributes ?? {});
       const { isIdempotent } = request;
       const command = { type: "addNode", node, attributes, isIdempotent } as const;
       const answer = ({ index, node: record }: Changed) => ({
