@@ -1,6 +1,6 @@
 import { ClusterduckError } from "../errors.js";
 import type { NodeAttributes } from "../model/node.js";
-import { coerceTypes } from "./interpret.js";
+import { coerceTypes } from "./coerce.js";
 import type { JsonValue } from "./model.js";
 import { nodeAttributes } from "./schema/node.js";
 import { Shape } from "./shape.js";

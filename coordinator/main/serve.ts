@@ -2,7 +2,7 @@ import { dirname, join } from "node:path";
 
 import type { FileTrouble } from "../../common/config/file-trouble.js";
 import { CONFIG_LIMITS } from "../../common/config/defaults.js";
-import { parseConfigAsync } from "../../common/config/parse-aside.js";
+import { parseConfigAsync } from "../../common/config/parse-async.js";
 import { createGrpcServer } from "../../common/grpc/server.js";
 import type { CertificateSummary } from "../../common/grpc/tls-listener.js";
 import type { BoundService } from "../../common/grpc/service.js";

@@ -1,7 +1,7 @@
 import { resolve } from "node:path";
 
 import { systemClock } from "../../common/async/clock.js";
-import { parseConfigAsync } from "../../common/config/parse-aside.js";
+import { parseConfigAsync } from "../../common/config/parse-async.js";
 import { readConfigText } from "../../common/config/read-file.js";
 import type { ReloadConsent } from "../../common/daemon/reload.js";
 import { enterService } from "../../common/daemon/service.js";

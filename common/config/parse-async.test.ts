@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { parseConfigText } from "./load.js";
-import { parseConfigAsync } from "./parse-aside.js";
+import { parseConfigAsync } from "./parse-async.js";
 
 const NAME = "/etc/clusterduck/clusterduck.yaml";
 const ENV = { PORT: "81" };
