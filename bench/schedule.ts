@@ -4,7 +4,7 @@
  */
 import { spreadMs } from "../checks/schedule/cadence.js";
 import { createSchedule } from "../checks/schedule/create.js";
-import { SELF_DOUBT_DEFAULTS } from "../checks/schedule/self-doubt.js";
+import { OVERLOAD_DEFAULTS } from "../checks/schedule/self-doubt.js";
 import type { HealthCheck } from "../checks/check.js";
 import { systemClock } from "../common/async/clock.js";
 import type { CheckConfig } from "../common/config/model.js";
@@ -51,8 +51,8 @@ const schedule = createSchedule({
   execChecks: {},
   onReports: (batch) => (reports += batch.length),
   // Disable overload detection, which would stretch the measured intervals on a busy machine.
-  selfDoubtSource: null,
-  selfDoubtRules: { ...SELF_DOUBT_DEFAULTS, loopDelayMs: Infinity },
+  hostLoadSource: null,
+  overloadRules: { ...OVERLOAD_DEFAULTS, loopDelayMs: Infinity },
 });
 const addressOf = (index: number): string => `10.${index >> 16}.${(index >> 8) & 255}.${index & 255}:6379`;
 schedule.assign(

@@ -3,7 +3,7 @@
  * such as `npm start`, or a launcher that exits after it has forked a daemon. Only a process that provably descends from the
  * command counts. Owning the port proves nothing, because another program can take it.
  */
-import { findHolders } from "../../checks/schedule/proc-pid.js";
+import { findSocketHolders } from "../../checks/schedule/proc-pid.js";
 import { readListeners } from "../../checks/schedule/proc-net.js";
 import { signalGroups } from "../../common/process/process-group.js";
 import {
@@ -85,7 +85,7 @@ export class ServerProcesses {
     const members = this.members();
     const pids = members.map(({ pid }) => String(pid));
     const holders = new Set(
-      [...(await findHolders(inodes, NEVER, pids)).values()].flat().map(({ pid }) => pid),
+      [...(await findSocketHolders(inodes, NEVER, pids)).values()].flat().map(({ pid }) => pid),
     );
     return members.filter(
       ({ pid }) => holders.has(pid) && !ancestorsOf(pid).some((ancestor) => holders.has(ancestor.pid)),

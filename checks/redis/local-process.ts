@@ -3,7 +3,7 @@ import type { InfoFields } from "../../redis/info-text.js";
 import { findRedisProcess } from "../../redis/process-activity.js";
 import type { RedisProcess } from "../../redis/process-activity.js";
 import type { RedisConnection } from "../../redis/resp/connection.js";
-import { hostOf, isLocalHost, readLocalHosts } from "../schedule/local-hosts.js";
+import { addressHostOf, isLocalHost, readLocalHosts } from "../schedule/local-hosts.js";
 import { findingOfError, type RedisFinding } from "./replies.js";
 
 const TEMPORARY: ReadonlySet<string> = new Set(["timedOut", "busy", "loading"]);
@@ -32,7 +32,7 @@ export class LocalProcess {
   identify(connection: RedisConnection, readInfo: () => Promise<InfoFields>): void {
     if (this.#identified.has(connection)) return;
     this.#identified.add(connection);
-    if (!isLocalHost(hostOf(this.#address), readLocalHosts())) return;
+    if (!isLocalHost(addressHostOf(this.#address), readLocalHosts())) return;
     readInfo().then(
       (fields) => (this.#process = findRedisProcess(fields)),
       (thrown: unknown) => {

@@ -26,7 +26,7 @@ export interface RunListener {
   onConnectionLost(): void;
 }
 
-export type CheckFactory = (onConnectionLost: () => void) => HealthCheck;
+export type BoundCheckFactory = (onConnectionLost: () => void) => HealthCheck;
 
 /** Weight of a new latency in the moving average. */
 const LATENCY_WEIGHT = 0.2;
@@ -40,7 +40,7 @@ const DEADLINE_STEPS = 16;
 export class CheckRunner implements RunOwner {
   readonly #host: RunnerHost;
   readonly #listener: RunListener;
-  readonly #createCheck: CheckFactory;
+  readonly #createCheck: BoundCheckFactory;
   #check: HealthCheck | null = null;
   /** In flight, oldest first. */
   readonly #runs: Run[] = [];
@@ -50,7 +50,7 @@ export class CheckRunner implements RunOwner {
   #lastStartMs = -Infinity;
   #lastPassMs = -Infinity;
 
-  constructor(host: RunnerHost, listener: RunListener, createCheck: CheckFactory) {
+  constructor(host: RunnerHost, listener: RunListener, createCheck: BoundCheckFactory) {
     this.#host = host;
     this.#listener = listener;
     this.#createCheck = createCheck;
@@ -122,7 +122,7 @@ export class CheckRunner implements RunOwner {
     this.#listener.onObservation(remark === null ? observation : markSlow(observation, remark), nowMs);
   }
 
-  /** Describes the oldest overdue run that no pass has superseded. Null: there is none. */
+  /** Describes the oldest overdue run that no pass has superseded, if there is one. */
   #overdueRemark(nowMs: number): string | null {
     for (const run of this.#runs) {
       if (run.stage !== "waiting" && run.startedMs >= this.#lastPassMs)

@@ -16,8 +16,8 @@ type Setup = {
   readonly schedule: Schedule;
   readonly reports: ObservationReport[];
   readonly batches: (readonly ObservationReport[])[];
-  /** Reports that count: everything but doubts. */
-  readonly seen: () => readonly ObservationReport[];
+  /** All reports except early warnings (`isDoubt`). */
+  readonly results: () => readonly ObservationReport[];
 };
 
 const open: Schedule[] = [];
@@ -25,7 +25,7 @@ afterEach(() => {
   for (const schedule of open.splice(0)) schedule.close();
 });
 
-function setUp(over: Partial<ScheduleOptions> = {}, seed = 1): Setup {
+function setUp(overrides: Partial<ScheduleOptions> = {}, seed = 1): Setup {
   const clock = new VirtualClock();
   const service = new FakeService(clock);
   const reports: ObservationReport[] = [];
@@ -39,7 +39,7 @@ function setUp(over: Partial<ScheduleOptions> = {}, seed = 1): Setup {
       batches.push(batch);
       reports.push(...batch);
     },
-    ...over,
+    ...overrides,
   });
   open.push(schedule);
   return {
@@ -48,36 +48,36 @@ function setUp(over: Partial<ScheduleOptions> = {}, seed = 1): Setup {
     schedule,
     reports,
     batches,
-    seen: () => reports.filter((report) => !report.isDoubt),
+    results: () => reports.filter((report) => !report.isDoubt),
   };
 }
 
-function nodeWith(config: Partial<CheckConfig>, over: Partial<ScheduledNode> = {}): ScheduledNode {
-  return fakeNode("10.0.0.1:6379", { checks: [fakeCheckConfig(config)], ...over });
+function nodeWith(config: Partial<CheckConfig>, overrides: Partial<ScheduledNode> = {}): ScheduledNode {
+  return fakeNode("10.0.0.1:6379", { checks: [fakeCheckConfig(config)], ...overrides });
 }
 
 /** Assigns one node and lets it pass a few times. */
 async function setUpPassing(
   config: Partial<CheckConfig> = {},
-  over: Partial<ScheduleOptions> = {},
+  overrides: Partial<ScheduleOptions> = {},
 ): Promise<Setup> {
-  const setup = setUp(over);
+  const setup = setUp(overrides);
   setup.schedule.assign([nodeWith(config)]);
   await setup.clock.advance(5 * (config.everyMs ?? 1_000));
-  assert.ok(setup.seen().length >= 4);
+  assert.ok(setup.results().length >= 4);
   setup.reports.length = 0;
   setup.service.startedMs.length = 0;
   return setup;
 }
 
-/** From now to the moment the first run begins. */
+/** Advances the clock until the next run starts, and returns its start time. */
 async function advanceToNextRun({ clock, service }: Setup): Promise<number> {
   const before = service.startedMs.length;
   await clock.advanceUntil(() => service.startedMs.length > before, 3_000);
   return service.startedMs[before] ?? NaN;
 }
 
-test("the cadence never drifts: a thousand runs stay within the jitter of one fixed grid", async () => {
+test("the schedule does not drift: 200 runs stay within the jitter of one fixed grid", async () => {
   for (const everyMs of [40, 1_000, 7_000]) {
     const { clock, service, schedule } = setUp();
     schedule.assign([nodeWith({ everyMs })]);
@@ -96,7 +96,7 @@ test("the cadence never drifts: a thousand runs stay within the jitter of one fi
   }
 });
 
-test("starts spread over the interval", async () => {
+test("the first runs of many checks are spread over the interval", async () => {
   const { clock, schedule, service } = setUp();
   const nodes = Array.from({ length: 500 }, (_, index) => fakeNode(`10.0.${index >> 8}.${index & 255}:6379`));
 
@@ -109,7 +109,7 @@ test("starts spread over the interval", async () => {
   assert.ok(Math.max(...tenths) < 90 && Math.min(...tenths) > 20, tenths.join(" "));
 });
 
-test("a check of every minute gets its first look within a second", async () => {
+test("a check with a one-minute interval first runs within a second", async () => {
   const { clock, service, schedule } = setUp();
 
   schedule.assign([nodeWith({ everyMs: 60_000 })]);
@@ -123,28 +123,28 @@ test("a check of every minute gets its first look within a second", async () => 
   );
 });
 
-test("a frozen service gives a doubt at once and three failures in a row after 1.25 s", async () => {
+test("a hung service causes an early warning, and three consecutive failures after 1.25 s", async () => {
   const setup = await setUpPassing();
-  const { clock, service, reports, seen } = setup;
+  const { clock, service, reports, results } = setup;
   service.mode = "silent";
   const firstMs = await advanceToNextRun(setup);
 
   await clock.advance(135);
-  const doubt = reports.find((report) => report.isDoubt);
-  assert.ok(doubt !== undefined && doubt.observation.outcome === "inconclusive");
+  const warning = reports.find((report) => report.isDoubt);
+  assert.ok(warning !== undefined && warning.observation.outcome === "inconclusive");
   assert.equal(reports.filter((report) => report.isDoubt).length, 1);
 
-  await clock.advanceUntil(() => seen().some((report) => report.consecutive === 3), 2_000);
-  const third = seen().at(-1);
+  await clock.advanceUntil(() => results().some((report) => report.consecutive === 3), 2_000);
+  const third = results().at(-1);
   assert.equal(third?.observation.outcome, "failed");
   assert.equal(third?.observation.outcome === "failed" && third.observation.reason, "timedOut");
   const tookMs = clock.monotonicMs() - firstMs;
   assert.ok(tookMs >= 1_245 && tookMs <= 1_350, `${tookMs} ms`);
 });
 
-test("a late reply cancels the miss, counts as slow, and nothing fails", async () => {
+test("a late reply within the timeout passes with a slow warning", async () => {
   const setup = await setUpPassing();
-  const { clock, service, seen } = setup;
+  const { clock, service, results } = setup;
   service.mode = "silent";
   await advanceToNextRun(setup);
   await clock.advance(600);
@@ -152,15 +152,15 @@ test("a late reply cancels the miss, counts as slow, and nothing fails", async (
   service.resume();
   await clock.advance(5_000);
 
-  assert.deepEqual([...new Set(seen().map((report) => report.observation.outcome))], ["passed"]);
-  const [first] = seen();
+  assert.deepEqual([...new Set(results().map((report) => report.observation.outcome))], ["passed"]);
+  const [first] = results();
   assert.ok(first?.observation.outcome === "passed");
   assert.match(first.observation.warnings?.join() ?? "", /slow: the response took 600 ms/);
 });
 
-test("one lost request is not a miss when a standby connection is answered", async () => {
+test("one lost request is not a failure if the standby connection gets a response", async () => {
   const setup = await setUpPassing();
-  const { clock, service, seen, reports } = setup;
+  const { clock, service, results, reports } = setup;
   service.mode = "lost";
   await advanceToNextRun(setup);
   service.mode = "passing";
@@ -168,30 +168,30 @@ test("one lost request is not a miss when a standby connection is answered", asy
   await clock.advance(4_000);
 
   assert.equal(reports.filter((report) => report.isDoubt).length, 1);
-  assert.deepEqual([...new Set(seen().map((report) => report.observation.outcome))], ["passed"]);
-  const remarks = seen().flatMap((report) =>
+  assert.deepEqual([...new Set(results().map((report) => report.observation.outcome))], ["passed"]);
+  const remarks = results().flatMap((report) =>
     report.observation.outcome === "passed" ? (report.observation.warnings ?? []) : [],
   );
   assert.match(remarks.join(), /slow: an earlier check has had no response for 1[23]\d ms/);
   assert.equal(service.aborted, 1);
 });
 
-test("a reply that waits in the socket when the timeout passes wins", async () => {
+test("a reply that is already in the socket when the timeout expires still passes", async () => {
   let onExpired = (): void => {};
   const afterReads = (callback: () => void): void => {
-    // What lies in the socket is read in the turn after the timeout.
+    // Data in the socket is read in the event loop iteration after the timeout.
     setImmediate(() => {
       onExpired();
       setImmediate(callback);
     });
   };
   const setup = await setUpPassing({ fall: 1 }, { afterReads });
-  const { clock, service, seen } = setup;
+  const { clock, service, results } = setup;
   service.mode = "lost";
   await advanceToNextRun(setup);
   service.mode = "silent";
   await clock.advance(500);
-  assert.equal(seen().length, 0);
+  assert.equal(results().length, 0);
   let expired = 0;
   onExpired = () => {
     expired += 1;
@@ -201,32 +201,32 @@ test("a reply that waits in the socket when the timeout passes wins", async () =
   await clock.advance(570);
 
   assert.equal(expired, 1);
-  const [first] = seen();
+  const [first] = results();
   assert.ok(first?.observation.outcome === "passed");
   assert.match(first.observation.warnings?.join() ?? "", /slow: the response took 1\d\d\d ms/);
 });
 
-test("a refusal is looked at again 100 ms later, then at the fast interval until fall", async () => {
+test("a refused connection is rechecked after 100 ms, then at the fast interval until fall is reached", async () => {
   const setup = await setUpPassing();
-  const { clock, service, seen } = setup;
+  const { clock, service, results } = setup;
   service.mode = "refused";
   const firstMs = await advanceToNextRun(setup);
 
-  await clock.advanceUntil(() => seen().some((report) => report.refusals === 2), 1_000);
+  await clock.advanceUntil(() => results().some((report) => report.refusals === 2), 1_000);
   assert.ok(clock.monotonicMs() - firstMs <= 115, `${clock.monotonicMs() - firstMs} ms`);
 
   await clock.advance(1_000);
   const offsets = service.startedMs.filter((start) => start >= firstMs).map((start) => start - firstMs);
   assert.ok((offsets[2] ?? NaN) >= 225 && (offsets[2] ?? NaN) <= 245, offsets.join(" "));
   assert.deepEqual(
-    seen()
+    results()
       .filter((report) => report.observation.outcome === "failed")
       .map((report) => report.consecutive),
     [1, 2, 3],
   );
 });
 
-test("a node that is down is looked at with the base rate, also when every run lasts a whole interval", async () => {
+test("a down node is checked at the normal rate, even if every run lasts a whole interval", async () => {
   for (const mode of ["refused", "silent"] as const) {
     const setup = await setUpPassing();
     const { clock, service, schedule } = setup;
@@ -242,18 +242,18 @@ test("a node that is down is looked at with the base rate, also when every run l
   }
 });
 
-test("a check that fails is looked at as often as interval_after_fail says, and its return is seen as soon", async () => {
+test("a failing check runs at interval_after_fail, which also bounds the time to detect its recovery", async () => {
   const setup = await setUpPassing({ everyMs: 60_000, failingEveryMs: 1_000 });
-  const { clock, service, seen, schedule } = setup;
+  const { clock, service, results, schedule } = setup;
   service.mode = "refused";
-  await clock.advanceUntil(() => (seen().at(-1)?.consecutive ?? 0) >= 3, 70_000);
+  await clock.advanceUntil(() => (results().at(-1)?.consecutive ?? 0) >= 3, 70_000);
   service.startedMs.length = 0;
 
   await clock.advance(20_000);
   const whileDown = service.startedMs.length;
   service.resume();
   await clock.advance(2_500);
-  const back = seen().at(-1);
+  const back = results().at(-1);
   service.startedMs.length = 0;
   await clock.advance(180_000);
 
@@ -280,7 +280,7 @@ test("rechecks stay below twice the base rate on average, whatever the service d
         }
 
         const seconds = modes.length / 2;
-        // The base rate, twice of it in rechecks, and what a full bucket and the first look allow.
+        // The base rate, twice that in rechecks, plus a full token bucket and the first run.
         assert.ok(
           service.startedMs.length <= 3 * (seconds + 1) + 8,
           `${service.startedMs.length} runs in ${seconds} s`,
@@ -293,7 +293,7 @@ test("rechecks stay below twice the base rate on average, whatever the service d
   );
 });
 
-test("consecutive counts what was seen in a row, and inconclusive changes nothing", async () => {
+test("consecutive counts results of the same kind in a row, and ignores inconclusive ones", async () => {
   await fc.assert(
     fc.asyncProperty(
       fc.array(fc.constantFrom("passed", "degraded", "failed", "inconclusive"), {
@@ -302,7 +302,7 @@ test("consecutive counts what was seen in a row, and inconclusive changes nothin
       }),
       async (outcomes) => {
         let next = 0;
-        const { clock, schedule, seen } = setUp({
+        const { clock, schedule, results } = setUp({
           createCheck: () => ({
             run: () => {
               const outcome = outcomes[next++ % outcomes.length] ?? "passed";
@@ -316,14 +316,14 @@ test("consecutive counts what was seen in a row, and inconclusive changes nothin
         await clock.advance(15_000);
 
         let before: { kind: string; count: number } = { kind: "", count: 0 };
-        for (const { observation, consecutive } of seen()) {
+        for (const { observation, consecutive } of results()) {
           if (observation.outcome !== "inconclusive") {
             const kind = observation.outcome === "failed" ? "failed" : "alive";
             before = { kind, count: before.kind === kind ? before.count + 1 : 1 };
           }
           assert.equal(consecutive, before.count);
         }
-        assert.ok(seen().length >= 13);
+        assert.ok(results().length >= 13);
         schedule.close();
       },
     ),
@@ -331,7 +331,7 @@ test("consecutive counts what was seen in a row, and inconclusive changes nothin
   );
 });
 
-test("news leaves in the tick in which it is known, the rest in batches", async () => {
+test("changes are reported in the same tick, and other reports are batched", async () => {
   const { clock, service, schedule, batches } = setUp();
   const nodes = Array.from({ length: 200 }, (_, index) => fakeNode(`10.0.0.${index}:6379`));
   schedule.assign(nodes);
@@ -352,9 +352,9 @@ test("news leaves in the tick in which it is known, the rest in batches", async 
   assert.equal(failure?.takenAtMs, clock.monotonicMs());
 });
 
-test("a connection that is lost between two looks is worth a look at once, within bounds", async () => {
+test("a connection lost between runs triggers an immediate, rate-limited run", async () => {
   const setup = await setUpPassing({ everyMs: 10_000 });
-  const { clock, service, seen } = setup;
+  const { clock, service, results } = setup;
   service.mode = "refused";
   const lost = service.contexts[0]?.onConnectionLost;
   assert.ok(lost !== undefined);
@@ -363,33 +363,33 @@ test("a connection that is lost between two looks is worth a look at once, withi
   await clock.advance(1);
 
   assert.equal(service.startedMs.length, 1);
-  assert.equal(seen()[0]?.observation.outcome, "failed");
+  assert.equal(results()[0]?.observation.outcome, "failed");
   await clock.advance(110);
-  assert.equal(seen().at(-1)?.refusals, 2);
+  assert.equal(results().at(-1)?.refusals, 2);
 });
 
-test("a stall of this process fails nobody and is looked into again at once", async () => {
+test("a stall of the observer causes an immediate recheck and no failure", async () => {
   const setup = await setUpPassing({ fall: 1 });
-  const { clock, service, schedule, seen } = setup;
+  const { clock, service, schedule, results } = setup;
   service.mode = "silent";
   await advanceToNextRun(setup);
   clock.stall(1_300);
-  // The request was lost with the stall; the service is well.
+  // The request was lost during the stall, but the service is healthy.
   service.mode = "passing";
 
   await clock.advance(80);
 
-  assert.ok(seen().length > 0 && seen().every((report) => report.observation.outcome === "passed"));
+  assert.ok(results().length > 0 && results().every((report) => report.observation.outcome === "passed"));
   assert.equal(schedule.stats().stalls, 1);
 });
 
-test("an answer counts whatever stalls there were, and silence after four timeouts", async () => {
+test("during repeated stalls, a refusal still counts, and silence counts after four timeouts", async () => {
   for (const { mode, withinMs } of [
     { mode: "refused", withinMs: 1_500 },
     { mode: "silent", withinMs: 4_300 },
   ] as const) {
     const setup = await setUpPassing({ fall: 1 });
-    const { clock, service, seen } = setup;
+    const { clock, service, results } = setup;
     service.mode = mode;
     await advanceToNextRun(setup);
 
@@ -398,17 +398,17 @@ test("an answer counts whatever stalls there were, and silence after four timeou
       await clock.advance(50);
     }
 
-    assert.equal(seen().at(-1)?.observation.outcome, "failed", mode);
+    assert.equal(results().at(-1)?.observation.outcome, "failed", mode);
   }
 });
 
-test("assign() keeps what did not change: cadence, connections and counters", async () => {
-  const { clock, service, schedule, seen } = setUp();
+test("assign() keeps the timing, connections and counters of unchanged checks", async () => {
+  const { clock, service, schedule, results } = setUp();
   const nodes = [fakeNode("10.0.0.1:6379"), fakeNode("10.0.0.2:6379")];
   schedule.assign(nodes);
   await clock.advance(5_000);
   const before =
-    seen()
+    results()
       .filter((report) => report.node.addr === "10.0.0.1:6379")
       .at(-1)?.consecutive ?? 0;
 
@@ -418,7 +418,7 @@ test("assign() keeps what did not change: cadence, connections and counters", as
   assert.equal(service.contexts.length, 3);
   assert.equal(service.closed, 1);
   const after =
-    seen()
+    results()
       .filter((report) => report.node.addr === "10.0.0.1:6379")
       .at(-1)?.consecutive ?? 0;
   assert.ok(after > before);
@@ -431,8 +431,8 @@ test("assign() keeps what did not change: cadence, connections and counters", as
   );
 });
 
-test("assign() re-times a changed interval, and makes a check anew for other options, timeout or epoch", async () => {
-  const { clock, service, schedule, seen } = setUp();
+test("assign() reschedules for a new interval, and recreates the check for new options or a new epoch", async () => {
+  const { clock, service, schedule, results } = setUp();
   schedule.assign([nodeWith({})]);
   await clock.advance(5_000);
 
@@ -444,12 +444,12 @@ test("assign() re-times a changed interval, and makes a check anew for other opt
     `${service.startedMs.length} runs`,
   );
   assert.equal(service.contexts.length, 1);
-  assert.ok((seen().at(-1)?.consecutive ?? 0) > 10);
+  assert.ok((results().at(-1)?.consecutive ?? 0) > 10);
 
   schedule.assign([nodeWith({ everyMs: 200, options: { role: "primary" } })]);
   await clock.advance(201);
   assert.equal(service.contexts.length, 2);
-  assert.equal(seen().at(-1)?.consecutive, 1);
+  assert.equal(results().at(-1)?.consecutive, 1);
 
   schedule.assign([nodeWith({ everyMs: 200, options: { role: "primary" } }, { epoch: 2 })]);
   await clock.advance(201);
@@ -460,13 +460,13 @@ test("assign() re-times a changed interval, and makes a check anew for other opt
   assert.deepEqual(schedule.latest(), []);
 });
 
-test("probe() of a stranger looks at once and every fast interval, then lets go of it", async () => {
-  const { clock, service, schedule, seen } = setUp();
+test("probe() checks an unassigned node immediately and at the fast interval, then releases it", async () => {
+  const { clock, service, schedule, results } = setUp();
   const startMs = clock.monotonicMs();
 
   schedule.probe(nodeWith({}), 2_000);
   await clock.advance(5);
-  assert.equal(seen()[0]?.observation.outcome, "passed");
+  assert.equal(results()[0]?.observation.outcome, "passed");
   await clock.advance(4_000);
 
   assert.ok(
@@ -477,27 +477,27 @@ test("probe() of a stranger looks at once and every fast interval, then lets go 
   assert.equal(schedule.stats().checks, 0);
 });
 
-test("probe() of a frozen stranger reaches three failures 1.25 s later, and of a dead one two refusals after 100 ms", async () => {
+test("probe() reports three failures of a hung node in 1.25 s, and two refusals of a dead one in 100 ms", async () => {
   for (const { mode, isEnough, limitMs } of [
     { mode: "silent", isEnough: (report: ObservationReport) => report.consecutive === 3, limitMs: 1_300 },
     { mode: "refused", isEnough: (report: ObservationReport) => report.refusals === 2, limitMs: 120 },
   ] as const) {
-    const { clock, service, schedule, seen } = setUp();
+    const { clock, service, schedule, results } = setUp();
     service.mode = mode;
 
     schedule.probe(nodeWith({}), 5_000);
 
-    await clock.advanceUntil(() => seen().some(isEnough), limitMs);
+    await clock.advanceUntil(() => results().some(isEnough), limitMs);
     schedule.close();
   }
 });
 
-test("a probe that is asked for again and again looks at a service that stays away no more than its check would", async () => {
-  for (const away of ["reset", "refused", "silent"] as const) {
+test("repeated probes check a node that stays down only at its normal rate", async () => {
+  for (const failureMode of ["reset", "refused", "silent"] as const) {
     const { clock, service, schedule } = setUp();
-    service.mode = away;
+    service.mode = failureMode;
     const node = nodeWith({});
-    const looksIn = async (ms: number): Promise<number> => {
+    const runsWithin = async (ms: number): Promise<number> => {
       const before = service.startedMs.length;
       for (let at = 0; at < ms; at += 4_000) {
         schedule.probe(node, 5_000);
@@ -505,18 +505,18 @@ test("a probe that is asked for again and again looks at a service that stays aw
       }
       return service.startedMs.length - before;
     };
-    await looksIn(4_000);
+    await runsWithin(4_000);
 
-    const looks = await looksIn(60_000);
+    const looks = await runsWithin(60_000);
 
-    assert.ok(looks >= 50 && looks <= 65, `${away}: ${looks} looks in 60 s`);
+    assert.ok(looks >= 50 && looks <= 65, `${failureMode}: ${looks} looks in 60 s`);
     service.resume();
-    assert.ok((await looksIn(4_000)) >= 12, `${away}: its return is looked into`);
+    assert.ok((await runsWithin(4_000)) >= 12, `${failureMode}: its return is looked into`);
   }
 });
 
-test("a probed stranger that is assigned meanwhile keeps its counters and goes on", async () => {
-  const { clock, service, schedule, seen } = setUp();
+test("a node that is assigned during a probe keeps its counters", async () => {
+  const { clock, service, schedule, results } = setUp();
   schedule.probe(nodeWith({}), 1_000);
   await clock.advance(500);
 
@@ -524,10 +524,10 @@ test("a probed stranger that is assigned meanwhile keeps its counters and goes o
   await clock.advance(10_000);
 
   assert.equal(service.contexts.length, 1);
-  assert.ok((seen().at(-1)?.consecutive ?? 0) > 10);
+  assert.ok((results().at(-1)?.consecutive ?? 0) > 10);
 });
 
-test("runOnce() looks on a connection of its own and changes no counters", async () => {
+test("runOnce() uses a separate connection and changes no counters", async () => {
   const setup = await setUpPassing();
   const { clock, service, schedule, reports } = setup;
   const node = nodeWith({});
@@ -550,21 +550,21 @@ test("runOnce() looks on a connection of its own and changes no counters", async
   assert.ok(reports.every((report) => report.observation.outcome !== "failed"));
 });
 
-test("a check that cannot be made says why, and is tried again at the cadence", async () => {
-  const { clock, service, schedule, seen } = setUp();
+test("a check that cannot be created reports the error and is retried at its interval", async () => {
+  const { clock, service, schedule, results } = setUp();
   service.broken = new Error('Unknown option "rolle"');
   schedule.assign([nodeWith({})]);
 
   await clock.advance(3_500);
-  assert.ok(seen().length >= 3 && seen().length <= 4);
-  for (const { observation } of seen()) {
+  assert.ok(results().length >= 3 && results().length <= 4);
+  for (const { observation } of results()) {
     assert.ok(observation.outcome === "inconclusive" && observation.reason === "internal");
     assert.equal(observation.detail, 'Unknown option "rolle"');
   }
 
   service.broken = null;
   await clock.advance(1_200);
-  assert.equal(seen().at(-1)?.observation.outcome, "passed");
+  assert.equal(results().at(-1)?.observation.outcome, "passed");
 });
 
 test("a check that throws or rejects is inconclusive, not the service's failure", async () => {
@@ -574,13 +574,13 @@ test("a check that throws or rejects is inconclusive, not the service's failure"
       throw new Error("bug");
     },
   ]) {
-    const { clock, schedule, seen } = setUp({ createCheck: () => ({ run, close: () => {} }) });
+    const { clock, schedule, results } = setUp({ createCheck: () => ({ run, close: () => {} }) });
     schedule.assign([nodeWith({})]);
     await clock.advance(2_000);
 
-    assert.ok(seen().length >= 1);
+    assert.ok(results().length >= 1);
     assert.ok(
-      seen().every(
+      results().every(
         ({ observation }) => observation.outcome === "inconclusive" && observation.detail === "bug",
       ),
     );
@@ -588,7 +588,7 @@ test("a check that throws or rejects is inconclusive, not the service's failure"
   }
 });
 
-test("a service that always takes long raises no doubt once that is known", async () => {
+test("a consistently slow service causes no early warnings once its latency is known", async () => {
   const { clock, service, schedule, reports } = setUp();
   service.latencyMs = 450;
   schedule.assign([nodeWith({ timeoutMs: 2_000 })]);
@@ -602,10 +602,10 @@ test("a service that always takes long raises no doubt once that is known", asyn
   assert.ok(service.startedMs.length <= 21);
 });
 
-test("a busy observer looks less often at what passes steadily, until it is well again", async () => {
+test("an overloaded observer runs passing checks less often until it recovers", async () => {
   let echoMs = 1;
-  const selfDoubtSource = { sample: () => ({ cpuPressure: 5, canaryMs: echoMs }), close: () => {} };
-  const setup = await setUpPassing({}, { selfDoubtSource });
+  const hostLoadSource = { sample: () => ({ cpuPressure: 5, canaryMs: echoMs }), close: () => {} };
+  const setup = await setUpPassing({}, { hostLoadSource });
   const { clock, service, schedule } = setup;
   assert.equal(schedule.selfDoubt().level, 0);
 
@@ -625,8 +625,8 @@ test("a busy observer looks less often at what passes steadily, until it is well
   assert.equal(schedule.selfDoubt().level, 0);
 });
 
-test("losing most hosts at once is rather our fault, losing this host's own services is theirs", async () => {
-  for (const { prefix, isOurs } of [
+test("losing most remote hosts together counts as observer overload, but losing local services does not", async () => {
+  for (const { prefix, isOurs: isOverload } of [
     { prefix: "10.9.0.", isOurs: true },
     { prefix: "127.0.0.", isOurs: false },
   ]) {
@@ -637,12 +637,12 @@ test("losing most hosts at once is rather our fault, losing this host's own serv
 
     await clock.advance(5_000);
 
-    assert.equal(schedule.selfDoubt().level > 0, isOurs);
+    assert.equal(schedule.selfDoubt().level > 0, isOverload);
     schedule.close();
   }
 });
 
-test("evidence of an exit goes with the first refusal, or follows as soon as it is there, and is withdrawn", async () => {
+test("a process exit is reported as soon as it is detected, and is cleared when a process runs again", async () => {
   let state: "exited" | "running" = "running";
   const processWatcher = {
     watch: () => {},
@@ -651,26 +651,26 @@ test("evidence of an exit goes with the first refusal, or follows as soon as it 
     close: () => {},
   };
   const setup = await setUpPassing({ everyMs: 10_000 }, { processWatcher });
-  const { clock, service, seen } = setup;
+  const { clock, service, results } = setup;
   service.mode = "refused";
   service.contexts[0]?.onConnectionLost();
   await clock.advance(2);
-  assert.equal(seen().at(-1)?.hasProcessExited, false);
+  assert.equal(results().at(-1)?.hasProcessExited, false);
   state = "exited";
   await clock.advance(5);
 
-  const told = seen().at(-1);
-  assert.equal(told?.hasProcessExited, true);
-  assert.equal(told.consecutive, 1);
-  assert.ok(told.observation.outcome === "failed");
-  assert.equal(told.observation.detail, "refused; process 7 exited, and nothing is listening");
+  const report = results().at(-1);
+  assert.equal(report?.hasProcessExited, true);
+  assert.equal(report.consecutive, 1);
+  assert.ok(report.observation.outcome === "failed");
+  assert.equal(report.observation.detail, "refused; process 7 exited, and nothing is listening");
 
   state = "running";
   await clock.advance(110);
-  assert.equal(seen().at(-1)?.hasProcessExited, false);
+  assert.equal(results().at(-1)?.hasProcessExited, false);
 });
 
-test("close() ends checks, timers and reports", async () => {
+test("close() stops checks, timers and reports", async () => {
   const setup = await setUpPassing();
   const { clock, service, schedule, reports } = setup;
   service.mode = "silent";

@@ -10,14 +10,14 @@ import type { HealthCheck, CheckContext } from "../check.js";
 import type { Schedule, ScheduledNode, ScheduleStats, ObserverOverload } from "../schedule.js";
 import { spreadMs } from "./cadence.js";
 import { RecentHistogram } from "./histogram.js";
-import { hostOf, isLocalHost, readLocalHosts } from "./local-hosts.js";
-import { LossWatch, type RemoteTarget } from "./losses.js";
-import { lookOnce } from "./look-once.js";
+import { addressHostOf, isLocalHost, readLocalHosts } from "./local-hosts.js";
+import { MassLossDetector, type RemoteTarget } from "./losses.js";
+import { runCheckOnce } from "./look-once.js";
 import type { ProcessWatcher } from "./process-evidence.js";
 import { createProcessWatcher } from "./process-watcher.js";
 import { ReportBatch } from "./report-batch.js";
-import { NO_DOUBT, stepSelfDoubt, type SelfDoubtRules } from "./self-doubt.js";
-import { createSelfDoubtSource, type SelfDoubtSource } from "./self-doubt-source.js";
+import { NO_OVERLOAD, nextOverload, type OverloadRules } from "./self-doubt.js";
+import { createHostLoadSource, type HostLoadSource } from "./self-doubt-source.js";
 import { Watch, type WatchHost } from "./watch.js";
 import { isSameCheck, watchKey } from "./watch-key.js";
 import { TimingWheel, wheelEntry } from "./wheel.js";
@@ -26,36 +26,36 @@ export type ScheduleOptions = {
   readonly clock: Clock;
   readonly random: Random;
   readonly createCheck: (context: CheckContext) => HealthCheck;
-  /** Commands that this process's own configuration allows to `exec` checks. */
+  /** The commands that `exec` checks may run, from this process's configuration file. */
   readonly execChecks: Readonly<Record<string, ExecCommandConfig>>;
-  /** Modules that it names for `module` checks, with their paths. Left out: none. */
+  /** The paths of the modules that `module` checks may load. */
   readonly extensions?: Readonly<Record<string, string>>;
-  /** Gets batches; must not throw. */
+  /** Receives batches of reports. Must not throw. */
   readonly onReports: (reports: readonly ObservationReport[]) => void;
-  /** null: no evidence of exited processes. Left out: this host's, unless time is virtual. */
+  /** Null disables exit detection. The default watches this host, unless the clock is virtual. */
   readonly processWatcher?: ProcessWatcher | null;
-  /** null: only what the schedule sees itself. Left out: this host's, unless time is virtual. */
-  readonly selfDoubtSource?: SelfDoubtSource | null;
-  /** From when on signs count against this observer. Default: SELF_DOUBT_DEFAULTS. */
-  readonly selfDoubtRules?: SelfDoubtRules;
-  /** Lets the event loop read before a timeout is believed. Only tests choose another. */
+  /** Null ignores CPU pressure and the canary. The default samples this host, unless the clock is virtual. */
+  readonly hostLoadSource?: HostLoadSource | null;
+  /** Defaults to OVERLOAD_DEFAULTS. */
+  readonly overloadRules?: OverloadRules;
+  /** Lets the event loop read pending input before a timeout counts. Only tests override it. */
   readonly afterReads?: (callback: () => void) => void;
 };
 
-/** How often the event loop's pulse is taken while anything is watched. Milliseconds. */
-const PULSE_MS = 100;
-/** A wake-up this late is counted as a stall in the statistics. Milliseconds. */
+/** How often the event loop delay is sampled while any check is scheduled. */
+const LOOP_SAMPLE_MS = 100;
+/** A timer that fires this late counts as a stall in the statistics. */
 const STALL_MS = 75;
-/** How often an observer asks itself how it is. Milliseconds. */
-const SELF_CHECK_MS = 1_000;
+/** How often the overload level is updated. */
+const OVERLOAD_UPDATE_MS = 1_000;
 
-/** Runs checks at a fixed cadence and reports what they see. Owns the checks it makes, and `close` ends them. */
+/** Creates the check scheduler. It owns the checks that it creates, and closes them in `close()`. */
 export function createSchedule(options: ScheduleOptions): Schedule {
   return new WheelSchedule(options);
 }
 
 /** Null for a form of address that only a newer coordinator knows. The checks of that node report the problem. */
-function knownAddress(addr: string): Address | null {
+function tryParseAddress(addr: string): Address | null {
   try {
     return parseAddress(addr);
   } catch {
@@ -70,15 +70,15 @@ class WheelSchedule implements Schedule {
   readonly #batch: ReportBatch;
   readonly #host: WatchHost;
   readonly #watches = new Map<string, Watch>();
-  readonly #losses = new LossWatch();
+  readonly #massLoss = new MassLossDetector();
   readonly #lateness = new RecentHistogram();
   readonly #loopDelay = new RecentHistogram();
   readonly #processes: ProcessWatcher | null;
-  readonly #doubtSource: SelfDoubtSource | null;
-  readonly #pulse = wheelEntry(() => this.#onPulse());
-  readonly #selfCheck = wheelEntry(() => this.#onSelfCheck());
-  #pulseDueMs = 0;
-  #doubt: ObserverOverload = NO_DOUBT;
+  readonly #hostLoad: HostLoadSource | null;
+  readonly #loopSample = wheelEntry(() => this.#sampleLoopDelay());
+  readonly #overloadUpdate = wheelEntry(() => this.#updateOverload());
+  #loopSampleDueMs = 0;
+  #overload: ObserverOverload = NO_OVERLOAD;
   #runs = 0;
   #stalls = 0;
   #isClosed = false;
@@ -92,10 +92,10 @@ class WheelSchedule implements Schedule {
       options.processWatcher === undefined && isReal
         ? createProcessWatcher()
         : (options.processWatcher ?? null);
-    this.#doubtSource =
-      options.selfDoubtSource === undefined && isReal
-        ? createSelfDoubtSource()
-        : (options.selfDoubtSource ?? null);
+    this.#hostLoad =
+      options.hostLoadSource === undefined && isReal
+        ? createHostLoadSource()
+        : (options.hostLoadSource ?? null);
     this.#wheel = new TimingWheel(clock, (lateMs) => {
       if (lateMs > STALL_MS) this.#stalls += 1;
     });
@@ -104,10 +104,10 @@ class WheelSchedule implements Schedule {
       clock,
       random,
       wheel: this.#wheel,
-      stretch: () => 1 + this.#doubt.level,
+      stretch: () => 1 + this.#overload.level,
       afterReads,
       emit: (key, report, isUrgent, nowMs) => {
-        this.#losses.onReport(key, report);
+        this.#massLoss.onReport(key, report);
         this.#batch.add(report, isUrgent, nowMs);
       },
       evidence: (addr) =>
@@ -115,7 +115,7 @@ class WheelSchedule implements Schedule {
       onAlive: (addr) => this.#processes?.relearn(addr),
       onRun: () => (this.#runs += 1),
       onLateness: (lateMs, nowMs) => this.#lateness.add(lateMs, nowMs),
-      onFinished: (watch) => this.#end(watch),
+      onFinished: (watch) => this.#remove(watch),
     };
   }
 
@@ -128,28 +128,28 @@ class WheelSchedule implements Schedule {
       const want = wanted.get(key);
       if (want === undefined) {
         if (watch.isAssigned) watch.release();
-      } else if (!isSameCheck(watch.target, want.node, want.check)) this.#end(watch);
+      } else if (!isSameCheck(watch.target, want.node, want.check)) this.#remove(watch);
     }
     const starting = [...wanted.keys()].filter((key) => this.#watches.get(key)?.isAssigned !== true).length;
     for (const [key, { node, check }] of wanted) {
       (this.#watches.get(key) ?? this.#open(key, node, check)).assign(check, spreadMs(starting));
     }
-    this.#keepPulse();
-    this.#learn(nodes);
+    this.#startSampling();
+    this.#updateTargets(nodes);
   }
 
   probe(node: ScheduledNode, durationMs: number): void {
     if (this.#isClosed) return;
     for (const check of node.checks) {
       const key = watchKey(node, check);
-      const known = this.#watches.get(key);
-      (known ?? this.#open(key, node, check)).probe(durationMs);
+      const existing = this.#watches.get(key);
+      (existing ?? this.#open(key, node, check)).probe(durationMs);
     }
-    this.#keepPulse();
+    this.#startSampling();
   }
 
   runOnce(node: ScheduledNode, check: CheckConfig): Promise<Observation> {
-    return lookOnce({
+    return runCheckOnce({
       clock: this.#clock,
       afterReads: this.#host.afterReads,
       timeoutMs: check.timeoutMs * this.#host.stretch(),
@@ -162,7 +162,7 @@ class WheelSchedule implements Schedule {
   }
 
   selfDoubt(): ObserverOverload {
-    return this.#doubt;
+    return this.#overload;
   }
 
   stats(): ScheduleStats {
@@ -184,7 +184,7 @@ class WheelSchedule implements Schedule {
     this.#watches.clear();
     this.#wheel.close();
     this.#processes?.close();
-    this.#doubtSource?.close();
+    this.#hostLoad?.close();
   }
 
   #open(key: string, node: ScheduledNode, config: CheckConfig): Watch {
@@ -197,7 +197,7 @@ class WheelSchedule implements Schedule {
     return watch;
   }
 
-  #end(watch: Watch): void {
+  #remove(watch: Watch): void {
     this.#watches.delete(watchKey(watch.target, watch.target.config));
     watch.close();
   }
@@ -216,50 +216,50 @@ class WheelSchedule implements Schedule {
     });
   }
 
-  /** Which nodes stand on this host, and which hosts there are besides. */
-  #learn(nodes: readonly ScheduledNode[]): void {
+  /** Passes the current nodes to the process watcher, and the remote ones to the mass loss detector. */
+  #updateTargets(nodes: readonly ScheduledNode[]): void {
     let local: ReturnType<typeof readLocalHosts> | undefined;
     const remote = new Map<string, RemoteTarget>();
     const addresses = new Set<string>();
     for (const { node, zone } of nodes) {
-      const address = knownAddress(node.addr);
+      const address = tryParseAddress(node.addr);
       if (address === null) continue;
-      const host = hostOf(address);
+      const host = addressHostOf(address);
       addresses.add(node.addr);
       local ??= readLocalHosts();
       if (!isLocalHost(host, local)) remote.set(nodeKey(node), { host, zone: zone ?? null });
     }
-    this.#losses.setTargets(remote);
+    this.#massLoss.setTargets(remote);
     this.#processes?.watch([...addresses]);
   }
 
-  // How we are ourselves
+  // Starts the timers for overload detection if they are not running.
 
-  #keepPulse(): void {
-    if (this.#pulse.tick !== -1 || this.#watches.size === 0) return;
+  #startSampling(): void {
+    if (this.#loopSample.tick !== -1 || this.#watches.size === 0) return;
     const nowMs = this.#clock.monotonicMs();
-    this.#setPulse(nowMs);
-    if (this.#selfCheck.tick === -1) this.#wheel.set(this.#selfCheck, nowMs + SELF_CHECK_MS);
+    this.#scheduleLoopSample(nowMs);
+    if (this.#overloadUpdate.tick === -1) this.#wheel.set(this.#overloadUpdate, nowMs + OVERLOAD_UPDATE_MS);
   }
 
-  #setPulse(nowMs: number): void {
-    this.#wheel.set(this.#pulse, nowMs + PULSE_MS);
-    this.#pulseDueMs = this.#wheel.dueMsOf(this.#pulse);
+  #scheduleLoopSample(nowMs: number): void {
+    this.#wheel.set(this.#loopSample, nowMs + LOOP_SAMPLE_MS);
+    this.#loopSampleDueMs = this.#wheel.dueMsOf(this.#loopSample);
   }
 
-  #onPulse(): void {
+  #sampleLoopDelay(): void {
     const nowMs = this.#clock.monotonicMs();
-    this.#loopDelay.add(nowMs - this.#pulseDueMs, nowMs);
-    if (this.#watches.size > 0) this.#setPulse(nowMs);
+    this.#loopDelay.add(nowMs - this.#loopSampleDueMs, nowMs);
+    if (this.#watches.size > 0) this.#scheduleLoopSample(nowMs);
   }
 
-  #onSelfCheck(): void {
+  #updateOverload(): void {
     const nowMs = this.#clock.monotonicMs();
-    const signs = this.#doubtSource?.sample() ?? { cpuPressure: -1, canaryMs: null };
+    const load = this.#hostLoad?.sample() ?? { cpuPressure: -1, canaryMs: null };
     const loopDelayP99Ms = this.#loopDelay.percentile(0.99, nowMs);
-    const seen = { ...signs, loopDelayP99Ms, massLoss: this.#losses.massLoss(nowMs) };
-    this.#doubt = stepSelfDoubt(this.#doubt, seen, this.#options.selfDoubtRules);
-    if (this.#watches.size > 0 || this.#doubt.level > 0)
-      this.#wheel.set(this.#selfCheck, nowMs + SELF_CHECK_MS);
+    const signals = { ...load, loopDelayP99Ms, massLoss: this.#massLoss.massLoss(nowMs) };
+    this.#overload = nextOverload(this.#overload, signals, this.#options.overloadRules);
+    if (this.#watches.size > 0 || this.#overload.level > 0)
+      this.#wheel.set(this.#overloadUpdate, nowMs + OVERLOAD_UPDATE_MS);
   }
 }

@@ -1,13 +1,9 @@
-/** Steps per doubling: a value is known to about 9 %. */
+/** Buckets per doubling, which gives a resolution of about 9%. */
 const STEPS = 8;
-/** Smallest value told apart, milliseconds. */
 const SMALLEST_MS = 0.125;
 const BUCKETS = 160;
 
-/**
- * Percentiles over the last ten seconds or so in constant memory: one histogram per second, in a ring.
- * Values are milliseconds; negative ones count as 0.
- */
+/** Percentiles of recent durations in constant memory, from a ring with one histogram per second. */
 export class RecentHistogram {
   readonly #seconds: readonly Uint32Array[];
   readonly #stamps: number[];
@@ -19,27 +15,27 @@ export class RecentHistogram {
 
   add(valueMs: number, nowMs: number): void {
     const second = Math.floor(nowMs / 1_000);
-    const place = second % this.#seconds.length;
-    const counts = this.#seconds[place] as Uint32Array;
-    if (this.#stamps[place] !== second) {
+    const slot = second % this.#seconds.length;
+    const counts = this.#seconds[slot] as Uint32Array;
+    if (this.#stamps[slot] !== second) {
       counts.fill(0);
-      this.#stamps[place] = second;
+      this.#stamps[slot] = second;
     }
     const bucket = bucketOf(valueMs);
     counts[bucket] = (counts[bucket] ?? 0) + 1;
   }
 
-  /** The value that `share` (0 to 1) of the values do not exceed; 0 without values. */
+  /** The value in milliseconds that `share` (0 to 1) of the samples do not exceed. 0 without samples. */
   percentile(share: number, nowMs: number): number {
     const oldest = Math.floor(nowMs / 1_000) - this.#seconds.length + 1;
-    const fresh = this.#seconds.filter((_, place) => (this.#stamps[place] ?? -1) >= oldest);
+    const fresh = this.#seconds.filter((_, slot) => (this.#stamps[slot] ?? -1) >= oldest);
     let total = 0;
     for (const counts of fresh) for (const count of counts) total += count;
     if (total === 0) return 0;
-    let left = Math.ceil(total * share);
+    let remaining = Math.ceil(total * share);
     for (let bucket = 0; bucket < BUCKETS; bucket++) {
-      for (const counts of fresh) left -= counts[bucket] ?? 0;
-      if (left <= 0) return upperBoundOf(bucket);
+      for (const counts of fresh) remaining -= counts[bucket] ?? 0;
+      if (remaining <= 0) return upperBoundOf(bucket);
     }
     return upperBoundOf(BUCKETS - 1);
   }

@@ -3,7 +3,7 @@ import { test } from "node:test";
 
 import { isLocalHost, readLocalHosts } from "./local-hosts.js";
 
-test("readLocalHosts() tells what it knew before when the system cannot tell now", () => {
+test("readLocalHosts() returns the previous result when the system call fails", () => {
   const before = readLocalHosts();
 
   const during = readLocalHosts(() => {
@@ -13,7 +13,7 @@ test("readLocalHosts() tells what it knew before when the system cannot tell now
   assert.deepEqual(during, before);
 });
 
-test("isLocalHost() knows loopback, unix sockets and this host's own addresses", () => {
+test("isLocalHost() recognizes loopback, Unix sockets and this host's addresses", () => {
   const local = new Set(["10.0.0.5"]);
 
   assert.deepEqual(

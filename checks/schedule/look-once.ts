@@ -3,15 +3,15 @@ import type { Observation } from "../../common/model/observation.js";
 import type { HealthCheck } from "../check.js";
 import { brokenCheck, markSlow, Run, timedOut } from "./run.js";
 
-export type LookOnceOptions = {
+export type RunOnceOptions = {
   readonly clock: Clock;
   readonly afterReads: (callback: () => void) => void;
   readonly timeoutMs: number;
   readonly openCheck: () => HealthCheck;
 };
 
-/** One look on a connection of its own, which ends with it. Never rejects: a check that cannot run says so. */
-export async function lookOnce(options: LookOnceOptions): Promise<Observation> {
+/** Creates a check, runs it once and closes it. Never rejects: a broken check is inconclusive. */
+export async function runCheckOnce(options: RunOnceOptions): Promise<Observation> {
   let check: HealthCheck;
   try {
     check = options.openCheck();
@@ -19,13 +19,16 @@ export async function lookOnce(options: LookOnceOptions): Promise<Observation> {
     return brokenCheck(thrown);
   }
   try {
-    return await look(check, options);
+    return await runWithTimeout(check, options);
   } finally {
     check.close();
   }
 }
 
-function look(check: HealthCheck, { clock, afterReads, timeoutMs }: LookOnceOptions): Promise<Observation> {
+function runWithTimeout(
+  check: HealthCheck,
+  { clock, afterReads, timeoutMs }: RunOnceOptions,
+): Promise<Observation> {
   return new Promise((resolve) => {
     const startedMs = clock.monotonicMs();
     const finish = (run: Run, observation: Observation): void => {
@@ -36,9 +39,9 @@ function look(check: HealthCheck, { clock, afterReads, timeoutMs }: LookOnceOpti
     const owner = {
       onDue: () => {},
       onSettled: (run: Run, observation: Observation) => {
-        const isAnswer = observation.outcome === "passed" || observation.outcome === "degraded";
+        const hasResponded = observation.outcome === "passed" || observation.outcome === "degraded";
         const nowMs = clock.monotonicMs();
-        if (run.stage === "aborted" && !isAnswer) finish(run, timedOut(run, nowMs, observation));
+        if (run.stage === "aborted" && !hasResponded) finish(run, timedOut(run, nowMs, observation));
         else if (nowMs - startedMs <= timeoutMs) finish(run, observation);
         else finish(run, markSlow(observation, `the response took ${Math.round(nowMs - startedMs)} ms`));
       },

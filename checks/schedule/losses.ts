@@ -1,26 +1,25 @@
 import { isSilence } from "../../common/model/observation.js";
 import type { ObservationReport } from "../../common/model/observation.js";
 
-/** Losses that far apart no longer are one event. Milliseconds. */
-const AT_ONCE_MS = 10_000;
-/** Fewer hosts than this say nothing about us. */
+/** Hosts that stopped responding within this window count as one event. */
+const WINDOW_MS = 10_000;
+/** With fewer hosts, a mass loss is no evidence against the observer. */
 const HOSTS_MIN = 4;
-const SHARE = 1 / 2;
+const LOST_SHARE = 1 / 2;
 
-/** A target on another host: what we can lose by a fault of our own. */
 export type RemoteTarget = { readonly host: string; readonly zone: string | null };
 
-type Target = RemoteTarget & { isSilent: boolean; sinceMs: number };
+type TargetState = RemoteTarget & { isSilent: boolean; sinceMs: number };
 
 /**
- * Notices when more than half of all other hosts fall silent at once: then it is rather us. Counted by host,
- * because one dead host with many services is an ordinary failure; refusals do not count, because somebody
- * sent them. Where the zones are known, a loss within one zone of several is the zone's.
+ * Detects that more than half of the remote hosts stopped responding together, which points to a fault of the observer.
+ * It counts hosts, because one dead host with many services is an ordinary failure. Refusals do not count, since they
+ * prove connectivity. Nor does a loss confined to one of several known zones.
  */
-export class LossWatch {
-  readonly #targets = new Map<string, Target>();
+export class MassLossDetector {
+  readonly #targets = new Map<string, TargetState>();
 
-  /** The targets from now on, by node key. What was known of those that stay is kept. */
+  /** Replaces the targets, keyed by node key. Targets that remain keep their state. */
   setTargets(targets: ReadonlyMap<string, RemoteTarget>): void {
     for (const key of this.#targets.keys()) if (!targets.has(key)) this.#targets.delete(key);
     for (const [key, target] of targets) {
@@ -29,7 +28,7 @@ export class LossWatch {
     }
   }
 
-  /** Takes in one report of the node with this key; nodes of this host are no targets. */
+  /** Ignores the reports of local nodes, which are not targets. */
   onReport(key: string, { observation, takenAtMs }: ObservationReport): void {
     const target = this.#targets.get(key);
     if (target === undefined || observation.outcome === "inconclusive") return;
@@ -38,20 +37,20 @@ export class LossWatch {
     target.isSilent = isSilent;
   }
 
-  /** Words for a loss that is rather ours; null: there is none. */
+  /** Describes the current mass loss, or returns null if there is none. */
   massLoss(nowMs: number): string | null {
     const hosts = new Map<string, { readonly zone: string | null; readonly isLost: boolean }>();
     for (const { host, zone, isSilent, sinceMs } of this.#targets.values()) {
-      const isLost = isSilent && nowMs - sinceMs < AT_ONCE_MS && hosts.get(host)?.isLost !== false;
+      const isLost = isSilent && nowMs - sinceMs < WINDOW_MS && hosts.get(host)?.isLost !== false;
       hosts.set(host, { zone, isLost });
     }
     const lost = [...hosts.values()].filter(({ isLost }) => isLost);
-    if (hosts.size < HOSTS_MIN || lost.length <= hosts.size * SHARE) return null;
-    if (zonesOf([...hosts.values()]) > 1 && zonesOf(lost) < 2) return null;
+    if (hosts.size < HOSTS_MIN || lost.length <= hosts.size * LOST_SHARE) return null;
+    if (countZones([...hosts.values()]) > 1 && countZones(lost) < 2) return null;
     return `${lost.length} of ${hosts.size} hosts stopped responding at the same time`;
   }
 }
 
-function zonesOf(hosts: readonly { readonly zone: string | null }[]): number {
+function countZones(hosts: readonly { readonly zone: string | null }[]): number {
   return new Set(hosts.flatMap(({ zone }) => (zone === null ? [] : [zone]))).size;
 }

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { endianness } from "node:os";
 import { test } from "node:test";
 import { parseAddress } from "../../common/model/address.js";
-import { isMatch, matchOf, parseTcpListeners, parseUnixListeners } from "./proc-net.js";
+import { matchesListener, listenerMatchOf, parseTcpListeners, parseUnixListeners } from "./proc-net.js";
 import { parseStat } from "./proc-pid.js";
 
 const HEAD =
@@ -12,17 +12,17 @@ const LISTENING =
 const CONNECTED =
   "   1: 0100007F:18EB 0100007F:9C40 01 00000000:00000000 00:00000000 00000000     0        0 4712 1 0000000000000000 20 4 30 10 -1\n";
 
-test("reading stops at the first socket that does not listen, and a line cut in the middle waits", () => {
+test("parsing stops at the first socket that is not listening, and keeps an incomplete line for the next chunk", () => {
   assert.deepEqual(parseTcpListeners(HEAD + LISTENING + CONNECTED + LISTENING), {
     listeners: [{ local: "0100007F", port: 6379, inode: "4711" }],
     isComplete: true,
     rest: "",
   });
-  const cut = parseTcpListeners(HEAD + LISTENING + LISTENING.slice(0, 60));
-  assert.equal(cut.listeners.length, 1);
-  assert.equal(cut.isComplete, false);
-  const next = parseTcpListeners(cut.rest + LISTENING.slice(60) + CONNECTED);
-  assert.deepEqual(next.listeners, cut.listeners);
+  const partial = parseTcpListeners(HEAD + LISTENING + LISTENING.slice(0, 60));
+  assert.equal(partial.listeners.length, 1);
+  assert.equal(partial.isComplete, false);
+  const next = parseTcpListeners(partial.rest + LISTENING.slice(60) + CONNECTED);
+  assert.deepEqual(next.listeners, partial.listeners);
   assert.equal(next.isComplete, true);
 });
 
@@ -37,12 +37,12 @@ test("only unix sockets that accept connections and have a path are listeners", 
 });
 
 test(
-  "a listener on a wildcard, also of the other family, takes connections to an address",
+  "a wildcard listener matches an address, even across IP versions",
   { skip: endianness() !== "LE" },
   () => {
-    const match = matchOf(parseAddress("127.0.0.1:6379"), ["127.0.0.1"]);
+    const match = listenerMatchOf(parseAddress("127.0.0.1:6379"), ["127.0.0.1"]);
     assert.ok(match !== null);
-    const at = (local: string, port = 6379) => isMatch({ local, port, inode: "1" }, match);
+    const at = (local: string, port = 6379) => matchesListener({ local, port, inode: "1" }, match);
 
     assert.equal(at("0100007F"), true);
     assert.equal(at("00000000"), true);
@@ -53,7 +53,7 @@ test(
   },
 );
 
-test("a process whose name looks like fields is read right, and one that is exiting is seen", () => {
+test("parseStat() handles a process name that looks like fields, and detects an exiting process", () => {
   const fields = (state: string, flags: number) =>
     `${state} 1 2 3 0 -1 ${flags} 0 0 0 0 0 0 0 0 20 0 1 0 987654 1 2`;
 

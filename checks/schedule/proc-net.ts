@@ -4,9 +4,9 @@ import { endianness } from "node:os";
 import ipaddr from "ipaddr.js";
 import type { Address } from "../../common/model/address.js";
 
-/** A socket that listens in our network namespace, as the kernel lists it. */
-export type Listener = {
-  /** The kernel's hexadecimal form of the local address; for unix sockets the path. */
+/** A listening socket in this network namespace, as listed in /proc/net. */
+export type ListenSocket = {
+  /** The local address in the kernel's hexadecimal format, or the path of a Unix socket. */
   readonly local: string;
   /** 0 for unix sockets. */
   readonly port: number;
@@ -14,22 +14,18 @@ export type Listener = {
 };
 
 const LISTEN_STATE = "0A";
-/** How the table's first line begins. */
 const HEADING = "  sl ";
 const ACCEPTS_CONNECTIONS = 0x1_00_00;
 const CHUNK_BYTES = 16_384;
 
-/** Every listening TCP socket, and unix ones when asked for. Empty where the kernel has no such files. */
-export function readListeners(withUnix: boolean): readonly Listener[] {
+/** All listening TCP sockets, and optionally Unix sockets. Empty if /proc is unavailable. */
+export function readListeners(withUnix: boolean): readonly ListenSocket[] {
   const listeners = [...readTcp("/proc/self/net/tcp"), ...readTcp("/proc/self/net/tcp6")];
   return withUnix ? [...listeners, ...readUnix()] : listeners;
 }
 
-/**
- * The listening sockets of one table. The kernel lists these first, so reading stops at the first other one,
- * however many thousand connections follow.
- */
-function readTcp(path: string): readonly Listener[] {
+/** The kernel lists listening sockets first, so reading stops early even with thousands of connections. */
+function readTcp(path: string): readonly ListenSocket[] {
   let file: number;
   try {
     file = openSync(path, "r");
@@ -38,7 +34,7 @@ function readTcp(path: string): readonly Listener[] {
   }
   try {
     const chunk = Buffer.allocUnsafe(CHUNK_BYTES);
-    const listeners: Listener[] = [];
+    const listeners: ListenSocket[] = [];
     let rest = "";
     for (;;) {
       const length = readSync(file, chunk, 0, CHUNK_BYTES, null);
@@ -55,15 +51,15 @@ function readTcp(path: string): readonly Listener[] {
 }
 
 /**
- * The listeners of a piece of the table, which begins with a whole line. `isComplete`: a socket that does not
- * listen was seen, so no further listener follows. `rest`: a line that is not read to its end.
+ * Parses a chunk of the table that starts at the beginning of a line. `isComplete` means that no more listeners follow.
+ * `rest` is an incomplete last line.
  */
 export function parseTcpListeners(text: string): {
-  readonly listeners: readonly Listener[];
+  readonly listeners: readonly ListenSocket[];
   readonly isComplete: boolean;
   readonly rest: string;
 } {
-  const listeners: Listener[] = [];
+  const listeners: ListenSocket[] = [];
   const lines = text.split("\n");
   const rest = lines.pop() ?? "";
   for (const line of lines) {
@@ -80,7 +76,7 @@ export function parseTcpListeners(text: string): {
   return { listeners, isComplete: false, rest };
 }
 
-function readUnix(): readonly Listener[] {
+function readUnix(): readonly ListenSocket[] {
   try {
     return parseUnixListeners(readFileSync("/proc/self/net/unix", "latin1"));
   } catch {
@@ -88,7 +84,7 @@ function readUnix(): readonly Listener[] {
   }
 }
 
-export function parseUnixListeners(text: string): readonly Listener[] {
+export function parseUnixListeners(text: string): readonly ListenSocket[] {
   return text.split("\n").flatMap((line) => {
     const [, , , flags = "", , , inode = "", path] = line.trim().split(/\s+/);
     const isListening = (Number.parseInt(flags, 16) & ACCEPTS_CONNECTIONS) !== 0;
@@ -96,11 +92,11 @@ export function parseUnixListeners(text: string): readonly Listener[] {
   });
 }
 
-/** Recognises the listeners that would take a connection to an address. */
+/** Identifies the listening sockets that would accept a connection to an address. */
 export type ListenerMatch = { readonly port: number; readonly locals: ReadonlySet<string> };
 
-/** Sockets on `ips` themselves and on every wildcard that includes them. Null for an address that is no IP. */
-export function matchOf(address: Address, ips: readonly string[]): ListenerMatch | null {
+/** Matches sockets bound to one of `ips` or to a wildcard that covers it. Null if none of `ips` is valid. */
+export function listenerMatchOf(address: Address, ips: readonly string[]): ListenerMatch | null {
   if (address.kind === "unix") return { port: 0, locals: new Set([address.path]) };
   const locals = ips.flatMap((ip) => {
     if (isIPv4(ip)) return [kernelHex(ip), kernelHex("0.0.0.0"), kernelHex(`::ffff:${ip}`), kernelHex("::")];
@@ -109,7 +105,7 @@ export function matchOf(address: Address, ips: readonly string[]): ListenerMatch
   return locals.length === 0 ? null : { port: address.port, locals: new Set(locals) };
 }
 
-export function isMatch(listener: Listener, match: ListenerMatch): boolean {
+export function matchesListener(listener: ListenSocket, match: ListenerMatch): boolean {
   return listener.port === match.port && match.locals.has(listener.local);
 }
 

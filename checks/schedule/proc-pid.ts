@@ -1,18 +1,18 @@
 import { readdirSync, readFileSync, readlinkSync } from "node:fs";
 import { setImmediate as nextTurn } from "node:timers/promises";
 
-/** A process, told apart from a later one with the same number. */
-export type ProcessId = {
+/** Identifies a process even if its PID is reused later. */
+export type ProcessIdentity = {
   readonly pid: number;
-  /** Clock ticks since boot at its start. */ readonly startTicks: number;
+  /** Start time in clock ticks since boot. */ readonly startTicks: number;
 };
 
-/** The kernel's PF_EXITING: the process is past the point of return, though not yet a zombie. */
+/** The kernel's PF_EXITING flag: the process is exiting but not yet a zombie. */
 const EXITING = 0x4;
-/** How long a scan may hold the event loop at a time. Milliseconds. */
+/** How long a scan may block the event loop before it yields. */
 const SLICE_MS = 2;
 
-/** What the kernel says of a process now; null: it is gone. Throws when it may not be asked. */
+/** Null if the process does not exist. Throws if its status is unreadable. */
 function readStat(pid: number): { readonly isEnding: boolean; readonly startTicks: number } | null {
   let text: string;
   try {
@@ -25,7 +25,7 @@ function readStat(pid: number): { readonly isEnding: boolean; readonly startTick
   return parseStat(text);
 }
 
-/** Reads a line of /proc/PID/stat. The name in it may hold anything, so fields are counted behind it. */
+/** Parses /proc/PID/stat. The process name may contain anything, so fields are counted from its end. */
 export function parseStat(text: string): { readonly isEnding: boolean; readonly startTicks: number } {
   const fields = text.slice(text.lastIndexOf(")") + 2).split(" ");
   const state = fields[0] ?? "";
@@ -33,8 +33,8 @@ export function parseStat(text: string): { readonly isEnding: boolean; readonly 
   return { isEnding, startTicks: Number(fields[19]) };
 }
 
-/** Gone, a zombie, about to be one, or another process by now. False when we may not ask. */
-export function hasExited(process: ProcessId): boolean {
+/** Whether the process is gone, exiting or a zombie, or its PID was reused. False if that is unreadable. */
+export function hasExited(process: ProcessIdentity): boolean {
   try {
     const stat = readStat(process.pid);
     return stat === null || stat.isEnding || stat.startTicks !== process.startTicks;
@@ -44,22 +44,22 @@ export function hasExited(process: ProcessId): boolean {
 }
 
 /**
- * Which processes hold these sockets, by inode. Looks at every process that we may look into, a few
- * milliseconds at a time. Processes of another network namespace are marked, for their ports are not ours.
+ * Finds the processes that hold these sockets, by inode. Scans all accessible processes in short slices. `isForeign`
+ * marks a process in another network namespace, whose ports are not this host's.
  */
-export async function findHolders(
+export async function findSocketHolders(
   inodes: ReadonlySet<string>,
   signal: AbortSignal,
-  pids: readonly string[] = namesIn("/proc"),
-): Promise<ReadonlyMap<string, readonly (ProcessId & { readonly isForeign: boolean })[]>> {
-  const holders = new Map<string, (ProcessId & { readonly isForeign: boolean })[]>();
-  const ownNetwork = linkOf("/proc/self/ns/net");
+  pids: readonly string[] = tryReadDir("/proc"),
+): Promise<ReadonlyMap<string, readonly (ProcessIdentity & { readonly isForeign: boolean })[]>> {
+  const holders = new Map<string, (ProcessIdentity & { readonly isForeign: boolean })[]>();
+  const ownNetwork = tryReadLink("/proc/self/ns/net");
   let sliceEndMs = performance.now() + SLICE_MS;
   for (const pid of pids) {
     if (!/^\d+$/.test(pid)) continue;
     const found = new Set<string>();
-    for (const fd of namesIn(`/proc/${pid}/fd`)) {
-      const inode = socketInode(linkOf(`/proc/${pid}/fd/${fd}`));
+    for (const fd of tryReadDir(`/proc/${pid}/fd`)) {
+      const inode = socketInode(tryReadLink(`/proc/${pid}/fd/${fd}`));
       if (inode !== null && inodes.has(inode)) found.add(inode);
       if (performance.now() < sliceEndMs) continue;
       await nextTurn();
@@ -77,11 +77,11 @@ export async function findHolders(
 function describeHolder(
   pid: number,
   ownNetwork: string | null,
-): (ProcessId & { readonly isForeign: boolean }) | null {
+): (ProcessIdentity & { readonly isForeign: boolean }) | null {
   try {
     const stat = readStat(pid);
     if (stat === null) return null;
-    const network = linkOf(`/proc/${pid}/ns/net`);
+    const network = tryReadLink(`/proc/${pid}/ns/net`);
     const isForeign = network !== null && ownNetwork !== null && network !== ownNetwork;
     return { pid, startTicks: stat.startTicks, isForeign };
   } catch {
@@ -93,8 +93,8 @@ function socketInode(link: string | null): string | null {
   return link !== null && link.startsWith("socket:[") ? link.slice(8, -1) : null;
 }
 
-/** Processes end while we read, and others are not ours to look into: both read as nothing. */
-function namesIn(path: string): readonly string[] {
+/** Empty if the process has exited or belongs to another user. */
+function tryReadDir(path: string): readonly string[] {
   try {
     return readdirSync(path);
   } catch {
@@ -102,7 +102,7 @@ function namesIn(path: string): readonly string[] {
   }
 }
 
-function linkOf(path: string): string | null {
+function tryReadLink(path: string): string | null {
   try {
     return readlinkSync(path);
   } catch {

@@ -1,16 +1,16 @@
 /**
- * exited: every process known to serve the address has ended and nobody listens there now.
- * running: one of them lives, or somebody listens. unknown: not on this host, or we may not look.
+ * exited: every process known to serve the address has exited, and nothing is listening on it.
+ * running: one of them is alive, or another is listening. unknown: remote, or no permission to inspect it.
  */
 export type ProcessEvidence = "exited" | "running" | "unknown";
 
-/** Knows which processes of this host serve which addresses. Addresses are canonical texts. */
+/** Tracks which local processes serve which addresses. Addresses are in canonical form. */
 export interface ProcessWatcher {
-  /** The addresses to know from now on; those that can be learned are, in the background. */
+  /** Replaces the set of addresses. Their processes are looked up in the background. */
   watch(addresses: readonly string[]): void;
-  /** The service at the address was seen alive after it was not: whoever serves it may be new. */
+  /** Looks up the process again. Call when the service recovers, because it may have restarted. */
   relearn(address: string): void;
-  /** Reads a few small files of the kernel and returns; many calls in one turn share the reading. */
+  /** Synchronously reads a few small files in /proc. Calls in the same tick share the list of sockets. */
   evidence(address: string): { readonly state: ProcessEvidence; readonly detail: string };
   close(): void;
 }

@@ -3,31 +3,37 @@ import { isIP } from "node:net";
 import { systemClock, type Clock } from "../../common/async/clock.js";
 import { parseAddress, type Address } from "../../common/model/address.js";
 import { isLocalHost, readLocalHosts } from "./local-hosts.js";
-import { isMatch, matchOf, readListeners, type Listener, type ListenerMatch } from "./proc-net.js";
-import { findHolders, hasExited, type ProcessId } from "./proc-pid.js";
+import {
+  matchesListener,
+  listenerMatchOf,
+  readListeners,
+  type ListenSocket,
+  type ListenerMatch,
+} from "./proc-net.js";
+import { findSocketHolders, hasExited, type ProcessIdentity } from "./proc-pid.js";
 import type { ProcessEvidence, ProcessWatcher } from "./process-evidence.js";
 
 export type ProcessWatcherOptions = {
   readonly clock?: Clock;
-  /** Least time between two scans of all processes. Milliseconds. */
+  /** Minimum time between two scans of all processes. */
   readonly scanGapMs?: number;
-  /** How often everything is learned again although nothing calls for it. Milliseconds. */
+  /** How often all addresses are scanned again without a trigger. */
   readonly refreshMs?: number;
 };
 export const PROCESS_WATCHER_DEFAULTS = { scanGapMs: 1_000, refreshMs: 300_000 };
 
-type Served = {
+type WatchedAddress = {
   readonly address: Address;
-  /** Null: not an address of this host, or not known yet whether it is one. */
+  /** Null if the address is remote or has not been scanned yet. */
   match: ListenerMatch | null;
-  /** Empty: nobody known to serve it. */
-  servers: readonly ProcessId[];
+  /** Empty if no process is known to serve the address. */
+  servers: readonly ProcessIdentity[];
 };
 
 /**
- * Evidence of exits from /proc: who listens is learned by one scan for all addresses, in the background and
- * rarely; asking reads the list of listening sockets and one line per process. Needs no privileges for
- * processes of its own user; what it may not see gives no evidence.
+ * Detects process exits through /proc. An infrequent background scan finds the processes of all addresses. A query then
+ * reads only the listening sockets and one line per process. Without privileges, only processes of the same user are
+ * visible, and others give no evidence.
  */
 export function createProcessWatcher(options: ProcessWatcherOptions = {}): ProcessWatcher {
   return new ProcWatcher(options);
@@ -37,11 +43,11 @@ class ProcWatcher implements ProcessWatcher {
   readonly #clock: Clock;
   readonly #scanGapMs: number;
   readonly #refreshMs: number;
-  readonly #served = new Map<string, Served>();
-  readonly #unknown = new Set<string>();
+  readonly #watched = new Map<string, WatchedAddress>();
+  readonly #toScan = new Set<string>();
   readonly #stop = new AbortController();
-  /** By port. Null: to be read again. */
-  #listeners: ReadonlyMap<number, readonly Listener[]> | null = null;
+  /** Listening sockets by port, cached for one tick. */
+  #listeners: ReadonlyMap<number, readonly ListenSocket[]> | null = null;
   #isScanning = false;
   #scannedMs = -Infinity;
   #cancelTimer: (() => void) | null = null;
@@ -54,31 +60,31 @@ class ProcWatcher implements ProcessWatcher {
 
   watch(addresses: readonly string[]): void {
     const wanted = new Set(addresses);
-    for (const addr of this.#served.keys()) if (!wanted.has(addr)) this.#served.delete(addr);
+    for (const addr of this.#watched.keys()) if (!wanted.has(addr)) this.#watched.delete(addr);
     for (const addr of wanted) {
-      if (this.#served.has(addr)) continue;
-      this.#served.set(addr, { address: parseAddress(addr), match: null, servers: [] });
-      this.#unknown.add(addr);
+      if (this.#watched.has(addr)) continue;
+      this.#watched.set(addr, { address: parseAddress(addr), match: null, servers: [] });
+      this.#toScan.add(addr);
     }
-    this.#plan();
+    this.#scheduleScan();
   }
 
   relearn(address: string): void {
-    const served = this.#served.get(address);
-    if (served === undefined) return;
-    this.#unknown.add(address);
-    this.#plan();
+    const watched = this.#watched.get(address);
+    if (watched === undefined) return;
+    this.#toScan.add(address);
+    this.#scheduleScan();
   }
 
   evidence(address: string): { readonly state: ProcessEvidence; readonly detail: string } {
-    const served = this.#served.get(address);
-    if (served === undefined || served.match === null)
+    const watched = this.#watched.get(address);
+    if (watched === undefined || watched.match === null)
       return { state: "unknown", detail: "not on this host" };
-    if (served.servers.length === 0) return { state: "unknown", detail: "the server process is unknown" };
-    const alive = served.servers.find((server) => !hasExited(server));
+    if (watched.servers.length === 0) return { state: "unknown", detail: "the server process is unknown" };
+    const alive = watched.servers.find((server) => !hasExited(server));
     if (alive !== undefined) return { state: "running", detail: `process ${alive.pid} is running` };
-    const { match } = served;
-    const pids = served.servers.map(({ pid }) => pid).join(", ");
+    const { match } = watched;
+    const pids = watched.servers.map(({ pid }) => pid).join(", ");
     if (this.#listenersOf(match).length > 0) {
       this.relearn(address);
       return { state: "running", detail: `process ${pids} exited, and another process is listening` };
@@ -90,26 +96,28 @@ class ProcWatcher implements ProcessWatcher {
     this.#stop.abort();
     this.#cancelTimer?.();
     this.#cancelTimer = null;
-    this.#served.clear();
+    this.#watched.clear();
   }
 
-  #listenersOf(match: ListenerMatch): readonly Listener[] {
-    return (this.#listening().get(match.port) ?? []).filter((listener) => isMatch(listener, match));
+  #listenersOf(match: ListenerMatch): readonly ListenSocket[] {
+    return (this.#listenersByPort().get(match.port) ?? []).filter((listener) =>
+      matchesListener(listener, match),
+    );
   }
 
-  /** Read once a turn: a hundred services that die together need one reading. */
-  #listening(): ReadonlyMap<number, readonly Listener[]> {
+  /** Reads once per tick, so that a hundred services that die together cost one read. */
+  #listenersByPort(): ReadonlyMap<number, readonly ListenSocket[]> {
     if (this.#listeners === null) {
-      const hasUnix = [...this.#served.values()].some(({ address }) => address.kind === "unix");
+      const hasUnix = [...this.#watched.values()].some(({ address }) => address.kind === "unix");
       this.#listeners = byPort(readListeners(hasUnix));
       setImmediate(() => (this.#listeners = null));
     }
     return this.#listeners;
   }
 
-  #plan(): void {
-    if (this.#isScanning || this.#stop.signal.aborted || this.#served.size === 0) return;
-    const waitMs = this.#unknown.size > 0 ? this.#scanGapMs : this.#refreshMs;
+  #scheduleScan(): void {
+    if (this.#isScanning || this.#stop.signal.aborted || this.#watched.size === 0) return;
+    const waitMs = this.#toScan.size > 0 ? this.#scanGapMs : this.#refreshMs;
     const dueMs = Math.max(0, this.#scannedMs + waitMs - this.#clock.monotonicMs());
     this.#cancelTimer?.();
     this.#cancelTimer = this.#clock.after(dueMs, () => void this.#scan());
@@ -118,54 +126,54 @@ class ProcWatcher implements ProcessWatcher {
   async #scan(): Promise<void> {
     this.#cancelTimer = null;
     this.#isScanning = true;
-    const isRefresh = this.#unknown.size === 0;
-    const wanted = [...(isRefresh ? this.#served.keys() : this.#unknown)];
-    this.#unknown.clear();
+    const isRefresh = this.#toScan.size === 0;
+    const wanted = [...(isRefresh ? this.#watched.keys() : this.#toScan)];
+    this.#toScan.clear();
     try {
-      await this.#learn(wanted);
+      await this.#findServers(wanted);
     } finally {
       this.#isScanning = false;
       this.#scannedMs = this.#clock.monotonicMs();
-      this.#plan();
+      this.#scheduleScan();
     }
   }
 
-  async #learn(addresses: readonly string[]): Promise<void> {
+  async #findServers(addresses: readonly string[]): Promise<void> {
     const local = readLocalHosts();
     const found: {
-      readonly served: Served;
+      readonly watched: WatchedAddress;
       readonly match: ListenerMatch | null;
       readonly inodes: readonly string[];
     }[] = [];
     const matches = await Promise.all(addresses.map((addr) => this.#matchOf(addr, local)));
     for (const [index, addr] of addresses.entries()) {
-      const served = this.#served.get(addr);
+      const watched = this.#watched.get(addr);
       const match = matches[index] ?? null;
-      if (served === undefined) continue;
+      if (watched === undefined) continue;
       const listeners = match === null ? [] : this.#listenersOf(match);
-      found.push({ served, match, inodes: listeners.map(({ inode }) => inode) });
+      found.push({ watched, match, inodes: listeners.map(({ inode }) => inode) });
     }
     const inodes = new Set(found.flatMap((each) => each.inodes));
-    const holders = inodes.size === 0 ? null : await findHolders(inodes, this.#stop.signal);
-    for (const { served, match, inodes: own } of found) {
-      served.match = match;
+    const holders = inodes.size === 0 ? null : await findSocketHolders(inodes, this.#stop.signal);
+    for (const { watched, match, inodes: own } of found) {
+      watched.match = match;
       const all = own.flatMap((inode) => holders?.get(inode) ?? []);
-      // While nobody listens, those we knew stay known: their exit is what we are here to tell.
-      if (all.length > 0) served.servers = all.some((holder) => holder.isForeign) ? [] : all;
+      // If nothing is listening, keep the previous processes, so that their exit can be reported.
+      if (all.length > 0) watched.servers = all.some((holder) => holder.isForeign) ? [] : all;
     }
   }
 
   async #matchOf(addr: string, local: ReadonlySet<string>): Promise<ListenerMatch | null> {
-    const address = this.#served.get(addr)?.address;
+    const address = this.#watched.get(addr)?.address;
     if (address === undefined) return null;
-    if (address.kind === "unix") return matchOf(address, []);
+    if (address.kind === "unix") return listenerMatchOf(address, []);
     const ips = address.host === "localhost" ? ["127.0.0.1", "::1"] : await resolve(address.host);
-    return ips.every((ip) => isLocalHost(ip, local)) ? matchOf(address, ips) : null;
+    return ips.every((ip) => isLocalHost(ip, local)) ? listenerMatchOf(address, ips) : null;
   }
 }
 
-function byPort(listeners: readonly Listener[]): ReadonlyMap<number, readonly Listener[]> {
-  const ports = new Map<number, Listener[]>();
+function byPort(listeners: readonly ListenSocket[]): ReadonlyMap<number, readonly ListenSocket[]> {
+  const ports = new Map<number, ListenSocket[]>();
   for (const listener of listeners) {
     const known = ports.get(listener.port);
     if (known === undefined) ports.set(listener.port, [listener]);
@@ -179,7 +187,7 @@ async function resolve(host: string): Promise<readonly string[]> {
   try {
     return (await lookup(host, { all: true })).map(({ address }) => address);
   } catch {
-    // A name that does not resolve now is asked for again at the next scan.
+    // The next scan retries the name.
     return [];
   }
 }

@@ -2,10 +2,10 @@ import type { ObservationReport } from "../../common/model/observation.js";
 import type { TimingWheel } from "./wheel.js";
 import { wheelEntry } from "./wheel.js";
 
-/** How long news that changes nothing may wait for company. Milliseconds. */
+/** How long a report that is not urgent may wait for a batch. */
 const COLLECT_MS = 50;
 
-/** Joins reports into batches: urgent ones leave at the end of this tick and take the waiting ones along. */
+/** Batches reports. An urgent report flushes the whole batch at the end of the current tick. */
 export class ReportBatch {
   readonly #wheel: TimingWheel;
   readonly #onReports: (reports: readonly ObservationReport[]) => void;

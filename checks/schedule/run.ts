@@ -6,8 +6,8 @@ import type { WheelEntry } from "./wheel.js";
 import { wheelEntry } from "./wheel.js";
 
 /**
- * waiting: nothing is late. overdue: a reply would have been here by now. aborted: the deadline has expired; the check
- * may still add its own details. over: settled or given up.
+ * waiting: not late yet. overdue: later than the usual latency allows. aborted: timed out, but the check may still
+ * return its own details. over: settled or abandoned.
  */
 export type RunStage = "waiting" | "overdue" | "aborted" | "over";
 
@@ -17,14 +17,14 @@ export type RunOwner = {
   onDue(run: Run): void;
 };
 
-/** One look in the air; afterwards it may serve for another, as making one costs more than most looks. */
+/** One execution of a check. The object is reused, because allocating it costs more than most runs. */
 export class Run {
   readonly owner: RunOwner;
   readonly entry: WheelEntry;
   startedMs: number;
   timeoutMs: number;
   stage: RunStage = "waiting";
-  /** When it counts as overdue, after its start. */
+  /** Time from the start until the run is overdue. */
   overdueMs = 0;
   deadline: Deadline | null = null;
   /** Set while the run is overdue: continues its deadline when the wheel entry is due. */
@@ -43,7 +43,7 @@ export class Run {
     try {
       check.run(this.#controller.signal).then(this.#onSettled, this.#onThrown);
     } catch (thrown) {
-      // As if it had rejected: the caller must not be told before start() returns.
+      // Treat it as a rejection: the owner must not be called before start() returns.
       queueMicrotask(() => this.#onThrown(thrown));
     }
   }
@@ -57,18 +57,17 @@ export class Run {
     });
   }
 
-  /** Tells the check that its time is up; what it still says goes to the owner while the stage allows. */
+  /** Aborts the check's signal. Its result still goes to the owner unless the stage is "over". */
   abort(): void {
     this.#hasExpired = true;
     this.#controller.abort();
   }
 
-  /** Whether it was settled in time, so that nobody will hear of that look again. */
+  /** An aborted run cannot be reused: its signal is spent, and its check may still settle. */
   get isReusable(): boolean {
     return !this.#hasExpired;
   }
 
-  /** Makes a reusable run another one. */
   reuse(startedMs: number, timeoutMs: number): void {
     this.startedMs = startedMs;
     this.timeoutMs = timeoutMs;
@@ -84,17 +83,18 @@ export class Run {
   readonly #onThrown = (thrown: unknown): void => this.#onSettled(brokenCheck(thrown));
 }
 
-/** A check that throws is our fault or its configuration's, never the service's. */
+/** A check that throws has a bug or a bad configuration, which is no evidence against the service. */
 export function brokenCheck(thrown: unknown): Observation {
   return { outcome: "inconclusive", reason: "internal", detail: messageOf(thrown), latencyMs: 0 };
 }
 
-/** What a run that was not answered in time saw; `said`: the check's own words after the abort, if any. */
-export function timedOut(run: Run, nowMs: number, said: Observation | null): Observation {
+/** The observation of a run that timed out. `afterAbort` is what the check returned when aborted, if anything. */
+export function timedOut(run: Run, nowMs: number, afterAbort: Observation | null): Observation {
   const latencyMs = nowMs - run.startedMs;
-  const isOwnWord = said?.outcome === "failed" && said.reason === "timedOut" && said.detail !== "";
-  const detail = isOwnWord ? said.detail : `no response within ${Math.round(run.timeoutMs)} ms`;
-  const facts = said?.facts;
+  const hasOwnDetail =
+    afterAbort?.outcome === "failed" && afterAbort.reason === "timedOut" && afterAbort.detail !== "";
+  const detail = hasOwnDetail ? afterAbort.detail : `no response within ${Math.round(run.timeoutMs)} ms`;
+  const facts = afterAbort?.facts;
   return {
     outcome: "failed",
     reason: "timedOut",
@@ -104,7 +104,7 @@ export function timedOut(run: Run, nowMs: number, said: Observation | null): Obs
   };
 }
 
-/** A passing observation with a remark that it came late; others as they are. */
+/** Adds a slowness warning to a passed or degraded observation. */
 export function markSlow(observation: Observation, remark: string): Observation {
   if (observation.outcome !== "passed" && observation.outcome !== "degraded") return observation;
   return { ...observation, warnings: [...(observation.warnings ?? []), `slow: ${remark}`] };

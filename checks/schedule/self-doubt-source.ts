@@ -1,21 +1,21 @@
 import { readFileSync } from "node:fs";
 import { systemClock, type Clock } from "../../common/async/clock.js";
 import { openLoopbackCanary } from "./loopback-canary.js";
-import type { DoubtSigns } from "./self-doubt.js";
+import type { OverloadSignals } from "./self-doubt.js";
 
-/** What the host tells about us; the schedule adds what it sees itself. */
-export type HostSigns = Pick<DoubtSigns, "cpuPressure" | "canaryMs">;
+/** The overload signals that come from the host. The scheduler measures the others itself. */
+export type HostLoad = Pick<OverloadSignals, "cpuPressure" | "canaryMs">;
 
-export interface SelfDoubtSource {
-  /** Asked about once a second; must not block. */
-  sample(): HostSigns;
+export interface HostLoadSource {
+  /** Called about once per second. Must not block. */
+  sample(): HostLoad;
   close(): void;
 }
 
 const PRESSURE_FILE = "/proc/pressure/cpu";
 
-/** The signs of this host: CPU pressure and an echo over loopback. */
-export function createSelfDoubtSource(options: { readonly clock?: Clock } = {}): SelfDoubtSource {
+/** Samples this host's CPU pressure and loopback round-trip time. */
+export function createHostLoadSource(options: { readonly clock?: Clock } = {}): HostLoadSource {
   const clock = options.clock ?? systemClock;
   const canary = openLoopbackCanary(() => clock.monotonicMs());
   return {
@@ -28,12 +28,12 @@ function readCpuPressure(): number {
   try {
     return parseCpuPressure(readFileSync(PRESSURE_FILE, "utf8"));
   } catch {
-    // Kernels before 4.20 or with psi=0 keep no such file.
+    // The file is missing on kernels before 4.20 and with psi=0.
     return -1;
   }
 }
 
-/** The share of the last ten seconds in which some task waited for a CPU, percent; -1 when the text says nothing. */
+/** The percentage of the last ten seconds in which some task waited for a CPU, or -1 if it is missing. */
 export function parseCpuPressure(text: string): number {
   const match = /^some avg10=(\d+(?:\.\d+)?)/m.exec(text);
   return match === null ? -1 : Number(match[1]);

@@ -3,18 +3,18 @@ import { test } from "node:test";
 import { ABSTAIN_LEVEL } from "../../common/model/assignment.js";
 import type { ObserverOverload } from "../../common/model/assignment.js";
 import type { ObservationReport } from "../../common/model/observation.js";
-import { LossWatch } from "./losses.js";
-import { NO_DOUBT, stepSelfDoubt, type DoubtSigns } from "./self-doubt.js";
+import { MassLossDetector } from "./losses.js";
+import { NO_OVERLOAD, nextOverload, type OverloadSignals } from "./self-doubt.js";
 import { parseCpuPressure } from "./self-doubt-source.js";
 
-const CALM: DoubtSigns = { loopDelayP99Ms: 2, cpuPressure: 10, canaryMs: 1, massLoss: null };
+const CALM: OverloadSignals = { loopDelayP99Ms: 2, cpuPressure: 10, canaryMs: 1, massLoss: null };
 
-function stepTimes(times: number, signs: DoubtSigns, from = NO_DOUBT): ObserverOverload {
-  return Array.from({ length: times }).reduce<ObserverOverload>((doubt) => stepSelfDoubt(doubt, signs), from);
+function stepTimes(times: number, signs: OverloadSignals, from = NO_OVERLOAD): ObserverOverload {
+  return Array.from({ length: times }).reduce<ObserverOverload>((doubt) => nextOverload(doubt, signs), from);
 }
 
 test("being late makes patient, a step at a time; hearing nobody makes abstain at once", () => {
-  const signs: readonly [Partial<DoubtSigns>, RegExp, first: number, most: number][] = [
+  const signs: readonly [Partial<OverloadSignals>, RegExp, first: number, most: number][] = [
     [{ loopDelayP99Ms: 51 }, /event loop delay 51 ms/, 1, 3],
     [{ cpuPressure: 75, loopDelayP99Ms: 40 }, /CPU pressure 75%/, 1, 3],
     [{ canaryMs: 300 }, /the loopback self-test took 300 ms/, 1, 3],
@@ -27,7 +27,7 @@ test("being late makes patient, a step at a time; hearing nobody makes abstain a
     ],
   ];
   for (const [sign, cause, first, most] of signs) {
-    const once = stepSelfDoubt(NO_DOUBT, { ...CALM, ...sign });
+    const once = nextOverload(NO_OVERLOAD, { ...CALM, ...sign });
     assert.equal(once.level, first);
     assert.match(once.cause, cause);
     assert.equal(stepTimes(20, { ...CALM, ...sign }).level, most);
@@ -35,13 +35,13 @@ test("being late makes patient, a step at a time; hearing nobody makes abstain a
 });
 
 test("pressure on a host whose scheduler still serves us on time is no reason to doubt", () => {
-  assert.equal(stepSelfDoubt(NO_DOUBT, { ...CALM, cpuPressure: 99 }).level, 0);
+  assert.equal(nextOverload(NO_OVERLOAD, { ...CALM, cpuPressure: 99 }).level, 0);
 });
 
 test("it decays a step at a time, keeps the cause while any is left, and forgets it at 0", () => {
-  const doubtful = stepSelfDoubt(NO_DOUBT, { ...CALM, canaryMs: Infinity });
+  const doubtful = nextOverload(NO_OVERLOAD, { ...CALM, canaryMs: Infinity });
 
-  const calmer = stepSelfDoubt(doubtful, CALM);
+  const calmer = nextOverload(doubtful, CALM);
   assert.equal(calmer.level, 3);
   assert.equal(calmer.cause, "the loopback self-test got no response");
   assert.deepEqual(stepTimes(9, CALM, doubtful), { level: 0, cause: "", loopDelayP99Ms: 2, cpuPressure: 10 });
@@ -57,8 +57,8 @@ test("the kernel's text is read, and none is -1", () => {
 
 type Host = { readonly zone?: string; readonly nodes: number };
 
-function lossesOf(hosts: readonly Host[]): LossWatch {
-  const losses = new LossWatch();
+function lossesOf(hosts: readonly Host[]): MassLossDetector {
+  const losses = new MassLossDetector();
   losses.setTargets(
     new Map(
       hosts.flatMap(({ zone, nodes }, host) =>
@@ -73,7 +73,7 @@ function lossesOf(hosts: readonly Host[]): LossWatch {
 }
 
 function fail(
-  losses: LossWatch,
+  losses: MassLossDetector,
   key: string,
   takenAtMs: number,
   reason: "timedOut" | "refused" = "timedOut",

@@ -1,59 +1,58 @@
 import { ABSTAIN_LEVEL } from "../../common/model/assignment.js";
 import type { ObserverOverload } from "../schedule.js";
 
-/** However busy we are: four timeouts without a byte are no longer our own lateness. */
-const BUSY_MAX = 3;
+/** The highest level that load alone can cause. It extends timeouts fourfold, which covers any local delay. */
+const BUSY_LEVEL_MAX = 3;
 
-/** Signs taken about once a second. */
-export type DoubtSigns = {
+/** Sampled about once per second. */
+export type OverloadSignals = {
   readonly loopDelayP99Ms: number;
-  /** "some avg10" of the kernel's CPU pressure in percent; -1 where the kernel does not tell. */
+  /** "some avg10" of the kernel's CPU pressure in percent, or -1 if unavailable. */
   readonly cpuPressure: number;
-  /** Round trip over our own loopback connection; Infinity: it did not come back; null: there is no canary. */
+  /** Round-trip time of the loopback canary. Infinity if the echo was lost, null without a measurement. */
   readonly canaryMs: number | null;
-  /** Words for many targets lost at once; null: no such loss. */
+  /** Describes a simultaneous loss of most remote hosts, if there is one. */
   readonly massLoss: string | null;
 };
 
-export type SelfDoubtRules = {
+export type OverloadRules = {
   readonly loopDelayMs: number;
   readonly canaryMs: number;
-  /**
-   * CPU pressure counts only together with a loop that is late by `pressedLoopDelayMs`: a busy host whose
-   * scheduler still serves us on time does not spoil what we see.
-   */
+  /** Counts only if the loop delay also exceeds `pressedLoopDelayMs`: a busy host may still run us on time. */
   readonly cpuPressure: number;
   readonly pressedLoopDelayMs: number;
 };
-export const SELF_DOUBT_DEFAULTS: SelfDoubtRules = {
+export const OVERLOAD_DEFAULTS: OverloadRules = {
   loopDelayMs: 50,
   canaryMs: 250,
   cpuPressure: 60,
   pressedLoopDelayMs: 35,
 };
 
-export const NO_DOUBT: ObserverOverload = { level: 0, cause: "", loopDelayP99Ms: 0, cpuPressure: -1 };
+export const NO_OVERLOAD: ObserverOverload = { level: 0, cause: "", loopDelayP99Ms: 0, cpuPressure: -1 };
 
 /**
- * One step up while we are late, one step down while nothing speaks against us: the local health multiplier
- * of Lifeguard (Dadgar, Phillips, Currey, 2018), fed by what we see of ourselves instead of missed acks.
- * Where we may hear nobody at all, patience does not help: that is the highest level at once.
+ * Raises the overload level by one while there are signs of overload, and otherwise lowers it by one. This is
+ * Lifeguard's local health multiplier (Dadgar, Phillips, Currey, 2018), driven by local signals instead of missed acks.
+ * Longer timeouts cannot help if the network seems lost, so that sets ABSTAIN_LEVEL immediately.
  */
-export function stepSelfDoubt(
-  doubt: ObserverOverload,
-  signs: DoubtSigns,
-  rules = SELF_DOUBT_DEFAULTS,
+export function nextOverload(
+  previous: ObserverOverload,
+  signals: OverloadSignals,
+  rules = OVERLOAD_DEFAULTS,
 ): ObserverOverload {
-  const deaf = signs.canaryMs === Infinity ? "the loopback self-test got no response" : signs.massLoss;
-  const causes = [...busyCauses(signs, rules), ...(deaf === null ? [] : [deaf])];
-  const busyLevel = causes.length > 0 ? Math.min(BUSY_MAX, doubt.level + 1) : Math.max(0, doubt.level - 1);
-  const level = deaf === null ? busyLevel : ABSTAIN_LEVEL;
-  const cause = causes.length > 0 ? causes.join("; ") : level > 0 ? doubt.cause : "";
-  return { level, cause, loopDelayP99Ms: signs.loopDelayP99Ms, cpuPressure: signs.cpuPressure };
+  const networkLoss =
+    signals.canaryMs === Infinity ? "the loopback self-test got no response" : signals.massLoss;
+  const causes = [...busyCauses(signals, rules), ...(networkLoss === null ? [] : [networkLoss])];
+  const busyLevel =
+    causes.length > 0 ? Math.min(BUSY_LEVEL_MAX, previous.level + 1) : Math.max(0, previous.level - 1);
+  const level = networkLoss === null ? busyLevel : ABSTAIN_LEVEL;
+  const cause = causes.length > 0 ? causes.join("; ") : level > 0 ? previous.cause : "";
+  return { level, cause, loopDelayP99Ms: signals.loopDelayP99Ms, cpuPressure: signals.cpuPressure };
 }
 
-function busyCauses(signs: DoubtSigns, rules: SelfDoubtRules): readonly string[] {
-  const { loopDelayP99Ms, cpuPressure, canaryMs } = signs;
+function busyCauses(signals: OverloadSignals, rules: OverloadRules): readonly string[] {
+  const { loopDelayP99Ms, cpuPressure, canaryMs } = signals;
   const causes: string[] = [];
   const isPressed = cpuPressure > rules.cpuPressure && loopDelayP99Ms > rules.pressedLoopDelayMs;
   if (isPressed) causes.push(`CPU pressure ${Math.round(cpuPressure)}%`);

@@ -5,7 +5,7 @@ import type { Observation, ObservationReport } from "../../common/model/observat
 import type { Random } from "../../common/async/random.js";
 import { firstRunAtMs, nextCadence, changeInterval, startCadence, type Cadence } from "./cadence.js";
 import { CheckReporter, type ReporterHost, type ReporterOwner } from "./check-reporter.js";
-import { CheckRunner, type CheckFactory, type RunListener, type RunnerHost } from "./check-runner.js";
+import { CheckRunner, type BoundCheckFactory, type RunListener, type RunnerHost } from "./check-runner.js";
 import { outcomeClass, REFUSAL_GAP_MS } from "./streak.js";
 import * as rules from "./watch-rules.js";
 import { wheelEntry } from "./wheel.js";
@@ -53,7 +53,7 @@ export class Watch implements RunListener, ReporterOwner {
   #runsWithoutPass = 0;
   #isClosed = false;
 
-  constructor(host: WatchHost, target: WatchTarget, createCheck: CheckFactory) {
+  constructor(host: WatchHost, target: WatchTarget, createCheck: BoundCheckFactory) {
     this.#host = host;
     this.target = target;
     this.config = target.config;

@@ -13,7 +13,7 @@ import { StreamSession } from "../../agent/stream/stream-session.js";
 import type { SessionOptions } from "../../agent/stream/stream-session.js";
 import { queryEnvoy } from "../../appliers/envoy/admin.js";
 import { queryHaproxy } from "../../appliers/haproxy/cli.js";
-import { lookOnce } from "../../checks/schedule/look-once.js";
+import { runCheckOnce } from "../../checks/schedule/look-once.js";
 import { startCallDeadline } from "../../cli/client/deadline.js";
 import { afterPendingInput } from "../../common/async/deadline.js";
 import { createGrpcClient } from "../../common/grpc/client.js";
@@ -94,7 +94,7 @@ test("a stall does not expire a single health check", async () => {
   const clock = new VirtualClock();
   const openCheck = () => ({ run: () => new Promise<never>(() => undefined), close: () => undefined });
 
-  const observation = lookOnce({ clock, afterReads: afterPendingInput, timeoutMs: 1_000, openCheck });
+  const observation = runCheckOnce({ clock, afterReads: afterPendingInput, timeoutMs: 1_000, openCheck });
 
   assert.match(await outcomeAfterStall(clock, 1_000, observation), /timedOut/);
 });

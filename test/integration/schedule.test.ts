@@ -8,8 +8,8 @@ import type { HealthCheck, CheckContext } from "../../checks/check.js";
 import { createSchedule, type ScheduleOptions } from "../../checks/schedule/create.js";
 import { createProcessWatcher } from "../../checks/schedule/process-watcher.js";
 import type { ProcessWatcher } from "../../checks/schedule/process-evidence.js";
-import { createSelfDoubtSource } from "../../checks/schedule/self-doubt-source.js";
-import { SELF_DOUBT_DEFAULTS } from "../../checks/schedule/self-doubt.js";
+import { createHostLoadSource } from "../../checks/schedule/self-doubt-source.js";
+import { OVERLOAD_DEFAULTS } from "../../checks/schedule/self-doubt.js";
 import { systemClock } from "../../common/async/clock.js";
 import type { ScheduledNode } from "../../common/model/assignment.js";
 import type { Observation, ObservationReport } from "../../common/model/observation.js";
@@ -116,7 +116,7 @@ function watch(nodes: readonly ScheduledNode[], over: Partial<ScheduleOptions> =
     execChecks: {},
     processWatcher: null,
     // Disable overload detection, so that other load on this machine does not extend the measured timeouts.
-    selfDoubtSource: null,
+    hostLoadSource: null,
     onReports: (batch) => seen.push(...batch.map((report) => ({ report, atMs: clock.monotonicMs() }))),
     ...over,
   });
@@ -287,7 +287,7 @@ test("a paused process has failed three times about 1.25 s after its first unans
 /** Overload detection would extend the timeouts beyond the stalls, and jitter would desynchronize the checks. */
 const UNSTRETCHED = {
   random: () => 0.5,
-  selfDoubtRules: { ...SELF_DOUBT_DEFAULTS, loopDelayMs: Infinity },
+  selfDoubtRules: { ...OVERLOAD_DEFAULTS, loopDelayMs: Infinity },
 } as const;
 
 /** How late a timeout may fire: one slot of the timer wheel, plus a margin. */
@@ -368,7 +368,7 @@ test("a timeout that expires while another is being evaluated gets the same time
 });
 
 test("the loopback canary responds, and the overload source does not keep the process alive", async () => {
-  const source = createSelfDoubtSource();
+  const source = createHostLoadSource();
   cleanups.push(() => source.close());
 
   const samples: (number | null)[] = [];
