@@ -1,6 +1,6 @@
 import { createAppliers } from "../appliers/registry.js";
 import { createHealthCheck } from "../checks/registry.js";
-import { createSchedule } from "../checks/schedule/create.js";
+import { createSchedule } from "../checks/schedule/scheduler.js";
 import { openTlsSource } from "../common/tls/source.js";
 import { stayKnown } from "./join/stay-known.js";
 import type { AgentDependencies, RunningAgent } from "./dependencies.js";

@@ -8,7 +8,7 @@ import type { TestContext } from "node:test";
 import { create } from "@bufbuild/protobuf";
 import type { MessageInitShape } from "@bufbuild/protobuf";
 import { createHealthCheck } from "../checks/registry.js";
-import { createSchedule } from "../checks/schedule/create.js";
+import { createSchedule } from "../checks/schedule/scheduler.js";
 import { silentLogger } from "../common/logging/logger.js";
 import type { ApplyOutcome } from "../common/model/delivery.js";
 import { VirtualClock } from "../test/support/virtual-clock.js";

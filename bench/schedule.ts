@@ -3,8 +3,8 @@
  * Run: node --import tsx bench/schedule.ts [checks] [seconds]
  */
 import { spreadMs } from "../checks/schedule/cadence.js";
-import { createSchedule } from "../checks/schedule/create.js";
-import { OVERLOAD_DEFAULTS } from "../checks/schedule/self-doubt.js";
+import { createSchedule } from "../checks/schedule/scheduler.js";
+import { OVERLOAD_DEFAULTS } from "../checks/schedule/overload.js";
 import type { HealthCheck } from "../checks/check.js";
 import { systemClock } from "../common/async/clock.js";
 import type { CheckConfig } from "../common/config/model.js";

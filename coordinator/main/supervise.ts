@@ -2,7 +2,7 @@ import { join } from "node:path";
 import { createAppliers } from "../../appliers/registry.js";
 import { createHealthCheck } from "../../checks/registry.js";
 import type { Schedule } from "../../checks/schedule.js";
-import { createSchedule } from "../../checks/schedule/create.js";
+import { createSchedule } from "../../checks/schedule/scheduler.js";
 import { startDecisionLoop } from "../decide/loop/decision-loop.js";
 import type { DecisionLoop } from "../decide/loop/decision-loop.js";
 import { startDelivery } from "../deliver/delivery.js";

@@ -13,7 +13,7 @@ import { StreamSession } from "../../agent/stream/stream-session.js";
 import type { SessionOptions } from "../../agent/stream/stream-session.js";
 import { queryEnvoy } from "../../appliers/envoy/admin.js";
 import { queryHaproxy } from "../../appliers/haproxy/cli.js";
-import { runCheckOnce } from "../../checks/schedule/look-once.js";
+import { runCheckOnce } from "../../checks/schedule/run-once.js";
 import { startCallDeadline } from "../../cli/client/deadline.js";
 import { afterPendingInput } from "../../common/async/deadline.js";
 import { createGrpcClient } from "../../common/grpc/client.js";

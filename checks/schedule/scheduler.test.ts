@@ -7,7 +7,7 @@ import { seededRandom } from "../../common/async/random.js";
 import { VirtualClock } from "../../test/support/virtual-clock.js";
 import { fakeCheckConfig, fakeNode, FakeService } from "../../test/support/fake-service.js";
 import type { Schedule } from "../schedule.js";
-import { createSchedule, type ScheduleOptions } from "./create.js";
+import { createSchedule, type ScheduleOptions } from "./scheduler.js";
 import { fc, runs } from "../../test/support/properties.js";
 
 type Setup = {

@@ -11,13 +11,13 @@ import type { Schedule, ScheduledNode, ScheduleStats, ObserverOverload } from ".
 import { spreadMs } from "./cadence.js";
 import { RecentHistogram } from "./histogram.js";
 import { addressHostOf, isLocalHost, readLocalHosts } from "./local-hosts.js";
-import { MassLossDetector, type RemoteTarget } from "./losses.js";
-import { runCheckOnce } from "./look-once.js";
+import { MassLossDetector, type RemoteTarget } from "./mass-loss.js";
+import { runCheckOnce } from "./run-once.js";
 import type { ProcessWatcher } from "./process-evidence.js";
 import { createProcessWatcher } from "./process-watcher.js";
 import { ReportBatch } from "./report-batch.js";
-import { NO_OVERLOAD, nextOverload, type OverloadRules } from "./self-doubt.js";
-import { createHostLoadSource, type HostLoadSource } from "./self-doubt-source.js";
+import { NO_OVERLOAD, nextOverload, type OverloadRules } from "./overload.js";
+import { createHostLoadSource, type HostLoadSource } from "./host-load.js";
 import { Watch, type WatchHost } from "./watch.js";
 import { isSameCheck, watchKey } from "./watch-key.js";
 import { TimingWheel, wheelEntry } from "./wheel.js";

@@ -1,7 +1,7 @@
 import { readFileSync } from "node:fs";
 import { systemClock, type Clock } from "../../common/async/clock.js";
 import { openLoopbackCanary } from "./loopback-canary.js";
-import type { OverloadSignals } from "./self-doubt.js";
+import type { OverloadSignals } from "./overload.js";
 
 /** The overload signals that come from the host. The scheduler measures the others itself. */
 export type HostLoad = Pick<OverloadSignals, "cpuPressure" | "canaryMs">;

@@ -3,9 +3,9 @@ import { test } from "node:test";
 import { ABSTAIN_LEVEL } from "../../common/model/assignment.js";
 import type { ObserverOverload } from "../../common/model/assignment.js";
 import type { ObservationReport } from "../../common/model/observation.js";
-import { MassLossDetector } from "./losses.js";
-import { NO_OVERLOAD, nextOverload, type OverloadSignals } from "./self-doubt.js";
-import { parseCpuPressure } from "./self-doubt-source.js";
+import { MassLossDetector } from "./mass-loss.js";
+import { NO_OVERLOAD, nextOverload, type OverloadSignals } from "./overload.js";
+import { parseCpuPressure } from "./host-load.js";
 
 const CALM: OverloadSignals = { loopDelayP99Ms: 2, cpuPressure: 10, canaryMs: 1, massLoss: null };
 
