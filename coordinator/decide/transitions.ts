@@ -1,7 +1,7 @@
 /** Derives from the votes on a node what its committed record should be, and the transition that commits it. */
 import type { Transition } from "../../common/model/decision.js";
 import type { NodeState } from "../../common/model/node.js";
-import { isStranger } from "../state/failover/failovers.js";
+import { isForeignNode } from "../state/failover/failovers.js";
 import { allows } from "../state/features.js";
 import type { NodeRecord } from "../state/model.js";
 import type { Change } from "./cut-queue.js";
@@ -36,7 +36,8 @@ export function desiredChange(
   // What the service reports about itself is incomplete until every check has passed on this coordinator.
   const isComplete = to === "healthy" && verdict.state === "healthy" && allows(state, "rotation");
   const reported = isComplete ? roleOf(evidence) : record;
-  const isAnotherPrimary = reported.role === "primary" && record.role === null && isStranger(state, record);
+  const isAnotherPrimary =
+    reported.role === "primary" && record.role === null && isForeignNode(state, record);
   const { role, standby } = isAnotherPrimary ? ANOTHER_PRIMARY : reported;
   const followsIp = (to === "healthy" || to === "degraded") && allows(state, "places");
   const ip = followsIp ? placeOf(evidence, record.ip) : record.ip;

@@ -19,7 +19,7 @@ import type { ReplicatedLog } from "../log/replicated-log.js";
 import type { Fleet } from "../fleet/fleet.js";
 import { renderBalancer } from "../render/render.js";
 import type { RolloutRecord } from "../state/model.js";
-import { holdOf, isHolding } from "../state/proxies/rollouts.js";
+import { rolloutHoldOf, isHolding } from "../state/proxies/rollouts.js";
 import { selectAgents } from "./select-agents.js";
 import type { AgentSelection } from "./select-agents.js";
 import { BundleTracker } from "./bundle-tracker.js";
@@ -241,7 +241,7 @@ export class BalancerDelivery {
   }
 
   #bundleFor(target: string): Bundle | null {
-    const hold = holdOf(this.#rollout, uniqueProxyName(target, this.#deps.coordinatorId));
+    const hold = rolloutHoldOf(this.#rollout, uniqueProxyName(target, this.#deps.coordinatorId));
     return (hold === null ? this.#configured : this.#previous)?.bundle ?? null;
   }
 

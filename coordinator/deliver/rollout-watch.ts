@@ -1,6 +1,6 @@
 import type { RolloutStep } from "../state/proxies/rollouts.js";
 import type { RolloutRecord } from "../state/model.js";
-import { holdOf } from "../state/proxies/rollouts.js";
+import { rolloutHoldOf } from "../state/proxies/rollouts.js";
 import type { DeliveryState } from "./sync-status.js";
 
 export type ProxyRolloutState = {
@@ -67,7 +67,7 @@ export class RolloutWatch {
   }
 
   #nextEverywhere(proxies: readonly ProxyRolloutState[], nowMs: number): RolloutStep | null {
-    const updated = proxies.filter(({ proxy }) => holdOf(this.rollout, proxy) === null);
+    const updated = proxies.filter(({ proxy }) => rolloutHoldOf(this.rollout, proxy) === null);
     const broken = updated.find(
       ({ proxy, state, problem }) =>
         state !== "unreachable" && problem !== "" && !this.unhealthyBefore.has(proxy),

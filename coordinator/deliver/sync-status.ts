@@ -1,8 +1,8 @@
 import type { ProxyHealth } from "../../common/model/delivery.js";
 import { NOT_CONNECTED } from "../state/proxies/deliveries.js";
 import type { RolloutRecord, StateView } from "../state/model.js";
-import { holdOf } from "../state/proxies/rollouts.js";
-import type { Hold } from "../state/proxies/rollouts.js";
+import { rolloutHoldOf } from "../state/proxies/rollouts.js";
+import type { RolloutHold } from "../state/proxies/rollouts.js";
 
 /** Whether a proxy runs the wanted generation. */
 export type DeliveryState =
@@ -86,7 +86,7 @@ export function withCommittedRecords(
       const known = isOwn
         ? withCommittedAge(status.name, proxy, records)
         : committedStatus(status.name, proxy, records);
-      const hold = holdOf(rollout, uniqueProxyName(proxy.target, coordinatorId));
+      const hold = rolloutHoldOf(rollout, uniqueProxyName(proxy.target, coordinatorId));
       return hold === null ? known : heldStatus(known, hold, status.wantedGeneration);
     });
     return { ...status, proxies, warnings: [...rolloutNotes(rollout), ...status.warnings] };
@@ -112,7 +112,7 @@ function rolloutNotes(rollout: RolloutRecord | undefined): readonly string[] {
 }
 
 /** Adjusts the status of a proxy that is held on the previous settings, and so differs from the configuration. */
-function heldStatus(status: ProxySyncStatus, hold: Hold, wantedGeneration: string): ProxySyncStatus {
+function heldStatus(status: ProxySyncStatus, hold: RolloutHold, wantedGeneration: string): ProxySyncStatus {
   // An operator requested the rollback, so this is not a failure.
   if (hold.kind === "returned" && hold.reason === "") return status;
   const isInSync = status.state === "converged";

@@ -14,7 +14,7 @@ import type { Replica } from "../replica/replica.js";
 import type { ReplicatedLog } from "../log/replicated-log.js";
 import type { Fleet } from "../fleet/fleet.js";
 import { fencingAgentOf } from "../state/agents/agents.js";
-import { failoverUnderWay } from "../state/failover/failovers.js";
+import { failoverInProgress } from "../state/failover/failovers.js";
 import { allows } from "../state/features.js";
 import { primaryRecord } from "../state/failover/primary.js";
 import { mayPredateRestore } from "./records.js";
@@ -196,7 +196,7 @@ export class Leases {
       return addr === transfer.next || isExpiring ? "ignore" : "refuse";
     }
     // No primary is recorded, or an earlier leader began a failover whose progress is still unknown.
-    if (record === undefined || failoverUnderWay(state, cluster) !== undefined) return "ignore";
+    if (record === undefined || failoverInProgress(state, cluster) !== undefined) return "ignore";
     // Outside a transfer a fenced primary gets no lease, because another node may be promoted instead.
     if (addr === record.to) return fencing === "leading" || fencing === "unable" ? "grant" : "ignore";
     return mayPredateRestore(state, record) ? "ignore" : "refuse";

@@ -8,7 +8,7 @@ import { RedisDriver } from "../../redis/driver.js";
 import type { ConnectRedis } from "../../redis/driver.js";
 import type { ServerStatus } from "../../redis/status.js";
 import type { Replica } from "../replica/replica.js";
-import { failoverUnderWay, isStranger } from "../state/failover/failovers.js";
+import { failoverInProgress, isForeignNode } from "../state/failover/failovers.js";
 import { allows } from "../state/features.js";
 import type { FailoverRecord, NodeRecord, ReplicationEvidence } from "../state/model.js";
 import { failoverPolicyOf, primaryRecord } from "../state/failover/primary.js";
@@ -101,7 +101,7 @@ export class ClusterObserver {
       record,
       mayBeRestored: record !== undefined && mayPredateRestore(state, record),
       formerPrimary: formerPrimary(records),
-      underWay: failoverUnderWay(state, cluster),
+      underWay: failoverInProgress(state, cluster),
       evidence: this.#tracker?.evidence,
       cooldownUntilMs: cooldownUntilMs(records, wallMs),
       withheldSinceMs: leases.withheldSinceMs(cluster),
@@ -192,7 +192,7 @@ export class ClusterObserver {
       agent,
       wasFoundWritable: server.wasFoundWritable,
       agentMissedMs: server.agentMissedMs,
-      isForeign: isStranger(replica.state, node),
+      isForeign: isForeignNode(replica.state, node),
       wasCandidate: abandoned.some(({ to, end }) => to === node.addr && end?.isUntouched !== true),
       isLeaving: isLeaving(replica.state, nodeKey(node)),
       attempts: server.attempts,

@@ -1,7 +1,7 @@
 /** The control loop of one Redis cluster on the leader: observe, plan, execute. Events only wake it. */
 import { ClusterduckError, messageOf } from "../../common/errors.js";
 import { Wakeup } from "../../common/async/wakeup.js";
-import { failoverUnderWay } from "../state/failover/failovers.js";
+import { failoverInProgress } from "../state/failover/failovers.js";
 import type { FailoverRecord } from "../state/model.js";
 import { primaryRecord } from "../state/failover/primary.js";
 import type { Requester } from "../state/requests.js";
@@ -151,7 +151,7 @@ export class Reconciler {
     ) {
       const { state } = this.#options.replica;
       if (action.choice.by === null)
-        pending.record = failoverUnderWay(state, view.name) ?? primaryRecord(state, view.name);
+        pending.record = failoverInProgress(state, view.name) ?? primaryRecord(state, view.name);
     }
     if (action.kind !== "expireLeases" || action.detach !== null) return 0;
     return Math.max(1, Math.min(POLL_MS.auto, action.untilMs - this.#options.clock.monotonicMs()));
@@ -191,7 +191,7 @@ export class Reconciler {
       log.leadership().isLeader &&
       !this.#stopping.signal.aborted &&
       primaryRecord(state, view.name)?.id === view.record?.id &&
-      failoverUnderWay(state, view.name)?.id === view.underWay?.id &&
+      failoverInProgress(state, view.name)?.id === view.underWay?.id &&
       clock.monotonicMs() - view.nowMs <= VIEW_AGE_MAX_MS
     );
   }
@@ -215,7 +215,7 @@ export class Reconciler {
     const { state } = replica;
     if (
       this.#requests.length + this.#inspections.length > 0 ||
-      failoverUnderWay(state, cluster) !== undefined
+      failoverInProgress(state, cluster) !== undefined
     )
       return false;
     const mode = clusterConfig(state, cluster)?.failover;

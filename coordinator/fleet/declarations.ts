@@ -11,7 +11,7 @@ import type { Replica } from "../replica/replica.js";
 import type { EventRecord, StateView } from "../state/model.js";
 import { describeObstacle, obstacleTo } from "./declaration-rules.js";
 import type { Declarer, DeclarationObstacle } from "./declaration-rules.js";
-import { readWish } from "../state/nodes/nodes.js";
+import { splitAttributes } from "../state/nodes/nodes.js";
 import { declaredNodes } from "../state/state.js";
 
 export type DeclarationsOptions = {
@@ -173,7 +173,7 @@ function isCommitted(state: StateView, agentId: string, nodes: readonly Declared
   const declared = nodes
     // A node defined in the file or through the API takes precedence over a declared one.
     .filter((node) => (state.nodes.get(nodeKey(node))?.source ?? "agent") === "agent")
-    .map((node) => summary({ ...node, attributes: readWish(node.attributes, "").attributes }));
+    .map((node) => summary({ ...node, attributes: splitAttributes(node.attributes, "").attributes }));
   const sort = (list: readonly (readonly unknown[])[]): readonly string[] =>
     list.map((item) => JSON.stringify(item)).sort();
   return isDeepStrictEqual(sort(committed), sort(declared));

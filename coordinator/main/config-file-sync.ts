@@ -17,7 +17,7 @@ import { hasHash, hashOf } from "./file-config.js";
 import type { ConfigFile, ConfigSource } from "./file-config.js";
 import type { Replica } from "../replica/replica.js";
 import { actionsKnownToAll } from "../api/rpc/feature-gate.js";
-import { lossesOf } from "../state/config/apply-config.js";
+import { configLossesOf } from "../state/config/apply-config.js";
 import { clusterNodes } from "../state/state.js";
 
 export type ConfigFileSyncOptions = {
@@ -146,10 +146,10 @@ export class ConfigFileSync {
     const empty = Object.entries(state.config.value.clusters).filter(
       ([name]) => isExtensionKey(name) && clusterNodes(state, name).length === 0,
     );
-    if (empty.length === 0) return lossesOf(state, replicated);
+    if (empty.length === 0) return configLossesOf(state, replicated);
     const anchorKeys = anchorKeysOf(parseYaml(text));
     const exempt = Object.fromEntries(empty.filter(([name]) => anchorKeys.has(name)));
-    return lossesOf(state, { ...replicated, clusters: { ...exempt, ...replicated.clusters } });
+    return configLossesOf(state, { ...replicated, clusters: { ...exempt, ...replicated.clusters } });
   }
 
   /** @throws FileRefused */

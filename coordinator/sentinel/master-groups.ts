@@ -3,7 +3,7 @@ import { parseAddress } from "../../common/model/address.js";
 import { nodeKey } from "../../common/model/node.js";
 import { instanceName } from "../../sentinel/known-clusters.js";
 import type { Instance, MasterGroup } from "../../sentinel/known-clusters.js";
-import { failoverUnderWay } from "../state/failover/failovers.js";
+import { failoverInProgress } from "../state/failover/failovers.js";
 import type { NodeRecord, StateView } from "../state/model.js";
 import { currentPrimary, failoverPolicyOf, primaryRecord } from "../state/failover/primary.js";
 import { heldStateOf, clusterNodes } from "../state/state.js";
@@ -45,7 +45,7 @@ function groupOf(
   const hasReplacedOne = record?.to === current && (record?.replaced ?? record?.from ?? current) !== current;
   const isPromoted =
     hasReplacedOne || last?.isPromoted === true || (last !== undefined && primary !== lastPrimary);
-  const pending = failoverUnderWay(state, name);
+  const pending = failoverInProgress(state, name);
   const target = pending === undefined ? undefined : instances.get(pending.to);
   return {
     name,

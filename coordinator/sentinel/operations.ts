@@ -8,7 +8,7 @@ import type { NodeRef } from "../../common/model/node.js";
 import { PromoteNodeRequestSchema } from "../../proto/gen/clusterduck/v1/control_pb.js";
 import type { ControlService } from "../../proto/gen/clusterduck/v1/control_pb.js";
 import type { SentinelOperations } from "../../sentinel/admin-commands.js";
-import { failoverUnderWay } from "../state/failover/failovers.js";
+import { failoverInProgress } from "../state/failover/failovers.js";
 import type { StateView } from "../state/model.js";
 import { clusterNodes, heldStateOf, quoteList } from "../state/state.js";
 
@@ -32,7 +32,7 @@ export function sentinelOperations({
   const promote = control.handlers["promoteNode"] as Promote;
   return {
     failOver: async (cluster, candidates, from) => {
-      if (failoverUnderWay(state, cluster) !== undefined) return "inProgress";
+      if (failoverInProgress(state, cluster) !== undefined) return "inProgress";
       const who = { role: "operator", clusters: [cluster], name: CALLER, from } as const;
       const call = {
         signal: new AbortController().signal,

@@ -12,7 +12,7 @@ import type { AuditedChange } from "./access/audit.js";
 import { noteCondition } from "./tier/conditions.js";
 import { ACCEPTED } from "./context.js";
 import type { ApplyContext } from "./context.js";
-import { applyCut, rotate } from "./nodes/decisions.js";
+import { applyDecision, reevaluateClusters } from "./nodes/decisions.js";
 import { recordDelivery } from "./proxies/deliveries.js";
 import { beginFailover, endFailover, noteFailover } from "./failover/failovers.js";
 import { allows } from "./features.js";
@@ -21,10 +21,10 @@ import { acknowledgeIncident } from "./triggers/incidents.js";
 import { addJoinToken, describeJoiner, revokeJoinToken, setJoinSecret } from "./access/join-tokens.js";
 import { certifyAgent } from "./agents/joined-agents.js";
 import { noteLeader, noteOutage } from "./tier/leaders.js";
-import { initialise, removeMember, setMember } from "./tier/members.js";
+import { initialise, markMemberRemoved, setMember } from "./tier/members.js";
 import type { CommandResult, StateView } from "./model.js";
 import { addNode, declareNodes, removeNode, setOverlay } from "./nodes/nodes.js";
-import { endServer, missServer, noteServer, startServer, stopServer } from "./nodes/pool-servers.js";
+import { endServer, missServer, noteServer, startPoolServer, stopPoolServer } from "./nodes/pool-servers.js";
 import { applyFeatureLevel } from "./raise-level.js";
 import { moveRollout } from "./proxies/rollouts.js";
 import { finishRun, startRun } from "./triggers/runs.js";
@@ -106,13 +106,13 @@ const COMMANDS = {
     updates: { observers: false, decider: true, runHosts: false, pools: false, agents: false },
   }),
   cut: define({
-    apply: applyCut,
+    apply: applyDecision,
     audit: null,
     touches: ({ transitions }) => transitions.map(({ node }) => node.cluster),
     updates: { observers: true, decider: true, runHosts: false, pools: false, agents: false },
   }),
   rotate: define({
-    apply: rotate,
+    apply: reevaluateClusters,
     audit: null,
     touches: ({ clusters }) => clusters,
     updates: { observers: false, decider: true, runHosts: false, pools: false, agents: false },
@@ -215,7 +215,7 @@ const COMMANDS = {
     updates: { observers: true, decider: true, runHosts: false, pools: false, agents: false },
   }),
   startServer: define({
-    apply: startServer,
+    apply: startPoolServer,
     audit: null,
     touches: NONE,
     updates: { observers: true, decider: true, runHosts: false, pools: true, agents: false },
@@ -233,7 +233,7 @@ const COMMANDS = {
     updates: { observers: true, decider: true, runHosts: false, pools: false, agents: false },
   }),
   stopServer: define({
-    apply: stopServer,
+    apply: stopPoolServer,
     audit: null,
     touches: NONE,
     updates: { observers: true, decider: true, runHosts: false, pools: true, agents: false },
@@ -251,7 +251,7 @@ const COMMANDS = {
     updates: { observers: true, decider: true, runHosts: true, pools: false, agents: false },
   }),
   removeMember: define({
-    apply: removeMember,
+    apply: markMemberRemoved,
     audit: ({ memberId }) => ({ what: `remove coordinator ${memberId}` }),
     touches: NONE,
     updates: { observers: true, decider: true, runHosts: true, pools: false, agents: false },

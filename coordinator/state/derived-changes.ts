@@ -1,8 +1,8 @@
 import { counted } from "../../common/text/plural.js";
 import type { ClusterChange, ApplyContext } from "./context.js";
-import { followIncidents } from "./triggers/incidents.js";
+import { updateIncidents } from "./triggers/incidents.js";
 import { allows } from "./features.js";
-import { overlayNode } from "./nodes/nodes.js";
+import { setNodeOverlay } from "./nodes/nodes.js";
 import { dueRotations, protectedNodes } from "./nodes/rotation.js";
 import { activeAddrs, clusterConfig, clusterNodes, heldStateOf, quoteList, sparesMissing } from "./state.js";
 import { createRuns } from "./triggers/triggers.js";
@@ -27,7 +27,7 @@ export function applyDerivedChanges(context: ApplyContext, newClusters: Readonly
     emitSparesEvent(context, cluster, change);
   }
   createRuns(context, firings);
-  followIncidents(context);
+  updateIncidents(context);
 }
 
 /**
@@ -52,7 +52,7 @@ function activateSpares(context: ApplyContext, cluster: string): void {
     .sort((a, b) => rank(a.addr) - rank(b.addr) || (a.addr < b.addr ? -1 : 1))
     .slice(0, Math.max(0, deficit));
   for (const spare of spares) {
-    overlayNode(
+    setNodeOverlay(
       context,
       spare,
       null,

@@ -7,7 +7,7 @@ import { clusterOf, nodeOf, triggerOf } from "../../test/support/cluster-config.
 import { haproxyConfig } from "../../test/support/haproxy-views.js";
 import { encodeCommand } from "./codec.js";
 import type { Command } from "./commands.js";
-import { FORGOTTEN_MS, NOT_CONNECTED } from "./proxies/deliveries.js";
+import { PROXY_EXPIRY_MS, NOT_CONNECTED } from "./proxies/deliveries.js";
 import { FEATURE_LEVEL } from "./features.js";
 import { StateMachine } from "./machine.js";
 import type { ApplyResult } from "./machine.js";
@@ -626,7 +626,7 @@ test("from feature level 3, a proxy that has been disconnected for an hour is pr
   recordAndList("gone", NOT_CONNECTED);
   recordAndList("failed", "port in use");
 
-  tier.atMs += FORGOTTEN_MS;
+  tier.atMs += PROXY_EXPIRY_MS;
   tier.propose({ type: "raiseFeatureLevel", level: 2, version: "1" });
   tier.atMs += 1;
   assert.deepEqual(recordAndList("here", ""), ["lb@gone", "lb@failed", "lb@here"]);

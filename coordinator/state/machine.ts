@@ -4,14 +4,14 @@ import { decodeCommand, encodeCommand } from "./codec.js";
 import { definitionOf } from "./commands.js";
 import type { Command } from "./commands.js";
 import { ACCEPTED, ApplyContext } from "./context.js";
-import { forgetEvidence } from "./nodes/decisions.js";
+import { pruneDecisions } from "./nodes/decisions.js";
 import { assertLevelSupported } from "./features.js";
-import { placesOf, settlePlaces } from "./triggers/host-runs.js";
+import { triggerPlacements, reconcileHostRuns } from "./triggers/host-runs.js";
 import type { CommandResult, EventRecord, StateView } from "./model.js";
 import { NodeRecords } from "./nodes/node-records.js";
 import { resultOfDuplicate, rememberRequest } from "./requests.js";
 import { RunRecords } from "./triggers/run-records.js";
-import { dropRunsOfGone } from "./triggers/runs.js";
+import { pruneRunsOfRemovedClusters } from "./triggers/runs.js";
 import { applyDerivedChanges } from "./derived-changes.js";
 import { encodeState, StateDecoder } from "./snapshot.js";
 import { emptyState } from "./state.js";
@@ -72,19 +72,19 @@ export class StateMachine {
     const configured = state.config.value.clusters;
     // Thousands of agents may connect together, so only this agent's trigger hosts are compared.
     const agentId = command.type === "agentFound" ? command.agent.id : undefined;
-    const placements = updates.runHosts ? placesOf(state, agentId) : null;
+    const placements = updates.runHosts ? triggerPlacements(state, agentId) : null;
     const result = apply(context, command);
     // Pruning needs no timer, because the state grows only when entries are applied.
     if (isNewHour) {
-      dropRunsOfGone(context);
-      forgetEvidence(context);
+      pruneRunsOfRemovedClusters(context);
+      pruneDecisions(context);
     }
     if (describe !== null) audit(context, () => describe(command, state), result);
     const newClusters = Object.keys(state.config.value.clusters).filter(
       (name) => !Object.hasOwn(configured, name),
     );
     applyDerivedChanges(context, new Set(newClusters));
-    if (placements !== null) settlePlaces(context, placements, agentId);
+    if (placements !== null) reconcileHostRuns(context, placements, agentId);
     if (requestId !== undefined) rememberRequest(context, requestId, { command, result });
     return { position, command, result, events: context.events };
   }

@@ -1,5 +1,5 @@
 import { nodeKey } from "../../common/model/node.js";
-import { beginHistory } from "./config/config-history.js";
+import { backfillConfigOrigin } from "./config/config-history.js";
 import { ACCEPTED, refused } from "./context.js";
 import type { ApplyContext } from "./context.js";
 import { SINCE, allows, levelOf, currentMembers } from "./features.js";
@@ -31,7 +31,7 @@ export function applyFeatureLevel(
   }
   if (!allows(state, "rotation") && level >= SINCE.rotation) initRotations(context);
   if (!allows(state, "formation") && level >= SINCE.formation) markJoinedNodes(context);
-  if (!allows(state, "configHistory") && level >= SINCE.configHistory) beginHistory(context);
+  if (!allows(state, "configHistory") && level >= SINCE.configHistory) backfillConfigOrigin(context);
   state.featureLevel = { level, version };
   return ACCEPTED;
 }

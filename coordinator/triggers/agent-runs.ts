@@ -9,7 +9,7 @@ import type { Replica } from "../replica/replica.js";
 import type { AgentSession, Fleet } from "../fleet/fleet.js";
 import { mayAccessCluster } from "../fleet/declaration-rules.js";
 import type { RunRecord } from "../state/model.js";
-import { hostName, openRuns, placeOf } from "../state/triggers/run-records.js";
+import { runHostName, openRuns, runSlotOf } from "../state/triggers/run-records.js";
 import { eventJson, eventVariables } from "./environment.js";
 import { endOf, triggerOf } from "./run-end.js";
 
@@ -74,7 +74,7 @@ export class AgentRuns {
     const busy = new Set<string>();
     for (const run of openRuns(replica.state.runs)) {
       if (run.host?.kind !== "agent" || (run.outcome !== "pending" && run.outcome !== "started")) continue;
-      const place = placeOf(run);
+      const place = runSlotOf(run);
       if (busy.has(place)) continue;
       busy.add(place);
       if (this.#proposing.has(run.id)) continue;
@@ -133,9 +133,9 @@ export class AgentRuns {
   #ended(agentId: string, { start, outcome }: RunEnd): void {
     const { replica, isLeader } = this.#options;
     if (!isLeader()) return;
-    const place = `${start.trigger} ${hostName({ kind: "agent", id: agentId })}`;
+    const place = `${start.trigger} ${runHostName({ kind: "agent", id: agentId })}`;
     const run = [...openRuns(replica.state.runs)].find(
-      (each) => each.outcome === "started" && placeOf(each) === place,
+      (each) => each.outcome === "started" && runSlotOf(each) === place,
     );
     if (run === undefined || this.#proposing.has(run.id)) return;
     if (compareStarts(startOf(run), start) === 0) void this.#finish(run, outcome);
@@ -198,7 +198,7 @@ function obstacleTo(
 function startOf(run: RunRecord): RunStart {
   const { cluster, trigger } = run;
   return {
-    trigger: placeOf({ cluster, trigger }),
+    trigger: runSlotOf({ cluster, trigger }),
     atMs: Math.trunc(run.startedAtMs ?? 0),
     index: run.startIndex ?? 0,
   };

@@ -4,9 +4,9 @@ import { ALERT_VALID_MS, alertOf, certificateAlert, incidentAlert } from "../../
 import type { Alert } from "../../triggers/notices/alerts.js";
 import { noticeOf } from "../../triggers/notices/notice.js";
 import { allows } from "../state/features.js";
-import { currentNews, homeOf, incidentTriggers } from "../state/triggers/incidents.js";
+import { currentIncidentReport, incidentClusterOf, incidentTriggers } from "../state/triggers/incidents.js";
 import type { StateView } from "../state/model.js";
-import { addrsOf } from "../state/triggers/new-run.js";
+import { eventAddrsOf } from "../state/triggers/new-run.js";
 import { eventJson } from "./environment.js";
 import { actionsOf, triggerOf } from "./run-end.js";
 
@@ -31,12 +31,12 @@ function* incidentAlerts(state: StateView, nowMs: number): Iterable<DueAlert> {
     const { closedAtMs, news, clusters } = incident;
     if (closedAtMs !== null && closedAtMs + RESOLVED_RESEND_MS <= nowMs) continue;
     if (news.every(({ phase }) => phase === "over")) continue;
-    const cluster = homeOf(state, incident);
+    const cluster = incidentClusterOf(state, incident);
     for (const { id: trigger, escalateAfterMs, actions } of incidentTriggers(state, cluster)) {
       if (escalateAfterMs !== undefined && !news.some(({ triggers }) => triggers.includes(trigger))) continue;
       for (const action of actions.filter(isAlertmanager)) {
         const about = { cluster: clusters[0].name, atMs: closedAtMs ?? nowMs };
-        const alert = incidentAlert(currentNews(state, incident), about, action.labels);
+        const alert = incidentAlert(currentIncidentReport(state, incident), about, action.labels);
         const isResent = closedAtMs !== null || allows(state, "resentAlerts");
         const end = isResent ? alert.end : { expiresInMs: VALID_WITHOUT_RESEND_MS };
         yield { cluster, trigger, action, alert: { ...alert, end } };
@@ -89,7 +89,7 @@ function* eventAlerts(state: StateView, nowMs: number): Iterable<DueAlert> {
     const hasCounts = event.type === "active" || event.type === "nodes";
     if (hasCounts && event.index !== newestIndex.get(`${cluster}/${trigger}`)) continue;
     for (const action of actionsOf(run, triggerOf({ state }, run)).filter(isAlertmanager)) {
-      const notice = noticeOf(eventJson({ ...run, event: { ...event, ...addrsOf(state, cluster) } }));
+      const notice = noticeOf(eventJson({ ...run, event: { ...event, ...eventAddrsOf(state, cluster) } }));
       const alert = { ...alertOf(notice, action.labels, nowMs), end: { expiresInMs } };
       yield { cluster, trigger, action, alert };
     }

@@ -1,6 +1,6 @@
 import type { MessageInitShape } from "@bufbuild/protobuf";
 import { maskSecrets, unmaskSecrets } from "../../../common/config/secrets.js";
-import { lossesOf } from "../../state/config/apply-config.js";
+import { configLossesOf } from "../../state/config/apply-config.js";
 import { assertNoNewConflicts } from "../../../common/config/balancer-conflicts.js";
 import { diffConfig } from "../../../common/config/diff.js";
 import { ConfigError, formatWarnings } from "../../../common/config/problem.js";
@@ -107,7 +107,7 @@ async function apply(
     });
   }
   const changes = diffConfig(before.value, replicated).map(changeView);
-  const losses = [...lossesOf(replica.state, replicated)];
+  const losses = [...configLossesOf(replica.state, replicated)];
   assertNoNewConflicts(replicated, before.value);
   await admitModules(context, replicated);
   const command = {

@@ -10,7 +10,7 @@ import { describeObstacle } from "../../fleet/declaration-rules.js";
 import { quorumOf } from "../../members/tier-health.js";
 import type { RunRecord } from "../../state/model.js";
 import { currentRuns } from "../../state/triggers/host-runs.js";
-import { hostName, newestOfEachAction, openRuns } from "../../state/triggers/run-records.js";
+import { runHostName, newestOfEachAction, openRuns } from "../../state/triggers/run-records.js";
 import { clusterConfig, quoteList } from "../../state/state.js";
 import { actionsOf, triggerOf } from "../../triggers/run-end.js";
 import type { BalancerSyncStatus, ProxySyncStatus } from "../../deliver/sync-status.js";
@@ -324,7 +324,7 @@ export function runProblems({ replica }: Pick<ControlContext, "replica">): Probl
     if (!clusterConfig(replica.state, run.cluster)?.triggers.some(({ id }) => id === run.trigger)) continue;
     const subject = `trigger ${run.cluster}/${run.trigger}`;
     const known = byTrigger.get(subject) ?? { run, hosts: [] };
-    if (run.host !== undefined) known.hosts.push(hostName(run.host));
+    if (run.host !== undefined) known.hosts.push(runHostName(run.host));
     byTrigger.set(subject, known);
   }
   return [...byTrigger].map(([subject, { run, hosts }]) => ({

@@ -4,7 +4,7 @@ import { formatAddress, parseAddress } from "../../../common/model/address.js";
 import { nodeKey } from "../../../common/model/node.js";
 import type { Facts } from "../../../common/model/observation.js";
 import { FENCE_ADDR } from "../../../redis/status.js";
-import { isStranger } from "../../state/failover/failovers.js";
+import { isForeignNode } from "../../state/failover/failovers.js";
 import { primaryRecord } from "../../state/failover/primary.js";
 import type { NodeRecord } from "../../state/model.js";
 import { clusterNodes, heldStateOf } from "../../state/state.js";
@@ -28,7 +28,8 @@ export function oddityOf(node: NodeRecord, context: Around): Oddity | null {
     return node.role === "primary" ? besideAnother(node, context) : null;
   const facts = context.knowledge.factsOf(node);
   if (facts["role"] === "primary") {
-    if (isStranger(context.replica.state, node)) return { words: "a primary with its own data", remedy: "" };
+    if (isForeignNode(context.replica.state, node))
+      return { words: "a primary with its own data", remedy: "" };
     return besideAnother(node, context);
   }
   if (facts["role"] !== "replica" || facts["primary"] === undefined) return null;

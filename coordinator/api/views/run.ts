@@ -6,7 +6,7 @@ import type { RunSchema, TriggerSchema } from "../../../proto/gen/clusterduck/v1
 import { describeAction, describeCommand } from "../../../triggers/describe-action.js";
 import type { RunRecord, StateView } from "../../state/model.js";
 import { currentRuns } from "../../state/triggers/host-runs.js";
-import { hostName } from "../../state/triggers/run-records.js";
+import { runHostName } from "../../state/triggers/run-records.js";
 import { coordinatorOf } from "../../triggers/run-owners.js";
 
 /** One execution of a trigger. */
@@ -39,9 +39,9 @@ export function runView(
 
 /** In words; empty while nobody knows. */
 function placeOf({ host, startedBy }: RunRecord): string {
-  if (host !== undefined) return hostName(host);
+  if (host !== undefined) return runHostName(host);
   const id = coordinatorOf(startedBy);
-  return id === undefined ? "" : hostName({ kind: "coordinator", id });
+  return id === undefined ? "" : runHostName({ kind: "coordinator", id });
 }
 
 /** Every trigger of some clusters, with how its newest run went. */

@@ -22,7 +22,7 @@ import type { ReplicatedLog } from "../../log/replicated-log.js";
 import type { Replica } from "../../replica/replica.js";
 import { XDS_KINDS, XDS_TYPES, TYPE_URL_PREFIX } from "../../../common/model/envoy-resources.js";
 import type { XdsKind } from "../../../common/model/envoy-resources.js";
-import { FORGOTTEN_MS, NOT_CONNECTED } from "../../state/proxies/deliveries.js";
+import { PROXY_EXPIRY_MS, NOT_CONNECTED } from "../../state/proxies/deliveries.js";
 import { committedStatus } from "../sync-status.js";
 import type { ProxySyncStatus } from "../sync-status.js";
 import { DeliveryRecorder } from "../recorder.js";
@@ -169,7 +169,7 @@ export class EnvoyService {
         records,
       );
       const isSilent = status.state === "unreachable" || (status.state === "behind" && lagMs > ENVOY_GONE_MS);
-      if (!isSilent || records.nowMs - atMs <= FORGOTTEN_MS) statuses.set(target, status);
+      if (!isSilent || records.nowMs - atMs <= PROXY_EXPIRY_MS) statuses.set(target, status);
     }
     for (const stream of this.#streamsOf(balancer))
       if (!stream.isClient) statuses.set(stream.proxy, stream.line());

@@ -4,7 +4,7 @@ import type { NodeKey, NodeRef } from "../../../common/model/node.js";
 import { ACCEPTED, refused } from "../context.js";
 import type { ApplyContext } from "../context.js";
 import type { CommandResult, HostDrain, NodeRecord, StateView } from "../model.js";
-import { hostOverlay, overlayNode } from "../nodes/nodes.js";
+import { hostOverlay, setNodeOverlay } from "../nodes/nodes.js";
 import { clusterConfig, clusterNodes, heldStateOf, isActive, quoteList } from "../state.js";
 
 /*
@@ -104,7 +104,7 @@ export function drainAgent(
   const waiting = Object.fromEntries(leading.map((node) => [nodeKey(node), ""]));
   const drain: HostDrain = { sinceMs: agent.drain?.sinceMs ?? atMs, by, reason, untilMs, waiting };
   state.agents.set(agentId, { ...agent, drain });
-  for (const node of taken) overlayNode(context, node, hostOverlay({ ...agent, drain }), reason);
+  for (const node of taken) setNodeOverlay(context, node, hostOverlay({ ...agent, drain }), reason);
   const all = [...taken, ...leading].map(nodeKey).sort();
   const why = reason === "" ? "" : `: ${reason}`;
   context.emit({
@@ -144,7 +144,7 @@ export function noteHandOver(
   const record = state.nodes.get(key);
   // An operator may have set another override in the meantime.
   if (problem === "" && record !== undefined && record.overlay === null)
-    overlayNode(context, record, hostOverlay(changed), agent.drain.reason);
+    setNodeOverlay(context, record, hostOverlay(changed), agent.drain.reason);
   return ACCEPTED;
 }
 
@@ -168,7 +168,7 @@ export function undrainAgent(
   const { drain: _ended, ...rest } = agent;
   state.agents.set(agentId, rest);
   const taken = [...state.nodes.values()].filter(({ overlay }) => overlay?.host === agentId);
-  for (const node of taken) overlayNode(context, node, null, "");
+  for (const node of taken) setNodeOverlay(context, node, null, "");
   const nodes = taken.map(nodeKey).sort();
   context.emit({
     type: "agent.undrained",

@@ -3,14 +3,14 @@ import type { ClusterConfig, NodeConfig, ReplicatedConfig } from "../../../commo
 import { counted } from "../../../common/text/plural.js";
 import { ACCEPTED, refused } from "../context.js";
 import type { ApplyContext } from "../context.js";
-import { differenceOf, keepFormer, wordsOf } from "./config-history.js";
+import { differenceOf, archiveConfig, describeDifference } from "./config-history.js";
 import { asStored, configAtLevel } from "../migrate.js";
 import type { CommandResult, ConfigRecord, NodeRecord, StateView } from "../model.js";
 import {
   changeAttributes,
   configuredOverlay,
   newNode,
-  overlayNode,
+  setNodeOverlay,
   passesWithoutChecks,
   sameAttributes,
   UNCHECKED_CAUSE,
@@ -28,14 +28,13 @@ type ApplyConfigCommand = {
   readonly fileHash: string;
   /** Reject the command unless this is the current revision. */
   readonly ifRevision: number | null;
-  /** Absent: the operator gave no reason. */
   readonly reason?: string;
 };
 
 /**
- * Makes a configuration the tier's. Nodes follow the *difference* between the old text and the new one:
- * a node that the API removed stays away as long as its own line is unchanged, and nodes that the API or
- * an agent added stay whatever the text says (docs/decisions/file-and-api-nodes.md).
+ * Applies a configuration. Only the difference between the old and the new configuration affects nodes. A node that was
+ * removed through the API stays removed while its own entry is unchanged, and nodes added through the API or by an
+ * agent are kept (docs/decisions/file-and-api-nodes.md).
  */
 export function applyConfig(context: ApplyContext, command: ApplyConfigCommand): CommandResult {
   const { state } = context;
@@ -61,7 +60,7 @@ export function applyConfig(context: ApplyContext, command: ApplyConfigCommand):
     configAtLevel(before.value, level).clusters,
     configAtLevel(value, level).clusters,
   );
-  const origin = keepFormer(context, command);
+  const origin = archiveConfig(context, command);
   state.config = { revision: context.index, source, fileHash, yaml, value, ...origin };
   removeClusters(context, before);
   for (const cluster of Object.values(value.clusters)) {
@@ -75,8 +74,8 @@ export function applyConfig(context: ApplyContext, command: ApplyConfigCommand):
   context.emit({
     type: "config",
     message: [
-      `Applied a configuration with ${counted(count, "cluster")} from ${wordOf(context.by, source)}`,
-      ...wordsOf(difference),
+      `Applied a configuration with ${counted(count, "cluster")} from ${describeSource(context.by, source)}`,
+      ...describeDifference(difference),
       ...Object.values(why),
     ].join("; "),
     data: {
@@ -91,18 +90,18 @@ export function applyConfig(context: ApplyContext, command: ApplyConfigCommand):
   return ACCEPTED;
 }
 
-/** Whose word it was. Entries of older programs do not name the coordinator whose file it was. */
-function wordOf(by: string, source: "file" | "api"): string {
+/** Entries from older versions do not name the coordinator that read the file. */
+function describeSource(by: string, source: "file" | "api"): string {
   if (source === "api") return `the API (${by})`;
   const [, coordinator] = /^file:(.+)$/.exec(by) ?? [];
   return coordinator === undefined ? "the file" : `the file of coordinator "${coordinator}"`;
 }
 
 /**
- * What users lose when a configuration is applied: clusters that go, those that are left with less than half of
- * their nodes, and a living primary whose replicas stay. For whoever asks before.
+ * Describes the destructive effects of a configuration, for a confirmation before it is applied: removed clusters,
+ * clusters that keep less than half of their nodes, and a live primary that is removed while its replicas stay.
  */
-export function lossesOf(
+export function configLossesOf(
   state: Pick<StateView, "config" | "nodes">,
   next: ReplicatedConfig,
 ): readonly string[] {
@@ -113,26 +112,27 @@ export function lossesOf(
     if (wanted === undefined) {
       return [`cluster "${name}"${nodes.length === 0 ? "" : ` with ${counted(nodes.length, "node")}`}`];
     }
-    const listed = new Set(wanted.nodes.map(({ addr }) => addr));
+    const configured = new Set(wanted.nodes.map(({ addr }) => addr));
     const gone = former.nodes.filter(
-      ({ addr }) => !listed.has(addr) && state.nodes.get(nodeKey({ cluster: name, addr }))?.source === "file",
+      ({ addr }) =>
+        !configured.has(addr) && state.nodes.get(nodeKey({ cluster: name, addr }))?.source === "file",
     );
     const formerly = new Set(former.nodes.map(({ addr }) => addr));
     const added = wanted.nodes.filter(
       ({ addr }) => !formerly.has(addr) && !state.nodes.has(nodeKey({ cluster: name, addr })),
     ).length;
-    const isMost = (nodes.length - gone.length + added) * 2 < nodes.length;
-    if (isMost) return [`${gone.length} of ${counted(nodes.length, "node")} of cluster "${name}"`];
-    const primary = missedPrimary(nodes, new Set(gone.map(({ addr }) => addr)));
+    const losesMost = (nodes.length - gone.length + added) * 2 < nodes.length;
+    if (losesMost) return [`${gone.length} of ${counted(nodes.length, "node")} of cluster "${name}"`];
+    const primary = removedLivePrimary(nodes, new Set(gone.map(({ addr }) => addr)));
     return primary === undefined ? [] : [`the primary ${primary.addr} of cluster "${name}"`];
   });
 }
 
-/** No text says who leads by now, and nobody replaces a primary that lives. */
-function missedPrimary(nodes: readonly NodeRecord[], gone: ReadonlySet<string>): NodeRecord | undefined {
+/** The configuration does not show which node is the primary now, and a live primary triggers no failover. */
+function removedLivePrimary(nodes: readonly NodeRecord[], gone: ReadonlySet<string>): NodeRecord | undefined {
   const primaries = nodes.filter((node) => node.role === "primary" && heldStateOf(node) !== "down");
-  const isFollowed = nodes.some(({ role, addr }) => role === "replica" && !gone.has(addr));
-  return isFollowed && primaries.every(({ addr }) => gone.has(addr)) ? primaries[0] : undefined;
+  const hasReplicas = nodes.some(({ role, addr }) => role === "replica" && !gone.has(addr));
+  return hasReplicas && primaries.every(({ addr }) => gone.has(addr)) ? primaries[0] : undefined;
 }
 
 function touchAll(context: ApplyContext, ...names: readonly (readonly string[])[]): void {
@@ -152,14 +152,14 @@ function applyCluster(
   before: ClusterConfig | undefined,
 ): void {
   const former = new Map((before?.nodes ?? []).map((node) => [node.addr, node]));
-  const listed = new Set(cluster.nodes.map((node) => node.addr));
+  const configured = new Set(cluster.nodes.map((node) => node.addr));
   for (const { addr } of former.values()) {
     const node = context.state.nodes.get(nodeKey({ cluster: cluster.name, addr }));
-    if (!listed.has(addr) && node?.source === "file") context.removeNode(node);
+    if (!configured.has(addr) && node?.source === "file") context.removeNode(node);
   }
   for (const node of cluster.nodes) applyNode(context, cluster, node, former.get(node.addr));
   if (passesWithoutChecks(cluster) && before !== undefined && !passesWithoutChecks(before)) {
-    trustAll(context, cluster);
+    markAllHealthy(context, cluster);
   }
 }
 
@@ -183,7 +183,7 @@ function applyNode(
   applyConfiguredOverlay(context, existing, wanted, former);
 }
 
-/** The text changes only an overlay that it set itself: an operator's word stays. */
+/** The configuration changes only an override that it set itself, never an operator's. */
 function applyConfiguredOverlay(
   context: ApplyContext,
   existing: NodeRecord,
@@ -193,13 +193,13 @@ function applyConfiguredOverlay(
   const before = former === undefined ? null : configuredOverlay(former);
   const after = configuredOverlay(wanted);
   if (before?.kind === after?.kind) return;
-  const isFromText = existing.overlay === null || existing.overlay.kind === before?.kind;
+  const isFromConfig = existing.overlay === null || existing.overlay.kind === before?.kind;
   const node = context.state.nodes.get(nodeKey(existing));
-  if (!isFromText || node === undefined) return;
-  overlayNode(context, node, after, after?.reason ?? "changed in the configuration");
+  if (!isFromConfig || node === undefined) return;
+  setNodeOverlay(context, node, after, after?.reason ?? "changed in the configuration");
 }
 
-function trustAll(context: ApplyContext, cluster: ClusterConfig): void {
+function markAllHealthy(context: ApplyContext, cluster: ClusterConfig): void {
   for (const node of clusterNodes(context.state, cluster.name)) {
     if (node.state === "healthy") continue;
     const { addr, state: from } = node;
@@ -228,7 +228,7 @@ function isSameNode(a: NodeConfig, b: NodeConfig): boolean {
   );
 }
 
-/** What proxies have taken says nothing of those of another type, or of those that others write to. */
+/** Drops the delivery records of load balancers that were removed, or whose type or delivery method changed. */
 function dropDeliveries({ state }: ApplyContext, before: ReplicatedConfig["balancers"]): void {
   const { deliveries, config } = state;
   for (const [key, { balancer }] of deliveries) {

@@ -8,7 +8,7 @@ import type { Command } from "../commands.js";
 import { SINCE } from "../features.js";
 import { StateMachine } from "../machine.js";
 
-test("former configurations are kept, as many as there is room for, once all coordinators know of them", () => {
+test("former configurations are kept up to the limit, once all coordinators support that", () => {
   const machine = new StateMachine();
   const apply = (command: Command, by = "api:ann"): void => {
     const payload = encodeCommand({ atMs: 1_000, by, command });
@@ -28,15 +28,15 @@ test("former configurations are kept, as many as there is room for, once all coo
   configure("c", "for fun");
 
   const [former] = machine.view.formerConfigs;
-  const told = { atMs: 1_000, by: "api:ann" };
+  const author = { atMs: 1_000, by: "api:ann" };
   assert.deepEqual(former, {
     revision: 2,
     source: "api",
     yaml: "b",
-    origin: { ...told, reason: "", what: "" },
+    origin: { ...author, reason: "", what: "" },
   });
   assert.deepEqual(machine.view.config.origin, {
-    ...told,
+    ...author,
     reason: "for fun",
     what: 'added "c"; removed "b"',
   });

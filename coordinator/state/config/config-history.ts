@@ -1,3 +1,4 @@
+/** Keeps former configurations, and describes what a new one changes. */
 import type { ReplicatedConfig } from "../../../common/config/model.js";
 import { keepLast, MAX_FORMER_CONFIGS, MAX_FORMER_CONFIGS_SIZE } from "../bounds.js";
 import type { ApplyContext } from "../context.js";
@@ -6,8 +7,8 @@ import { configAtLevel } from "../migrate.js";
 import type { ConfigRecord } from "../model.js";
 import { quoteList, stableJson } from "../state.js";
 
-/** Puts the present configuration among the former ones; returns what is to be remembered of the one that follows it. */
-export function keepFormer(
+/** Moves the current configuration into the history, and returns the `origin` for its successor. */
+export function archiveConfig(
   { state, atMs, by }: ApplyContext,
   { config, reason = "" }: { readonly config: ReplicatedConfig; readonly reason?: string },
 ): Pick<ConfigRecord, "origin"> {
@@ -19,16 +20,16 @@ export function keepFormer(
   }
   const before = configAtLevel(value, state.featureLevel.level);
   const after = configAtLevel(config, state.featureLevel.level);
-  const balancers = wordsOf(differenceOf(before.balancers, after.balancers));
+  const balancers = describeDifference(differenceOf(before.balancers, after.balancers));
   const what = [
-    ...wordsOf(differenceOf(before.clusters, after.clusters)),
-    ...balancers.map((words) => words.replace(" ", " balancer ")),
+    ...describeDifference(differenceOf(before.clusters, after.clusters)),
+    ...balancers.map((text) => text.replace(" ", " balancer ")),
   ];
   return { origin: { atMs, by, reason, what: what.join("; ") } };
 }
 
-/** A tier takes its first configuration before its coordinators have told what they know: its event says whose it was. */
-export function beginHistory({ state }: ApplyContext): void {
+/** The first configuration is applied before the feature level is raised, so its origin is recovered from its event. */
+export function backfillConfigOrigin({ state }: ApplyContext): void {
   const { config, events } = state;
   const event = events.findLast(
     ({ type, data }) => type === "config" && data["revision"] === config.revision,
@@ -42,7 +43,7 @@ export function beginHistory({ state }: ApplyContext): void {
 type Named = Readonly<Record<string, unknown>>;
 type Difference = Readonly<Record<"added" | "removed" | "changed", readonly string[]>>;
 
-export function wordsOf(difference: Difference): readonly string[] {
+export function describeDifference(difference: Difference): readonly string[] {
   return Object.entries(difference).flatMap(([verb, names]) =>
     names.length === 0 ? [] : [`${verb} ${quoteList(names)}`],
   );

@@ -107,7 +107,7 @@ test("reports for an unreachable receiver are bounded, and neither replace an in
   assert.equal(waiting().at(-1)?.event.incident?.phase, "opened");
 });
 
-test("beside older coordinators the state keeps their event fields, and the previous primary is derived", () => {
+test("at an older feature level, events keep their old fields and the previous primary is derived from the history", () => {
   const { machine, change, runs } = cache(SINCE.failoverReports - 1);
   change({ to: "b:1", isDone: false });
 
@@ -127,7 +127,7 @@ test("beside older coordinators the state keeps their event fields, and the prev
   );
 });
 
-type Change = {
+type PrimaryChange = {
   readonly from?: string;
   readonly to: string;
   readonly by?: string;
@@ -146,7 +146,7 @@ function cache(level = FEATURE_LEVEL) {
     assert.ok(applied.result.isAccepted, JSON.stringify(applied.result));
     return applied;
   };
-  const change = ({ from, to, by, reason = "", isDone = true, note = "", pauseMs }: Change) => {
+  const change = ({ from, to, by, reason = "", isDone = true, note = "", pauseMs }: PrimaryChange) => {
     apply({ type: "beginFailover", cluster: "cache", from: from ?? null, to, reason }, by);
     const id = String(machine.view.index);
     const { events } = apply({ type: "endFailover", id, isDone, note, pauseMs: pauseMs ?? null }, by);

@@ -4,7 +4,7 @@ import { test } from "node:test";
 import { parseConfigText } from "../../../common/config/load.js";
 import { restoreMachine, snapshotOf } from "../../../test/support/snapshots.js";
 import { MAX_FAILOVERS, MAX_FAILOVER_STEPS } from "../bounds.js";
-import { lossesOf } from "../config/apply-config.js";
+import { configLossesOf } from "../config/apply-config.js";
 import { encodeCommand } from "../codec.js";
 import type { Command } from "../commands.js";
 import { FEATURE_LEVEL } from "../features.js";
@@ -12,7 +12,7 @@ import { primaryRecord } from "./primary.js";
 import { StateMachine } from "../machine.js";
 import type { FailoverStep } from "../model.js";
 
-test("steps and cost are added to a change of the primary, also after it is over, up to a limit", () => {
+test("steps and data loss can be added to a failover after it has ended, up to a limit", () => {
   const { machine, apply } = cacheOf("a:1", "b:1");
   apply({ type: "beginFailover", cluster: "cache", from: "a:1", to: "b:1" });
   const id = String(machine.view.index);
@@ -30,7 +30,7 @@ test("steps and cost are added to a change of the primary, also after it is over
   assert.match(events.map(({ message }) => message).join(), /Data loss: 53 bytes of writes never reached/);
 });
 
-test("who leads is not forgotten, however many failovers are told of afterwards", () => {
+test("the record of the current primary survives any number of aborted failovers", () => {
   const { machine, apply } = cacheOf("a:1", "b:1");
 
   for (let at = 0; at < 2 * MAX_FAILOVERS; at++) {
@@ -42,7 +42,7 @@ test("who leads is not forgotten, however many failovers are told of afterwards"
   assert.equal(machine.view.failovers.size, MAX_FAILOVERS + 2);
 });
 
-test("a second primary gets no traffic while the chosen one leads, and a new one none before anybody is chosen", () => {
+test("only the committed primary gets traffic, and a new primary gets none until one is committed", () => {
   const { machine, apply } = cacheOf("a:1", "b:1");
   const isIn = (): readonly boolean[] =>
     [...machine.view.nodes.values()].map(({ rotation }) => rotation.place === "in");
@@ -71,7 +71,7 @@ test("a second primary gets no traffic while the chosen one leads, and a new one
   assert.deepEqual(isIn(), [false, true]);
 });
 
-test("a trigger waits for another primary, whoever has asked for it, and hears of no change that came to nothing", () => {
+test("a primary trigger fires for every new primary, but not for an aborted change or the same primary", () => {
   const { machine, apply } = cacheOf("a:1", "b:1");
   const change = (to: string, isDone: boolean): void => {
     apply({ type: "beginFailover", cluster: "cache", from: null, to });
@@ -93,17 +93,17 @@ test("a trigger waits for another primary, whoever has asked for it, and hears o
   );
 });
 
-test("a configuration without the primary is a loss, one without a replica is none", () => {
-  const { machine } = ledBy("a:1", "b:1", "c:1");
+test("removing the primary from the configuration counts as a loss, but removing a replica does not", () => {
+  const { machine } = withPrimary("a:1", "b:1", "c:1");
   const lossesWith = (...nodes: readonly string[]) =>
-    lossesOf(machine.view, cacheOf(...nodes).machine.view.config.value);
+    configLossesOf(machine.view, cacheOf(...nodes).machine.view.config.value);
 
   assert.deepEqual(lossesWith("b:1", "c:1"), ['the primary a:1 of cluster "cache"']);
   assert.deepEqual(lossesWith("a:1", "b:1"), []);
 });
 
-test("who is told of another primary finds it among the active addresses, and not the old one", () => {
-  const { machine, apply } = ledBy("a:1", "b:1");
+test("a primary trigger's active addresses contain the new primary and not the old one", () => {
+  const { machine, apply } = withPrimary("a:1", "b:1");
 
   for (const to of ["a:1", "b:1"]) {
     apply({ type: "beginFailover", cluster: "cache", from: null, to });
@@ -116,8 +116,8 @@ test("who is told of another primary finds it among the active addresses, and no
   );
 });
 
-/** As checks have found it that ask for the primary. */
-function ledBy(primary: string, ...replicas: readonly string[]) {
+/** A cluster whose health checks have found one primary, with the replicas on standby. */
+function withPrimary(primary: string, ...replicas: readonly string[]) {
   const { machine, apply } = cacheOf(primary, ...replicas);
   const transitions = [...machine.view.nodes.values()].map(({ cluster, addr, epoch }) => ({
     ...({ node: { cluster, addr }, epoch, from: "unknown", to: "healthy", cause: "" } as const),

@@ -1,3 +1,4 @@
+/** Commands that record the start, the progress and the end of a change of the primary. */
 import { nodeKey } from "../../../common/model/node.js";
 import { MAX_FAILOVERS, MAX_FAILOVER_STEPS } from "../bounds.js";
 import { ACCEPTED, refused } from "../context.js";
@@ -17,15 +18,15 @@ import type {
 import { currentPrimary, primaryRecord } from "./primary.js";
 import { clusterConfig } from "../state.js";
 
-export function failoverUnderWay(
+export function failoverInProgress(
   state: Pick<StateView, "failovers">,
   cluster: string,
 ): FailoverRecord | undefined {
   return [...state.failovers.values()].find((each) => each.cluster === cluster && each.end === null);
 }
 
-/** The node has never replicated in its cluster. If it is a primary, its data belongs to something else. */
-export function isStranger(
+/** Whether the node has never joined its cluster's replication. If it is a primary, its data is unrelated. */
+export function isForeignNode(
   state: Pick<StateView, "config" | "failovers" | "featureLevel">,
   { cluster, addr, hasJoined }: NodeRecord,
 ): boolean {
@@ -49,7 +50,7 @@ export function beginFailover(
   const { state, index, atMs, by } = context;
   if (!state.nodes.has(nodeKey({ cluster, addr: to })))
     return refused("NOT_FOUND", `Node ${to} not found in cluster "${cluster}"`);
-  const other = failoverUnderWay(state, cluster);
+  const other = failoverInProgress(state, cluster);
   if (other !== undefined) {
     const message = `Cluster "${cluster}" is already changing its primary to ${other.to}`;
     return refused("CONFLICT", message);
@@ -61,7 +62,7 @@ export function beginFailover(
     : {};
   const record = { id, cluster, from, to, by, beganAtMs: atMs, end: null, ...details };
   state.failovers.set(id, record);
-  forgetOldest(state);
+  trimHistory(state);
   reportBegin(context, record);
   return ACCEPTED;
 }
@@ -74,13 +75,13 @@ function lostPrimary({ state }: ApplyContext, cluster: string, to: string): stri
 }
 
 /** The newest completed record of a cluster names its primary, and is always kept. */
-function forgetOldest(state: ApplyContext["state"]): void {
-  const over = [...state.failovers.values()].filter(({ end }) => end !== null);
-  const inForce = new Map<string, string>();
+function trimHistory(state: ApplyContext["state"]): void {
+  const finished = [...state.failovers.values()].filter(({ end }) => end !== null);
+  const currentIds = new Map<string, string>();
   if (allows(state, "keptPrimaries"))
-    for (const { id, cluster, end } of over)
-      if (end?.isDone === true && clusterConfig(state, cluster) !== undefined) inForce.set(cluster, id);
-  const history = over.filter(({ id, cluster }) => inForce.get(cluster) !== id);
+    for (const { id, cluster, end } of finished)
+      if (end?.isDone === true && clusterConfig(state, cluster) !== undefined) currentIds.set(cluster, id);
+  const history = finished.filter(({ id, cluster }) => currentIds.get(cluster) !== id);
   for (const { id } of history.slice(0, -MAX_FAILOVERS)) state.failovers.delete(id);
 }
 
@@ -95,15 +96,15 @@ export function endFailover(
   { type: _type, id, replication, ...end }: EndFailoverCommand,
 ): CommandResult {
   const { state, atMs, index } = context;
-  const known = state.failovers.get(id);
-  if (known === undefined || known.end !== null)
+  const existing = state.failovers.get(id);
+  if (existing === undefined || existing.end !== null)
     return refused("CONFLICT", `Failover ${id} has already ended`);
-  const { cluster, to } = known;
+  const { cluster, to } = existing;
   const isNewPrimary = to !== primaryRecord(state, cluster)?.to;
-  const place = allows(state, "failoverEnds") ? { index } : {};
+  const endIndex = allows(state, "failoverEnds") ? { index } : {};
   const record = {
-    ...known,
-    end: { ...end, ...place, atMs },
+    ...existing,
+    end: { ...end, ...endIndex, atMs },
     ...(replication === undefined ? {} : { replication }),
   };
   state.failovers.set(id, record);
@@ -129,18 +130,18 @@ export function noteFailover(
   { id, steps, lostBytes, backup, replication }: NoteFailoverCommand,
 ): CommandResult {
   const { state } = context;
-  const known = state.failovers.get(id);
-  if (known === undefined) return refused("NOT_FOUND", `Failover ${id} is not in the failover history`);
-  const all = [...(known.steps ?? []), ...steps].slice(0, MAX_FAILOVER_STEPS);
+  const existing = state.failovers.get(id);
+  if (existing === undefined) return refused("NOT_FOUND", `Failover ${id} is not in the failover history`);
+  const all = [...(existing.steps ?? []), ...steps].slice(0, MAX_FAILOVER_STEPS);
   state.failovers.set(id, {
-    ...known,
+    ...existing,
     ...(replication === undefined ? {} : { replication }),
     steps: all,
     ...(lostBytes === undefined ? {} : { lostBytes }),
     ...(backup === undefined
       ? {}
-      : { backups: [...(known.backups ?? []), backup].slice(-MAX_FAILOVER_STEPS) }),
+      : { backups: [...(existing.backups ?? []), backup].slice(-MAX_FAILOVER_STEPS) }),
   });
-  reportLoss(context, known, { lostBytes, backup });
+  reportLoss(context, existing, { lostBytes, backup });
   return ACCEPTED;
 }

@@ -20,7 +20,7 @@ export function primaryRecord(
 
 export type Primary = {
   readonly node: NodeRecord;
-  /** False: the node is down, fenced or taken out by an operator, so it gets no traffic. */
+  /** False if the node gets no traffic because it is down, fenced or has an override. */
   readonly isServing: boolean;
 };
 

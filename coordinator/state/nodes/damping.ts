@@ -1,18 +1,19 @@
+/** Flap damping: delays the return to rotation of a node that fails repeatedly. Source: RFC 2439. */
 import type { NodeState } from "../../../common/model/node.js";
 import type { NodeRecord } from "../model.js";
 
-/** What each committed transition for the worse adds to a node's penalty. */
+/** The penalty that a node gets when its state worsens to `down` or `degraded`. */
 export const DAMPING_PENALTY = { down: 1_000, degraded: 500 } as const;
 export const DAMPING_MAX = 12_000;
 export const DAMPING_HALF_LIFE_MS = 60_000;
-/** 60 s / 2^10: finer steps would change a penalty of 12,000 by less than 10. */
+/** Decay has a resolution of 60 s / 2^10. Finer steps would change a penalty of 12,000 by less than 10. */
 const STEPS = 10;
 
 type Damping = NodeRecord["damping"];
 
 /**
- * The penalty as of `nowMs`. Only multiplications and square roots, which every machine rounds alike;
- * `Math.pow` may differ between versions of Node, and members must agree to the last bit.
+ * The penalty at `nowMs`. Coordinators must agree to the last bit, so this uses only operations that every machine
+ * rounds identically. `Math.pow` may differ between Node versions.
  */
 export function decayedPenalty(damping: Damping, nowMs: number): number {
   let remainingMs = Math.max(0, nowMs - damping.atMs);
@@ -34,33 +35,33 @@ export function decayedPenalty(damping: Damping, nowMs: number): number {
   return penalty;
 }
 
-/** From this penalty on a node may not return at once. */
+/** A node whose penalty reaches this value is suppressed. */
 const SUPPRESS_AT = 2_500;
-/** Below this one it may. */
+/** Suppression ends when the penalty has decayed to this value. */
 const REUSE_AT = 750;
-/** Nobody waits longer than this many half-lives. */
+/** The longest suppression, in half-lives. */
 const HALF_LIVES_MAX = 4;
 
-/** Whether a node that keeps failing still has to stay away. Source: route flap damping, RFC 2439. */
+/** Whether the node must still stay out of rotation. */
 export function isDamped(damping: Damping, nowMs: number): boolean {
-  const isOver = nowMs - damping.atMs >= HALF_LIVES_MAX * DAMPING_HALF_LIFE_MS;
-  return damping.penalty >= SUPPRESS_AT && !isOver && decayedPenalty(damping, nowMs) > REUSE_AT;
+  const hasExpired = nowMs - damping.atMs >= HALF_LIVES_MAX * DAMPING_HALF_LIFE_MS;
+  return damping.penalty >= SUPPRESS_AT && !hasExpired && decayedPenalty(damping, nowMs) > REUSE_AT;
 }
 
-/** When it may return, for people: members need not agree on this. Unix milliseconds. */
+/** When suppression ends, in Unix milliseconds. For display only: coordinators may round it differently. */
 export function returnAtMs({ penalty, atMs }: Damping): number {
   const halfLives = Math.min(Math.log2(Math.max(penalty / REUSE_AT, 1)), HALF_LIVES_MAX);
   return Math.ceil(atMs + halfLives * DAMPING_HALF_LIFE_MS);
 }
 
-const BADNESS: Readonly<Record<NodeState, number>> = { healthy: 0, unknown: 0, degraded: 1, down: 2 };
+const SEVERITY: Readonly<Record<NodeState, number>> = { healthy: 0, unknown: 0, degraded: 1, down: 2 };
 
 /**
- * The penalty after a transition from `held` (the last state that was a verdict) to `to`. Only what became
- * worse counts: a dead node that answers again, if not for every use, is on its way back.
+ * The penalty after a transition from the last known state `held` to `to`. Only a change for the worse counts: a node
+ * that goes from down to degraded is recovering.
  */
 export function dampingAfter(damping: Damping, held: NodeState, to: NodeState, atMs: number): Damping {
-  if ((to !== "down" && to !== "degraded") || BADNESS[to] <= BADNESS[held]) return damping;
+  if ((to !== "down" && to !== "degraded") || SEVERITY[to] <= SEVERITY[held]) return damping;
   const penalty = Math.min(DAMPING_MAX, decayedPenalty(damping, atMs) + DAMPING_PENALTY[to]);
   return { penalty, atMs };
 }

@@ -10,7 +10,8 @@ import { allows } from "../features.js";
 import type { CommandResult, NodeRecord } from "../model.js";
 import { heldStateOf } from "../state.js";
 
-type CutCommand = {
+/** Commits a decision. "cut" is its stored name. */
+type DecisionCommand = {
   readonly type: "cut";
   readonly transitions: readonly Transition[];
   /** The term in which the votes were counted. The command is rejected in any other term. */
@@ -18,10 +19,10 @@ type CutCommand = {
 };
 
 /**
- * Applies the transitions that still fit: those whose node is the one that was judged (its epoch) and in
- * the state it was judged in. The others were overtaken and are left out of the record.
+ * Applies the transitions whose node still has the epoch and state that were voted on. Stale transitions are skipped
+ * and not recorded.
  */
-export function applyCut(context: ApplyContext, command: CutCommand): CommandResult {
+export function applyDecision(context: ApplyContext, command: DecisionCommand): CommandResult {
   const { index, term, atMs } = context;
   if (command.term !== undefined && command.term !== term) {
     return refused(
@@ -32,9 +33,9 @@ export function applyCut(context: ApplyContext, command: CutCommand): CommandRes
   const applied: Transition[] = [];
   for (const transition of command.transitions) {
     const node = context.state.nodes.get(nodeKey(transition.node));
-    if (node === undefined || !fits(node, transition)) continue;
+    if (node === undefined || !isApplicable(node, transition)) continue;
     applied.push(transition);
-    change(context, node, transition);
+    applyTransition(context, node, transition);
   }
   if (applied.length === 0) {
     const count = command.transitions.length;
@@ -46,8 +47,8 @@ export function applyCut(context: ApplyContext, command: CutCommand): CommandRes
   return ACCEPTED;
 }
 
-/** Drops the transitions that `explain` shows no more: those of nodes that are gone, and all but the newest of the others. */
-export function forgetEvidence({ state }: ApplyContext): void {
+/** Prunes the transitions that `explain` does not show: those of removed nodes, and all but the newest of the rest. */
+export function pruneDecisions({ state }: ApplyContext): void {
   if (!allows(state, "forgottenEvidence")) return;
   const counts = new Map<NodeRecord, number>();
   const isShown = (transition: Transition): boolean => {
@@ -57,17 +58,17 @@ export function forgetEvidence({ state }: ApplyContext): void {
     counts.set(node, newer + 1);
     return newer < MAX_DECISIONS_PER_NODE;
   };
-  const newestFirst = state.cuts.toReversed().flatMap((cut) => {
-    const transitions = cut.transitions.filter(isShown);
-    if (transitions.length === cut.transitions.length) return cut;
-    return transitions.length === 0 ? [] : { ...cut, transitions };
+  const newestFirst = state.cuts.toReversed().flatMap((decision) => {
+    const transitions = decision.transitions.filter(isShown);
+    if (transitions.length === decision.transitions.length) return decision;
+    return transitions.length === 0 ? [] : { ...decision, transitions };
   });
   state.cuts = newestFirst.reverse();
 }
 
-function fits(node: NodeRecord, transition: Transition): boolean {
+function isApplicable(node: NodeRecord, transition: Transition): boolean {
   if (node.epoch !== transition.epoch || node.state !== transition.from) return false;
-  // A death that has become certain is a change too, as is another role or place; merely saying the same again is not.
+  // With an unchanged state, a transition counts only if it changes conclusiveness, role, standby or IP address.
   const { role = node.role, standby = node.standby, ip = node.ip } = transition;
   return (
     transition.from !== transition.to ||
@@ -78,55 +79,55 @@ function fits(node: NodeRecord, transition: Transition): boolean {
   );
 }
 
-function change(context: ApplyContext, node: NodeRecord, transition: Transition): void {
+function applyTransition(context: ApplyContext, node: NodeRecord, transition: Transition): void {
   const { from, to, cause, isConclusive } = transition;
   const { role = node.role, standby = node.standby, zone = node.zone, ip = node.ip } = transition;
-  const hasMoved = from !== to;
+  const hasChanged = from !== to;
   context.replaceNode({
     ...node,
     state: to,
     heldState: to === "unknown" ? node.heldState : to,
     cause,
     isConclusive,
-    sinceMs: hasMoved ? context.atMs : node.sinceMs,
+    sinceMs: hasChanged ? context.atMs : node.sinceMs,
     cutIndex: context.index,
     role,
     ...(role === "replica" && allows(context.state, "formation") ? { hasJoined: true } : {}),
     standby,
     zone,
     ...(ip === undefined ? {} : { ip }),
-    damping: hasMoved ? dampingAfter(node.damping, heldStateOf(node), to, context.atMs) : node.damping,
+    damping: hasChanged ? dampingAfter(node.damping, heldStateOf(node), to, context.atMs) : node.damping,
   });
   const { cluster, addr } = node;
-  // Knowing again what was held all along is no change to act on.
-  const isNews = hasMoved && heldStateOf(node) !== to;
-  if (isNews) context.transitions.push({ cluster, addr, from, to, cause });
+  // A return from `unknown` to the last known state fires no trigger.
+  const firesTriggers = hasChanged && heldStateOf(node) !== to;
+  if (firesTriggers) context.transitions.push({ cluster, addr, from, to, cause });
   context.emit({
     type: "state",
     cluster,
     addr,
-    message: changeWords(node, { ...transition, standby }, role),
+    message: describeTransition(node, { ...transition, standby }, role),
     data: { from, to, cause, isConclusive, ...(role === null ? {} : { role }) },
   });
 }
 
-function changeWords(node: NodeRecord, transition: Transition, role: NodeRecord["role"]): string {
+function describeTransition(node: NodeRecord, transition: Transition, role: NodeRecord["role"]): string {
   const { from, to, cause, isConclusive, standby = "" } = transition;
   const why = standby === "" ? formatCause(cause) : standby;
   const isStandbyReplica = standby !== "" && role === "replica" && to === "healthy";
-  const words = isStandbyReplica ? ", on standby" : why === "" ? "" : `: ${why}`;
-  if (from !== to) return `${from} → ${to}${isStandbyReplica ? " replica" : ""}${words}`;
+  const detail = isStandbyReplica ? ", on standby" : why === "" ? "" : `: ${why}`;
+  if (from !== to) return `${from} → ${to}${isStandbyReplica ? " replica" : ""}${detail}`;
   if (node.isConclusive !== isConclusive)
-    return `${to}, now ${isConclusive ? "conclusive" : "inconclusive"}${words}`;
+    return `${to}, now ${isConclusive ? "conclusive" : "inconclusive"}${detail}`;
   const { ip = node.ip } = transition;
   if (ip !== undefined && ip !== node.ip) return `${to}, now resolves to ${ip}`;
-  return role === null ? `${to}${words}` : `${to}, now ${role}${words}`;
+  return role === null ? `${to}${detail}` : `${to}, now ${role}${detail}`;
 }
 
 type RotateCommand = { readonly type: "rotate"; readonly clusters: readonly string[] };
 
 /** Evaluates clusters again after a delay has expired that held nodes in or out of rotation, or held back an incident. */
-export function rotate(context: ApplyContext, { clusters }: RotateCommand): CommandResult {
+export function reevaluateClusters(context: ApplyContext, { clusters }: RotateCommand): CommandResult {
   for (const cluster of clusters) context.touch(cluster);
   return ACCEPTED;
 }

@@ -6,7 +6,7 @@ import { seededRandom } from "../../../common/async/random.js";
 import { aNode, aRecord } from "../../../test/support/decision-fixtures.js";
 import { NodeRecords } from "./node-records.js";
 
-test("the nodes of a cluster and of an agent are those that a look at all finds, whatever came and went", () => {
+test("the indexes by cluster and by agent match a full scan after any additions and removals", () => {
   const random = seededRandom(1);
   const below = (limit: number): number => Math.floor(random() * limit);
   const records = new NodeRecords();

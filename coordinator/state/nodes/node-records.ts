@@ -2,22 +2,22 @@ import { GroupedMap } from "../grouped-map.js";
 import type { NodeKey } from "../../../common/model/node.js";
 import type { NodeRecord } from "../model.js";
 
-/** All nodes by their keys. An entry is about few of a hundred thousand: those of one cluster or agent are found directly. */
+/** All nodes by key, with indexes by cluster and by agent, so that an entry need not scan 100,000 nodes. */
 export class NodeRecords extends Map<NodeKey, NodeRecord> {
   readonly #byCluster = new GroupedMap<NodeKey, NodeRecord>();
   readonly #byAgent = new GroupedMap<NodeKey, NodeRecord>();
-  /** By cluster, until it gains or loses a node: every cut names all of them, and to sort 10,000 takes milliseconds. */
+  /** Caches each cluster's sorted addresses. Every decision needs them, and sorting 10,000 takes milliseconds. */
   readonly #sorted = new Map<string, readonly string[]>();
 
-  /** In the order of all nodes. */
+  /** In insertion order. */
   ofCluster(name: string): readonly NodeRecord[] {
     return [...this.#byCluster.of(name).values()];
   }
 
   /** Sorted. */
   addrsOf(cluster: string): readonly string[] {
-    const known = this.#sorted.get(cluster);
-    if (known !== undefined) return known;
+    const existing = this.#sorted.get(cluster);
+    if (existing !== undefined) return existing;
     const addrs = this.ofCluster(cluster)
       .map(({ addr }) => addr)
       .sort();
@@ -25,15 +25,15 @@ export class NodeRecords extends Map<NodeKey, NodeRecord> {
     return addrs;
   }
 
-  /** In an order that differs between members, once a node has moved. */
+  /** The order may differ between coordinators once a node has moved to another agent. */
   declaredBy(agentId: string): readonly NodeRecord[] {
     return [...this.#byAgent.of(agentId).values()];
   }
 
   override set(key: NodeKey, node: NodeRecord): this {
-    const known = this.get(key);
-    if (known === undefined) this.#sorted.delete(node.cluster);
-    const before = known?.declaredBy ?? null;
+    const existing = this.get(key);
+    if (existing === undefined) this.#sorted.delete(node.cluster);
+    const before = existing?.declaredBy ?? null;
     if (before !== null && before !== node.declaredBy) this.#byAgent.delete(before, key);
     if (node.declaredBy !== null) this.#byAgent.set(node.declaredBy, key, node);
     this.#byCluster.set(node.cluster, key, node);

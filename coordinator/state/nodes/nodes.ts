@@ -1,3 +1,4 @@
+/** Commands that add, remove and declare nodes, and set their overrides (`overlay` in the state). */
 import { canonicalAddress } from "../../../common/model/address.js";
 import type { ClusterConfig, NodeConfig } from "../../../common/config/model.js";
 import { messageOf } from "../../../common/errors.js";
@@ -19,24 +20,24 @@ export type NewNode = {
   readonly overlay: Overlay | null;
 };
 
-/** A node that enters the state: another one than any that had its address before. */
-export function newNode(context: ApplyContext, wish: NewNode): NodeRecord {
-  const isTrusted = passesWithoutChecks(wish.cluster);
-  const state = isTrusted ? "healthy" : "unknown";
+/** Creates a node's record. Its new epoch distinguishes it from any earlier node with the same address. */
+export function newNode(context: ApplyContext, spec: NewNode): NodeRecord {
+  const isUnchecked = passesWithoutChecks(spec.cluster);
+  const state = isUnchecked ? "healthy" : "unknown";
   return {
-    cluster: wish.cluster.name,
-    addr: wish.addr,
-    attributes: wish.attributes,
-    source: wish.source,
-    declaredBy: wish.declaredBy,
+    cluster: spec.cluster.name,
+    addr: spec.addr,
+    attributes: spec.attributes,
+    source: spec.source,
+    declaredBy: spec.declaredBy,
     epoch: context.index,
     state,
     heldState: state,
-    cause: isTrusted ? UNCHECKED_CAUSE : "not checked yet",
+    cause: isUnchecked ? UNCHECKED_CAUSE : "not checked yet",
     isConclusive: false,
     sinceMs: context.atMs,
     cutIndex: 0,
-    overlay: wish.overlay,
+    overlay: spec.overlay,
     rotation: firstRotation({ state, heldState: state }, context.atMs),
     role: null,
     standby: "",
@@ -51,7 +52,7 @@ export function passesWithoutChecks(cluster: ClusterConfig): boolean {
   return cluster.checks.length === 0 && cluster.passWithoutChecks;
 }
 
-/** The overlay that a node's line in the configuration asks for. */
+/** The override that a node's configuration entry specifies. */
 export function configuredOverlay(node: NodeConfig): Overlay | null {
   if (node.isDisabled) return { kind: "disabled", reason: "disabled in the configuration", untilMs: null };
   if (node.isSpare) return { kind: "spare", reason: "spare in the configuration", untilMs: null };
@@ -59,10 +60,13 @@ export function configuredOverlay(node: NodeConfig): Overlay | null {
 }
 
 /**
- * Splits what a caller or an agent says of a node as the configuration's reader does: `disabled` and `spare`
- * are no attributes to pass on, but the overlay that the node begins with.
+ * Separates `disabled` and `spare` from the other attributes, as the configuration parser does. They become the node's
+ * initial override.
  */
-export function readWish(given: NodeAttributes, where: string): Pick<NewNode, "attributes" | "overlay"> {
+export function splitAttributes(
+  given: NodeAttributes,
+  where: string,
+): Pick<NewNode, "attributes" | "overlay"> {
   const { disabled, spare, ...attributes } = given;
   const kind = disabled === true ? "disabled" : spare === true ? "spare" : null;
   return { attributes, overlay: kind === null ? null : { kind, reason: `${kind} ${where}`, untilMs: null } };
@@ -79,7 +83,7 @@ type AddNodeCommand = {
 export function addNode(context: ApplyContext, command: AddNodeCommand): CommandResult {
   const { state } = context;
   const { node } = command;
-  const { attributes, overlay } = readWish(command.attributes, "when it was added");
+  const { attributes, overlay } = splitAttributes(command.attributes, "when it was added");
   const cluster = clusterConfig(state, node.cluster);
   if (cluster === undefined) return unknownCluster(state, `add node "${node.addr}"`, node.cluster);
   const problem = addressProblem(node.addr);
@@ -118,10 +122,7 @@ type DeclareNodesCommand = {
   readonly nodes: readonly (NodeRef & { readonly attributes: NodeAttributes })[];
 };
 
-/**
- * Nodes of clusters that are not configured are skipped, and an event says so: the rest of the agent's
- * nodes must not wait for them.
- */
+/** Nodes of unconfigured clusters are skipped with an event, so that they do not block the agent's other nodes. */
 export function declareNodes(context: ApplyContext, command: DeclareNodesCommand): CommandResult {
   const { state } = context;
   const { agentId } = command;
@@ -142,7 +143,7 @@ function declareNode(
   node: NodeRef & { readonly attributes: NodeAttributes },
 ): void {
   const { addr } = node;
-  const { attributes, overlay: own } = readWish(node.attributes, `as declared by agent "${agentId}"`);
+  const { attributes, overlay: own } = splitAttributes(node.attributes, `as declared by agent "${agentId}"`);
   const agent = context.state.agents.get(agentId);
   const overlay = own ?? (agent === undefined ? null : hostOverlay(agent));
   const cluster = clusterConfig(context.state, node.cluster);
@@ -163,12 +164,12 @@ function declareNode(
     );
     return;
   }
-  // The file and the API keep what is theirs; a node that moved to another agent follows it.
+  // An agent cannot take over a node from the file or the API, but can take over another agent's node.
   if (existing.source !== "agent") return;
   changeAttributes(context, { ...existing, declaredBy: agentId }, attributes);
 }
 
-/** Replaces a node's record, noting whether its attributes became others. Its state and epoch stay. */
+/** Replaces a node's record, and notes whether its attributes changed. Its state and epoch are kept. */
 export function changeAttributes(context: ApplyContext, node: NodeRecord, attributes: NodeAttributes): void {
   if (!sameAttributes(node.attributes, attributes)) context.touch(node.cluster).changed.push(node.addr);
   context.replaceNode({ ...node, attributes });
@@ -193,19 +194,19 @@ export function setOverlay(context: ApplyContext, command: SetOverlayCommand): C
     const message = `Cannot set ${overlay.kind} on node "${node.addr}": the end time is in the past`;
     return refused("INVALID_ARGUMENT", message);
   }
-  overlayNode(context, existing, overlay, overlay?.reason ?? "");
+  setNodeOverlay(context, existing, overlay, overlay?.reason ?? "");
   return ACCEPTED;
 }
 
-/** For nodes of a host that is drained, also for those that come while it is; null: it is not. */
+/** The override for the nodes of a drained host, including those added later. Null if the host is not drained. */
 export function hostOverlay({ id, host, drain }: Pick<AgentRecord, "id" | "host" | "drain">): Overlay | null {
   if (drain === undefined) return null;
   const { reason, untilMs } = drain;
   return { kind: "drain", reason: `host ${host}${reason === "" ? "" : `: ${reason}`}`, untilMs, host: id };
 }
 
-/** Puts an overlay on a node or takes it away, and says so. */
-export function overlayNode(
+/** Sets or removes a node's override, and emits an event if it changed. */
+export function setNodeOverlay(
   context: ApplyContext,
   node: NodeRecord,
   overlay: Overlay | null,

@@ -1,3 +1,4 @@
+/** Queries and commands for the servers that agents run to keep a cluster at its minimum size. */
 import type { ClusterConfig } from "../../../common/config/model.js";
 import { matchesName } from "../name-pattern.js";
 import { ACCEPTED, refused } from "../context.js";
@@ -5,10 +6,10 @@ import type { ApplyContext } from "../context.js";
 import type { CommandResult, NodeRecord, PoolServerRecord, StateView } from "../model.js";
 import { clusterConfig, clusterNodes, heldStateOf } from "../state.js";
 
-/** Starts that failed, of each cluster: later ones push them out. */
+/** How many failed servers are kept per cluster. */
 const MAX_FAILED = 8;
 
-/** The servers that agents run, or try to run, for a cluster; without those that failed. */
+/** The cluster's pool servers, except failed ones. */
 export function poolServersOf(
   { poolServers }: Pick<StateView, "poolServers">,
   cluster: string,
@@ -16,7 +17,7 @@ export function poolServersOf(
   return [...poolServers.values()].filter((each) => each.cluster === cluster && each.phase !== "failed");
 }
 
-/** Starts for a cluster that failed lately; the newest is the last. */
+/** The cluster's recently failed servers, oldest first. */
 export function failedServersOf(
   { poolServers }: Pick<StateView, "poolServers">,
   cluster: string,
@@ -25,10 +26,10 @@ export function failedServersOf(
 }
 
 /**
- * Those that may start servers for a cluster now. Any agent can say that it has the command, and would get the cluster's
- * traffic and passwords for it: so it has to be one that may add nodes there.
+ * The agents that can start a server for the cluster now. Any agent can claim to have the command, and would then
+ * receive the cluster's traffic and passwords. So it must also be authorized to add nodes to the cluster.
  */
-export function ableAgents<
+export function eligiblePoolAgents<
   Agent extends {
     readonly id: string;
     readonly isConnected: boolean;
@@ -43,31 +44,30 @@ export function ableAgents<
 ): readonly Agent[] {
   const { pool, agents: names = ["*"] } = clusterConfig(state, cluster) ?? {};
   if (pool === undefined) return [];
-  const isLetIn = ({ id, isCertified = false, clusters = [cluster] }: Agent): boolean =>
+  const isAuthorized = ({ id, isCertified = false, clusters = [cluster] }: Agent): boolean =>
     !isCertified || (clusters.includes(cluster) && names.some((pattern) => matchesName(pattern, id)));
   return connected
-    .filter(isLetIn)
+    .filter(isAuthorized)
     .filter(
       ({ id, isConnected, serverCommands = [] }) =>
         isConnected && serverCommands.includes(pool.start) && state.agents.get(id)?.drain === undefined,
     );
 }
 
-/** How many nodes a cluster has, and how many it wants. */
-export type PoolStanding = {
-  /** Its own that serve or are about to. */
+export type PoolCapacity = {
+  /** The pool servers that are serving or starting. */
   readonly servers: readonly { readonly server: PoolServerRecord; readonly node: NodeRecord | undefined }[];
-  /** With those that nobody has started for it. */
+  /** `servers` plus the usable nodes that the pool did not start. */
   readonly have: number;
-  /** Of these, in reserve. */
+  /** How many of `have` are spares. */
   readonly spare: number;
   readonly wanted: number;
 };
 
-export function standingOf(
+export function poolCapacityOf(
   state: Pick<StateView, "poolServers" | "nodes">,
   { name, minActiveNodes, minSpareNodes }: ClusterConfig,
-): PoolStanding {
+): PoolCapacity {
   const nodes = clusterNodes(state, name);
   const byAddr = new Map(nodes.map((node) => [node.addr, node]));
   const all = poolServersOf(state, name);
@@ -85,12 +85,12 @@ export function standingOf(
   return { servers, have: areSpare.length, spare, wanted: minActiveNodes + minSpareNodes };
 }
 
-/** Whoever an operator has taken out does no work, and is not ours to stop. */
+/** A node that an operator has taken out does not count as capacity, and the pool must not stop it. */
 function isSetAside({ overlay }: NodeRecord): boolean {
   return overlay !== null && overlay.kind !== "spare";
 }
 
-/** Serving, in reserve, or not judged yet: at the first start nobody is missing. */
+/** Healthy nodes and spares count. So do unchecked nodes, or the first start would look like a shortage. */
 function isCounted(node: NodeRecord): boolean {
   const isNew = node.cutIndex === 0 && node.state === "unknown";
   return !isSetAside(node) && (heldStateOf(node) === "healthy" || isNew);
@@ -108,20 +108,20 @@ type StartServerCommand = {
   readonly besides: readonly string[];
 };
 
-/** Who decided on it has to have seen the same servers: of two leaders that see one gap, one fills it. */
-export function startServer(context: ApplyContext, command: StartServerCommand): CommandResult {
+/** The check of `besides` is a compare-and-swap: if two leaders see the same shortage, only one starts a server. */
+export function startPoolServer(context: ApplyContext, command: StartServerCommand): CommandResult {
   const { state, index, atMs } = context;
   const { cluster, agentId, isSpare, reason, besides } = command;
   if (clusterConfig(state, cluster) === undefined)
     return refused("NOT_FOUND", `Cannot start a server: cluster "${cluster}" not found`);
-  const known = poolServersOf(state, cluster).map(({ id }) => id);
-  if (known.join() !== besides.join())
+  const existing = poolServersOf(state, cluster).map(({ id }) => id);
+  if (existing.join() !== besides.join())
     return refused("CONFLICT", `The pool of cluster "${cluster}" has changed in the meantime`);
   const id = String(index);
   const what = { id, cluster, agentId, isSpare, command: command.command };
   const server = { ...what, addr: "", error: "", phase: "starting", sinceMs: atMs } as const;
   state.poolServers.set(id, server);
-  tell(context, server, `Agent "${agentId}" is starting server ${command.command}: ${reason}`);
+  emitPoolEvent(context, server, `Agent "${agentId}" is starting server ${command.command}: ${reason}`);
   return ACCEPTED;
 }
 
@@ -129,11 +129,11 @@ export function startServer(context: ApplyContext, command: StartServerCommand):
 type NoteServerCommand = { readonly type: "noteServer"; readonly id: string; readonly addr: string };
 
 export function noteServer(context: ApplyContext, { id, addr }: NoteServerCommand): CommandResult {
-  const known = context.state.poolServers.get(id);
-  if (known === undefined || !isWanted(known)) return notWanted(id);
-  const server = { ...known, addr, phase: "serving", sinceMs: context.atMs } as const;
+  const existing = context.state.poolServers.get(id);
+  if (existing === undefined || !isWanted(existing)) return notWanted(id);
+  const server = { ...existing, addr, phase: "serving", sinceMs: context.atMs } as const;
   context.state.poolServers.set(id, server);
-  tell(context, server, `Server ${known.command} is running at ${addr}`);
+  emitPoolEvent(context, server, `Server ${existing.command} is running at ${addr}`);
   return ACCEPTED;
 }
 
@@ -141,11 +141,11 @@ export function noteServer(context: ApplyContext, { id, addr }: NoteServerComman
 type MissServerCommand = { readonly type: "missServer"; readonly id: string; readonly reason: string };
 
 export function missServer(context: ApplyContext, { id, reason }: MissServerCommand): CommandResult {
-  const known = context.state.poolServers.get(id);
-  if (known?.phase !== "serving") return notWanted(id);
-  const server = { ...known, phase: "missing", sinceMs: context.atMs } as const;
+  const existing = context.state.poolServers.get(id);
+  if (existing?.phase !== "serving") return notWanted(id);
+  const server = { ...existing, phase: "missing", sinceMs: context.atMs } as const;
   context.state.poolServers.set(id, server);
-  tell(context, server, `Server ${known.command} at ${known.addr} is missing: ${reason}`);
+  emitPoolEvent(context, server, `Server ${existing.command} at ${existing.addr} is missing: ${reason}`);
   return ACCEPTED;
 }
 
@@ -157,20 +157,24 @@ type StopServerCommand = {
   readonly isFailure: boolean;
 };
 
-export function stopServer(
+export function stopPoolServer(
   context: ApplyContext,
   { id, reason, isFailure }: StopServerCommand,
 ): CommandResult {
-  const known = context.state.poolServers.get(id);
-  if (known === undefined || !isWanted(known)) return notWanted(id);
+  const existing = context.state.poolServers.get(id);
+  if (existing === undefined || !isWanted(existing)) return notWanted(id);
   const error = isFailure ? reason : "";
-  const server = { ...known, phase: "stopping", error, sinceMs: context.atMs } as const;
+  const server = { ...existing, phase: "stopping", error, sinceMs: context.atMs } as const;
   context.state.poolServers.set(id, server);
-  tell(context, server, `Agent "${known.agentId}" was asked to stop server ${known.command}: ${reason}`);
+  emitPoolEvent(
+    context,
+    server,
+    `Agent "${existing.agentId}" was asked to stop server ${existing.command}: ${reason}`,
+  );
   return ACCEPTED;
 }
 
-/** Its agent may run it. */
+/** Whether the server's agent should keep it running. */
 export function isWanted({ phase }: PoolServerRecord): boolean {
   return phase === "starting" || phase === "serving" || phase === "missing";
 }
@@ -182,35 +186,42 @@ function notWanted(id: string): CommandResult {
 /** The server has exited. An empty `error` means that it was stopped as ordered. */
 type EndServerCommand = { readonly type: "endServer"; readonly id: string; readonly error: string };
 
-/** What failed is remembered until it ends once more, so that the next start waits. */
+/** A failed server stays in the state, to delay the next start. A second `endServer` removes it. */
 export function endServer(context: ApplyContext, { id, error }: EndServerCommand): CommandResult {
   const { poolServers } = context.state;
-  const known = poolServers.get(id);
-  if (known === undefined) return refused("CONFLICT", `Server ${id} has already stopped`);
-  if (known.phase === "failed") {
+  const existing = poolServers.get(id);
+  if (existing === undefined) return refused("CONFLICT", `Server ${id} has already stopped`);
+  if (existing.phase === "failed") {
     poolServers.delete(id);
     return ACCEPTED;
   }
-  const why = error === "" ? known.error : error;
+  const why = error === "" ? existing.error : error;
   poolServers.delete(id);
   if (why !== "") {
-    const failed = failedServersOf(context.state, known.cluster);
+    const failed = failedServersOf(context.state, existing.cluster);
     for (const oldest of failed.slice(0, Math.max(0, failed.length + 1 - MAX_FAILED)))
       poolServers.delete(oldest.id);
-    poolServers.set(id, { ...known, phase: "failed", error: why, sinceMs: context.atMs });
+    poolServers.set(id, { ...existing, phase: "failed", error: why, sinceMs: context.atMs });
   }
-  const who = `Agent "${known.agentId}"`;
-  if (why === "") tell(context, known, `${who} no longer runs server ${known.command}`, "stopped");
-  else tell(context, known, `${who} could not keep server ${known.command} running: ${why}`, "failed");
+  const who = `Agent "${existing.agentId}"`;
+  if (why === "")
+    emitPoolEvent(context, existing, `${who} no longer runs server ${existing.command}`, "stopped");
+  else
+    emitPoolEvent(
+      context,
+      existing,
+      `${who} could not keep server ${existing.command} running: ${why}`,
+      "failed",
+    );
   return ACCEPTED;
 }
 
-function tell(
+function emitPoolEvent(
   context: ApplyContext,
   { id, cluster, agentId, addr, phase }: PoolServerRecord,
   message: string,
-  now: PoolServerRecord["phase"] | "stopped" = phase,
+  newPhase: PoolServerRecord["phase"] | "stopped" = phase,
 ): void {
-  const data = { server: id, agent: agentId, phase: now };
+  const data = { server: id, agent: agentId, phase: newPhase };
   context.emit({ type: "pool", cluster, addr, message, data });
 }

@@ -1,49 +1,49 @@
 /**
- * Bounds what timeouts and errors may take out of rotation: a fault of ours (or of the network) looks like many bad
- * nodes at once. Certain deaths are exempt. What was taken lately is read from the nodes themselves, so that every
- * member, and the next leader, counts alike.
+ * The removal budget limits how many nodes leave rotation on inconclusive evidence, and how fast. A fault in the
+ * observers or the network looks like many failing nodes. Conclusive failures are exempt. Usage is derived from the
+ * node records, so all coordinators, including a new leader, count the same.
  */
 import type { NodeRecord, StateView } from "../model.js";
 import { heldStateOf } from "../state.js";
 
-/** After a first share of the cluster, one node in this time. Milliseconds. */
+/** The rate limit: on average, one removal per this interval. */
 const PACE_MS = 2_000;
-/** Share of a cluster that may go at once before the pace counts. */
+/** The share of a cluster that may be removed in one burst. */
 const BURST_SHARE = 0.1;
-/** By how much a bad zone slows removals. */
-const BAD_ZONE_SLOWER = 10;
+/** How many times slower nodes are removed in a failing zone. */
+const BAD_ZONE_SLOWDOWN = 10;
 
 export class RemovalBudget {
   readonly #state: Pick<StateView, "nodes">;
   readonly #allowed: number;
   readonly #burst: number;
-  /** How many it keeps out, how many of them left lately, and how many at the pace of a bad zone. */
-  readonly #taken: { all: number; lately: number; latelyInBadZone: number };
+  /** Nodes out of rotation: in total, within the rate limit's window, and within a failing zone's longer window. */
+  readonly #used: { all: number; recent: number; recentInBadZone: number };
   #badZones: ReadonlySet<string> | null = null;
 
-  /** `counted`: those of the cluster that it protects. `share`: `policy.removalBudget`, 0 to 1. */
+  /** `counted` are the nodes that the budget protects. `share` is `policy.removalBudget`, from 0 to 1. */
   constructor(state: Pick<StateView, "nodes">, counted: readonly NodeRecord[], share: number, atMs: number) {
     this.#state = state;
     this.#allowed = allowedRemovals(counted.length, share);
     this.#burst = Math.max(1, Math.floor(counted.length * BURST_SHARE));
-    const agesMs = counted.filter(isTaken).map(({ rotation }) => atMs - rotation.sinceMs);
+    const agesMs = counted.filter(usesBudget).map(({ rotation }) => atMs - rotation.sinceMs);
     const within = (paceMs: number): number => agesMs.filter((ageMs) => ageMs < paceMs * this.#burst).length;
-    this.#taken = {
+    this.#used = {
       all: agesMs.length,
-      lately: within(PACE_MS),
-      latelyInBadZone: within(PACE_MS * BAD_ZONE_SLOWER),
+      recent: within(PACE_MS),
+      recentInBadZone: within(PACE_MS * BAD_ZONE_SLOWDOWN),
     };
   }
 
-  /** Takes one removal, or says what forbids it. */
+  /** Consumes one removal and returns null, or returns the limit that forbids it. */
   take({ zone }: NodeRecord): "budget" | "pace" | null {
-    const taken = this.#taken;
-    if (taken.all >= this.#allowed) return "budget";
+    const used = this.#used;
+    if (used.all >= this.#allowed) return "budget";
     this.#badZones ??= badZones(this.#state);
-    if ((this.#badZones.has(zone) ? taken.latelyInBadZone : taken.lately) >= this.#burst) return "pace";
-    taken.all++;
-    taken.lately++;
-    taken.latelyInBadZone++;
+    if ((this.#badZones.has(zone) ? used.recentInBadZone : used.recent) >= this.#burst) return "pace";
+    used.all++;
+    used.recent++;
+    used.recentInBadZone++;
     return null;
   }
 }
@@ -52,12 +52,12 @@ export function allowedRemovals(size: number, share: number): number {
   return Math.max(1, Math.floor(size * share));
 }
 
-/** Out on evidence that may be wrong, or back in health and not yet let in. */
-function isTaken({ rotation: { place, rule } }: NodeRecord): boolean {
+/** Whether the node is out of rotation on inconclusive evidence, or because of flap damping. */
+function usesBudget({ rotation: { place, rule } }: NodeRecord): boolean {
   return place === "out" && (rule === "state" || rule === "damping");
 }
 
-/** Over 55 % and at least three nodes are bad: something larger than a node fails there, so go slowly. */
+/** Zones in which over 55% and at least three nodes are unhealthy, which suggests a fault of the whole zone. */
 function badZones({ nodes }: Pick<StateView, "nodes">): ReadonlySet<string> {
   const zones = new Map<string, { size: number; bad: number }>();
   for (const node of nodes.values()) {

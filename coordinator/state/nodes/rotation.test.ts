@@ -8,7 +8,7 @@ import { clustersToRotate, dueRotations, firstRotation } from "./rotation.js";
 
 const NOW_MS = 1_000_000;
 
-/** A cluster whose rotation a test moves on in time. */
+/** A cluster with a simulated clock. */
 class Pool {
   readonly #state;
   #atMs = NOW_MS;
@@ -30,7 +30,7 @@ class Pool {
     this.#state.panics.set("web", { sinceMs: this.#atMs, index: 1 });
   }
 
-  /** `place/rule` of each node after `laterMs`. */
+  /** Advances the clock, applies the due changes, and returns each node's `place/rule`. */
   settle(laterMs = 0): readonly string[] {
     this.#atMs += laterMs;
     for (const node of dueRotations(this.#state, "web", this.#atMs))
@@ -39,7 +39,7 @@ class Pool {
     return [...this.#state.nodes.values()].map(({ rotation }) => `${rotation.place}/${rotation.rule}`);
   }
 
-  get waits(): boolean {
+  get isRotationDue(): boolean {
     return clustersToRotate(this.#state, this.#atMs).length > 0;
   }
 }
@@ -57,7 +57,7 @@ const DOWN: Partial<NodeRecord> = { state: "down" };
 const count = (places: readonly string[], wanted: string): number =>
   places.filter((place) => place === wanted).length;
 
-test("a new node is out until it is first healthy, whatever it was before", () => {
+test("a new node stays out of rotation until it is healthy for the first time", () => {
   const pool = new Pool(nodes(1, NEW));
 
   assert.deepEqual(pool.settle(), ["out/new"]);
@@ -67,7 +67,7 @@ test("a new node is out until it is first healthy, whatever it was before", () =
   assert.deepEqual(pool.settle(), ["in/state"]);
 });
 
-test("not knowing moves no traffic in either direction", () => {
+test("an unknown node keeps its rotation", () => {
   const pool = new Pool(nodes(2));
   pool.change(0, DOWN);
   assert.deepEqual(pool.settle(), ["out/state", "in/state"]);
@@ -78,7 +78,7 @@ test("not knowing moves no traffic in either direction", () => {
   assert.deepEqual(pool.settle(60_000), ["out/state", "in/state"]);
 });
 
-test("a node that nobody can judge is after an operator's word what it was before", () => {
+test("an unknown node returns to its previous rotation when its override is removed", () => {
   const overlay = { kind: "disabled", reason: "", untilMs: null } as const;
   const pool = new Pool(nodes(1));
   pool.change(0, { state: "unknown", overlay });
@@ -89,12 +89,12 @@ test("a node that nobody can judge is after an operator's word what it was befor
   assert.deepEqual(pool.settle(), ["in/state"]);
 });
 
-test("the budget lets a third of a cluster leave, one after the other, and the rest serve on", () => {
+test("the removal budget lets a third of a cluster leave, one node at a time, and keeps the rest in rotation", () => {
   const pool = new Pool(nodes(10));
   for (let index = 0; index < 5; index++) pool.change(index, DOWN);
 
   assert.equal(count(pool.settle(), "out/state"), 1);
-  assert.equal(pool.waits, false);
+  assert.equal(pool.isRotationDue, false);
   assert.equal(count(pool.settle(1_999), "out/state"), 1);
   assert.equal(count(pool.settle(1), "out/state"), 2);
   const places = pool.settle(2_000);
@@ -104,13 +104,13 @@ test("the budget lets a third of a cluster leave, one after the other, and the r
   assert.deepEqual(pool.settle(600_000), places);
 });
 
-test("time that lets the next one leave is noticed", () => {
+test("clustersToRotate() reports a cluster when the rate limit allows the next removal", () => {
   const pool = new Pool(nodes(10));
   pool.change(0, DOWN);
   pool.change(1, DOWN);
   pool.settle();
 
-  assert.equal(pool.waits, false);
+  assert.equal(pool.isRotationDue, false);
   const state = aState(
     [aCluster()],
     [
@@ -124,7 +124,7 @@ test("time that lets the next one leave is noticed", () => {
   assert.deepEqual(clustersToRotate(state, NOW_MS + 2_000), ["web"]);
 });
 
-test("a large cluster loses a tenth at once, and a bad zone ten times slower", () => {
+test("a large cluster removes a tenth of its nodes per burst, and ten times more slowly in a failing zone", () => {
   const pool = new Pool(nodes(40));
   for (let index = 0; index < 10; index++) pool.change(index, DOWN);
   assert.equal(count(pool.settle(), "out/state"), 4);
@@ -139,7 +139,7 @@ test("a large cluster loses a tenth at once, and a bad zone ten times slower", (
   assert.equal(count(zone.settle(72_000), "out/state"), 8);
 });
 
-test("certain deaths leave at once and use up nothing", () => {
+test("conclusive failures leave rotation immediately and use no budget", () => {
   const pool = new Pool(nodes(10));
   for (let index = 0; index < 4; index++) pool.change(index, { ...DOWN, isConclusive: true });
   pool.change(9, DOWN);
@@ -150,7 +150,7 @@ test("certain deaths leave at once and use up nothing", () => {
   assert.equal(places[9], "out/state");
 });
 
-test("in panic all serve but those that are dead for certain, or were never healthy", () => {
+test("in panic mode all nodes are in rotation, except conclusive failures and nodes that were never healthy", () => {
   const pool = new Pool([...nodes(3), aRecord(aNode(3), NEW)]);
   pool.change(0, DOWN);
   pool.settle();
@@ -162,7 +162,7 @@ test("in panic all serve but those that are dead for certain, or were never heal
   assert.deepEqual(pool.settle(), ["in/panic", "in/panic", "out/certain", "out/new"]);
 });
 
-test("a replica that refuses writes is out, uses up nothing, and its primary leaves unprotected", () => {
+test("a standby replica is out of rotation and uses no budget, and no safeguard keeps a failed primary in", () => {
   const replica = { role: "replica", standby: "it refuses writes" } as const;
   const pool = new Pool([aRecord(aNode(0), { role: "primary" }), ...nodes(3).slice(1)]);
   pool.change(1, replica);
@@ -177,7 +177,7 @@ test("a replica that refuses writes is out, uses up nothing, and its primary lea
   assert.deepEqual(pool.settle(), ["out/state", "in/state", "out/standby"]);
 });
 
-test("a node that keeps failing returns later, but not where damping is off or most are down", () => {
+test("a flapping node returns late, unless damping is disabled or the cluster is in panic mode", () => {
   const flapping = {
     state: "healthy",
     damping: { penalty: 3_000, atMs: NOW_MS },
@@ -215,7 +215,7 @@ test("the committed Redis primary returns without damping, because no other node
   assert.deepEqual([placeAt(14), placeAt(15)], ["out", "in"]);
 });
 
-test("a node begins where its state puts it", () => {
+test("a node's first rotation follows its state", () => {
   const places = (["healthy", "down", "unknown"] as const).map((state) =>
     firstRotation({ state, heldState: state }, 5),
   );

@@ -1,7 +1,6 @@
 /**
- * Which nodes get traffic. A node's state says what is true, its rotation what is done about it: everything that
- * protects a cluster from its judges, and every operator's word, acts here and leaves the state alone.
- * Pure, and alike on every member: time is the stamp of the entry that is applied.
+ * Decides which nodes get traffic. Safeguards and overrides change a node's rotation, never its health state.
+ * Pure and deterministic: the time is the timestamp of the entry being applied.
  */
 import type { ClusterConfig } from "../../../common/config/model.js";
 import { nodeKey } from "../../../common/model/node.js";
@@ -16,14 +15,14 @@ import { clusterConfig, clusterNodes, heldStateOf } from "../state.js";
 type Place = Pick<Rotation, "place" | "rule">;
 type RotationState = Pick<StateView, "nodes" | "config" | "panics" | "failovers" | "featureLevel">;
 
-/** Of a node that has just entered the state, or that nobody protected before. */
+/** The rotation of a new node, or of one stored before rotations existed. */
 export function firstRotation(node: Pick<NodeRecord, "state" | "heldState">, atMs: number): Rotation {
   const held = heldStateOf(node);
   const rule = held === "unknown" ? "new" : "state";
   return { place: held === "healthy" ? "in" : "out", rule, sinceMs: atMs };
 }
 
-/** Clusters in which time alone has changed what should be in rotation: a budget has room again, a damping is over. */
+/** The clusters whose rotation must change because a rate limit or flap damping has expired. */
 export function clustersToRotate(state: RotationState, atMs: number): readonly string[] {
   const waiting = new Set<string>();
   for (const { cluster, rotation } of state.nodes.values()) {
@@ -32,17 +31,19 @@ export function clustersToRotate(state: RotationState, atMs: number): readonly s
   return [...waiting].filter((cluster) => dueRotations(state, cluster, atMs).length > 0).sort();
 }
 
-/** The nodes of a cluster whose rotation has to change by now, with the new one. Empty: all is as it should be. */
+/** Updated records for the nodes whose rotation must change at `atMs`. */
 export function dueRotations(state: RotationState, name: string, atMs: number): readonly NodeRecord[] {
   const cluster = clusterConfig(state, name);
   if (cluster === undefined) return [];
   const nodes = clusterNodes(state, name);
   let budget: RemovalBudget | null = null;
-  const around: Around = {
+  const inputs: RotationInputs = {
     cluster,
     isInPanic: state.panics.has(name),
-    leader: cluster.failover === "auto" && allows(state, "formation") ? leaderOf(state, name) : undefined,
-    undamped: cluster.failover === "auto" && allows(state, "undampedPrimary") ? leaderOf(state, name) : null,
+    leader:
+      cluster.failover === "auto" && allows(state, "formation") ? committedPrimary(state, name) : undefined,
+    undamped:
+      cluster.failover === "auto" && allows(state, "undampedPrimary") ? committedPrimary(state, name) : null,
     hasReplicas: nodes.some(({ role }) => role === "replica"),
     takeBudget: (node) => {
       budget ??= new RemovalBudget(state, protectedNodes(nodes), cluster.policy.removalBudget, atMs);
@@ -50,11 +51,14 @@ export function dueRotations(state: RotationState, name: string, atMs: number): 
     },
     atMs,
   };
-  // What is dead before what is impaired: the budget may not suffice for both.
-  const inOrder = [...nodes.filter(isBad).sort(worstFirst), ...nodes.filter((node) => !isBad(node))];
+  // Down nodes go before degraded ones, because the removal budget may not cover both.
+  const inOrder = [
+    ...nodes.filter(isUnhealthy).sort(worstFirst),
+    ...nodes.filter((node) => !isUnhealthy(node)),
+  ];
   const due: NodeRecord[] = [];
   for (const node of inOrder) {
-    const { place, rule } = placeOf(node, around);
+    const { place, rule } = placeOf(node, inputs);
     const { rotation } = node;
     if (place === rotation.place && rule === rotation.rule) continue;
     const sinceMs = place === rotation.place ? rotation.sinceMs : atMs;
@@ -64,8 +68,8 @@ export function dueRotations(state: RotationState, name: string, atMs: number): 
 }
 
 /**
- * Nodes that compete for the same traffic, and that nobody has set aside: what budget and panic count.
- * The primary of a replicated cluster stands alone: to go on sending it traffic helps nobody when it is down.
+ * The nodes that count for the removal budget and panic mode: those with no override and not on standby. The primary of
+ * a replicated cluster is excluded, because keeping a failed primary in rotation never helps.
  */
 export function protectedNodes(nodes: readonly NodeRecord[]): readonly NodeRecord[] {
   const hasReplicas = nodes.some(({ role }) => role === "replica");
@@ -74,20 +78,20 @@ export function protectedNodes(nodes: readonly NodeRecord[]): readonly NodeRecor
   );
 }
 
-/** Whether a protection keeps a node from the place that its state asks for. */
+/** Whether a safeguard keeps the node in or out of rotation, against its state. */
 export function isHeld({ rule }: Rotation): boolean {
   return rule === "budget" || rule === "pace" || rule === "panic" || rule === "damping";
 }
 
-type Around = {
+type RotationInputs = {
   readonly cluster: ClusterConfig;
   readonly isInPanic: boolean;
-  /** The node that was chosen to be the primary, null: nobody yet; undefined: here nobody is chosen. */
+  /** The committed primary. Null if there is none yet, and undefined without automatic failover. */
   readonly leader: NodeRecord | null | undefined;
   /** The committed primary. No other node can take its traffic, so damping it would only prolong an outage. */
   readonly undamped: NodeRecord | null;
   readonly hasReplicas: boolean;
-  /** Null: it may leave. */
+  /** Returns null if the node may leave rotation. */
   readonly takeBudget: (node: NodeRecord) => "budget" | "pace" | null;
   readonly atMs: number;
 };
@@ -96,36 +100,36 @@ export function placeOfOverlay({ kind }: Overlay): Place {
   return { place: kind === "drain" ? "draining" : "out", rule: "overlay" };
 }
 
-function placeOf(node: NodeRecord, around: Around): Place {
+function placeOf(node: NodeRecord, inputs: RotationInputs): Place {
   if (node.overlay !== null) return placeOfOverlay(node.overlay);
-  if (node.standby !== "" || isSecond(node, around)) return { place: "out", rule: "standby" };
-  if (node.state === "unknown") return heldPlace(node);
-  return node.state === "healthy" ? placeOfHealthy(node, around) : placeOfBad(node, around);
+  if (node.standby !== "" || isRivalPrimary(node, inputs)) return { place: "out", rule: "standby" };
+  if (node.state === "unknown") return placeOfUnknown(node);
+  return node.state === "healthy" ? placeOfHealthy(node, inputs) : placeOfUnhealthy(node, inputs);
 }
 
 /**
- * A primary beside the one that was chosen: what is written there gets lost. While nobody is chosen, or the chosen one is
- * away, nothing is taken from those that serve.
+ * Whether the node claims to be a primary but is not the committed one, so writes to it would be lost. A node that is
+ * already in rotation stays there while there is no working committed primary.
  */
-function isSecond(node: NodeRecord, { leader }: Around): boolean {
-  if (leader === undefined || !isPrimary(node) || node.addr === leader?.addr) return false;
-  const isLed = leader !== null && isPrimary(leader) && heldStateOf(leader) !== "down";
-  return isLed || node.rotation.place !== "in";
+function isRivalPrimary(node: NodeRecord, { leader: primary }: RotationInputs): boolean {
+  if (primary === undefined || !isPrimary(node) || node.addr === primary?.addr) return false;
+  const hasWorkingPrimary = primary !== null && isPrimary(primary) && heldStateOf(primary) !== "down";
+  return hasWorkingPrimary || node.rotation.place !== "in";
 }
 
-function leaderOf(state: RotationState, cluster: string): NodeRecord | null {
+function committedPrimary(state: RotationState, cluster: string): NodeRecord | null {
   const addr = primaryRecord(state, cluster)?.to;
   return addr === undefined ? null : (state.nodes.get(nodeKey({ cluster, addr })) ?? null);
 }
 
-/** Not knowing moves no traffic in either direction. */
-function heldPlace({ rotation, heldState }: NodeRecord): Place {
+/** An unknown node keeps its rotation. After an override or standby ends, its last known state decides. */
+function placeOfUnknown({ rotation, heldState }: NodeRecord): Place {
   if (rotation.rule !== "overlay" && rotation.rule !== "standby") return rotation;
   if (heldState === "unknown") return { place: "out", rule: "new" };
   return { place: heldState === "healthy" ? "in" : "out", rule: "state" };
 }
 
-function placeOfHealthy(node: NodeRecord, { cluster, isInPanic, undamped, atMs }: Around): Place {
+function placeOfHealthy(node: NodeRecord, { cluster, isInPanic, undamped, atMs }: RotationInputs): Place {
   if (node.addr === undamped?.addr) return { place: "in", rule: "state" };
   const { place, rule } = node.rotation;
   const isReturn = place === "out" && (rule === "state" || rule === "certain" || rule === "damping");
@@ -133,14 +137,14 @@ function placeOfHealthy(node: NodeRecord, { cluster, isInPanic, undamped, atMs }
   return isHeld ? { place: "out", rule: "damping" } : { place: "in", rule: "state" };
 }
 
-function placeOfBad(node: NodeRecord, { isInPanic, hasReplicas, takeBudget }: Around): Place {
+function placeOfUnhealthy(node: NodeRecord, { isInPanic, hasReplicas, takeBudget }: RotationInputs): Place {
   const { place, rule } = node.rotation;
   if (rule === "new") return { place: "out", rule: "new" };
   if (node.state === "down" && node.isConclusive) return { place: "out", rule: "certain" };
   if (hasReplicas && isPrimary(node)) return { place: "out", rule: "state" };
-  // To judge most of a cluster bad says more about the judges.
+  // When most of a cluster seems down, the observers are more likely at fault.
   if (isInPanic) return { place: "in", rule: "panic" };
-  // After an operator's word it is where its state puts it: what the budget is for is traffic that is there.
+  // The budget protects only nodes that have traffic. A node whose override just ended has none.
   if (place === "out" || rule === "overlay") return { place: "out", rule: "state" };
   const refusal = takeBudget(node);
   return refusal === null ? { place: "out", rule: "state" } : { place: "in", rule: refusal };
@@ -150,7 +154,7 @@ function isPrimary({ role }: NodeRecord): boolean {
   return role === "primary";
 }
 
-function isBad({ state }: NodeRecord): boolean {
+function isUnhealthy({ state }: NodeRecord): boolean {
   return state === "down" || state === "degraded";
 }
 

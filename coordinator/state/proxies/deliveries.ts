@@ -8,15 +8,15 @@ import { allows } from "../features.js";
  * A protocol constant: it is stored, and coordinators of all versions compare it. Reword it only for display.
  */
 export const NOT_CONNECTED = "It is connected to no coordinator";
-/** A proxy that is nowhere for this long was taken away, and nobody is to wait for it. Milliseconds. */
-export const FORGOTTEN_MS = 3_600_000;
+/** A proxy that is disconnected for this long is considered decommissioned. */
+export const PROXY_EXPIRY_MS = 3_600_000;
 
 type RecordDeliveryCommand = {
   readonly type: "recordDelivery";
   readonly delivery: Omit<DeliveryRecord, "atMs">;
 };
 
-/** Notes how a balancer's target stands; an event only when that is news. */
+/** Records a proxy's delivery status, and emits an event if it changed. */
 export function recordDelivery(context: ApplyContext, { delivery }: RecordDeliveryCommand): CommandResult {
   const { balancer, target, wantedGeneration, appliedGeneration, error } = delivery;
   const key = `${balancer}@${target}`;
@@ -43,12 +43,12 @@ export function recordDelivery(context: ApplyContext, { delivery }: RecordDelive
     const message = `${proxy} is in sync (generation ${appliedGeneration.slice(0, 12)})`;
     context.emit({ type: "delivery.converged", message, data });
   }
-  if (allows(context.state, "forgottenProxies")) forgetOthers(context);
+  if (allows(context.state, "forgottenProxies")) pruneDisconnected(context);
   return ACCEPTED;
 }
 
-/** Where machines come and go, each has an Envoy with a name of its own. */
-function forgetOthers({ state: { deliveries }, atMs }: ApplyContext): void {
+/** In a dynamic fleet every new machine's Envoy has a new name, so the records would otherwise accumulate. */
+function pruneDisconnected({ state: { deliveries }, atMs }: ApplyContext): void {
   for (const [key, delivery] of deliveries)
-    if (delivery.error === NOT_CONNECTED && atMs - delivery.atMs > FORGOTTEN_MS) deliveries.delete(key);
+    if (delivery.error === NOT_CONNECTED && atMs - delivery.atMs > PROXY_EXPIRY_MS) deliveries.delete(key);
 }

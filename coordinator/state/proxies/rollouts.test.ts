@@ -8,14 +8,14 @@ import { restoreMachine, snapshotOf } from "../../../test/support/snapshots.js";
 import { encodeCommand } from "../codec.js";
 import type { Command } from "../commands.js";
 import { StateMachine } from "../machine.js";
-import { holdOf } from "./rollouts.js";
+import { rolloutHoldOf } from "./rollouts.js";
 import type { RolloutStep } from "./rollouts.js";
 
 const FIRST = haproxyConfig();
 const SECOND = haproxyConfig({ algorithm: "leastconn" });
 const THIRD = haproxyConfig({ algorithm: "source" });
 
-test("changed settings are remembered with the last ones that had proven well", () => {
+test("a rollout keeps the last settled settings for a rollback", () => {
   const tier = new Tier();
   tier.configure(FIRST);
   assert.equal(tier.rollout(), undefined);
@@ -34,7 +34,7 @@ test("changed settings are remembered with the last ones that had proven well", 
   );
 });
 
-test("how settings get to the proxies is none of them, and with those from before again there is nothing to roll out", () => {
+test("there is no rollout if only delivery options change, or if the previous settings are restored", () => {
   const tier = new Tier();
   tier.configure(FIRST);
   tier.configure({ ...FIRST, canaryMs: 5_000 });
@@ -45,7 +45,7 @@ test("how settings get to the proxies is none of them, and with those from befor
   assert.equal(tier.rollout(), undefined);
 });
 
-test("other proxies, and clusters that went, leave nothing to go back to", () => {
+test("there is no rollout if the proxy type or mode changes, or a cluster is removed", () => {
   for (const next of [haproxyConfig({ type: "nginx" }), haproxyConfig({ mode: "include" })]) {
     const tier = new Tier();
     tier.configure(FIRST);
@@ -58,12 +58,12 @@ test("other proxies, and clusters that went, leave nothing to go back to", () =>
   assert.equal(tier.rollout(), undefined);
 });
 
-test("one proxy goes first; then all; one may go back alone, or all", () => {
+test("a rollout goes to the canary and then to all proxies, and can be rolled back on one or all", () => {
   const tier = new Tier();
   tier.configure(FIRST);
   tier.configure({ ...SECOND, canaryMs: 5_000 });
   const holds = (): readonly unknown[] =>
-    ["edge-1", "edge-2"].map((proxy) => holdOf(tier.rollout(), proxy)?.kind ?? null);
+    ["edge-1", "edge-2"].map((proxy) => rolloutHoldOf(tier.rollout(), proxy)?.kind ?? null);
   assert.deepEqual(holds(), ["waits", "waits"]);
 
   tier.move({ kind: "canary", proxy: "edge-1" });
@@ -89,7 +89,7 @@ test("one proxy goes first; then all; one may go back alone, or all", () => {
   );
 });
 
-test("a step that was meant for other settings is refused", () => {
+test("a step for another revision is rejected", () => {
   const tier = new Tier();
   tier.configure(FIRST);
   tier.configure(SECOND);
@@ -108,7 +108,7 @@ test("a step that was meant for other settings is refused", () => {
   assert.equal(tier.rollout(), before);
 });
 
-test("as long as a member would not know them, there are none", () => {
+test("there are no rollouts until all coordinators support them", () => {
   const tier = new Tier(2);
   tier.configure(FIRST);
   tier.configure(SECOND);

@@ -7,32 +7,32 @@ import type { CommandResult, RolloutRecord, StateView } from "../model.js";
 import { stableJson } from "../state.js";
 
 /*
- * Changed settings of a balancer are not proven by being valid. Until they are, those before are remembered, and proxies
- * can go on with them; either way they follow the nodes.
+ * Canary rollout and rollback of load balancer settings. Valid settings can still break a proxy, so the previous ones
+ * are kept for a rollback. Proxies receive node changes with either version of the settings.
  */
 
-/** Why a proxy has the settings from before; `waits`: another one goes first. */
-export type Hold =
+/** Why a proxy runs the previous settings: it waits for the canary (`waits`), or was rolled back (`returned`). */
+export type RolloutHold =
   | { readonly kind: "waits"; readonly canary: string }
-  /** An empty reason: somebody asked for it. */
+  /** The reason is empty if an operator requested the rollback. */
   | { readonly kind: "returned"; readonly reason: string };
 
-/** Null: it has what the configuration says. */
-export function holdOf(rollout: RolloutRecord | undefined, proxy: string): Hold | null {
+/** Null if the proxy should run the current settings. */
+export function rolloutHoldOf(rollout: RolloutRecord | undefined, proxy: string): RolloutHold | null {
   if (rollout === undefined) return null;
   const { phase, canary, reason, returned } = rollout;
   if (phase === "returned") return { kind: "returned", reason };
   if (phase === "canary") return proxy === canary ? null : { kind: "waits", canary };
-  const alone = Object.hasOwn(returned, proxy) ? returned[proxy] : undefined;
-  return alone === undefined ? null : { kind: "returned", reason: alone };
+  const proxyReason = Object.hasOwn(returned, proxy) ? returned[proxy] : undefined;
+  return proxyReason === undefined ? null : { kind: "returned", reason: proxyReason };
 }
 
-/** Whether any proxy may have the settings from before. */
+/** Whether any proxy may be held at the previous settings. */
 export function isHolding({ phase, returned }: RolloutRecord): boolean {
   return phase === "canary" || phase === "returned" || Object.keys(returned).length > 0;
 }
 
-/** Begins one for each balancer whose settings a configuration has changed, as far as its proxies could go back. */
+/** Begins a rollout for each load balancer whose settings changed, if a rollback is possible. */
 export function beginRollouts(context: ApplyContext, former: ReplicatedConfig["balancers"]): void {
   const { state, index, atMs } = context;
   if (!allows(state, "rollouts")) return;
@@ -40,13 +40,14 @@ export function beginRollouts(context: ApplyContext, former: ReplicatedConfig["b
   for (const name of state.rollouts.keys()) if (!Object.hasOwn(balancers, name)) state.rollouts.delete(name);
   for (const next of Object.values(balancers)) {
     const { name } = next;
-    const known = state.rollouts.get(name);
+    const existing = state.rollouts.get(name);
     const last = Object.hasOwn(former, name) ? former[name] : undefined;
     const isChanged = last !== undefined && settingsText(state, last) !== settingsText(state, next);
-    // What was never proven is nothing to go back to.
-    const before = isChanged && (known === undefined || known.phase === "settled") ? last : known?.before;
+    // Only settled settings become the rollback target.
+    const before =
+      isChanged && (existing === undefined || existing.phase === "settled") ? last : existing?.before;
     if (before === undefined) continue;
-    if (!canReturn(state, next, before)) state.rollouts.delete(name);
+    if (!canRollBack(state, next, before)) state.rollouts.delete(name);
     else if (isChanged) {
       const phase = next.canaryMs === undefined ? "everywhere" : "canary";
       const fresh = { canary: "", reason: "", returned: {} };
@@ -69,7 +70,7 @@ export type RolloutStep =
   | { readonly kind: "everywhere" }
   /** The settings are final and no longer monitored. */
   | { readonly kind: "settled" }
-  /** A rollback. `proxy` null: from all proxies. An empty reason: an operator requested it. */
+  /** A rollback, of all proxies if `proxy` is null. The reason is empty if an operator requested it. */
   | { readonly kind: "returned"; readonly proxy: string | null; readonly reason: string };
 
 export function moveRollout(
@@ -77,33 +78,33 @@ export function moveRollout(
   { balancer, revision, step }: MoveRolloutCommand,
 ): CommandResult {
   const { state, atMs } = context;
-  const known = state.rollouts.get(balancer);
-  if (known?.revision !== revision) {
+  const existing = state.rollouts.get(balancer);
+  if (existing?.revision !== revision) {
     const message = `The settings of load balancer "${balancer}" have changed since revision ${revision}`;
     return refused("CONFLICT", message);
   }
-  state.rollouts.set(balancer, { ...moved(known, step), atMs });
-  const message = wordsOf(known, step);
+  state.rollouts.set(balancer, { ...afterStep(existing, step), atMs });
+  const message = describeStep(existing, step);
   if (message !== null) context.emit({ type: "rollout", message, data: { balancer, revision, ...step } });
   return ACCEPTED;
 }
 
-function moved(known: RolloutRecord, step: RolloutStep): RolloutRecord {
+function afterStep(existing: RolloutRecord, step: RolloutStep): RolloutRecord {
   switch (step.kind) {
     case "canary":
-      return { ...known, phase: "canary", canary: step.proxy };
+      return { ...existing, phase: "canary", canary: step.proxy };
     case "everywhere":
     case "settled":
-      return { ...known, phase: step.kind, canary: "", reason: "", returned: {} };
+      return { ...existing, phase: step.kind, canary: "", reason: "", returned: {} };
     case "returned":
       return step.proxy === null
-        ? { ...known, phase: "returned", canary: "", reason: step.reason, returned: {} }
-        : { ...known, returned: { ...known.returned, [step.proxy]: step.reason } };
+        ? { ...existing, phase: "returned", canary: "", reason: step.reason, returned: {} }
+        : { ...existing, returned: { ...existing.returned, [step.proxy]: step.reason } };
   }
 }
 
-/** Null: nothing that a person has to know. */
-function wordsOf(rollout: RolloutRecord, step: RolloutStep): string | null {
+/** Null if the step needs no event. */
+function describeStep(rollout: RolloutRecord, step: RolloutStep): string | null {
   const { balancer, revision } = rollout;
   const settings = `the settings of revision ${revision}`;
   switch (step.kind) {
@@ -123,19 +124,19 @@ function wordsOf(rollout: RolloutRecord, step: RolloutStep): string | null {
   }
 }
 
-/** Proxies of another kind or place are others, and of a cluster that went nothing can be rendered. */
-function canReturn(state: StateView, next: BalancerConfig, before: BalancerConfig): boolean {
-  const isSamePlace =
+/** A rollback needs the same type, mode and delivery method, and all clusters of the previous settings. */
+function canRollBack(state: StateView, next: BalancerConfig, before: BalancerConfig): boolean {
+  const isSameKind =
     next.type === before.type && next.mode === before.mode && next.deliver === before.deliver;
   const { clusters } = state.config.value;
   return (
-    isSamePlace &&
+    isSameKind &&
     before.clusters.every((cluster) => Object.hasOwn(clusters, cluster)) &&
     settingsText(state, next) !== settingsText(state, before)
   );
 }
 
-/** Without what says how they get there. */
+/** The settings in comparable form, without the fields that only control their delivery. */
 function settingsText({ featureLevel }: StateView, balancer: BalancerConfig): string {
   const {
     target: _target,

@@ -18,7 +18,7 @@ const ENDING: ConditionRecord = {
   endsAtMs: NOON_MS + 29 * DAY_MS,
 };
 
-function scene() {
+function setUp() {
   const machine = new StateMachine();
   const propose = (seconds: number, command: Command) =>
     machine.apply({
@@ -28,12 +28,13 @@ function scene() {
     });
   const note = (seconds: number, condition: ConditionRecord, isOver = false) =>
     propose(seconds, { type: "noteCondition", condition, isOver });
-  const told = (): readonly string[] => machine.view.events.map(({ type, message }) => `${type}: ${message}`);
-  return { machine, propose, note, told };
+  const messages = (): readonly string[] =>
+    machine.view.events.map(({ type, message }) => `${type}: ${message}`);
+  return { machine, propose, note, told: messages };
 }
 
-test("a missing coordinator is told once, and once that it is back, whoever else has seen it", () => {
-  const { machine, note, told } = scene();
+test("a coordinator's loss and its return each emit one event, however often they are reported", () => {
+  const { machine, note, told: messages } = setUp();
 
   note(10, MISSING);
   note(11, { ...MISSING, sinceMs: NOON_MS + 1_000 });
@@ -42,30 +43,30 @@ test("a missing coordinator is told once, and once that it is back, whoever else
   note(253, MISSING, true);
 
   assert.deepEqual([...kept.values()], [MISSING]);
-  assert.deepEqual(told(), [
+  assert.deepEqual(messages(), [
     'coordinator.lost: Coordinator "c2" has been unavailable since 12:00:00 UTC',
     'coordinator.found: Coordinator "c2" is available again after 4 min 12 s',
   ]);
   assert.equal(machine.view.conditions.size, 0);
 });
 
-test("each certificate that ends soon is told once, also when the next one does", () => {
-  const { note, told } = scene();
+test("an expiring certificate emits one event, and so does a replacement that also expires soon", () => {
+  const { note, told: messages } = setUp();
 
   note(0, ENDING);
   note(1, ENDING);
   note(2, { ...ENDING, endsAtMs: ENDING.endsAtMs + DAY_MS });
   note(3, ENDING, true);
 
-  assert.deepEqual(told(), [
+  assert.deepEqual(messages(), [
     'certificate.ending: The certificate of member "c2" expires in 29 days',
     'certificate.ending: The certificate of member "c2" expires in 29 days',
     'certificate.renewed: The certificate of member "c2" was renewed',
   ]);
 });
 
-test("nothing is awaited of a coordinator that was removed", () => {
-  const { machine, propose, note } = scene();
+test("removing a coordinator drops its conditions", () => {
+  const { machine, propose, note } = setUp();
   const member = {
     id: "c2",
     raftAddress: "10.0.0.2:9910",

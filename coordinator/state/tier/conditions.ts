@@ -1,3 +1,4 @@
+/** Tracks ongoing problems: unavailable coordinators and expiring certificates. */
 import { certificateText } from "../../../common/display/certificate-text.js";
 import { formatSpan } from "../../../common/text/duration.js";
 import { expiryDay } from "../../../common/model/node-certificate.js";
@@ -15,22 +16,22 @@ type NoteConditionCommand = {
   readonly isOver: boolean;
 };
 
-/** Told once when it begins, and once when it is over, whoever sees it and however often. */
+/** Emits one event when a condition begins and one when it is resolved, however often it is reported. */
 export function noteCondition(
   context: ApplyContext,
   { condition, isOver }: NoteConditionCommand,
 ): CommandResult {
   const { conditions } = context.state;
   const key = conditionKey(condition);
-  const known = conditions.get(key);
-  if (isOver ? known === undefined : isTold(known, condition)) return ACCEPTED;
+  const existing = conditions.get(key);
+  if (isOver ? existing === undefined : isConditionRecorded(existing, condition)) return ACCEPTED;
   if (isOver) conditions.delete(key);
   else conditions.set(key, condition);
-  announce(context, isOver ? (known ?? condition) : condition, isOver);
+  emitConditionEvent(context, isOver ? (existing ?? condition) : condition, isOver);
   return ACCEPTED;
 }
 
-/** One thing is in one condition at a time. */
+/** Identifies the subject of a condition. A subject has at most one condition at a time. */
 export function conditionKey(condition: ConditionRecord): string {
   if (condition.kind === "nodeCertificate") return nodeCertificateKey(condition.cluster, condition.endsAtMs);
   return condition.kind === "missing"
@@ -42,26 +43,29 @@ export function nodeCertificateKey(cluster: string, endsAtMs: number): string {
   return `node certificate ${cluster} ${expiryDay(endsAtMs)}`;
 }
 
-/** Another certificate may end soon, too. */
-export function isTold(known: ConditionRecord | undefined, condition: ConditionRecord): boolean {
-  if (known?.kind !== "ending" || condition.kind !== "ending") return known !== undefined;
-  return known.endsAtMs === condition.endsAtMs;
+/** A replacement certificate that also expires soon counts as a new condition. */
+export function isConditionRecorded(
+  existing: ConditionRecord | undefined,
+  condition: ConditionRecord,
+): boolean {
+  if (existing?.kind !== "ending" || condition.kind !== "ending") return existing !== undefined;
+  return existing.endsAtMs === condition.endsAtMs;
 }
 
-/** Nobody waits for one that is no member any more. */
+/** Drops the conditions of a removed coordinator, without an event. */
 export function forgetConditionsOf({ conditions }: State, coordinator: string): void {
   for (const [key, condition] of conditions)
     if (condition.coordinator === coordinator) conditions.delete(key);
 }
 
-/** Nor for the certificate of an agent that is gone for good. */
+/** Drops the certificate condition of a removed agent, without an event. */
 export function forgetCertificateOf({ conditions }: State, agent: string): void {
   for (const [key, condition] of conditions)
     if (condition.kind === "ending" && condition.agent === agent) conditions.delete(key);
 }
 
-function announce(context: ApplyContext, condition: ConditionRecord, isOver: boolean): void {
-  if (condition.kind === "nodeCertificate") return announceNodeCertificate(context, condition, isOver);
+function emitConditionEvent(context: ApplyContext, condition: ConditionRecord, isOver: boolean): void {
+  if (condition.kind === "nodeCertificate") return emitNodeCertificateEvent(context, condition, isOver);
   const { atMs } = context;
   if (condition.kind === "missing") {
     const { coordinator, sinceMs, cause } = condition;
@@ -92,7 +96,7 @@ function announce(context: ApplyContext, condition: ConditionRecord, isOver: boo
   );
 }
 
-function announceNodeCertificate(
+function emitNodeCertificateEvent(
   context: ApplyContext,
   condition: NodeCertificateCondition,
   isOver: boolean,

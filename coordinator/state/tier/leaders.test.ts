@@ -23,7 +23,7 @@ function tier() {
   return { machine, propose, messages };
 }
 
-const leads = (leaderId: string, term: number, seconds: number, reason = ""): Command => ({
+const elected = (leaderId: string, term: number, seconds: number, reason = ""): Command => ({
   type: "noteLeader",
   leaderId,
   term,
@@ -40,13 +40,13 @@ const outage = (term: number, seconds: number): Command => ({
   ],
 });
 
-test("who leads is told once a term, with what became of the one before", () => {
+test("the leader is announced once per term, with the reason that the previous one stepped down", () => {
   const { machine, propose, messages } = tier();
 
-  propose(2, 1, leads("c1", 2, 0));
-  propose(2, 2, leads("c1", 2, 0));
-  propose(3, 11, leads("c2", 3, 10, "it handed over"));
-  const late = propose(3, 12, leads("c1", 2, 0));
+  propose(2, 1, elected("c1", 2, 0));
+  propose(2, 2, elected("c1", 2, 0));
+  propose(3, 11, elected("c2", 3, 10, "it handed over"));
+  const late = propose(3, 12, elected("c1", 2, 0));
 
   assert.equal(late.result.isAccepted, false);
   assert.deepEqual(messages(), [
@@ -56,10 +56,10 @@ test("who leads is told once a term, with what became of the one before", () => 
   assert.deepEqual(restoreMachine(snapshotOf(machine)).view.leader, machine.view.leader);
 });
 
-test("a lost majority is told once, with who was missing from when to when", () => {
+test("a loss of quorum is reported once, with the period for which each coordinator was unavailable", () => {
   const { propose, messages } = tier();
-  propose(2, 1, leads("c1", 2, 0));
-  propose(3, 61, leads("c2", 3, 60));
+  propose(2, 1, elected("c1", 2, 0));
+  propose(3, 61, elected("c2", 3, 60));
 
   propose(3, 62, outage(3, 20));
   propose(3, 63, outage(3, 21));
@@ -69,14 +69,14 @@ test("a lost majority is told once, with who was missing from when to when", () 
   ]);
 });
 
-test("an election is no lost majority, nor is what one saw that was cut off alone", () => {
+test("neither a normal election nor one coordinator's partition counts as a loss of quorum", () => {
   const { propose, messages } = tier();
-  propose(2, 1, leads("c1", 2, 0));
-  propose(3, 23, leads("c2", 3, 22));
+  propose(2, 1, elected("c1", 2, 0));
+  propose(3, 23, elected("c2", 3, 22));
   propose(3, 24, outage(3, 20));
-  propose(4, 81, leads("c3", 4, 80));
+  propose(4, 81, elected("c3", 4, 80));
 
-  // Its last leader was c1, at 20 s; meanwhile c2 has led.
+  // The reporter last saw c1 as leader at 20 s, but c2 was the leader in the meantime.
   propose(4, 82, outage(4, 20));
 
   assert.equal(messages().filter((message) => message.startsWith("majority")).length, 0);

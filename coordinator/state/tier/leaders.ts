@@ -1,30 +1,30 @@
+/** Commands that record leader elections and losses of quorum as events. */
 import { timeWords } from "../../../common/text/time-format.js";
 import { ACCEPTED, refused } from "../context.js";
 import type { ApplyContext } from "../context.js";
 import type { CommandResult, StateView } from "../model.js";
 
-/** Without a majority for less than this, it was an election. Milliseconds. */
+/** A shorter time without a leader counts as a normal election. */
 const OUTAGE_MIN_MS = 5_000;
-/** What was under way when the last leader was heard may have been committed after that. Milliseconds. */
-const LAST_WORDS_MS = 2_000;
+/** Entries in flight may still be committed this long after the last contact with a leader. */
+const IN_FLIGHT_GRACE_MS = 2_000;
 
 type NoteLeaderCommand = {
   readonly type: "noteLeader";
   readonly leaderId: string;
   readonly term: number;
-  /** Unix milliseconds. */
   readonly sinceMs: number;
-  /** Why the previous leader lost leadership, as text. Empty: unknown. */
+  /** Why the previous leader lost leadership, as text. Empty if unknown. */
   readonly reason: string;
 };
 
-/** Who leads, from when on, and what became of the one before. */
+/** Records the leader once per term. */
 export function noteLeader(
   context: ApplyContext,
   { leaderId, term, sinceMs, reason }: NoteLeaderCommand,
 ): CommandResult {
   const { state } = context;
-  if (term !== context.term) return overtaken(context, term);
+  if (term !== context.term) return staleTerm(context, term);
   const before = state.leader;
   if (before?.term === term) return ACCEPTED;
   state.leader = { id: leaderId, term, sinceMs, isOutageTold: false };
@@ -49,12 +49,12 @@ type NoteOutageCommand = {
   readonly missing: readonly Absence[];
 };
 
-/** Unix milliseconds. `untilMs` null: the member is still unreachable. */
+/** Times are Unix milliseconds. `untilMs` is null while the member is still unreachable. */
 type Absence = { readonly id: string; readonly fromMs: number; readonly untilMs: number | null };
 
 /**
- * What one that was there all the time knows of a time without a leader. The first word counts: others tell the same.
- * One that was only cut off itself knows of no such time: somebody led meanwhile, and things went on happening.
+ * Records a loss of quorum. Only the first report counts. A report from a coordinator that was merely partitioned is
+ * ignored, which shows in events that were committed during the reported period.
  */
 export function noteOutage(
   context: ApplyContext,
@@ -62,17 +62,17 @@ export function noteOutage(
 ): CommandResult {
   const { state, atMs } = context;
   const { leader } = state;
-  if (term !== context.term || leader?.term !== term) return overtaken(context, term);
+  if (term !== context.term || leader?.term !== term) return staleTerm(context, term);
   if (!isOutage(state, fromMs) || missing.length === 0) return ACCEPTED;
   state.leader = { ...leader, isOutageTold: true };
-  const words = (from: number, until: number | null): string =>
+  const period = (from: number, until: number | null): string =>
     until === null
       ? `since ${timeWords(from, atMs)}`
       : `from ${timeWords(from, atMs)} to ${timeWords(until, atMs)}`;
-  const who = missing.map(({ id, fromMs: from, untilMs }) => `"${id}" ${words(from, untilMs)}`);
+  const absences = missing.map(({ id, fromMs: from, untilMs }) => `"${id}" ${period(from, untilMs)}`);
   context.emit({
     type: "majority",
-    message: `No quorum ${words(fromMs, leader.sinceMs)}, so no decisions were made; unavailable coordinators: ${who.join(", ")}`,
+    message: `No quorum ${period(fromMs, leader.sinceMs)}, so no decisions were made; unavailable coordinators: ${absences.join(", ")}`,
     data: {
       from: new Date(fromMs).toISOString(),
       until: new Date(leader.sinceMs).toISOString(),
@@ -82,10 +82,10 @@ export function noteOutage(
   return ACCEPTED;
 }
 
-/** Whether what was before the present leader, from this time on, was no mere election, and nobody has told of it. */
+/** Whether the time from `fromMs` to the current leader's election was a loss of quorum that is not reported yet. */
 export function isOutage({ leader, events }: Pick<StateView, "leader" | "events">, fromMs: number): boolean {
   if (leader === null || leader.isOutageTold || leader.sinceMs - fromMs < OUTAGE_MIN_MS) return false;
-  return !events.some(({ atMs }) => atMs > fromMs + LAST_WORDS_MS && atMs < leader.sinceMs);
+  return !events.some(({ atMs }) => atMs > fromMs + IN_FLIGHT_GRACE_MS && atMs < leader.sinceMs);
 }
 
 function dataOf({ id, fromMs, untilMs }: Absence) {
@@ -93,9 +93,9 @@ function dataOf({ id, fromMs, untilMs }: Absence) {
   return { coordinator: id, from: new Date(fromMs).toISOString(), until };
 }
 
-function overtaken({ term }: ApplyContext, told: number): CommandResult {
+function staleTerm({ term }: ApplyContext, reportedTerm: number): CommandResult {
   return refused(
     "CONFLICT",
-    `The report is outdated: it was made in term ${told}, and the current term is ${term}`,
+    `The report is outdated: it was made in term ${reportedTerm}, and the current term is ${term}`,
   );
 }

@@ -8,7 +8,7 @@ import { StateMachine } from "../machine.js";
 
 const DAY_MS = 86_400_000;
 
-test("a coordinator that lost its disk may not come back under its old id, and is told the way", () => {
+test("a coordinator that lost its disk cannot rejoin under its old ID, and the error says what to do", () => {
   const tier = startTier();
   tier.propose(joining("c2", "disk-1"));
 
@@ -18,7 +18,7 @@ test("a coordinator that lost its disk may not come back under its old id, and i
   assert.equal(tier.machine.view.members.get("c2")?.diskId, "disk-1");
 });
 
-test("the leader itself may have another disk: it has the log, from a snapshot that was restored", () => {
+test("the leader may change its disk ID, because it has the log from a restored snapshot", () => {
   const tier = startTier();
   tier.propose(joining("c2", "disk-1"));
 
@@ -39,7 +39,7 @@ test("the id of a removed coordinator is never used again", () => {
   );
 });
 
-test("a member tells something new without being added a second time", () => {
+test("a member can update its record without being added again", () => {
   const tier = startTier();
   tier.propose(joining("c2", "disk-1"));
 
@@ -67,7 +67,7 @@ test("the first join secret stays, and members, secret and tokens survive a snap
   assert.equal(restored.joinTokens.get("t1")?.end?.kind, "used");
 });
 
-test("a join token works once, in its time, and again for the one that has used it", () => {
+test("a join token is single-use and expires, but the coordinator that used it may retry", () => {
   const tier = startTier();
   tier.propose(tokenFor("c2", "t1"));
   const token = { id: "t1" };
@@ -87,7 +87,7 @@ test("a join token works once, in its time, and again for the one that has used 
   );
 });
 
-test("nobody joins with a token that was revoked, or that this tier never made", () => {
+test("a revoked or unknown join token is rejected", () => {
   const tier = startTier();
   tier.propose(tokenFor("c2", "t1"));
 
@@ -104,7 +104,7 @@ test("nobody joins with a token that was revoked, or that this tier never made",
   assert.equal(tier.machine.view.members.size, 0);
 });
 
-test("a token that was used is not revoked: its coordinator is a member", () => {
+test("a used join token cannot be revoked, because its coordinator is already a member", () => {
   const tier = startTier();
   tier.propose(tokenFor("c2", "t1"));
   tier.propose({ ...joining("c2", "d2"), token: { id: "t1" } });
@@ -114,7 +114,7 @@ test("a token that was used is not revoked: its coordinator is a member", () => 
   assert.match(refusal, /was already used by coordinator "c2".*coordinators remove c2/);
 });
 
-test("tokens are forgotten some days after they expired, and are not many", () => {
+test("join tokens are pruned some days after they expire, and their number is limited", () => {
   const tier = startTier();
   tier.propose(tokenFor("c2", "old"));
   tier.atMs = 10 * DAY_MS;

@@ -1,3 +1,4 @@
+/** Commands for coordinator membership, and for the ID of the coordinator tier. */
 import { forgetConditionsOf } from "./conditions.js";
 import { ACCEPTED, refused } from "../context.js";
 import type { ApplyContext } from "../context.js";
@@ -17,23 +18,23 @@ type SetMemberCommand = {
 };
 
 /**
- * A coordinator joins, or tells something new about itself. One that comes back under its id with an empty
- * disk has forgotten which votes it gave: it is refused, or two leaders of one term could be elected.
+ * Rejects a known ID with a new data directory. That coordinator has lost its Raft votes and could vote twice, which
+ * could elect two leaders in one term.
  */
 export function setMember(
   context: ApplyContext,
   { member, token, isLeader }: SetMemberCommand,
 ): CommandResult {
   const { state, atMs } = context;
-  const known = state.members.get(member.id);
+  const existing = state.members.get(member.id);
   const refusal =
     levelRefusal(context, member) ??
-    (token === undefined ? null : tokenRefusal(context, token.id, member, known)) ??
-    (known === undefined ? null : refusalOf(known, member, isLeader === true));
+    (token === undefined ? null : tokenRefusal(context, token.id, member, existing)) ??
+    (existing === undefined ? null : refusalOf(existing, member, isLeader === true));
   if (refusal !== null) return refusal;
   if (token !== undefined) redeemJoinToken(context, token.id);
-  state.members.set(member.id, { ...member, sinceMs: known?.sinceMs ?? atMs, removedAtMs: null });
-  if (known !== undefined) return ACCEPTED;
+  state.members.set(member.id, { ...member, sinceMs: existing?.sinceMs ?? atMs, removedAtMs: null });
+  if (existing !== undefined) return ACCEPTED;
   const { id, raftAddress, version } = member;
   context.emit({
     type: "coordinator.added",
@@ -46,38 +47,38 @@ export function setMember(
 /** The ID of a removed coordinator is never used again. */
 type RemoveMemberCommand = { readonly type: "removeMember"; readonly memberId: string };
 
-/** Idempotent, as whoever leads makes sure of it. */
-export function removeMember(context: ApplyContext, { memberId }: RemoveMemberCommand): CommandResult {
+/** Idempotent, because any leader may propose the removal again. */
+export function markMemberRemoved(context: ApplyContext, { memberId }: RemoveMemberCommand): CommandResult {
   const { state, atMs } = context;
-  const known = state.members.get(memberId);
-  if (known === undefined) {
+  const existing = state.members.get(memberId);
+  if (existing === undefined) {
     const message = `Coordinator "${memberId}" not found; known coordinators: ${quoteList(currentIds(context))}`;
     return refused("NOT_FOUND", message);
   }
-  if (known.removedAtMs !== null) return ACCEPTED;
-  state.members.set(memberId, { ...known, removedAtMs: atMs });
+  if (existing.removedAtMs !== null) return ACCEPTED;
+  state.members.set(memberId, { ...existing, removedAtMs: atMs });
   forgetConditionsOf(state, memberId);
   context.emit({
     type: "coordinator.removed",
-    message: `Coordinator "${memberId}" at ${known.raftAddress} was removed`,
-    data: { coordinator: memberId, raftAddress: known.raftAddress, by: context.by },
+    message: `Coordinator "${memberId}" at ${existing.raftAddress} was removed`,
+    data: { coordinator: memberId, raftAddress: existing.raftAddress, by: context.by },
   });
   return ACCEPTED;
 }
 
 function refusalOf(
-  known: MemberRecord,
+  existing: MemberRecord,
   member: Pick<MemberRecord, "id" | "diskId">,
   isLeader: boolean,
 ): CommandResult | null {
   const remedy = "set a different coordinator.id on the new coordinator";
-  if (known.removedAtMs !== null) {
-    const when = new Date(known.removedAtMs).toISOString();
-    const message = `Coordinator "${known.id}" was removed at ${when}, and its ID cannot be reused: ${remedy}`;
+  if (existing.removedAtMs !== null) {
+    const when = new Date(existing.removedAtMs).toISOString();
+    const message = `Coordinator "${existing.id}" was removed at ${when}, and its ID cannot be reused: ${remedy}`;
     return refused("CONFLICT", message);
   }
-  if (known.diskId === member.diskId || isLeader) return null;
-  const message = `Coordinator "${known.id}" already exists with a different data directory. A coordinator that lost its data cannot rejoin under its old ID, because it could vote twice. Run duckctl coordinators remove ${known.id}, ${remedy}, and join again`;
+  if (existing.diskId === member.diskId || isLeader) return null;
+  const message = `Coordinator "${existing.id}" already exists with a different data directory. A coordinator that lost its data cannot rejoin under its old ID, because it could vote twice. Run duckctl coordinators remove ${existing.id}, ${remedy}, and join again`;
   return refused("CONFLICT", message);
 }
 

@@ -20,7 +20,7 @@ test("each agent with the labels has a run of its own, and no other host has one
   assert.deepEqual(tier.runs(), ["agent a1 pending 1", "agent a2 pending 1"]);
 });
 
-test("a host that is away gets the newest state when it returns, and one run for it", () => {
+test("a host that was offline gets one run with the latest state", () => {
   const tier = new Tier(ON_WEB).agent("a1").agent("a2");
   tier.add(A);
   tier.finish("a1");
@@ -32,7 +32,7 @@ test("a host that is away gets the newest state when it returns, and one run for
   assert.deepEqual(tier.runs(), ["agent a1 succeeded 0", "agent a2 pending 5", "agent a1 pending 5"]);
 });
 
-test("an attempt that waits to be repeated gives way to a newer event", () => {
+test("a newer event supersedes a run that waits for a retry", () => {
   const tier = new Tier(ON_WEB).agent("a1");
   tier.add(A);
   tier.finish("a1", { isSuccess: false, retryAtMs: tier.atMs + 1_000 });
@@ -42,7 +42,7 @@ test("an attempt that waits to be repeated gives way to a newer event", () => {
   assert.deepEqual(tier.runs(), ["agent a1 failed 0", "agent a1 pending 2"]);
 });
 
-test("events about different nodes do not overtake each other", () => {
+test("events about different nodes are not merged", () => {
   const tier = new Tier(ON_WEB, { on: ["state"] }).agent("a1");
   for (const addr of [A, B]) tier.add(addr);
 
@@ -50,14 +50,14 @@ test("events about different nodes do not overtake each other", () => {
   tier.cut(B, "down");
   tier.cut(A, "healthy");
 
-  const told = tier.records().map(({ event }) => [event.node?.addr, event.node?.to]);
-  assert.deepEqual(told, [
+  const delivered = tier.records().map(({ event }) => [event.node?.addr, event.node?.to]);
+  assert.deepEqual(delivered, [
     [A, "healthy"],
     [B, "down"],
   ]);
 });
 
-test("throttled, events about all nodes are one run on each host", () => {
+test("with a throttle, events about all nodes are merged into one run per host", () => {
   const tier = new Tier(ON_WEB, { on: ["state"], throttleMs: 60_000 }).agent("a1");
   for (const addr of [A, B]) tier.add(addr);
 
@@ -72,7 +72,7 @@ test("throttled, events about all nodes are one run on each host", () => {
   assert.equal(second?.notBeforeMs, tier.atMs + 60_000);
 });
 
-test("whoever asks for a run gets one on each host", () => {
+test("a manual run executes on each host", () => {
   const tier = new Tier(ON_WEB).agent("a1").agent("a2").agent("db", { role: "db" });
 
   tier.propose({ type: "runTrigger", cluster: "web", trigger: "t" });
@@ -80,7 +80,7 @@ test("whoever asks for a run gets one on each host", () => {
   assert.deepEqual(tier.runs(), ["agent a1 pending 0", "agent a2 pending 0"]);
 });
 
-test("an incident has a run on each host, and how it goes on takes the place of one that waits", () => {
+test("an incident creates a run on each host, and a later phase replaces a pending one", () => {
   const tier = new Tier(ON_WEB, { on: ["incident"] }).agent("a1").agent("a2");
   tier.add(A);
   tier.cut(A, "down");
@@ -90,11 +90,11 @@ test("an incident has a run on each host, and how it goes on takes the place of 
   tier.cut(A, "healthy");
   tier.pass(600_000);
 
-  const told = tier.records().map(({ host, event }) => `${host?.id} ${event.incident?.phase}`);
-  assert.deepEqual(told, ["a1 opened", "a2 over", "a1 over"]);
+  const delivered = tier.records().map(({ host, event }) => `${host?.id} ${event.incident?.phase}`);
+  assert.deepEqual(delivered, ["a1 opened", "a2 over", "a1 over"]);
 });
 
-test("a new host is told how things are, once it has the command", () => {
+test("a new host gets a run with the current state, once it has the command", () => {
   const tier = new Tier(ON_WEB).agent("a1");
   tier.add(A);
   tier.finish("a1");
@@ -108,7 +108,7 @@ test("a new host is told how things are, once it has the command", () => {
   assert.deepEqual(tier.runs(), ["agent a1 succeeded 0", "agent a2 pending 1"]);
 });
 
-test("what waits for a host that is removed, or has other labels, ends", () => {
+test("a pending run fails when its host is removed or loses its labels", () => {
   const tier = new Tier(ON_WEB).agent("a1").agent("a2");
   tier.add(A);
   tier.propose({ type: "agentLost", agentId: "a1", bootId: "b1", cause: "test" });
@@ -120,7 +120,7 @@ test("what waits for a host that is removed, or has other labels, ends", () => {
   assert.match(tier.records()[0]?.error ?? "", /no longer runs on agent a1/);
 });
 
-test("with coordinators each member has a run, and a new one is told how things are", () => {
+test("with run_on coordinators each member has a run, and a new member gets the current state", () => {
   const tier = new Tier({ kind: "coordinators" });
   tier.add(A);
   const alone = tier.records().map(({ host }) => host);
@@ -131,7 +131,7 @@ test("with coordinators each member has a run, and a new one is told how things 
   assert.deepEqual(tier.runs().slice(1), ["coordinator c1 pending 1", "coordinator c2 pending 1"]);
 });
 
-test("before all coordinators know of hosts, a run has none", () => {
+test("runs have no host until all coordinators support run_on", () => {
   const tier = new Tier(ON_WEB, {}, 9).agent("a1");
   tier.add(A);
   const before = tier.records().map(({ host }) => host);
@@ -188,26 +188,26 @@ class Tier {
     this.propose({ type: "cut", transitions });
   }
 
-  /** Time goes on, and the leader looks after the cluster. */
+  /** Advances the time and evaluates the cluster again. */
   pass(durationMs: number): void {
     this.atMs += durationMs;
     this.propose({ type: "rotate", clusters: ["web"] });
   }
 
-  /** The run that waits on an agent. */
-  finish(agentId: string, end: { isSuccess: boolean; retryAtMs: number | null } = WELL): void {
+  /** Starts and finishes the agent's pending run. */
+  finish(agentId: string, end: { isSuccess: boolean; retryAtMs: number | null } = SUCCESS): void {
     const run = this.records().find(({ host, outcome }) => host?.id === agentId && outcome === "pending");
     const runId = run?.id ?? "";
     this.propose({ type: "startRun", runId });
-    const said = { exitCode: 0, signal: null, outputTail: "", error: "" };
-    this.propose({ type: "finishRun", runId, attempt: 1, ...said, ...end });
+    const output = { exitCode: 0, signal: null, outputTail: "", error: "" };
+    this.propose({ type: "finishRun", runId, attempt: 1, ...output, ...end });
   }
 
   records(): readonly RunRecord[] {
     return [...this.machine.view.runs.values()];
   }
 
-  /** Where, how it goes, and of how many nodes it tells. */
+  /** Each run's host, outcome and number of nodes. */
   runs(): readonly string[] {
     return this.records().map(
       ({ host, outcome, event }) => `${host?.kind} ${host?.id} ${outcome} ${event.allAddrs.length}`,
@@ -215,4 +215,4 @@ class Tier {
   }
 }
 
-const WELL = { isSuccess: true, retryAtMs: null };
+const SUCCESS = { isSuccess: true, retryAtMs: null };

@@ -2,42 +2,42 @@ import type { AgentCommand, TriggerConfig } from "../../../common/config/model.j
 import type { ApplyContext } from "../context.js";
 import { allows, currentMembers } from "../features.js";
 import type { AgentRecord, RunHost, RunRecord, StateView, TriggerEventData } from "../model.js";
-import { addrsOf, newRun, runIds } from "./new-run.js";
-import { hostName, newestRuns, placeOf } from "./run-records.js";
+import { eventAddrsOf, newRun, runIds } from "./new-run.js";
+import { runHostName, newestRuns, runSlotOf } from "./run-records.js";
 import { failRun } from "./runs.js";
 import { clusterConfig, clusterNodes, isAssessed } from "../state.js";
 
 /*
- * Triggers that run on many hosts. Each host has its own run of an event, and of the runs that wait there only the newest
- * about the same stays: whoever was away is told how things are, and not how they came to be so.
+ * Triggers with `run_on`, which run on many hosts. Each host gets its own run of an event. A host's pending runs about
+ * the same subject are merged, so a host that was offline gets only the latest state.
  */
 
-/** Null: the trigger runs once, wherever the leader is. */
+/** The hosts that a trigger runs on. Null if it runs once, on the leader. */
 export function hostsOf(state: StateView, { runOn }: TriggerConfig): readonly RunHost[] | null {
   if (runOn === undefined || !allows(state, "runOn")) return null;
   if (runOn.kind === "agents") {
-    const chosen = [...state.agents.values()].filter((agent) => bearsAll(agent, runOn.labels));
+    const chosen = [...state.agents.values()].filter((agent) => hasLabels(agent, runOn.labels));
     return chosen.map(({ id }) => ({ kind: "agent", id }));
   }
   const members = currentMembers(state.members);
-  // One that stands alone is not called a member.
+  // A standalone coordinator has no member record.
   return members.length === 0 ? null : members.map(({ id }) => ({ kind: "coordinator", id }));
 }
 
-function bearsAll(
+function hasLabels(
   { labels }: Pick<AgentRecord, "labels">,
   wanted: Readonly<Record<string, string>>,
 ): boolean {
   return Object.entries(wanted).every(([key, value]) => Object.hasOwn(labels, key) && labels[key] === value);
 }
 
-/** Makes a run on each host for each event. `newId` gives the ids of new ones. */
+/** Creates a run for each event on each host. */
 export function createHostRuns(
   context: ApplyContext,
   wanted: {
     readonly trigger: TriggerConfig;
     readonly hosts: readonly RunHost[];
-    /** Of one cluster. */
+    /** All events must belong to one cluster. */
     readonly events: readonly TriggerEventData[];
     readonly newId: () => string;
   },
@@ -45,9 +45,9 @@ export function createHostRuns(
   const { state, atMs, index: eventIndex } = context;
   const { trigger, hosts, events, newId } = wanted;
   const { id, throttleMs } = trigger;
-  // What a run is about on its host: one node, or the whole cluster. Throttled, all events are joined.
+  // A run's subject is one node or the whole cluster. With a throttle, all events share one subject.
   const subjectOf = (host: RunHost, { node }: TriggerEventData): string =>
-    `${hostName(host)} ${throttleMs > 0 ? "" : (node?.addr ?? "")}`;
+    `${runHostName(host)} ${throttleMs > 0 ? "" : (node?.addr ?? "")}`;
   const waiting = new Map<string, RunRecord>();
   for (const run of state.runs.open.values()) {
     if (run.host === undefined || run.cluster !== events[0]?.cluster || run.trigger !== id) continue;
@@ -56,15 +56,15 @@ export function createHostRuns(
   for (const event of events) {
     for (const host of hosts) {
       const subject = subjectOf(host, event);
-      const overtaken = waiting.get(subject);
-      if (overtaken?.attempts === 0) {
-        state.runs.set(overtaken.id, { ...overtaken, event, eventIndex });
+      const superseded = waiting.get(subject);
+      if (superseded?.attempts === 0) {
+        state.runs.set(superseded.id, { ...superseded, event, eventIndex });
         continue;
       }
-      const last = state.runs.newest.get(placeOf({ cluster: event.cluster, trigger: id, host }));
+      const last = state.runs.newest.get(runSlotOf({ cluster: event.cluster, trigger: id, host }));
       const earliestMs = last === undefined ? 0 : (last.startedAtMs ?? last.notBeforeMs) + throttleMs;
-      // It has failed, and another attempt would bring back what is old by now.
-      if (overtaken !== undefined) failRun(context, overtaken, overtaken.error);
+      // The earlier run has already failed once, and a retry would deliver a stale event.
+      if (superseded !== undefined) failRun(context, superseded, superseded.error);
       const notBeforeMs = throttleMs > 0 ? Math.max(atMs, earliestMs) : atMs;
       const run = newRun({ id: newId(), trigger: id, host }, event, notBeforeMs);
       state.runs.set(run.id, run);
@@ -73,35 +73,38 @@ export function createHostRuns(
   }
 }
 
-/** A trigger on one of its hosts. */
-type Place = {
+type Placement = {
   readonly cluster: string;
   readonly trigger: TriggerConfig;
   readonly host: RunHost;
-  /** It has the commands that the trigger names. */
-  readonly isAble: boolean;
+  /** The host has all commands that the trigger names. */
+  readonly canRun: boolean;
 };
-type Places = ReadonlyMap<string, Place>;
+type Placements = ReadonlyMap<string, Placement>;
 
-/** All triggers on all of their hosts. @param agentId Of the agents, only this one. */
-export function placesOf(state: StateView, agentId?: string): Places {
+/**
+ * Every pair of a trigger and one of its hosts.
+ * @param agentId Ignore all agents but this one.
+ */
+export function triggerPlacements(state: StateView, agentId?: string): Placements {
   if (agentId !== undefined) {
     const agent = state.agents.get(agentId);
-    return placesOf({ ...state, agents: new Map(agent === undefined ? [] : [[agentId, agent]]) });
+    return triggerPlacements({ ...state, agents: new Map(agent === undefined ? [] : [[agentId, agent]]) });
   }
-  const places = new Map<string, Place>();
+  const placements = new Map<string, Placement>();
   for (const { name: cluster, triggers } of Object.values(state.config.value.clusters)) {
     for (const trigger of triggers) {
       for (const host of hostsOf(state, trigger) ?? []) {
-        const isAble = trigger.runOn?.kind !== "agents" || hasAll(state.agents.get(host.id), trigger.runOn);
-        places.set(placeOf({ cluster, trigger: trigger.id, host }), { cluster, trigger, host, isAble });
+        const canRun =
+          trigger.runOn?.kind !== "agents" || hasCommands(state.agents.get(host.id), trigger.runOn);
+        placements.set(runSlotOf({ cluster, trigger: trigger.id, host }), { cluster, trigger, host, canRun });
       }
     }
   }
-  return places;
+  return placements;
 }
 
-function hasAll(
+function hasCommands(
   agent: AgentRecord | undefined,
   { commands }: { readonly commands: readonly AgentCommand[] },
 ): boolean {
@@ -109,45 +112,47 @@ function hasAll(
 }
 
 /**
- * The newest runs on the hosts that each trigger has now: a later success mends an earlier failure, and nobody mends one on
- * a host that is gone.
+ * The newest run of each trigger on each of its current hosts. Former hosts are excluded, because no later run could
+ * clear a failure there.
  */
 export function currentRuns(state: StateView): readonly RunRecord[] {
-  const places = placesOf(state);
-  const spread = new Set([...places.values()].map(({ cluster, trigger }) => `${cluster}/${trigger.id}`));
+  const placements = triggerPlacements(state);
+  const multiHost = new Set(
+    [...placements.values()].map(({ cluster, trigger }) => `${cluster}/${trigger.id}`),
+  );
   return [...newestRuns(state.runs)].filter((run) =>
-    run.host === undefined ? !spread.has(placeOf(run)) : places.has(placeOf(run)),
+    run.host === undefined ? !multiHost.has(runSlotOf(run)) : placements.has(runSlotOf(run)),
   );
 }
 
-/** Nobody will tell how it ended. */
-function isGone({ agents, members }: StateView, { kind, id }: RunHost): boolean {
+/** Whether the host was removed, and so will never report a result. */
+function isRemoved({ agents, members }: StateView, { kind, id }: RunHost): boolean {
   return kind === "agent" ? !agents.has(id) : members.get(id)?.removedAtMs !== null;
 }
 
 /**
- * An entry may have changed which hosts a trigger runs on. One that is new to it is told how things are, for it has
- * missed all that was said before; what waits for one that is no longer among them will never begin.
- * @param agentId As `before` was made with.
+ * Reconciles runs after an entry changed the hosts of a trigger. A new host gets a run with the current state, because
+ * it missed all earlier events. Runs that can never finish on a former host are failed.
+ * @param agentId The value that `before` was computed with.
  */
-export function settlePlaces(context: ApplyContext, before: Places, agentId?: string): void {
+export function reconcileHostRuns(context: ApplyContext, before: Placements, agentId?: string): void {
   const { state, index, atMs } = context;
-  const after = placesOf(state, agentId);
+  const after = triggerPlacements(state, agentId);
   for (const run of [...state.runs.open.values()]) {
     if (run.host === undefined) continue;
-    const isOver =
+    const isOrphaned =
       run.outcome === "pending"
-        ? !after.has(placeOf(run)) && !placesOf(state, run.host.id).has(placeOf(run))
-        : run.outcome === "started" && isGone(state, run.host);
-    if (isOver) failRun(context, run, `The trigger no longer runs on ${hostName(run.host)}`);
+        ? !after.has(runSlotOf(run)) && !triggerPlacements(state, run.host.id).has(runSlotOf(run))
+        : run.outcome === "started" && isRemoved(state, run.host);
+    if (isOrphaned) failRun(context, run, `The trigger no longer runs on ${runHostName(run.host)}`);
   }
   const newId = runIds(context);
-  for (const [key, { cluster, trigger, host, isAble }] of after) {
-    const type = trigger.on.find((word) => word === "active" || word === "nodes");
-    if (!isAble || before.get(key)?.isAble === true || type === undefined) continue;
+  for (const [key, { cluster, trigger, host, canRun }] of after) {
+    const type = trigger.on.find((each) => each === "active" || each === "nodes");
+    if (!canRun || before.get(key)?.canRun === true || type === undefined) continue;
     if (clusterConfig(state, cluster) === undefined || !clusterNodes(state, cluster).some(isAssessed))
       continue;
-    const event = { type, cluster, index, atMs, ...addrsOf(state, cluster), node: null };
+    const event = { type, cluster, index, atMs, ...eventAddrsOf(state, cluster), node: null };
     createHostRuns(context, { trigger, hosts: [host], events: [event], newId });
   }
 }

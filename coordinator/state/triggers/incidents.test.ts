@@ -11,7 +11,7 @@ import { FEATURE_LEVEL, SINCE } from "../features.js";
 const MINUTE_MS = 60_000;
 const BEGAN = "The incident began at 03:07:00 UTC.";
 
-test("an outage of 200 nodes in a minute is three messages, and each can be read aloud", () => {
+test("an outage of 200 nodes within a minute sends three readable messages", () => {
   const tier = new IncidentTier(cluster("web", 200));
 
   for (let second = 0; second < 60; second++) {
@@ -30,7 +30,7 @@ test("an outage of 200 nodes in a minute is three messages, and each can be read
   ]);
 });
 
-test("what passes by itself, and what operators do, wakes nobody and leaves nothing behind", () => {
+test("brief failures and nodes in maintenance send no message and leave no incident", () => {
   const tier = new IncidentTier(cluster("web", 3));
 
   tier.judge("web", "down", addrs(1));
@@ -45,7 +45,7 @@ test("what passes by itself, and what operators do, wakes nobody and leaves noth
   assert.equal(tier.machine.view.incidents.size, 0);
 });
 
-test("what comes back and goes again is one incident, and told of at its next failure", () => {
+test("a flapping node is one incident, which is reported when it fails again", () => {
   const tier = new IncidentTier(cluster("web", 3));
 
   for (let round = 0; round < 4; round++) {
@@ -60,7 +60,7 @@ test("what comes back and goes again is one incident, and told of at its next fa
   assert.equal(tier.machine.view.incidents.size, 1);
 });
 
-test("a death is told with its own time and cause, not with those of a moment's trouble before it", () => {
+test("a node that goes down is reported with its own time and cause, not those of an earlier brief degradation", () => {
   const tier = new IncidentTier(cluster("web", 3));
   tier.judge("web", "degraded", ["10.0.0.2:80"]);
   tier.judge("web", "healthy", ["10.0.0.2:80"]);
@@ -117,7 +117,7 @@ test("the start of panic mode does not claim that nodes are in rotation that nev
   assert.match(panic?.message ?? "", /nodes that never passed a check stay out$/);
 });
 
-test("clusters that fail together are one message to those who are told of all of them", () => {
+test("clusters that fail together and have the same triggers share one message", () => {
   const others = [trigger("others")];
   const tier = new IncidentTier(
     cluster("api", 2),
@@ -137,7 +137,7 @@ test("clusters that fail together are one message to those who are told of all o
   ]);
 });
 
-test("an old trouble hides no new one", () => {
+test("a long-running incident does not hide new failures", () => {
   const tier = new IncidentTier(cluster("web", 5));
   tier.judge("web", "down", addrs(1));
   tier.pass(24 * 60 * MINUTE_MS);
@@ -202,7 +202,7 @@ test("with many failed nodes, an update needs twice as many as were reported or 
   assert.equal(messagesAfter("down", 100, 101), 3);
 });
 
-test("whoever waits for an acknowledgement is told without one, and again when it has ended", () => {
+test("an escalation trigger fires without an acknowledgement, and again when the acknowledgement expires", () => {
   const chief = { ...trigger("chief"), escalateAfterMs: 15 * MINUTE_MS };
   const tier = new IncidentTier(cluster("web", 2, { triggers: [trigger("people"), chief] }));
   tier.judge("web", "down", addrs(1));
@@ -250,7 +250,7 @@ test("an incident keeps its name when the cluster that it began with leaves the 
   );
 });
 
-test("what operators set aside is not told as healthy again", () => {
+test("a node that an operator set aside is not reported as healthy", () => {
   const tier = new IncidentTier(cluster("web", 2));
   tier.judge("web", "down", addrs(1));
   tier.pass(2 * MINUTE_MS);
@@ -264,7 +264,7 @@ test("what operators set aside is not told as healthy again", () => {
   );
 });
 
-test("an incident that lasts writes nothing into the log", () => {
+test("an unchanged open incident writes nothing to the log", () => {
   const tier = new IncidentTier(cluster("web", 3));
   tier.judge("web", "down", addrs(2));
   tier.pass(10 * MINUTE_MS);
@@ -275,7 +275,7 @@ test("an incident that lasts writes nothing into the log", () => {
   assert.equal(tier.machine.view.index, index);
 });
 
-test("a snapshot keeps incidents, and before all members know them there are none", () => {
+test("incidents survive a snapshot, and do not exist until all coordinators support them", () => {
   const tier = new IncidentTier(cluster("web", 3));
   tier.judge("web", "down", addrs(2));
   tier.pass(MINUTE_MS);
@@ -289,7 +289,7 @@ test("a snapshot keeps incidents, and before all members know them there are non
   assert.equal(older.machine.view.incidents.size, 0);
 });
 
-test("who could not be told yet gets one message with the newest", () => {
+test("a receiver with an undelivered message gets only the latest state", () => {
   const tier = new IncidentTier(cluster("web", 3));
   tier.judge("web", "down", addrs(2));
   tier.wait(MINUTE_MS);
@@ -310,11 +310,11 @@ function trigger(id: string): TriggerConfig {
   return { id, on: ["incident"], throttleMs: 0, env: {}, actions: [action] };
 }
 
-function cluster(name: string, count: number, wish: Partial<ClusterConfig> = {}): ClusterConfig {
+function cluster(name: string, count: number, overrides: Partial<ClusterConfig> = {}): ClusterConfig {
   return clusterOf({
     name,
     nodes: addrs(count).map((addr) => nodeOf(addr)),
     triggers: [trigger("people")],
-    ...wish,
+    ...overrides,
   });
 }

@@ -1,6 +1,6 @@
 /**
- * What happens to clusters at about the same time is one incident: whoever is told hears once that it began, once when
- * it got much worse, and once that it is over. Pure, and alike on every member: time is the stamp of the entry.
+ * Groups failures that happen at about the same time into one incident. Triggers are notified when it opens, worsens,
+ * is acknowledged, escalates and is resolved. Pure and deterministic: the time is the entry's timestamp.
  */
 import { CONFIG_DEFAULTS } from "../../../common/config/defaults.js";
 import type { IncidentTimes, TriggerConfig } from "../../../common/config/model.js";
@@ -14,23 +14,23 @@ import type { CommandResult, IncidentRecord, NodeRecord, StateView } from "../mo
 import { clusterConfig, heldStateOf, clusterNodes, nodeCounts, stableJson } from "../state.js";
 import { createIncidentRuns } from "./triggers.js";
 
-/** What happens to other clusters within this time belongs to the same incident, where the same people are told. */
+/** A cluster that fails within this time of an incident's start joins it, if both have the same incident triggers. */
 const JOIN_MS = 60_000;
 const JOIN_MAX = 50;
-/** Where some are left, that more are lost can wait until it is known how many. Milliseconds. */
-const WORSE_WAIT_MS = 60_000;
-/** Nobody is told more often than this that it got worse. Milliseconds. */
-const WORSE_AGAIN_MS = 300_000;
-const EXAMPLES = 3;
-/** Characters: a node's answer may stand in it. */
-const MAX_CAUSE = 300;
+/** While healthy nodes remain, an update waits this long to collect further failures. */
+const UPDATE_DELAY_MS = 60_000;
+/** The minimum time between two updates about a worsening incident. */
+const UPDATE_INTERVAL_MIN_MS = 300_000;
+const MAX_EXAMPLES = 3;
+/** In characters. A cause may quote a node's response. */
+const MAX_CAUSE_LENGTH = 300;
 
 type IncidentState = Pick<StateView, "config" | "incidents">;
-/** How a cluster stands. */
-type LookAt = (cluster: string) => AffectedCluster;
+/** Returns the current health summary of a cluster. */
+type HealthOf = (cluster: string) => AffectedCluster;
 
-/** Follows what an entry has changed, and what time alone has brought. */
-export function followIncidents(context: ApplyContext): void {
+/** Opens, updates and closes incidents for the clusters that an entry touched, and for expired timers. */
+export function updateIncidents(context: ApplyContext): void {
   const { state, atMs } = context;
   if (!allows(state, "incidents")) return;
   const touched = new Set(context.changes().map(([name]) => name));
@@ -39,16 +39,16 @@ export function followIncidents(context: ApplyContext): void {
       incident.clusters.some(({ name }) => touched.has(name)) || nextStepMs(state, incident) <= atMs,
   );
   if (touched.size === 0 && changed.length === 0) return;
-  const lookAt: LookAt = (name) =>
-    casualtyOf(state, name, clusterConfig(state, name) === undefined ? [] : clusterNodes(state, name));
+  const healthOf: HealthOf = (name) =>
+    summarizeHealth(state, name, clusterConfig(state, name) === undefined ? [] : clusterNodes(state, name));
   for (const incident of changed) {
-    advance(context, incident, lookAt);
+    advance(context, incident, healthOf);
     for (const { name } of incident.clusters) touched.delete(name);
   }
-  for (const name of touched) if (isHurt(lookAt(name))) begin(context, name, lookAt);
+  for (const name of touched) if (isAffected(healthOf(name))) openOrJoin(context, name, healthOf);
 }
 
-/** Clusters about whose incidents something has to be said, or that have been well for long enough. */
+/** The first cluster of each incident that is due for a notification or for closing. */
 export function clustersOfDueIncidents(state: IncidentState, nowMs: number): readonly string[] {
   return openIncidents(state).flatMap((incident) =>
     nextStepMs(state, incident) <= nowMs ? [incident.clusters[0].name] : [],
@@ -59,7 +59,7 @@ export function clustersOfDueIncidents(state: IncidentState, nowMs: number): rea
 type AcknowledgeIncidentCommand = {
   readonly type: "acknowledgeIncident";
   readonly id: string;
-  /** Unix milliseconds. Null: until the incident is resolved. */
+  /** Unix milliseconds. Null means until the incident is resolved. */
   readonly untilMs: number | null;
 };
 
@@ -71,29 +71,31 @@ export function acknowledgeIncident(
   const incident = state.incidents.get(id);
   if (incident === undefined) return refused("NOT_FOUND", `Incident ${id} not found`);
   if (incident.closedAtMs !== null) return refused("CONFLICT", `Incident ${id} is already resolved`);
-  // Who looks after it knows how it is.
-  const now = incident.clusters.map(({ name }) => casualtyOf(state, name, clusterNodes(state, name)));
-  tell(context, { ...incident, acknowledged: { by, atMs, untilMs } }, "acknowledged", now);
+  // The current state becomes the baseline for updates, because the operator has seen it.
+  const now = incident.clusters.map(({ name }) => summarizeHealth(state, name, clusterNodes(state, name)));
+  notify(context, { ...incident, acknowledged: { by, atMs, untilMs } }, "acknowledged", now);
   return ACCEPTED;
 }
 
 /** The clusters of an incident that are affected now. Its record holds each one at its worst instead. */
 export function affectedClusters(state: StateView, { clusters }: IncidentRecord): readonly AffectedCluster[] {
-  return clusters.map(({ name }) => casualtyOf(state, name, clusterNodes(state, name))).filter(isHurt);
+  return clusters
+    .map(({ name }) => summarizeHealth(state, name, clusterNodes(state, name)))
+    .filter(isAffected);
 }
 
 /** What a message about the incident would contain now. */
-export function currentNews(state: StateView, incident: IncidentRecord): IncidentReport {
+export function currentIncidentReport(state: StateView, incident: IncidentRecord): IncidentReport {
   return incident.closedAtMs === null
-    ? newsOf(state, incident, "opened", affectedClusters(state, incident))
-    : newsOf(state, incident, "over", incident.clusters);
+    ? reportOf(state, incident, "opened", affectedClusters(state, incident))
+    : reportOf(state, incident, "over", incident.clusters);
 }
 
 function openIncidents({ incidents }: Pick<StateView, "incidents">): readonly IncidentRecord[] {
   return [...incidents.values()].filter(({ closedAtMs }) => closedAtMs === null);
 }
 
-function begin(context: ApplyContext, name: string, lookAt: LookAt): void {
+function openOrJoin(context: ApplyContext, name: string, healthOf: HealthOf): void {
   const { state, atMs, index } = context;
   const audience = audienceOf(state, name);
   const other = openIncidents(state).find(
@@ -104,15 +106,15 @@ function begin(context: ApplyContext, name: string, lookAt: LookAt): void {
   );
   if (other !== undefined) {
     const [first, ...others] = other.clusters;
-    advance(context, { ...other, clusters: [first, ...others, lookAt(name)] }, lookAt, other.clusters);
+    advance(context, { ...other, clusters: [first, ...others, healthOf(name)] }, healthOf, other.clusters);
     return;
   }
-  // Several may begin in one entry, but those have another audience.
+  // One entry can open several incidents, for clusters with different triggers.
   const id = state.incidents.has(String(index)) ? `${index}-${name}` : String(index);
   const incident: IncidentRecord = {
     id,
     openedAtMs: atMs,
-    clusters: [lookAt(name)],
+    clusters: [healthOf(name)],
     wellSinceMs: null,
     closedAtMs: null,
     told: {},
@@ -120,52 +122,54 @@ function begin(context: ApplyContext, name: string, lookAt: LookAt): void {
     news: [],
     acknowledged: null,
   };
-  advance(context, incident, lookAt);
-  const over = [...state.incidents.values()].filter(({ closedAtMs }) => closedAtMs !== null);
-  for (const oldest of over.slice(0, Math.max(0, over.length - MAX_INCIDENTS)))
+  advance(context, incident, healthOf);
+  const closed = [...state.incidents.values()].filter(({ closedAtMs }) => closedAtMs !== null);
+  for (const oldest of closed.slice(0, Math.max(0, closed.length - MAX_INCIDENTS)))
     state.incidents.delete(oldest.id);
 }
 
-/** Brings an incident up to date with its clusters and with the time, and tells whoever has to know. */
+/** Updates an incident from its clusters' health and the time, and sends the notifications that are due. */
 function advance(
   context: ApplyContext,
   before: IncidentRecord,
-  lookAt: LookAt,
+  healthOf: HealthOf,
   earlier: readonly AffectedCluster[] = before.clusters,
 ): void {
   const { state, atMs } = context;
-  const now = before.clusters.map(({ name }) => lookAt(name));
-  const isWell = !now.some(isHurt);
-  const toldOf = ({ name }: AffectedCluster): number => before.told[name] ?? 0;
+  const now = before.clusters.map(({ name }) => healthOf(name));
+  const isHealthy = !now.some(isAffected);
+  const notifiedSeverity = ({ name }: AffectedCluster): number => before.told[name] ?? 0;
   const worse = now
-    .filter((each) => gravityOf(each) > toldOf(each) || hasUnreportedFailures(before, each))
-    .map(gravityOf);
+    .filter((each) => severityOf(each) > notifiedSeverity(each) || hasUnreportedFailures(before, each))
+    .map(severityOf);
   const [first = before.clusters[0], ...others] = before.clusters.map((worst, at) => worseOf(worst, now[at]));
-  // Every planned change of a primary leaves replicas unwell for a moment: a death soon after that did not begin then.
-  const hadPassed = before.news.length === 0 && before.wellSinceMs !== null && now.some(hasDead);
-  const isFirstDeath = allows(state, "incidentDeaths") && hadPassed && !before.clusters.some(hasDead);
-  // A replica is down during its first sync. Only once, or nodes that take turns to fail would never be reported.
+  // A switchover briefly degrades the replicas. A node that goes down soon after must not inherit that start time.
+  const hadRecovered = before.news.length === 0 && before.wellSinceMs !== null && now.some(hasDownNode);
+  const isFirstDown = allows(state, "incidentDeaths") && hadRecovered && !before.clusters.some(hasDownNode);
+  // A replica is down during its first sync. Restart only once, or alternating failures would never be reported.
   const isRestart =
     allows(state, "incidentRestarts") &&
-    hadPassed &&
+    hadRecovered &&
     before.isRestarted !== true &&
     !sharesNode(earlier, now);
-  const isAnew = isFirstDeath || isRestart;
+  const resetsStart = isFirstDown || isRestart;
   const incident: IncidentRecord = {
     ...before,
-    ...(isRestart && !isFirstDeath ? { isRestarted: true } : {}),
-    openedAtMs: isAnew ? atMs : before.openedAtMs,
-    clusters: isAnew ? [now[0] ?? first, ...now.slice(1)] : [first, ...others],
-    wellSinceMs: isWell ? (before.wellSinceMs ?? atMs) : null,
+    ...(isRestart && !isFirstDown ? { isRestarted: true } : {}),
+    openedAtMs: resetsStart ? atMs : before.openedAtMs,
+    clusters: resetsStart ? [now[0] ?? first, ...now.slice(1)] : [first, ...others],
+    wellSinceMs: isHealthy ? (before.wellSinceMs ?? atMs) : null,
     worse:
       worse.length === 0
         ? null
-        : { sinceMs: before.worse?.sinceMs ?? atMs, isNobodyLeft: worse.includes(NOBODY_LEFT) },
-    // Some may recover and be lost again, while others last. Where all come and go, that is told already.
-    told: isWell
+        : { sinceMs: before.worse?.sinceMs ?? atMs, isNobodyLeft: worse.includes(FULL_OUTAGE) },
+    // A partial recovery lowers the baseline, so a relapse is reported. A full one does not, so flapping is not.
+    told: isHealthy
       ? before.told
-      : Object.fromEntries(now.map((each) => [each.name, Math.min(toldOf(each), gravityOf(each))])),
-    ...(before.reported === undefined || isWell ? {} : { reported: afterRecovery(before, now) }),
+      : Object.fromEntries(
+          now.map((each) => [each.name, Math.min(notifiedSeverity(each), severityOf(each))]),
+        ),
+    ...(before.reported === undefined || isHealthy ? {} : { reported: afterRecovery(before, now) }),
   };
   state.incidents.set(incident.id, incident);
   if (incident.wellSinceMs !== null) {
@@ -173,21 +177,21 @@ function advance(
     return;
   }
   const { opened, worse: gotWorse } = dueSteps(state, incident);
-  const told =
+  const notified =
     opened <= atMs
-      ? tell(context, incident, "opened", now)
+      ? notify(context, incident, "opened", now)
       : gotWorse <= atMs
-        ? tell(context, incident, "worse", now)
+        ? notify(context, incident, "worse", now)
         : incident;
-  if (dueSteps(state, told).unacknowledged <= atMs) tell(context, told, "unacknowledged", now);
+  if (dueSteps(state, notified).unacknowledged <= atMs) notify(context, notified, "unacknowledged", now);
 }
 
 /** Each new failure counts while a message can name them all. Beyond that only a doubling does, to limit the messages. */
 function hasUnreportedFailures(incident: IncidentRecord, { name, lost, examples }: AffectedCluster): boolean {
   const last = lastReported(incident, name);
   if (last === undefined) return false;
-  if (lost > EXAMPLES) return lost >= 2 * last.lost;
-  return last.lost <= EXAMPLES && examples.some(({ addr }) => !last.addrs.includes(addr));
+  if (lost > MAX_EXAMPLES) return lost >= 2 * last.lost;
+  return last.lost <= MAX_EXAMPLES && examples.some(({ addr }) => !last.addrs.includes(addr));
 }
 
 type Reported = NonNullable<IncidentRecord["reported"]>;
@@ -195,7 +199,7 @@ type Reported = NonNullable<IncidentRecord["reported"]>;
 /** Lowers the baseline as a large outage recovers. Otherwise its size would hide new failures until the incident ends. */
 function afterRecovery(incident: IncidentRecord, now: readonly AffectedCluster[]): Reported {
   const recovering = now.filter(
-    ({ name, lost }) => (lastReported(incident, name)?.lost ?? 0) > Math.max(lost, EXAMPLES),
+    ({ name, lost }) => (lastReported(incident, name)?.lost ?? 0) > Math.max(lost, MAX_EXAMPLES),
   );
   return { ...incident.reported, ...reportedOf(recovering) };
 }
@@ -212,21 +216,21 @@ function reportedOf(clusters: readonly AffectedCluster[]): Reported {
 
 function close(context: ApplyContext, incident: IncidentRecord, wellSinceMs: number): void {
   const { state, atMs } = context;
-  // What was over before anybody had to know was none.
+  // An incident that recovered before its first notification was due is discarded.
   if (incident.news.length === 0 && wellSinceMs < incident.openedAtMs + timesOf(state, incident).waitMs)
     state.incidents.delete(incident.id);
-  else tell(context, { ...incident, closedAtMs: atMs }, "over");
+  else notify(context, { ...incident, closedAtMs: atMs }, "over");
 }
 
-/** Nodes that are not well, and that nobody counts any more. */
-function setAside(state: Pick<StateView, "nodes">, { clusters }: IncidentRecord): number {
+/** Counts the unhealthy nodes that the incident ignores because they have an override. */
+function countSetAside(state: Pick<StateView, "nodes">, { clusters }: IncidentRecord): number {
   const names = new Set(clusters.map(({ name }) => name));
   return [...state.nodes.values()].filter(
-    (node) => names.has(node.cluster) && node.overlay !== null && isLost(node),
+    (node) => names.has(node.cluster) && node.overlay !== null && isFailed(node),
   ).length;
 }
 
-/** When time alone brings something about an incident, Unix milliseconds; Infinity: never. */
+/** When the incident's next timer expires, in Unix milliseconds. Infinity if it has none. */
 function nextStepMs(state: IncidentState, incident: IncidentRecord): number {
   if (incident.wellSinceMs !== null) return incident.wellSinceMs + timesOf(state, incident).settleMs;
   const { opened, worse, unacknowledged } = dueSteps(state, incident);
@@ -235,12 +239,12 @@ function nextStepMs(state: IncidentState, incident: IncidentRecord): number {
 
 type DueSteps = { readonly opened: number; readonly worse: number; readonly unacknowledged: number };
 
-/** Of an incident that is not well: when somebody has to be told, and of what. */
+/** When each kind of notification is due, for an incident whose clusters are still unhealthy. */
 function dueSteps(state: IncidentState, incident: IncidentRecord): DueSteps {
   const { openedAtMs, worse, news } = incident;
   const { waitMs } = timesOf(state, incident);
   if (news.length === 0) return { opened: openedAtMs + waitMs, worse: Infinity, unacknowledged: Infinity };
-  const toldWorseMs = news.findLast(({ phase }) => phase === "worse")?.atMs ?? -Infinity;
+  const lastUpdateMs = news.findLast(({ phase }) => phase === "worse")?.atMs ?? -Infinity;
   const waits = triggersOf(state, incident).map((trigger) => escalationMs(incident, trigger));
   return {
     opened: Infinity,
@@ -248,28 +252,28 @@ function dueSteps(state: IncidentState, incident: IncidentRecord): DueSteps {
       worse === null
         ? Infinity
         : Math.max(
-            worse.sinceMs + (worse.isNobodyLeft ? waitMs : WORSE_WAIT_MS),
-            toldWorseMs + WORSE_AGAIN_MS,
+            worse.sinceMs + (worse.isNobodyLeft ? waitMs : UPDATE_DELAY_MS),
+            lastUpdateMs + UPDATE_INTERVAL_MIN_MS,
           ),
     unacknowledged: Math.min(Infinity, ...waits),
   };
 }
 
-/** When a trigger has waited long enough for somebody who looks after it; Infinity: it does not wait. */
+/** When a trigger escalates for lack of an acknowledgement. Infinity if it does not. */
 function escalationMs(incident: IncidentRecord, { id, escalateAfterMs }: TriggerConfig): number {
   if (escalateAfterMs === undefined) return Infinity;
   const { acknowledged, news, openedAtMs } = incident;
-  const isTold = news.some(
+  const wasNotified = news.some(
     ({ phase, atMs, triggers }) =>
       phase === "unacknowledged" && atMs >= (acknowledged?.atMs ?? 0) && triggers.includes(id),
   );
-  if (isTold) return Infinity;
+  if (wasNotified) return Infinity;
   const heldUntilMs = acknowledged === null ? 0 : (acknowledged.untilMs ?? Infinity);
   return Math.max(openedAtMs + escalateAfterMs, heldUntilMs);
 }
 
-/** @param now How its clusters stand; left out: as each stood at its worst. */
-function tell(
+/** Records a notification, emits its events and creates its runs. `now` defaults to each cluster at its worst. */
+function notify(
   context: ApplyContext,
   before: IncidentRecord,
   phase: IncidentPhase,
@@ -279,37 +283,42 @@ function tell(
   const isFirst = before.news.length === 0 && allows(state, "resentAlerts");
   const incident = isFirst ? { ...before, firstReportedMs: atMs } : before;
   const { id } = incident;
-  const news = newsOf(state, incident, phase, now);
-  const triggers = triggersOf(state, incident).filter((trigger) => hears(trigger, phase, incident, atMs));
-  const isStanding = phase === "opened" || phase === "worse" || phase === "acknowledged";
-  const told: IncidentRecord = {
+  const news = reportOf(state, incident, phase, now);
+  const triggers = triggersOf(state, incident).filter((trigger) =>
+    shouldNotify(trigger, phase, incident, atMs),
+  );
+  const resetsBaseline = phase === "opened" || phase === "worse" || phase === "acknowledged";
+  const notified: IncidentRecord = {
     ...incident,
-    ...(isStanding
-      ? { worse: null, told: Object.fromEntries(now.map((each) => [each.name, gravityOf(each)])) }
+    ...(resetsBaseline
+      ? { worse: null, told: Object.fromEntries(now.map((each) => [each.name, severityOf(each)])) }
       : {}),
-    ...(isStanding && allows(state, "incidentUpdates") ? { reported: reportedOf(now) } : {}),
-    news: [...roomFor(incident.news), { phase, atMs, triggers: triggers.map((trigger) => trigger.id) }],
+    ...(resetsBaseline && allows(state, "incidentUpdates") ? { reported: reportedOf(now) } : {}),
+    news: [
+      ...trimNotifications(incident.news),
+      { phase, atMs, triggers: triggers.map((trigger) => trigger.id) },
+    ],
   };
-  state.incidents.set(id, told);
-  const cluster = homeOf(state, incident);
-  // To each cluster its own: not everybody may hear of the others.
+  state.incidents.set(id, notified);
+  const cluster = incidentClusterOf(state, incident);
+  // One event per cluster, because a reader may be authorized for only some of them.
   for (const each of news.clusters) {
     const message = incidentText({ ...news, clusters: [each] }, atMs).text;
     context.emit({ type: "incident", cluster: each.name, message, data: { id, phase } });
   }
   createIncidentRuns(context, { cluster, triggers, news });
-  return told;
+  return notified;
 }
 
-function newsOf(
+function reportOf(
   state: StateView,
   incident: IncidentRecord,
   phase: IncidentPhase,
   now: readonly AffectedCluster[],
 ): IncidentReport {
   const { id, openedAtMs: sinceMs, wellSinceMs: untilMs, acknowledged, firstReportedMs } = incident;
-  const [first = incident.clusters[0], ...others] = now.filter(isHurt);
-  const aside = phase === "over" && allows(state, "incidentNames") ? setAside(state, incident) : 0;
+  const [first = incident.clusters[0], ...others] = now.filter(isAffected);
+  const aside = phase === "over" && allows(state, "incidentNames") ? countSetAside(state, incident) : 0;
   return {
     id,
     phase,
@@ -323,33 +332,36 @@ function newsOf(
   };
 }
 
-/** Who was told of the beginning has to be told of the end: that stays. */
-function roomFor(news: IncidentRecord["news"]): IncidentRecord["news"] {
+/** Evicts only updates and acknowledgements. The other records determine which triggers get the resolution. */
+function trimNotifications(news: IncidentRecord["news"]): IncidentRecord["news"] {
   if (news.length < MAX_INCIDENT_NOTIFICATIONS) return news;
-  const least = news.findIndex(({ phase }) => phase === "worse" || phase === "acknowledged");
-  return news.toSpliced(least, 1);
+  const evictAt = news.findIndex(({ phase }) => phase === "worse" || phase === "acknowledged");
+  return news.toSpliced(evictAt, 1);
 }
 
-function hears(
+function shouldNotify(
   trigger: TriggerConfig,
   phase: IncidentPhase,
   incident: IncidentRecord,
   atMs: number,
 ): boolean {
   if (phase === "unacknowledged") return escalationMs(incident, trigger) <= atMs;
-  const isTold = incident.news.some(({ triggers }) => triggers.includes(trigger.id));
+  const wasNotified = incident.news.some(({ triggers }) => triggers.includes(trigger.id));
   const isStart = phase === "opened" || phase === "worse";
-  return isTold || (isStart && trigger.escalateAfterMs === undefined);
+  return wasNotified || (isStart && trigger.escalateAfterMs === undefined);
 }
 
-/** The cluster that it began with, as long as there is one, has the triggers of all. */
-export function homeOf({ config }: Pick<StateView, "config">, { clusters }: IncidentRecord): string {
+/** The cluster whose triggers and timers apply to the incident: the first one that is still configured. */
+export function incidentClusterOf(
+  { config }: Pick<StateView, "config">,
+  { clusters }: IncidentRecord,
+): string {
   const home = clusters.find(({ name }) => clusterConfig({ config }, name) !== undefined) ?? clusters[0];
   return home.name;
 }
 
 function triggersOf(state: Pick<StateView, "config">, incident: IncidentRecord): readonly TriggerConfig[] {
-  return incidentTriggers(state, homeOf(state, incident));
+  return incidentTriggers(state, incidentClusterOf(state, incident));
 }
 
 export function incidentTriggers(
@@ -360,22 +372,22 @@ export function incidentTriggers(
 }
 
 function timesOf(state: Pick<StateView, "config">, incident: IncidentRecord): IncidentTimes {
-  return clusterConfig(state, homeOf(state, incident))?.incidents ?? CONFIG_DEFAULTS.incidents;
+  return clusterConfig(state, incidentClusterOf(state, incident))?.incidents ?? CONFIG_DEFAULTS.incidents;
 }
 
-/** Equal where the same people are told in the same way. */
+/** A key that is equal for clusters with the same incident triggers and timers. */
 function audienceOf(state: Pick<StateView, "config">, cluster: string): string {
   const times = clusterConfig(state, cluster)?.incidents ?? null;
   return stableJson([times, incidentTriggers(state, cluster)]);
 }
 
-function casualtyOf(
+function summarizeHealth(
   state: Pick<StateView, "featureLevel">,
   name: string,
   all: readonly NodeRecord[],
 ): AffectedCluster {
   const nodes = all.filter(({ overlay }) => overlay === null);
-  const lost = nodes.filter(isLost);
+  const lost = nodes.filter(isFailed);
   const takesWrites = (node: NodeRecord): boolean =>
     node.role === "primary" && (node.overlay !== null || heldStateOf(node) === "healthy");
   return {
@@ -383,26 +395,26 @@ function casualtyOf(
     nodes: nodes.length,
     lost: lost.length,
     ...(allows(state, "healthyCounts") ? { healthy: nodeCounts(all).healthy } : {}),
-    examples: lost.slice(0, EXAMPLES).map((node) => ({
+    examples: lost.slice(0, MAX_EXAMPLES).map((node) => ({
       addr: node.addr,
       state: heldStateOf(node),
-      cause: node.cause.slice(0, MAX_CAUSE),
+      cause: node.cause.slice(0, MAX_CAUSE_LENGTH),
     })),
     lacksPrimary: nodes.some(({ role }) => role !== null) && !all.some(takesWrites),
   };
 }
 
-/** One that has come back too often to be trusted is not back yet. */
-function isLost(node: NodeRecord): boolean {
+/** A node that flap damping holds out of rotation still counts as failed. */
+function isFailed(node: NodeRecord): boolean {
   const held = heldStateOf(node);
   return held === "down" || held === "degraded" || node.rotation.rule === "damping";
 }
 
-function isHurt({ lost, lacksPrimary }: AffectedCluster): boolean {
+function isAffected({ lost, lacksPrimary }: AffectedCluster): boolean {
   return lost > 0 || lacksPrimary;
 }
 
-function hasDead({ examples }: AffectedCluster): boolean {
+function hasDownNode({ examples }: AffectedCluster): boolean {
   return examples.some(({ state }) => state === "down");
 }
 
@@ -413,13 +425,13 @@ function sharesNode(left: readonly AffectedCluster[], right: readonly AffectedCl
   return keysOf(right).some((key) => known.has(key));
 }
 
-const NOBODY_LEFT = 3;
+const FULL_OUTAGE = 3;
 
-/** 0: well. 1: fewer than half are lost. 2: more. 3: nobody is left, or nobody who takes writes. */
-function gravityOf(casualty: AffectedCluster): number {
+/** 0: healthy. 1: fewer than half of the nodes have failed. 2: half or more. 3: all nodes, or there is no primary. */
+function severityOf(casualty: AffectedCluster): number {
   const { nodes, lost, lacksPrimary } = casualty;
-  if (!isHurt(casualty)) return 0;
-  if (lost === nodes || lacksPrimary) return NOBODY_LEFT;
+  if (!isAffected(casualty)) return 0;
+  if (lost === nodes || lacksPrimary) return FULL_OUTAGE;
   return lost * 2 < nodes ? 1 : 2;
 }
 

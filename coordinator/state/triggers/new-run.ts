@@ -1,8 +1,8 @@
+/** Helpers for creating run records. */
 import type { ApplyContext } from "../context.js";
 import type { RunRecord, StateView, TriggerEventData } from "../model.js";
 import { activeAddrs, allAddrs } from "../state.js";
 
-/** A run that nobody has begun. */
 export function newRun(
   { id, trigger, host }: Pick<RunRecord, "id" | "trigger" | "host">,
   event: TriggerEventData,
@@ -28,7 +28,7 @@ export function newRun(
   };
 }
 
-/** Gives the ids of the runs that an entry makes, in order. */
+/** Returns a generator of IDs for the runs that an entry creates. Store each run before taking the next ID. */
 export function runIds({ state, index }: ApplyContext): () => string {
   let ordinal = 0;
   return () => {
@@ -37,11 +37,11 @@ export function runIds({ state, index }: ApplyContext): () => string {
   };
 }
 
-/** What each event says of its cluster's nodes. */
-export function addrsOf(
+/** The address lists of a trigger event. */
+export function eventAddrsOf(
   state: StateView,
   cluster: string,
 ): Pick<TriggerEventData, "activeAddrs" | "allAddrs"> {
-  // A snapshot shows which runs share a list, and that must not depend on when a member has started.
+  // Copy the cached list: snapshots show which runs share a list, so sharing must not depend on a local cache.
   return { activeAddrs: activeAddrs(state, cluster), allAddrs: [...allAddrs(state, cluster)] };
 }

@@ -7,7 +7,7 @@ import { newestRuns, openRuns, RunRecords } from "./run-records.js";
 
 const OUTCOMES = ["pending", "started", "succeeded", "failed"] as const;
 
-test("what is found at once is what a look at all runs finds", () => {
+test("the indexes match a full scan of the runs", () => {
   const change = fc.record({
     id: fc.nat(12),
     outcome: fc.constantFrom(...OUTCOMES),
@@ -18,7 +18,7 @@ test("what is found at once is what a look at all runs finds", () => {
       const runs = new RunRecords();
       const plain = new Map<string, RunRecord>();
       for (const { id, outcome, isRemoval } of changes) {
-        // A run stays with its trigger and its host.
+        // A run ID always has the same trigger and host.
         const host = id < 6 ? {} : { host: { kind: "agent", id: `a${id % 4}` } };
         const run = {
           id: `${id}`,
@@ -49,7 +49,7 @@ test("what is found at once is what a look at all runs finds", () => {
   );
 });
 
-test("of those that are over the oldest go, by their number and by what they hold", () => {
+test("the oldest finished runs are dropped by count and by size", () => {
   const runs = new RunRecords();
   const add = (id: number, outcome: string, error = ""): void =>
     void runs.set(`${id}`, { id: `${id}`, cluster: "c", trigger: "t", outcome, error } as RunRecord);

@@ -1,21 +1,19 @@
 import { sizeOfRecord } from "../bounds.js";
 import type { RunHost, RunRecord } from "../model.js";
 
-type OfCluster = {
+type ClusterRuns = {
   readonly runs: Map<string, RunRecord>;
-  /** How many are over, and how much they hold. */
-  overCount: number;
-  overSize: number;
+  finishedCount: number;
+  finishedSize: number;
 };
 
 /**
- * All runs by their ids, oldest first. Thousands are kept and most of them are over, while an event is to begin its run
- * at once: so that those which are not over, those of one cluster, and the newest at each place are found without a look
- * at all others.
+ * All runs by ID, oldest first. Thousands of finished runs are kept, so there are indexes that avoid a full scan: open
+ * runs, runs by cluster, and the newest run of each trigger on each host.
  */
 export class RunRecords extends Map<string, RunRecord> {
   readonly #open = new Map<string, RunRecord>();
-  readonly #byCluster = new Map<string, OfCluster>();
+  readonly #byCluster = new Map<string, ClusterRuns>();
   readonly #newest = new Map<string, RunRecord>();
 
   constructor(records: Iterable<readonly [string, RunRecord]> = []) {
@@ -23,12 +21,12 @@ export class RunRecords extends Map<string, RunRecord> {
     for (const [id, run] of records) this.set(id, run);
   }
 
-  /** Those that wait or go on. */
+  /** The pending and started runs. */
   get open(): ReadonlyMap<string, RunRecord> {
     return this.#open;
   }
 
-  /** One of each trigger on each host. Key: its place. */
+  /** The newest run of each trigger on each host. Key: `runSlotOf()`. */
   get newest(): ReadonlyMap<string, RunRecord> {
     return this.#newest;
   }
@@ -38,28 +36,33 @@ export class RunRecords extends Map<string, RunRecord> {
   }
 
   /**
-   * Of a cluster's runs that are over, the oldest go beyond a number, and beyond what they may hold; the newest always stays.
-   * There is one more with each run that ends, and a log of many thousands is read at once: so nothing is counted anew.
+   * Drops a cluster's oldest finished runs until they are within `count` and `maxSize`, but keeps the newest. It uses
+   * running totals, because it is called for every finished run, thousands of times during a log replay.
    */
   dropOldest(cluster: string, count: number, maxSize: number): void {
-    const known = this.#byCluster.get(cluster);
-    if (known === undefined) return;
-    for (const run of known.runs.values()) {
-      if (known.overCount <= 1 || (known.overCount <= count && known.overSize <= maxSize)) return;
-      if (isOver(run)) this.delete(run.id);
+    const indexed = this.#byCluster.get(cluster);
+    if (indexed === undefined) return;
+    for (const run of indexed.runs.values()) {
+      if (indexed.finishedCount <= 1 || (indexed.finishedCount <= count && indexed.finishedSize <= maxSize))
+        return;
+      if (isFinished(run)) this.delete(run.id);
     }
   }
 
   override set(id: string, run: RunRecord): this {
-    const place = placeOf(run);
-    if (!this.has(id) || this.#newest.get(place)?.id === id) this.#newest.set(place, run);
-    if (isOver(run)) this.#open.delete(id);
+    const slot = runSlotOf(run);
+    if (!this.has(id) || this.#newest.get(slot)?.id === id) this.#newest.set(slot, run);
+    if (isFinished(run)) this.#open.delete(id);
     else this.#open.set(id, run);
-    const known = this.#byCluster.get(run.cluster) ?? { runs: new Map(), overCount: 0, overSize: 0 };
-    this.#byCluster.set(run.cluster, known);
-    count(known, this.get(id), -1);
-    count(known, run, 1);
-    known.runs.set(id, run);
+    const indexed = this.#byCluster.get(run.cluster) ?? {
+      runs: new Map(),
+      finishedCount: 0,
+      finishedSize: 0,
+    };
+    this.#byCluster.set(run.cluster, indexed);
+    count(indexed, this.get(id), -1);
+    count(indexed, run, 1);
+    indexed.runs.set(id, run);
     return super.set(id, run);
   }
 
@@ -71,37 +74,40 @@ export class RunRecords extends Map<string, RunRecord> {
     if (ofCluster !== undefined) count(ofCluster, run, -1);
     ofCluster?.runs.delete(id);
     if (ofCluster?.runs.size === 0) this.#byCluster.delete(run.cluster);
-    const place = placeOf(run);
-    if (this.#newest.get(place)?.id === id) {
-      const before = this.ofCluster(run.cluster).findLast((each) => placeOf(each) === place);
-      if (before === undefined) this.#newest.delete(place);
-      else this.#newest.set(place, before);
+    const slot = runSlotOf(run);
+    if (this.#newest.get(slot)?.id === id) {
+      const before = this.ofCluster(run.cluster).findLast((each) => runSlotOf(each) === slot);
+      if (before === undefined) this.#newest.delete(slot);
+      else this.#newest.set(slot, before);
     }
     return super.delete(id);
   }
 }
 
-function isOver({ outcome }: RunRecord): boolean {
+function isFinished({ outcome }: RunRecord): boolean {
   return outcome !== "pending" && outcome !== "started";
 }
 
-function count(known: OfCluster, run: RunRecord | undefined, sign: 1 | -1): void {
-  if (run === undefined || !isOver(run)) return;
-  known.overCount += sign;
-  known.overSize += sign * sizeOfRecord(run);
+function count(indexed: ClusterRuns, run: RunRecord | undefined, sign: 1 | -1): void {
+  if (run === undefined || !isFinished(run)) return;
+  indexed.finishedCount += sign;
+  indexed.finishedSize += sign * sizeOfRecord(run);
 }
 
-/** Of a trigger on one of its hosts, or wherever the leader is. */
-export function placeOf({ cluster, trigger, host }: Pick<RunRecord, "cluster" | "trigger" | "host">): string {
-  return host === undefined ? `${cluster}/${trigger}` : `${cluster}/${trigger} ${hostName(host)}`;
+/** A key that identifies a trigger and, if it has one, the host that it runs on. */
+export function runSlotOf({
+  cluster,
+  trigger,
+  host,
+}: Pick<RunRecord, "cluster" | "trigger" | "host">): string {
+  return host === undefined ? `${cluster}/${trigger}` : `${cluster}/${trigger} ${runHostName(host)}`;
 }
 
-/** For people. */
-export function hostName({ kind, id }: RunHost): string {
+export function runHostName({ kind, id }: RunHost): string {
   return `${kind} ${id}`;
 }
 
-/** Those that wait or go on, oldest first; perhaps others, too. */
+/** The pending and started runs, oldest first. For a plain map it returns all runs, so callers must filter. */
 export function openRuns(runs: ReadonlyMap<string, RunRecord>): Iterable<RunRecord> {
   return (runs instanceof RunRecords ? runs.open : runs).values();
 }

@@ -1,3 +1,4 @@
+/** Commands that start and finish trigger runs, and the cleanup of old runs. */
 import type { RecipientResult } from "../../../common/model/recipient.js";
 import {
   MAX_FINISHED_RUNS_PER_CLUSTER,
@@ -9,7 +10,7 @@ import { ACCEPTED, refused } from "../context.js";
 import type { ApplyContext } from "../context.js";
 import { allows } from "../features.js";
 import type { CommandResult, RunRecord } from "../model.js";
-import { hostName } from "./run-records.js";
+import { runHostName } from "./run-records.js";
 import { clusterConfig } from "../state.js";
 
 type StartRunCommand = {
@@ -19,7 +20,7 @@ type StartRunCommand = {
   readonly limitMs?: number;
 };
 
-/** The fence of a run: of all who want to start it, one gets "accepted". */
+/** Claims a run. If several coordinators try to start the same attempt, only one is accepted. */
 export function startRun(context: ApplyContext, { runId, limitMs }: StartRunCommand): CommandResult {
   const run = context.state.runs.get(runId);
   if (run === undefined) return unknownRun(runId);
@@ -47,9 +48,9 @@ type FinishRunCommand = {
   readonly outputTail: string;
   readonly error: string;
   readonly isSuccess: boolean;
-  /** When to retry, Unix milliseconds. Null: this was the last attempt. */
+  /** When to retry, in Unix milliseconds. Null if this was the last attempt. */
   readonly retryAtMs: number | null;
-  /** For the next attempt. Absent: unchanged. */
+  /** For the next attempt. If absent, the stored value is kept. */
   readonly recipients?: readonly RecipientResult[];
 };
 
@@ -77,11 +78,11 @@ export function finishRun(context: ApplyContext, command: FinishRunCommand): Com
   const { recipients } = command;
   const progress = recipients !== undefined && allows(context.state, "mailRelays") ? { recipients } : {};
   if (finished.outcome === "pending") context.state.runs.set(run.id, { ...finished, ...progress });
-  else settleRun(context, finished);
+  else closeRun(context, finished);
   return ACCEPTED;
 }
 
-/** Runs that wait for a trigger which the configuration no longer has would wait for ever. */
+/** Fails the pending runs of triggers that were removed from the configuration, as they would never start. */
 export function cancelOrphanedRuns(context: ApplyContext): void {
   for (const run of [...context.state.runs.open.values()]) {
     if (run.outcome !== "pending") continue;
@@ -92,12 +93,12 @@ export function cancelOrphanedRuns(context: ApplyContext): void {
 }
 
 export function failRun(context: ApplyContext, run: RunRecord, error: string): void {
-  settleRun(context, { ...run, outcome: "failed", finishedAtMs: context.atMs, error });
+  closeRun(context, { ...run, outcome: "failed", finishedAtMs: context.atMs, error });
 }
 
-function settleRun(context: ApplyContext, { recipients: _settled, ...run }: RunRecord): void {
+function closeRun(context: ApplyContext, { recipients: _settled, ...run }: RunRecord): void {
   const { id, cluster, trigger, outcome, exitCode, signal, attempts, error } = run;
-  const host = run.host === undefined ? null : hostName(run.host);
+  const host = run.host === undefined ? null : runHostName(run.host);
   context.state.runs.set(id, allows(context.state, "boundedRuns") ? withoutAddrs(run) : run);
   const maxSize = allows(context.state, "madeRoom") ? MAX_FINISHED_RUNS_SIZE_PER_CLUSTER : Infinity;
   context.state.runs.dropOldest(cluster, MAX_FINISHED_RUNS_PER_CLUSTER, maxSize);
@@ -109,18 +110,18 @@ function settleRun(context: ApplyContext, { recipients: _settled, ...run }: RunR
   });
 }
 
-/** Thousands of addresses, which nobody asks for any more. */
+/** A finished run does not need its address lists, which can have thousands of entries. */
 function withoutAddrs(run: RunRecord): RunRecord {
   return { ...run, event: { ...run.event, activeAddrs: [], allAddrs: [] } };
 }
 
-/** Of clusters that are no longer configured, once some time has passed. */
-export function dropRunsOfGone({ state, atMs }: ApplyContext): void {
+/** Prunes the old finished runs of clusters that were removed from the configuration. */
+export function pruneRunsOfRemovedClusters({ state, atMs }: ApplyContext): void {
   if (!allows(state, "boundedRuns")) return;
   for (const { id, cluster, finishedAtMs, outcome } of state.runs.values()) {
-    const isOver = outcome === "succeeded" || outcome === "failed";
+    const isFinished = outcome === "succeeded" || outcome === "failed";
     const isOld = finishedAtMs !== null && finishedAtMs + REMOVED_CLUSTER_RUNS_KEPT_MS <= atMs;
-    if (isOver && isOld && clusterConfig(state, cluster) === undefined) state.runs.delete(id);
+    if (isFinished && isOld && clusterConfig(state, cluster) === undefined) state.runs.delete(id);
   }
 }
 

@@ -1,3 +1,4 @@
+/** Creates the trigger runs for events. Deterministic, so every coordinator has the same runs. */
 import type { TriggerConfig } from "../../../common/config/model.js";
 import type { FailoverReport } from "../../../common/model/failover.js";
 import type { IncidentReport } from "../../../common/model/incident.js";
@@ -10,12 +11,12 @@ import type { ApplyContext } from "../context.js";
 import { allows } from "../features.js";
 import { createHostRuns, hostsOf } from "./host-runs.js";
 import type { CommandResult, RunRecord, TriggerEventData } from "../model.js";
-import { addrsOf, newRun, runIds } from "./new-run.js";
+import { eventAddrsOf, newRun, runIds } from "./new-run.js";
 import { primaryRecord } from "../failover/primary.js";
 import { clusterConfig, clusterNodes, isActive } from "../state.js";
 import type { State } from "../state.js";
 
-/** What can fire triggers, as `settle` has found it in one entry. */
+/** A change in one log entry that can fire triggers. */
 export type Firing =
   | { readonly type: "nodes" | "active"; readonly cluster: string }
   | {
@@ -26,8 +27,8 @@ export type Firing =
     };
 
 /**
- * Makes the runs that an entry's events call for, alike on every member. A trigger on both `active` and
- * `nodes` gets one run when both happened at once, and one per node on `state` or `primary`.
+ * A trigger on both `active` and `nodes` gets one run if an entry caused both. A trigger on `state` or `primary` gets
+ * one run per node.
  */
 export function createRuns(context: ApplyContext, firings: readonly Firing[]): void {
   const newId = runIds(context);
@@ -37,9 +38,11 @@ export function createRuns(context: ApplyContext, firings: readonly Firing[]): v
     if (cluster === undefined) continue;
     const inCluster = firings.filter((firing) => firing.cluster === name);
     const [first] = inCluster;
-    // The same for all: thousands of nodes may have changed in this entry, and each run names all of them.
+    // Computed once and shared: thousands of nodes may have changed, and each run lists all of them.
     const addrs =
-      first?.type === "primary" ? addrsLedBy(context.state, first.node) : addrsOf(context.state, name);
+      first?.type === "primary"
+        ? addrsWithPrimary(context.state, first.node)
+        : eventAddrsOf(context.state, name);
     for (const trigger of cluster.triggers) {
       const fired = firingsOf(trigger, inCluster);
       if (fired.length === 0) continue;
@@ -49,10 +52,10 @@ export function createRuns(context: ApplyContext, firings: readonly Firing[]): v
         createHostRuns(context, { trigger, hosts, events, newId });
         continue;
       }
-      const line = new WaitingRuns(context.state, name, trigger.id);
+      const queue = new WaitingRuns(context.state, name, trigger.id);
       for (const firing of fired) {
         const event = eventData(context, firing, addrs);
-        if (!line.join(event, context.index)) createRun(context, trigger, event, newId);
+        if (!queue.tryMerge(event, context.index)) createRun(context, trigger, event, newId);
       }
     }
   }
@@ -60,7 +63,7 @@ export function createRuns(context: ApplyContext, firings: readonly Firing[]): v
 
 type RunTriggerCommand = { readonly type: "runTrigger"; readonly cluster: string; readonly trigger: string };
 
-/** Makes a run of its own for whoever asks, or one on each host, with the state as it is for an event. */
+/** Creates a manual run, or one per host, from the current state. It ignores the throttle. */
 export function runTrigger(
   context: ApplyContext,
   { cluster, trigger: id }: RunTriggerCommand,
@@ -70,7 +73,7 @@ export function runTrigger(
   if (trigger === undefined) {
     return refused("NOT_FOUND", `Cannot run trigger "${id}": not found in cluster "${cluster}"`);
   }
-  const event = eventData(context, askedFor(state, cluster, trigger), addrsOf(state, cluster));
+  const event = eventData(context, manualFiring(state, cluster, trigger), eventAddrsOf(state, cluster));
   const now = { ...trigger, throttleMs: 0 };
   const hosts = hostsOf(state, trigger);
   if (hosts?.length === 0)
@@ -80,8 +83,8 @@ export function runTrigger(
   return ACCEPTED;
 }
 
-/** Such an event as the trigger waits for; one node stands for all where it is about each. */
-function askedFor(state: State, cluster: string, { on }: TriggerConfig): Firing {
+/** Builds an event of a type that the trigger listens to. For a per-node trigger, it picks one node. */
+function manualFiring(state: State, cluster: string, { on }: TriggerConfig): Firing {
   const type = (["active", "nodes"] as const).find((each) => on.includes(each));
   const nodes = [...clusterNodes(state, cluster)].sort((a, b) => (a.addr < b.addr ? -1 : 1));
   const [node] = nodes;
@@ -104,10 +107,10 @@ function firingsOf(trigger: TriggerConfig, firings: readonly Firing[]): readonly
   return ofCluster === undefined ? perNode : [...perNode, ofCluster];
 }
 
-/** The runs of one trigger that have not begun, when this entry came. */
+/** The runs of one trigger that had not started before this entry. */
 class WaitingRuns {
   readonly #state: State;
-  /** The newest about each node; the key "" stands for those about the whole cluster. */
+  /** The ID of the newest run for each node address. The key "" is for cluster-wide events. */
   readonly #newest = new Map<string, string>();
   readonly #isFull: boolean;
 
@@ -123,8 +126,8 @@ class WaitingRuns {
     this.#isFull = count >= MAX_WAITING_RUNS && allows(state, "boundedRuns");
   }
 
-  /** Where many wait already, one about the same takes the newest event: what it would have told has been overtaken. */
-  join(event: TriggerEventData, eventIndex: number): boolean {
+  /** If the queue is full, replaces the event of the newest run with the same subject. Returns whether it did. */
+  tryMerge(event: TriggerEventData, eventIndex: number): boolean {
     const id = this.#newest.get(event.node?.addr ?? "");
     const run = id === undefined || !this.#isFull ? undefined : this.#state.runs.get(id);
     if (run === undefined) return false;
@@ -134,26 +137,26 @@ class WaitingRuns {
 }
 
 /**
- * Tells triggers of an incident. Notifications do not wait for each other: each is a run, and one that could not be
- * delivered yet takes the newest, which says it all.
+ * Creates the runs for an incident notification. If a trigger has only `notify` actions, each gets its own run, so that
+ * one receiver cannot delay another. An undelivered notification is replaced by the newer one.
  */
 export function createIncidentRuns(
   context: ApplyContext,
-  told: {
+  notification: {
     readonly cluster: string;
     readonly triggers: readonly TriggerConfig[];
     readonly news: IncidentReport;
   },
 ): void {
   const { state, atMs, index } = context;
-  const { cluster, triggers, news } = told;
+  const { cluster, triggers, news } = notification;
   if (triggers.length === 0) return;
   const event: TriggerEventData = {
     type: "incident",
     cluster,
     index,
     atMs,
-    ...addrsOf(state, cluster),
+    ...eventAddrsOf(state, cluster),
     node: null,
     incident: news,
   };
@@ -165,14 +168,14 @@ export function createIncidentRuns(
       continue;
     }
     const { id: trigger, actions } = each;
-    const isNotice = actions.every(({ type }) => type === "notify");
-    for (const action of isNotice ? actions.keys() : [undefined]) {
-      const line = pendingRuns(state, { cluster, trigger, action }).filter(
+    const isNotifyOnly = actions.every(({ type }) => type === "notify");
+    for (const action of isNotifyOnly ? actions.keys() : [undefined]) {
+      const queue = pendingRuns(state, { cluster, trigger, action }).filter(
         (run) => run.event.type !== "failover" && run.event.type !== "certificate",
       );
-      const last = line.at(-1);
-      const isOvertaken = isNotice && last?.event.incident?.id === news.id;
-      if (last !== undefined && (isOvertaken || line.length >= MAX_WAITING_RUNS)) {
+      const last = queue.at(-1);
+      const isSuperseded = isNotifyOnly && last?.event.incident?.id === news.id;
+      if (last !== undefined && (isSuperseded || queue.length >= MAX_WAITING_RUNS)) {
         state.runs.set(last.id, { ...last, event, eventIndex: index });
         continue;
       }
@@ -190,7 +193,7 @@ export function createFailoverRuns(context: ApplyContext, failover: FailoverRepo
   const { state, atMs, index } = context;
   if (!allows(state, "failoverReports")) return;
   const { cluster } = failover;
-  const addrs = addrsLedBy(state, { cluster, addr: primaryRecord(state, cluster)?.to ?? failover.to });
+  const addrs = addrsWithPrimary(state, { cluster, addr: primaryRecord(state, cluster)?.to ?? failover.to });
   const event: TriggerEventData = { type: "failover", cluster, index, atMs, ...addrs, node: null, failover };
   createReportRuns(
     context,
@@ -205,7 +208,7 @@ export function createFailoverRuns(context: ApplyContext, failover: FailoverRepo
 export function createCertificateRuns(context: ApplyContext, certificate: CertificateReport): void {
   const { state, atMs, index } = context;
   const { cluster, sinceMs, endsAtMs } = certificate;
-  const addrs = addrsOf(state, cluster);
+  const addrs = eventAddrsOf(state, cluster);
   const event: TriggerEventData = {
     type: "certificate",
     cluster,
@@ -255,7 +258,7 @@ function pendingRuns(
   );
 }
 
-/** A run that has not begun yet may take the event instead. */
+/** With a throttle, the event is merged into the previous run if that has not started yet. */
 function createRun(
   context: ApplyContext,
   trigger: TriggerConfig,
@@ -282,21 +285,22 @@ function lastRun(state: State, cluster: string, trigger: string): RunRecord | un
 function eventData(
   { index, atMs }: ApplyContext,
   firing: Firing,
-  addrs: ReturnType<typeof addrsOf>,
+  addrs: ReturnType<typeof eventAddrsOf>,
 ): TriggerEventData {
   const node = "node" in firing ? firing.node : null;
   const details = "failover" in firing ? { failover: firing.failover } : {};
   return { type: firing.type, cluster: firing.cluster, index, atMs, ...addrs, node, ...details };
 }
 
-/** Where traffic goes with a new primary. Until checks have seen it lead, the rotation has the old one, or nobody. */
-function addrsLedBy(state: State, primary: NodeRef): ReturnType<typeof addrsOf> {
-  const addrs = addrsOf(state, primary.cluster);
-  const leader = state.nodes.get(nodeKey(primary));
-  const isAhead = leader?.rotation.rule === "standby" && (leader.role !== "primary" || leader.standby === "");
+/** The address lists with a new primary in rotation. The stored rotation lags until checks confirm the promotion. */
+function addrsWithPrimary(state: State, primary: NodeRef): ReturnType<typeof eventAddrsOf> {
+  const addrs = eventAddrsOf(state, primary.cluster);
+  const promoted = state.nodes.get(nodeKey(primary));
+  const isAhead =
+    promoted?.rotation.rule === "standby" && (promoted.role !== "primary" || promoted.standby === "");
   if (!isAhead || !allows(state, "primaryAddrs")) return addrs;
   const others = clusterNodes(state, primary.cluster).filter(
     (each) => isActive(each) && each.role !== "primary",
   );
-  return { ...addrs, activeAddrs: [leader, ...others].map(({ addr }) => addr).sort() };
+  return { ...addrs, activeAddrs: [promoted, ...others].map(({ addr }) => addr).sort() };
 }

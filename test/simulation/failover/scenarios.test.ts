@@ -6,7 +6,7 @@ import { FENCE_ADDR } from "../../../redis/status.js";
 import { nodeKey } from "../../../common/model/node.js";
 import { encodeCommand } from "../../../coordinator/state/codec.js";
 import { BY_AUTO_FAILOVER } from "../../../common/model/failover.js";
-import { failoverUnderWay } from "../../../coordinator/state/failover/failovers.js";
+import { failoverInProgress } from "../../../coordinator/state/failover/failovers.js";
 import { primaryRecord } from "../../../coordinator/state/failover/primary.js";
 import { effort } from "../../support/effort.js";
 import { setUpReplication, runUntilHealthy } from "./run.js";
@@ -548,7 +548,7 @@ for (const [name, cause] of Object.entries(CHANGE_CAUSES)) {
       const last = servers[1].entries.at(-1)?.write ?? 0;
 
       cause(world, servers);
-      await runUntil(world, 1, () => failoverUnderWay(leader.state, "cache") !== undefined);
+      await runUntil(world, 1, () => failoverInProgress(leader.state, "cache") !== undefined);
       await world.run(afterMs);
       leader.process.kill();
       const writable = servers.find(({ takesWrites }) => takesWrites);

@@ -9,7 +9,7 @@ import { VERSION } from "../../../common/version.js";
 import { VirtualClock } from "../../support/virtual-clock.js";
 import { encodeCommand } from "../../../coordinator/state/codec.js";
 import type { Command } from "../../../coordinator/state/commands.js";
-import { failoverUnderWay } from "../../../coordinator/state/failover/failovers.js";
+import { failoverInProgress } from "../../../coordinator/state/failover/failovers.js";
 import { FEATURE_LEVEL } from "../../../coordinator/state/features.js";
 import { primaryRecord } from "../../../coordinator/state/failover/primary.js";
 import { nodeOf } from "../../support/cluster-config.js";
@@ -93,7 +93,7 @@ export class FailoverWorld {
         if (count > 0 || leader === null) return this.clock.monotonicMs();
         return Math.max(endedMs, this.network.uncutSinceMs(leader.id, host));
       },
-      underWay: () => failoverUnderWay(this.#newestState, CLUSTER),
+      underWay: () => failoverInProgress(this.#newestState, CLUSTER),
     });
     const peers = new Map<string, SimulatedRedis>();
     for (const addr of ADDRS)
@@ -236,7 +236,7 @@ export class FailoverWorld {
   get unhealthyReason(): string {
     const state = this.tier.leader?.state;
     if (state === undefined) return "the coordinators have no leader";
-    const open = failoverUnderWay(state, CLUSTER);
+    const open = failoverInProgress(state, CLUSTER);
     if (open !== undefined) return `failover ${open.id} has not ended`;
     const writable = this.servers.filter(({ takesWrites }) => takesWrites);
     const [primary] = writable;
