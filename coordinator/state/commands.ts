@@ -28,7 +28,7 @@ import { endServer, missServer, noteServer, startPoolServer, stopPoolServer } fr
 import { applyFeatureLevel } from "./raise-level.js";
 import { moveRollout } from "./proxies/rollouts.js";
 import { finishRun, startRun } from "./triggers/runs.js";
-import { runTrigger } from "./triggers/triggers.js";
+import { runTrigger } from "./triggers/create-runs.js";
 
 type Definition<Each, Audit = Describe<Each> | null> = {
   /** Changes the state. Must be deterministic. */

@@ -5,8 +5,8 @@ import { allows } from "./features.js";
 import { setNodeOverlay } from "./nodes/nodes.js";
 import { dueRotations, protectedNodes } from "./nodes/rotation.js";
 import { activeAddrs, clusterConfig, clusterNodes, heldStateOf, quoteList, sparesMissing } from "./state.js";
-import { createRuns } from "./triggers/triggers.js";
-import type { Firing } from "./triggers/triggers.js";
+import { createRuns } from "./triggers/create-runs.js";
+import type { Firing } from "./triggers/create-runs.js";
 
 /** Runs after every command and derives its consequences: spares, panic mode, rotation, events, runs and incidents. */
 export function applyDerivedChanges(context: ApplyContext, newClusters: ReadonlySet<string>): void {

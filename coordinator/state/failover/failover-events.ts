@@ -6,7 +6,7 @@ import type { ApplyContext } from "../context.js";
 import { failoverReport } from "./failover-report.js";
 import { allows } from "../features.js";
 import type { DatasetBackup, FailoverEnd, FailoverRecord } from "../model.js";
-import { createFailoverRuns, createRuns } from "../triggers/triggers.js";
+import { createFailoverRuns, createRuns } from "../triggers/create-runs.js";
 
 export function reportBegin(context: ApplyContext, record: FailoverRecord): void {
   if (!allows(context.state, "conditions")) return;

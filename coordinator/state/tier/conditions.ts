@@ -8,7 +8,7 @@ import { ACCEPTED } from "../context.js";
 import type { ApplyContext } from "../context.js";
 import type { CommandResult, ConditionRecord, NodeCertificateCondition } from "../model.js";
 import type { State } from "../state.js";
-import { createCertificateRuns } from "../triggers/triggers.js";
+import { createCertificateRuns } from "../triggers/create-runs.js";
 
 type NoteConditionCommand = {
   readonly type: "noteCondition";

@@ -12,7 +12,7 @@ import type { ApplyContext } from "../context.js";
 import { allows } from "../features.js";
 import type { CommandResult, IncidentRecord, NodeRecord, StateView } from "../model.js";
 import { clusterConfig, heldStateOf, clusterNodes, nodeCounts, stableJson } from "../state.js";
-import { createIncidentRuns } from "./triggers.js";
+import { createIncidentRuns } from "./create-runs.js";
 
 /** A cluster that fails within this time of an incident's start joins it, if both have the same incident triggers. */
 const JOIN_MS = 60_000;
