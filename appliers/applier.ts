@@ -1,5 +1,5 @@
 import type { Clock } from "../common/async/clock.js";
-import type { ProxyKind, ProxyTargetConfig } from "../common/config/model.js";
+import type { ProxyType, ProxyTargetConfig } from "../common/config/model.js";
 import type { ApplyOutcome, Bundle, ProxyHealth } from "../common/model/delivery.js";
 
 export type {
@@ -22,7 +22,7 @@ export interface Applier {
 
 /** A proxy on this host. `mode` says whether clusterduck writes the main file, an included file or marker blocks. */
 export type ProxyFile = {
-  readonly kind: ProxyKind;
+  readonly kind: ProxyType;
   readonly balancer: string;
   readonly target: ProxyTargetConfig;
   readonly mode: "file" | "include" | "marker";

@@ -1,5 +1,5 @@
 import type { Clock } from "../common/async/clock.js";
-import type { ProxyKind } from "../common/config/model.js";
+import type { ProxyType } from "../common/config/model.js";
 import type { Applier, ApplierFactory, ApplierOptions } from "./applier.js";
 import { createEnvoyApplier } from "./envoy/applier.js";
 import { createHaproxyApplier } from "./haproxy/applier.js";
@@ -8,7 +8,7 @@ import { createTemplateApplier } from "./template/applier.js";
 
 type CreateApplier = (options: ApplierOptions) => Applier;
 
-const APPLIERS: Readonly<Record<ProxyKind, CreateApplier>> = {
+const APPLIERS: Readonly<Record<ProxyType, CreateApplier>> = {
   envoy: createEnvoyApplier,
   haproxy: createHaproxyApplier,
   nginx: createNginxApplier,

@@ -1,6 +1,6 @@
 import { readFile } from "node:fs/promises";
 
-import type { ProxyKind, ReloadConfig } from "../common/config/model.js";
+import type { ProxyType, ReloadConfig } from "../common/config/model.js";
 import { PROXY_RULES } from "../common/config/proxy-kinds.js";
 import { withDeadline } from "../common/async/deadline.js";
 import { formatDuration } from "../common/text/duration.js";
@@ -15,7 +15,7 @@ const OUTPUT_BYTES = 4_096;
 
 /** Reloads a proxy with a signal or a shell command, and verifies the reload by waiting for a new worker. */
 export async function reloadByProcess(
-  kind: ProxyKind,
+  kind: ProxyType,
   config: Exclude<ReloadConfig, { kind: "master" }>,
   context: ReloadContext,
 ): Promise<ReloadOutcome> {
@@ -31,7 +31,7 @@ export async function reloadByProcess(
 }
 
 async function reloadBySignal(
-  kind: ProxyKind,
+  kind: ProxyType,
   { path, timeoutMs = NEW_WORKER_TIMEOUT_MS }: Extract<ReloadConfig, { kind: "pidFile" }>,
   context: ReloadContext,
 ): Promise<ReloadOutcome> {

@@ -1,5 +1,5 @@
 import type { Applier, ApplyOutcome, Bundle, FencingToken } from "../../appliers/applier.js";
-import type { ProxyKind } from "../../common/config/model.js";
+import type { ProxyType } from "../../common/config/model.js";
 import { PROXY_RULES } from "../../common/config/proxy-kinds.js";
 import { isOlderToken } from "../../appliers/file/apply-queue.js";
 import type { Clock } from "../../common/async/clock.js";
@@ -10,7 +10,7 @@ import { decodeBundle, decodeBundleHeader } from "../../common/wire/bundle.js";
 import type { BundleHeader } from "../../common/wire/bundle.js";
 import type { Apply } from "../../proto/gen/clusterduck/v1/agent_pb.js";
 
-export type DeclaredProxy = { readonly kind: ProxyKind; readonly applier: Applier };
+export type DeclaredProxy = { readonly kind: ProxyType; readonly applier: Applier };
 
 /** What a proxy holds, for the Hello. */
 export type ProxyState = {

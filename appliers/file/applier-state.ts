@@ -2,7 +2,7 @@ import { mkdir } from "node:fs/promises";
 import { dirname, join } from "node:path";
 import * as z from "zod";
 
-import type { ProxyKind, ProxyTargetConfig } from "../../common/config/model.js";
+import type { ProxyType, ProxyTargetConfig } from "../../common/config/model.js";
 import { ClusterduckError, messageOf } from "../../common/errors.js";
 import { readOrNull, stageFile } from "./replace-file.js";
 
@@ -47,7 +47,7 @@ export interface ApplierStateStore {
  * The path prefix of an applier's state files. Single-file and multi-file targets are incompatible, so theirs differ.
  */
 export function statePathPrefix(
-  kind: ProxyKind,
+  kind: ProxyType,
   stateDir: string,
   balancer: string,
   { files }: ProxyTargetConfig,

@@ -1,5 +1,5 @@
 import type { Clock } from "../../common/async/clock.js";
-import type { ProxyKind } from "../../common/config/model.js";
+import type { ProxyType } from "../../common/config/model.js";
 import type { ProcessId } from "../../common/process/processes.js";
 import type { LeavingServers, ProxyTraffic } from "../../common/model/delivery.js";
 
@@ -9,7 +9,7 @@ import type { LeavingServers, ProxyTraffic } from "../../common/model/delivery.j
  */
 
 export type ProxyDriver = {
-  readonly kind: ProxyKind;
+  readonly kind: ProxyType;
   readonly link: ProxyLink;
   readonly processes?: ProxyProcesses;
   /** Permissions of a new file. Default: `NEW_FILE_MODE`. */

@@ -3,7 +3,7 @@ import { isObject } from "./preprocess.js";
 import { CONFIG_LIMITS } from "./defaults.js";
 import type { JsonValue } from "./model.js";
 import type { PathSegment } from "./problem.js";
-import type { Shape } from "./shape.js";
+import type { SchemaShape } from "./shape.js";
 import { PARSE_OPTIONS } from "./zod-problems.js";
 
 /** Data with at most this many values is cheap to validate in one pass, even if every value is wrong. */
@@ -17,7 +17,7 @@ type Issue = z.core.$ZodIssue;
  * it returns. The result also holds for any longer text that starts with `data`.
  * @returns The first issues if there are too many to report or a large collection has the wrong type, else null.
  */
-export function validateInChunks(shape: Shape, data: JsonValue): readonly Issue[] | null {
+export function validateInChunks(shape: SchemaShape, data: JsonValue): readonly Issue[] | null {
   if (countValues(data, LARGE_VALUES) <= LARGE_VALUES) return null;
   const issues: Issue[] = [];
   for (const chunk of chunksOf(shape, data, [])) {
@@ -32,12 +32,12 @@ export function validateInChunks(shape: Shape, data: JsonValue): readonly Issue[
 /** A small value to validate. For a wrong type or an unknown key, it is a placeholder with the same fault. */
 type Chunk = {
   readonly kind: "value" | "wrongType" | "unknownKey";
-  readonly shape: Shape;
+  readonly shape: SchemaShape;
   readonly value: JsonValue;
   readonly path: readonly PathSegment[];
 };
 
-function* chunksOf(shape: Shape, value: JsonValue, path: readonly PathSegment[]): Iterable<Chunk> {
+function* chunksOf(shape: SchemaShape, value: JsonValue, path: readonly PathSegment[]): Iterable<Chunk> {
   if (shape.schemas.length === 0 || shape.isJson) return;
   const { types } = shape;
   const isList = Array.isArray(value);

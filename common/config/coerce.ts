@@ -2,9 +2,9 @@ import { bareNumberAdvice } from "../text/duration.js";
 import { isObject } from "./preprocess.js";
 import type { JsonValue } from "./model.js";
 import type { PathSegment } from "./problem.js";
-import type { Shape } from "./shape.js";
-import { isExact, Spelled, yamlValue } from "./spelled.js";
-import { slipOf } from "./suggest.js";
+import type { SchemaShape } from "./shape.js";
+import { isExact, RawScalar, yamlValue } from "./spelled.js";
+import { typoOf } from "./suggest.js";
 
 type Path = readonly PathSegment[];
 
@@ -33,14 +33,14 @@ const TYPO_CHECKS_MAX = 1_000;
  * Coerces every scalar to the type that the schema expects at its path. YAML infers types from appearance: a header
  * `0123` would be the number 123, and `backup: yes` text. The result has no `RawScalar` values.
  */
-export function coerceTypes(shape: Shape, data: JsonValue, reporter: CoercionReporter): JsonValue {
+export function coerceTypes(shape: SchemaShape, data: JsonValue, reporter: CoercionReporter): JsonValue {
   const typos = new Map<string, string | null>();
   const findTypo = (key: string, known: readonly string[]): string | null => {
     if (!typos.has(key) && typos.size < TYPO_CHECKS_MAX)
-      typos.set(key, NOT_TYPOS.has(key) ? null : slipOf(key, known));
+      typos.set(key, NOT_TYPOS.has(key) ? null : typoOf(key, known));
     return typos.get(key) ?? null;
   };
-  const coerce = (expected: Shape, value: JsonValue, path: Path, context: ScalarContext): JsonValue => {
+  const coerce = (expected: SchemaShape, value: JsonValue, path: Path, context: ScalarContext): JsonValue => {
     if (Array.isArray(value)) {
       const items = value as readonly JsonValue[];
       return items.map((item, index) => coerce(expected.child(index), item, [...path, index], "item"));
@@ -51,7 +51,7 @@ export function coerceTypes(shape: Shape, data: JsonValue, reporter: CoercionRep
       return checkResult(expected, value, result, path, reporter);
     }
     const mapping = expected.variantFor(value);
-    const known = mapping.keysBesideCustom;
+    const known = mapping.fixedKeys;
     const entries = Object.entries(value).map(([key, item]) => {
       const itemContext = mapping.hasKey(key) ? "setting" : known.length > 0 ? "attribute" : "entry";
       const suggestion = itemContext === "attribute" ? findTypo(key, known) : null;
@@ -67,30 +67,30 @@ export function coerceTypes(shape: Shape, data: JsonValue, reporter: CoercionRep
 
 /** Whether a node attribute stays a number or boolean, although the schema also accepts text for it. */
 function keepsYamlType(key: string, value: JsonValue): boolean {
-  if (!(value instanceof Spelled)) return false;
+  if (!(value instanceof RawScalar)) return false;
   // `cookie: False` turns the cookie off.
   return key === "cookie" ? value.value === false : NUMERIC_ATTRIBUTE.test(key);
 }
 
-function coerceString({ types, words, isText, isJson }: Shape, text: string): JsonValue {
-  if (isText || isJson || words.has(text) || text.length > 32) return text;
+function coerceString({ types, literals, isText, isJson }: SchemaShape, text: string): JsonValue {
+  if (isText || isJson || literals.has(text) || text.length > 32) return text;
   const takesText = types.has("string");
   if (!takesText && types.has("number") && /^[-+]?\d{1,15}(\.\d+)?$/.test(text)) return Number(text);
   const flag = FLAGS.get(text.toLowerCase());
   if (flag === undefined) return text;
-  if (!flag && words.has("off")) return "off";
+  if (!flag && literals.has("off")) return "off";
   // Where a command is accepted too, a quoted "true" is the program of that name.
   if (takesText) return types.has("boolean") && text.toLowerCase() !== String(flag) ? flag : text;
-  return types.has("boolean") || words.has(flag) ? flag : text;
+  return types.has("boolean") || literals.has(flag) ? flag : text;
 }
 
-function coerceNonString(shape: Shape, raw: JsonValue, context: ScalarContext): JsonValue {
-  const { types, words } = shape;
-  const isRaw = raw instanceof Spelled;
+function coerceNonString(shape: SchemaShape, raw: JsonValue, context: ScalarContext): JsonValue {
+  const { types, literals } = shape;
+  const isRaw = raw instanceof RawScalar;
   const value = isRaw ? raw.value : (raw as number | boolean | null);
   const text = isRaw ? raw.text : String(value);
   const takesText = types.has("string");
-  if (shape.isJson || words.has(value)) return value;
+  if (shape.isJson || literals.has(value)) return value;
   if (value === null) {
     if (!isRaw || !takesText) return null;
     if (raw.isExpanded) return text === "" && context === "setting" ? null : text;
@@ -101,15 +101,15 @@ function coerceNonString(shape: Shape, raw: JsonValue, context: ScalarContext): 
     const isFlag = context === "attribute" && typeof value === "boolean";
     return isRaw && shape.isText && !isFlag ? text : value;
   }
-  if (value === false && words.has("off")) return "off";
+  if (value === false && literals.has("off")) return "off";
   // `log_dir: true` and `health: false` are meant as on/off switches, not as a directory or a command.
   const isSwitch = typeof value === "boolean" && (shape.hints.has("path") || text === "false");
-  return (takesText && !(isSwitch && context === "setting")) || words.has(text) ? text : value;
+  return (takesText && !(isSwitch && context === "setting")) || literals.has(text) ? text : value;
 }
 
 /** Reports a result that is probably not what the author meant. @returns The result, or null if rejected. */
 function checkResult(
-  shape: Shape,
+  shape: SchemaShape,
   raw: JsonValue,
   result: JsonValue,
   path: Path,
@@ -127,7 +127,7 @@ function checkResult(
     const advice = /^\d+ms$/.test(String(shape.defaultValue)) ? null : bareNumberAdvice(String(result));
     if (advice !== null) reporter.warn(path, advice);
   }
-  if (!(raw instanceof Spelled) || raw.text === "") return result;
+  if (!(raw instanceof RawScalar) || raw.text === "") return result;
   // These warnings do not repeat the value, which may be a secret.
   if (result === null && shape.isText && shape.types.has("null"))
     reporter.warn(path, 'is empty, because YAML reads null and ~ as no value: put it in quotes, or write ""');

@@ -10,7 +10,7 @@ import type { PathSegment } from "./problem.js";
 import { isLoopbackHost } from "../net/loopback.js";
 import { parseClusterType } from "./schema/cluster.js";
 import { duration, listen, secureListen } from "./schema/values.js";
-import { nearest } from "./suggest.js";
+import { closestMatch } from "./suggest.js";
 import type { ProblemDetails } from "./yaml-source.js";
 
 type Path = readonly PathSegment[];
@@ -59,7 +59,7 @@ function checkReceivers(cluster: JsonObject, receivers: readonly string[], path:
     report(
       [...path, "notifications", ...(Array.isArray(selected) ? [index] : [])],
       `unknown receiver "${name}": define it in the top-level notifications section, or use false for none`,
-      { value: name, allowed: receivers.slice(0, 20), suggestion: nearest(name, receivers) },
+      { value: name, allowed: receivers.slice(0, 20), suggestion: closestMatch(name, receivers) },
     );
   }
   // A receiver runs as a trigger of the same name.
@@ -158,7 +158,7 @@ function checkBalancers(data: JsonObject, report: Report): void {
           `"${cluster}" is not one of this load balancer's clusters`,
           {
             allowed: candidates,
-            suggestion: nearest(cluster, candidates),
+            suggestion: closestMatch(cluster, candidates),
             isAboutKey: !hasClusterKey,
           },
         );
@@ -226,7 +226,7 @@ function checkClusterExists(
   report(path, `unknown cluster "${name}"`, {
     value: name,
     allowed: names.slice(0, 20),
-    suggestion: nearest(name, names),
+    suggestion: closestMatch(name, names),
   });
 }
 

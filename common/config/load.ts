@@ -13,7 +13,7 @@ import type { PathSegment } from "./problem.js";
 import { assertConfigSize, readConfigText } from "./read-file.js";
 import { fileSchema, TOP_LEVEL_KEYS } from "./schema.js";
 import { CLUSTER_KEYS } from "./schema/cluster.js";
-import { Shape } from "./shape.js";
+import { SchemaShape } from "./shape.js";
 import { yamlValue } from "./spelled.js";
 import { defaultStateDir } from "./state-dir.js";
 import { findExcess } from "./yaml-limits.js";
@@ -28,7 +28,7 @@ export type ConfigInput =
   | { readonly path: string; readonly env?: Environment }
   | { readonly text: string; readonly fileName: string; readonly env?: Environment };
 
-const FILE_SHAPE = new Shape([fileSchema]);
+const FILE_SHAPE = new SchemaShape([fileSchema]);
 /** Characters at the start of a long text that are checked before the whole is parsed. */
 const SAMPLE_LENGTH = 16 * 1024;
 

@@ -2,17 +2,17 @@ import type { NodeAttributes } from "../model/node.js";
 import type { TlsOption } from "./checks/parts.js";
 
 /*
- * The configuration after reading: checked, defaults filled in, durations in milliseconds, addresses
- * canonical. `schema.ts` produces exactly these shapes from YAML.
+ * The validated configuration: defaults are filled in, durations are in milliseconds and addresses canonical.
+ * `ReplicatedConfig` is stored in the replicated state, so its fields must never be renamed.
  */
 
-/** What the tier replicates. The rest of the file belongs to one process on one host. */
+/** The part that the coordinators replicate. The rest of the file applies to one process on one host. */
 export type ReplicatedConfig = {
   readonly clusters: Readonly<Record<string, ClusterConfig>>;
   readonly balancers: Readonly<Record<string, BalancerConfig>>;
   /**
-   * Receivers that clusters share; left out: none. Only plans and version checks read this: loading has already added
-   * each receiver to its clusters as an incident trigger with the receiver's name.
+   * Receivers that clusters share. Absent if there are none. Only plans and version checks read this: loading has
+   * already added each receiver to its clusters as an incident trigger with the receiver's name.
    */
   readonly notifications?: Readonly<Record<string, SharedReceiver>>;
 };
@@ -25,37 +25,32 @@ export type ClusterConfig = {
   readonly name: string;
   readonly type: ClusterType;
   readonly nodes: readonly NodeConfig[];
-  /** Ids of agents that may declare more, where `*` stands for any characters; left out: see `may-declare.ts`. */
+  /** Ids of the agents that may register nodes; `*` is a wildcard. If absent, see `may-declare.ts`. */
   readonly agents?: readonly string[];
   readonly checks: readonly CheckConfig[];
   readonly triggers: readonly TriggerConfig[];
-  /** Names of the shared receivers that it uses, sorted; left out: all. */
+  /** Sorted names of the shared receivers that the cluster notifies. If absent, it notifies all. */
   readonly notifications?: readonly string[];
-  /** A cluster without checks counts its nodes as healthy. */
+  /** If the cluster has no checks, its nodes count as healthy. */
   readonly passWithoutChecks: boolean;
   readonly minActiveNodes: number;
   readonly minSpareNodes: number;
-  /** What agents start when nodes are missing. Left out: nothing. */
+  /** Lets agents start servers when the cluster has too few nodes. */
   readonly pool?: {
-    /** A name from `commands` of the agents' own files. */
+    /** The name of an entry in `agent.commands`. */
     readonly start: string;
     readonly maxPerAgent: number;
-    /** Time for a new server to accept connections. Absent: the default. */
+    /** Time for a new server to accept connections. If absent, the default applies. */
     readonly startTimeoutMs?: number;
   };
-  /** Remove nodes that stayed down this long, milliseconds; null: never. */
+  /** Nodes that stay down this long are removed. Null to keep them. */
   readonly purgeUnavailableMs: number | null;
-  /**
-   * Redis: `auto` replaces a primary that died, `off` leaves roles to others. Left out: primaries change when somebody
-   * says so.
-   */
+  /** Redis: `auto` replaces a failed primary; `off` leaves roles to another tool. Absent means manual. */
   readonly failover?: "auto" | "off";
-  /** Left out: the defaults. */
   readonly failoverPolicy?: FailoverPolicy;
-  /** A primary takes no writes without a coordinator's word, though all others follow it. Left out: it goes on. */
+  /** By default, a primary that reaches no coordinator stays writable while all other nodes replicate from it. */
   readonly failsafe?: false;
   readonly policy: PolicyConfig;
-  /** Left out: the defaults. */
   readonly incidents?: IncidentTimes;
 };
 
@@ -71,20 +66,20 @@ export type FailoverPolicy = {
 };
 
 export type IncidentTimes = {
-  /** People are told of what lasts so long, milliseconds, and of all that happened until then. */
+  /** The first notification is sent after a problem has lasted this long. It covers all failures so far. */
   readonly waitMs: number;
-  /** It is over once all has been well for so long, milliseconds. */
+  /** The incident is resolved after all nodes have been healthy for this long. */
   readonly settleMs: number;
 };
 
-/** How votes become cuts, and what protects a cluster from our own mistakes (docs/reference). */
+/** How votes become decisions, and the safeguards against wrong decisions. */
 export type PolicyConfig = {
-  /** Votes that must say down, over the configured coordinators. */
+  /** How many of the configured coordinators must vote down to mark a node down. */
   readonly quorum: "majority" | "any" | "all" | number;
   readonly isDampingEnabled: boolean;
-  /** Share of a cluster that timeout-based evidence may remove, 0 to 1; at least one node always may. */
+  /** Share of a cluster (0 to 1) that timeouts alone may remove from rotation. One node is always allowed. */
   readonly removalBudget: number;
-  /** Over this share of bad nodes (0 to 1) every node that is not certainly dead is rendered. */
+  /** Panic mode starts when more than this share of nodes (0 to 1) is down. */
   readonly panicThreshold: number;
 };
 
@@ -98,13 +93,12 @@ export type NodeConfig = {
 export type FrontendConfig = {
   readonly bind: readonly string[];
   readonly options: readonly string[];
-  /** Left out: the one that it is called after. */
+  /** If absent, the cluster with the frontend's name. */
   readonly cluster?: string;
-  /** Leads to nodes with that role alone; left out: to all. */
+  /** Routes only to nodes with this role. If absent, to all nodes. */
   readonly role?: "primary" | "replica";
 };
 
-/** A value from the configuration that is passed on as it is: check and action options. */
 export type JsonValue =
   | null
   | boolean
@@ -117,80 +111,78 @@ export type JsonObject = { readonly [key: string]: JsonValue };
 export type CheckType = "basic" | "info" | "http" | "websocket" | "tcp" | "grpc" | "exec" | "module";
 
 export type CheckConfig = {
-  /** Unique in its cluster: the `name` given, or the type, numbered when it repeats. */
+  /** Unique in the cluster: the configured `name`, or else the type, numbered if it repeats. */
   readonly id: string;
   readonly type: CheckType;
-  /** Options of the type, already checked by the schema of that type (`checks/index.ts`). */
+  /** Type-specific options, already validated by that type's schema (`checks/index.ts`). */
   readonly options: JsonObject;
   readonly everyMs: number;
-  /** Time between two looks while the check fails, shorter than `everyMs`; left out: the same. */
+  /** Interval while the check is failing. Present only if shorter than `everyMs`. */
   readonly failingEveryMs?: number;
   readonly timeoutMs: number;
-  /** Failures in a row before the check counts as failed. */
+  /** Consecutive failures before the check counts as failed. */
   readonly fall: number;
-  /** Passes in a row before it counts as passed. */
+  /** Consecutive passes before the check counts as passed. */
   readonly rise: number;
 };
 
 export type TriggerConfig = {
-  /** Unique in its cluster: the `name` given, or the events joined by `+`, numbered when it repeats. */
+  /** Unique in the cluster: the configured `name`, or else the events joined by `+`, numbered if it repeats. */
   readonly id: string;
-  readonly on: readonly TriggerEvent[];
-  /** At most one run per this many milliseconds: events in between are joined into the next run. 0: no throttle. */
+  readonly on: readonly TriggerEventType[];
+  /** Minimum interval between runs, or 0 for none. Events in between are combined into the next run. */
   readonly throttleMs: number;
   readonly env: Readonly<Record<string, string>>;
   readonly actions: readonly ActionConfig[];
-  /** Of `incident`: only when nobody has acknowledged it for so long, milliseconds. */
+  /** With `on: incident`, run only if the incident is still unacknowledged after this time. */
   readonly escalateAfterMs?: number;
-  /** Left out: once, on the leader. */
+  /** If absent, the trigger runs once, on the leader. */
   readonly runOn?: RunOn;
 };
 
 export type RunOn =
-  /** On each of them. */
   | { readonly kind: "coordinators" }
-  /** On each that bears these labels. There are no other actions then. */
+  /** Runs `commands` on every agent that has these labels. The trigger's `actions` are then empty. */
   | {
       readonly kind: "agents";
       readonly labels: Readonly<Record<string, string>>;
       readonly commands: readonly AgentCommand[];
     };
 
-/** What an agent does for a trigger; all else stands in the agent's own file. */
+/** A trigger's reference to a command. Only the agent's own configuration defines what it executes. */
 export type AgentCommand = {
-  /** That it has there. */
+  /** The key in `agent.commands`. */
   readonly name: string;
   readonly retries: number;
 };
 
-/** `changed` is another word for `nodes`. */
-export type TriggerEvent = "nodes" | "active" | "state" | "primary" | "incident";
+/** In YAML, `changed` is an alias of `nodes`. */
+export type TriggerEventType = "nodes" | "active" | "state" | "primary" | "incident";
 
-/** What a trigger does; each type has a file in `triggers/actions/`. */
+/** One step of a trigger. Each type is implemented in `triggers/actions/`. */
 export type ActionConfig = ShellAction | ModuleAction | WebhookAction | NotifyAction;
 
-/** How a process of an action runs. */
+/** Settings of the actions that run as a child process. */
 type ActionProcess = {
   readonly cwd: string | null;
   readonly env: Readonly<Record<string, string>>;
-  /** Pass on the coordinator's own environment. */
+  /** Pass the coordinator's environment to the process. */
   readonly inheritEnv: boolean;
   readonly timeoutMs: number;
-  /** Run as this user (name or uid); null: as the coordinator. */
+  /** User name or UID to run as. Null for the coordinator's user. */
   readonly user: string | null;
-  /** Further attempts after a failed one. */
   readonly retries: number;
 };
 
-/** Tells people. Files are read for each message, so that what is rotated needs no restart. */
+/** Sends a notification. Secret files are read for each message, so rotating them needs no restart. */
 export type NotifyAction = {
   readonly type: "notify";
-  /** For one attempt. */
+  /** Timeout of one attempt. */
   readonly timeoutMs: number;
   readonly retries: number;
 } & Receiver;
 
-/** In the words of people's files, as with the options of checks. */
+/** Receiver settings keep their YAML key names, as check options do. */
 type Receiver =
   | ({ readonly via: "slack" | "teams" } & SecretUrl)
   | ({ readonly via: "url" } & SecretUrl & RequestOptions)
@@ -210,7 +202,7 @@ type Receiver =
 export type MailSettings = {
   /** `smtp://` or `smtps://`, host and port. */
   readonly server: string;
-  /** Absent: STARTTLS if the server offers it. */
+  /** If absent, STARTTLS is used when the server offers it. */
   readonly tls?: TlsOption | undefined;
   readonly helo?: string | undefined;
   readonly username?: string | undefined;
@@ -232,11 +224,11 @@ export type AlertmanagerAction = Extract<NotifyAction, { readonly via: "alertman
 export type WebhookAction = {
   readonly type: "webhook";
   readonly url: string;
-  /** Each signs; the newest first. Empty: nothing is signed, or `secretFile` has them. */
+  /** Signing secrets, newest first; each adds a signature. Empty if unsigned or if `secretFile` has them. */
   readonly secrets: readonly string[];
-  /** Absolute path, on every coordinator. */
+  /** Absolute path. The file must exist on every coordinator. */
   readonly secretFile: string | null;
-  /** Beside our own. */
+  /** Sent in addition to the standard headers. */
   readonly headers: Readonly<Record<string, string>>;
   readonly tls?: TlsOption;
   readonly timeoutMs: number;
@@ -246,134 +238,128 @@ export type WebhookAction = {
 export type ShellAction = ActionProcess & {
   readonly type: "shell";
   readonly commands: readonly string[];
-  /** For a command from an agent's file: the key that sets `timeoutMs`. Never stored. */
+  /** For an agent's command, the YAML key that sets `timeoutMs`, used in messages. Never stored. */
   readonly timeoutSetting?: string;
 };
 
-/** Its file has to lie on every coordinator. */
+/** The module must exist on every coordinator. */
 export type ModuleAction = ActionProcess & ModuleConfig & { readonly type: "module" };
 
-/** A JavaScript module of the user's. */
+/** A user-provided JavaScript module. */
 export type ModuleConfig = {
   /** A file, or the folder of an npm package. */
   readonly path: string;
-  /** As they stand in the configuration: the module judges them. */
+  /** Passed unchanged to the module, which validates them. */
   readonly options: JsonObject;
 };
 
-/**
- * Programs that clusterduck configures; what is particular to each stands in `proxy-kinds.ts`. `template`: any other
- * that reads a file.
- */
-export type ProxyKind = "haproxy" | "nginx" | "envoy" | "template";
+/** `template` covers any other program that reads a file. `proxy-rules.ts` lists what each type supports. */
+export type ProxyType = "haproxy" | "nginx" | "envoy" | "template";
 
 export type BalancerConfig = {
-  readonly type: ProxyKind;
+  readonly type: ProxyType;
   readonly name: string;
-  /** Clusters it serves, in order. */
+  /** The clusters that it routes to, in order. */
   readonly clusters: readonly string[];
   /**
-   * `file`: the whole file is ours. `include`: the file holds our backends only and is given to the proxy
-   * beside the user's file. `marker`: only the lines between `#<servers>` and `#</servers>` are ours.
+   * What clusterduck manages. `file`: the whole file. `include`: a file with only the backends, which the proxy loads
+   * next to the user's file. `marker`: only the lines between `#<servers>` and `#</servers>`.
    */
   readonly mode: "file" | "include" | "marker";
   /**
-   * Who writes it: a coordinator that stands beside the proxy, or every agent that declares it. `ads`: nobody, the
-   * proxy asks a coordinator over Envoy's aggregated discovery service.
+   * `local`: a coordinator on the proxy's host writes the file. `agents`: every agent that declares the proxy does.
+   * `ads`: there is no file; Envoy subscribes to a coordinator's aggregated discovery service (xDS).
    */
   readonly deliver: "local" | "agents" | "ads";
-  /** With `agents`: labels that an agent must bear in order to write it; left out: none. */
+  /** With `deliver: agents`, only agents that have these labels write the file. */
   readonly agents?: Readonly<Record<string, string>>;
-  /** Where and how, for local delivery; agents use their own `proxies` section. Null with the others. */
+  /** The local proxy for `deliver: local`, otherwise null. Agents use their own `proxies` section. */
   readonly target: ProxyTargetConfig | null;
-  /** Whole-file mode only. Key: the cluster that it leads to, or a name of its own. */
+  /** Only with `mode: file`. The key is the cluster's name, unless the frontend sets `cluster`. */
   readonly frontends: Readonly<Record<string, FrontendConfig>>;
-  /** In the words of HAProxy's `balance`, whichever proxy it is. */
+  /** In HAProxy's `balance` syntax, for every proxy type. */
   readonly algorithm: string;
-  /** `http` or `tcp`; null: what the cluster's type says. */
+  /** Null to derive it from the cluster type. */
   readonly protocol: "http" | "tcp" | null;
   /**
-   * Extra lines in the proxy's own language: of the whole process, of everything that speaks HTTP (HAProxy:
-   * `defaults`), and of every backend. Whole-file and include mode.
+   * Extra directives in the proxy's own syntax: process-wide, for HAProxy's `defaults` section or nginx's `http` block,
+   * and for every backend. Used in file and include mode.
    */
   readonly globalOptions: readonly string[];
   readonly defaultsOptions: readonly string[];
   readonly backendOptions: readonly string[];
-  /** The proxy checks for itself beside us. */
+  /** The proxy also runs its own health checks. */
   readonly isCheckedByProxy: boolean;
-  /** With type `template`: the text, in Liquid, or those of several files by name; else empty. */
+  /** With type `template`, the Liquid template, or several templates by file name. Otherwise empty. */
   readonly template: string | Readonly<Record<string, string>>;
-  /** Let an empty cluster render an empty backend. */
+  /** Render the file even if none of its clusters has a node. */
   readonly mayBeEmpty: boolean;
-  /** Time over which a returning node's weight grows back; 0: at once. */
+  /** Time over which a recovered node's weight ramps up. 0 gives it full weight immediately. */
   readonly slowStartMs: number;
-  /** HAProxy asks the agent on each node's host at this port; left out: it does not. */
+  /** If set, HAProxy runs agent checks against this port on each node's host. */
   readonly agentCheckPort?: number;
-  /**
-   * One proxy takes changed settings first, and the others when it has been well for this long. Left out: all take them
-   * at once.
-   */
+  /** If set, one proxy gets changed settings first, and the others once it has been healthy for this long. */
   readonly canaryMs?: number;
-  /** There with Envoy, and only there. */
+  /** Present if and only if `type` is `envoy`. */
   readonly envoy?: EnvoyConfig;
 };
 
-/** What no other proxy has. Words in capitals are Envoy's own. */
+/** Envoy-only settings. The uppercase values are Envoy's own enum names. */
 export type EnvoyConfig = {
-  /** Where Envoy answers people on its host; null: nowhere. */
+  /** Address of the admin interface. Null if it is disabled. */
   readonly admin: ListenConfig | null;
   readonly connectTimeoutMs: number;
-  /** Of one Redis command, where Envoy speaks Redis itself. */
+  /** Timeout of one Redis command in Envoy's Redis proxy. */
   readonly opTimeoutMs: number;
-  /** How the addresses of nodes that have names are followed. */
+  /** How Envoy resolves the host names of nodes. */
   readonly dnsType: "STRICT_DNS" | "LOGICAL_DNS";
-  /** How a Redis cluster's keys are spread over all of its nodes; null: they are not, each node has all of them. */
+  /** Hash policy for sharding a Redis cluster's keys across its nodes. Null if keys are not sharded. */
   readonly lbPolicy: "MAGLEV" | "RING_HASH" | null;
 };
 
-/** A proxy on this host: which file is ours and how it takes a new one. */
+/** A proxy on this host: the file that clusterduck manages, and how to validate and reload it. */
 export type ProxyTargetConfig = {
   readonly path: string;
-  /** Where several files belong that are replaced together, by name; `path` is then the first of them. */
+  /** Paths, by name, of several files that are replaced together. `path` is then the first of them. */
   readonly files?: Readonly<Record<string, string>>;
-  /** The proxy's program, for validation. */
+  /** The proxy executable, used for validation. */
   readonly program: string;
-  /** With type `template`: a command that judges the new file, $FILE, or the folder of several, $FILES; else, or without one, empty. */
+  /** With type `template`, a command that validates $FILE, or the directory $FILES. Empty if there is none. */
   readonly check: string;
-  /** With type `template`: what writes the files, from the JSON that the template gives. Left out: the template does. */
+  /** With type `template`, a module that renders the files from the JSON that the template produces. */
   readonly module?: ModuleConfig;
-  /** The user's own command that says whether the proxy serves; empty: there is none. */
+  /** A command that exits with 0 while the proxy works. Empty if there is none. */
   readonly health: string;
-  /** Limit for the `health` command. Absent: the default. */
+  /** Timeout of the `health` command. If absent, the default applies. */
   readonly healthTimeoutMs?: number;
-  /** Limit for validation by `program` or `check`. Absent: the default. */
+  /** Timeout of validation by `program` or `check`. If absent, the default applies. */
   readonly validateTimeoutMs?: number;
-  /** Further files that the proxy is started with, for validation in include mode. */
+  /** Other files that the proxy is started with, needed for validation in include mode. */
   readonly extraFiles: readonly string[];
   readonly reload: ReloadConfig;
-  /** Wait this long for further changes before a write (removals do not wait). */
+  /** Debounce time before a write, extended up to `quietMaxMs`. Removals are not delayed. */
   readonly quietMs: number;
   readonly quietMaxMs: number;
-  /** At most one reload per this many milliseconds. */
+  /** Minimum interval between reloads. */
   readonly reloadEveryMs: number;
-  /** Where the running proxy can be asked what it runs; null: as its reload allows, or only the file. */
+  /** Socket for querying the running proxy. If null, only the reload method or the file shows what it runs. */
   readonly statsSocket: string | null;
 };
 
-/** A proxy that an agent may write to. */
-export type AgentProxyConfig = ProxyTargetConfig & { readonly type: ProxyKind };
+/** A proxy whose configuration an agent may write. */
+export type AgentProxyConfig = ProxyTargetConfig & { readonly type: ProxyType };
 
 export type ReloadConfig =
   /** Master-worker mode with a master CLI socket (`haproxy -W -S /path`). */
   | { readonly kind: "master"; readonly socket: string; readonly timeoutMs?: number }
-  /** The proxy's signal for it to the master process named in the pid file. */
+  /** Sends the proxy's reload signal to the master process in the PID file. */
   | { readonly kind: "pidFile"; readonly path: string; readonly timeoutMs?: number }
-  /** The user's own command; exit 0 is success. */
+  /** Runs a user-defined command. Exit code 0 means success. */
   | { readonly kind: "command"; readonly command: string; readonly timeoutMs: number }
   /** Write the file only. */
   | { readonly kind: "none" };
 
-/** Everything that one file says. */
+/** The complete contents of one configuration file. */
 export type FileConfig = {
   readonly replicated: ReplicatedConfig;
   readonly coordinator: CoordinatorConfig;
@@ -382,7 +368,7 @@ export type FileConfig = {
   readonly warnings?: readonly ConfigWarning[];
 };
 
-/** Something valid that is probably not what the author meant. The fields are those of `ConfigProblem`. */
+/** A valid setting that is probably a mistake. The fields have the same meaning as in `ConfigProblem`. */
 export type ConfigWarning = {
   readonly line: number;
   readonly column: number;
@@ -393,43 +379,43 @@ export type ConfigWarning = {
 export type ListenConfig = {
   readonly host: string;
   readonly port: number;
-  /** May open the socket that stands for the port on this host, beside its owner. Left out: nobody. */
+  /** Unix group that, besides the owner, may open the local control socket for this port. */
   readonly controlGroup?: string;
 };
 
-/** Who signs, who we are, and the proof of it: absolute paths; `ca` and `cert` may be the PEM text itself. */
+/** mTLS files as absolute paths. `ca` and `cert` may also be inline PEM text. */
 export type TlsConfig = { readonly ca: string; readonly cert: string; readonly key: string };
 
-/** A secret: itself, or the absolute path of the file that holds it. */
+/** A secret, inline or as the absolute path of a file that contains it. */
 export type SecretConfig = { readonly text: string } | { readonly file: string };
 
-/** How clients of Redis Sentinel are answered. */
+/** The Redis Sentinel endpoint of a coordinator or agent. */
 export type SentinelConfig = {
   readonly listen: ListenConfig;
-  /** By what name they log in; null: by Redis's own. */
+  /** The user name that clients authenticate with. Null for Redis's `default` user. */
   readonly username: string | null;
-  /** With a password in each line. Null: everybody may ask, and nobody change anything. Absolute path. */
+  /** Absolute path; one password per line. If null, clients get read-only access without authentication. */
   readonly passwordFile: string | null;
-  /** Null: without TLS. Absolute paths. */
+  /** Absolute paths. Null for plaintext. */
   readonly tls: Pick<TlsConfig, "cert" | "key"> | null;
 };
 
 export type CoordinatorConfig = {
-  /** Default: the host's name. */
+  /** Defaults to the host name. */
   readonly id: string;
   readonly dataDir: string;
   readonly grpc: ListenConfig;
-  /** null: the HTTP transport is off. */
+  /** Null if the HTTP API and web UI are disabled. */
   readonly http: ListenConfig | null;
-  /** Null: clients of Redis Sentinel are not answered. */
+  /** Null if the Sentinel endpoint is disabled. */
   readonly sentinel: SentinelConfig | null;
-  /** What the HTTP side shows instead of `tls`, so that browsers trust it; null: nothing. Absolute paths. */
+  /** Absolute paths of a certificate that browsers trust, used for HTTP. If null, `tls` is used. */
   readonly httpTls: Pick<TlsConfig, "cert" | "key"> | null;
-  /** Path of the CA's private key, which joining coordinators receive; null: they must bring a certificate. */
+  /** Path of the CA's private key, which joining coordinators receive. If null, they need a certificate. */
   readonly caKey: string | null;
-  /** Where agents reach it, `host:port`; null: where it listens. */
+  /** The `host:port` that agents connect to. Null for the listen address. */
   readonly advertise: string | null;
-  /** null: none, and then only loopback is listened on. */
+  /** If null, the coordinator may listen only on loopback. */
   readonly tls: TlsConfig | null;
   readonly raft: RaftTransportConfig;
   readonly logDir: string | null;
@@ -438,72 +424,72 @@ export type CoordinatorConfig = {
   readonly snapshotEntries: number;
   /** How long running trigger commands may continue when the coordinator stops. */
   readonly triggerStopTimeoutMs: number;
-  /** Null: by the size of the fleet. */
+  /** Null to derive it from the number of agents. */
   readonly agentHeartbeatMs: number | null;
-  /** Null: by the size of the fleet. */
+  /** Null to derive it from the number of agents. */
   readonly streamWorkers: number | null;
-  /** Null: in `dataDir`. */
+  /** Null for the built-in Raft log in `dataDir`. */
   readonly store: EtcdConfig | null;
 };
 
-/** An etcd that keeps a tier's state. */
+/** An etcd cluster that stores the coordinators' state. */
 export type EtcdConfig = {
-  /** Addresses of its members, host:port. */
+  /** Client endpoints as `host:port`. */
   readonly endpoints: readonly string[];
-  /** Null: without TLS. Absolute paths, or the PEM text itself; null: the system's authorities, no certificate. */
+  /** Absolute paths or PEM text; null for plaintext. `ca` overrides the system CAs; `own` is for mTLS. */
   readonly tls: { readonly ca: string | null; readonly own: Pick<TlsConfig, "cert" | "key"> | null } | null;
-  /** Null: etcd does not ask who comes. */
+  /** Null if etcd requires no authentication. */
   readonly user: { readonly name: string; readonly passwordFile: string } | null;
   readonly prefix: string;
-  /** False: etcd or its administrator compacts the history. Absent: true. */
+  /** Defaults to true. False if etcd or its administrator compacts the history. */
   readonly compacts?: boolean;
 };
 
-/** How coordinators of one tier reach each other, in the seed's form. */
+/** How the coordinators connect to each other: the `transports` entry of type `raft`. */
 export type RaftTransportConfig = {
-  /** False: the file names no such transport, and the coordinator stands alone. */
+  /** False for a standalone coordinator, whose file has neither a Raft transport nor an etcd store. */
   readonly isEnabled: boolean;
-  /** Where the others reach it, host:port; null: where it listens. */
+  /** The `host:port` that other coordinators connect to. Null for the listen address. */
   readonly advertise: string | null;
   readonly heartbeatMs: number;
   readonly electionMs: number;
   readonly address: ListenConfig;
   readonly bootstrap: readonly string[];
-  /** What all coordinators of the tier know; null: certificates and join tokens are all that is asked for. */
+  /** A secret shared by all coordinators. If null, only certificates and join tokens are required. */
   readonly passphrase: SecretConfig | null;
-  /** A member that was silent for so long goes once another has taken its place, milliseconds; null: never. */
+  /** A coordinator that is unreachable for this long is removed once a replacement has joined. Null for never. */
   readonly replaceDeadAfterMs: number | null;
 };
 
 export type AgentConfig = {
-  /** Default: the host's name. */
+  /** Defaults to the host name. */
   readonly id: string;
   /** gRPC addresses of all coordinators. */
   readonly coordinators: readonly string[];
-  /** null: coordinators on this host, without TLS. */
+  /** Null if the coordinators are on this host and use no TLS. */
   readonly tls: TlsConfig | null;
   readonly zone: string;
   readonly labels: Readonly<Record<string, string>>;
-  /** Nodes beside this agent that join their clusters through it. */
+  /** Local nodes that this agent registers in their clusters. */
   readonly nodes: readonly (NodeConfig & { readonly cluster: string })[];
-  /** Proxies this agent may write to. Key: balancer. */
+  /** Local proxies that this agent configures, by load balancer name. */
   readonly proxies: Readonly<Record<string, AgentProxyConfig>>;
-  /** Commands that `exec` checks may run here. Key: the check's `command` name. */
+  /** Commands that `exec` checks may run on this host, by the name in the check's `command`. */
   readonly execChecks: Readonly<Record<string, ExecCommandConfig>>;
-  /** Commands that may be run here when the clusters' configuration names them. */
+  /** Commands that triggers and pools may run on this host, by name. */
   readonly commands: Readonly<Record<string, AgentCommandConfig>>;
-  /** Modules that `module` checks may load here: paths. Key: the check's `module`. */
+  /** Paths of the modules that `module` checks may load on this host, by the name in the check's `module`. */
   readonly extensions: Readonly<Record<string, string>>;
-  /** Where programs ask by DNS, and by HTTP, where services are; null: nowhere. */
+  /** Listen addresses for DNS and HTTP service discovery. Null if disabled. */
   readonly dns: ListenConfig | null;
   readonly http: ListenConfig | null;
-  /** DNS servers that get the queries for names outside our zone; empty: such queries are refused. */
+  /** DNS servers to which queries outside `.duck` are forwarded. If empty, such queries are refused. */
   readonly recursors: readonly ListenConfig[];
   /** Networks in CIDR notation whose DNS clients are treated like those on loopback. */
   readonly dnsTrustedClients: readonly string[];
-  /** Where HAProxies ask about the nodes beside this agent; null: nowhere. */
+  /** Listen address for HAProxy's agent checks of local nodes. Null if disabled. */
   readonly agentCheck: ListenConfig | null;
-  /** Null: clients of Redis Sentinel are not answered. */
+  /** Null if the Sentinel endpoint is disabled. */
   readonly sentinel: SentinelConfig | null;
   readonly stateDir: string;
   readonly logDir: string | null;
@@ -518,15 +504,15 @@ export type ExecCommandConfig = {
 };
 
 export type AgentCommandConfig = ExecCommandConfig & {
-  /** A trigger's run that takes longer is ended. */
+  /** A trigger run is killed after this time. */
   readonly timeoutMs: number;
-  /** Where servers that are started with it may listen; null: it starts none. */
+  /** Ports for the pool servers that this command starts. Null if it starts no servers. */
   readonly ports: PortRange | null;
-  /** Time for a server's clients to finish before SIGTERM. Absent: the default. */
+  /** Time for a server's clients to finish before SIGTERM. If absent, the default applies. */
   readonly drainMs?: number;
-  /** Time from SIGTERM to SIGKILL for a server. Absent: the default. */
+  /** Time from SIGTERM to SIGKILL for a server. If absent, the default applies. */
   readonly stopTimeoutMs?: number;
 };
 
-/** Both included. */
+/** Both ends are inclusive. */
 export type PortRange = { readonly first: number; readonly last: number };

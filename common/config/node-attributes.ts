@@ -3,7 +3,7 @@ import type { NodeAttributes } from "../model/node.js";
 import { coerceTypes } from "./coerce.js";
 import type { JsonValue } from "./model.js";
 import { nodeAttributes } from "./schema/node.js";
-import { Shape } from "./shape.js";
+import { SchemaShape } from "./shape.js";
 import { readUnquoted, yamlValue } from "./spelled.js";
 import { UNUSABLE_KEY } from "./yaml-nodes.js";
 import { PARSE_OPTIONS, reportIssues } from "./zod-problems.js";
@@ -59,7 +59,11 @@ export function coerceAttributes(
   });
   const report = (path: readonly unknown[], message: string): void => warn(`"${path.join(".")}" ${message}`);
   const reporter = { refuse: report, warn: report };
-  return coerceTypes(new Shape([nodeAttributes]), Object.fromEntries(scalars), reporter) as NodeAttributes;
+  return coerceTypes(
+    new SchemaShape([nodeAttributes]),
+    Object.fromEntries(scalars),
+    reporter,
+  ) as NodeAttributes;
 }
 
 function omitUndefined(

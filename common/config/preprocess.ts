@@ -2,7 +2,7 @@ import type { JsonObject, JsonValue } from "./model.js";
 import type { PathSegment } from "./problem.js";
 import { TOP_LEVEL_KEYS } from "./schema.js";
 import { parseClusterType } from "./schema/cluster.js";
-import { Spelled, yamlValue } from "./spelled.js";
+import { RawScalar, yamlValue } from "./spelled.js";
 
 export type Preprocessed = {
   readonly data: JsonObject;
@@ -126,5 +126,7 @@ function withoutEmpty(value: JsonValue, path: readonly PathSegment[]): JsonValue
 }
 
 export function isObject(value: JsonValue | undefined): value is JsonObject {
-  return typeof value === "object" && value !== null && !Array.isArray(value) && !(value instanceof Spelled);
+  return (
+    typeof value === "object" && value !== null && !Array.isArray(value) && !(value instanceof RawScalar)
+  );
 }

@@ -2,10 +2,10 @@ import { CLUSTER_TYPES } from "./cluster-types.js";
 import type { ClusterCapabilities } from "./cluster-types.js";
 import type { BalancerConfig, ClusterType } from "./model.js";
 
-/** What a proxy speaks, with a cluster's nodes and with whoever asks for them. */
+/** The protocol that a proxy uses with both its clients and a cluster's nodes. */
 export type Protocol = ClusterCapabilities["protocol"];
 
-/** The balancer's `protocol` says how much of it the proxy understands; gRPC stays gRPC unless that is `tcp`. */
+/** The load balancer's `protocol` overrides the cluster's, except that gRPC stays gRPC unless it is `tcp`. */
 export function protocolOf({ protocol }: Pick<BalancerConfig, "protocol">, type: ClusterType): Protocol {
   const native = CLUSTER_TYPES[type].protocol;
   return native === "grpc" && protocol !== "tcp" ? native : (protocol ?? native);

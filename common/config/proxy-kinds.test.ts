@@ -3,7 +3,7 @@ import { test } from "node:test";
 
 import { loadConfig } from "./load.js";
 
-/** The problems of one balancer of the clusters `web` and `cache`. */
+/** The problems of a configuration with this load balancer and the clusters `web` and `cache`. */
 function problemsOf(balancer: string): string {
   const nodes = 'nodes: ["10.0.0.1:80"], pass_without_checks: true';
   const text = `clusters: {web: {type: http, ${nodes}}, cache: {type: redis, ${nodes}}}\nbalancers: {edge: {${balancer}}}`;
@@ -17,12 +17,12 @@ function problemsOf(balancer: string): string {
 
 const FILE = "mode: file, path: /x/nginx.conf, reload: {pid_file: /x/pid}";
 
-test("one word changes the proxy, and all about the service stays", () => {
+test("the same service settings are valid for HAProxy and nginx", () => {
   const service = 'clusters: web, algorithm: leastconn, bind: [":80", "*:443 ssl crt /site.pem"]';
   for (const type of ["haproxy", "nginx"]) assert.equal(problemsOf(`type: ${type}, ${service}, ${FILE}`), "");
 });
 
-test("what nginx cannot do is named with what comes nearest", () => {
+test("settings that nginx does not support are rejected with the closest alternative", () => {
   const cases: readonly (readonly [string, RegExp])[] = [
     ["check: true", /max_fails/],
     ["agent_check: 5557", /max_fails/],

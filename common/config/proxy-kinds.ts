@@ -1,43 +1,45 @@
-import type { ProxyKind } from "./model.js";
+import type { ProxyType } from "./model.js";
 
-/** What `mode` may be in the file. `ads`: Envoy asks a coordinator, and there is no file. */
+/** The values of `mode` in YAML. With `ads`, Envoy subscribes to a coordinator and there is no file. */
 export type DeliveryMode = "file" | "include" | "marker" | "ads";
 
-/** What is particular to a kind of proxy before anything is rendered. */
+/** What a proxy type supports. Used to validate a load balancer's settings before rendering. */
 export type ProxyRules = {
-  /** As its makers write it. */
+  /** The product name, for messages. */
   readonly title: string;
-  /** Its program's name. */
+  /** The default executable. */
   readonly program: string;
   /** The first is the default. */
   readonly modes: readonly [DeliveryMode, ...DeliveryMode[]];
-  /** What the proxy is sent to make it read its file again; null: it cannot be told so. */
+  /** The signal that makes the proxy reload its file. Null if it has none. */
   readonly reloadSignal: "SIGUSR2" | "SIGHUP" | null;
-  /** Algorithms of HAProxy's `balance`, without their arguments, that it has too. */
+  /** The supported algorithms, by their names in HAProxy's `balance`, without arguments. */
   readonly algorithms: readonly string[];
-  /** Keys that say something which it cannot do, and what comes nearest. */
-  readonly lacks: Readonly<Partial<Record<"check" | "agent_check" | "slow_start" | "stats_socket", string>>>;
-  /** Node attributes that it cannot follow (`over`: from beyond this on), and what comes nearest. */
+  /** The error message for each load balancer key that it does not support. */
+  readonly unsupportedKeys: Readonly<
+    Partial<Record<"check" | "agent_check" | "slow_start" | "stats_socket", string>>
+  >;
+  /** The warning for each node attribute that it cannot apply. With `above`, only larger values get it. */
   readonly attributes: Readonly<Record<string, { readonly over?: number; readonly words: string }>>;
-  /** Null: a line in its own language. In words: why it is none, and what comes nearest. */
-  readonly lineProblem: (line: string) => string | null;
+  /** Returns why an extra directive is invalid for this proxy, or null if it is acceptable. */
+  readonly directiveProblem: (line: string) => string | null;
 };
 
-const HASHES = ["source", "uri", "url_param", "hdr"];
+const HASH_ALGORITHMS = ["source", "uri", "url_param", "hdr"];
 
-export const PROXY_RULES: Readonly<Record<ProxyKind, ProxyRules>> = {
+export const PROXY_RULES: Readonly<Record<ProxyType, ProxyRules>> = {
   haproxy: {
     title: "HAProxy",
     program: "haproxy",
     modes: ["include", "file", "marker"],
     reloadSignal: "SIGUSR2",
     algorithms: [
-      ...["roundrobin", "leastconn", "random", ...HASHES],
+      ...["roundrobin", "leastconn", "random", ...HASH_ALGORITHMS],
       ...["static-rr", "first", "hash", "rdp-cookie", "sticky"],
     ],
-    lacks: {},
+    unsupportedKeys: {},
     attributes: { weight: { over: 256, words: "reduced to 256, the maximum in HAProxy" } },
-    lineProblem: (line) =>
+    directiveProblem: (line) =>
       /;\s*$/.test(line) ? `is nginx syntax: HAProxy directives do not end with ";"` : null,
   },
   nginx: {
@@ -45,8 +47,8 @@ export const PROXY_RULES: Readonly<Record<ProxyKind, ProxyRules>> = {
     program: "nginx",
     modes: ["include", "file", "marker"],
     reloadSignal: "SIGHUP",
-    algorithms: ["roundrobin", "leastconn", "random", ...HASHES],
-    lacks: {
+    algorithms: ["roundrobin", "leastconn", "random", ...HASH_ALGORITHMS],
+    unsupportedKeys: {
       check: 'is not supported by nginx: use the node attributes "max_fails" and "fail_timeout" instead',
       agent_check:
         'is not supported by nginx: use the node attributes "max_fails" and "fail_timeout" instead',
@@ -67,7 +69,7 @@ export const PROXY_RULES: Readonly<Record<ProxyKind, ProxyRules>> = {
         words: `ignored, because nginx supports it only for HTTP and gRPC frontends with mode: file; use "proxy_pass https://…" or "proxy_ssl on;" in your own nginx directives`,
       },
     },
-    lineProblem: (line) => {
+    directiveProblem: (line) => {
       if (/[;{}]\s*(#.*)?$/.test(line) || /^\s*(#|$)/.test(line)) return null;
       return `is not an nginx directive, which must end with ";"${equivalentOf(line, "nginx")}`;
     },
@@ -77,8 +79,8 @@ export const PROXY_RULES: Readonly<Record<ProxyKind, ProxyRules>> = {
     program: "envoy",
     modes: ["ads", "file"],
     reloadSignal: null,
-    algorithms: ["roundrobin", "leastconn", "random", ...HASHES],
-    lacks: {
+    algorithms: ["roundrobin", "leastconn", "random", ...HASH_ALGORITHMS],
+    unsupportedKeys: {
       agent_check: "is not supported by Envoy: use check: true instead",
       stats_socket: 'is not supported by Envoy: use "admin" instead',
     },
@@ -88,7 +90,7 @@ export const PROXY_RULES: Readonly<Record<ProxyKind, ProxyRules>> = {
         { words: "ignored, because Envoy does not support it" },
       ]),
     ),
-    lineProblem: (line) =>
+    directiveProblem: (line) =>
       `cannot be used, because Envoy does not accept raw directives${equivalentOf(line, "envoy")}`,
   },
   template: {
@@ -97,27 +99,27 @@ export const PROXY_RULES: Readonly<Record<ProxyKind, ProxyRules>> = {
     modes: ["file"],
     reloadSignal: "SIGHUP",
     algorithms: ["roundrobin"],
-    lacks: {
+    unsupportedKeys: {
       agent_check: "is not supported by type: template: remove it",
       slow_start: "is not supported by type: template: remove it",
       stats_socket: "is not supported by type: template: remove it",
     },
     attributes: {},
-    lineProblem: () => 'cannot be used with type: template: write it in "template"',
+    directiveProblem: () => 'cannot be used with type: template: write it in "template"',
   },
 };
 
-export function isProxyKind(word: string): word is ProxyKind {
-  return Object.hasOwn(PROXY_RULES, word);
+export function isProxyType(name: string): name is ProxyType {
+  return Object.hasOwn(PROXY_RULES, name);
 }
 
-/** Lines of HAProxy's that people have, and what says the same elsewhere. */
+/** Common HAProxy directives, with advice on their nginx and Envoy equivalents. */
 const EQUIVALENTS: readonly (readonly [RegExp, Readonly<Record<"nginx" | "envoy", string>>])[] = [
-  [/^option\s+httpchk\b/, both(`use the cluster's "health_checks" instead`)],
-  [/^balance\b/, both('use "algorithm" instead')],
-  [/^mode\b/, both('use "protocol" instead')],
-  [/^bind\b/, both('use "bind" or "frontends" instead')],
-  [/^server\b/, both(`use the cluster's "nodes" instead`)],
+  [/^option\s+httpchk\b/, forBoth(`use the cluster's "health_checks" instead`)],
+  [/^balance\b/, forBoth('use "algorithm" instead')],
+  [/^mode\b/, forBoth('use "protocol" instead')],
+  [/^bind\b/, forBoth('use "bind" or "frontends" instead')],
+  [/^server\b/, forBoth(`use the cluster's "nodes" instead`)],
   [
     /^retries\b/,
     {
@@ -148,12 +150,12 @@ const EQUIVALENTS: readonly (readonly [RegExp, Readonly<Record<"nginx" | "envoy"
     /^nbthread\b/,
     { nginx: 'use "worker_processes N;" instead', envoy: 'start Envoy with "--concurrency N" instead' },
   ],
-  [/^http-reuse\b/, both("remove it: connections to nodes are always reused")],
-  [/^option\s+forwardfor\b/, both("remove it: X-Forwarded-For is always sent")],
+  [/^http-reuse\b/, forBoth("remove it: connections to nodes are always reused")],
+  [/^option\s+forwardfor\b/, forBoth("remove it: X-Forwarded-For is always sent")],
 ];
 
-function both(words: string): Readonly<Record<"nginx" | "envoy", string>> {
-  return { nginx: words, envoy: words };
+function forBoth(advice: string): Readonly<Record<"nginx" | "envoy", string>> {
+  return { nginx: advice, envoy: advice };
 }
 
 function equivalentOf(line: string, kind: "nginx" | "envoy"): string {

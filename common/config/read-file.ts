@@ -5,7 +5,7 @@ import { CONFIG_LIMITS } from "./defaults.js";
 import { countLineBreaks, tokensOf } from "./yaml-limits.js";
 
 const CHUNK_BYTES = 256 * 1024;
-/** Each character of a chunk becomes an argument of one call. */
+/** Small, because each character of a chunk becomes an argument of `String.fromCodePoint`. */
 const UTF32_CHUNK_BYTES = 16 * 1024;
 
 /**

@@ -1,7 +1,7 @@
 import type { JsonValue } from "./model.js";
 import { isSecretPath } from "./problem.js";
 import type { PathSegment } from "./problem.js";
-import { describeWithoutSecrets, HOLDERS, SECRET_INSIDE } from "./secrets.js";
+import { describeWithoutSecrets, SECRET_CONTAINERS, EMBEDDED_SECRET } from "./secrets.js";
 
 /*
  * Keeps secrets out of error messages. The rules are broader than those for `config show`, because an invalid file can
@@ -10,7 +10,7 @@ import { describeWithoutSecrets, HOLDERS, SECRET_INSIDE } from "./secrets.js";
 
 /** `user:password@` or `//user@` in an address. */
 const USER_INFO = /(:(?!\/\/)|\/\/)[^\s*]\S{0,200}@/;
-/** No message shows more of a value than this many characters. */
+/** Only this many characters are searched, because no message shows more of a value. */
 const SEARCHED_LENGTH = 10_000;
 /** A Redis or HAProxy `auth`, a private key, or the URL of a chat's webhook. */
 const CREDENTIALS =
@@ -23,13 +23,14 @@ const SECRET_KEY =
 export function containsSecret(text: string): boolean {
   const start = text.slice(0, SEARCHED_LENGTH);
   return (
-    (start.includes("@") && USER_INFO.test(start)) || CREDENTIALS.test(start) || SECRET_INSIDE.test(start)
+    (start.includes("@") && USER_INFO.test(start)) || CREDENTIALS.test(start) || EMBEDDED_SECRET.test(start)
   );
 }
 
 /** Whether a message must not show the value at `path`. */
 export function isHiddenValue(path: readonly PathSegment[], value: JsonValue | undefined): boolean {
-  if (isSecretPath(path) || path.slice(2).some((segment) => HOLDERS.includes(String(segment)))) return true;
+  if (isSecretPath(path) || path.slice(2).some((segment) => SECRET_CONTAINERS.includes(String(segment))))
+    return true;
   return typeof value === "string" && containsSecret(value);
 }
 
@@ -37,7 +38,7 @@ export function isHiddenValue(path: readonly PathSegment[], value: JsonValue | u
 const SECRET_PARENTS: ReadonlySet<PathSegment> = new Set(["notifications", "triggers", "health_checks"]);
 
 /** A value for a message, with the secrets in a list or mapping replaced. */
-export function withoutSecrets(value: JsonValue, path: readonly PathSegment[]): JsonValue {
+export function redactValue(value: JsonValue, path: readonly PathSegment[]): JsonValue {
   const described = describeWithoutSecrets(value, path);
   if (typeof value !== "object" || value === null) return described;
   const isHidden =
@@ -45,7 +46,7 @@ export function withoutSecrets(value: JsonValue, path: readonly PathSegment[]): 
   return isHidden ? "(hidden)" : described;
 }
 
-/** Whether a line of the file can hold a secret, judged without its context. */
+/** Whether a line of the file may contain a secret, regardless of its context. */
 export function looksSecret(line: string): boolean {
   const rest = line.replaceAll(/\burl["']?: {1,20}["']?\//g, "");
   return SECRET_KEY.test(rest) || containsSecret(rest) || isSecretPath([rest]);
@@ -70,7 +71,7 @@ export function isInSecretContext(text: string, start: number, end: number): boo
     if (looksSecret(line) || /(^|\s)&\S|^x-|\b(commands?|body|send|options):/.test(line)) return true;
     if (index > 0) indent = indentOf(line);
   }
-  // Without a top-level key in reach, the parents are unknown.
+  // No top-level key was within the searched range, so the parents are unknown.
   return start > CONTEXT_LENGTH && indent > 0;
 }
 

@@ -5,7 +5,7 @@ import { agent, coordinator, transport } from "./schema/daemons.js";
 import { sharedReceivers } from "./schema/notify.js";
 import { name } from "./schema/values.js";
 
-/** The whole file. Clusters at the top level have been moved below `clusters` before this sees them. */
+/** The schema of the whole file. `preprocess` has already moved top-level clusters under `clusters`. */
 export const fileSchema = z.strictObject({
   clusters: z.record(name, cluster).prefault({}).describe("Groups of nodes to check, by name"),
   balancers: z

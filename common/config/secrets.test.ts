@@ -27,7 +27,7 @@ const TEXT = `clusters:
           - {type: webhook, url: "https://chat/hunter10", secret: [hunter11, "\${HOOK}"], secret_file: /etc/hook}
 `;
 
-test("a shown text holds no secret and the rest as it was written, and comes back whole", () => {
+test("masking hides every secret, keeps the rest of the text, and can be reversed", () => {
   const shown = maskSecrets(TEXT, "key");
 
   assert.doesNotMatch(shown, /hunt|123456|oldpass/);
@@ -46,12 +46,12 @@ test("a shown text holds no secret and the rest as it was written, and comes bac
   assert.deepEqual(parseDocument(unmaskSecrets(shown, [TEXT], "key")).toJS(), parseDocument(TEXT).toJS());
 });
 
-test("a secret's word goes with its line, and one that nobody knows is refused", () => {
+test("a placeholder can be moved to another text, and an unknown one is rejected", () => {
   const shown = maskSecrets(TEXT, "key");
-  const [word = ""] = /masked-secret-\w+/.exec(shown) ?? [];
+  const [placeholder = ""] = /masked-secret-\w+/.exec(shown) ?? [];
 
   assert.match(
-    unmaskSecrets(`a: {password: ${word}}`, ["clusters: {}", TEXT], "key"),
+    unmaskSecrets(`a: {password: ${placeholder}}`, ["clusters: {}", TEXT], "key"),
     /^a: \{password: "hunt: er2"\}$/,
   );
   assert.throws(() => unmaskSecrets(shown, [TEXT], "another key"), {
@@ -61,7 +61,7 @@ test("a secret's word goes with its line, and one that nobody knows is refused",
   assert.throws(() => unmaskSecrets(shown, ["clusters: {}"], "key"), { code: "CONFIG_INVALID" });
 });
 
-test("values of the model are told without what stands at a secret's place", () => {
+test("describeWithoutSecrets() hides the values of secret keys", () => {
   const check = {
     type: "http",
     options: { headers: { A: "hunter2" }, password: "hunter2", password_file: "/pw" },
@@ -78,7 +78,7 @@ test("values of the model are told without what stands at a secret's place", () 
   ]);
 });
 
-test("where notifications go is a secret, also in a comment and as a part of the model", () => {
+test("notification URLs and keys are secrets, also in comments and in the model", () => {
   const text = `clusters:
   web:
     type: http
@@ -100,7 +100,7 @@ test("where notifications go is a secret, also in a comment and as a part of the
   ]);
 });
 
-test("what calls itself a secret inside of a text is one", () => {
+test("a secret embedded in a URL, JSON text or command is detected", () => {
   for (const text of ["/health?access_token=hunter", '{"password": "hunter"}', "PGPASSWORD='hunter' psql"]) {
     assert.ok(hasSecrets({ text }), text);
     assert.doesNotMatch(maskSecrets(`text: ${JSON.stringify(text)}`, "key"), /hunter/);

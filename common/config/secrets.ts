@@ -14,65 +14,65 @@ import { findExcess, tokensOf } from "./yaml-limits.js";
 import { isMerge, keyName, rangeOf } from "./yaml-nodes.js";
 
 /*
- * A configuration is shown to more people than may know its passwords. In its text each secret is replaced by a word
- * that only the tier can turn back, so that what was shown can be edited and applied.
+ * Masks secrets in a configuration text, because viewers must not see its passwords. Each secret is replaced by a
+ * placeholder that only the coordinators can resolve, so the masked text can be edited and applied.
  */
 
-/** Whole words that an editor leaves alone, wherever a text may stand. */
+/** A placeholder is a plain word, so it is valid wherever YAML allows text, and editors do not change it. */
 const MASK = /masked-secret-([0-9a-f]{16})/g;
-/** A variable tells nothing, with the scheme of a header before it or not. One with a default does. */
-const HARMLESS = /^\s*(?:[A-Za-z]+\s+)?\$\{\w+\}\s*$/;
-const IN_COMMENT =
+/** A variable reference, optionally after a scheme such as `Bearer`, reveals nothing. A default value would. */
+const VARIABLE_ONLY = /^\s*(?:[A-Za-z]+\s+)?\$\{\w+\}\s*$/;
+const COMMENT_SECRET =
   /((?:pass(?:word|wd|phrase)?|secret|token|credential|authorization|api_?key|key)\w{0,100}["']?\s*[:=]\s*|https:\/\/(?:hooks\.slack|[\w.-]+\.(?:logic\.azure|webhook\.office|powerplatform))\.com[:\d]*\/)\S.*/i;
 
-/** The text without its secrets. `key` is the tier's own; the same secret always gets the same word. */
+/** Replaces secrets with placeholders. With the same `key`, a secret always gets the same placeholder. */
 export function maskSecrets(text: string, key: string): string {
   const masked = secretsIn(parseYaml(text)).map((secret) => {
     const [start, end] = rangeOf(secret.node);
     return { start, end, word: maskOf(secret, key) };
   });
-  return replace(text, [...masked, ...secretComments(text)]);
+  return applyReplacements(text, [...masked, ...secretComments(text)]);
 }
 
 /**
- * The text with secrets in the place of their words: those of the first of the known texts that has them.
- * @throws ClusterduckError CONFIG_INVALID for a word that stands for none.
+ * Replaces placeholders with their secrets, each taken from the first of `texts` that contains it.
+ * @throws ClusterduckError CONFIG_INVALID if a placeholder matches no secret.
  */
 export function unmaskSecrets(text: string, texts: readonly string[], key: string): string {
   // Validation refuses a text that exceeds a limit.
   if (text.search(MASK) < 0 || findExcess(text) !== null) return text;
   const rest = [...texts];
   const known = new Map<string, Secret>();
-  const secretOf = (word: string): Secret | undefined => {
-    // Most texts are never needed, and reading one takes a while.
-    while (!known.has(word) && rest.length > 0)
+  const secretOf = (mask: string): Secret | undefined => {
+    // Parsing is slow and most texts are never needed, so they are parsed lazily.
+    while (!known.has(mask) && rest.length > 0)
       for (const secret of secretsIn(parseYaml(rest.shift() ?? ""))) known.set(maskOf(secret, key), secret);
-    return known.get(word);
+    return known.get(mask);
   };
   const found: Replacement[] = [];
   forEachNode(parseYaml(text).contents, null, (node) => {
     if (!isScalar(node) || typeof node.value !== "string") return;
-    const [word] = node.value.match(MASK) ?? [];
-    if (word === undefined) return;
+    const [mask] = node.value.match(MASK) ?? [];
+    if (mask === undefined) return;
     const secret = secretOf(node.value);
     if (secret === undefined) {
       throw new ClusterduckError(
         "CONFIG_INVALID",
-        `Cannot use the configuration: ${word} does not match a secret in any stored revision`,
+        `Cannot use the configuration: ${mask} does not match a secret in any stored revision`,
         { hint: "replace it with the real secret, or start again from the output of: duckctl config show" },
       );
     }
     const [start, end] = rangeOf(node);
     found.push({ start, end, word: secret.type === "string" ? JSON.stringify(secret.text) : secret.text });
   });
-  return replace(text, found);
+  return applyReplacements(text, found);
 }
 
-/** A value of the model, for messages: what stands at a secret's place is never told. */
+/** Returns a copy of a model value with its secrets replaced by "(secret)", for messages and diffs. */
 export function describeWithoutSecrets(value: JsonValue, path: readonly PathSegment[]): JsonValue {
   if (value === null) return null;
   if (typeof value !== "object") {
-    return isSecretPlace(path) || SECRET_INSIDE.test(String(value)) ? "(secret)" : value;
+    return isSecretKey(path) || EMBEDDED_SECRET.test(String(value)) ? "(secret)" : value;
   }
   if (Array.isArray(value)) {
     return (value as readonly JsonValue[]).map((item, index) =>
@@ -84,25 +84,25 @@ export function describeWithoutSecrets(value: JsonValue, path: readonly PathSegm
   );
 }
 
-/** Whether a part of the model holds something that not everybody may know. */
+/** Whether a part of the model contains a secret. */
 export function hasSecrets(value: JsonValue): boolean {
   return !isDeepStrictEqual(describeWithoutSecrets(value, []), value);
 }
 
-/** All that environments and headers hold counts: who can say which of it is harmless? */
-export const HOLDERS = ["env", "headers", "metadata"];
-/** In an address, a body, or a command that a shell reads; `$VAR` there tells nothing. */
-export const SECRET_INSIDE =
+/** Every value under these keys counts as a secret, because the harmless ones cannot be identified. */
+export const SECRET_CONTAINERS = ["env", "headers", "metadata"];
+/** A secret embedded in a URL, request body or shell command. A `$VAR` reference is not one. */
+export const EMBEDDED_SECRET =
   /:\/\/[^/\s:@]*:[^/\s@$]+@|authorization["']?\s*:\s*(?!(?:\w+\s+)?\$)[^\s"']|(?:passw(?:or)?d|secret|token|api[_-]?key)(?:=["']?|"\s*:\s*")[^\s"'$&]/i;
 
-/** By the last names alone: a cluster may be called "tokens". */
-function isSecretPlace(path: readonly PathSegment[]): boolean {
-  const [name = "", holder = ""] = path.filter((segment) => typeof segment === "string").reverse();
+/** Looks only at the last two keys, because a cluster may be named "tokens". */
+function isSecretKey(path: readonly PathSegment[]): boolean {
+  const [name = "", parent = ""] = path.filter((segment) => typeof segment === "string").reverse();
   // The length excludes the health checks of a top-level cluster named "notifications".
   if (path[0] === "notifications" && path.length <= 3 && name === "url") return true;
   return (
-    isSecretPath([["tls", "do", "actions"].includes(holder) ? holder : "", name]) ||
-    (HOLDERS.includes(holder) && !name.endsWith("_file"))
+    isSecretPath([["tls", "do", "actions"].includes(parent) ? parent : "", name]) ||
+    (SECRET_CONTAINERS.includes(parent) && !name.endsWith("_file"))
   );
 }
 
@@ -128,8 +128,8 @@ export function secretsIn(document: Document): readonly Secret[] {
       }
     } else if (isScalar(node) && ["string", "number", "boolean"].includes(typeof node.value)) {
       const text = node.source ?? String(node.value);
-      // The text alone was already checked where it is written.
-      if (isAtSecretPlace(text, path) || (aliasDepth === 0 && SECRET_INSIDE.test(text)))
+      // Embedded secrets in an aliased value were already searched for at its anchor.
+      if (isSecretScalar(text, path) || (aliasDepth === 0 && EMBEDDED_SECRET.test(text)))
         found.set(node, { node, type: typeof node.value, text });
     }
   };
@@ -137,45 +137,45 @@ export function secretsIn(document: Document): readonly Secret[] {
   return [...found.values()];
 }
 
-function isAtSecretPlace(text: string, path: readonly PathSegment[]): boolean {
+function isSecretScalar(text: string, path: readonly PathSegment[]): boolean {
   // A receiver under an anchor that nothing uses yet.
   const isReceiver = isExtensionKey(String(path[0])) && path.at(-1) === "url" && text.startsWith("http");
-  if (!isReceiver && !isSecretPlace(path)) return false;
-  // A key for TLS is mostly named by its file.
+  if (!isReceiver && !isSecretKey(path)) return false;
+  // A TLS key is usually given as a path, which is not secret.
   const isPath = path.at(-2) === "tls" && path.at(-1) === "key" && !text.includes("-----BEGIN");
-  return !isPath && text !== "" && !HARMLESS.test(text);
+  return !isPath && text !== "" && !VARIABLE_ONLY.test(text);
 }
 
 type Replacement = { readonly start: number; readonly end: number; readonly word: string };
 
-/** What was commented out is no less secret. */
+/** Secrets that were commented out must be hidden too. */
 function secretComments(text: string): readonly Replacement[] {
   const found: Replacement[] = [];
   for (const { type, offset, source } of tokensOf(text)) {
-    if (type === "comment" && IN_COMMENT.test(source))
+    if (type === "comment" && COMMENT_SECRET.test(source))
       found.push({
         start: offset,
         end: offset + source.length,
-        word: source.replace(IN_COMMENT, "$1(secret)"),
+        word: source.replace(COMMENT_SECRET, "$1(secret)"),
       });
   }
   return found;
 }
 
-function replace(text: string, replacements: readonly Replacement[]): string {
+function applyReplacements(text: string, replacements: readonly Replacement[]): string {
   let result = "";
-  let done = 0;
-  for (const { start, end, word } of [...replacements].sort((a, b) => a.start - b.start)) {
+  let copiedUpTo = 0;
+  for (const { start, end, word: mask } of [...replacements].sort((a, b) => a.start - b.start)) {
     // A comment in the header of a block scalar is replaced with the scalar.
-    if (start < done) continue;
-    // A block of lines ends with the line break before what follows.
-    result += `${text.slice(done, start)}${word}${text[end - 1] === "\n" ? "\n" : ""}`;
-    done = end;
+    if (start < copiedUpTo) continue;
+    // A block scalar's range includes its final line break, which must be kept.
+    result += `${text.slice(copiedUpTo, start)}${mask}${text[end - 1] === "\n" ? "\n" : ""}`;
+    copiedUpTo = end;
   }
-  return result + text.slice(done);
+  return result + text.slice(copiedUpTo);
 }
 
-/** Keyed: who sees the word cannot try passwords until one fits. */
+/** An HMAC, so that a placeholder cannot be used to guess the password offline. */
 function maskOf({ type, text }: Secret, key: string): string {
   const digest = createHmac("sha256", key).update(`masked ${type} ${text}`).digest("hex");
   return `masked-secret-${digest.slice(0, 16)}`;

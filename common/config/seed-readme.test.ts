@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { parseConfigText } from "./load.js";
 import { shellOf } from "../../test/support/cluster-config.js";
 
-/* The YAML examples of the original's README, character by character. */
+/* The YAML examples from the README of the original clusterduck, verbatim. */
 
 const CLUSTER = `# clusters:
 
@@ -43,7 +43,7 @@ const HTTP = `  - type: http
 const indent = (text: string, by: string): string => text.replaceAll(/^(?=.)/gm, by);
 const dedent = (text: string): string => text.replaceAll(/^ {2}/gm, "");
 
-test("the README's first example loads as it stands: a cluster at the top level", () => {
+test("the README's first example, a top-level cluster, loads unchanged", () => {
   const { replicated } = parseConfigText(CLUSTER, "/etc/clusterduck/clusterduck.yaml", {});
 
   assert.deepEqual(Object.keys(replicated.clusters), ["my_redis_cluster"]);
@@ -68,7 +68,7 @@ for (const [form, text] of [
   ],
   ["at the top level", CLUSTER + dedent(NODES + HEALTH_CHECKS + TRIGGERS)],
 ] as const) {
-  test(`the README's cluster, put together ${form}, loads with everything it says`, () => {
+  test(`the README's cluster, assembled ${form}, loads with all its settings`, () => {
     const { replicated } = parseConfigText(
       text + TRANSPORTS + RAFT + HTTP,
       "/etc/clusterduck/clusterduck.yaml",
@@ -99,7 +99,7 @@ for (const [form, text] of [
   });
 }
 
-test("what the original does beyond its README loads as well", () => {
+test("settings that the original clusterduck supports beyond its README also load", () => {
   const text = `
 clusters:
   web:

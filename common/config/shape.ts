@@ -10,27 +10,26 @@ type Definition = z.core.$ZodTypes["_zod"]["def"];
 
 const SCALARS = ["string", "number", "boolean"] as const;
 
-/** The kinds of input that the schema accepts at one place, with unions, defaults and transforms resolved. */
-export class Shape {
+/** The kinds of input that the Zod schema accepts at one path, with unions, defaults and transforms resolved. */
+export class SchemaShape {
   /** Alternatives: a value is valid if one of them accepts it. */
   readonly schemas: readonly Schema[];
   readonly types = new Set<Definition["type"]>();
-  /** Values of enums and literals. */
-  readonly words = new Set<unknown>();
+  readonly literals = new Set<unknown>();
   readonly hints = new Set<Hint>();
   /** Numbers and booleans are accepted only as a way to write text, as in a header. */
   isText = false;
   /** Any JSON value is accepted, and its type matters. */
   isJson = false;
   defaultValue: unknown;
-  /** The fixed keys of a mapping that also accepts keys of the user's choice, as a node does. Otherwise empty. */
-  readonly keysBesideCustom: string[] = [];
+  /** The fixed keys of a mapping that also accepts user-defined keys, as a node does. Otherwise empty. */
+  readonly fixedKeys: string[] = [];
   readonly #objects: z.core.$ZodObjectDef[] = [];
   readonly #items: Schema[] = [];
   readonly #entries: Schema[] = [];
   #discriminator: string | undefined;
-  readonly #children = new Map<string | number | null, Shape>();
-  readonly #variants = new Map<z.core.$ZodObjectDef, Shape>();
+  readonly #children = new Map<string | number | null, SchemaShape>();
+  readonly #variants = new Map<z.core.$ZodObjectDef, SchemaShape>();
   readonly #objectSchemas: Schema[] = [];
 
   constructor(schemas: readonly Schema[]) {
@@ -42,8 +41,8 @@ export class Shape {
     return this.#objects.some(({ shape }) => Object.hasOwn(shape, key));
   }
 
-  /** The alternative that a mapping selects with its `type` or `via`; this shape if there is none. */
-  variantFor(value: JsonValue): Shape {
+  /** The union member that a mapping selects with its `type` or `via`, or this shape if there is none. */
+  variantFor(value: JsonValue): SchemaShape {
     const key = this.#discriminator;
     if (key === undefined || !isObject(value)) return this;
     const chosen = this.#objectSchemas.filter((schema) =>
@@ -51,23 +50,23 @@ export class Shape {
     );
     const definition = chosen[0]?._zod.def as z.core.$ZodObjectDef | undefined;
     if (definition === undefined) return this;
-    const variant = this.#variants.get(definition) ?? new Shape(chosen);
+    const variant = this.#variants.get(definition) ?? new SchemaShape(chosen);
     this.#variants.set(definition, variant);
     return variant;
   }
 
   /** The shape of a list item (for a number) or of a mapping's value (for a key). */
-  child(segment: PathSegment): Shape {
+  child(segment: PathSegment): SchemaShape {
     if (this.isJson) return this;
     const id = typeof segment === "number" ? 0 : this.hasKey(segment) ? segment : null;
     const child =
-      this.#children.get(id) ?? new Shape(typeof id === "number" ? this.#items : this.#valuesOf(id));
+      this.#children.get(id) ?? new SchemaShape(typeof id === "number" ? this.#items : this.#valuesOf(id));
     this.#children.set(id, child);
     return child;
   }
 
   #valuesOf(key: string | null): readonly Schema[] {
-    if (key === null) return [...this.#entries, ...this.#objects.flatMap(customOf)];
+    if (key === null) return [...this.#entries, ...this.#objects.flatMap(catchallOf)];
     return this.#objects.flatMap(({ shape }) => (Object.hasOwn(shape, key) ? [shape[key] as Schema] : []));
   }
 
@@ -92,7 +91,7 @@ export class Shape {
       case "object":
         this.#objects.push(definition);
         this.#objectSchemas.push(schema);
-        if (customOf(definition).length > 0) this.keysBesideCustom.push(...Object.keys(definition.shape));
+        if (catchallOf(definition).length > 0) this.fixedKeys.push(...Object.keys(definition.shape));
         return;
       case "array":
         this.#items.push(definition.element);
@@ -102,7 +101,7 @@ export class Shape {
         return;
       case "enum":
       case "literal":
-        for (const word of schema._zod.values ?? []) this.words.add(word);
+        for (const literal of schema._zod.values ?? []) this.literals.add(literal);
         return;
       default:
         // `z.json()` is the only recursive schema.
@@ -111,6 +110,6 @@ export class Shape {
   }
 }
 
-function customOf({ catchall }: z.core.$ZodObjectDef): Schema[] {
+function catchallOf({ catchall }: z.core.$ZodObjectDef): Schema[] {
   return catchall === undefined || catchall._zod.def.type === "never" ? [] : [catchall];
 }

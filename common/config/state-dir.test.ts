@@ -3,7 +3,7 @@ import { test } from "node:test";
 
 import { defaultStateDir, userStateDir } from "./state-dir.js";
 
-test("a user's state lies where XDG_STATE_HOME says, when that is an absolute path, else in the home", () => {
+test("a user's state directory is under XDG_STATE_HOME if that is absolute, otherwise under the home directory", () => {
   assert.equal(userStateDir("agent", { XDG_STATE_HOME: "/s", HOME: "/h" }), "/s/clusterduck/agent");
   assert.equal(
     userStateDir("agent", { XDG_STATE_HOME: "s", HOME: "/h" }),
@@ -11,6 +11,6 @@ test("a user's state lies where XDG_STATE_HOME says, when that is an absolute pa
   );
 });
 
-test("the system's place is used by whoever may write to it", () => {
+test("the system directory is used if it is writable", () => {
   assert.equal(defaultStateDir("/tmp", "agent", { HOME: "/h" }), "/tmp");
 });

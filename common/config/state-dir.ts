@@ -5,18 +5,17 @@ import { isAbsolute, join } from "node:path";
 type Environment = Readonly<Record<string, string | undefined>>;
 
 /**
- * Where a daemon keeps its state when the configuration does not say: the system's place for root and whoever was
- * given it (systemd's StateDirectory does that), else among this user's own files.
- * @param shared the system's place.
+ * A daemon's default state directory: `systemDir` for root and for users who can write to it (for example through
+ * systemd's StateDirectory), otherwise a directory in the user's home.
  */
-export function defaultStateDir(shared: string, name: string, env: Environment): string {
-  return process.getuid?.() === 0 || isWritable(shared) ? shared : userStateDir(name, env);
+export function defaultStateDir(systemDir: string, name: string, env: Environment): string {
+  return process.getuid?.() === 0 || isWritable(systemDir) ? systemDir : userStateDir(name, env);
 }
 
-/** As the XDG Base Directory specification has it; relative paths do not count there. */
+/** Follows the XDG Base Directory specification, which ignores a relative `XDG_STATE_HOME`. */
 export function userStateDir(name: string, env: Environment): string {
-  const named = env["XDG_STATE_HOME"] ?? "";
-  const base = isAbsolute(named) ? named : join(env["HOME"] || homedir(), ".local", "state");
+  const stateHome = env["XDG_STATE_HOME"] ?? "";
+  const base = isAbsolute(stateHome) ? stateHome : join(env["HOME"] || homedir(), ".local", "state");
   return join(base, "clusterduck", name);
 }
 

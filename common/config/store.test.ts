@@ -7,7 +7,7 @@ function storeOf(etcd: string): EtcdConfig | null {
   return parseConfigText(`coordinator: {store: {etcd: ${etcd}}}`, "/etc/duck/a.yaml", {}).coordinator.store;
 }
 
-test("an etcd is named by its endpoints, as its own tools take them; https stands for TLS", () => {
+test("etcd endpoints use etcdctl's syntax, and https enables TLS", () => {
   const plain = { tls: null, user: null, prefix: "/clusterduck" };
   assert.deepEqual(storeOf("{endpoints: 'e1:2379'}"), { ...plain, endpoints: ["e1:2379"] });
   assert.deepEqual(storeOf("{endpoints: ['https://[::1]:2379/', 'e2:2379'], prefix: /other}"), {
@@ -19,7 +19,7 @@ test("an etcd is named by its endpoints, as its own tools take them; https stand
   assert.equal(parseConfigText("clusters: {}", "a.yaml", {}).coordinator.store, null);
 });
 
-test("files of an etcd's certificates and password count from the configuration's folder", () => {
+test("etcd's certificate and password paths are resolved against the configuration's directory", () => {
   const found = storeOf(
     "{endpoints: 'e:1', tls: {ca: ca.crt, cert: c.crt, key: c.key}, user: u, password_file: p}",
   );
@@ -35,7 +35,7 @@ test("compaction can be left to etcd", () => {
   assert.equal(storeOf("{endpoints: 'e:1', compact: false}")?.compacts, false);
 });
 
-test("what belongs together in an etcd's section is missed when a part is", () => {
+test("incomplete or invalid etcd settings are rejected", () => {
   assert.throws(() => storeOf("{endpoints: []}"), /is empty: list the etcd endpoints/);
   assert.throws(() => storeOf("{endpoints: 'e1'}"), /is not a valid endpoint: use host:port/);
   assert.throws(() => storeOf("{endpoints: 'e:1', user: u}"), /has only one of user and password_file/);

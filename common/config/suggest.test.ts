@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { nearest } from "./suggest.js";
+import { closestMatch } from "./suggest.js";
 
-test("nearest() finds the word that was meant", () => {
+test("closestMatch() finds the word that was meant", () => {
   const keys = ["every", "timeout", "health_checks", "min_active_nodes", "rise"];
   for (const [word, meant] of [
     ["evry", "every"],
@@ -15,6 +15,6 @@ test("nearest() finds the word that was meant", () => {
     ["", null],
     ["x".repeat(10_000), null],
   ] as const) {
-    assert.equal(nearest(word, keys), meant, word.slice(0, 20));
+    assert.equal(closestMatch(word, keys), meant, word.slice(0, 20));
   }
 });

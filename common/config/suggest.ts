@@ -2,36 +2,36 @@
 const CANDIDATES_MAX = 1_000;
 
 /**
- * The candidate that a person most likely meant, or null when none is near: at most a third of the letters
- * wrong, or its end left out. Case and the difference between `-`, `_` and none do not count.
+ * Suggests the closest candidate: one that starts with `word` or differs in at most a third of its letters. Case, `-`,
+ * `_` and spaces are ignored. Null if no candidate is close.
  */
-export function nearest(word: string, candidates: readonly string[]): string | null {
+export function closestMatch(word: string, candidates: readonly string[]): string | null {
   if (word.length > 60 || candidates.length > CANDIDATES_MAX) return null;
-  const wanted = plain(word);
+  const wanted = fold(word);
   let best: string | null = null;
   let bestDistance = Math.max(1, Math.floor(Math.max(wanted.length, 3) / 3)) + 1;
   for (const candidate of candidates) {
-    const isBeginning = wanted.length >= 4 && plain(candidate).startsWith(wanted);
-    const distance = isBeginning ? 1 : editDistance(wanted, plain(candidate));
+    const isPrefix = wanted.length >= 4 && fold(candidate).startsWith(wanted);
+    const distance = isPrefix ? 1 : editDistance(wanted, fold(candidate));
     if (distance < bestDistance) [best, bestDistance] = [candidate, distance];
   }
   return best;
 }
 
-/** As `nearest`, but stricter, for places where any word is valid: at most one letter may be wrong. */
-export function slipOf(word: string, candidates: readonly string[]): string | null {
-  const wanted = plain(word);
+/** Like `closestMatch`, but allows only one wrong letter. For places where any word is valid. */
+export function typoOf(word: string, candidates: readonly string[]): string | null {
+  const wanted = fold(word);
   const isWithin = (distance: number) => (candidate: string) =>
-    Math.abs(plain(candidate).length - wanted.length) <= distance &&
-    editDistance(wanted, plain(candidate)) <= distance;
+    Math.abs(fold(candidate).length - wanted.length) <= distance &&
+    editDistance(wanted, fold(candidate)) <= distance;
   return candidates.find(isWithin(0)) ?? candidates.find(isWithin(1)) ?? null;
 }
 
-function plain(word: string): string {
+function fold(word: string): string {
   return word.toLowerCase().replaceAll(/[-_ ]/g, "");
 }
 
-/** Insertions, deletions, replacements and swaps of neighbours. Source: optimal string alignment distance. */
+/** Optimal string alignment distance: counts insertions, deletions, substitutions and transpositions. */
 function editDistance(left: string, right: string): number {
   let beforePrevious: number[] = [];
   let previous = Array.from({ length: right.length + 1 }, (_, column) => column);

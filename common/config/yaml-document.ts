@@ -1,16 +1,16 @@
 import { isAlias, isCollection, isPair, isScalar, isSeq, parseDocument } from "yaml";
 import type { Document, LineCounter, Scalar, ScalarTag, YAMLMap, YAMLSeq } from "yaml";
 import type { JsonValue } from "./model.js";
-import { spell, Spelled } from "./spelled.js";
+import { toScalar, RawScalar } from "./spelled.js";
 
 /* The one way to parse a configuration text. Check a text with `findExcess` first, unless it was accepted before. */
 
 const SPELLED_TAG: ScalarTag = {
   tag: "!spelled",
   default: true,
-  identify: (value) => value instanceof Spelled,
+  identify: (value) => value instanceof RawScalar,
   resolve: (text) => text,
-  stringify: ({ value }) => (value as Spelled).text,
+  stringify: ({ value }) => (value as RawScalar).text,
 };
 
 /** Parses with the YAML 1.2 core schema and merge keys. Aliases resolve in constant time. */
@@ -70,7 +70,7 @@ export function editableYaml(text: string): Document.Parsed {
       typeof value === "boolean" ||
       (value === null && (isKey || isSeq(parent)))
     )
-      node.value = isKey ? source : spell(value, source);
+      node.value = isKey ? source : toScalar(value, source);
   });
   return document;
 }

@@ -11,7 +11,7 @@ import {
   isInSecretContext,
   looksSecret,
   redactMessage,
-  withoutSecrets,
+  redactValue,
 } from "./redact.js";
 import { secretsIn } from "./secrets.js";
 import { describeSyntaxError, findInvisible, QUOTE_SECRET, quotingAdvice } from "./syntax-advice.js";
@@ -137,7 +137,7 @@ export class YamlProblems {
     if (this.problems.length >= CONFIG_LIMITS.problems) throw new TooManyProblems();
     const { line, column, start, text } = this.#lineAt(from);
     const { value, suggestion = null } = details;
-    const shown = value === undefined ? null : showValue(withoutSecrets(value, path));
+    const shown = value === undefined ? null : showValue(redactValue(value, path));
     const url = /https?:\/\//.exec(shown ?? "")?.[0] ?? "";
     const isHidden =
       details.isLineHidden === true ||

@@ -9,7 +9,7 @@ import type { JsonValue } from "./model.js";
 import { isSecretPath } from "./problem.js";
 import type { PathSegment } from "./problem.js";
 import { isHiddenValue } from "./redact.js";
-import { readUnquoted, spell } from "./spelled.js";
+import { readUnquoted, toScalar } from "./spelled.js";
 import { parseYaml } from "./yaml-document.js";
 import { TOO_DEEP } from "./yaml-limits.js";
 import { anchorKeysOf, isMerge, keyName, rangeOf, UNUSABLE_KEY } from "./yaml-nodes.js";
@@ -151,7 +151,7 @@ export class YamlSource {
     if (!this.#fits(source, node, path)) return null;
     if (value === null || typeof value === "boolean" || typeof value === "number") {
       // A tag such as !!int states the type.
-      return spell(value, node.tag === undefined ? source : String(value ?? ""));
+      return toScalar(value, node.tag === undefined ? source : String(value ?? ""));
     }
     // After a %YAML 1.1 directive.
     if (value instanceof Date && node.tag === undefined) return source;

@@ -3,7 +3,7 @@ import { counted } from "../text/plural.js";
 import type { JsonValue } from "./model.js";
 import type { PathSegment } from "./problem.js";
 import { isHiddenValue } from "./redact.js";
-import { nearest } from "./suggest.js";
+import { closestMatch } from "./suggest.js";
 import type { ProblemDetails } from "./yaml-problems.js";
 
 /*
@@ -57,7 +57,7 @@ function reportIssue(issue: Issue, path: readonly PathSegment[], data: JsonValue
         report([...path, key], message, {
           ifMisplacedSecret: message,
           allowed,
-          suggestion: nearest(
+          suggestion: closestMatch(
             key,
             allowed.filter((candidate) => !has(value, candidate)),
           ),
@@ -119,7 +119,7 @@ function reportUnion(
     return report(path, words.own ?? `${show(value)} is not an allowed value`, {
       value,
       allowed: words.allowed,
-      suggestion: nearest(value, words.allowed),
+      suggestion: closestMatch(value, words.allowed),
     });
   }
   // The form that was meant is the one whose outside fits; what is wrong inside is then the problem.
@@ -212,7 +212,7 @@ function kindOf(value: JsonValue): string {
 }
 
 function nearestTo(value: JsonValue, candidates: readonly string[]): string | null {
-  return typeof value === "string" ? nearest(value, candidates) : null;
+  return typeof value === "string" ? closestMatch(value, candidates) : null;
 }
 
 function show(value: JsonValue | undefined): string {

@@ -1,9 +1,9 @@
-import type { ProxyKind } from "../config/model.js";
+import type { ProxyType } from "../config/model.js";
 
 /** A rendered configuration to be applied to one proxy. */
 export type Bundle = {
   readonly balancer: string;
-  readonly kind: ProxyKind;
+  readonly kind: ProxyType;
   /** The content hash of the files. */
   readonly generation: string;
   readonly files: readonly RenderedFile[];

@@ -1,6 +1,6 @@
 import type { MessageInitShape } from "@bufbuild/protobuf";
 import type { Applied, AppliedSchema, Apply, ApplySchema } from "../../proto/gen/clusterduck/v1/agent_pb.js";
-import { PROXY_RULES, isProxyKind } from "../config/proxy-kinds.js";
+import { PROXY_RULES, isProxyType } from "../config/proxy-kinds.js";
 import type { ApplyOutcome, Bundle, RenderedFile } from "../model/delivery.js";
 import { fromText, fromTexts, fromDuration, fromName, fromUint64, invalid, toUint64 } from "./values.js";
 
@@ -43,7 +43,7 @@ export function decodeBundleHeader(wire: Apply): BundleHeader {
  */
 export function decodeBundle(wire: Apply): Bundle {
   const { balancer, generation, fencing } = decodeBundleHeader(wire);
-  if (!isProxyKind(wire.kind)) {
+  if (!isProxyType(wire.kind)) {
     const known = Object.keys(PROXY_RULES).join(", ");
     throw invalid(
       `the bundle for balancer "${balancer}" is of kind ${JSON.stringify(wire.kind)}, expected one of ${known}`,

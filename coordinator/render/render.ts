@@ -5,12 +5,12 @@ import { renderHaproxy } from "./haproxy/render.js";
 import { renderNginx } from "./nginx/render.js";
 import { renderTemplate } from "./template/render.js";
 import type { BalancerView } from "./balancer-view.js";
-import type { BalancerConfig, ProxyKind } from "../../common/config/model.js";
+import type { BalancerConfig, ProxyType } from "../../common/config/model.js";
 import type { Rendering } from "./rendering.js";
 
 type Renderer = (view: BalancerView) => Rendering;
 
-const RENDERERS: Readonly<Record<ProxyKind, Renderer>> = {
+const RENDERERS: Readonly<Record<ProxyType, Renderer>> = {
   haproxy: renderHaproxy,
   envoy: renderEnvoy,
   nginx: renderNginx,

@@ -12,7 +12,7 @@ import { promisify } from "node:util";
 import { Server as GrpcServer, ServerCredentials } from "@grpc/grpc-js";
 import { HealthImplementation } from "grpc-health-check";
 import { WebSocketServer } from "ws";
-import type { CheckType, ProxyKind } from "../../common/config/model.js";
+import type { CheckType, ProxyType } from "../../common/config/model.js";
 import { formatAddress } from "../../common/model/address.js";
 import { NodeState } from "../../proto/gen/clusterduck/v1/model_pb.js";
 import { atEnd } from "../support/at-end.js";
@@ -70,7 +70,7 @@ type Proxy = {
   /** YAML keys for the coordinator or agent that writes the proxy's file. */
   readonly file: string;
 };
-const PROXIES: Readonly<Record<ProxyKind, Proxy>> = {
+const PROXIES: Readonly<Record<ProxyType, Proxy>> = {
   haproxy: { balancer: "mode: file, bind: [PORT]", file: "reload: {master: FOLDER/master.sock}" },
   nginx: { balancer: "mode: file, bind: [PORT]", file: "reload: {pid_file: FOLDER/nginx.pid}" },
   envoy: { balancer: "mode: file, bind: [PORT]", file: "" },

@@ -2,7 +2,7 @@ import * as z from "zod";
 import { parseAlgorithm } from "../algorithm.js";
 import { parseBind } from "../bind.js";
 import { CONFIG_DEFAULTS } from "../defaults.js";
-import type { EnvoyConfig, ModuleConfig, ProxyKind, ProxyTargetConfig, ReloadConfig } from "../model.js";
+import type { EnvoyConfig, ModuleConfig, ProxyType, ProxyTargetConfig, ReloadConfig } from "../model.js";
 import { PROXY_RULES } from "../proxy-kinds.js";
 import {
   TIMER,
@@ -98,7 +98,7 @@ const fileCheck = line
     "With type template: a command that validates the new file ($FILE) or the directory of new files ($FILES)",
   );
 
-const KINDS = Object.keys(PROXY_RULES) as [ProxyKind, ...ProxyKind[]];
+const KINDS = Object.keys(PROXY_RULES) as [ProxyType, ...ProxyType[]];
 
 /** An entry of an agent's `proxies`: what may be written on its host. */
 export const proxyTarget = z
@@ -119,7 +119,8 @@ export const proxyTarget = z
       context.addIssue({ code: "custom", path: ["check"], message: CHECK_PROBLEM });
     if (value.module !== undefined && value.type !== "template")
       context.addIssue({ code: "custom", path: ["module"], message: MODULE_PROBLEM });
-    const lacked = value.stats_socket === undefined ? undefined : PROXY_RULES[value.type].lacks.stats_socket;
+    const lacked =
+      value.stats_socket === undefined ? undefined : PROXY_RULES[value.type].unsupportedKeys.stats_socket;
     if (lacked !== undefined) context.addIssue({ code: "custom", path: ["stats_socket"], message: lacked });
   })
   .transform((value) => ({ type: value.type, ...toTarget(value) }));
@@ -297,7 +298,7 @@ function agrees(value: BalancerInput, context: z.RefinementCtx): void {
   const lines = { global: value.global, defaults: value.defaults, options: value.options };
   for (const [key, each] of Object.entries(lines)) {
     for (const line of each) {
-      const why = rules.lineProblem(line);
+      const why = rules.directiveProblem(line);
       if (why !== null) problem(key, `${JSON.stringify(line)} ${why}`);
     }
   }
@@ -309,14 +310,14 @@ function agrees(value: BalancerInput, context: z.RefinementCtx): void {
     slow_start: value.slow_start !== 0 && value.slow_start !== DEFAULTS.slowStartMs,
     stats_socket: value.stats_socket !== undefined,
   };
-  for (const [key, message] of Object.entries(rules.lacks))
+  for (const [key, message] of Object.entries(rules.unsupportedKeys))
     if (isAsked[key as keyof typeof isAsked]) problem(key, message);
   if (value.type !== "haproxy") {
     bindsAgree(["bind"], value.bind ?? [], problem);
     for (const [cluster, { bind, options }] of Object.entries(value.frontends)) {
       bindsAgree(["frontends", cluster, "bind"], bind, problem);
       for (const line of options) {
-        const why = rules.lineProblem(line);
+        const why = rules.directiveProblem(line);
         if (why !== null) problem(["frontends", cluster, "options"], `${JSON.stringify(line)} ${why}`);
       }
     }
@@ -362,7 +363,7 @@ function bindsAgree(
   }
 }
 
-function reloadAgrees(type: ProxyKind, reload: ReloadConfig | undefined, context: z.RefinementCtx): void {
+function reloadAgrees(type: ProxyType, reload: ReloadConfig | undefined, context: z.RefinementCtx): void {
   const { title, reloadSignal } = PROXY_RULES[type];
   const problem = (message: string): void =>
     void context.addIssue({ code: "custom", path: ["reload"], message });
@@ -375,7 +376,7 @@ function reloadAgrees(type: ProxyKind, reload: ReloadConfig | undefined, context
 }
 
 /** Undefined: somebody has to say it. */
-function reloadOf(type: ProxyKind, reload: ReloadConfig | undefined): ReloadConfig | undefined {
+function reloadOf(type: ProxyType, reload: ReloadConfig | undefined): ReloadConfig | undefined {
   return reload ?? (PROXY_RULES[type].reloadSignal === null ? { kind: "none" } : undefined);
 }
 
@@ -471,7 +472,7 @@ function toEnvoy(value: BalancerInput): EnvoyConfig {
 }
 
 type TargetInput = {
-  readonly type: ProxyKind;
+  readonly type: ProxyType;
   readonly path: string | Readonly<Record<string, string>>;
   readonly program?: string | undefined;
   readonly check?: boolean | string | undefined;

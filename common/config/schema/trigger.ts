@@ -2,7 +2,7 @@ import * as z from "zod";
 import { requestHeaders } from "../checks/http-parts.js";
 import { absolutePath, tlsOption } from "../checks/parts.js";
 import { CONFIG_DEFAULTS } from "../defaults.js";
-import type { ActionConfig, RunOn, TriggerEvent } from "../model.js";
+import type { ActionConfig, RunOn, TriggerEventType } from "../model.js";
 import { ESCALATION, notifyAction } from "./notify.js";
 import {
   TIMER,
@@ -196,7 +196,7 @@ export const trigger = z
     name: value.name,
     on: [
       ...new Set(
-        (value.on ?? ["incident" as const]).map((word): TriggerEvent =>
+        (value.on ?? ["incident" as const]).map((word): TriggerEventType =>
           word === "changed" ? "nodes" : word,
         ),
       ),

@@ -1,4 +1,4 @@
-import { nearest } from "../../../common/config/suggest.js";
+import { closestMatch } from "../../../common/config/suggest.js";
 import type { ClusterConfig } from "../../../common/config/model.js";
 import { ClusterduckError } from "../../../common/errors.js";
 import { canonicalAddress, nodeAddress } from "../../../common/model/address.js";
@@ -109,7 +109,7 @@ function compareText(left: string, right: string): number {
 }
 
 function alternatives(wanted: string, names: readonly string[], noun: string): string {
-  const meant = nearest(wanted, names);
+  const meant = closestMatch(wanted, names);
   if (meant !== null) return `did you mean ${JSON.stringify(meant)}?`;
   const some = names.length === 1 ? `the only ${noun} is` : `the ${noun}s are`;
   return listNames(
