@@ -1,7 +1,7 @@
 import type { NodeAttributes } from "../model/node.js";
 import type { BalancerConfig, ClusterConfig, ReplicatedConfig } from "./model.js";
 import { protocolOf } from "./protocol.js";
-import { PROXY_RULES } from "./proxy-kinds.js";
+import { PROXY_RULES } from "./proxy-rules.js";
 
 /** Returns a node attribute under either spelling, such as `send-proxy` or `send_proxy`. */
 export function attributeOf(attributes: NodeAttributes, name: string): string | number | boolean | undefined {

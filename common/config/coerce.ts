@@ -3,7 +3,7 @@ import { isObject } from "./preprocess.js";
 import type { JsonValue } from "./model.js";
 import type { PathSegment } from "./problem.js";
 import type { SchemaShape } from "./shape.js";
-import { isExact, RawScalar, yamlValue } from "./spelled.js";
+import { isExact, RawScalar, yamlValue } from "./raw-scalar.js";
 import { typoOf } from "./suggest.js";
 
 type Path = readonly PathSegment[];

@@ -14,7 +14,7 @@ import { assertConfigSize, readConfigText } from "./read-file.js";
 import { fileSchema, TOP_LEVEL_KEYS } from "./schema.js";
 import { CLUSTER_KEYS } from "./schema/cluster.js";
 import { SchemaShape } from "./shape.js";
-import { yamlValue } from "./spelled.js";
+import { yamlValue } from "./raw-scalar.js";
 import { defaultStateDir } from "./state-dir.js";
 import { findExcess } from "./yaml-limits.js";
 import { TooManyProblems, YamlProblems } from "./yaml-problems.js";

@@ -4,7 +4,7 @@ import { coerceTypes } from "./coerce.js";
 import type { JsonValue } from "./model.js";
 import { nodeAttributes } from "./schema/node.js";
 import { SchemaShape } from "./shape.js";
-import { readUnquoted, yamlValue } from "./spelled.js";
+import { readUnquoted, yamlValue } from "./raw-scalar.js";
 import { UNUSABLE_KEY } from "./yaml-nodes.js";
 import { PARSE_OPTIONS, reportIssues } from "./zod-problems.js";
 

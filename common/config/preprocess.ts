@@ -2,7 +2,7 @@ import type { JsonObject, JsonValue } from "./model.js";
 import type { PathSegment } from "./problem.js";
 import { TOP_LEVEL_KEYS } from "./schema.js";
 import { parseClusterType } from "./schema/cluster.js";
-import { RawScalar, yamlValue } from "./spelled.js";
+import { RawScalar, yamlValue } from "./raw-scalar.js";
 
 export type Preprocessed = {
   readonly data: JsonObject;

@@ -1,7 +1,7 @@
 import { isAlias, isCollection, isPair, isScalar, isSeq, parseDocument } from "yaml";
 import type { Document, LineCounter, Scalar, ScalarTag, YAMLMap, YAMLSeq } from "yaml";
 import type { JsonValue } from "./model.js";
-import { toScalar, RawScalar } from "./spelled.js";
+import { toScalar, RawScalar } from "./raw-scalar.js";
 
 /* The one way to parse a configuration text. Check a text with `findExcess` first, unless it was accepted before. */
 

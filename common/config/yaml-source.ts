@@ -9,7 +9,7 @@ import type { JsonValue } from "./model.js";
 import { isSecretPath } from "./problem.js";
 import type { PathSegment } from "./problem.js";
 import { isHiddenValue } from "./redact.js";
-import { readUnquoted, toScalar } from "./spelled.js";
+import { readUnquoted, toScalar } from "./raw-scalar.js";
 import { parseYaml } from "./yaml-document.js";
 import { TOO_DEEP } from "./yaml-limits.js";
 import { anchorKeysOf, isMerge, keyName, rangeOf, UNUSABLE_KEY } from "./yaml-nodes.js";

@@ -1,6 +1,6 @@
 import type { MessageInitShape } from "@bufbuild/protobuf";
 import type { Applied, AppliedSchema, Apply, ApplySchema } from "../../proto/gen/clusterduck/v1/agent_pb.js";
-import { PROXY_RULES, isProxyType } from "../config/proxy-kinds.js";
+import { PROXY_RULES, isProxyType } from "../config/proxy-rules.js";
 import type { ApplyOutcome, Bundle, RenderedFile } from "../model/delivery.js";
 import { fromText, fromTexts, fromDuration, fromName, fromUint64, invalid, toUint64 } from "./values.js";
 

@@ -3,7 +3,7 @@ import { parseAlgorithm } from "../algorithm.js";
 import { parseBind } from "../bind.js";
 import { CONFIG_DEFAULTS } from "../defaults.js";
 import type { EnvoyConfig, ModuleConfig, ProxyType, ProxyTargetConfig, ReloadConfig } from "../model.js";
-import { PROXY_RULES } from "../proxy-kinds.js";
+import { PROXY_RULES } from "../proxy-rules.js";
 import {
   TIMER,
   duration,

@@ -3,7 +3,7 @@ import ipaddr from "ipaddr.js";
 import type { BalancerConfig, JsonObject } from "../../../common/config/model.js";
 import type { Address } from "../../../common/model/address.js";
 import { attributeOf } from "../../../common/config/attribute-warnings.js";
-import { PROXY_RULES } from "../../../common/config/proxy-kinds.js";
+import { PROXY_RULES } from "../../../common/config/proxy-rules.js";
 import { booleanOf, integerOf } from "../attribute-values.js";
 import { reachOf } from "../balancer-view.js";
 import type { ClusterSlice, NodeSlice } from "../balancer-view.js";

@@ -1,5 +1,5 @@
 /** TLS from nginx to the nodes. nginx configures it per `proxy_pass`, so one set of settings applies to a whole cluster. */
-import { PROXY_RULES } from "../../../common/config/proxy-kinds.js";
+import { PROXY_RULES } from "../../../common/config/proxy-rules.js";
 import { formatAddress, parseAddress } from "../../../common/model/address.js";
 import type { Address } from "../../../common/model/address.js";
 import { counted } from "../../../common/text/plural.js";
