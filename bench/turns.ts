@@ -165,9 +165,14 @@ decide("many fail");
 const plan = new AssignmentPlan({ state: machine.view }, "here");
 for (const [at, { id }] of agents.entries())
   measureTurn("assign checks to a new agent", () => {
-    const where = { host: id, addresses: [`10.0.${at >> 8}.${at & 255}`], networkIdentity: id, unshown: [] };
+    const where = {
+      host: id,
+      addresses: [`10.0.${at >> 8}.${at & 255}`],
+      networkIdentity: id,
+      unverified: [],
+    };
     plan.setAgent(id, { id, ...where, isCertified: true, isConnected: true });
-    plan.workOf(id);
+    plan.assignmentOf(id);
   });
 measureTurn("chores", () => nodeChores(machine.view, nowMs));
 for (

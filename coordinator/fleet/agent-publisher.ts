@@ -44,7 +44,7 @@ type Topic = "assignment" | "members" | "poolOrders" | "primaries" | "services";
 /** Keeps agents up to date: marks a topic as due on their connections when it changes, and builds its message. */
 export class AgentPublisher {
   readonly #options: PublisherOptions;
-  readonly #plan: Pick<AssignmentPlan, "workOf" | "unshownOf">;
+  readonly #plan: Pick<AssignmentPlan, "assignmentOf" | "unverifiedNodesOf">;
   readonly #agents: ReadonlyMap<string, FleetAgent>;
   readonly #broadcasts: Readonly<Record<Topic, Broadcast<FleetAgent>>>;
   readonly #refusals: RefusalLog;
@@ -147,13 +147,13 @@ export class AgentPublisher {
   #assignment(agent: FleetAgent): AgentResponse | null {
     const { id } = agent.hello;
     // These nodes are checked remotely, which is slower, and impossible if only their own host can reach them.
-    const unverified = this.#plan.unshownOf(id);
+    const unverified = this.#plan.unverifiedNodesOf(id);
     if (unverified.length > 0) {
       const message = `Agent "${id}" claims to be on the host of ${quoteList(unverified)}, but neither its source address nor its certificate confirms that`;
       const hint = `duckctl tls issue agent ${id} --host ADDRESS --replace, where ADDRESS is the address of these nodes`;
       this.#refusals.warn(message, "agent.place_not_shown", { agent: id, message, hint });
     }
-    return agent.nextAssignment(this.#plan.workOf(id), this.#options.replica.state.index);
+    return agent.nextAssignment(this.#plan.assignmentOf(id), this.#options.replica.state.index);
   }
 
   #primaries(agent: FleetAgent): AgentResponse {

@@ -14,7 +14,7 @@ import type { AssignmentPlan } from "./assignment.js";
 import type { FleetListener, FleetTuning } from "./fleet.js";
 
 type ReaderOptions = {
-  readonly plan: Pick<AssignmentPlan, "beside" | "isWorkOf">;
+  readonly plan: Pick<AssignmentPlan, "localAgentOf" | "isAssigned">;
   readonly listeners: ReadonlySet<FleetListener>;
   readonly tuning: Pick<FleetTuning, "acknowledgeEvery">;
   readonly clock: Clock;
@@ -55,7 +55,7 @@ function handleMessage(agent: FleetAgent, { message }: ConnectRequest, options: 
       if (batch.missing > 0) logger.warn("agent.batches_dropped", { agent: id, batches: batch.missing });
       // An agent can report on any node. Only the nodes that it was assigned or asked to probe count.
       const requested = batch.reports.filter(
-        ({ node, takenAtMs }) => plan.isWorkOf(id, node) || agent.isProbing(nodeKey(node), takenAtMs),
+        ({ node, takenAtMs }) => plan.isAssigned(id, node) || agent.isProbing(nodeKey(node), takenAtMs),
       );
       for (const listener of listeners) listener.onReports?.(id, requested);
       return;
@@ -71,7 +71,7 @@ function handleMessage(agent: FleetAgent, { message }: ConnectRequest, options: 
     }
     case "leaseRequest": {
       const { askedAtMs, nodes } = decodeLeaseRequest(message.value);
-      const local = nodes.filter(({ node }) => plan.beside(node) === id);
+      const local = nodes.filter(({ node }) => plan.localAgentOf(node) === id);
       agent.guards = local.flatMap(({ node, state }) => (state === "unable" ? [] : [nodeKey(node)]));
       for (const listener of listeners) listener.onLeaseRequest?.(id, askedAtMs, local);
       return;

@@ -92,7 +92,7 @@ export class FleetServer implements Fleet {
   }
 
   agentBeside(node: NodeRef): string | null {
-    return this.#plan.beside(node);
+    return this.#plan.localAgentOf(node);
   }
 
   canReach(node: NodeRef): boolean {
@@ -102,7 +102,7 @@ export class FleetServer implements Fleet {
 
   observersElsewhere(node: NodeRef): readonly ObserverCandidate[] {
     const network = this.#plan.networkOf(node);
-    const localAgentId = this.#plan.beside(node);
+    const localAgentId = this.#plan.localAgentOf(node);
     const isEligible = (agent: FleetAgent): boolean =>
       agent.connection !== null &&
       agent.hello.id !== localAgentId &&
@@ -175,7 +175,7 @@ export class FleetServer implements Fleet {
     const ownHost = { host: hostname(), addresses: localAddresses(), networkIdentity };
     const { agent, connection } = this.#connect(hello, verifyLocation(hello, context, ownHost));
     agent.certificate = context.certificate;
-    if (relayed !== undefined) relayed.onBeat = () => this.#onRepeatedHeartbeat(agent, connection);
+    if (relayed !== undefined) relayed.onRepeat = () => this.#onRepeatedHeartbeat(agent, connection);
     const onGone = () => connection.end(new ClusterduckError("UNREACHABLE", "the connection was lost"));
     context.signal.addEventListener("abort", onGone, { once: true });
     if (context.signal.aborted) onGone();

@@ -29,7 +29,9 @@ function summarizePlan({ state }: Pick<ManualState, "state">, agents: readonly P
   const nodes = [...state.nodes];
   return {
     beside: new Map(
-      nodes.map(([key, node]) => [key, assignmentPlan.beside(node)] as const).filter(([, id]) => id !== null),
+      nodes
+        .map(([key, node]) => [key, assignmentPlan.localAgentOf(node)] as const)
+        .filter(([, id]) => id !== null),
     ),
     networks: new Map(
       nodes
@@ -37,7 +39,9 @@ function summarizePlan({ state }: Pick<ManualState, "state">, agents: readonly P
         .filter(([, home]) => home !== undefined),
     ),
     work: new Map(
-      agents.map(({ id }) => [id, assignmentPlan.workOf(id)] as const).filter(([, { size }]) => size > 0),
+      agents
+        .map(({ id }) => [id, assignmentPlan.assignmentOf(id)] as const)
+        .filter(([, { size }]) => size > 0),
     ),
   };
 }
@@ -172,7 +176,7 @@ test("incremental updates give the same assignments as a fresh plan and report e
   incremental.setAgent("far", plannedAgent("far"));
 
   for (let round = 0; round < 500; round++) {
-    const before = ids.map((each) => incremental.workOf(each));
+    const before = ids.map((each) => incremental.assignmentOf(each));
     const id = ids[Math.floor(random() * ids.length)] ?? "";
     const addresses = hosts.filter(() => random() < 0.4);
     const networkIdentity = random() < 0.4 ? "net-here" : "there";
@@ -184,8 +188,8 @@ test("incremental updates give the same assignments as a fresh plan and report e
     const { work } = summarizePlan(state, [...places.values()]);
     assert.ok(!affected.has("far"));
     for (const [at, each] of ids.entries()) {
-      if (places.has(each)) assert.deepEqual(incremental.workOf(each), work.get(each) ?? new Map());
-      if (!affected.has(each)) assert.deepEqual(incremental.workOf(each), before[at]);
+      if (places.has(each)) assert.deepEqual(incremental.assignmentOf(each), work.get(each) ?? new Map());
+      if (!affected.has(each)) assert.deepEqual(incremental.assignmentOf(each), before[at]);
     }
   }
 });

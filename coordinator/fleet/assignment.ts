@@ -98,12 +98,12 @@ export class AssignmentPlan {
   }
 
   /** The ID of the node's local agent, connected or not. Null if it has none. */
-  beside(node: NodeRef): string | null {
+  localAgentOf(node: NodeRef): string | null {
     const record = this.#replica.state.nodes.get(nodeKey(node));
     return record === undefined ? null : this.#localAgentOf(record);
   }
 
-  isWorkOf(agentId: string, node: NodeRef): boolean {
+  isAssigned(agentId: string, node: NodeRef): boolean {
     const { state } = this.#replica;
     const record = state.nodes.get(nodeKey(node));
     return (
@@ -111,7 +111,7 @@ export class AssignmentPlan {
     );
   }
 
-  workOf(agentId: string): ReadonlyMap<NodeKey, ScheduledNode> {
+  assignmentOf(agentId: string): ReadonlyMap<NodeKey, ScheduledNode> {
     const { state } = this.#replica;
     const agent = this.#agents.get(agentId);
     const hosts = agent === undefined ? [] : this.#hostsOf(agent);
@@ -126,7 +126,7 @@ export class AssignmentPlan {
   }
 
   /** Nodes without a local agent on hosts that this agent claims but could not prove. */
-  unshownOf(agentId: string): readonly NodeKey[] {
+  unverifiedNodesOf(agentId: string): readonly NodeKey[] {
     const claimed = this.#nodesAt(nonLoopbackHosts(this.#agents.get(agentId)?.unverified ?? []));
     return claimed.filter((record) => this.#localAgentOf(record) === null).map(nodeKey);
   }

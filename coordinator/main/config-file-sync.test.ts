@@ -12,20 +12,20 @@ import { machineReplica } from "../../test/support/machine-replica.js";
 import { conflictProblems } from "../api/status/problems.js";
 import { FEATURE_LEVEL } from "../state/features.js";
 import { ConfigFileSync } from "./config-file-sync.js";
-import { hashOf } from "./file-config.js";
+import { configHashOf } from "./file-config.js";
 import type { ConfigFile } from "./file-config.js";
 
-test("a first configuration that says where triggers run waits until the tier heeds that", async (t) => {
+test("the first configuration waits for the feature level that run_on needs", async (t) => {
   const trigger = "{on: active, run_on: coordinators, do: [{type: shell, commands: [date]}]}";
   const text = `clusters: {web: {type: tcp, triggers: [${trigger}]}}`;
   const replica = machineReplica(systemClock);
   const committed: unknown[] = [];
   replica.onApplied(({ command }) => committed.push(command?.type));
-  // The others tell what they know while it waits.
+  // The other coordinators report their feature levels during the wait.
   const sleep = async (): Promise<void> => {
     await replica.propose({ type: "raiseFeatureLevel", level: FEATURE_LEVEL, version: "test" }, "leader");
   };
-  const keeper = new ConfigFileSync({
+  const sync = new ConfigFileSync({
     coordinatorId: "c1",
     directory: await temporaryFolder(t),
     source: null,
@@ -36,9 +36,9 @@ test("a first configuration that says where triggers run waits until the tier he
     logger: silentLogger,
     signal: t.signal,
   });
-  t.after(() => keeper.close());
+  t.after(() => sync.close());
 
-  await keeper.apply({ text, config: parseConfigText(text, "test.yaml") }, { isAgreed: false });
+  await sync.apply({ text, config: parseConfigText(text, "test.yaml") }, { isAgreed: false });
 
   assert.deepEqual(committed, ["raiseFeatureLevel", "applyConfig"]);
 });
@@ -50,7 +50,7 @@ test("an upgrade is not an edit of the file, although the older program computed
   };
   const [own, other] = [read("own"), read("other")];
   const directory = await temporaryFolder(t);
-  const hash = hashOf(withoutFields(own.config.replicated, "template", "check", "health"));
+  const hash = configHashOf(withoutFields(own.config.replicated, "template", "check", "health"));
   await writeFile(join(directory, "config-seen.json"), JSON.stringify({ hash, text: own.text }));
   const replica = machineReplica(systemClock);
   await replica.propose(
@@ -64,7 +64,7 @@ test("an upgrade is not an edit of the file, although the older program computed
     },
     "file:c2",
   );
-  const keeper = new ConfigFileSync({
+  const sync = new ConfigFileSync({
     coordinatorId: "c1",
     directory,
     source: null,
@@ -75,14 +75,14 @@ test("an upgrade is not an edit of the file, although the older program computed
     logger: silentLogger,
     signal: t.signal,
   });
-  t.after(() => keeper.close());
+  t.after(() => sync.close());
 
-  assert.equal(await keeper.apply(own, { isAgreed: false }), false);
+  assert.equal(await sync.apply(own, { isAgreed: false }), false);
 
   assert.equal(replica.state.config.value.balancers["web-haproxy"]?.target?.path, "/other/lb.cfg");
 });
 
-test("a cluster that an older version made from an x- key needs confirmation to go only if it has nodes", async (t) => {
+test("removing a cluster that an older version made from an x- key needs confirmation only if it has nodes", async (t) => {
   const upgrade = async (nodes: string): Promise<readonly string[]> => {
     const text = `x-defaults: &d {type: tcp, nodes: [${nodes}]}\nclusters: {web: *d}`;
     const asBefore = `clusters: {x-defaults: &d {type: tcp, nodes: [${nodes}]}, web: *d}`;
@@ -92,7 +92,7 @@ test("a cluster that an older version made from an x- key needs confirmation to 
       { type: "applyConfig", config, yaml: text, source: "file", fileHash: "", ifRevision: 0 },
       "file:c1",
     );
-    const keeper = new ConfigFileSync({
+    const sync = new ConfigFileSync({
       coordinatorId: "c1",
       directory: await temporaryFolder(t),
       source: null,
@@ -103,8 +103,8 @@ test("a cluster that an older version made from an x- key needs confirmation to 
       logger: silentLogger,
       signal: t.signal,
     });
-    t.after(() => keeper.close());
-    await keeper.apply({ text, config: parseConfigText(text, "test.yaml") }, { isAgreed: false });
+    t.after(() => sync.close());
+    await sync.apply({ text, config: parseConfigText(text, "test.yaml") }, { isAgreed: false });
     return Object.keys(replica.state.config.value.clusters);
   };
 
@@ -131,7 +131,7 @@ balancers: {edge: {type: haproxy, mode: file, clusters: [a, b], frontends: {a: {
     },
     "file:c1",
   );
-  const keeper = new ConfigFileSync({
+  const sync = new ConfigFileSync({
     coordinatorId: "c1",
     directory: await temporaryFolder(t),
     source: null,
@@ -142,11 +142,11 @@ balancers: {edge: {type: haproxy, mode: file, clusters: [a, b], frontends: {a: {
     logger: silentLogger,
     signal: t.signal,
   });
-  t.after(() => keeper.close());
+  t.after(() => sync.close());
 
-  assert.equal(await keeper.apply(stored, { isAgreed: false }), false);
-  assert.equal(await keeper.apply(read("127.0.0.1:1", 80), { isAgreed: false }), true);
-  await assert.rejects(keeper.apply(read("127.0.0.1:1", 81), { isAgreed: false }), /both listen on :81/);
+  assert.equal(await sync.apply(stored, { isAgreed: false }), false);
+  assert.equal(await sync.apply(read("127.0.0.1:1", 80), { isAgreed: false }), true);
+  await assert.rejects(sync.apply(read("127.0.0.1:1", 81), { isAgreed: false }), /both listen on :81/);
 
   assert.match(conflictProblems({ replica })[0]?.message ?? "", /"a" and frontend "b" both listen on :80/);
 });

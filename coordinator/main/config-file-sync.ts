@@ -13,8 +13,8 @@ import { anchorKeysOf } from "../../common/config/yaml-nodes.js";
 import { ClusterduckError, messageOf } from "../../common/errors.js";
 import type { Logger } from "../../common/logging/logger.js";
 import { admitModules } from "../api/methods/admit-modules.js";
-import { hasHash, hashOf } from "./file-config.js";
-import type { ConfigFile, ConfigSource } from "./file-config.js";
+import { hasHash, configHashOf } from "./file-config.js";
+import type { ConfigFile, ConfigFileSource } from "./file-config.js";
 import type { Replica } from "../replica/replica.js";
 import { actionsKnownToAll } from "../api/rpc/feature-gate.js";
 import { configLossesOf } from "../state/config/apply-config.js";
@@ -24,7 +24,7 @@ export type ConfigFileSyncOptions = {
   readonly coordinatorId: string;
   readonly directory: string;
   /** Null if the configuration does not come from a file and is never reloaded. */
-  readonly source: ConfigSource | null;
+  readonly source: ConfigFileSource | null;
   /** This is the only coordinator, so no other coordinator's file can have been applied. */
   readonly isAlone: boolean;
   /** See `ControlContext`. */
@@ -106,7 +106,7 @@ export class ConfigFileSync {
   async apply(file: ConfigFile, { isAgreed }: { readonly isAgreed: boolean }): Promise<boolean> {
     const { replica, logger } = this.#options;
     await replica.readBarrier();
-    const hash = hashOf(file.config.replicated);
+    const hash = configHashOf(file.config.replicated);
     const { config } = replica.state;
     const seen = await this.#readSeen();
     let hasChanged = false;
@@ -114,7 +114,7 @@ export class ConfigFileSync {
       hasChanged = await this.#propose(file, file, 0);
     } else if (seen !== null && !hasHash(file.config.replicated, seen.hash)) {
       hasChanged = await this.#applyEdited(file, seen.text, isAgreed);
-    } else if (seen === null && hashOf(config.value) !== hash) {
+    } else if (seen === null && configHashOf(config.value) !== hash) {
       const message =
         "This coordinator's file differs from the running configuration and was not applied: edit the file and reload, or use duckctl config apply";
       logger.warn("config.file_differs", { message });
@@ -129,7 +129,7 @@ export class ConfigFileSync {
     for (let attempt = 0; attempt < ATTEMPTS_MAX; attempt++) {
       const { revision, yaml, value } = replica.state.config;
       const next = await this.#merge(file, base, yaml);
-      if (hashOf(next.config.replicated) === hashOf(value)) return false;
+      if (configHashOf(next.config.replicated) === configHashOf(value)) return false;
       const losses = isAgreed ? [] : this.#lossesOf(next);
       if (losses.length > 0) throw this.#confirmationError(losses);
       if (await this.#propose(next, file, revision)) return true;
@@ -195,7 +195,7 @@ export class ConfigFileSync {
         config: next.config.replicated,
         yaml: withoutPassphrase(next.text),
         source: "file",
-        fileHash: hashOf(file.config.replicated),
+        fileHash: configHashOf(file.config.replicated),
         ifRevision,
       },
       `file:${coordinatorId}`,
@@ -224,9 +224,9 @@ export class ConfigFileSync {
     const { source, replica } = this.#options;
     if (source === null) return false;
     const file = await source.read();
-    const hash = hashOf(file.config.replicated);
+    const hash = configHashOf(file.config.replicated);
     if ((await this.#readSeen())?.hash === hash) return true;
-    if (hashOf(replica.state.config.value) !== hash) return false;
+    if (configHashOf(replica.state.config.value) !== hash) return false;
     await this.#writeSeen({ hash, text: file.text });
     return true;
   }
@@ -242,7 +242,7 @@ export class ConfigFileSync {
     }
     const { source, yaml, value } = this.#options.replica.state.config;
     // With a single coordinator, a configuration that came from a file came from this one.
-    return this.#options.isAlone && source === "file" ? { hash: hashOf(value), text: yaml } : null;
+    return this.#options.isAlone && source === "file" ? { hash: configHashOf(value), text: yaml } : null;
   }
 
   async #writeSeen({ hash, text }: SeenFile): Promise<void> {

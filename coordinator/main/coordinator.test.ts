@@ -26,7 +26,7 @@ function fixture() {
   return { clock, replica, stopping, states, outcome: () => outcome };
 }
 
-test("the first states are there when the last node has its first", async () => {
+test("firstStates resolves when the last node gets its first state", async () => {
   const { clock, replica, outcome } = fixture();
   await clock.advance(LIMIT_MS - 1);
   assert.equal(outcome(), null);
@@ -37,7 +37,7 @@ test("the first states are there when the last node has its first", async () => 
   assert.equal(outcome(), "");
 });
 
-test("a node that had its state and is unknown now has had its first", async () => {
+test("a node that had a state and is now unknown counts as decided", async () => {
   const { clock, replica, outcome } = fixture();
   replica.nodes.set(KEY, nodeRecord("web", "127.0.0.1:2", { state: "unknown", heldState: "healthy" }));
   replica.entry({ type: "noop" } as never);
@@ -45,7 +45,7 @@ test("a node that had its state and is unknown now has had its first", async () 
   assert.equal(outcome(), "");
 });
 
-test("a node that nobody sees holds it up no longer than the limit, and is named", async () => {
+test("firstStates returns the undecided nodes after the time limit", async () => {
   const { clock, states } = fixture();
   await clock.advance(LIMIT_MS);
   assert.deepEqual(
@@ -54,7 +54,7 @@ test("a node that nobody sees holds it up no longer than the limit, and is named
   );
 });
 
-test("a coordinator that stops does not wait for them", async () => {
+test("firstStates rejects when the coordinator stops", async () => {
   const { states, stopping } = fixture();
   stopping.abort(new Error("stopped"));
   await assert.rejects(states, /stopped/);

@@ -20,41 +20,38 @@ import type { ConfigFile } from "./file-config.js";
 import { openState } from "./open-state.js";
 import type { OpenedState } from "./open-state.js";
 import type { CoordinatorOptions } from "./options.js";
-import { serve } from "./serve.js";
-import type { Served } from "./serve.js";
-import { startSupervision } from "./supervise.js";
-import type { Supervision } from "./supervise.js";
+import { startServers } from "./serve.js";
+import type { RunningServers } from "./serve.js";
+import { startControlLoops } from "./supervise.js";
+import type { ControlLoops } from "./supervise.js";
 import { serveTier, startTier } from "./tier.js";
-import type { Tier } from "./tier.js";
+import type { TierServices } from "./tier.js";
 import type { ToldProxies } from "../decide/loop/vote-receiver.js";
 
 export type RunningCoordinator = {
   readonly id: string;
   readonly grpcAddress: string;
-  /** Null: the HTTP transport is off. */
+  /** Null if HTTP is off. */
   readonly httpAddress: string | null;
-  /**
-   * Resolves when every node has had a first state, or after `limitMs` milliseconds with those that had none.
-   * @throws when the coordinator stops meanwhile.
-   */
+  /** See `firstStates` below. @throws if the coordinator stops meanwhile. */
   readonly firstStates: (limitMs: number) => Promise<readonly NodeRef[]>;
   /**
-   * Takes a new file: its clusters and balancers at once, its process settings at the next start.
-   * @throws ClusterduckError when it cannot; also for what takes much away, unless that is agreed to.
+   * Applies a file: clusters and load balancers immediately, process settings at the next start.
+   * @throws ClusterduckError if the file is refused, for example for large removals without `isAgreed`.
    */
   readonly reload: (
     file: ConfigFile,
-    wish: { readonly isAgreed: boolean },
+    consent: { readonly isAgreed: boolean },
   ) => Promise<{ readonly hasChanged: boolean }>;
-  /** A file was refused: metrics and the status say so until one is taken, or it is as it was. */
+  /** Reports a refused file in the metrics and the status, until a file is applied or the edit is undone. */
   readonly reloadFailed: (error: unknown) => void;
-  /** Stops deciding, lets running triggers end, closes streams and the log. */
+  /** Stops deciding, waits for running triggers, and closes the streams and the log. */
   readonly stop: () => Promise<void>;
 };
 
 /**
- * Starts a coordinator from its parts: first what it stands on, then what it does, then those who answer, then the tier.
- * @throws ClusterduckError LOG_LOCKED, LOG_CORRUPT, DISK_FAILED, LISTEN_FAILED; nothing is left running then.
+ * Starts a coordinator: its state, its control loops, its servers, and last the services for other coordinators.
+ * @throws ClusterduckError LOG_LOCKED, LOG_CORRUPT, DISK_FAILED, LISTEN_FAILED, after stopping what it started.
  */
 export async function startCoordinator(options: CoordinatorOptions): Promise<RunningCoordinator> {
   const closers = new Closers();
@@ -72,7 +69,7 @@ async function start(options: CoordinatorOptions, closers: Closers): Promise<Run
   const opened = await openState(options, closers);
   const { tls, log, membership, replica } = opened;
   const stopping = new AbortController();
-  const configKeeper = new ConfigFileSync({
+  const configSync = new ConfigFileSync({
     coordinatorId: config.id,
     directory: config.dataDir,
     source: options.source ?? null,
@@ -83,41 +80,47 @@ async function start(options: CoordinatorOptions, closers: Closers): Promise<Run
     logger: logger.child("config"),
     signal: stopping.signal,
   });
-  closers.add(() => configKeeper.close());
+  closers.add(() => configSync.close());
   if (membership === null) {
     // Without a stored configuration to fall back on, the coordinator would start and serve nothing.
     if (replica.state.config.revision === 0) assertNoNewConflicts(file.config.replicated);
     await ensureInitialised(replica);
     await raiseFeatureLevel(replica, VERSION, logger);
-    await configKeeper.applyAtStart(file);
+    await configSync.applyAtStart(file);
   }
   const identity = new OwnIdentity({
     id: config.id,
     raftAddress: membership?.address ?? "",
     diskId: membership?.file.diskId ?? "",
   });
-  let tier: Tier | null = null;
-  let served: Served | null = null;
+  let tier: TierServices | null = null;
+  let served: RunningServers | null = null;
   const headline = (afterIndex: number): string => served?.headline(afterIndex) ?? "";
-  const supervision = startSupervision({ options, opened, identity, tier: () => tier, headline }, closers);
+  const supervision = startControlLoops({ options, opened, identity, tier: () => tier, headline }, closers);
   const fileTroubles = (): ReadonlyMap<string, FileTrouble> => {
-    const own = configKeeper.trouble;
+    const own = configSync.trouble;
     return new Map([...(own === null ? [] : [[config.id, own] as const]), ...(tier?.fileTroubles() ?? [])]);
   };
   const localProxies = (): ReadonlyMap<string, ToldProxies> => tier?.localProxies() ?? new Map();
-  served = await serve({ options, opened, supervision, identity, fileTroubles, localProxies }, closers);
+  served = await startServers(
+    { options, opened, supervision, identity, fileTroubles, localProxies },
+    closers,
+  );
   if (membership !== null) {
-    const fileTrouble = (): FileTrouble | null => configKeeper.trouble;
-    tier = await joinIn({ options, opened, membership, supervision, served, identity, fileTrouble }, closers);
-    void configKeeper.applyAtStart(file);
-    noteTier({ dir: config.dataDir, membership, replica, logger });
+    const fileTrouble = (): FileTrouble | null => configSync.trouble;
+    tier = await startTierServices(
+      { options, opened, membership, supervision, served, identity, fileTrouble },
+      closers,
+    );
+    void configSync.applyAtStart(file);
+    persistClusterId({ dir: config.dataDir, membership, replica, logger });
   }
   const agents = () => supervision.fleet.sessions();
   const nodeCertificates = new NodeCertificateWatch((node) => supervision.decisions.certificatesOf(node));
   closers.add(
     watchConditions({ ...opened, id: config.id, agents, nodeCertificates, logger: logger.child("tier") }),
   );
-  // The state of a member is empty before anybody leads; one that stood alone learns its tier's name from it.
+  // The state is empty until a leader is elected, and a converted standalone coordinator has the ID only there.
   const clusterId = replica.state.clusterId || (membership?.file.clusterId ?? "");
   logger.info("coordinator.started", {
     id: config.id,
@@ -135,24 +138,24 @@ async function start(options: CoordinatorOptions, closers: Closers): Promise<Run
     grpcAddress: served.grpcAddress,
     httpAddress: served.httpAddress,
     firstStates: (limitMs) => firstStates(replica, clock, limitMs, stopping.signal),
-    reload: async (next, wish) => {
-      // Files that are no longer named may be gone; the new ones are taken at the next start.
+    reload: async (next, consent) => {
+      // If the TLS paths changed, the old files may be gone. The new ones are read at the next start.
       if (isDeepStrictEqual(next.config.coordinator.tls, config.tls)) await tls?.reload();
-      const hasChanged = await configKeeper.apply(next, wish);
+      const hasChanged = await configSync.apply(next, consent);
       served.metrics.recordReload(true);
       return { hasChanged };
     },
     reloadFailed: (error) => {
-      configKeeper.refused(error);
+      configSync.refused(error);
       served.metrics.recordReload(false);
     },
     stop: async () => {
       logger.info("coordinator.stopping", { id: config.id });
       stopping.abort();
       if (membership !== null) {
-        // Runs are recorded while this one still leads; then another leads before anything here stops.
+        // Record the trigger runs while still the leader, then transfer leadership before anything stops.
         await supervision.triggers.stop(config.triggerStopTimeoutMs);
-        await handOver(log, logger);
+        await transferLeadership(log, logger);
       }
       await closers.close();
       logger.info("coordinator.stopped", { id: config.id });
@@ -160,21 +163,21 @@ async function start(options: CoordinatorOptions, closers: Closers): Promise<Run
   };
 }
 
-type JoinParts = {
+type TierStartOptions = {
   readonly options: CoordinatorOptions;
   readonly opened: OpenedState;
   readonly membership: NonNullable<OpenedState["membership"]>;
-  readonly supervision: Supervision;
-  readonly served: Served;
+  readonly supervision: ControlLoops;
+  readonly served: RunningServers;
   readonly identity: OwnIdentity;
   readonly fileTrouble: () => FileTrouble | null;
 };
 
-/** Becomes one of several. @throws ClusterduckError LISTEN_FAILED. */
-async function joinIn(
-  { options, opened, membership, supervision, served, identity, fileTrouble }: JoinParts,
+/** Starts the services of a tier member and serves them. @throws ClusterduckError LISTEN_FAILED. */
+async function startTierServices(
+  { options, opened, membership, supervision, served, identity, fileTrouble }: TierStartOptions,
   closers: Closers,
-): Promise<Tier> {
+): Promise<TierServices> {
   const { logger, file } = options;
   const { raft, caKey } = file.config.coordinator;
   const { tls, passphrase, log, replica, watch, clock } = opened;
@@ -213,8 +216,8 @@ async function joinIn(
   return tier;
 }
 
-/** A planned stop should cost the tier no election. Never rejects. */
-async function handOver(log: ReplicatedLog, logger: Logger): Promise<void> {
+/** Avoids an election timeout at a planned stop. Never rejects. */
+async function transferLeadership(log: ReplicatedLog, logger: Logger): Promise<void> {
   const others = log.members().length - 1;
   if (!log.leadership().isLeader || others < 1) return;
   try {
@@ -225,8 +228,8 @@ async function handOver(log: ReplicatedLog, logger: Logger): Promise<void> {
   }
 }
 
-/** One that stood alone has its tier's name in its log: remembers it beside the log too. */
-function noteTier(options: {
+/** A formerly standalone coordinator has the cluster ID only in its log. This copies it to the tier file. */
+function persistClusterId(options: {
   readonly dir: string;
   readonly membership: { readonly file: TierFile };
   readonly replica: Pick<Replica, "state" | "onApplied" | "onReplaced">;
@@ -236,7 +239,7 @@ function noteTier(options: {
   const { file } = membership;
   if (file.clusterId !== "") return;
   let isDone = false;
-  const note = (): void => {
+  const persist = (): void => {
     const { clusterId, index } = replica.state;
     if (isDone || index === 0 || clusterId === "") return;
     isDone = true;
@@ -245,15 +248,13 @@ function noteTier(options: {
       logger.error("tier.not_noted", { error }),
     );
   };
-  const subscriptions = [replica.onApplied(note), replica.onReplaced(note)];
-  note();
+  const subscriptions = [replica.onApplied(persist), replica.onReplaced(persist)];
+  persist();
 }
 
 /**
- * Waits until every node has had a first decided state.
- * @param limitMs how long at most, milliseconds.
- * @returns the nodes that have had none by then; usually none.
- * @throws the signal's reason once it aborts.
+ * Waits up to `limitMs` until every node has a decided state, and returns the nodes that still have none.
+ * @throws the signal's reason if it aborts.
  */
 export function firstStates(
   replica: Pick<Replica, "state" | "onApplied" | "onReplaced">,
@@ -266,20 +267,20 @@ export function firstStates(
   return new Promise((resolve, reject) => {
     signal.throwIfAborted();
     const finish = (settle: () => void): void => {
-      for (const undo of undos) undo();
+      for (const cleanup of cleanups) cleanup();
       settle();
     };
-    const look = (): void => {
+    const check = (): void => {
       if (undecided().length === 0) finish(() => resolve([]));
     };
     const onAbort = (): void => finish(() => reject(signal.reason as Error));
     signal.addEventListener("abort", onAbort, { once: true });
-    const undos = [
-      replica.onApplied(look),
-      replica.onReplaced(look),
+    const cleanups = [
+      replica.onApplied(check),
+      replica.onReplaced(check),
       clock.after(limitMs, () => finish(() => resolve(undecided()))),
       () => signal.removeEventListener("abort", onAbort),
     ];
-    look();
+    check();
   });
 }

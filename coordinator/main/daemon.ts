@@ -11,7 +11,7 @@ import { addSetupCommands } from "../setup/commands.js";
 
 const PROGRAM = "duck-coordinator";
 
-/** What the program duck-coordinator is made of. */
+/** The command line of duck-coordinator. */
 export const coordinatorDaemon: DaemonProgram = {
   name: PROGRAM,
   description:
@@ -36,7 +36,7 @@ export const coordinatorDaemon: DaemonProgram = {
   ],
   runOptions: [new Option("--dev", "also run an agent in this process; without -c, run the demo")],
   needsNoFile: (options) =>
-    options["dev"] === true && !process.argv.some((word) => /^(-c|--config)/.test(word)),
+    options["dev"] === true && !process.argv.some((argument) => /^(-c|--config)/.test(argument)),
   run,
   addCommands: (context) => {
     addSetupCommands(context);
@@ -51,7 +51,7 @@ export const coordinatorDaemon: DaemonProgram = {
   },
 };
 
-/** Loads the coordinator itself, which `status`, `reload` and the other commands do not need. */
+/** Imports the coordinator lazily, because `status`, `reload` and the other commands do not need it. */
 async function run({ file, config, pidFile, logger, options }: RunRequest): Promise<void> {
   if (config === null) {
     const { runExample } = await import("./dev/run-example.js");

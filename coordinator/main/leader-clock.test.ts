@@ -5,7 +5,7 @@ import { leaderClock, leaderTime, steadyClock } from "./leader-clock.js";
 
 const DAY_MS = 86_400_000;
 
-test("setting the host's clock back changes nothing: the time goes on from the newest stamp", async () => {
+test("leaderClock continues from the newest timestamp when the host's clock is set back", async () => {
   const host = new VirtualClock();
   const stampMs = host.wallMs() + 500;
   const clock = leaderClock(host, () => stampMs);
@@ -18,7 +18,7 @@ test("setting the host's clock back changes nothing: the time goes on from the n
   assert.equal(clock.wallMs(), stampMs + 1_000);
 });
 
-test("setting the host's clock forward moves the time as it moves the stamps", () => {
+test("leaderClock follows the host's clock when it is set forward", () => {
   const host = new VirtualClock();
   const clock = leaderClock(host, () => 0);
 
@@ -39,7 +39,7 @@ test("leader time follows monotonic time and committed stamps, never the wall cl
   assert.equal(timeMs(), 9_000_100);
 });
 
-test("setting the host's clock changes nothing, in either direction", async () => {
+test("steadyClock ignores changes of the host's clock in either direction", async () => {
   const host = new VirtualClock();
   const clock = steadyClock(host, () => host.monotonicMs());
   const startMs = clock.wallMs();
@@ -54,7 +54,7 @@ test("setting the host's clock changes nothing, in either direction", async () =
   assert.equal(clock.wallMs() - startMs, 10_000);
 });
 
-test("its time is in whole milliseconds, as stamps are", async () => {
+test("steadyClock returns whole milliseconds", async () => {
   const host = new VirtualClock();
   const clock = steadyClock(host, () => host.monotonicMs() + 0.3);
 
@@ -63,7 +63,7 @@ test("its time is in whole milliseconds, as stamps are", async () => {
   assert.ok(Number.isInteger(clock.wallMs()));
 });
 
-test("the time that the host slept has passed", async () => {
+test("steadyClock counts the time during which the host was suspended", async () => {
   const host = new VirtualClock();
   let sleptMs = 0;
   const clock = steadyClock(host, () => host.monotonicMs() + sleptMs);
@@ -77,7 +77,7 @@ test("the time that the host slept has passed", async () => {
   assert.equal(clock.wallMs() - startMs, 3_000 + sleptMs);
 });
 
-test("two clocks that differ a little make no jumps", async () => {
+test("steadyClock does not jump when uptime drifts slightly from monotonic time", async () => {
   const host = new VirtualClock();
   const clock = steadyClock(host, () => Math.floor(host.monotonicMs() * 1.0001));
   const startMs = clock.wallMs();

@@ -18,20 +18,20 @@ import type { Closers } from "./closers.js";
 import { leaderClock, steadyClock } from "./leader-clock.js";
 import type { CoordinatorOptions } from "./options.js";
 
-/** What a coordinator stands on: its secrets, its log, the state that the log has led to, and the time. */
+/** What the rest of a coordinator depends on: credentials, the log, the replicated state and the clock. */
 export type OpenedState = {
   readonly tls: TlsSource | null;
   readonly passphrase: TierPassphrase;
   readonly log: ReplicatedLog;
-  /** Null: it stands alone. */
+  /** Null for a standalone coordinator. */
   readonly membership: OpenedLog["tier"];
   readonly replica: OpenReplica;
   readonly watch: TierWatch;
-  /** Of decisions: its wall time fits the stamps in the log. */
+  /** The clock for decisions. See `leaderClock`. */
   readonly clock: Clock;
 };
 
-/** @throws ClusterduckError as `openTlsSource`, `TierPassphrase.open`, `openLog` and `openReplica`. */
+/** @throws ClusterduckError from `openTlsSource`, `TierPassphrase.open`, `openLog` or `openReplica`. */
 export async function openState(options: CoordinatorOptions, closers: Closers): Promise<OpenedState> {
   const { clock, random, logger, file } = options;
   const { coordinator: config } = file.config;
@@ -52,9 +52,10 @@ export async function openState(options: CoordinatorOptions, closers: Closers): 
     logger: logger.child("tier"),
   });
   if (config.raft.isEnabled) {
-    // It may wait for the other founders first, and counts as started then. In etcd it tells of itself before it listens.
-    const later = config.store === null ? [] : [config.raft.address];
-    for (const listen of [config.grpc, config.http, ...later])
+    // Check the ports early: a coordinator that waits for other founders already counts as started, and with etcd it
+    // registers before it listens.
+    const raftListen = config.store === null ? [] : [config.raft.address];
+    for (const listen of [config.grpc, config.http, ...raftListen])
       if (listen !== null) await assertCanListen(listen);
   }
   const { log, tier: membership } = await openLog({

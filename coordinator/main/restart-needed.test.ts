@@ -3,13 +3,13 @@ import { test } from "node:test";
 import { configJsonSchema } from "../../common/config/json-schema.js";
 import { parseConfigText } from "../../common/config/load.js";
 import { propertiesAt } from "../../test/support/docs/schema-keys.js";
-import { changedSettings, settingsOf } from "./restart-needed.js";
+import { changedSettings, processSettingsOf } from "./restart-needed.js";
 
 const read = (yaml: string) => parseConfigText(yaml, "/etc/clusterduck/clusterduck.yaml", {});
 const changed = (before: string, after: string, hasAgent: boolean) =>
-  changedSettings(settingsOf(read(before), hasAgent), settingsOf(read(after), hasAgent));
+  changedSettings(processSettingsOf(read(before), hasAgent), processSettingsOf(read(after), hasAgent));
 
-test("changedSettings() names what needs a restart as the file does", () => {
+test("changedSettings() returns the YAML keys of the settings that need a restart", () => {
   const before = "coordinator: {id: c1, listen: 7400, data_dir: /a}\nagent: {id: a}";
   const after = "coordinator: {id: c1, listen: 7401, data_dir: /b, http: off}\nagent: {id: b}";
 
@@ -21,7 +21,7 @@ test("changedSettings() names what needs a restart as the file does", () => {
   assert.deepEqual(changed(before, after, true).at(-1), "agent.id");
 });
 
-test("changedSettings() sees transports and exec checks, and nothing in clusters", () => {
+test("changedSettings() reports transports and exec checks, and ignores clusters", () => {
   const before = "clusters: {web: {type: http}}";
 
   assert.deepEqual(changed(before, "clusters: {}", true), []);
@@ -35,7 +35,7 @@ test("changedSettings() sees transports and exec checks, and nothing in clusters
   );
 });
 
-test("changedSettings() leaves out what an embedded agent takes while it runs", () => {
+test("changedSettings() omits the settings that an embedded agent can reload", () => {
   const before = "agent: {id: a, zone: a, state_dir: /a}";
   const after = `agent: {id: b, zone: b, labels: {rack: r1}, nodes: [{cluster: web, addr: '10.0.0.1:80'}],
     state_dir: /b, exec_checks: {c: [echo]}, proxies: {lb: {path: /lb, reload: none}}, tls: tls/a.%s}
@@ -51,7 +51,7 @@ balancers: {lb: {type: haproxy, clusters: [web]}}`;
 });
 
 test("changedSettings() uses only keys of the schema, and names control_group as itself", () => {
-  const { coordinator, agent } = settingsOf(read(""), true);
+  const { coordinator, agent } = processSettingsOf(read(""), true);
   const replaced = <Settings extends object>(settings: Settings): Settings =>
     Object.fromEntries(Object.keys(settings).map((key) => [key, { address: {} }])) as Settings;
   const keys = ["coordinator", "agent"].flatMap((section) =>

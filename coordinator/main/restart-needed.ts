@@ -1,13 +1,13 @@
 import type { AgentConfig, CoordinatorConfig, FileConfig } from "../../common/config/model.js";
 
-/** Names in the file where they are not the model's own in snake case. */
+/** The YAML keys that are not simply the field's name in snake case. */
 const NAMES_IN_FILE: Readonly<Record<string, string>> = {
   grpc: "listen",
   agentHeartbeatMs: "agent_heartbeat",
   triggerStopTimeoutMs: "trigger_stop_timeout",
 };
 
-/** What of the agent's section a running embedded agent cannot take; all else of it takes effect at once. */
+/** The settings that the embedded agent reads only at its start. All others can be reloaded. */
 type AgentStartSettings = Pick<
   AgentConfig,
   | "id"
@@ -23,14 +23,14 @@ type AgentStartSettings = Pick<
   | "sentinel"
 >;
 
-/** What of a coordinator's file its process takes at its start only. */
+/** The settings that a coordinator process reads only at its start. */
 export type ProcessSettings = {
   readonly coordinator: CoordinatorConfig;
-  /** A coordinator alone takes only what exec and module checks may run from it. */
+  /** Without an embedded agent, only the settings for exec and module checks. */
   readonly agent: Partial<AgentStartSettings>;
 };
 
-export function settingsOf({ coordinator, agent }: FileConfig, hasAgent: boolean): ProcessSettings {
+export function processSettingsOf({ coordinator, agent }: FileConfig, hasAgent: boolean): ProcessSettings {
   const { execChecks, extensions } = agent;
   return { coordinator, agent: hasAgent ? agentStartSettings(agent) : { execChecks, extensions } };
 }
@@ -53,13 +53,13 @@ export function agentStartSettings(config: AgentConfig): AgentStartSettings {
   };
 }
 
-/** The settings that differ, as the file names them: they need a restart. */
+/** The YAML keys of the settings that differ, and so need a restart. */
 export function changedSettings(before: ProcessSettings, after: ProcessSettings): readonly string[] {
-  const [was, is] = [bySection(before.coordinator), bySection(after.coordinator)];
+  const [previous, current] = [bySection(before.coordinator), bySection(after.coordinator)];
   return [
-    ...differing("coordinator", was.coordinator, is.coordinator),
-    ...(isSame(was.transports, is.transports) ? [] : ["transports"]),
-    ...differing("agent", before.agent, after.agent),
+    ...changedKeys("coordinator", previous.coordinator, current.coordinator),
+    ...(isSame(previous.transports, current.transports) ? [] : ["transports"]),
+    ...changedKeys("agent", before.agent, after.agent),
   ];
 }
 
@@ -73,7 +73,7 @@ function bySection({ raft, ...coordinator }: CoordinatorConfig) {
   };
 }
 
-function differing(
+function changedKeys(
   section: string,
   before: Readonly<Record<string, unknown>>,
   after: Readonly<Record<string, unknown>>,

@@ -44,44 +44,44 @@ import { MemberClients } from "../members/member-clients.js";
 import { tierControl } from "../api/methods/tier-control.js";
 import { leaderCalls } from "../members/with-leader.js";
 import type { OwnIdentity } from "../members/identity.js";
-import type { Supervision } from "./supervise.js";
+import type { ControlLoops } from "./supervise.js";
 import type { ToldProxies } from "../decide/loop/vote-receiver.js";
 
-/** Where a coordinator answers agents, people and monitoring. */
-export type Served = {
+/** The servers for agents, operators and monitoring: gRPC, HTTP and Sentinel. */
+export type RunningServers = {
   readonly grpcAddress: string;
-  /** Null: HTTP is off. */
+  /** Null if HTTP is off. */
   readonly httpAddress: string | null;
   readonly metrics: Metrics;
-  /** The control service as this coordinator itself answers it. */
+  /** The local control service, which does not forward to the leader. */
   readonly control: BoundService;
   readonly clients: MemberClients;
   /** Rate limits and the audit log, shared by all ports. */
   readonly allowances: Allowances;
   readonly notes: AuditNotes;
-  /** What this coordinator itself knows of its proxies. */
+  /** This coordinator's own view of the proxies. */
   readonly ledger: () => readonly BalancerSyncStatus[];
-  /** How all stands after an entry of the log, as the page says it. */
+  /** The web UI's status headline, as of log entry `afterIndex` or later. */
   readonly headline: (afterIndex: number) => string;
 };
 
-export type ServeParts = {
+export type ServerOptions = {
   readonly options: CoordinatorOptions;
   readonly opened: OpenedState;
-  readonly supervision: Supervision;
-  /** Learns the addresses. */
+  readonly supervision: ControlLoops;
+  /** Receives the advertised addresses once the servers listen. */
   readonly identity: OwnIdentity;
-  /** Of all coordinators that this one knows of, by coordinator. */
+  /** Problems with configuration files. Key: coordinator ID. */
   readonly fileTroubles: () => ReadonlyMap<string, FileTrouble>;
-  /** Of the proxies beside other coordinators, by coordinator, while this one leads. */
+  /** On the leader, the other coordinators' local proxies. Key: coordinator ID. */
   readonly localProxies: () => ReadonlyMap<string, ToldProxies>;
 };
 
-/** What a message holds beside a configuration's text, bytes. */
+/** Allowance for the fields of a message other than the configuration text. */
 const MESSAGE_FRAME_BYTES = 64 * 1024;
 
 /** @throws ClusterduckError LISTEN_FAILED. */
-export async function serve(parts: ServeParts, closers: Closers): Promise<Served> {
+export async function startServers(parts: ServerOptions, closers: Closers): Promise<RunningServers> {
   const { options, opened, supervision, identity } = parts;
   const { logger } = options;
   const { coordinator: config } = options.file.config;
@@ -99,12 +99,12 @@ export async function serve(parts: ServeParts, closers: Closers): Promise<Served
   closers.add(() => stays.close());
   const ledger = (): readonly BalancerSyncStatus[] => {
     const { isLeader } = log.leadership();
-    const asked = { isLeader, coordinatorId: config.id, nowMs: clock.wallMs() };
-    return withCommittedRecords(supervision.delivery.balancers(), replica.state, asked);
+    const viewer = { isLeader, coordinatorId: config.id, nowMs: clock.wallMs() };
+    return withCommittedRecords(supervision.delivery.balancers(), replica.state, viewer);
   };
   const context = controlContext(parts, sessions, ledger);
   const control = reloadEverywhere(controlService(context), { id: config.id, log, clients });
-  const offered = forwardToLeader(control, {
+  const forwarding = forwardToLeader(control, {
     ...leaderCalls({ log, clients, clock, watch }),
     id: config.id,
     knowsRequests: () => allows(replica.state, "requestIds"),
@@ -112,7 +112,7 @@ export async function serve(parts: ServeParts, closers: Closers): Promise<Served
       await replica.propose({ type: "closeRequest" }, `coordinator:${config.id}`, requestId);
     },
   });
-  const guarded = guard(offered, { allowances, notes, stays });
+  const guarded = guard(forwarding, { allowances, notes, stays });
   const joins = agentJoins({
     replica,
     tls,
@@ -121,20 +121,20 @@ export async function serve(parts: ServeParts, closers: Closers): Promise<Served
     clock,
     ownAddress: () => identity.agentAddress,
   });
-  const entrance = {
+  const grpcOptions = {
     logger: logger.child("grpc"),
     vouchFor: (certificate: CertificateSummary) => isJoinedAgent(replica.state, certificate, clock.wallMs()),
-    // What a file may say, duckctl may apply.
+    // `duckctl config apply` must be able to send the largest valid file.
     messageBytesMax: CONFIG_LIMITS.fileBytes + MESSAGE_FRAME_BYTES,
   };
   const wanted = (): number => config.streamWorkers ?? defaultWorkerCount(replica.state.agents.size);
   const streams =
     tls === null
       ? undefined
-      : new StreamWorkers({ ...entrance, tls, clock, wanted, serve: supervision.fleet.serve });
+      : new StreamWorkers({ ...grpcOptions, tls, clock, wanted, serve: supervision.fleet.serve });
   closers.add(() => streams?.close());
   const server = await createGrpcServer({
-    ...entrance,
+    ...grpcOptions,
     listen: config.grpc,
     services: [supervision.fleet.service, ...supervision.envoys.services, guarded, joins],
     tls,
@@ -174,7 +174,7 @@ export async function serve(parts: ServeParts, closers: Closers): Promise<Served
       agentAddress: identity.agentAddress,
     });
   }
-  identity.sentinelAddress = await answerSentinel(parts, { control: guarded, notes }, closers);
+  identity.sentinelAddress = await serveSentinel(parts, { control: guarded, notes }, closers);
   return {
     grpcAddress: server.address,
     httpAddress: http?.address ?? null,
@@ -184,18 +184,18 @@ export async function serve(parts: ServeParts, closers: Closers): Promise<Served
     allowances,
     notes,
     ledger,
-    headline: headlines(context),
+    headline: cachedHeadline(context),
   };
 }
 
-/** Many triggers may ask at once, and each answer looks at all nodes. Milliseconds. */
-const HEADLINE_KEPT_MS = 1_000;
+/** Many triggers may request the headline concurrently, and computing it scans all nodes. */
+const HEADLINE_CACHE_MS = 1_000;
 
-function headlines(context: ControlContext): Served["headline"] {
+function cachedHeadline(context: ControlContext): RunningServers["headline"] {
   let last = { index: -1, atMs: 0, text: "" };
   return (afterIndex) => {
     const atMs = context.clock.monotonicMs();
-    if (last.index < afterIndex || atMs - last.atMs > HEADLINE_KEPT_MS) {
+    if (last.index < afterIndex || atMs - last.atMs > HEADLINE_CACHE_MS) {
       const text = headlineOf(situationOf(context, problemsOf(context)));
       last = { index: context.replica.state.index, atMs, text };
     }
@@ -203,9 +203,9 @@ function headlines(context: ControlContext): Served["headline"] {
   };
 }
 
-/** Where it does; empty: nowhere. */
-async function answerSentinel(
-  { options, opened, supervision, identity }: ServeParts,
+/** Starts the Sentinel server. Returns its advertised address, or "" if it is off. */
+async function serveSentinel(
+  { options, opened, supervision, identity }: ServerOptions,
   { control, notes }: { readonly control: BoundService; readonly notes: AuditNotes },
   closers: Closers,
 ): Promise<string> {
@@ -231,7 +231,7 @@ async function answerSentinel(
     listen: config.listen,
     port,
     hostAddresses: localAddresses(),
-    // By the name that others know this host by: a certificate may be for that alone.
+    // Use the advertised host name, because the certificate may be valid only for that.
     advertise: isLoopbackHost(config.listen.host)
       ? null
       : (advertise?.replace(/(?<=:)\d+$/, String(port)) ?? null),
@@ -239,7 +239,7 @@ async function answerSentinel(
 }
 
 function controlContext(
-  { options, opened, supervision, identity, fileTroubles, localProxies }: ServeParts,
+  { options, opened, supervision, identity, fileTroubles, localProxies }: ServerOptions,
   sessions: Sessions,
   ledger: () => readonly BalancerSyncStatus[],
 ): ControlContext {
@@ -273,7 +273,7 @@ function controlContext(
       reload: (name) => delivery.reload(name),
       balancers: () => withRemoteProxies(ledger(), { id, boot }, localProxies(), clock.monotonicMs()),
     },
-    // As in the file that this coordinator was started with, relative paths count from that one's folder.
+    // Relative paths are resolved against the folder of this coordinator's own file.
     parseConfig: (yaml) =>
       parseConfigAsync(yaml, join(dirname(options.source?.path ?? ""), "configuration"), options.env),
     extensions: options.file.config.agent.extensions,

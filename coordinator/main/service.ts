@@ -10,42 +10,39 @@ import type { Logger } from "../../common/logging/logger.js";
 import { systemRandom } from "../../common/async/random.js";
 import type { RunningCoordinator } from "./coordinator.js";
 import type { CoordinatorOptions } from "./options.js";
-import type { ConfigFile, ConfigSource } from "./file-config.js";
-import { changedSettings, settingsOf } from "./restart-needed.js";
+import type { ConfigFile, ConfigFileSource } from "./file-config.js";
+import { changedSettings, processSettingsOf } from "./restart-needed.js";
 import type { ProcessSettings } from "./restart-needed.js";
 
-/** For the rest of a stop, after the triggers have finished. Milliseconds. */
+/** Time for the rest of a shutdown, after the triggers have finished. */
 const STOP_MARGIN_MS = 25_000;
 
 export type ServiceRequest = {
   readonly program: string;
-  /** A file, which is read again at every SIGHUP, or what the example was made with. */
-  readonly config: ConfigSource | ConfigFile;
+  /** A file that is reloaded on SIGHUP, or the demo's fixed configuration. */
+  readonly config: ConfigFileSource | ConfigFile;
   /** For `${VAR}` in configurations that come through the API, and for triggers. */
   readonly env: Readonly<Record<string, string | undefined>>;
-  /** Null: none. */
   readonly pidFile: string | null;
   readonly logger: Logger;
-  /** A coordinator alone, or the embedded form. */
+  /** `startCoordinator` or `startEmbedded`. */
   readonly start: (options: CoordinatorOptions) => Promise<RunningCoordinator>;
-  /** The embedded form: the file's agent section belongs to this process too. */
+  /** The process also runs an agent, so the file's agent section applies to it. */
   readonly hasAgent: boolean;
-  /** Called once it works. */
   readonly onStarted?: (coordinator: RunningCoordinator) => void;
 };
 
 /**
- * Runs a coordinator until SIGTERM or SIGINT. SIGHUP reads the configuration again: a valid one is committed,
- * any
- * other changes nothing, which the log, the status and whoever asked for the reload are told.
- * @throws ClusterduckError when it cannot start, or the error that its log or its state failed with.
+ * Runs a coordinator until SIGTERM or SIGINT. SIGHUP reloads the configuration. An invalid one changes nothing, and is
+ * reported in the log, in the status and to the caller.
+ * @throws ClusterduckError if the start fails, or the error with which the log or the state machine failed.
  */
 export async function runCoordinatorService(request: ServiceRequest): Promise<void> {
   const { logger } = request;
   const { config } = request;
   const source = "read" in config ? config : null;
   const file = "read" in config ? await config.read() : config;
-  const started = settingsOf(file.config, request.hasAgent);
+  const started = processSettingsOf(file.config, request.hasAgent);
   let coordinator: RunningCoordinator | null = null;
   let end: (failure: { readonly error: unknown } | null) => void = () => undefined;
   const ended = new Promise<{ readonly error: unknown } | null>((resolve) => {
@@ -62,14 +59,14 @@ export async function runCoordinatorService(request: ServiceRequest): Promise<vo
     },
     stopWithinMs: file.config.coordinator.triggerStopTimeoutMs + STOP_MARGIN_MS,
     stateDir: () => file.config.coordinator.dataDir,
-    onReload: async (wish) => {
+    onReload: async (consent) => {
       if (coordinator === null) {
         throw new ClusterduckError("UNREACHABLE", "Cannot reload: the coordinator is still starting", {
           hint: "Try again in a moment",
         });
       }
       if (source === null) return ["The demo has no configuration file to reload"];
-      return reload({ ...request, source, coordinator, started }, wish);
+      return reload({ ...request, source, coordinator, started }, consent);
     },
   });
   try {
@@ -82,7 +79,7 @@ export async function runCoordinatorService(request: ServiceRequest): Promise<vo
       env: request.env,
       onFailure: (error) => end({ error }),
       signal: stopping.signal,
-      // Waiting is its work then: whoever starts three of them one after the other must get to the second.
+      // Report readiness, or a script that starts coordinators one by one would block on the first.
       onWaiting: () => void service.ready("waiting for the other coordinators"),
     });
     request.onStarted?.(coordinator);
@@ -91,7 +88,7 @@ export async function runCoordinatorService(request: ServiceRequest): Promise<vo
     await coordinator.stop();
     if (failure !== null) throw failure.error;
   } catch (thrown) {
-    // Told to stop while it was waiting.
+    // Stopped while waiting for the other founders.
     if (coordinator === null && stopping.signal.aborted) return;
     throw thrown;
   } finally {
@@ -99,29 +96,29 @@ export async function runCoordinatorService(request: ServiceRequest): Promise<vo
   }
 }
 
-export function configSource(path: string): ConfigSource {
+export function configSource(path: string): ConfigFileSource {
   const parse = async (text: string): Promise<ConfigFile> =>
-    // Relative paths in it count from its own folder.
+    // Relative paths are resolved against the file's folder.
     ({ text, config: await parseConfigAsync(text, resolve(path), process.env) });
   return { path: resolve(path), parse, read: async () => parse(readConfigText(path)) };
 }
 
-type Reload = ServiceRequest & {
-  readonly source: ConfigSource;
+type ReloadContext = ServiceRequest & {
+  readonly source: ConfigFileSource;
   readonly coordinator: RunningCoordinator;
   readonly started: ProcessSettings;
 };
 
-/** @returns What whoever asked should know. @throws ClusterduckError with the reason, which is logged. */
+/** @returns Messages for the operator. @throws ClusterduckError, which is also logged. */
 async function reload(
-  { program, logger, hasAgent, source, coordinator, started }: Reload,
-  wish: ReloadConsent,
+  { program, logger, hasAgent, source, coordinator, started }: ReloadContext,
+  consent: ReloadConsent,
 ): Promise<readonly string[]> {
   try {
     const file = await source.read();
-    const { hasChanged } = await coordinator.reload(file, wish);
+    const { hasChanged } = await coordinator.reload(file, consent);
     logger.info("config.reloaded", { has_changed: hasChanged });
-    const settings = changedSettings(started, settingsOf(file.config, hasAgent));
+    const settings = changedSettings(started, processSettingsOf(file.config, hasAgent));
     if (settings.length === 0) return hasChanged ? [] : ["The configuration is unchanged"];
     const message = `${settings.join(", ")} changed in the file: restart ${program} to apply the change`;
     logger.warn("config.restart_needed", { settings, message });

@@ -26,10 +26,10 @@ import type { TriggerRunner } from "../triggers/runner.js";
 import type { Closers } from "./closers.js";
 import type { OpenedState } from "./open-state.js";
 import type { CoordinatorOptions } from "./options.js";
-import type { Tier } from "./tier.js";
+import type { TierServices } from "./tier.js";
 
-/** What a coordinator does: listens to agents, decides, delivers to proxies, runs triggers. */
-export type Supervision = {
+/** A coordinator's ongoing work: agent streams, checks, decisions, delivery to proxies, failovers and triggers. */
+export type ControlLoops = {
   readonly fleet: FleetServer;
   readonly schedule: Schedule;
   readonly decisions: DecisionLoop;
@@ -43,17 +43,17 @@ export type Supervision = {
   readonly redisClusters: RedisClusters;
 };
 
-type SupervisionParts = {
+type ControlLoopOptions = {
   readonly options: CoordinatorOptions;
   readonly opened: OpenedState;
   readonly identity: OwnIdentity;
-  /** The tier begins after this, and needs it; null until then, and where there is none. */
-  readonly tier: () => Tier | null;
-  /** As `Served.headline`, which begins after this. */
+  /** Null until the tier services have started (they depend on the loops), and for a standalone coordinator. */
+  readonly tier: () => TierServices | null;
+  /** See `RunningServers.headline`. The servers start after the loops. */
   readonly headline: (afterIndex: number) => string;
 };
 
-export function startSupervision(parts: SupervisionParts, closers: Closers): Supervision {
+export function startControlLoops(parts: ControlLoopOptions, closers: Closers): ControlLoops {
   const { options, opened, tier } = parts;
   const { random, logger, file } = options;
   const { coordinator: config, agent: agentConfig } = file.config;
@@ -175,7 +175,7 @@ export function startSupervision(parts: SupervisionParts, closers: Closers): Sup
 }
 
 function startFleet(
-  { options, opened, identity }: SupervisionParts,
+  { options, opened, identity }: ControlLoopOptions,
   declarations: Declarations,
   clusters: RedisClusters,
   services: ServiceCatalog,
@@ -205,7 +205,7 @@ function startFleet(
 }
 
 function startTriggers(
-  { options, opened, identity, tier, headline }: SupervisionParts,
+  { options, opened, identity, tier, headline }: ControlLoopOptions,
   closers: Closers,
 ): TriggerRunner {
   const { log, membership, replica, watch, clock } = opened;

@@ -38,54 +38,54 @@ import type { ToldProxies } from "../decide/loop/vote-receiver.js";
 export type TierOptions = {
   readonly self: () => LivingMember;
   readonly clusterId: string;
-  /** As `TierFile.incarnation`. */
+  /** See `TierFile.incarnation`. */
   readonly incarnation: string;
-  /** Those that founded the tier, as far as this member knows: the state may not know all of them yet. */
+  /** The founders known to this member. The replicated state may not list all of them yet. */
   readonly founders: readonly Founder[];
   readonly log: ReplicatedLog;
   readonly replica: Replica;
   readonly decisions: Pick<DecisionLoop, "memberVotes" | "ownVote">;
-  /** What this coordinator itself knows of its proxies. */
+  /** This coordinator's own view of the proxies. */
   readonly ledger: () => readonly BalancerSyncStatus[];
   readonly envoys: Pick<EnvoyService, "connected" | "hearOthers">;
   readonly watch: TierWatch;
   readonly clients: MemberClients;
-  /** The control service as this coordinator itself answers it. */
+  /** The local control service, which does not forward to the leader. */
   readonly control: BoundService;
   readonly tls: TlsSource | null;
-  /** As `CoordinatorConfig.caKey`. */
+  /** See `CoordinatorConfig.caKey`. */
   readonly caKey: string | null;
   readonly allowances: EnrollOptions["allowances"];
   readonly notes: EnrollOptions["notes"];
   readonly passphrase: TierPassphrase;
-  /** As `ReporterOptions.fileTrouble`. */
+  /** The problem with this coordinator's configuration file, if any. */
   readonly fileTrouble: () => FileTrouble | null;
-  /** As `RaftTransportConfig.replaceDeadAfterMs`. */
+  /** See `RaftTransportConfig.replaceDeadAfterMs`. */
   readonly replaceDeadAfterMs: number | null;
   readonly clock: Clock;
   readonly logger: Logger;
 };
 
-export interface Tier {
-  /** For the server that the other coordinators reach. */
+export interface TierServices {
+  /** For `serveTier`. */
   readonly services: readonly BoundService[];
-  /** This coordinator's votes on these nodes were formed anew. */
+  /** Call this when this coordinator's votes on these nodes were recomputed. */
   voted(nodes: readonly NodeRef[]): void;
-  /** Of another coordinator, while this one leads. */
+  /** On the leader, the presence of another coordinator. */
   presenceOf(id: string): Presence | undefined;
-  /** What the others say to be wrong with their configuration files, while this one leads. */
+  /** On the leader, the problems that the other coordinators report with their configuration files. */
   fileTroubles(): ReadonlyMap<string, FileTrouble>;
-  /** How the proxies beside the others stand, while this one leads. */
+  /** On the leader, the state of the other coordinators' local proxies. */
   localProxies(): ReadonlyMap<string, ToldProxies>;
-  /** Of a heartbeat to the leader and back, milliseconds; null: none. */
+  /** The round-trip time of a heartbeat to the leader. Null if there is no measurement. */
   roundTripMs(): number | null;
-  /** An address of this coordinator has changed. */
+  /** Call this when an address of this coordinator has changed. */
   introduceAgain(): void;
   close(): void;
 }
 
-/** What makes several coordinators one tier, beside the log: who they are, their votes, and calls to the leader. */
-export function startTier(options: TierOptions): Tier {
+/** Starts what a tier needs besides the log: membership, vote exchange and call forwarding to the leader. */
+export function startTier(options: TierOptions): TierServices {
   const { self, log, replica, decisions, watch, clients, control, passphrase, clock, logger } = options;
   const { id } = self();
   const boot = identify(process.pid)?.boot ?? "";
@@ -104,9 +104,9 @@ export function startTier(options: TierOptions): Tier {
   });
   watch.hearReports((member) => receiver.reportOf(member));
   options.envoys.hearOthers(() => {
-    const told = receiver.envoys();
-    const owing = watch.members().filter((member) => member.state !== "missing" && member.id !== id);
-    return owing.every((member) => told.has(member.id)) ? [...told.values()].flat() : null;
+    const reported = receiver.envoys();
+    const expected = watch.members().filter((member) => member.state !== "missing" && member.id !== id);
+    return expected.every((member) => reported.has(member.id)) ? [...reported.values()].flat() : null;
   });
   const sender = new VoteSender({
     self,
@@ -158,7 +158,7 @@ export function startTier(options: TierOptions): Tier {
   };
 }
 
-/** The server at the address that the other coordinators know. @throws ClusterduckError LISTEN_FAILED */
+/** Serves the port that other coordinators connect to. @throws ClusterduckError LISTEN_FAILED */
 export async function serveTier(options: {
   readonly listen: ListenConfig;
   readonly services: readonly BoundService[];
@@ -169,14 +169,14 @@ export async function serveTier(options: {
   return { close: () => server.close() };
 }
 
-/** An entry of the log may be as large as it may; a call that is passed on, as a configuration's file. */
+/** Fits both the largest log entry and a forwarded call that carries a configuration file. */
 const MESSAGE_BYTES_MAX = Math.max(MAX_FRAME_BYTES, CONFIG_LIMITS.fileBytes + 128 * 1024);
 
-/** What a coordinator that looks for a tier is told by one that has one. */
+/** The response of an existing tier's member to a coordinator that is bootstrapping. */
 function viewOf({ self, clusterId, founders, replica, log }: TierOptions): FoundingView {
   const own = founderOf(self());
-  const told = [...replica.state.members.values()].map(founderOf);
-  const members = [...new Map([...founders, own, ...told].map((each) => [each.id, each])).values()];
+  const reported = [...replica.state.members.values()].map(founderOf);
+  const members = [...new Map([...founders, own, ...reported].map((each) => [each.id, each])).values()];
   return {
     self: own,
     expect: log.status().members.length,

@@ -14,7 +14,7 @@ import type { Batcher, ToWorker } from "./worker-protocol.js";
 export type ServeAgent = (
   requests: AsyncIterable<ConnectRequest>,
   context: CallContext,
-  relayed?: Pick<RelayedCall, "onBeat">,
+  relayed?: Pick<RelayedCall, "onRepeat">,
 ) => AsyncIterable<AgentResponse>;
 
 const METHOD = AgentService.method.connect;
@@ -22,7 +22,7 @@ const METHOD = AgentService.method.connect;
 /** The coordinator's end of a stream that a worker holds. The handler sees it as an ordinary stream. */
 export class RelayedCall {
   /** Set by the handler. Returns whether the last acknowledgement is still valid. */
-  onBeat = (): boolean => false;
+  onRepeat = (): boolean => false;
   readonly #id: number;
   readonly #batcher: Pick<Batcher<ToWorker>, "add">;
   readonly #gone = new AbortController();

@@ -104,7 +104,7 @@ export class StreamWorker {
       case "message":
         return this.#calls.get(ipc[1])?.receive(ipc[2], ipc[3]);
       case "beats":
-        return this.#batcher.add(["receipts", ipc[1].filter((id) => this.#calls.get(id)?.onBeat())]);
+        return this.#batcher.add(["receipts", ipc[1].filter((id) => this.#calls.get(id)?.onRepeat())]);
       case "taken":
       case "end":
         return this.#calls.get(ipc[1])?.[ipc[0]]();

@@ -5,7 +5,7 @@ import { ControlService } from "../../../proto/gen/clusterduck/v1/control_pb.js"
 import { REDIS_CLUSTER } from "./example.js";
 
 export type RedisReadiness = {
-  /** The primary's address. Empty: there is no primary. */
+  /** The primary's address. Empty if there is none. */
   readonly primary: string;
   /** Killing the primary now would cause an automatic failover. */
   readonly isReady: boolean;

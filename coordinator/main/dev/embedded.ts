@@ -13,9 +13,8 @@ import type { ConfigFile } from "../file-config.js";
 import { agentStartSettings } from "../restart-needed.js";
 
 /**
- * One coordinator and one agent in one process, speaking to each other over loopback as they would between
- * hosts: the form for a first look, and for a host that stands alone.
- * @throws ClusterduckError as `startCoordinator` and `runAgent`; nothing is left running then.
+ * Runs a coordinator and an agent in one process, connected over loopback: for the demo and for single hosts.
+ * @throws ClusterduckError from `startCoordinator` or `runAgent`, after stopping what it started.
  */
 export async function startEmbedded(options: CoordinatorOptions): Promise<RunningCoordinator> {
   const { agent: agentConfig, coordinator: coordinatorConfig } = options.file.config;
@@ -36,7 +35,7 @@ export async function startEmbedded(options: CoordinatorOptions): Promise<Runnin
   const configOf = (file: ConfigFile): AgentConfig => ({
     ...file.config.agent,
     coordinators: [ownAddress(listen, Number(coordinator.grpcAddress.split(":").at(-1)))],
-    // What only a start can take stays as it was, and holds nothing else up.
+    // Settings that need a restart keep their values, so that they do not block the rest of a reload.
     ...started,
   });
   let agent: RunningAgentProgram;
@@ -59,15 +58,15 @@ export async function startEmbedded(options: CoordinatorOptions): Promise<Runnin
   running.catch(options.onFailure);
   return {
     ...coordinator,
-    reload: async (file, wish) => {
-      const result = await coordinator.reload(file, wish);
-      // Files that are no longer named may be gone.
+    reload: async (file, consent) => {
+      const result = await coordinator.reload(file, consent);
+      // If the TLS paths changed, the old files may be gone.
       if (isDeepStrictEqual(file.config.agent.tls, agentConfig.tls)) await agent.reloadTls();
       assert(agent.reconfigure(configOf(file)), "a running agent takes all that needs no new start");
       return result;
     },
     stop: async () => {
-      // The agent goes first: nobody shall think it lost.
+      // Stop the agent first, so that it closes its stream cleanly.
       abort.abort();
       await running.catch(() => undefined);
       await coordinator.stop();

@@ -9,25 +9,25 @@ import { delimiter, join } from "node:path";
 import { ClusterduckError } from "../../../common/errors.js";
 import { exitOf } from "../../../common/process/child.js";
 
-/** One running service of the example. */
+/** A server process that the demo has started. */
 export type ExampleService = {
   readonly name: string;
   readonly port: number;
   readonly process: ChildProcess;
-  /** What starts it again by hand. */
+  /** The command with which the user can restart it. */
   readonly command: readonly [string, ...string[]];
 };
 
 const START_TIMEOUT_MS = 10_000;
-const LOOK_AGAIN_MS = 20;
+const POLL_MS = 20;
 
-/** Where a program is; null where it is not installed. Debian keeps some in sbin, which is not on every PATH. */
+/** A program's path, or null if it is not installed. Debian keeps some in sbin, which is not on every PATH. */
 export function findProgram(name: string, path: string | undefined): string | null {
   const folders = [...(path ?? "").split(delimiter), "/usr/local/sbin", "/usr/sbin", "/sbin"];
   return folders.map((folder) => join(folder, name)).find((file) => existsSync(file)) ?? null;
 }
 
-/** What brings Debian's packages of these names, typed by this user on this host. */
+/** The command with which the current user installs these Debian packages. */
 export function installCommand(packages: readonly string[]): string {
   const names = packages.join(" ");
   if (findProgram("apt-get", process.env["PATH"]) === null)
@@ -36,7 +36,7 @@ export function installCommand(packages: readonly string[]): string {
   return process.getuid?.() === 0 ? install : `sudo ${install}`;
 }
 
-/** The wanted port when it is free, else one that is. */
+/** Returns `wanted` if it is free, or else any free port. */
 export async function freePortNear(wanted: number): Promise<number> {
   return (await tryPort(wanted)) ?? (await tryPort(0)) ?? wanted;
 }
@@ -49,7 +49,7 @@ async function tryPort(port: number): Promise<number | null> {
   return typeof address === "object" && address !== null ? address.port : null;
 }
 
-/** Holds a port until the server is closed; null when somebody else has it. */
+/** Holds a port until the returned server is closed. Null if the port is in use. */
 export async function occupyPort(port: number): Promise<Server | null> {
   const server = createServer((connection) => connection.destroy());
   try {
@@ -63,30 +63,30 @@ export async function occupyPort(port: number): Promise<Server | null> {
 
 /**
  * Starts a service and resolves once it accepts connections.
- * @throws ClusterduckError COMMAND_FAILED with the end of what it said, when it ends or does not listen in time.
+ * @throws ClusterduckError COMMAND_FAILED with the end of its output, if it exits or does not listen in time.
  */
-export async function startService(
+export async function startExampleService(
   name: string,
   port: number,
   command: readonly [string, ...string[]],
 ): Promise<ExampleService> {
   const [file, ...args] = command;
   const child = spawn(file, args, { stdio: ["ignore", "pipe", "pipe"] });
-  let said = "";
+  let output = "";
   for (const stream of [child.stdout, child.stderr]) {
     stream.on("data", (chunk: Buffer) => {
-      said = (said + chunk.toString()).slice(-1_000);
+      output = (output + chunk.toString()).slice(-1_000);
     });
   }
   const ended = exitOf(child).then(
     ({ code, signal, spawnError }) => spawnError?.message ?? `it exited with ${signal ?? `code ${code}`}`,
   );
-  const why = await Promise.race([ended, untilListening(port)]);
-  if (why === null) return { name, port, process: child, command };
+  const failure = await Promise.race([ended, untilListening(port)]);
+  if (failure === null) return { name, port, process: child, command };
   child.kill("SIGKILL");
   throw new ClusterduckError(
     "COMMAND_FAILED",
-    `Cannot start the demo's ${name} server: ${why}: ${said.trim()}`,
+    `Cannot start the demo's ${name} server: ${failure}: ${output.trim()}`,
   );
 }
 
@@ -94,7 +94,7 @@ async function untilListening(port: number): Promise<string | null> {
   const deadlineMs = performance.now() + START_TIMEOUT_MS;
   while (performance.now() < deadlineMs) {
     if (await accepts(port)) return null;
-    await new Promise((resolve) => setTimeout(resolve, LOOK_AGAIN_MS));
+    await new Promise((resolve) => setTimeout(resolve, POLL_MS));
   }
   return `it is not listening on 127.0.0.1:${port} after ${START_TIMEOUT_MS / 1000} s`;
 }

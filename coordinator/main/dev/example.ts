@@ -10,7 +10,7 @@ import { isWritable, userStateDir } from "../../../common/config/state-dir.js";
 import { ClusterduckError, messageOf } from "../../../common/errors.js";
 import { exitOf } from "../../../common/process/child.js";
 import type { ConfigFile } from "../file-config.js";
-import { findProgram, freePortNear, occupyPort, startService } from "./example-services.js";
+import { findProgram, freePortNear, occupyPort, startExampleService } from "./example-services.js";
 import type { ExampleService } from "./example-services.js";
 
 type Environment = Readonly<Record<string, string | undefined>>;
@@ -66,7 +66,7 @@ export async function startExample(root: string, env: Environment): Promise<Exam
     rmSync(sockets, { recursive: true, force: true });
   };
   const start = async (name: string, port: number, command: ExampleService["command"]): Promise<void> => {
-    services.push(await startService(name, port, command));
+    services.push(await startExampleService(name, port, command));
   };
   try {
     for (const port of ports.web)
