@@ -44,7 +44,7 @@ import { MemberClients } from "../members/member-clients.js";
 import { tierControl } from "../api/methods/tier-control.js";
 import { leaderCalls } from "../members/with-leader.js";
 import type { OwnIdentity } from "../members/identity.js";
-import type { ControlLoops } from "./supervise.js";
+import type { ControlLoops } from "./control-loops.js";
 import type { ToldProxies } from "../decide/loop/vote-receiver.js";
 
 /** The servers for agents, operators and monitoring: gRPC, HTTP and Sentinel. */
