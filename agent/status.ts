@@ -8,7 +8,7 @@ import type { ScheduleStats, ObserverOverload } from "../checks/schedule.js";
 import { systemClock } from "../common/async/clock.js";
 import { withDeadline } from "../common/async/deadline.js";
 import { ClusterduckError, messageOf } from "../common/errors.js";
-import { connectionTo } from "../common/net/dead-sockets.js";
+import { probeSocket } from "../common/net/dead-sockets.js";
 import type { ProxyState } from "./proxies/applies.js";
 import type { ServerNote } from "./servers/server-notes.js";
 import type { StreamStatus } from "./stream/stream.js";
@@ -55,7 +55,7 @@ export async function serveStatus(
   let folder: FileHandle | null = null;
   try {
     folder = await open(stateDir);
-    if ((await connectionTo(socketIn(folder))) === "open") throw alreadyRunning(stateDir);
+    if ((await probeSocket(socketIn(folder))) === "open") throw alreadyRunning(stateDir);
     // A killed process may have left a stale socket.
     await rm(path, { force: true });
     server.listen(socketIn(folder));

@@ -5,9 +5,9 @@ import { join } from "node:path";
 import writeFileAtomic from "write-file-atomic";
 import type { Clock } from "../common/async/clock.js";
 import type { AgentCommandConfig, ShellAction } from "../common/config/model.js";
-import { identify } from "../common/process/processes.js";
+import { identifyProcess } from "../common/process/processes.js";
 import { messageOf } from "../common/errors.js";
-import { variablesOf } from "../common/system/inherited-environment.js";
+import { pickVariables } from "../common/system/inherited-environment.js";
 import type { Logger } from "../common/logging/logger.js";
 import { shellQuote } from "../common/text/shell-quote.js";
 import { ALWAYS_PASSED, NOTHING_DONE } from "../triggers/actions/action.js";
@@ -60,7 +60,7 @@ export class TriggerRuns {
   readonly #options: TriggerRunsOptions;
   readonly #keeper: NonNullable<TriggerRunsOptions["keeping"]>;
   readonly #startedRuns: DurableText;
-  readonly #boot = identify(process.pid)?.boot ?? "";
+  readonly #boot = identifyProcess(process.pid)?.boot ?? "";
   /** By trigger. */
   readonly #latestRuns = new Map<string, LatestRun>();
   readonly #inFlight = new Set<string>();
@@ -152,7 +152,7 @@ export class TriggerRuns {
         failed(`agent.commands on this host has no command "${unknown}" (available: ${known})`),
       );
     }
-    const baseEnv = { ...variablesOf(this.#options.env, ALWAYS_PASSED), ...toldVariables(env) };
+    const baseEnv = { ...pickVariables(this.#options.env, ALWAYS_PASSED), ...toldVariables(env) };
     const actions = names.flatMap((name) => {
       const command = commands[name];
       return command === undefined

@@ -59,7 +59,7 @@ async function execute(
       outputBytes: OUTPUT_BYTES,
       timeoutMs: context.config.timeoutMs * RUN_TIMEOUTS_MAX,
       killAfterMs: KILL_AFTER_MS,
-      leavesNothing: true,
+      killsBackground: true,
       signal,
       ...account,
       ...(command.cwd === null ? {} : { cwd: command.cwd }),

@@ -1,16 +1,16 @@
 /** Classifies socket, DNS, TLS and HTTP errors as failures of the service or faults of the observer. */
 import { ClusterduckError, messageOf } from "../common/errors.js";
-import type { Observation, Reason } from "../common/model/observation.js";
+import type { Observation, CheckReason } from "../common/model/observation.js";
 
 export type ErrorReason = {
-  readonly reason: Reason;
+  readonly reason: CheckReason;
   /** The original error message, on one line. */
   readonly detail: string;
   /** A local fault (no file descriptors, no permission, unreadable file), which is no evidence against the service. */
   readonly isObserverFault: boolean;
 };
 
-const REASON_OF_CODE: Readonly<Record<string, Reason>> = {
+const REASON_OF_CODE: Readonly<Record<string, CheckReason>> = {
   ECONNREFUSED: "refused",
   // The Unix socket does not exist, so the service is not listening.
   ENOENT: "refused",
@@ -47,7 +47,7 @@ const REASON_OF_CODE: Readonly<Record<string, Reason>> = {
   UND_ERR_HEADERS_OVERFLOW: "tooLarge",
   HPE_HEADER_OVERFLOW: "tooLarge",
 };
-const REASON_OF_PREFIX: readonly (readonly [prefix: string, reason: Reason])[] = [
+const REASON_OF_PREFIX: readonly (readonly [prefix: string, reason: CheckReason])[] = [
   ["CERT_", "tls"],
   ["CRL_", "tls"],
   ["UNABLE_TO_", "tls"],

@@ -118,7 +118,7 @@ function findBytes(received: Buffer, wanted: Buffer): number {
 
 function findPattern(received: Buffer, pattern: Pattern): number {
   const text = received.toString("utf8");
-  const end = pattern.endIn(text);
+  const end = pattern.matchEnd(text);
   return end === -1 ? -1 : Math.min(received.length, Buffer.byteLength(text.slice(0, end)));
 }
 

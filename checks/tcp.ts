@@ -3,7 +3,7 @@ import { connect as connectTls, TLSSocket } from "node:tls";
 import { systemClock, type Clock } from "../common/async/clock.js";
 import { tcpOptions, type TcpOptions } from "../common/config/checks/tcp.js";
 import type { Address } from "../common/model/address.js";
-import type { Observation, Reason } from "../common/model/observation.js";
+import type { Observation, CheckReason } from "../common/model/observation.js";
 import { CertificateCheck } from "./certificate.js";
 import type { HealthCheck, CheckContext } from "./check.js";
 import { parseOptions } from "./parse-options.js";
@@ -15,11 +15,11 @@ type Result =
   | { readonly kind: "passed"; readonly certificateEndMs: number | null }
   | {
       readonly kind: "failed";
-      readonly reason: Reason;
+      readonly reason: CheckReason;
       readonly detail: string;
       readonly isConnectionLost: boolean;
     }
-  | { readonly kind: "observerFault"; readonly reason: Reason; readonly detail: string };
+  | { readonly kind: "observerFault"; readonly reason: CheckReason; readonly detail: string };
 
 /**
  * The `tcp` check: connects, and runs `send` and `expect` or a `flow` if configured. Without `expect` it only proves

@@ -4,7 +4,7 @@
  * each outcome in a note for the next coordinator, and ends.
  */
 import { systemClock } from "../common/async/clock.js";
-import { identify } from "../common/process/processes.js";
+import { identifyProcess } from "../common/process/processes.js";
 import { afterPendingInput } from "../common/async/deadline.js";
 import { messageOf } from "../common/errors.js";
 import type { FromKeeper, KeptRun, ToKeeper } from "./keeper-messages.js";
@@ -72,7 +72,7 @@ async function runActions(
   let { recipients } = run;
   try {
     for (const [position, { action, env }] of actions.entries()) {
-      const onStarted = (pid: number): void => note(path, { ...about, group: identify(pid) });
+      const onStarted = (pid: number): void => note(path, { ...about, group: identifyProcess(pid) });
       const context = { env, key: `${run.key}_${position}`, input, recipients, signal, onStarted };
       const outcome = await runAction(action, { ...context, clock: systemClock });
       recipients = outcome.recipients ?? recipients;

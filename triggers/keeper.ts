@@ -2,7 +2,7 @@ import type { ChildProcess } from "node:child_process";
 import type { Clock } from "../common/async/clock.js";
 import type { ActionConfig } from "../common/config/model.js";
 import { signalProcesses } from "../common/process/process-group.js";
-import { identify, isRunning } from "../common/process/processes.js";
+import { identifyProcess, isRunning } from "../common/process/processes.js";
 import { messageOf } from "../common/errors.js";
 import type { Logger } from "../common/logging/logger.js";
 import { exitOf, forkHelper } from "../common/process/child.js";
@@ -134,7 +134,7 @@ export class RunKeeper {
   /** @throws Error of the disk, or of the system that starts no process. */
   async #order(run: Attempt, limitMs: number): Promise<Order> {
     const child = this.#keeper();
-    const keeper = child.pid === undefined ? null : identify(child.pid);
+    const keeper = child.pid === undefined ? null : identifyProcess(child.pid);
     if (keeper === null) throw new Error("the supervisor process duck-trigger-keeper failed to start");
     const { id: runId, attempts: attempt, createdAtMs } = run;
     const note = { runId, attempt, createdAtMs, limitMs, keeper, group: null, outcome: null };

@@ -2,7 +2,7 @@ import { appendFileSync, existsSync, readdirSync, readFileSync, renameSync, rmSy
 import { mkdir, unlink, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { signalGroups } from "../common/process/process-group.js";
-import { identify, isRunning } from "../common/process/processes.js";
+import { identifyProcess, isRunning } from "../common/process/processes.js";
 import type { ProcessId } from "../common/process/processes.js";
 import type { ActionOutcome } from "./actions/action.js";
 
@@ -158,12 +158,12 @@ function isAbout(note: RunNote, run: Attempt): boolean {
 /** Ends what a keeper that is gone has left behind; without mercy, as nobody is there to wait for it. */
 export function endGroup({ group }: RunNote): void {
   if (group === null) return;
-  const now = identify(group.pid);
+  const now = identifyProcess(group.pid);
   // Its leader may have ended before the rest. While the group lasts nobody else gets its number.
   const isOurs = now === null ? group.boot === bootNow() : isRunning(group);
   if (isOurs) signalGroups([group.pid], "SIGKILL");
 }
 
 function bootNow(): string {
-  return identify(process.pid)?.boot ?? "";
+  return identifyProcess(process.pid)?.boot ?? "";
 }

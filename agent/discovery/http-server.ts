@@ -8,8 +8,8 @@ import { parseDuration } from "../../common/text/duration.js";
 import { ClusterduckError, messageOf } from "../../common/errors.js";
 import { limitConnections } from "../../common/net/connection-limit.js";
 import { isLoopbackHost } from "../../common/net/loopback.js";
-import { isNamedByAddress } from "../../common/net/named-by-address.js";
-import { takeRequest } from "../../common/net/pipelining.js";
+import { isRebindSafeHost } from "../../common/net/named-by-address.js";
+import { admitPipelined } from "../../common/net/pipelining.js";
 import type { KnownServices, ServiceRole } from "./known-services.js";
 
 /** Limits of a blocking query, the same as Consul's. */
@@ -27,7 +27,7 @@ export async function serveDiscoveryHttp(
   dependencies: HttpDependencies,
 ): Promise<{ close(): Promise<void> }> {
   const server = createServer((request, response) => {
-    if (!takeRequest(request, response)) return;
+    if (!admitPipelined(request, response)) return;
     void handleRequest(request, dependencies).then((result) => {
       if (result !== null) send(response, result);
     });
@@ -51,7 +51,7 @@ async function handleRequest(
   { services, clock }: HttpDependencies,
 ): Promise<JsonResponse | null> {
   const { host = "" } = request.headers;
-  if (!isNamedByAddress(host))
+  if (!isRebindSafeHost(host))
     return problem(
       403,
       `Host header ${JSON.stringify(host)} is not allowed`,

@@ -14,7 +14,7 @@ import { canUseSystemd, runWithSystemd } from "../../common/daemon/run-with-syst
 import { ClusterduckError, messageOf } from "../../common/errors.js";
 import { canonicalAddress } from "../../common/model/address.js";
 import type { NodeRef } from "../../common/model/node.js";
-import { addressTowards } from "../../common/net/address-towards.js";
+import { sourceAddressFor } from "../../common/net/address-towards.js";
 import { systemRandom } from "../../common/async/random.js";
 import { readPem, replaceFile } from "../../common/tls/folder.js";
 import { askToJoin, hasJoined } from "./ask-to-join.js";
@@ -94,7 +94,7 @@ function merged(asked: readonly string[], told: readonly string[]): readonly str
 }
 
 async function nodeOf({ cluster, host, port }: WantedNode, coordinator: string): Promise<NodeRef> {
-  const own = host ?? (await addressTowards(coordinator));
+  const own = host ?? (await sourceAddressFor(coordinator));
   const bare = own.replace(/^\[|\]$/g, "");
   return { cluster, addr: canonicalAddress(bare.includes(":") ? `[${bare}]:${port}` : `${bare}:${port}`) };
 }

@@ -1,7 +1,7 @@
 /** Two open files that a server's command inherits. They show later, through /proc, how a process was started. */
 import { closeSync, constants, lstatSync, openSync, rmSync } from "node:fs";
 import { join } from "node:path";
-import { fileOf } from "../../common/process/processes.js";
+import { openFileOf } from "../../common/process/processes.js";
 
 /** Shell scripts and Node.js reuse or close the low numbers. */
 const MARKER_FD = 41;
@@ -30,7 +30,7 @@ export function openInheritedFiles(
 
 /** Redis and nginx overwrite their environment when they daemonize, but keep their open files. */
 export function holdsMarker(pid: number, marker: string): boolean {
-  return fileOf(pid, MARKER_FD).includes(marker);
+  return openFileOf(pid, MARKER_FD).includes(marker);
 }
 
 /**

@@ -6,7 +6,7 @@ import { chownSync, mkdirSync } from "node:fs";
 import type { Clock } from "../../common/async/clock.js";
 import type { AgentCommandConfig, PortRange } from "../../common/config/model.js";
 import type { PidFile } from "../../common/daemon/pid-file.js";
-import { ancestorsOf, identify, isRunning, readProcess } from "../../common/process/processes.js";
+import { ancestorsOf, identifyProcess, isRunning, readProcess } from "../../common/process/processes.js";
 import type { ProcessId } from "../../common/process/processes.js";
 import { withoutServiceManager } from "../../common/daemon/systemd.js";
 import { formatDuration } from "../../common/text/duration.js";
@@ -89,7 +89,7 @@ export class KeptServer {
   /** Finds the server of this name that still runs, or a port for a new one. @throws ClusterduckError LISTEN_FAILED, DISK_FAILED */
   static async open(options: KeptServerOptions): Promise<KeptServer> {
     const { name, cluster, pooled, host, notes } = options;
-    const keeper = identify(process.pid);
+    const keeper = identifyProcess(process.pid);
     if (keeper === null) throw new Error("cannot find the current process in the process table");
     const known = notes.read(name);
     if (known !== null && known.cluster === cluster && known.server !== null && isRunning(known.server)) {
@@ -196,7 +196,7 @@ export class KeptServer {
     }
     const { pid = -1 } = child;
     // The child may be a zombie already. Its start time is still needed to recognize a daemon that it forked.
-    const server = identify(pid) ?? { pid, start: readProcess(pid)?.start ?? "", boot: "" };
+    const server = identifyProcess(pid) ?? { pid, start: readProcess(pid)?.start ?? "", boot: "" };
     // At once: whoever comes after us must find it.
     if (pid > 0) this.#write({ server });
     try {

@@ -9,7 +9,7 @@ import { systemClock } from "../../common/async/clock.js";
 import type { Clock } from "../../common/async/clock.js";
 import type { AgentCommandConfig, AgentConfig } from "../../common/config/model.js";
 import { signalGroups } from "../../common/process/process-group.js";
-import { identify } from "../../common/process/processes.js";
+import { identifyProcess } from "../../common/process/processes.js";
 import { silentLogger } from "../../common/logging/logger.js";
 import { atEnd, temporaryFolder } from "../../test/support/at-end.js";
 import { freePort } from "../../test/support/free-port.js";
@@ -29,7 +29,7 @@ test("a server whose agent was killed before it had noted it is found by the nex
   const server = spawn("sleep", ["60"], { cwd, detached: true, stdio: "ignore" });
   atEnd(t, () => server.kill("SIGKILL"));
   const ended = once(server, "exit");
-  const keeper = identify(process.pid);
+  const keeper = identifyProcess(process.pid);
   assert.ok(keeper !== null);
   const order = { id: "7", cluster: "cache", command: "redis", isSpare: false, isReplaced: false };
   const place = { name: "cache-pool-7", cluster: "cache", addr: "127.0.0.1:1" };
@@ -108,7 +108,7 @@ test("the next agent finishes a slow stop without signalling the server again", 
 
   await until(() => notes.all().length === 0, "the stop is finished");
   assert.equal(logOf(cwd), "SIGTERM\nsaved\n");
-  assert.equal(identify(wrapper.pid), null);
+  assert.equal(identifyProcess(wrapper.pid), null);
 });
 
 /** Agent "old", which was told to run one server by this command; `poolOf` makes another agent with the same folder. */

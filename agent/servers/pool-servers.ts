@@ -2,12 +2,12 @@ import { resolve } from "node:path";
 import type { Clock } from "../../common/async/clock.js";
 import { CONFIG_DEFAULTS } from "../../common/config/defaults.js";
 import type { AgentConfig } from "../../common/config/model.js";
-import { isRunning, leaderIn } from "../../common/process/processes.js";
+import { isRunning, sessionLeaderIn } from "../../common/process/processes.js";
 import { ClusterduckError, messageOf } from "../../common/errors.js";
 import type { Logger } from "../../common/logging/logger.js";
-import type { PoolOrder, PoolOrders, PoolWord } from "../../common/model/pool.js";
+import type { PoolOrder, PoolOrders, PoolServerReport } from "../../common/model/pool.js";
 import { withAnySignal } from "../../common/async/any-signal.js";
-import { addressTowards } from "../../common/net/address-towards.js";
+import { sourceAddressFor } from "../../common/net/address-towards.js";
 import { KeptServer } from "./kept-server.js";
 import { ServerNotes } from "./server-notes.js";
 import type { ServerNote } from "./server-notes.js";
@@ -29,7 +29,7 @@ const CLOSE_WAIT_MS = 3_000;
 type Kept = {
   order: PoolOrder;
   readonly stopping: AbortController;
-  word: PoolWord;
+  word: PoolServerReport;
   running: Promise<void>;
 };
 
@@ -62,7 +62,7 @@ export class PoolServers {
   start(): void {
     for (const note of this.#notes.all()) {
       if (note.order === undefined) continue;
-      const server = note.server ?? leaderIn(resolve(this.#notes.dataDir(note.name)));
+      const server = note.server ?? sessionLeaderIn(resolve(this.#notes.dataDir(note.name)));
       if (server === null || !isRunning(server)) continue;
       assertOwn(note, this.#options.config().id);
       if (note.server === null) this.#notes.write({ ...note, server });
@@ -89,7 +89,7 @@ export class PoolServers {
   }
 
   /** Null: nobody has said yet what is wanted. */
-  words(): ReadonlyMap<string, PoolWord> | null {
+  words(): ReadonlyMap<string, PoolServerReport> | null {
     return this.#hasHeard ? new Map([...this.#kept].map(([id, { word }]) => [id, word])) : null;
   }
 
@@ -172,7 +172,7 @@ export class PoolServers {
       },
       abandon: this.#abandon.signal,
       output: "ignore",
-      host: isThere ? "" : await addressTowards(coordinators[0] ?? ""),
+      host: isThere ? "" : await sourceAddressFor(coordinators[0] ?? ""),
       isRegistered: async (addr) => isRegistered(order.cluster, addr),
       onServing: (addr) => {
         kept.word = { addr, error: "" };

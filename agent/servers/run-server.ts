@@ -12,7 +12,7 @@ import { formatDuration, parseDuration } from "../../common/text/duration.js";
 import { ClusterduckError, messageOf } from "../../common/errors.js";
 import type { Logger } from "../../common/logging/logger.js";
 import { readStatus } from "../status.js";
-import { addressTowards } from "../../common/net/address-towards.js";
+import { sourceAddressFor } from "../../common/net/address-towards.js";
 import { KeptServer } from "./kept-server.js";
 import type { StopResult } from "./kept-server.js";
 import { ServerNotes } from "./server-notes.js";
@@ -101,7 +101,7 @@ export async function runServer(words: readonly string[], request: RunServerRequ
       clock: systemClock,
       output: "inherit",
       timeouts: () => timeouts,
-      host: options.host ?? (await addressTowards(config.agent.coordinators[0] ?? "")),
+      host: options.host ?? (await sourceAddressFor(config.agent.coordinators[0] ?? "")),
       command: { ...command, user: options.user ?? command.user },
       ports: options.ports === undefined ? (command.ports ?? DEFAULT_PORTS) : readPorts(options.ports),
       isRegistered: (addr) => isRegistered(stateDir, addr),

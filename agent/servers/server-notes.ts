@@ -1,7 +1,7 @@
 import { mkdirSync, readdirSync, rmSync } from "node:fs";
 import { readdir, rename, rm, stat } from "node:fs/promises";
 import { join } from "node:path";
-import { readNote, writeNoteNow } from "../../common/process/notes.js";
+import { readProcessRecord, writeProcessRecord } from "../../common/process/notes.js";
 import { claimPidFile } from "../../common/daemon/pid-file.js";
 import type { PidFile } from "../../common/daemon/pid-file.js";
 import type { ProcessId } from "../../common/process/processes.js";
@@ -59,11 +59,11 @@ export class ServerNotes {
 
   /** @throws Error of the disk. */
   write(note: ServerNote): void {
-    writeNoteNow(this.#pathOf(note.name), note);
+    writeProcessRecord(this.#pathOf(note.name), note);
   }
 
   read(name: string): ServerNote | null {
-    return readNote<ServerNote>(this.#pathOf(name));
+    return readProcessRecord<ServerNote>(this.#pathOf(name));
   }
 
   remove(name: string): void {

@@ -8,7 +8,7 @@ import { readListeners } from "../../checks/schedule/proc-net.js";
 import { signalGroups } from "../../common/process/process-group.js";
 import {
   ancestorsOf,
-  hasVariable,
+  hasEnvVariable,
   isRunning,
   listProcesses,
   readProcess,
@@ -103,7 +103,7 @@ export class ServerProcesses {
 
   #isMarked(pid: number): boolean {
     const marker = this.#marker;
-    return marker !== undefined && (holdsMarker(pid, marker) || hasVariable(pid, MARKER_VARIABLE, marker));
+    return marker !== undefined && (holdsMarker(pid, marker) || hasEnvVariable(pid, MARKER_VARIABLE, marker));
   }
 
   /** Empty if the session has ended and a newer process has got its number. */

@@ -5,7 +5,7 @@
  */
 import { signalProcesses, stopGroups, waitForExit } from "../../common/process/process-group.js";
 import type { ExitWait } from "../../common/process/process-group.js";
-import { ancestorsOf, isRunning, programOf } from "../../common/process/processes.js";
+import { ancestorsOf, isRunning, executableOf } from "../../common/process/processes.js";
 import type { ProcessId, ProcessInfo } from "../../common/process/processes.js";
 import { isInForeground } from "./inherited-files.js";
 import type { ServerProcesses } from "./server-processes.js";
@@ -79,7 +79,7 @@ function stopScriptOf(
   return without(among(members, [main, ...lineage]), owners).find(
     (each) =>
       each.catchesTerm &&
-      (isShell(each) || INTERPRETER.test(programOf(each.pid))) &&
+      (isShell(each) || INTERPRETER.test(executableOf(each.pid))) &&
       among(foregroundOf(each, members), lineage).length === 0,
   );
 }
@@ -100,7 +100,7 @@ function foregroundOf(script: ProcessId, members: readonly ProcessInfo[]): reado
 }
 
 function isShell({ pid }: ProcessId): boolean {
-  return SHELL.test(programOf(pid));
+  return SHELL.test(executableOf(pid));
 }
 
 function among<Each extends ProcessId>(processes: readonly Each[], others: readonly ProcessId[]): Each[] {

@@ -14,7 +14,7 @@ import { formatDuration } from "../../common/text/duration.js";
 import { ClusterduckError } from "../../common/errors.js";
 import type { ApplyOutcome, ProxyHealth } from "../../common/model/delivery.js";
 import type { ObservationReport } from "../../common/model/observation.js";
-import type { PoolWord } from "../../common/model/pool.js";
+import type { PoolServerReport } from "../../common/model/pool.js";
 import { encodeOutcome } from "../../common/wire/bundle.js";
 import { encodePoolWords } from "../../common/wire/pool.js";
 import { proxyHealthToWire } from "../../common/wire/proxy-health.js";
@@ -49,7 +49,7 @@ export type SessionOptions = {
     /** Key: balancer. */
     readonly proxies: ReadonlyMap<string, ProxyHealth>;
     /** Null: no coordinator has said yet which servers are wanted here. */
-    readonly poolWords: ReadonlyMap<string, PoolWord> | null;
+    readonly poolWords: ReadonlyMap<string, PoolServerReport> | null;
   };
   /** Made when it is sent, for a lease begins then; null: there is nothing to ask for. */
   readonly leaseRequest: () => MessageInitShape<typeof LeaseRequestSchema> | null;

@@ -4,7 +4,7 @@ import { basename, dirname, join } from "node:path";
 import * as z from "zod";
 
 import type { Clock } from "../../common/async/clock.js";
-import { identify, isRunning } from "../../common/process/processes.js";
+import { identifyProcess, isRunning } from "../../common/process/processes.js";
 import { hasCode } from "./replace-file.js";
 
 /** The content of a claim file: the process that manages a file, and its state directory. */
@@ -43,7 +43,7 @@ export interface FileOwner {
 
 export function fileOwner(path: string, stateDir: string, clock: Pick<Clock, "wallMs">): FileOwner {
   const claimPath = join(dirname(path), `.${basename(path)}.clusterduck-owner`);
-  const self = identify(process.pid);
+  const self = identifyProcess(process.pid);
   // Without a process table, a live claim cannot be distinguished from one left by a crash, so none is made.
   const ownClaim: Owner | null = self === null || self.start === "" ? null : { ...self, stateDir };
   const isOwn = (owner: Owner): boolean =>

@@ -1,6 +1,6 @@
 import { readFile } from "node:fs/promises";
 
-import { identify } from "../../common/process/processes.js";
+import { identifyProcess } from "../../common/process/processes.js";
 import type { ProcessId } from "../../common/process/processes.js";
 
 /*
@@ -30,7 +30,7 @@ export async function commandLineOf(pid: number): Promise<string> {
  * A process's start in Unix milliseconds. Computed relative to this process's start, which also works in containers.
  */
 export function processStartMs({ start }: ProcessId): number {
-  const ownTicks = Number(identify(process.pid)?.start);
+  const ownTicks = Number(identifyProcess(process.pid)?.start);
   return Date.now() - performance.now() + ((Number(start) - ownTicks) * 1_000) / TICKS_PER_SEC;
 }
 

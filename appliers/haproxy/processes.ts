@@ -3,7 +3,7 @@
  * it, with the start in Unix seconds.
  */
 import type { ReloadConfig } from "../../common/config/model.js";
-import { identify, isRunning } from "../../common/process/processes.js";
+import { identifyProcess, isRunning } from "../../common/process/processes.js";
 import type { ProcessId } from "../../common/process/processes.js";
 import type { ProxyProcesses } from "../file/driver.js";
 import {
@@ -33,7 +33,9 @@ export function haproxyProcesses(reload: ReloadConfig): ProxyProcesses {
     outageOf: async (status, storedMaster) => {
       if (status.kind === "known" || status.why !== "socketGone") return null;
       const master =
-        reload.kind === "pidFile" ? identify(parsePidFile(await readOrEmpty(reload.path))) : storedMaster;
+        reload.kind === "pidFile"
+          ? identifyProcess(parsePidFile(await readOrEmpty(reload.path)))
+          : storedMaster;
       return {
         master: master !== null && isRunning(master) ? master : null,
         warning: `${status.problem}; HAProxy is running, but every change needs a reload until you ${SOCKET_REMEDY}`,
@@ -47,7 +49,7 @@ export function haproxyProcesses(reload: ReloadConfig): ProxyProcesses {
 /** Null if the worker is not a process of this host: HAProxy in a container has its own process IDs. */
 export async function processOf(worker: string | null): Promise<ProcessId | null> {
   const stat = await findWorker(worker);
-  return stat === null ? null : identify(stat.pid);
+  return stat === null ? null : identifyProcess(stat.pid);
 }
 
 /** Null if the worker is not a process of this host, or has no master. */
@@ -55,7 +57,7 @@ export async function masterOf(worker: string | null): Promise<ProcessId | null>
   const stat = await findWorker(worker);
   const master = stat === null ? null : await readProcessStat(stat.parent);
   // Without master-worker mode the parent is the init process, or a shell.
-  return master === null || master.name !== stat?.name ? null : identify(master.pid);
+  return master === null || master.name !== stat?.name ? null : identifyProcess(master.pid);
 }
 
 /** Identifies a master's newest worker without the runtime API; null if it has none. */

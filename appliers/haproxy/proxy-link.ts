@@ -1,6 +1,6 @@
 /* Updates the servers of the running HAProxy through its runtime API, and verifies the result. */
 import type { ProxyTargetConfig, ReloadConfig } from "../../common/config/model.js";
-import { identify } from "../../common/process/processes.js";
+import { identifyProcess } from "../../common/process/processes.js";
 import { ClusterduckError, messageOf } from "../../common/errors.js";
 import type { OwnedServer, ProxyLink, RuntimeStatus } from "../file/driver.js";
 import { parsePidFile, readOrEmpty } from "../file/process-table.js";
@@ -125,7 +125,7 @@ function linkWithoutSocket(reload: ReloadConfig): ProxyLink {
       // A missing or empty pid file proves nothing, because a reload rewrites it.
       const pid = parsePidFile(await readOrEmpty(reload.path));
       const problem = `HAProxy is not running: process ${pid} (pid file "${reload.path}") has exited`;
-      if (pid > 1 && identify(pid) === null) return { kind: "unknown", problem, why: "failed" };
+      if (pid > 1 && identifyProcess(pid) === null) return { kind: "unknown", problem, why: "failed" };
     }
     return { kind: "unknown", problem: "configure a stats socket or master socket", why: "notConfigured" };
   };

@@ -1,4 +1,4 @@
-import { haproxyWord } from "../../common/text/haproxy-quote.js";
+import { haproxyQuote } from "../../common/text/haproxy-quote.js";
 import { GENERATION_VARIABLE } from "../../common/model/generation.js";
 
 /**
@@ -18,7 +18,7 @@ export function withStatsSocket(text: string, socket: string | null): string {
   return text.replace(
     GENERATION_LINE,
     (line, indent: string) =>
-      `${line}${indent}stats socket ${haproxyWord(socket)} mode 600 level admin expose-fd listeners ${HOST_MARK}\n`,
+      `${line}${indent}stats socket ${haproxyQuote(socket)} mode 600 level admin expose-fd listeners ${HOST_MARK}\n`,
   );
 }
 

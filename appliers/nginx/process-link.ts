@@ -1,7 +1,7 @@
 import { readFile, readlink, realpath, stat } from "node:fs/promises";
 import { resolve } from "node:path";
 
-import { identify } from "../../common/process/processes.js";
+import { identifyProcess } from "../../common/process/processes.js";
 import { ClusterduckError } from "../../common/errors.js";
 import { runCommand } from "../../common/process/run-command.js";
 import type { ApplierOptions } from "../applier.js";
@@ -105,7 +105,7 @@ async function oldestWorkerOf(
   const current = children.filter(
     ({ command }) => command.startsWith("nginx: worker process") && !command.includes("shutting down"),
   );
-  const workers = current.flatMap(({ pid }) => identify(pid) ?? []);
+  const workers = current.flatMap(({ pid }) => identifyProcess(pid) ?? []);
   const [oldest] = workers.sort(
     (left, right) => Number(left.start) - Number(right.start) || left.pid - right.pid,
   );

@@ -1,7 +1,7 @@
 /** Converts the result of a gRPC health call into an observation without its latency. */
 import { status as Status, type ServiceError } from "@grpc/grpc-js";
 import { messageOf } from "../../common/errors.js";
-import type { Observation, Reason } from "../../common/model/observation.js";
+import type { Observation, CheckReason } from "../../common/model/observation.js";
 import { HealthCheckResponse_ServingStatus as ServingStatus } from "../../proto/gen/grpc/health/v1/health_pb.js";
 import { reasonOfError } from "../socket-errors.js";
 
@@ -69,7 +69,7 @@ function evaluateUnavailable(details: string): UntimedObservation {
   return { outcome: "failed", reason: reasonOfMessage(details), detail: details };
 }
 
-const REASON_OF_MESSAGE: readonly (readonly [pattern: RegExp, reason: Reason])[] = [
+const REASON_OF_MESSAGE: readonly (readonly [pattern: RegExp, reason: CheckReason])[] = [
   [/certificate has expired/i, "certificateExpiry"],
   [/certificate|altname|self[- ]signed|\bssl\b|\btls\b/i, "tls"],
   [/name resolution failed/i, "dns"],
@@ -78,7 +78,7 @@ const REASON_OF_MESSAGE: readonly (readonly [pattern: RegExp, reason: Reason])[]
 ];
 
 /** An unrecognized message comes from the server itself, which is running but unavailable. */
-function reasonOfMessage(details: string): Reason {
+function reasonOfMessage(details: string): CheckReason {
   return REASON_OF_MESSAGE.find(([pattern]) => pattern.test(details))?.[1] ?? "notServing";
 }
 

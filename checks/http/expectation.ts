@@ -2,7 +2,7 @@ import type { HttpOptions } from "../../common/config/checks/http.js";
 import { messageOf } from "../../common/errors.js";
 import { compileJsonMatcher, jsonMismatch } from "../../common/text/json-match.js";
 import type { JsonMatcher } from "../../common/text/json-match.js";
-import type { Facts, Observation, Reason } from "../../common/model/observation.js";
+import type { Facts, Observation, CheckReason } from "../../common/model/observation.js";
 import { Pattern, SEARCHED_CHARACTERS } from "../../common/text/pattern.js";
 import { counted } from "../../common/text/plural.js";
 import { formatDuration } from "../../common/text/duration.js";
@@ -32,7 +32,7 @@ export type HttpEvaluation =
   | { readonly outcome: "passed" }
   | {
       readonly outcome: "degraded" | "failed" | "inconclusive";
-      readonly reason: Reason;
+      readonly reason: CheckReason;
       readonly detail: string;
     };
 
@@ -166,7 +166,7 @@ export function toHttpObservation(
     readonly latencyMs: number;
     readonly slowMs: number | undefined;
     readonly warnings: readonly string[];
-    readonly degradation: { readonly reason: Reason; readonly detail: string } | null;
+    readonly degradation: { readonly reason: CheckReason; readonly detail: string } | null;
     readonly facts?: Facts;
   },
 ): Observation {

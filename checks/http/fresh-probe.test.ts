@@ -1,15 +1,20 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import type { Observation, Reason } from "../../common/model/observation.js";
+import type { Observation, CheckReason } from "../../common/model/observation.js";
 import { countRun, finishFreshProbe, initialFreshProbe, evaluateFreshProbe } from "./fresh-probe.js";
 import type { FreshProbeState } from "./fresh-probe.js";
 
 const START: FreshProbeState = { runs: 0, isInFlight: false, failures: 0, lastFailure: null };
 const PASSED: Observation = { outcome: "passed", latencyMs: 1 };
-const failed = (reason: Reason): Observation => ({ outcome: "failed", reason, detail: "why", latencyMs: 1 });
+const failed = (reason: CheckReason): Observation => ({
+  outcome: "failed",
+  reason,
+  detail: "why",
+  latencyMs: 1,
+});
 
 /** The probe state after this many consecutive failures. */
-function afterFailures(reason: Reason, failures: number): FreshProbeState {
+function afterFailures(reason: CheckReason, failures: number): FreshProbeState {
   let probe = START;
   for (let count = 0; count < failures; count++) probe = finishFreshProbe(probe, failed(reason));
   return probe;

@@ -1,4 +1,4 @@
-import type { Observation, Reason } from "../../common/model/observation.js";
+import type { Observation, CheckReason } from "../../common/model/observation.js";
 
 /** Consecutive failed probes that degrade a node. More than one, as packet loss hits new connections hardest. */
 const FAILURES_TO_DEGRADE = 3;
@@ -12,13 +12,13 @@ export type FreshProbeState = {
   readonly runs: number;
   readonly isInFlight: boolean;
   readonly failures: number;
-  readonly lastFailure: { readonly reason: Reason; readonly detail: string } | null;
+  readonly lastFailure: { readonly reason: CheckReason; readonly detail: string } | null;
 };
 
 export type FreshProbeResult =
   | { readonly kind: "nothing" }
   | { readonly kind: "warn"; readonly text: string }
-  | { readonly kind: "degraded" | "failed"; readonly reason: Reason; readonly detail: string };
+  | { readonly kind: "degraded" | "failed"; readonly reason: CheckReason; readonly detail: string };
 
 /** Hashes `key` into the initial run count, so that checks created together do not probe at the same time. */
 export function initialFreshProbe(every: number, key: string): FreshProbeState {

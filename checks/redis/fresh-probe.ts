@@ -1,5 +1,5 @@
 import type { Clock } from "../../common/async/clock.js";
-import type { Reason } from "../../common/model/observation.js";
+import type { CheckReason } from "../../common/model/observation.js";
 import type { RedisConnection } from "../../redis/resp/connection.js";
 import { findingOfError, type RedisFinding } from "./replies.js";
 
@@ -10,7 +10,7 @@ const FAILURES_TO_REPORT = 2;
 
 export type FreshProbeFailure = {
   readonly outcome: "degraded";
-  readonly reason: Reason;
+  readonly reason: CheckReason;
   readonly detail: string;
 };
 

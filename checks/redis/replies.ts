@@ -1,5 +1,5 @@
 import { messageOf } from "../../common/errors.js";
-import type { Facts, Observation, Reason } from "../../common/model/observation.js";
+import type { Facts, Observation, CheckReason } from "../../common/model/observation.js";
 import { reasonOfError } from "../socket-errors.js";
 import { ConnectionError } from "../../redis/resp/connection-error.js";
 import { isRefusalToConnect } from "../../redis/resp/connection.js";
@@ -10,12 +10,12 @@ export type RedisFinding =
   | { readonly outcome: "passed"; readonly facts?: Facts; readonly warnings?: readonly string[] }
   | {
       readonly outcome: Exclude<Observation["outcome"], "passed">;
-      readonly reason: Reason;
+      readonly reason: CheckReason;
       readonly detail: string;
       readonly facts?: Facts;
     };
 
-type ErrorClass = { readonly outcome: "degraded" | "failed" | "inconclusive"; readonly reason: Reason };
+type ErrorClass = { readonly outcome: "degraded" | "failed" | "inconclusive"; readonly reason: CheckReason };
 
 /** Classifies error replies by their prefix, as of Redis 7. */
 const CLASS_OF_PREFIX: Readonly<Record<string, ErrorClass>> = {

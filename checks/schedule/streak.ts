@@ -1,4 +1,4 @@
-import type { Observation, Outcome } from "../../common/model/observation.js";
+import type { Observation, CheckOutcome } from "../../common/model/observation.js";
 
 /** Two refusals closer together than this are one moment: a full backlog, a restart. Milliseconds. */
 export const REFUSAL_GAP_MS = 100;
@@ -14,7 +14,7 @@ export type Streak = {
 export const NO_STREAK: Streak = { outcome: "none", count: 0, refusals: 0, refusedAtMs: -Infinity };
 
 /** Degraded is alive; inconclusive says nothing of the service. */
-export function outcomeClass(outcome: Outcome): "passing" | "failing" | null {
+export function outcomeClass(outcome: CheckOutcome): "passing" | "failing" | null {
   if (outcome === "inconclusive") return null;
   return outcome === "failed" ? "failing" : "passing";
 }

@@ -1,6 +1,6 @@
 import type { RateLimit } from "../../common/async/rate-limit.js";
 import type { CheckConfig } from "../../common/config/model.js";
-import type { Observation, Reason } from "../../common/model/observation.js";
+import type { Observation, CheckReason } from "../../common/model/observation.js";
 import { outcomeClass, type Streak } from "./streak.js";
 
 /** The most that a reply may be late before we look again, milliseconds. */
@@ -57,7 +57,7 @@ export function isSuspicious(streak: Streak, config: CheckConfig): boolean {
 }
 
 /** What a process that ended leaves behind for those who were talking to it. */
-const EXIT_REASONS: ReadonlySet<Reason> = new Set(["refused", "reset", "closed", "unreachable"]);
+const EXIT_REASONS: ReadonlySet<CheckReason> = new Set(["refused", "reset", "closed", "unreachable"]);
 
 export function mayBeExit(observation: Observation): boolean {
   return observation.outcome === "failed" && EXIT_REASONS.has(observation.reason);

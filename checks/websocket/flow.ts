@@ -1,7 +1,7 @@
 import type { WebsocketOptions } from "../../common/config/checks/websocket.js";
 import { messageOf } from "../../common/errors.js";
 import { compileJsonMatcher, jsonMismatch } from "../../common/text/json-match.js";
-import type { Reason } from "../../common/model/observation.js";
+import type { CheckReason } from "../../common/model/observation.js";
 import { Pattern } from "../../common/text/pattern.js";
 
 /** A conversation, prepared once per check. */
@@ -34,7 +34,7 @@ export type FlowEvent = { readonly kind: "message"; readonly text: string } | { 
 export type FlowEffect = { readonly kind: "send"; readonly text: string } | { readonly kind: "ping" };
 export type FlowResult =
   | { readonly outcome: "passed" }
-  | { readonly outcome: "failed"; readonly reason: Reason; readonly detail: string };
+  | { readonly outcome: "failed"; readonly reason: CheckReason; readonly detail: string };
 
 export type FlowTurn = {
   readonly state: FlowState;

@@ -5,7 +5,7 @@ import { Option } from "commander";
 import { ClusterduckError } from "../../common/errors.js";
 import { formatAddress, parseAddress } from "../../common/model/address.js";
 import type { Address } from "../../common/model/address.js";
-import { socketInsteadOf } from "../../common/net/local-socket.js";
+import { findControlSocket } from "../../common/net/local-socket.js";
 import { isLoopbackHost } from "../../common/net/loopback.js";
 import { DEFAULT_TLS_FOLDER } from "../../common/tls/folder.js";
 import { contextOf, tlsOf } from "../client/connection.js";
@@ -75,6 +75,6 @@ export function defineBootstrap(bootstrap: Command, context: CommandContext): vo
 
 /** Without TLS, xDS is served on a Unix socket only: any local user could read it from a TCP port. */
 function localXdsAddress(address: Address): string {
-  const path = socketInsteadOf(address);
+  const path = findControlSocket(address);
   return path === null ? formatAddress(address) : `unix:${path}`;
 }

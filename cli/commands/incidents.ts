@@ -2,7 +2,7 @@ import { timestampMs } from "@bufbuild/protobuf/wkt";
 import type { Command } from "commander";
 
 import { ClusterduckError } from "../../common/errors.js";
-import { timeWords } from "../../common/text/time-format.js";
+import { formatUtcTime } from "../../common/text/time-format.js";
 import { IncidentSchema } from "../../proto/gen/clusterduck/v1/control_pb.js";
 import type { Incident } from "../../proto/gen/clusterduck/v1/control_pb.js";
 import { byId } from "../input/by-id.js";
@@ -80,12 +80,12 @@ function print({ io, format }: CliSession, incident: Incident): void {
 function describe(incident: Incident, nowMs: number): string {
   const { id, state, text, acknowledgedBy, acknowledgedUntil, news } = incident;
   const until =
-    acknowledgedUntil === undefined ? "" : ` until ${timeWords(timestampMs(acknowledgedUntil), nowMs)}`;
+    acknowledgedUntil === undefined ? "" : ` until ${formatUtcTime(timestampMs(acknowledgedUntil), nowMs)}`;
   return [
     `Incident ${id}, ${stateLabel(state)}: ${text}`,
     acknowledgedBy === "" ? "Not acknowledged." : `Acknowledged by ${acknowledgedBy}${until}.`,
     ...news.map(({ at, phase, triggers }) => {
-      const when = at === undefined ? "" : timeWords(timestampMs(at), nowMs);
+      const when = at === undefined ? "" : formatUtcTime(timestampMs(at), nowMs);
       return `  ${when}  ${stateLabel(phase)}: ${triggers.length === 0 ? "no notification sent" : `notified ${triggers.join(", ")}`}`;
     }),
     "",

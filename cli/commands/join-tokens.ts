@@ -2,7 +2,7 @@ import { timestampMs } from "@bufbuild/protobuf/wkt";
 import type { Timestamp } from "@bufbuild/protobuf/wkt";
 import type { Option } from "commander";
 
-import { shellWord } from "../../common/text/shell-quote.js";
+import { shellArg } from "../../common/text/shell-quote.js";
 import { durationOption } from "../input/options.js";
 import type { CliSession } from "../client/session.js";
 
@@ -41,7 +41,7 @@ export function joinCommand({ token, addresses }: NewJoinToken): string {
 
 /** Quotes addresses, because a shell treats IPv6 brackets as a glob, and zsh fails if nothing matches. */
 export function quoteAddresses(addresses: readonly string[]): string {
-  return addresses.map(shellWord).join(" ");
+  return addresses.map(shellArg).join(" ");
 }
 
 /** Creates a join token for agents. `names` is a pattern in which `*` matches any characters. */

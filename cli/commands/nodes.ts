@@ -4,7 +4,7 @@ import type { Command } from "commander";
 
 import { formatDuration } from "../../common/text/duration.js";
 import { ClusterduckError } from "../../common/errors.js";
-import { timeWords } from "../../common/text/time-format.js";
+import { formatUtcTime } from "../../common/text/time-format.js";
 import { NodeSchema } from "../../proto/gen/clusterduck/v1/control_pb.js";
 import type { Node } from "../../proto/gen/clusterduck/v1/control_pb.js";
 import { removeWithConfirmation } from "../input/confirm-removal.js";
@@ -163,7 +163,7 @@ function expiryText({ for: durationMs = 0 }: IntentOptions, node: Node | undefin
   if (durationMs === 0) return "";
   const nowMs = Date.now();
   const endMs = node?.overlayUntil === undefined ? nowMs : timestampMs(node.overlayUntil);
-  return ` for ${formatDuration(durationMs)}, until ${timeWords(endMs, nowMs)}`;
+  return ` for ${formatDuration(durationMs)}, until ${formatUtcTime(endMs, nowMs)}`;
 }
 
 /** Warns if an override remains. For example, `undrain` does not end maintenance. */

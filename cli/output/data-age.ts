@@ -1,7 +1,7 @@
 import { timestampMs } from "@bufbuild/protobuf/wkt";
 
 import { formatAge } from "../../common/text/duration.js";
-import { timeWords } from "../../common/text/time-format.js";
+import { formatUtcTime } from "../../common/text/time-format.js";
 import type { GetStatusResponse } from "../../proto/gen/clusterduck/v1/control_pb.js";
 import type { CliIo } from "../io.js";
 
@@ -9,5 +9,5 @@ import type { CliIo } from "../io.js";
 export function dataAgeOf({ coordinatorId, asOf }: GetStatusResponse, io: Pick<CliIo, "nowMs">): string {
   if (asOf === undefined) return `data from ${coordinatorId}, which has not seen a leader since it started`;
   const atMs = timestampMs(asOf);
-  return `data from ${coordinatorId} as of ${timeWords(atMs, io.nowMs())} (${formatAge(io.nowMs() - atMs)} ago)`;
+  return `data from ${coordinatorId} as of ${formatUtcTime(atMs, io.nowMs())} (${formatAge(io.nowMs() - atMs)} ago)`;
 }

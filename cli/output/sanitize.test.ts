@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 
 import { runDuckctl } from "../../test/support/duckctl.js";
-import { clean } from "../../common/text/sanitize.js";
+import { sanitize } from "../../common/text/sanitize.js";
 import { oneLine } from "./sanitize.js";
 import { paint } from "./paint.js";
 
@@ -11,7 +11,7 @@ const HOSTILE = "\u001b]52;c;aGk=\u0007 \u001b[8m \rok \b \u009b2J \u202e";
 
 test("all terminal control sequences in untrusted text are escaped", () => {
   for (const hasColours of [true, false]) {
-    const text = clean(HOSTILE, { hasColours });
+    const text = sanitize(HOSTILE, { hasColours });
 
     assert.match(text, /^[\u0020-\u007e]*$/);
     assert.match(text, /^\\u001b\]52;c;aGk=\\u0007 /);
@@ -22,9 +22,9 @@ test("colours, newlines and tabs are kept, and JSON keeps its value", () => {
   const io = { hasColours: true };
   const painted = `${paint("a", "red", io)}\t${paint("b", "bold", io)}\r\n${paint("c", "dim", io)}\n`;
 
-  assert.equal(clean(painted, io), painted);
-  assert.doesNotMatch(clean(painted, { hasColours: false }), /\u001b/);
-  assert.equal(JSON.parse(clean(JSON.stringify(HOSTILE), io)), HOSTILE);
+  assert.equal(sanitize(painted, io), painted);
+  assert.doesNotMatch(sanitize(painted, { hasColours: false }), /\u001b/);
+  assert.equal(JSON.parse(sanitize(JSON.stringify(HOSTILE), io)), HOSTILE);
 });
 
 test("duckctl's error messages are sanitized, even if they quote user input", async () => {

@@ -1,4 +1,4 @@
-import { clean } from "../../common/text/sanitize.js";
+import { sanitize } from "../../common/text/sanitize.js";
 import type { CliIo } from "../io.js";
 
 /** duckctl never colours errors or prompts, so any colour code in them comes from untrusted text. */
@@ -9,9 +9,9 @@ export function sanitizedIo(io: CliIo): CliIo {
   const { ask } = io;
   return {
     ...io,
-    out: (text) => io.out(clean(text, io)),
-    err: (text) => io.err(clean(text, PLAIN)),
-    ask: ask === null ? null : (question) => ask(clean(question, PLAIN)),
+    out: (text) => io.out(sanitize(text, io)),
+    err: (text) => io.err(sanitize(text, PLAIN)),
+    ask: ask === null ? null : (question) => ask(sanitize(question, PLAIN)),
   };
 }
 

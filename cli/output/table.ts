@@ -1,5 +1,5 @@
 import { stripVTControlCharacters } from "node:util";
-import { clean } from "../../common/text/sanitize.js";
+import { sanitize } from "../../common/text/sanitize.js";
 import { oneLine } from "./sanitize.js";
 
 const GAP = "  ";
@@ -40,7 +40,7 @@ function formatRow(row: readonly Cell[], widths: readonly number[], limit: numbe
 
 /** Sanitizes before measuring: newlines and tabs would break the layout, and escaping changes the width. */
 function cellText(text: string): string {
-  return clean(oneLine(text), { hasColours: true }).replaceAll("\t", " ");
+  return sanitize(oneLine(text), { hasColours: true }).replaceAll("\t", " ");
 }
 
 function measure(text: string): Cell {

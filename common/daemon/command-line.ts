@@ -3,7 +3,7 @@ import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { Command, CommanderError, InvalidArgumentError, Option } from "commander";
 
-import { clean } from "../text/sanitize.js";
+import { sanitize } from "../text/sanitize.js";
 import { systemClock } from "../async/clock.js";
 import { DEFAULT_CONFIG_PATH } from "../config/defaults.js";
 import { readFileConfig, readDaemonSections } from "../config/load.js";
@@ -109,8 +109,8 @@ export async function runDaemon(daemon: DaemonProgram): Promise<void> {
   process.stdout.on("error", () => closed.abort());
   process.exitCode = await runDaemonCli(daemon, process.argv.slice(2), {
     // The output can contain untrusted text: `join` prints remote responses, and `status` proxy output.
-    out: (text) => void process.stdout.write(clean(text, { hasColours: false })),
-    err: (text) => void process.stderr.write(clean(text, { hasColours: false })),
+    out: (text) => void process.stdout.write(sanitize(text, { hasColours: false })),
+    err: (text) => void process.stderr.write(sanitize(text, { hasColours: false })),
     signal: closed.signal,
   });
 }

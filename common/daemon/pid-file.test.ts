@@ -15,7 +15,7 @@ import { join } from "node:path";
 import { test } from "node:test";
 import type { TestContext } from "node:test";
 import { claimPidFile, readPidFile } from "./pid-file.js";
-import { identify, isRunning } from "../process/processes.js";
+import { identifyProcess, isRunning } from "../process/processes.js";
 import { stopDaemon } from "./stop.js";
 
 function temporaryPidFile(context: TestContext): { readonly directory: string; readonly path: string } {
@@ -33,7 +33,7 @@ test("a pid file identifies its process by pid, start time and boot id, and remo
 
   const file = claimPidFile(path, "duck-test");
 
-  assert.deepEqual(readPidFile(path), identify(process.pid));
+  assert.deepEqual(readPidFile(path), identifyProcess(process.pid));
   assert.match(readFileSync(path, "utf8"), new RegExp(`^${process.pid} \\d+ [0-9a-f-]{36}\\n$`));
   file.remove();
   file.remove();
@@ -55,7 +55,7 @@ test("a running process keeps its pid file", (context) => {
 
 test("a pid file with a dead pid, a reused pid or invalid content is replaced", (context) => {
   const { path, directory } = temporaryPidFile(context);
-  const own = identify(process.pid);
+  const own = identifyProcess(process.pid);
   for (const stale of [
     `${deadPid()} 1 x\n`,
     `${process.ppid} 1 ${own?.boot}\n`,
@@ -154,7 +154,7 @@ test("stop removes a stale pid file and sends no signal", async (context) => {
   const { path } = temporaryPidFile(context);
   const bystander = spawn("sleep", ["60"]);
   context.after(() => bystander.kill());
-  const identity = identify(bystander.pid ?? 0);
+  const identity = identifyProcess(bystander.pid ?? 0);
   assert.ok(identity !== null);
   // The pid has been reused by a process with a different start time.
   writeFileSync(path, `${identity.pid} ${Number(identity.start) - 1} ${identity.boot}\n`);
@@ -186,7 +186,7 @@ test("stop sends no signal if the pid file and the process belong to different u
   writeFileSync(path, `${victim.pid}\n`);
   assert.deepEqual(await stopDaemon(request), { kind: "notRunning", wasStale: false });
 
-  assert.ok(identify(victim.pid ?? 0) !== null);
+  assert.ok(identifyProcess(victim.pid ?? 0) !== null);
 });
 
 test("a directory that cannot be created fails with DISK_FAILED", (context) => {

@@ -2,7 +2,7 @@ import { linkSync, mkdirSync, readFileSync, renameSync, rmSync, writeFileSync } 
 import { dirname } from "node:path";
 import { ClusterduckError, messageOf } from "../errors.js";
 import { irregularFile } from "../system/irregular-file.js";
-import { identify, isRunning } from "../process/processes.js";
+import { identifyProcess, isRunning } from "../process/processes.js";
 import type { ProcessId } from "../process/processes.js";
 
 /** Retries while another process briefly holds the lock. */
@@ -20,7 +20,7 @@ export type PidFile = {
  * @throws ClusterduckError ALREADY_RUNNING, or DISK_FAILED if it cannot be written.
  */
 export function claimPidFile(path: string, program: string, pid: number = process.pid): PidFile {
-  const own = identify(pid);
+  const own = identifyProcess(pid);
   if (own === null)
     throw new ClusterduckError(
       "NOT_RUNNING",
@@ -118,7 +118,7 @@ function linkNew(tempPath: string, path: string): boolean {
  */
 function ifStale(path: string, act: () => void): boolean {
   const text = readText(path);
-  const self = identify(process.pid);
+  const self = identifyProcess(process.pid);
   if (text === null || self === null) return false;
   const lock = `${path}.lock`;
   if (claim(lock, self) !== null) {

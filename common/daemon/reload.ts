@@ -8,7 +8,7 @@ import { withDeadline } from "../async/deadline.js";
 import { formatDuration } from "../text/duration.js";
 import type { ErrorCode } from "../errors.js";
 import { ClusterduckError, messageOf } from "../errors.js";
-import { identify, isRunning } from "../process/processes.js";
+import { identifyProcess, isRunning } from "../process/processes.js";
 import type { ProcessId } from "../process/processes.js";
 
 /*
@@ -48,9 +48,13 @@ export async function requestReload(request: ReloadRequest): Promise<readonly st
   const requestFile = join(stateDir, `reload-${id}.ask`);
   const result = join(stateDir, `reload-${id}.answer`);
   try {
-    writeFileSync(requestFile, JSON.stringify({ isAgreed: request.isAgreed, asker: identify(process.pid) }), {
-      mode: 0o644,
-    });
+    writeFileSync(
+      requestFile,
+      JSON.stringify({ isAgreed: request.isAgreed, asker: identifyProcess(process.pid) }),
+      {
+        mode: 0o644,
+      },
+    );
   } catch (cause) {
     throw new ClusterduckError(
       "COMMAND_FAILED",

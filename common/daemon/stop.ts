@@ -4,7 +4,7 @@ import { formatDuration } from "../text/duration.js";
 import { ClusterduckError, messageOf } from "../errors.js";
 import { readPidFile, removeStalePidFile } from "./pid-file.js";
 import { waitForExit } from "../process/process-group.js";
-import { identify, isRunning, userOf } from "../process/processes.js";
+import { identifyProcess, isRunning, uidOf } from "../process/processes.js";
 import type { ProcessId } from "../process/processes.js";
 
 const POLL_MS = 50;
@@ -65,7 +65,7 @@ export async function stopDaemon(request: StopRequest): Promise<StopOutcome> {
  */
 function assertPidFileOwner(program: string, pidFile: string, pid: number): void {
   const owner = statSync(pidFile, { throwIfNoEntry: false })?.uid ?? 0;
-  const user = userOf(pid);
+  const user = uidOf(pid);
   if (owner === 0 || user === null || user === owner) return;
   throw new ClusterduckError(
     "COMMAND_FAILED",
@@ -80,7 +80,7 @@ export function findRunningDaemon(
   where: { readonly pidFile: string; readonly pid: number | null },
 ): ProcessId {
   const { pidFile, pid } = where;
-  const holder = pid === null ? readPidFile(pidFile) : identify(pid);
+  const holder = pid === null ? readPidFile(pidFile) : identifyProcess(pid);
   if (holder !== null && isRunning(holder)) {
     if (pid === null) assertPidFileOwner(program, pidFile, holder.pid);
     return holder;

@@ -3,7 +3,7 @@ import { formatOutage } from "../text/duration.js";
 import type { FailoverKind, FailoverReport } from "../model/failover.js";
 import { counted } from "../text/plural.js";
 import { formatBytes } from "../text/format-bytes.js";
-import { timeWords } from "../text/time-format.js";
+import { formatUtcTime } from "../text/time-format.js";
 
 /** The summary, followed by the reason, any known loss and the newest backup. */
 export function failoverText(report: FailoverReport, nowMs: number): string {
@@ -25,7 +25,7 @@ export function failoverText(report: FailoverReport, nowMs: number): string {
 /** `cache: failed over from A to B at 03:12:41 UTC; writes were unavailable for 2.4 s` */
 export function failoverSummary(report: FailoverReport, nowMs: number): string {
   const { outcome, atMs, pauseMs } = report;
-  const time = `${outcome === "under way" ? "since" : "at"} ${timeWords(atMs, nowMs)}`;
+  const time = `${outcome === "under way" ? "since" : "at"} ${formatUtcTime(atMs, nowMs)}`;
   const outage = pauseMs === null ? "" : `; writes were unavailable for ${formatOutage(pauseMs)}`;
   return `${failoverTitle(report)} ${time}${outage}`;
 }

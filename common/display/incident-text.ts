@@ -5,7 +5,7 @@ import type { AffectedCluster, IncidentReport, UnhealthyNode } from "../model/in
 import { describeCounts } from "./node-counts.js";
 import { counted } from "../text/plural.js";
 import { andList } from "../text/name-list.js";
-import { timeWords } from "../text/time-format.js";
+import { formatUtcTime } from "../text/time-format.js";
 
 export type IncidentText = {
   /** For a list, a subject or a small screen. */
@@ -24,7 +24,7 @@ export function incidentText(report: IncidentReport, nowMs: number): IncidentTex
   // Only the incident has a start time: its nodes may have failed later.
   const status = [
     ...perCluster(clusters, (cluster) => clusterStatus(cluster, clusters.length > 1)),
-    `The incident began at ${timeWords(sinceMs, nowMs)}`,
+    `The incident began at ${formatUtcTime(sinceMs, nowMs)}`,
   ].join(". ");
   switch (phase) {
     case "opened":
@@ -40,7 +40,7 @@ export function incidentText(report: IncidentReport, nowMs: number): IncidentTex
       const until =
         acknowledged?.untilMs == null
           ? ""
-          : `. Escalation is paused until ${timeWords(acknowledged.untilMs, nowMs)}`;
+          : `. Escalation is paused until ${formatUtcTime(acknowledged.untilMs, nowMs)}`;
       const caller = callerName(acknowledged?.by ?? "");
       return {
         title: `${names}: acknowledged`,

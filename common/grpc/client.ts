@@ -12,7 +12,7 @@ import { ClusterduckError } from "../errors.js";
 import type { Address } from "../model/address.js";
 import type { TlsSource } from "../tls/source.js";
 import { USER_KEY } from "./caller.js";
-import { askingUser } from "../net/user-name.js";
+import { invokingUser } from "../net/user-name.js";
 import { GrpcConnection } from "./connection.js";
 import type { CallOptions, ServiceClient } from "./service.js";
 import { methodPath } from "./service.js";
@@ -106,7 +106,7 @@ export function createGrpcClient<S extends DescService>(
     headers:
       options.headers ??
       always({
-        ...(connector === null ? { [USER_KEY]: askingUser() } : {}),
+        ...(connector === null ? { [USER_KEY]: invokingUser() } : {}),
         ...(options.token === undefined ? {} : { authorization: `Bearer ${options.token}` }),
       }),
     errorOf: (thrown, isSent) => {

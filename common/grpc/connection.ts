@@ -6,7 +6,7 @@ import { systemClock } from "../async/clock.js";
 import { ClusterduckError, messageOf } from "../errors.js";
 import { formatAddress, parseAddress } from "../model/address.js";
 import type { Address } from "../model/address.js";
-import { socketInsteadOf } from "../net/local-socket.js";
+import { findControlSocket } from "../net/local-socket.js";
 
 export type GrpcConnectionOptions = {
   /** The connect timeout. */
@@ -47,7 +47,7 @@ export class GrpcConnection {
     const isAtPort = this.#isAtPort;
     const session = await ready;
     // Switch to the control socket if it has appeared, because the port refuses privileged calls.
-    if (!isAtPort || socketInsteadOf(this.#address) === null) return session;
+    if (!isAtPort || findControlSocket(this.#address) === null) return session;
     session.close();
     return this.#current();
   }
@@ -72,7 +72,7 @@ export class GrpcConnection {
     // An IPv6 zone id is only meaningful on this host.
     const host =
       this.#address.kind === "tcp" ? formatAddress(this.#address).replace(/%[^\]]*/, "") : "localhost";
-    const path = open === undefined ? socketInsteadOf(this.#address) : null;
+    const path = open === undefined ? findControlSocket(this.#address) : null;
     this.#isAtPort = open === undefined && path === null;
     const socket = open?.(this.#address) ?? connectPlain(path === null ? this.#address : { path });
     const session = connect(`${open === undefined ? "http" : "https"}://${host}`, {

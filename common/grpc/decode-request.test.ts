@@ -27,7 +27,7 @@ for (const [what, desc, bytes] of [
   ["numbers", ConnectRequestSchema, fieldOf(0x12, fieldOf(0x22, fieldOf(0x0a, many(1))))],
   ["names", CreateAccessTokenRequestSchema, fieldOf(0x12, many(0x12, 0))],
   ["entries of a map", DeltaDiscoveryRequestSchema, many(0x2a, 0)],
-  ["fields that nobody knows", GetStatusRequestSchema, many(0x78, 1)],
+  ["unknown fields", GetStatusRequestSchema, many(0x78, 1)],
   ["coordinators", IntroduceRequestSchema, fieldOf(0x0a, many(0x1a, 0))],
 ] as const satisfies readonly (readonly [string, DescMessage, Buffer])[]) {
   test(`decodeRequest() refuses millions of ${what} before it decodes them`, () => {

@@ -1,4 +1,4 @@
-import { shortened } from "../text/truncate.js";
+import { truncate } from "../text/truncate.js";
 import type { Logger } from "../logging/logger.js";
 
 /** Refused clients retry forever, so each refusal is logged once per interval. */
@@ -20,7 +20,7 @@ export class RefusalLog {
 
   /** @param dedupeKey Refusals with the same key count as repeats. */
   warn(dedupeKey: string, event: string, fields: Readonly<Record<string, unknown>>): void {
-    const key = shortened(dedupeKey, KEY_MAX_CHARS);
+    const key = truncate(dedupeKey, KEY_MAX_CHARS);
     const nowMs = this.#nowMs();
     if (nowMs - (this.#loggedAtMs.get(key) ?? Number.NEGATIVE_INFINITY) < LOG_INTERVAL_MS) return;
     if (this.#loggedAtMs.size >= KEYS_MAX) this.#loggedAtMs.clear();

@@ -34,11 +34,11 @@ const USER_MAX_CHARS = 64;
 export type ServeOptions = {
   readonly logger: Logger;
   readonly stopping: AbortSignal;
-  readonly way: CallTransport;
+  readonly transport: CallTransport;
   readonly readToken: TokenAuthenticator | undefined;
   readonly socketPath?: (() => string | null) | undefined;
   readonly onSent: (who: Caller, bytes: number) => void;
-  readonly held: Pick<BufferLimiter, "onStream">;
+  readonly limiter: Pick<BufferLimiter, "onStream">;
   /** If set, receives bidirectional streams undecoded, instead of their handlers. */
   readonly onCall?: ((call: RawCall) => void) | undefined;
 };
@@ -81,7 +81,7 @@ export function toGrpcHandler(
       };
     case "bidi_streaming":
       return (call: ServerDuplexStream<Bytes, Bytes>) => {
-        options.held.onStream(call);
+        options.limiter.onStream(call);
         if (options.onCall !== undefined) {
           const context = contextOf(call, options);
           return options.onCall({
@@ -155,7 +155,7 @@ async function* requestsOf(
 
 function contextOf(
   call: ServerUnaryCall<Bytes, Bytes> | StreamingCall,
-  { way: transport, readToken, socketPath }: ServeOptions,
+  { transport, readToken, socketPath }: ServeOptions,
   controller = new AbortController(),
 ): CallContext {
   (call as EventEmitter).once("cancelled", () => controller.abort());

@@ -182,12 +182,12 @@ function makeServer(options: ServerOptions, stopping: AbortSignal, transport: Ca
     const serveOptions = {
       logger,
       stopping,
-      way: transport,
+      transport,
       readToken,
       socketPath,
       onSent,
       onCall,
-      held: limiter,
+      limiter,
     };
     const implementation = desc.methods.map((method) => [
       method.localName,

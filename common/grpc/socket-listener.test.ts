@@ -8,7 +8,7 @@ import { Server } from "@grpc/grpc-js";
 
 import { temporaryFolder } from "../../test/support/at-end.js";
 import { until } from "../../test/support/until.js";
-import { connectionTo, removeDeadSockets } from "../net/dead-sockets.js";
+import { probeSocket, removeDeadSockets } from "../net/dead-sockets.js";
 import { listenAtSocket } from "./socket-listener.js";
 
 test("a second listener takes the next path, and a third one fails", async (t) => {
@@ -92,7 +92,7 @@ test("a socket whose directory is removed is recreated with mode 0600", async (t
 
   rmSync(folder, { recursive: true });
 
-  await until(async () => (await connectionTo(path)) === "open", "it is back");
+  await until(async () => (await probeSocket(path)) === "open", "it is back");
   assert.equal(statSync(path).mode & 0o777, 0o600);
   listener.close();
   assert.equal(existsSync(path), false);
@@ -110,7 +110,7 @@ test("a coordinator whose path another one has taken moves to its next name, and
 
   await until(() => listener.path === own, "it moves");
   listener.close();
-  assert.deepEqual([readdirSync(folder), await connectionTo(shared)], [["7400.sock"], "open"]);
+  assert.deepEqual([readdirSync(folder), await probeSocket(shared)], [["7400.sock"], "open"]);
 });
 
 test("a deleted socket is recreated under its previous name, even if the first name is free", async (t) => {

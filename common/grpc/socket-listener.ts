@@ -7,7 +7,7 @@ import { dirname } from "node:path";
 import { ServerCredentials } from "@grpc/grpc-js";
 import type { Server } from "@grpc/grpc-js";
 import { ClusterduckError, messageOf } from "../errors.js";
-import { connectionTo, removeDeadSockets } from "../net/dead-sockets.js";
+import { probeSocket, removeDeadSockets } from "../net/dead-sockets.js";
 import { fileIdentity, markNamespace, unmarkNamespace } from "../net/socket-namespace.js";
 
 export type SocketListener = {
@@ -135,7 +135,7 @@ async function listenAtFirstFree(acceptor: NetServer, paths: readonly string[]):
 /** Whether a process listens at `path`. Removes a stale socket. */
 async function isInUse(path: string): Promise<boolean> {
   const identity = fileIdentity(path);
-  const connection = await connectionTo(path);
+  const connection = await probeSocket(path);
   // A full backlog, or another user's socket.
   if (connection === "open" || connection === "EAGAIN" || connection === "EACCES") return true;
   if (connection === "ENOENT") return false;

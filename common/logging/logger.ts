@@ -1,7 +1,7 @@
 import pino from "pino";
 import { formatLogLine } from "./log-line.js";
 import { LogTail } from "./log-tail.js";
-import { shortened } from "../text/truncate.js";
+import { truncate } from "../text/truncate.js";
 import { ClusterduckError, messageOf } from "../errors.js";
 import { debugSelector } from "./debug-names.js";
 
@@ -138,7 +138,7 @@ function describeError(error: Error): Record<string, unknown> {
 
 /** A string may quote untrusted input, which could fill the disk. */
 function limitLength(value: unknown): unknown {
-  return typeof value === "string" ? shortened(value, TEXT_MAX_CHARS) : value;
+  return typeof value === "string" ? truncate(value, TEXT_MAX_CHARS) : value;
 }
 
 function stderrWriter(): (line: string) => void {

@@ -1,13 +1,13 @@
 import type { NodeRef, NodeRole, NodeState } from "./node.js";
-import type { Outcome, Reason } from "./observation.js";
+import type { CheckOutcome, CheckReason } from "./observation.js";
 
 /** An observer's latest result of one check, as the voter saw it. Stored in the log for `duckctl explain`. */
 export type BallotEvidence = {
   /** Agent id, or `coordinator:ID` for a coordinator's own probe. */
   readonly observer: string;
   readonly check: string;
-  readonly outcome: Outcome;
-  readonly reason: Reason | null;
+  readonly outcome: CheckOutcome;
+  readonly reason: CheckReason | null;
   /** Raw error text. */
   readonly detail: string;
   /** Milliseconds since the check ended, when the vote was cast. */

@@ -1,7 +1,7 @@
 import type { NodeRef } from "./node.js";
 
-/** Why a check did not pass, in one word for programs. */
-export type Reason =
+/** A machine-readable reason why a check did not pass. */
+export type CheckReason =
   | "refused"
   | "timedOut"
   | "unreachable"
@@ -28,13 +28,12 @@ export type Reason =
   | "internal";
 
 /**
- * Facts that a check collects (Redis role, lag, version, ...). Three of them count: `role`, "primary" or "replica";
- * `standby`, why the node serves none of what the check asks for though it is well; and `ip`, where its name led when it
- * answered. New facts replace all old ones.
+ * Data that a check collects, such as a Redis version or lag. New facts replace all old ones. Three affect routing:
+ * `role`, `standby` (why a healthy node gets no traffic) and `ip` (what its host name resolved to).
  */
 export type Facts = Readonly<Record<string, string>>;
 
-/** What one check saw, once. */
+/** The result of one check run. */
 export type Observation =
   | {
       readonly outcome: "passed";
@@ -43,10 +42,10 @@ export type Observation =
       readonly warnings?: readonly string[];
     }
   | {
-      /** Alive, but not for every use. */
+      /** The node responds, but is impaired. */
       readonly outcome: "degraded";
-      readonly reason: Reason;
-      /** The raw error text, for people. */
+      readonly reason: CheckReason;
+      /** The raw error text. */
       readonly detail: string;
       readonly latencyMs: number;
       readonly facts?: Facts;
@@ -54,45 +53,41 @@ export type Observation =
     }
   | {
       readonly outcome: "failed";
-      readonly reason: Reason;
+      readonly reason: CheckReason;
       readonly detail: string;
       readonly latencyMs: number;
       readonly facts?: Facts;
     }
   | {
-      /** The observer cannot judge: an alert, never a vote. */
+      /** The observer could not run the check. This raises a warning and never affects the verdict. */
       readonly outcome: "inconclusive";
-      readonly reason: Reason;
+      readonly reason: CheckReason;
       readonly detail: string;
       readonly latencyMs: number;
       readonly facts?: Facts;
     };
 
-export type Outcome = Observation["outcome"];
+export type CheckOutcome = Observation["outcome"];
 
-/**
- * Nothing came back, which may be the observer's own fault. Everything else was sent by somebody, and is a
- * fact whoever is busy.
- */
+/** Whether a check got no response at all. Only such a failure can be caused by an overloaded observer. */
 export function isSilence(observation: Observation): boolean {
   if (observation.outcome !== "failed") return false;
   return observation.reason === "timedOut" || observation.reason === "unreachable";
 }
 
-/** An observation with what its observer knows around it; what travels to the coordinators. */
+/** An observation with its context, as sent to the coordinators. */
 export type ObservationReport = {
   readonly node: NodeRef;
-  /** The check's id inside its cluster. */
   readonly check: string;
   readonly observation: Observation;
-  /** How many times in a row the outcome was passing (passed, degraded) or not, this one included. */
+  /** Consecutive runs on the same side (passed or degraded, or else failing), including this one. */
   readonly consecutive: number;
-  /** Refused connections in a row that were at least 100 ms apart. */
+  /** Consecutive refused connections that were at least 100 ms apart. */
   readonly refusals: number;
   /** The process that served the port has exited and the port is closed. */
   readonly hasProcessExited: boolean;
-  /** A reply is overdue though its timeout has not passed: a reason to look, never a vote. */
+  /** An early warning: the response is late but has not timed out. It prompts more checks and is never a vote. */
   readonly isDoubt: boolean;
-  /** Observer's monotonic milliseconds at which the check ended. */
+  /** When the check ended, by the observer's monotonic clock. */
   readonly takenAtMs: number;
 };

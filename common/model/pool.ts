@@ -1,24 +1,24 @@
-/** A server that an agent is to run for a cluster's pool. */
+/** A server that an agent must run for a cluster's pool. */
 export type PoolOrder = {
-  /** Given once. */
+  /** Never reused. */
   readonly id: string;
   readonly cluster: string;
-  /** A name from `commands` of the agent's own file. */
+  /** A key of `commands` in the agent's own configuration. */
   readonly command: string;
   readonly isSpare: boolean;
-  /** Another one has taken its place: it goes on if it runs, and is not started again. */
+  /** Another server has replaced it. It keeps running, but is not restarted. */
   readonly isReplaced: boolean;
 };
 
-/** What an agent says of one. */
-export type PoolWord = {
-  /** Empty until it answers. */
+/** An agent's report on one pool server. */
+export type PoolServerReport = {
+  /** Empty until the server responds. */
   readonly addr: string;
-  /** Why it does not run; empty: it does, or is about to. */
+  /** Why the server is not running. Empty if it is running or starting. */
   readonly error: string;
 };
 
-/** All that an agent is to run for pools, as of a position in the log. */
+/** All pool servers that one agent must run, as of a log index. */
 export type PoolOrders = {
   readonly index: number;
   readonly servers: readonly PoolOrder[];

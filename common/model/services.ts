@@ -1,25 +1,24 @@
-/** Where new traffic may go, as programs that look for a service are told. */
+/** A node that may get new traffic, as service discovery presents it. */
 export type ServiceNode = {
   readonly addr: string;
-  /** Where its name leads; empty: it has none, or that is not known. */
+  /** What its host name resolves to. Empty if it has none, or if that is unknown. */
   readonly ip: string;
-  /** Share of the traffic, relative to the others. */
   readonly weight: number;
-  /** For when the others are gone. */
+  /** Used only when no other node is available. */
   readonly isBackup: boolean;
-  /** For whoever asks for the cluster. */
+  /** Returned for queries by cluster. */
   readonly isActive: boolean;
-  /** For whoever asks for the role. */
+  /** Returned for queries by role. */
   readonly isPrimary: boolean;
   readonly isReplica: boolean;
-  /** Of the host on which the address means something; empty: it leads to the same place from everywhere. */
+  /** For a loopback or Unix address, the `networkIdentity` of the host on which it is valid. Otherwise empty. */
   readonly networkIdentity: string;
 };
 
-/** The nodes of a cluster that traffic of some kind may go to. Key: address. */
+/** One cluster's nodes, by address. */
 export type ServiceNodes = ReadonlyMap<string, ServiceNode>;
 
-/** All clusters, also those without such nodes. What has not changed is the same object as before. */
+/** All clusters, including empty ones. Unchanged entries keep their object identity. */
 export type Services = ReadonlyMap<string, ServiceNodes>;
 
 export const NO_SERVICES: Services = new Map();

@@ -4,8 +4,8 @@ import { isIPv6 } from "node:net";
 import { ClusterduckError } from "../errors.js";
 import { parseAddress } from "../model/address.js";
 
-/** This host's own address on the way to a coordinator: others reach it there. Nothing is sent. */
-export async function addressTowards(coordinator: string): Promise<string> {
+/** This host's source address on the route to a coordinator. Connecting a UDP socket sends no packet. */
+export async function sourceAddressFor(coordinator: string): Promise<string> {
   const address = parseAddress(coordinator);
   if (address.kind === "unix") return "127.0.0.1";
   const socket = createSocket(isIPv6(address.host) ? "udp6" : "udp4");

@@ -2,28 +2,27 @@ import { readFileSync } from "node:fs";
 import type { Server, Socket } from "node:net";
 import { counted } from "../text/plural.js";
 
-/** Where the system does not tell. */
-const OPEN_FILES_MAX = 4_096;
-/** Share of the files that a process may open that the connections of one listener take. */
+/** The assumed open file limit if /proc is unavailable. */
+const DEFAULT_OPEN_FILES_MAX = 4_096;
+/** The share of the open file limit that one listener may use. */
 const LISTENER_SHARE = 0.1;
-/** Of the one to which all agents come. */
+/** The share for the listener that all agents connect to. */
 const FLEET_SHARE = 0.55;
-/** Share of a listener's connections that one address takes: many agents may stand behind it. */
+/** The share of a listener's connections that one address may use. Many agents can be behind one NAT. */
 const ADDRESS_SHARE = 0.25;
 
 type Limits = {
   readonly isForFleet?: boolean;
-  /** Told of each that is cut off, in words. */
+  /** Called for each rejected connection. */
   readonly onFull?: (message: string) => void;
-  /** In all. */
   readonly connectionsMax?: number;
-  /** On loopback one address is everybody on this host, or a proxy that many come through. */
+  /** Disables the limit per address, because all local clients and proxies share one. */
   readonly isLoopback?: boolean;
 };
 
 /**
- * Bounds what a listener takes, in all and from one address. What it cuts off is cut off before anything is read or reckoned. The
- * rest of the process, such as the socket at which operators come in, always finds a free place.
+ * Limits a listener's connections, in total and per address, and rejects excess ones before reading from them. This
+ * keeps file descriptors free for the rest of the process, such as the control socket.
  */
 export function limitConnections(
   server: Server,
@@ -43,7 +42,7 @@ export function limitConnections(
     );
   server.maxConnections = connectionsMax;
   server.on("connection", (socket: Socket) => {
-    // Node does not count those that were accepted elsewhere.
+    // `maxConnections` does not cover connections that another process has accepted.
     if (!server.listening && connections >= connectionsMax) {
       socket.destroy();
       return onDrop();
@@ -70,8 +69,8 @@ export function limitConnections(
 function openFilesMax(): number {
   try {
     const [, soft] = /^Max open files\s+(\d+)/m.exec(readFileSync("/proc/self/limits", "utf8")) ?? [];
-    return Number(soft ?? OPEN_FILES_MAX);
+    return Number(soft ?? DEFAULT_OPEN_FILES_MAX);
   } catch {
-    return OPEN_FILES_MAX;
+    return DEFAULT_OPEN_FILES_MAX;
   }
 }

@@ -2,33 +2,30 @@ import { readdirSync, statSync, unlinkSync } from "node:fs";
 import { connect } from "node:net";
 import { join } from "node:path";
 
-/** As `socketPathsFor` and `markNamespace` name them. */
+/** The names that `socketPathsFor` and `markNamespace` create. */
 const NAME = /^(.+:)?\d+(\.\d+)?\.sock(\.net\d+)?$/;
-/** A younger one may have been made just now, by somebody who does not listen yet. Milliseconds. */
+/** A newer socket may belong to a process that is about to listen on it. */
 const AGE_MIN_MS = 60_000;
 
-/** Removes what killed programs have left in a folder of sockets. */
+/** Removes the stale sockets that killed programs have left in a directory. */
 export async function removeDeadSockets(folder: string): Promise<void> {
   for (const name of readdirSync(folder).filter((each) => NAME.test(each))) {
     const path = join(folder, name);
-    if ((await connectionTo(path)) !== "ECONNREFUSED") continue;
-    // Looked at now: whoever came meanwhile has put a new one there.
-    const found = statSync(path, { throwIfNoEntry: false });
-    if (found?.isSocket() !== true || Date.now() - found.mtimeMs < AGE_MIN_MS) continue;
+    if ((await probeSocket(path)) !== "ECONNREFUSED") continue;
+    // Check the age after connecting, because a new process may have replaced the socket meanwhile.
+    const stats = statSync(path, { throwIfNoEntry: false });
+    if (stats?.isSocket() !== true || Date.now() - stats.mtimeMs < AGE_MIN_MS) continue;
     try {
-      // With nothing in between, not even what `rmSync` loads and looks at first.
+      // Unlike `rmSync`, this leaves almost no time between the check and the removal.
       unlinkSync(path);
     } catch {
-      // A neighbour has removed it.
+      // Another process has removed it.
     }
   }
 }
 
-/**
- * "open", or the code of what went wrong. Whoever listens is reached from every network namespace: a socket is found by its
- * file, and ECONNREFUSED means that nobody has it open anywhere.
- */
-export function connectionTo(path: string): Promise<string> {
+/** Returns "open" or the error code. ECONNREFUSED means that no process listens, in any network namespace. */
+export function probeSocket(path: string): Promise<string> {
   return new Promise((resolve) => {
     const socket = connect(path);
     socket.once("connect", () => {

@@ -5,8 +5,8 @@ import { hostname, networkInterfaces } from "node:os";
 const MACHINE_ID_FILES = ["/etc/machine-id", "/var/lib/dbus/machine-id"];
 
 /**
- * Equal for two programs for which 127.0.0.1 and a unix path mean the same: same machine, same network
- * namespace. A hash, so that the machine's id itself stays at home.
+ * Equal for two programs that share 127.0.0.1 and Unix socket paths: same machine, same network namespace. It is hashed
+ * so that the machine id is not disclosed.
  */
 export function networkIdentity(): string {
   const parts = [machineId(), networkNamespace(), hostname()];
@@ -25,7 +25,7 @@ export function localAddresses(): readonly string[] {
   return [...new Set(addresses)].sort();
 }
 
-/** Empty where the system has none: then the host's name has to tell machines apart. */
+/** Empty if the system has none. The host name then distinguishes machines. */
 function machineId(): string {
   for (const path of MACHINE_ID_FILES) {
     try {

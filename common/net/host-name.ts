@@ -1,6 +1,6 @@
 import { isIP } from "node:net";
 
-/** A DNS name or an IP address alone: what a certificate can be for. */
+/** Whether the text is a DNS name or IP address, without a port, that a certificate can contain. */
 export function isHostName(text: string): boolean {
   if (isIP(text) !== 0) return true;
   return (

@@ -7,7 +7,7 @@ for (const [role, other] of [
   ["client", "server"],
   ["server", "client"],
 ] as const) {
-  test(`a ${other} that sends headers without an end and goes does not end the ${role}`, () => {
+  test(`a ${other} that sends incomplete headers and disconnects does not crash the ${role}`, () => {
     const args = ["--expose-gc", ...testProgram("http2-handles-program"), role];
     const { status, signal, stderr } = spawnSync(process.execPath, args, { timeout: 60_000 });
 

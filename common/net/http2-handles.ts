@@ -2,16 +2,13 @@ import http2 from "node:http2";
 import type { ClientHttp2Session, Http2Server, Http2Stream } from "node:http2";
 import { syncBuiltinESMExports } from "node:module";
 
-/** What it holds for something stays until that has been collected. */
-const held = new FinalizationRegistry<unknown>(() => undefined);
+/** Keeps each session handle reachable until its stream's handle has been collected. */
+const retained = new FinalizationRegistry<unknown>(() => undefined);
 
 /**
- * Keeps the handle of every HTTP/2 connection of this process until its streams have let go of their memory.
- *
- * Node 20 to 24 end the whole process when such a handle is collected before ("Assertion failed:
- * (current_nghttp2_memory_) == (0)"), and the other end brings that about at will: it sends headers without an end, and
- * goes. A watched service could so kill whoever watches it, and a caller a coordinator. @grpc/grpc-js and undici connect
- * and listen for themselves, hence for all.
+ * Works around a crash in Node.js 20 to 24 ("Assertion failed: (current_nghttp2_memory_) == (0)") when an HTTP/2
+ * session's handle is garbage-collected before its streams. Any peer can provoke it by sending incomplete headers and
+ * disconnecting. Patches node:http2 globally, because @grpc/grpc-js and undici create their own sessions.
  */
 export function keepHttp2Handles(): void {
   const { connect, createServer, createSecureServer } = http2;
@@ -41,10 +38,10 @@ function keepAsServer<Server extends Pick<Http2Server, "on">>(server: Server): S
 
 function holdSession(stream: Http2Stream): void {
   const [handle, session] = [handleOf(stream), handleOf(stream.session)];
-  if (handle !== undefined) held.register(handle, session);
+  if (handle !== undefined) retained.register(handle, session);
 }
 
-/** By the name that it has in Node's own code; undefined where that has changed. */
+/** Reads a private symbol of Node.js. Undefined if a later version renames it. */
 function handleOf(owner: object | undefined): object | undefined {
   const key = Object.getOwnPropertySymbols(owner ?? {}).find(({ description }) => description === "kHandle");
   return key === undefined ? undefined : (owner as Record<symbol, object | undefined>)[key];

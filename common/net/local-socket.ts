@@ -1,7 +1,6 @@
 /**
- * Without TLS nobody can tell who is at the other end of a port, not even on loopback. So whoever may control a
- * program meets it at a unix socket, which has an owner and permissions. It is found through the port: whoever is told
- * `127.0.0.1:7400` takes the socket of that port where there is one that it may open.
+ * Control socket paths. Without TLS a port cannot identify its callers, so privileged calls use a Unix socket, which
+ * has file permissions. A client that is given `127.0.0.1:7400` uses that port's socket if it can open it.
  */
 import { accessSync, chmodSync, constants, lstatSync, mkdirSync, readFileSync, statSync } from "node:fs";
 import { join } from "node:path";
@@ -10,38 +9,35 @@ import { formatAddress } from "../model/address.js";
 import type { Address } from "../model/address.js";
 import { isLoopbackHost } from "./loopback.js";
 import { isOfOtherNamespace, namespaceNumber } from "./socket-namespace.js";
-import { userName } from "./user-name.js";
+import { processUserName } from "./user-name.js";
 
-/** Of programs that root or the system starts. */
+/** For programs that root or systemd starts. */
 const SYSTEM_FOLDER = process.platform === "darwin" ? "/var/run/clusterduck" : "/run/clusterduck";
 
-/** Not XDG_RUNTIME_DIR: that one goes when its user logs out, and a daemon stays. */
+/** Not XDG_RUNTIME_DIR, which is removed at logout while the daemon keeps running. */
 function userFolder(user: number | string = process.getuid?.() ?? "user"): string {
   return `/tmp/clusterduck-${user}`;
 }
 
-/** For whoever came by the port and wanted more than to look. */
+/** The hint for a guest at the port whose request needs more permissions. */
 export function socketHint(): string {
-  const user = userName();
+  const user = processUserName();
   return `Run duckctl as the coordinator's user (sudo -u ${user} duckctl …), use an access token (duckctl access create NAME), or connect over TLS`;
 }
 
-/**
- * Where the socket for a port is to be made, in a folder in which nobody else can put anything: the first of these that
- * nobody answers at. @throws ClusterduckError LISTEN_FAILED
- */
+/** The candidate paths for a port's socket, in a private directory. @throws ClusterduckError LISTEN_FAILED */
 export function socketPathsFor(listen: { readonly host: string; readonly port: number }): readonly string[] {
-  if (process.getuid?.() === 0) make(SYSTEM_FOLDER, 0o755);
-  const folder = isOurs(SYSTEM_FOLDER) ? SYSTEM_FOLDER : ownFolder();
+  if (process.getuid?.() === 0) makeFolder(SYSTEM_FOLDER, 0o755);
+  const folder = isPrivate(SYSTEM_FOLDER) ? SYSTEM_FOLDER : privateFolder();
   return socketNames(listen).map((name) => join(folder, name));
 }
 
-/** A folder of this user's, in which nobody else can put anything. @throws ClusterduckError LISTEN_FAILED */
-export function ownFolder(): string {
+/** Creates a directory that only this user can write to. @throws ClusterduckError LISTEN_FAILED */
+export function privateFolder(): string {
   const folder = userFolder();
-  // Others may pass, for the group of a socket; each file has its own permissions.
-  const problem = make(folder, 0o711);
-  if (problem === null && isOurs(folder)) return folder;
+  // Others may traverse it, so that a socket's group can reach the socket.
+  const problem = makeFolder(folder, 0o711);
+  if (problem === null && isPrivate(folder)) return folder;
   throw new ClusterduckError(
     "LISTEN_FAILED",
     `Cannot use ${folder}: ${problem ?? "it belongs to another user, or other users can write to it"}`,
@@ -51,28 +47,30 @@ export function ownFolder(): string {
   );
 }
 
-/** The socket to take instead of a loopback address; null: there is none, or it is not for this user. */
-export function socketInsteadOf(address: Address): string | null {
+/** The control socket for a loopback address, or null if there is none that this user can open. */
+export function findControlSocket(address: Address): string | null {
   if (address.kind === "unix" || process.platform === "win32" || !isLoopbackHost(address.host)) return null;
   const own = userFolder();
   const names = socketNames(address);
   const pathsIn = (folder: string): readonly string[] => names.map((name) => join(folder, name));
-  const isTheir = (path: string): boolean => mayOpen(path) && isListening(path) && !isOfOtherNamespace(path);
-  const near = [...(isOurs(own) ? [own] : []), SYSTEM_FOLDER].flatMap(pathsIn).find(isTheir);
-  return near ?? othersFolders(address.port, names).flatMap(pathsIn).find(isTheir) ?? null;
+  const isUsable = (path: string): boolean => mayOpen(path) && isListening(path) && !isOfOtherNamespace(path);
+  const preferred = [...(isPrivate(own) ? [own] : []), SYSTEM_FOLDER].flatMap(pathsIn).find(isUsable);
+  return preferred ?? othersFolders(address.port, names).flatMap(pathsIn).find(isUsable) ?? null;
 }
 
 /**
- * Folders of other users who listen on that very port: anybody could make a socket with its number, and wait there for
- * somebody's words.
+ * The socket directories of other users, but only of those who listen on the port. Otherwise any user could create a
+ * socket with that name and intercept requests.
  */
 function othersFolders(port: number, names: readonly string[]): readonly string[] {
-  const sockets = readKernel("/proc/self/net/unix");
+  const sockets = readProcTable("/proc/self/net/unix");
   const users = [...sockets.matchAll(/ \/tmp\/clusterduck-(\d+)\/(\S+)$/gm)]
     .filter(([, , name = ""]) => names.includes(name))
     .map(([, user]) => Number(user));
   if (users.length === 0) return [];
-  const listeners = [...`${readKernel("/proc/net/tcp")}${readKernel("/proc/net/tcp6")}`.matchAll(LISTENER)]
+  const listeners = [
+    ...`${readProcTable("/proc/net/tcp")}${readProcTable("/proc/net/tcp6")}`.matchAll(LISTENER),
+  ]
     .filter(([, local = ""]) => Number.parseInt(local, 16) === port)
     .map(([, , user]) => Number(user));
   return users
@@ -80,22 +78,22 @@ function othersFolders(port: number, names: readonly string[]): readonly string[
     .map((user) => userFolder(user));
 }
 
-/** The port and the user of those that listen. Source: proc_net_tcp in Linux's documentation. */
+/** Captures the port and uid of listening sockets. Source: proc_net_tcp in Linux's documentation. */
 const LISTENER = /^[ \t]*\d+: [0-9A-F]+:([0-9A-F]{4}) \S+ 0A \S+ \S+ \S+\s+(\d+) /gm;
 
 /**
- * Several loopback addresses may have the same port, and each is another place. So is the same one in another network
- * namespace, which may share our folders: whoever comes second there has a name with its own.
+ * The name includes the host for loopback addresses other than 127.0.0.1, which can have the same port. The second name
+ * is for a listener in another network namespace that shares the directory.
  */
 function socketNames({ host, port }: { readonly host: string; readonly port: number }): readonly string[] {
-  const isOther = isLoopbackHost(host) && host !== "127.0.0.1" && host !== "localhost";
-  const place = isOther ? formatAddress({ kind: "tcp", host, port }) : String(port);
+  const isOtherLoopback = isLoopbackHost(host) && host !== "127.0.0.1" && host !== "localhost";
+  const baseName = isOtherLoopback ? formatAddress({ kind: "tcp", host, port }) : String(port);
   const namespace = namespaceNumber();
-  return [`${place}.sock`, ...(namespace === null ? [] : [`${place}.${namespace}.sock`])];
+  return [`${baseName}.sock`, ...(namespace === null ? [] : [`${baseName}.${namespace}.sock`])];
 }
 
-/** Null: it is there. */
-function make(folder: string, mode: number): string | null {
+/** Returns the error message, or null on success. */
+function makeFolder(folder: string, mode: number): string | null {
   try {
     if (mkdirSync(folder, { recursive: true, mode }) !== undefined) chmodSync(folder, mode);
     return null;
@@ -104,14 +102,14 @@ function make(folder: string, mode: number): string | null {
   }
 }
 
-/** A folder itself, no link to one, that nobody else can write to. */
-function isOurs(folder: string): boolean {
+/** Whether it is a real directory, not a symlink, that only this user can write to. */
+function isPrivate(folder: string): boolean {
   return isOwnedBy(folder, process.getuid?.());
 }
 
 function isOwnedBy(folder: string, user: number | undefined): boolean {
-  const found = lstatSync(folder, { throwIfNoEntry: false });
-  return found?.isDirectory() === true && found.uid === user && (found.mode & 0o022) === 0;
+  const stats = lstatSync(folder, { throwIfNoEntry: false });
+  return stats?.isDirectory() === true && stats.uid === user && (stats.mode & 0o022) === 0;
 }
 
 function mayOpen(path: string): boolean {
@@ -129,7 +127,7 @@ function mayOpen(path: string): boolean {
  * connecting shows whether the socket is stale.
  */
 function isListening(path: string): boolean {
-  const sockets = readKernel("/proc/self/net/unix");
+  const sockets = readProcTable("/proc/self/net/unix");
   const isListener = (row: string): boolean =>
     row.endsWith(` ${path}`) && row.split(" ")[3] === LISTENING_FLAGS;
   return sockets === "" || sockets.split("\n").some(isListener);
@@ -137,8 +135,8 @@ function isListening(path: string): boolean {
 
 const LISTENING_FLAGS = "00010000";
 
-/** Empty where the system has no such table. */
-function readKernel(table: string): string {
+/** Empty if the system has no such file. */
+function readProcTable(table: string): string {
   try {
     return readFileSync(table, "latin1");
   } catch {

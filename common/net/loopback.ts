@@ -1,13 +1,12 @@
 import { isIP } from "node:net";
 import { parseAddress } from "../model/address.js";
 
-/** Whether an address leads to another place on each host. */
+/** Whether an address is valid only on its own host: loopback or a Unix socket. */
 export function isLocalAddress(addr: string): boolean {
   const address = parseAddress(addr);
   return address.kind === "unix" || isLoopbackHost(address.host);
 }
 
-/** Whether a host's name or address can only mean this machine (and this network namespace). */
 export function isLoopbackHost(host: string): boolean {
   if (host === "localhost" || host.endsWith(".localhost")) return true;
   if (isIP(host) === 4) return host.startsWith("127.");
@@ -16,7 +15,7 @@ export function isLoopbackHost(host: string): boolean {
   return false;
 }
 
-/** An IPv4 loopback address in IPv6 clothes: ::ffff:127.0.0.1. */
+/** An IPv4-mapped loopback address, such as ::ffff:127.0.0.1. */
 function isMapped(host: string): boolean {
   return /^\[::ffff:7f[0-9a-f]{2}:/.test(new URL(`http://[${host.split("%")[0]}]`).hostname);
 }

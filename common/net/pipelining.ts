@@ -1,13 +1,13 @@
 import type { IncomingMessage, ServerResponse } from "node:http";
 import type { Socket } from "node:net";
 
-/** On one connection. Node takes any number while the first one waits. */
+/** The limit of pipelined HTTP requests per connection. Node.js has none. */
 const UNANSWERED_MAX = 4;
 
 const unanswered = new WeakMap<Socket, number>();
 
-/** Counts a request until it is answered. False: it is one too many, and its connection has been ended. */
-export function takeRequest({ socket }: IncomingMessage, response: ServerResponse): boolean {
+/** Counts a request until its response is sent. Above the limit, closes the connection and returns false. */
+export function admitPipelined({ socket }: IncomingMessage, response: ServerResponse): boolean {
   const count = (): number => unanswered.get(socket) ?? 0;
   if (count() >= UNANSWERED_MAX) {
     socket.destroy();

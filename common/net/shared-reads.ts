@@ -1,13 +1,12 @@
 import type { OnReadOpts } from "node:net";
 
 /**
- * Where plain sockets read to. The event loop reads from one socket at a time and hands over what it read
- * before it reads again, so one buffer serves thousands of connections; Node's own way sets 64 KiB aside for
- * every read, which a check of a few bytes pays for in collected garbage.
+ * One read buffer for all plaintext sockets, which is safe because each read is handled before the next one. By default
+ * Node.js allocates 64 KiB per read, which makes small checks expensive to garbage-collect.
  */
 const READ_BUFFER = Buffer.allocUnsafeSlow(64 * 1024);
 
-/** For `onread` of `net.connect`. What `onBytes` is given is overwritten afterwards: it keeps a copy or nothing. */
+/** The `onread` option for `net.connect`. The buffer is reused, so `onBytes` must copy what it keeps. */
 export function sharedReads(onBytes: (bytes: Buffer) => void): OnReadOpts {
   return {
     buffer: READ_BUFFER,

@@ -1,7 +1,7 @@
 /**
- * Records the network namespace of a Unix socket's listener, as a hard link `PATH.netNAMESPACE`. The kernel's table of
- * sockets is not enough: it keeps listing a listener whose file was deleted, and another installation may have put its
- * own socket at that path. A hard link cannot outlive its meaning, because it names the socket itself.
+ * Records the network namespace of a Unix socket's listener, as a hard link `PATH.netNAMESPACE`. The kernel's socket
+ * table is not enough: it keeps listing a listener whose file was deleted, and another installation may have put its
+ * own socket at that path. A hard link always refers to the socket that it was made for.
  */
 import { linkSync, lstatSync, rmSync } from "node:fs";
 import type { BigIntStats } from "node:fs";
@@ -23,7 +23,7 @@ export function markNamespace(path: string): void {
   }
 }
 
-/** @param identity Of the socket that was marked. */
+/** @param identity The `fileIdentity` of the marked socket. */
 export function unmarkNamespace(path: string, identity: string): void {
   const mark = markOf(path);
   if (mark !== null && fileIdentity(mark) === identity) rmSync(mark, { force: true });
@@ -35,7 +35,7 @@ export function isOfOtherNamespace(path: string): boolean {
   return mark !== null && (statOf(path)?.nlink ?? 0n) > 1n && fileIdentity(mark) !== fileIdentity(path);
 }
 
-/** Differs between a file and one that replaces it, even if that reuses the inode number. Null: there is no file. */
+/** Differs between a file and its replacement, even if the inode number is reused. Null if there is no file. */
 export function fileIdentity(path: string): string | null {
   const found = statOf(path);
   return found === null ? null : `${found.dev} ${found.ino} ${found.mtimeNs}`;

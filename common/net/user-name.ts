@@ -1,7 +1,7 @@
 import { userInfo } from "node:os";
 
-/** Of whoever runs this; some containers have users without names. */
-export function userName(): string {
+/** This process's user name, URL-encoded. Falls back to the uid, which has no name in some containers. */
+export function processUserName(): string {
   try {
     return encodeURIComponent(userInfo().username);
   } catch {
@@ -9,8 +9,8 @@ export function userName(): string {
   }
 }
 
-/** Who asks, for the record: the person, where that one became another by sudo. */
-export function askingUser(): string {
-  const { SUDO_USER: before } = process.env;
-  return before !== undefined && /^[\w.-]+$/.test(before) ? before : userName();
+/** The user to record in the audit log. Under sudo, the user who ran sudo. */
+export function invokingUser(): string {
+  const { SUDO_USER: sudoUser } = process.env;
+  return sudoUser !== undefined && /^[\w.-]+$/.test(sudoUser) ? sudoUser : processUserName();
 }

@@ -1,4 +1,4 @@
-/** Node's own options for a program that this one starts: the same, but for the debugger's, whose port is taken. */
+/** The Node.js options for a child process: this process's, without the debugger, whose port is in use. */
 export function childExecArgv(): string[] {
-  return process.execArgv.filter((word) => !word.startsWith("--inspect"));
+  return process.execArgv.filter((option) => !option.startsWith("--inspect"));
 }

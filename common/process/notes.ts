@@ -1,22 +1,19 @@
-/**
- * What a host knows of processes that outlive those who started them. Notes outlive processes, too, but not hosts: one that
- * went down took all processes with it. So nothing is synced.
- */
+/** JSON files about processes that outlive their parent. No fsync, because a host crash ends those processes too. */
 import { readFileSync } from "node:fs";
 import writeFileAtomic from "write-file-atomic";
 
 const OPTIONS = { fsync: false, mode: 0o600 } as const;
 
-/** Null: not there, or of a host that lost its power: nothing of it runs any more. */
-export function readNote<Note>(path: string): Note | null {
+/** Returns null if the file is missing, or corrupt after a host crash. */
+export function readProcessRecord<Content>(path: string): Content | null {
   try {
-    return JSON.parse(readFileSync(path, "utf8")) as Note;
+    return JSON.parse(readFileSync(path, "utf8")) as Content;
   } catch {
     return null;
   }
 }
 
-/** For what must stand there before the next thing happens. @throws Error of the disk. */
-export function writeNoteNow(path: string, note: object): void {
-  writeFileAtomic.sync(path, JSON.stringify(note), OPTIONS);
+/** Writes synchronously and atomically. @throws the file system's error. */
+export function writeProcessRecord(path: string, record: object): void {
+  writeFileAtomic.sync(path, JSON.stringify(record), OPTIONS);
 }

@@ -1,11 +1,10 @@
-/** Keeps the end of an endless output in bounded memory. */
+/** Keeps the last `limit` bytes of a process's output. */
 export class OutputTail {
   readonly #limit: number;
   #chunks: Buffer[] = [];
   #size = 0;
   #isTruncated = false;
 
-  /** @param limit Bytes kept. */
   constructor(limit: number) {
     this.#limit = limit;
   }
@@ -13,11 +12,11 @@ export class OutputTail {
   append(chunk: Buffer): void {
     this.#chunks.push(chunk);
     this.#size += chunk.length;
-    // Joined only now and then, so that many small chunks cost no more than their bytes.
+    // Trimming only at twice the limit keeps the cost per byte constant.
     if (this.#size > 2 * this.#limit) this.#trim();
   }
 
-  /** The kept output; a first line `[...]` says that there was more before it. */
+  /** Starts with a line `[...]` if earlier output was dropped. */
   text(): string {
     this.#trim();
     const text = Buffer.concat(this.#chunks).toString("utf8");

@@ -2,10 +2,7 @@ import { readdirSync, readFileSync, readlinkSync } from "node:fs";
 import { basename } from "node:path";
 import type { Logger } from "../logging/logger.js";
 
-/**
- * A process for good: pids are used again, so its start time and the boot stand beside it. Where there
- * is no /proc the start is "" and the pid has to do.
- */
+/** Identifies a process despite pid reuse, by its start time and boot id. Both are empty without /proc. */
 export type ProcessId = {
   readonly pid: number;
   /** Clock ticks since boot, as in /proc/PID/stat. */
@@ -29,8 +26,8 @@ const SIGTERM_BIT = 1 << 14;
 
 let boot = "";
 
-/** The process with this pid as it is now; null when there is none, or only a zombie of it. */
-export function identify(pid: number): ProcessId | null {
+/** The current process with this pid. Null if there is none, or if it is a zombie. */
+export function identifyProcess(pid: number): ProcessId | null {
   if (!Number.isSafeInteger(pid) || pid < 1 || !exists(pid)) return null;
   const info = readProcess(pid);
   if (info?.isZombie === true) return null;
@@ -73,17 +70,17 @@ export function ancestorsOf(pid: number): readonly ProcessInfo[] {
 }
 
 /** Whether the process was started with this environment variable. False if we may not read its environment. */
-export function hasVariable(pid: number, name: string, value: string): boolean {
+export function hasEnvVariable(pid: number, name: string, value: string): boolean {
   return readText(`/proc/${pid}/environ`).split("\0").includes(`${name}=${value}`);
 }
 
 /** The file name of the executable; for a script, of its interpreter. */
-export function programOf(pid: number): string {
+export function executableOf(pid: number): string {
   return basename(readLink(`/proc/${pid}/exe`));
 }
 
 /** The path of an open file. Empty if the descriptor is closed, or we may not read it. */
-export function fileOf(pid: number, fd: number): string {
+export function openFileOf(pid: number, fd: number): string {
   return readLink(`/proc/${pid}/fd/${fd}`);
 }
 
@@ -101,22 +98,22 @@ function bootId(): string {
   return boot;
 }
 
-/** Whether that very process still runs, and not another one with its pid. */
-export function isRunning(known: ProcessId): boolean {
-  const now = identify(known.pid);
-  return now !== null && now.start === known.start && now.boot === known.boot;
+/** False if the pid now belongs to another process. */
+export function isRunning(expected: ProcessId): boolean {
+  const current = identifyProcess(expected.pid);
+  return current !== null && current.start === expected.start && current.boot === expected.boot;
 }
 
-/** The process that works in a folder and leads a session; null when there is none, or no /proc. */
-export function leaderIn(folder: string): ProcessId | null {
+/** The session leader whose working directory is `folder`. Null if there is none, or no /proc. */
+export function sessionLeaderIn(folder: string): ProcessId | null {
   const leader = listProcesses().find(
     ({ pid, session }) => session === pid && readLink(`/proc/${pid}/cwd`) === folder,
   );
-  return leader === undefined ? null : identify(leader.pid);
+  return leader === undefined ? null : identifyProcess(leader.pid);
 }
 
-/** The number of the user that a process runs as; null when there is none, or no /proc. */
-export function userOf(pid: number): number | null {
+/** A process's uid. Null if there is no such process, or no /proc. */
+export function uidOf(pid: number): number | null {
   const uid = /^Uid:\t(\d+)/m.exec(readText(`/proc/${pid}/status`))?.[1];
   return uid === undefined ? null : Number(uid);
 }
@@ -126,7 +123,7 @@ function exists(pid: number): boolean {
     process.kill(pid, 0);
     return true;
   } catch (thrown) {
-    // EPERM: it is there, and belongs to somebody else.
+    // EPERM means that it exists and belongs to another user.
     return thrown instanceof Error && "code" in thrown && thrown.code === "EPERM";
   }
 }
@@ -147,7 +144,7 @@ function readLink(path: string): string {
   }
 }
 
-/** Files of /proc are made when read and never block; one that is gone is empty. */
+/** Synchronous, because /proc files never block. Empty if the file is missing. */
 function readText(path: string): string {
   try {
     return readFileSync(path, "utf8");

@@ -7,7 +7,7 @@ import { after, test } from "node:test";
 import { setImmediate as turn } from "node:timers/promises";
 
 import { until } from "../../test/support/until.js";
-import { identify } from "./processes.js";
+import { identifyProcess } from "./processes.js";
 import { runCommand } from "./run-command.js";
 import type { CommandRequest } from "./run-command.js";
 
@@ -25,7 +25,7 @@ function shell(command: string, more: Partial<CommandRequest> = {}): CommandRequ
   };
 }
 
-test("runCommand() tells the exit code and both outputs", async () => {
+test("runCommand() returns the exit code, stdout and stderr", async () => {
   const outcome = await runCommand(shell("echo out; echo err >&2; exit 3"));
 
   assert.equal(outcome.kind === "exited" && outcome.code, 3);
@@ -33,7 +33,7 @@ test("runCommand() tells the exit code and both outputs", async () => {
   assert.match(outcome.output, /err/);
 });
 
-test("runCommand() hands over the input and the environment", async () => {
+test("runCommand() passes the input and the environment", async () => {
   const outcome = await runCommand(
     shell('read line; echo "$line $WORD"', { input: "hello\n", env: { WORD: "duck" } }),
   );
@@ -41,7 +41,7 @@ test("runCommand() hands over the input and the environment", async () => {
   assert.equal(outcome.output, "hello duck\n");
 });
 
-test("runCommand() does not mind a command that ignores its input", async () => {
+test("runCommand() tolerates a command that ignores its input", async () => {
   const outcome = await runCommand(shell("exec 0<&-; exit 0", { input: "x".repeat(1_000_000) }));
 
   assert.equal(outcome.kind, "exited");
@@ -55,11 +55,11 @@ test("runCommand() keeps the end of an output of any length in bounded memory", 
   assert.match(outcome.output, /last\n$/);
 });
 
-test("runCommand() ends the whole process group when the time is over, even one that ignores SIGTERM", async () => {
+test("runCommand() kills the whole process group at the timeout, even if it ignores SIGTERM", async () => {
   const file = join(folder, "child");
   const command = `trap '' TERM; sh -c 'trap "" TERM; echo $$ > ${file}; while :; do sleep 0.05; done' & while [ ! -s ${file} ]; do sleep 0.01; done; wait; wait`;
 
-  // Its time begins when this returns.
+  // The timeout starts when this returns.
   const onStarted = () =>
     void spawnSync("sh", ["-c", `until [ -s ${file} ]; do sleep 0.01; done`], { timeout: 60_000 });
 
@@ -67,7 +67,7 @@ test("runCommand() ends the whole process group when the time is over, even one 
 
   assert.equal(outcome.kind, "timedOut");
   const child = Number(readFileSync(file, "utf8"));
-  await until(() => identify(child) === null, "the child has ended");
+  await until(() => identifyProcess(child) === null, "the child has ended");
 });
 
 test("runCommand() lets the child of a wrapper script finish after SIGTERM", async () => {
@@ -105,7 +105,7 @@ test("runCommand() does not pass on systemd's notification socket", async () => 
   assert.equal(outcome.output, "duck\n");
 });
 
-test("runCommand() ends when its signal aborts", async () => {
+test("runCommand() stops the command when its signal aborts", async () => {
   const abort = new AbortController();
   const running = runCommand(shell("sleep 30", { signal: abort.signal }));
 
@@ -125,7 +125,7 @@ test("runCommand() does not wait for a daemon that the command left behind with 
 });
 
 test(
-  "runCommand() that is told to end while only the output is awaited tells how the command had ended",
+  "runCommand() returns the exit code if it is aborted after the exit, while it waits for output",
   { skip: process.platform !== "linux" },
   async () => {
     const abort = new AbortController();
@@ -133,19 +133,19 @@ test(
     const running = runCommand(
       shell("sleep 20 & echo $!; exit 3", { signal: abort.signal, onStarted: (started) => (pid = started) }),
     );
-    // Gone from /proc: we have been told of its exit.
+    // Once the process is gone from /proc, it has been reaped and its exit reported.
     while (existsSync(`/proc/${pid}`)) await turn();
 
     abort.abort();
     const outcome = await running;
 
     assert.equal(outcome.kind === "exited" && outcome.code, 3);
-    // What it left behind is left alone, as it is when nobody aborts.
+    // The background process keeps running, as it does without an abort.
     assert.ok(process.kill(Number(outcome.output.trim()), "SIGKILL"));
   },
 );
 
-test("runCommand() says why it could not start", async () => {
+test("runCommand() reports why a command could not start", async () => {
   const missing = await runCommand(shell("", { file: join(folder, "missing") }));
   const nowhere = await runCommand(shell("true", { cwd: join(folder, "nowhere") }));
 

@@ -20,22 +20,22 @@ export type CommandRequest = {
   /** After this long its whole process group gets SIGTERM, and SIGKILL `killAfterMs` later. Milliseconds. */
   readonly timeoutMs: number;
   readonly killAfterMs?: number;
-  /** What it has left in the background ends with it: for what runs again and again. */
-  readonly leavesNothing?: boolean;
+  /** Kill its background processes when it exits. For commands that run repeatedly. */
+  readonly killsBackground?: boolean;
   /** How much of the end of its output is kept. Bytes. */
   readonly outputBytes: number;
   readonly uid?: number;
   readonly gid?: number;
-  /** Ends it like a timeout. */
+  /** Stops the command in the same way as the timeout. */
   readonly signal?: AbortSignal;
-  /** Told at once when it runs: its pid, which is also its process group. */
+  /** Called synchronously with the pid, which is also the process group id. */
   readonly onStarted?: (pid: number) => void;
-  /** For a Node program: gets what it says with `process.send`, and can answer. */
+  /** Opens an IPC channel to a Node.js program and receives its messages. */
   readonly onMessage?: (message: unknown, child: ChildProcess) => void;
 };
 
 export type CommandOutcome = {
-  /** Standard output and standard error as they came, the last `outputBytes` of them. */
+  /** The last `outputBytes` of stdout and stderr, interleaved. */
   readonly output: string;
   readonly durationMs: number;
 } & (
@@ -47,13 +47,13 @@ export type CommandOutcome = {
 );
 
 const KILL_AFTER_MS = 2_000;
-/** A daemon that the command left behind may hold its output open: after the exit we wait this long for the rest. */
+/** How long to wait for more output after the exit. A background process may keep the pipes open. */
 const DRAIN_MS = 100;
 
 type Child = ChildProcessByStdio<Writable, Readable, Readable>;
 
-/** The system blames the program for a missing working directory as well. */
-function whyNotStarted({ cwd }: CommandRequest, error: Error): string {
+/** `spawn` reports a missing working directory as a missing program. */
+function describeSpawnError({ cwd }: CommandRequest, error: Error): string {
   const isFolder = cwd === undefined || isDirectory(cwd);
   return isFolder ? messageOf(error) : `its working directory "${cwd}" does not exist`;
 }
@@ -66,42 +66,42 @@ function isDirectory(path: string): boolean {
   }
 }
 
-/** Runs a command in a process group of its own, so that a time limit ends its children too. Never rejects. */
+/** Runs a command in its own process group, so that a timeout also stops its children. Never rejects. */
 export function runCommand(request: CommandRequest): Promise<CommandOutcome> {
   const startedAtMs = performance.now();
   const tail = new OutputTail(request.outputBytes);
   return new Promise((resolve) => {
     let child: Child;
     try {
-      child = spawnIn(request);
+      child = spawnCommand(request);
     } catch (thrown) {
       resolve({ kind: "notStarted", error: messageOf(thrown), output: "", durationMs: 0 });
       return;
     }
     if (child.pid !== undefined) request.onStarted?.(child.pid);
-    let ended: "timedOut" | "aborted" | null = null;
+    let stopCause: "timedOut" | "aborted" | null = null;
     const groups = child.pid === undefined ? [] : [child.pid];
     let stopped: Promise<unknown> = Promise.resolve();
     let finishDrain: (() => void) | null = null;
-    const end = (cause: "timedOut" | "aborted"): void => {
-      if (ended !== null) return;
-      // It ended by itself in time: only the rest of its output is awaited, which decides nothing.
+    const stop = (cause: "timedOut" | "aborted"): void => {
+      if (stopCause !== null) return;
+      // The command has already exited, so only stop waiting for its output.
       if (finishDrain !== null) return finishDrain();
-      ended = cause;
+      stopCause = cause;
       const deadlineMs = systemClock.monotonicMs() + (request.killAfterMs ?? KILL_AFTER_MS);
       stopped = stopGroups(groups, { clock: systemClock, deadlineMs });
     };
-    const onAbort = (): void => end("aborted");
-    const cancelDeadline = systemClock.deadline(request.timeoutMs, () => end("timedOut"));
+    const onAbort = (): void => stop("aborted");
+    const cancelDeadline = systemClock.deadline(request.timeoutMs, () => stop("timedOut"));
     request.signal?.addEventListener("abort", onAbort, { once: true });
     if (request.signal?.aborted === true) onAbort();
 
     const settle = (outcome: DistributedOmit<CommandOutcome, "output" | "durationMs">): void => {
       cancelDeadline();
       request.signal?.removeEventListener("abort", onAbort);
-      if (request.leavesNothing === true) signalGroups(groups, "SIGKILL");
+      if (request.killsBackground === true) signalGroups(groups, "SIGKILL");
       for (const output of [child.stdout, child.stderr]) {
-        if (child.pid === undefined || request.leavesNothing === true) output.destroy();
+        if (child.pid === undefined || request.killsBackground === true) output.destroy();
         else discardRest(output);
       }
       resolve({ ...outcome, output: tail.text(), durationMs: performance.now() - startedAtMs });
@@ -110,17 +110,17 @@ export function runCommand(request: CommandRequest): Promise<CommandOutcome> {
     child.stdout.on("data", (chunk: Buffer) => tail.append(chunk));
     child.stderr.on("data", (chunk: Buffer) => tail.append(chunk));
     child.on("message", (message) => request.onMessage?.(message, child));
-    // A command that does not read its input closes the pipe: no failure of ours.
+    // A command may close its input without reading it.
     child.stdin.on("error", () => undefined);
     child.stdin.end(request.input ?? "");
     child.once("error", (error) => {
-      if (child.pid === undefined) settle({ kind: "notStarted", error: whyNotStarted(request, error) });
+      if (child.pid === undefined) settle({ kind: "notStarted", error: describeSpawnError(request, error) });
     });
     child.once("exit", (code, signal) => {
       const finish = (): void => {
         cancelDrain();
         child.off("close", finish);
-        const cause = ended;
+        const cause = stopCause;
         if (cause !== null) void stopped.then(() => settle({ kind: cause }));
         else if (code !== null) settle({ kind: "exited", code });
         else settle({ kind: "killed", signal: signal ?? "unknown" });
@@ -134,7 +134,7 @@ export function runCommand(request: CommandRequest): Promise<CommandOutcome> {
 
 type DistributedOmit<Union, Key extends PropertyKey> = Union extends unknown ? Omit<Union, Key> : never;
 
-function spawnIn(request: CommandRequest): Child {
+function spawnCommand(request: CommandRequest): Child {
   return spawn(request.file, [...request.args], {
     env: withoutServiceManager(request.env),
     detached: true,
@@ -146,8 +146,8 @@ function spawnIn(request: CommandRequest): Child {
 }
 
 /**
- * A program that the command left running (`nohup … &`) still holds this stream, and would die of SIGPIPE if nobody read
- * it. `cat` reads it instead of us, because that program may outlive this process. `cat` exits when the program does.
+ * A program that the command left running (`nohup … &`) still holds this stream, and would die of SIGPIPE without a
+ * reader. `cat` does the reading, because that program may outlive this process. It exits when the program does.
  */
 function discardRest(output: Readable): void {
   if (output.readableEnded || output.destroyed) return;

@@ -7,7 +7,7 @@ import { test } from "node:test";
 import { claimPidFile } from "../daemon/pid-file.js";
 import { irregularFile } from "./irregular-file.js";
 
-test("what is no regular file is named, and no pid file is put in its place", (t) => {
+test("a path that is not a regular file is described, and is not replaced by a pid file", (t) => {
   const folder = mkdtempSync(join(tmpdir(), "duck-irregular-"));
   t.after(() => rmSync(folder, { recursive: true, force: true }));
   const [file, pipe, link] = ["file", "pipe", "link"].map((name) => join(folder, name)) as [

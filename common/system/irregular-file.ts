@@ -2,24 +2,23 @@ import { lstatSync, readlinkSync } from "node:fs";
 import type { Stats } from "node:fs";
 
 /**
- * What stands at a path that is no regular file, in words: `a device`, `a symbolic link to "/x"`. Null: a regular
- * file, nothing at all, or what cannot be looked at: whoever writes there is told why. To replace such a thing by a
- * file would destroy what other programs use.
+ * Describes what is at a path unless it is a regular file: `a device`, `a symbolic link to "/x"`. Callers must not
+ * replace such a thing. Also null if the path is missing or inaccessible, which a later write reports.
  */
 export function irregularFile(path: string): string | null {
   try {
-    const found = lstatSync(path);
-    return found.isSymbolicLink() ? `a symbolic link to "${readlinkSync(path)}"` : describeIrregular(found);
+    const stats = lstatSync(path);
+    return stats.isSymbolicLink() ? `a symbolic link to "${readlinkSync(path)}"` : describeIrregular(stats);
   } catch {
     return null;
   }
 }
 
-/** As `irregularFile`, of what `stat` found at the end of any links. */
-export function describeIrregular(found: Stats): string | null {
-  if (found.isFile()) return null;
-  if (found.isDirectory()) return "a directory";
-  if (found.isFIFO()) return "a named pipe";
-  if (found.isSocket()) return "a socket";
+/** Like `irregularFile`, for the result of `stat`. */
+export function describeIrregular(stats: Stats): string | null {
+  if (stats.isFile()) return null;
+  if (stats.isDirectory()) return "a directory";
+  if (stats.isFIFO()) return "a named pipe";
+  if (stats.isSocket()) return "a socket";
   return "a device";
 }

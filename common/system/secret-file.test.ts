@@ -6,7 +6,7 @@ import { test } from "node:test";
 import { temporaryFolder } from "../../test/support/at-end.js";
 import { readSecretFile } from "./secret-file.js";
 
-test("a secret is read without the line break behind it, also through a symbolic link", async (t) => {
+test("a secret is read without its trailing newline, also through a symbolic link", async (t) => {
   const folder = await temporaryFolder(t, "duck-passphrase-");
   const [file, link] = [join(folder, "file"), join(folder, "link")];
   await writeFile(file, " with spaces \r\n");
@@ -17,7 +17,7 @@ test("a secret is read without the line break behind it, also through a symbolic
 });
 
 test(
-  "what is no file, or no secret's, is refused at once with its name and what it is",
+  "an irregular or oversized file is refused without blocking, with its name and the reason",
   { timeout: 10_000 },
   async (t) => {
     const folder = await temporaryFolder(t, "duck-passphrase-");

@@ -3,21 +3,21 @@ import { readFile, stat } from "node:fs/promises";
 import { ClusterduckError, messageOf } from "../errors.js";
 import { describeIrregular } from "./irregular-file.js";
 
-/** Nobody's secret is longer: whoever names such a file means another one. Bytes. */
+/** A larger file is almost certainly the wrong one. */
 const BYTES_MAX = 16 * 1024;
 
 /**
- * The secret in a file. A file that is none is not even opened: a device may never end, and a pipe never begin.
- * @param key What the configuration calls the file, such as `passphrase_file`.
- * @throws ClusterduckError CONFIG_UNREADABLE, CONFIG_INVALID with the file and what is wrong with it.
+ * Reads a secret from a regular file. Reading a device or a FIFO could block forever.
+ * @param key The configuration key, such as `passphrase_file`.
+ * @throws ClusterduckError CONFIG_UNREADABLE, CONFIG_INVALID
  */
 export async function readSecretFile(file: string, key: string): Promise<string> {
   try {
-    const found = await stat(file);
-    const irregular = describeIrregular(found);
-    if (irregular !== null) throw unfit(file, key, `it is ${irregular}, not a regular file`);
-    if (found.size > BYTES_MAX)
-      throw unfit(file, key, `it is ${found.size} bytes long, and the limit is ${BYTES_MAX}`);
+    const stats = await stat(file);
+    const irregular = describeIrregular(stats);
+    if (irregular !== null) throw invalidFile(file, key, `it is ${irregular}, not a regular file`);
+    if (stats.size > BYTES_MAX)
+      throw invalidFile(file, key, `it is ${stats.size} bytes long, and the limit is ${BYTES_MAX}`);
     // Editors and `echo` end a file with a line break.
     return (await readFile(file, "utf8")).replace(/\r?\n$/, "");
   } catch (thrown) {
@@ -25,7 +25,7 @@ export async function readSecretFile(file: string, key: string): Promise<string>
   }
 }
 
-function unfit(file: string, key: string, problem: string): ClusterduckError {
+function invalidFile(file: string, key: string, problem: string): ClusterduckError {
   const secret = key.replace(/_file$/, "");
   return new ClusterduckError("CONFIG_INVALID", `Cannot use ${key} "${file}": ${problem}`, {
     hint: `Use a file that contains only the ${secret}. To generate one: openssl rand -base64 24 > FILE`,

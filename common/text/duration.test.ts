@@ -12,7 +12,7 @@ import {
 import { ClusterduckError } from "../errors.js";
 import { fc } from "../../test/support/properties.js";
 
-test("parseDuration() reads the seed's durations and bare milliseconds", () => {
+test("parseDuration() reads durations with units, and bare numbers as milliseconds", () => {
   const read: readonly (readonly [string | number, number])[] = [
     ["1s", 1_000],
     ["1h", 3_600_000],
@@ -32,7 +32,7 @@ test("parseDuration() reads the seed's durations and bare milliseconds", () => {
   for (const [text, expected] of read) assert.equal(parseDuration(text), expected, String(text));
 });
 
-test("parseDuration() refuses what its library would skip over", () => {
+test("parseDuration() refuses text that its library would ignore", () => {
   for (const text of [
     "",
     "soon",

@@ -2,7 +2,6 @@ import parseLibraryDuration from "parse-duration";
 import { ClusterduckError } from "../errors.js";
 
 export type DurationLimits = {
-  /** Shortest that is accepted, milliseconds. */
   readonly minMs: number;
   readonly maxMs: number;
 };
@@ -16,11 +15,11 @@ const UNITS = [
   { ms: 1, compact: "ms", spaced: " ms" },
 ] as const;
 
-/** Ten years: whoever writes more has mistaken the unit. */
+/** Ten years. A longer duration is almost certainly a wrong unit. */
 export const LONGEST_DURATION_MS = 3_650 * DAY_MS;
 const ANY_DURATION: DurationLimits = { minMs: 0, maxMs: LONGEST_DURATION_MS };
 
-// The library skips over what it does not know ("1h or so" would be 1h), so the whole text is checked first.
+// The library ignores unknown text ("1h or so" would be 1h), so the whole text is validated first.
 const UNIT = "(?:ms|milliseconds?|s|secs?|seconds?|m|mins?|minutes?|h|hrs?|hours?|d|days?|w|weeks?)";
 const NUMBER = String.raw`\d{1,15}(?:\.\d{1,9})?`;
 const DURATION = new RegExp(
@@ -29,11 +28,11 @@ const DURATION = new RegExp(
 );
 
 /**
- * Reads `500ms`, `10s`, `1m30s`, `1.5h`, `2d`; a bare number is milliseconds. Gives whole milliseconds.
- * @throws ClusterduckError INVALID_ARGUMENT that names the value and what would work.
+ * Parses `500ms`, `10s`, `1m30s`, `1.5h` or `2d` into whole milliseconds. A bare number is milliseconds.
+ * @throws ClusterduckError INVALID_ARGUMENT
  */
 export function parseDuration(value: string | number, limits: DurationLimits = ANY_DURATION): number {
-  const parsed = typeof value === "number" ? value : readText(value.trim());
+  const parsed = typeof value === "number" ? value : parseText(value.trim());
   if (parsed === null || !Number.isFinite(parsed)) {
     throw invalid(value, "is not a duration: use a value such as 500ms, 10s, 1m30s or 2h");
   }
@@ -111,7 +110,7 @@ export function bareNumberAdvice(text: string, plausibleFromMs = 100): string | 
   return `a number without a unit is milliseconds: did you mean ${value}s? If not, write ${value}ms`;
 }
 
-function readText(text: string): number | null {
+function parseText(text: string): number | null {
   // A leading minus is let through so that the message can say "negative" rather than "not a duration".
   const isNegative = text.startsWith("-");
   const magnitude = isNegative ? text.slice(1) : text;

@@ -1,7 +1,4 @@
-/**
- * A text as one word of HAProxy's configuration: blanks, quotes, comments and variables are read as themselves only
- * behind a backslash (configuration manual, section 2.2).
- */
-export function haproxyWord(text: string): string {
+/** Escapes text as one argument in HAProxy's configuration (configuration manual, section 2.2). */
+export function haproxyQuote(text: string): string {
   return text.replaceAll(/[\s"'\\#$]/g, "\\$&");
 }

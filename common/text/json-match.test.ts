@@ -24,7 +24,7 @@ test("paths are names, numbers in brackets, and quoted names", () => {
     assert.equal(parseJsonPath(path), null, path);
 });
 
-test("each operator compares what it says", () => {
+test("each operator matches as documented", () => {
   assert.ok(matches("state", "eq", "ready"));
   assert.ok(matches("items[0]", "eq", { id: "x", tags: ["a", "b"] }));
   assert.ok(!matches("depth", "eq", "7"));
@@ -45,7 +45,7 @@ test("each operator compares what it says", () => {
   assert.ok(matches("items[0]", "contains", "id") && !matches("items[0]", "contains", "toString"));
 });
 
-test("only what the document itself holds is reached", () => {
+test("a path reaches only the document's own properties", () => {
   for (const path of [
     "__proto__",
     "constructor",
@@ -59,7 +59,7 @@ test("only what the document itself holds is reached", () => {
   }
 });
 
-test("a triple that makes no sense is refused with what would work", () => {
+test("an invalid condition is refused with advice", () => {
   assert.throws(() => compileJsonMatcher(["a", "is", 1]), /unknown operator "is": use one of eq, ne/);
   assert.throws(() => compileJsonMatcher(["a", "eq"]), /eq without a value/);
   assert.throws(() => compileJsonMatcher(["a", "gt", "1"]), /use a number/);
@@ -68,7 +68,7 @@ test("a triple that makes no sense is refused with what would work", () => {
   assert.throws(() => compileJsonMatcher(["a", "exists", 1]), /omit the value/);
 });
 
-test("no document and no path make a matcher throw, and a mismatch stays short", () => {
+test("matching never throws, and a mismatch message stays short", () => {
   fc.assert(
     fc.property(fc.jsonValue(), fc.string(), (document, path) => {
       if (parseJsonPath(path) === null) return;

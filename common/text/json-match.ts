@@ -3,9 +3,8 @@ import { messageOf } from "../errors.js";
 import { Pattern } from "./pattern.js";
 
 /**
- * Asks one thing of a JSON document: `[path, operator, value]`. A path is names joined by dots, with
- * numbers in brackets for lists (`data.items[0].id`, `["a.b"].c` for names with dots), and `""` or `$`
- * for the document itself. Only what the document itself holds is reached, never what JavaScript adds.
+ * A condition on a JSON document: `[path, operator, value]`. A path looks like `data.items[0].id` or `["a.b"].c`, and
+ * `""` or `$` is the whole document. Paths reach only own properties, never inherited ones.
  */
 export type JsonMatcher = {
   readonly path: string;
@@ -28,12 +27,12 @@ export const JSON_OPERATORS = [
 ] as const;
 export type JsonOperator = (typeof JSON_OPERATORS)[number];
 
-/** A path that names nothing. Not `undefined`, so that the caller cannot mistake a value for it. */
+/** The value of a path that does not exist. */
 const ABSENT = Symbol("absent");
 
 const SEGMENT = /^(?:\.?([^.[\]"]+)|\[(\d{1,9})\]|\[("(?:[^"\\]|\\.)*")\])/;
 
-/** The parts of a path, or null when it cannot be read. */
+/** Returns null for an invalid path. */
 export function parseJsonPath(path: string): readonly (string | number)[] | null {
   let rest = path === "$" ? "" : path.replace(/^\$(?=[.[])/, "");
   if (rest.startsWith(".") && !path.startsWith("$")) return null;
@@ -42,7 +41,7 @@ export function parseJsonPath(path: string): readonly (string | number)[] | null
     const match = SEGMENT.exec(rest);
     if (match === null) return null;
     const [whole, name, index, quoted] = match;
-    // A name after another one needs its dot; only the first may stand bare.
+    // Every name except the first needs a leading dot.
     if (name !== undefined && !whole.startsWith(".") && segments.length > 0) return null;
     if (quoted !== undefined) segments.push(unquote(quoted));
     else segments.push(index === undefined ? (name ?? "") : Number(index));
@@ -59,10 +58,7 @@ function unquote(quoted: string): string {
   }
 }
 
-/**
- * Prepares `[path, operator, value]`. `exists` needs no value; `exists: false` asks for absence.
- * @throws Error that says what would work.
- */
+/** Validates and compiles a condition. `exists` takes no value, or `false` to require absence. @throws Error */
 export function compileJsonMatcher(triple: readonly unknown[]): JsonMatcher {
   const [path, operator, expected] = triple;
   if (typeof path !== "string" || triple.length > 3) {
@@ -119,7 +115,7 @@ function problemOf(operator: JsonOperator, expected: unknown, hasValue: boolean)
   return null;
 }
 
-/** Why the document does not match, for people; null when it does. */
+/** Describes why the document does not match. Null if it matches. */
 export function jsonMismatch(document: unknown, matcher: JsonMatcher): string | null {
   const actual = valueAt(document, matcher.segments);
   if (isMatch(actual, matcher)) return null;
@@ -135,7 +131,7 @@ export function jsonMismatch(document: unknown, matcher: JsonMatcher): string | 
 
 function isMatch(actual: unknown, { operator, expected, pattern }: JsonMatcher): boolean {
   if (operator === "exists") return (actual !== ABSENT) === expected;
-  // Absence is not a value that differs: `ne` too asks for something to compare.
+  // An absent value fails every comparison, including `ne`.
   if (actual === ABSENT) return false;
   switch (operator) {
     case "eq":
@@ -157,7 +153,7 @@ function isMatch(actual: unknown, { operator, expected, pattern }: JsonMatcher):
   }
 }
 
-/** Text holds text, a list holds an equal element, an object holds a key. */
+/** Looks for a substring, a list element or an object key. */
 function contains(actual: unknown, expected: unknown): boolean {
   if (typeof actual === "string") return actual.includes(String(expected));
   if (Array.isArray(actual)) return actual.some((element) => isDeepStrictEqual(element, expected));
@@ -184,7 +180,7 @@ function valueAt(document: unknown, segments: readonly (string | number)[]): unk
   return value;
 }
 
-/** At most 80 characters of a value: it may come from anywhere and ends up in messages. */
+/** Truncates an untrusted value for a message. */
 function brief(value: unknown): string {
   const text = typeof value === "symbol" ? "absent" : (JSON.stringify(value) ?? "undefined");
   return text.length > 80 ? `${text.slice(0, 79)}…` : text;

@@ -3,31 +3,31 @@ import { test } from "node:test";
 
 import { Pattern, SEARCHED_CHARACTERS } from "./pattern.js";
 
-/** Of a processor. Far above what it takes on a slow one, far below what trying every way takes. */
-const SOON_MS = 5_000;
+/** CPU time: far more than RE2 needs on a slow machine, and far less than backtracking would. */
+const CPU_LIMIT_MS = 5_000;
 
-test("no text holds a pattern up", () => {
+test("patterns that would backtrack are matched quickly", () => {
   const text = "a".repeat(1024 * 1024);
   const before = process.cpuUsage();
 
   for (const source of [".*(ready|ok).*", "(a+)+$", "(a|aa)+b", "(.*a){9}[^a]", "a.{200}[bc]"]) {
     const pattern = new Pattern(source);
     assert.equal(pattern.test(text), source === "(a+)+$", source);
-    assert.equal(pattern.endIn(text), source === "(a+)+$" ? SEARCHED_CHARACTERS : -1, source);
+    assert.equal(pattern.matchEnd(text), source === "(a+)+$" ? SEARCHED_CHARACTERS : -1, source);
   }
 
   const usedMs = process.cpuUsage(before).user / 1_000;
-  assert.ok(usedMs < SOON_MS, `${usedMs} ms`);
+  assert.ok(usedMs < CPU_LIMIT_MS, `${usedMs} ms`);
 });
 
-test("a match is found where it ends, in characters as JavaScript counts them", () => {
-  assert.equal(new Pattern("m.il").endIn("220 mäil ready"), 8);
-  assert.equal(new Pattern("🦆+").endIn("a 🦆🦆 b"), 6);
-  assert.equal(new Pattern("^$").endIn(""), 0);
+test("the end of a match is given in UTF-16 code units", () => {
+  assert.equal(new Pattern("m.il").matchEnd("220 mäil ready"), 8);
+  assert.equal(new Pattern("🦆+").matchEnd("a 🦆🦆 b"), 6);
+  assert.equal(new Pattern("^$").matchEnd(""), 0);
   assert.ok(new Pattern("^(?i)OK$").test("ok"));
 });
 
-test("what cannot be matched in linear time is refused with what would work", () => {
+test("unsupported and overly complex patterns are refused with advice", () => {
   for (const source of ["(?=a)", "(?<!a)b", "(a)\\1", "\\u0041", "["]) {
     assert.throws(
       () => new Pattern(source),

@@ -1,22 +1,22 @@
 import { RE2JS } from "re2js";
 import { messageOf } from "../errors.js";
 
-/** How much of a text is looked through, characters: with the limit below a look takes a fraction of a second at worst. */
+/** Only this much of a text is searched. With the size limit below, a search takes under a second. */
 export const SEARCHED_CHARACTERS = 64 * 1024;
-/** Instructions of a compiled pattern; its length for plain text. Time grows with this times the text's length. */
+/** In RE2 instructions, one per character of a literal. Search time is this times the text's length. */
 const MAX_PROGRAM_SIZE = 250;
 /** Checked before compiling, which takes seconds for a megabyte. Characters. */
 const MAX_SOURCE_LENGTH = 16 * 1024;
 
 /**
- * A regular expression for text that others write. JavaScript's own tries every way to match: with `.*(ready|ok).*`
- * a service that answers 1 MiB of `a` would hold the process for hours. RE2 reads every character once.
+ * A regular expression for untrusted text. RE2 matches in linear time, whereas JavaScript's engine backtracks:
+ * `.*(ready|ok).*` on 1 MiB of `a` would block the process for hours.
  */
 export class Pattern {
   readonly source: string;
   readonly #compiled: RE2JS;
 
-  /** @throws Error that says what would work. */
+  /** @throws Error for an invalid or too complex pattern. */
   constructor(source: string) {
     this.source = source;
     if (source.length > MAX_SOURCE_LENGTH)
@@ -33,9 +33,9 @@ export class Pattern {
     return this.#compiled.test(text.slice(0, SEARCHED_CHARACTERS));
   }
 
-  /** Where the first match ends; -1: there is none. */
-  endIn(text: string): number {
-    // The test alone is several times faster, and what is awaited is mostly not there yet.
+  /** The end offset of the first match, or -1. */
+  matchEnd(text: string): number {
+    // `test` is several times faster, and usually there is no match yet.
     if (!this.test(text)) return -1;
     const matcher = this.#compiled.matcher(text.slice(0, SEARCHED_CHARACTERS));
     return matcher.find() ? matcher.end() : -1;

@@ -1,5 +1,5 @@
-/** The text as one word of a shell command. It is quoted only where a shell could change it. */
-export function shellWord(text: string): string {
+/** Quotes a shell argument only if it has special characters. */
+export function shellArg(text: string): string {
   return /^[\w./:,-]+$/.test(text) ? text : shellQuote(text);
 }
 

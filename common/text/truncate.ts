@@ -1,8 +1,5 @@
-/**
- * The beginning of a text that somebody else has written: more of it would only cost. A copy, as a mere part of a text would keep
- * all of it in memory.
- */
-export function shortened(text: string, charsMax: number): string {
+/** Limits the length of untrusted text. It copies, because a V8 substring retains the whole original. */
+export function truncate(text: string, charsMax: number): string {
   if (text.length <= charsMax) return text;
   return `${Buffer.from(text.slice(0, charsMax - 1)).toString()}…`;
 }

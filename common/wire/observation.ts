@@ -4,7 +4,13 @@ import type {
   Observation as WireObservation,
   ObservationSchema,
 } from "../../proto/gen/clusterduck/v1/model_pb.js";
-import type { Facts, Observation, ObservationReport, Outcome, Reason } from "../model/observation.js";
+import type {
+  Facts,
+  Observation,
+  ObservationReport,
+  CheckOutcome,
+  CheckReason,
+} from "../model/observation.js";
 import { fromText, fromTexts, fromDuration, fromName, fromNodeRef, invalid, toUint32 } from "./values.js";
 
 /** The raw error text is for people; more of it would only cost. */
@@ -12,7 +18,7 @@ const DETAIL_MAX_CHARS = 512;
 const FACTS_MAX = 128;
 const WARNINGS_MAX = 32;
 
-const TO_WIRE: Readonly<Record<Outcome, WireOutcome>> = {
+const TO_WIRE: Readonly<Record<CheckOutcome, WireOutcome>> = {
   passed: WireOutcome.PASSED,
   degraded: WireOutcome.DEGRADED,
   failed: WireOutcome.FAILED,
@@ -20,7 +26,7 @@ const TO_WIRE: Readonly<Record<Outcome, WireOutcome>> = {
 };
 
 /** A record, so that the compiler finds the reason that is missing here. */
-const REASONS: Readonly<Record<Reason, true>> = {
+const REASONS: Readonly<Record<CheckReason, true>> = {
   refused: true,
   timedOut: true,
   unreachable: true,
@@ -48,19 +54,19 @@ const REASONS: Readonly<Record<Reason, true>> = {
 };
 
 /** Our outcome as the enum of the wire; for `BallotEvidence` as well. */
-export function outcomeToWire(outcome: Outcome): WireOutcome {
+export function outcomeToWire(outcome: CheckOutcome): WireOutcome {
   return TO_WIRE[outcome];
 }
 
 /** @throws ClusterduckError INVALID_ARGUMENT for one that no program of ours sends. */
-export function outcomeFromWire(outcome: WireOutcome): Outcome {
-  const found = (Object.keys(TO_WIRE) as Outcome[]).find((each) => TO_WIRE[each] === outcome);
+export function outcomeFromWire(outcome: WireOutcome): CheckOutcome {
+  const found = (Object.keys(TO_WIRE) as CheckOutcome[]).find((each) => TO_WIRE[each] === outcome);
   if (found !== undefined) return found;
   throw invalid(`an outcome is ${outcome}, expected 1 to 4`);
 }
 
 /** Null for none; one that only a newer program knows is `internal`. */
-export function reasonFromWire(word: string): Reason | null {
+export function reasonFromWire(word: string): CheckReason | null {
   if (word === "") return null;
   return isReason(word) ? word : "internal";
 }
@@ -129,13 +135,13 @@ function decodeObservation(wire: WireObservation): Observation {
 }
 
 /** A newer program's reason is kept as text: its outcome counts all the same. */
-function decodeReason(wire: WireObservation): { readonly reason: Reason; readonly detail: string } {
+function decodeReason(wire: WireObservation): { readonly reason: CheckReason; readonly detail: string } {
   const detail = fromText(wire.detail, DETAIL_MAX_CHARS);
   if (isReason(wire.reason)) return { reason: wire.reason, detail };
   return { reason: "internal", detail: fromText(`${wire.reason}: ${detail}`, DETAIL_MAX_CHARS) };
 }
 
-function isReason(word: string): word is Reason {
+function isReason(word: string): word is CheckReason {
   return Object.hasOwn(REASONS, word);
 }
 

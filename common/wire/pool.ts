@@ -5,7 +5,7 @@ import type {
   PoolWords as WireWords,
   PoolWordsSchema,
 } from "../../proto/gen/clusterduck/v1/agent_pb.js";
-import type { PoolOrders, PoolWord } from "../model/pool.js";
+import type { PoolOrders, PoolServerReport } from "../model/pool.js";
 import { fromName, fromText, fromUint64, invalid, toUint64 } from "./values.js";
 
 export function encodePoolOrders({ index, servers }: PoolOrders): MessageInitShape<typeof PoolOrdersSchema> {
@@ -33,13 +33,15 @@ function fromFileName(value: string, what: string): string {
 }
 
 export function encodePoolWords(
-  words: ReadonlyMap<string, PoolWord>,
+  words: ReadonlyMap<string, PoolServerReport>,
 ): MessageInitShape<typeof PoolWordsSchema> {
   return { servers: [...words].map(([id, word]) => ({ id, ...word })) };
 }
 
 /** Key: id. Undefined: the agent has heard no orders yet. @throws ClusterduckError INVALID_ARGUMENT */
-export function decodePoolWords(wire: WireWords | undefined): ReadonlyMap<string, PoolWord> | undefined {
+export function decodePoolWords(
+  wire: WireWords | undefined,
+): ReadonlyMap<string, PoolServerReport> | undefined {
   if (wire === undefined) return undefined;
   return new Map(
     wire.servers.map(({ id, addr, error }) => [

@@ -1,5 +1,5 @@
 import { ClusterduckError } from "../errors.js";
-import { shortened } from "../text/truncate.js";
+import { truncate } from "../text/truncate.js";
 import type { NodeRef } from "../model/node.js";
 
 /** Longer ones come from a broken or hostile peer. */
@@ -46,7 +46,7 @@ export function fromName(value: string, what: string): string {
 
 /** What others write for people: it is kept, shown and replicated. */
 export function fromText(text: string, charsMax = TEXT_MAX_CHARS): string {
-  return shortened(text, charsMax);
+  return truncate(text, charsMax);
 }
 
 /** As many of them as anybody reads. */

@@ -1,6 +1,6 @@
 /** Which server becomes the primary when the committed one is lost, restarted or fenced. */
 import { BY_AUTO_FAILOVER } from "../../common/model/failover.js";
-import { timeWords } from "../../common/text/time-format.js";
+import { formatUtcTime } from "../../common/text/time-format.js";
 import {
   canHoldLease,
   eligibleReplicas,
@@ -79,7 +79,7 @@ function planFailover(view: ClusterView, reason: string): FailoverAction {
     const until =
       primary?.status?.isLoading === true
         ? ""
-        : ` until ${timeWords(view.wallMs + untilMs - nowMs, view.wallMs)}`;
+        : ` until ${formatUtcTime(view.wallMs + untilMs - nowMs, view.wallMs)}`;
     return wait(
       operatorDecision(
         view,
@@ -188,7 +188,7 @@ export function planRejectingPrimary(view: ClusterView, primary: LiveServer): Fa
 function promote(view: ClusterView, server: ServerView, reason: string): FailoverAction {
   const { cooldownUntilMs, wallMs, nowMs } = view;
   if (server !== view.primary && view.underWay === undefined && wallMs < cooldownUntilMs) {
-    const until = timeWords(cooldownUntilMs, wallMs);
+    const until = formatUtcTime(cooldownUntilMs, wallMs);
     return wait(
       operatorDecision(view, `${reason}. The last failover was recent, so the next one waits until ${until}`),
     );

@@ -5,7 +5,7 @@ import { nodeKey } from "../../common/model/node.js";
 import type { NodeKey } from "../../common/model/node.js";
 import type { ProxyHealth } from "../../common/model/delivery.js";
 import type { ObservationReport } from "../../common/model/observation.js";
-import type { PoolWord } from "../../common/model/pool.js";
+import type { PoolServerReport } from "../../common/model/pool.js";
 import { encodeNode } from "../../common/wire/assignment.js";
 import { decodePoolWords } from "../../common/wire/pool.js";
 import { proxyHealthsFromWire } from "../../common/wire/proxy-health.js";
@@ -36,7 +36,7 @@ export class FleetAgent {
   /** See `AgentSession`. */
   guards: readonly NodeKey[] | null = null;
   /** Undefined if the agent has not reported its pool servers since it started. */
-  poolServers: ReadonlyMap<string, PoolWord> | undefined;
+  poolServers: ReadonlyMap<string, PoolServerReport> | undefined;
   lastHeardMs: number;
   /** `onFound` was called for this agent, and `onLost` has not been called since. */
   isFound = false;

@@ -7,7 +7,7 @@ import type { NodeKey, NodeRef } from "../../common/model/node.js";
 import type { ObservationReport } from "../../common/model/observation.js";
 import type { Certificate } from "../../common/tls/certificate.js";
 import type { RunEnd, RunOrder } from "../../triggers/order.js";
-import type { PoolWord } from "../../common/model/pool.js";
+import type { PoolServerReport } from "../../common/model/pool.js";
 import type { ObserverCandidate } from "./observers.js";
 
 /** This coordinator's current view of an agent. The committed record is in the replicated state. */
@@ -50,7 +50,7 @@ export type AgentSession = {
   /** Names of the commands with which the agent may start pool servers. */
   readonly serverCommands?: readonly string[];
   /** The reported state of the agent's pool servers. Absent until the first report. Key: server ID. */
-  readonly poolServers?: ReadonlyMap<string, PoolWord>;
+  readonly poolServers?: ReadonlyMap<string, PoolServerReport>;
 };
 
 export type FleetListener = {

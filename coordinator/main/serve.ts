@@ -22,7 +22,7 @@ import { controlService } from "../api/control-service.js";
 import { sentinelOperations } from "../sentinel/operations.js";
 import { sentinelTierOf } from "../sentinel/sentinel-peers.js";
 import type { Closers } from "./closers.js";
-import { identify } from "../../common/process/processes.js";
+import { identifyProcess } from "../../common/process/processes.js";
 import { withCommittedRecords } from "../deliver/sync-status.js";
 import type { BalancerSyncStatus } from "../deliver/sync-status.js";
 import { withRemoteProxies } from "../deliver/local-proxies.js";
@@ -244,7 +244,7 @@ function controlContext(
   ledger: () => readonly BalancerSyncStatus[],
 ): ControlContext {
   const { id } = options.file.config.coordinator;
-  const boot = identify(process.pid)?.boot ?? "";
+  const boot = identifyProcess(process.pid)?.boot ?? "";
   const { tls, log, replica, watch, clock } = opened;
   const { fleet, declarations, schedule, decisions, delivery, failovers } = supervision;
   return {

@@ -18,7 +18,7 @@ import { answerForwarded } from "../api/rpc/forward-to-leader.js";
 import type { Founder, FoundingView } from "../members/founding.js";
 import { founderOf } from "../members/identity.js";
 import type { EnvoyService } from "../deliver/envoy/service.js";
-import { identify } from "../../common/process/processes.js";
+import { identifyProcess } from "../../common/process/processes.js";
 import type { BalancerSyncStatus } from "../deliver/sync-status.js";
 import { localProxiesToWire } from "../deliver/local-proxies.js";
 import type { LivingMember } from "../members/identity.js";
@@ -88,7 +88,7 @@ export interface TierServices {
 export function startTier(options: TierOptions): TierServices {
   const { self, log, replica, decisions, watch, clients, control, passphrase, clock, logger } = options;
   const { id } = self();
-  const boot = identify(process.pid)?.boot ?? "";
+  const boot = identifyProcess(process.pid)?.boot ?? "";
   const keeper = new MemberKeeper({ ...options, log });
   const receiver = new VoteReceiver({
     id,

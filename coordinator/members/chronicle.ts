@@ -1,7 +1,7 @@
 import type { Clock } from "../../common/async/clock.js";
 import { messageOf } from "../../common/errors.js";
 import type { Logger } from "../../common/logging/logger.js";
-import { timeWords } from "../../common/text/time-format.js";
+import { formatUtcTime } from "../../common/text/time-format.js";
 import type { ReplicatedLog } from "../log/replicated-log.js";
 import type { Replica } from "../replica/replica.js";
 import type { Command } from "../state/commands.js";
@@ -99,7 +99,7 @@ export class Chronicle {
     if (peer.hasHandedOver === true) return "the previous leader transferred leadership";
     if (peer.awayMs === undefined) return "";
     const nowMs = clock.wallMs();
-    return `the previous leader has been unreachable since ${timeWords(nowMs - peer.awayMs, nowMs)}`;
+    return `the previous leader has been unreachable since ${formatUtcTime(nowMs - peer.awayMs, nowMs)}`;
   }
 
   /** Never rejects. */

@@ -1,7 +1,7 @@
 /** Who of the tier answers, and what that means, in words. Pure: times are arguments. */
 import { majorityOf } from "../../common/model/majority.js";
 import { counted } from "../../common/text/plural.js";
-import { timeWords } from "../../common/text/time-format.js";
+import { formatUtcTime } from "../../common/text/time-format.js";
 import type { Leadership, MemberTrouble, MemberProblem, MemberStatus } from "../log/replicated-log.js";
 
 /** What a coordinator reports about itself. It is running, whether its log responds or not. */
@@ -124,7 +124,7 @@ const TROUBLE_WORDS: ReadonlyMap<string, string> = new Map([
 function describeSilent(members: readonly MemberHealth[], nowMs: number): string {
   return members
     .map(({ id, address, silentMs, trouble }) => {
-      const since = timeWords(nowMs - (silentMs ?? 0), nowMs);
+      const since = formatUtcTime(nowMs - (silentMs ?? 0), nowMs);
       const name = `${id}${address === "" ? "" : ` (${address})`}`;
       return trouble === undefined
         ? `${name} has been unreachable since ${since}`

@@ -4,7 +4,7 @@
  */
 import type { Clock } from "../../common/async/clock.js";
 import { ClusterduckError, messageOf } from "../../common/errors.js";
-import { timeWords } from "../../common/text/time-format.js";
+import { formatUtcTime } from "../../common/text/time-format.js";
 import { encodeCommand } from "../state/codec.js";
 import type { LogPosition, MemberTrouble, ReplicatedLog } from "../log/replicated-log.js";
 
@@ -46,7 +46,7 @@ export class CommitWatch {
     return {
       kind: "cannot-commit",
       sinceMs,
-      message: `No change has been committed since ${timeWords(sinceMs, clock.wallMs())}: ${cause}`,
+      message: `No change has been committed since ${formatUtcTime(sinceMs, clock.wallMs())}: ${cause}`,
       hint:
         storeHint ??
         "Read this coordinator's log, and check the store: the coordinators' disks and network, or etcd",

@@ -11,11 +11,11 @@ import { supervisorOf } from "../../common/daemon/external-supervisor.js";
 import { formatDuration } from "../../common/text/duration.js";
 import { ClusterduckError, messageOf } from "../../common/errors.js";
 import { decodeJoinToken } from "../../common/auth/join-token.js";
-import { addressTowards } from "../../common/net/address-towards.js";
+import { sourceAddressFor } from "../../common/net/address-towards.js";
 import { localAddresses } from "../../common/net/host-identity.js";
 import { isLoopbackHost } from "../../common/net/loopback.js";
 import { counted } from "../../common/text/plural.js";
-import { shellWord } from "../../common/text/shell-quote.js";
+import { shellArg } from "../../common/text/shell-quote.js";
 import { createAuthority } from "../../common/tls/issue.js";
 import { assertCoordinatorId } from "../members/identity.js";
 import { newTierFile, writeTierFile } from "../members/tier-file.js";
@@ -79,7 +79,7 @@ export async function initHost(flags: InitFlags, context: DaemonCommands): Promi
     const address = publicAddress(plan, "raft");
     for (const peer of peers) {
       const { token } = await control.createJoinToken({ id: peer, validMs: TOKEN_VALID_MS }, CALL);
-      io.out(`duck-coordinator join ${shellWord(address)} --token ${token}\n`);
+      io.out(`duck-coordinator join ${shellArg(address)} --token ${token}\n`);
     }
   });
 }
@@ -151,8 +151,8 @@ async function coordinatorToken(
 }
 
 async function ownHost(contact: string, given: string | undefined): Promise<string> {
-  if (given === undefined) return addressTowards(contact);
-  if (!isLoopbackHost(given) || isLoopbackHost(await addressTowards(contact))) return given;
+  if (given === undefined) return sourceAddressFor(contact);
+  if (!isLoopbackHost(given) || isLoopbackHost(await sourceAddressFor(contact))) return given;
   throw new ClusterduckError(
     "INVALID_ARGUMENT",
     `Cannot join: ${contact} cannot reach this host at the loopback address ${given}`,
@@ -197,9 +197,9 @@ async function bringUp(
   finish: (control: Control, voters: number) => Promise<void>,
 ): Promise<void> {
   const { io } = context;
-  const file = plan.isSystemWide ? "" : ` -c ${shellWord(plan.configFile)}`;
+  const file = plan.isSystemWide ? "" : ` -c ${shellArg(plan.configFile)}`;
   const start = usesSystemd(plan) ? "systemctl enable --now duck-coordinator" : `duck-coordinator -d${file}`;
-  const agent = `${duckctl(plan)} agents add -o name | duck-agent join ${shellWord(publicAddress(plan, "grpc"))} --token-file -${file}`;
+  const agent = `${duckctl(plan)} agents add -o name | duck-agent join ${shellArg(publicAddress(plan, "grpc"))} --token-file -${file}`;
   const steps = [
     `Start the coordinator: ${start}`,
     ...(flags.agent ? [`Add this host's agent: ${agent}`] : []),

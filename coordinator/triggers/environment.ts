@@ -3,7 +3,7 @@ import { MAX_VARIABLE_BYTES } from "../../common/config/schema/values.js";
 import type { TriggerEvent } from "../../common/extension/api.js";
 import { failoverText } from "../../common/display/failover-text.js";
 import { incidentText } from "../../common/display/incident-text.js";
-import { variablesOf } from "../../common/system/inherited-environment.js";
+import { pickVariables } from "../../common/system/inherited-environment.js";
 import { ALWAYS_PASSED } from "../../triggers/actions/action.js";
 import type { RunRecord } from "../state/model.js";
 
@@ -21,7 +21,7 @@ export function environmentOf(
 ): Record<string, string> {
   const { inheritEnv, env } = "inheritEnv" in action ? action : { inheritEnv: false, env: {} };
   const passed = inheritEnv ? Object.keys(own) : ALWAYS_PASSED;
-  return { ...variablesOf(own, passed), ...eventVariables(run, headline), ...trigger.env, ...env };
+  return { ...pickVariables(own, passed), ...eventVariables(run, headline), ...trigger.env, ...env };
 }
 
 /** What happened, for commands on any host. */

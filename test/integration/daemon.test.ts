@@ -9,7 +9,7 @@ import type { TestContext } from "node:test";
 import { ROLE_VARIABLE } from "../../common/daemon/messages.js";
 import type { DaemonRole } from "../../common/daemon/messages.js";
 import { claimPidFile, readPidFile } from "../../common/daemon/pid-file.js";
-import { identify } from "../../common/process/processes.js";
+import { identifyProcess } from "../../common/process/processes.js";
 import { requestReload } from "../../common/daemon/reload.js";
 import { findRunningDaemon, signalDaemon, stopDaemon } from "../../common/daemon/stop.js";
 import { testProgram } from "../support/test-program.js";
@@ -34,8 +34,8 @@ function setUp(context: TestContext) {
   context.after(async () => {
     const holder = readPidFile(pidFile);
     for (const pid of [...(holder === null ? [] : [holder.pid]), ...pids()]) {
-      if (identify(pid) !== null) process.kill(pid, "SIGKILL");
-      await until(() => identify(pid) === null, `process ${pid} to end`);
+      if (identifyProcess(pid) !== null) process.kill(pid, "SIGKILL");
+      await until(() => identifyProcess(pid) === null, `process ${pid} to end`);
     }
     rmSync(directory, { recursive: true, force: true });
   });
@@ -58,13 +58,13 @@ test("a daemon is ready when the launcher returns, and is stopped by its pid fil
   const [child] = pids();
   const watchdog = readPidFile(pidFile)?.pid;
   assert.equal(launched.stdout, `started ${watchdog}\n`);
-  assert.ok(child !== undefined && identify(child) !== null && child !== watchdog);
+  assert.ok(child !== undefined && identifyProcess(child) !== null && child !== watchdog);
   await until(() => stdoutLog() === "hello on stdout\n", "standard output is in its file");
   assert.match(stderrLog(), /"event":"daemon.child_started"/);
 
   assert.deepEqual(await stop(), { kind: "stopped", pid: watchdog, wasKilled: false });
 
-  assert.equal(identify(child), null);
+  assert.equal(identifyProcess(child), null);
   assert.deepEqual(lines().slice(1), ["stopping SIGTERM"]);
   assert.equal(existsSync(pidFile), false);
 });
@@ -80,7 +80,7 @@ test("the watchdog restarts a child that was killed with -9", async (context) =>
   assert.equal(readPidFile(pidFile)?.pid, watchdog);
   assert.match(stderrLog(), /"event":"daemon.child_died".*"signal":"SIGKILL"/);
   assert.equal((await stop()).kind, "stopped");
-  assert.equal(identify(pids()[1] ?? 0), null);
+  assert.equal(identifyProcess(pids()[1] ?? 0), null);
 });
 
 test("the child keeps running when its watchdog is killed with -9, and stop finds it", async (context) => {
@@ -141,7 +141,10 @@ test("a child that never reports ready is stopped, and the launcher reports the 
 
   assert.equal(launched.status, 1);
   assert.match(launched.stderr, /was not ready within 1s/);
-  await until(() => pids().every((pid) => identify(pid) === null) && !existsSync(pidFile), "all have ended");
+  await until(
+    () => pids().every((pid) => identifyProcess(pid) === null) && !existsSync(pidFile),
+    "all have ended",
+  );
 });
 
 test("a second daemon is refused, by the launcher and in the foreground", async (context) => {
@@ -203,7 +206,7 @@ test("a process that ignores SIGTERM is not killed without force, and exits on a
 
   await assert.rejects(stopDaemon({ program: "duck-test", pidFile, timeoutMs: 200 }), { code: "TIMED_OUT" });
   await until(() => lines().length > 1, "it has heard the signal");
-  assert.notEqual(identify(pids()[0] ?? 0), null);
+  assert.notEqual(identifyProcess(pids()[0] ?? 0), null);
   assert.deepEqual(lines().slice(1), ["stopping SIGTERM"]);
   child.kill("SIGTERM");
 

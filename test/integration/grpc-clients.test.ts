@@ -7,7 +7,7 @@ import { Client, credentials, status } from "@grpc/grpc-js";
 import { register } from "@grpc/grpc-js-xds";
 
 import { parseAddress } from "../../common/model/address.js";
-import { socketInsteadOf } from "../../common/net/local-socket.js";
+import { findControlSocket } from "../../common/net/local-socket.js";
 import { atEnd } from "../support/at-end.js";
 import { succeed } from "../support/duckctl.js";
 import { callForPort, startGrpcServer } from "../support/grpc-echo.js";
@@ -36,7 +36,7 @@ clusters:
   process.env["GRPC_XDS_BOOTSTRAP_CONFIG"] = JSON.stringify({
     xds_servers: [
       {
-        server_uri: `unix:${socketInsteadOf(parseAddress(tier.coordinator.grpcAddress)) ?? ""}`,
+        server_uri: `unix:${findControlSocket(parseAddress(tier.coordinator.grpcAddress)) ?? ""}`,
         channel_creds: [{ type: "insecure" }],
         server_features: ["xds_v3"],
       },

@@ -4,7 +4,7 @@ import { existsSync, readdirSync, readFileSync, rmSync, writeFileSync } from "no
 import { join } from "node:path";
 import { test } from "node:test";
 import type { TestContext } from "node:test";
-import { identify } from "../../common/process/processes.js";
+import { identifyProcess } from "../../common/process/processes.js";
 import { readRunNote } from "../../triggers/run-notes.js";
 import type { RunNote } from "../../triggers/run-notes.js";
 import { longTest } from "../support/effort.js";
@@ -67,10 +67,10 @@ longTest(
     await started.program.kill();
 
     assert.ok(
-      pids.every((pid) => identify(pid) !== null),
+      pids.every((pid) => identifyProcess(pid) !== null),
       "they go on until their time limit",
     );
-    await until(() => pids.every((pid) => identify(pid) === null), "both end", 15_000);
+    await until(() => pids.every((pid) => identifyProcess(pid) === null), "both end", 15_000);
   },
 );
 
@@ -111,7 +111,11 @@ longTest(
     const [note] = notesIn(folder);
 
     await started.program.kill();
-    await until(() => identify(note?.keeper.pid ?? 0) === null, "the keeper has nothing left to do", WAIT_MS);
+    await until(
+      () => identifyProcess(note?.keeper.pid ?? 0) === null,
+      "the keeper has nothing left to do",
+      WAIT_MS,
+    );
     const run = await endedRun(await again());
 
     assert.deepEqual(run, {
@@ -157,11 +161,11 @@ for (const retries of [0, 1]) {
 
       await started.program.kill();
       process.kill(note?.keeper.pid ?? 0, "SIGKILL");
-      await until(() => identify(note?.keeper.pid ?? 0) === null, "the keeper is gone", WAIT_MS);
-      assert.ok(identify(shell) !== null, "the command is still running");
+      await until(() => identifyProcess(note?.keeper.pid ?? 0) === null, "the keeper is gone", WAIT_MS);
+      assert.ok(identifyProcess(shell) !== null, "the command is still running");
       const run = await endedRun(await again());
 
-      await until(() => identify(shell) === null, "the command has ended", WAIT_MS);
+      await until(() => identifyProcess(shell) === null, "the command has ended", WAIT_MS);
       assert.equal(run.attempts, retries + 1);
       assert.equal(run.outcome, retries === 0 ? "failed" : "succeeded");
       assert.equal(begun().length, retries + 1);
@@ -173,7 +177,7 @@ for (const retries of [0, 1]) {
 longTest("a run whose note is lost fails with an explanation", async (t) => {
   const { started, begun, again, folder } = await startRun(t, `commands: ['echo $$ >> begun; sleep 600']`);
   const shell = Number(begun()[0]);
-  t.after(() => identify(shell) !== null && process.kill(-shell, "SIGKILL"));
+  t.after(() => identifyProcess(shell) !== null && process.kill(-shell, "SIGKILL"));
 
   await started.program.kill();
   rmSync(join(folder, "data", "runs"), { recursive: true });
@@ -199,5 +203,5 @@ test("killing only the keeper fails the run and stops the command, and the next 
 
   assert.equal(run.outcome, "failed");
   assert.match(run.error, /was killed, so the command was stopped too/);
-  await until(() => identify(shell) === null, "the command is ended", WAIT_MS);
+  await until(() => identifyProcess(shell) === null, "the command is ended", WAIT_MS);
 });

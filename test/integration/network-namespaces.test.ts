@@ -10,7 +10,7 @@ import type { TestContext } from "node:test";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
 
-import { socketInsteadOf, socketPathsFor } from "../../common/net/local-socket.js";
+import { findControlSocket, socketPathsFor } from "../../common/net/local-socket.js";
 import { atEnd, temporaryFolder } from "../support/at-end.js";
 import { coordinatorYaml, startCoordinatorProgram } from "../support/coordinator-program.js";
 import { freePort } from "../support/free-port.js";
@@ -31,7 +31,7 @@ test(
     const yaml = coordinatorYaml("clusters: {}", `listen: "${grpc}", http: off`);
     const other = await startCoordinatorProgram(t, yaml);
     // Any connection to the other coordinator's socket makes the kernel list its path in the new namespace.
-    const holder = `require("net").connect(${JSON.stringify(socketInsteadOf(address))}, () => console.log()).resume()`;
+    const holder = `require("net").connect(${JSON.stringify(findControlSocket(address))}, () => console.log()).resume()`;
     const namespace = await newNamespace(t, holder);
 
     const agent = (await prepareAgent(t, namespace.enter, `coordinators: ["${grpc}"]`))();
@@ -54,13 +54,13 @@ test("a socket that a coordinator in another namespace has replaced is not used"
   // Like an older coordinator, this listener has no namespace mark and does not notice the replacement.
   const ours = createServer().listen(path);
   atEnd(t, () => ours.close());
-  assert.equal(socketInsteadOf(address), path);
+  assert.equal(findControlSocket(address), path);
 
   rmSync(path);
   const yaml = coordinatorYaml("clusters: {}", `listen: "127.0.0.1:${address.port}", http: off`);
   await startCoordinatorProgram(t, yaml, undefined, (await newNamespace(t)).enter);
 
-  assert.equal(socketInsteadOf(address), null);
+  assert.equal(findControlSocket(address), null);
 });
 
 test("status and agents list report nodes at an address that their host has lost", { skip }, async (t) => {

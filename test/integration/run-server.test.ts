@@ -4,7 +4,7 @@ import { rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import { ServerNotes } from "../../agent/servers/server-notes.js";
-import { identify } from "../../common/process/processes.js";
+import { identifyProcess } from "../../common/process/processes.js";
 import { NodeState } from "../../proto/gen/clusterduck/v1/model_pb.js";
 import { atEnd } from "../support/at-end.js";
 import { coordinatorYaml, startCoordinatorProgram, temporaryFolder } from "../support/coordinator-program.js";
@@ -36,7 +36,7 @@ test("a supervised server stays a node of its cluster until it is stopped, even 
       ...["redis", "--", "--save", ""],
     );
   const pid = (): number => notes.read("redis")?.server?.pid ?? 0;
-  atEnd(t, () => pid() > 1 && identify(pid()) !== null && process.kill(pid(), "SIGKILL"));
+  atEnd(t, () => pid() > 1 && identifyProcess(pid()) !== null && process.kill(pid(), "SIGKILL"));
   const nodes = async () => (await control.listNodes({ cluster: "cache" })).nodes;
   const isNow = (state: NodeState) => async () =>
     (await nodes()).find((node) => node.state === state) ?? null;
@@ -72,7 +72,7 @@ test("a supervised server stays a node of its cluster until it is stopped, even 
   newKeeper.signal("SIGTERM");
   await until(async () => (await nodes()).length === 0, "it leaves its cluster");
   assert.equal(await newKeeper.ended, 0, newKeeper.text());
-  assert.equal(identify(second), null);
+  assert.equal(identifyProcess(second), null);
   assert.deepEqual(notes.all(), []);
 });
 
@@ -84,7 +84,7 @@ longTest("a server that keeps crashing is down even if its cluster has no checks
   writeFileSync(file, `agent: {id: a1, coordinators: ["${grpc}"], state_dir: ${folder}}\n`);
   const killServer = (): void => {
     const pid = new ServerNotes(folder).read("sh")?.server?.pid ?? 0;
-    if (pid > 1 && identify(pid) !== null) process.kill(pid, "SIGKILL");
+    if (pid > 1 && identifyProcess(pid) !== null) process.kill(pid, "SIGKILL");
   };
   atEnd(t, killServer);
   const agent = runProgram("duck-agent", ["-c", file]);

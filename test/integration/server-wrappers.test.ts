@@ -10,7 +10,7 @@ import { canConnect } from "../../agent/servers/server-connections.js";
 import { ServerNotes } from "../../agent/servers/server-notes.js";
 import { systemClock } from "../../common/async/clock.js";
 import { signalProcesses } from "../../common/process/process-group.js";
-import { identify, isRunning, listProcesses } from "../../common/process/processes.js";
+import { identifyProcess, isRunning, listProcesses } from "../../common/process/processes.js";
 import { silentLogger } from "../../common/logging/logger.js";
 import { atEnd, temporaryFolder } from "../support/at-end.js";
 import { freePort } from "../support/free-port.js";
@@ -140,7 +140,7 @@ test("Redis with --daemonize yes is supervised, and saves when it is stopped", L
 
   assert.equal(await stop(), "stopped");
 
-  assert.equal(identify(pid), null);
+  assert.equal(identifyProcess(pid), null);
   assert.ok(existsSync(join(folder, "dump.rdb")));
 });
 
@@ -162,7 +162,7 @@ test("nginx as a daemon is restarted without its old workers when its master is 
   process.kill(master, "SIGKILL");
 
   await until(() => pidIn(folder) !== master && note()?.server?.pid === pidIn(folder), "a new master");
-  assert.equal(identify(worker.pid), null);
+  assert.equal(identifyProcess(worker.pid), null);
   assert.equal(await stop(), "stopped");
   assert.equal(await canConnect(addr), false);
 });
@@ -184,7 +184,7 @@ test("another daemon that has taken the port is not signalled", LINUX, async (t)
   const env = { ...process.env, PORT: String(port) };
   spawnSync("setsid", ["-f", process.execPath, "server.cjs"], { cwd: folder, env, stdio: "ignore" });
   const pid = await until(() => pidIn(folder) || null, "the other daemon is running");
-  const other = identify(pid) ?? assert.fail("the other daemon has exited");
+  const other = identifyProcess(pid) ?? assert.fail("the other daemon has exited");
   atEnd(t, () => signalProcesses([other], "SIGKILL"));
   await serving();
 
@@ -227,7 +227,7 @@ test("duck-agent run reports a server that it had to kill, and names the flag", 
   const last = keeper.events.at(-1);
   assert.equal(last?.event, "server.killed");
   assert.match(String(last["processes"]), new RegExp(`pid ${pidIn(folder)}\\)`));
-  assert.equal(identify(pidIn(folder)), null);
+  assert.equal(identifyProcess(pidIn(folder)), null);
 });
 
 test("as PID 1, duck-agent run warns about zombies and does not wait for them", async (t) => {

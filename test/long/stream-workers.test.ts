@@ -11,7 +11,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { connect as connectTls } from "node:tls";
 
 import { connectGrpc } from "../../agent/stream/stream.js";
-import { identify } from "../../common/process/processes.js";
+import { identifyProcess } from "../../common/process/processes.js";
 import { parseAddress } from "../../common/model/address.js";
 import { STREAM_PROTOCOL } from "../../common/tls/client-hello.js";
 import { contextOptions } from "../../common/tls/material.js";
@@ -69,7 +69,7 @@ test("a worker that dies or hangs is replaced, and its agents' observations stil
   coordinator.signal("SIGTERM");
   assert.equal(await coordinator.ended, 0);
   await agent.event(({ error }) => /is stopping/.test(JSON.stringify(error)));
-  assert.equal(identify(await worker(3)), null);
+  assert.equal(identifyProcess(await worker(3)), null);
 });
 
 test("unchanged heartbeats keep an agent connected, and a worker neither responds for a paused coordinator nor outlives it", async (t) => {
@@ -85,7 +85,7 @@ test("unchanged heartbeats keep an agent connected, and a worker neither respond
   await quiet.event(({ error }) => /No message from the coordinator/.test(JSON.stringify(error)));
   const pid = await worker();
   await coordinator.kill();
-  await until(() => identify(pid) === null, "the worker has ended");
+  await until(() => identifyProcess(pid) === null, "the worker has ended");
 });
 
 test("a worker buffers only a limited amount for a paused coordinator", async (t) => {

@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { text } from "node:stream/consumers";
 import { test } from "node:test";
 
-import { identify } from "../../common/process/processes.js";
+import { identifyProcess } from "../../common/process/processes.js";
 import type { TriggerEvent } from "../../common/extension/api.js";
 import { atEnd } from "../support/at-end.js";
 import { succeed } from "../support/duckctl.js";
@@ -71,7 +71,7 @@ test("an exec check leaves no child in the background", async (t) => {
   });
 
   const pid = Number(await written(tier.folder, "child"));
-  await until(() => identify(pid) === null, "the child has ended");
+  await until(() => identifyProcess(pid) === null, "the child has ended");
 });
 
 test("a planted pid file or symlink cannot make a program affect other processes or files", async (t) => {
@@ -99,7 +99,7 @@ test("a planted pid file or symlink cannot make a program affect other processes
     writeFileSync(at("agent.yaml"), "agent: {id: a1, state_dir: a1, pid_file: agent.pid}");
     const stop = runProgram("duck-agent", ["stop", "-c", at("agent.yaml")]);
     await stop.ended;
-    assert.notEqual(identify(coordinator.pid), null);
+    assert.notEqual(identifyProcess(coordinator.pid), null);
     assert.match(stop.text(), /no running process/);
   });
 });

@@ -2,13 +2,13 @@ import type { HealthCheck, CheckContext } from "../../checks/check.js";
 import type { Clock } from "../../common/async/clock.js";
 import type { CheckConfig } from "../../common/config/model.js";
 import type { ScheduledNode } from "../../common/model/assignment.js";
-import type { Observation, Reason } from "../../common/model/observation.js";
+import type { Observation, CheckReason } from "../../common/model/observation.js";
 
 /**
  * How the service responds. `silent` holds requests until `resume()`, like a stopped process. `lost` holds them until
  * `answerLost()`. A `Reason` fails the check with that reason.
  */
-export type FakeMode = "passing" | "silent" | "lost" | Reason;
+export type FakeMode = "passing" | "silent" | "lost" | CheckReason;
 
 /** A simulated service on a virtual clock, with a factory for its health checks. */
 export class FakeService {

@@ -1,5 +1,5 @@
 import type { AlertmanagerAction } from "../../common/config/model.js";
-import { shortened } from "../../common/text/truncate.js";
+import { truncate } from "../../common/text/truncate.js";
 import { postableAlert } from "../notices/alerts.js";
 import type { Alert } from "../notices/alerts.js";
 import type { ActionContext, ActionOutcome } from "./action.js";
@@ -36,7 +36,7 @@ export async function postAlerts(
     last = outcome;
     // Alertmanager has stored the valid alerts of this request, and the response says what is wrong with the others.
     if (response?.status === 400) {
-      const reason = shortened(response.text.replaceAll(/[\s\p{Cc}]+/gu, " ").trim(), REASON_MAX);
+      const reason = truncate(response.text.replaceAll(/[\s\p{Cc}]+/gu, " ").trim(), REASON_MAX);
       rejected = reason === "" ? outcome : { ...outcome, error: `${outcome.error}: ${reason}` };
     } else if (!outcome.isSuccess) return outcome;
   }

@@ -1,6 +1,6 @@
 /** The JSON that chats, PagerDuty and plain URLs receive for a notice. Pure. */
 import type { IncidentPhase } from "../../common/model/incident.js";
-import { shortened } from "../../common/text/truncate.js";
+import { truncate } from "../../common/text/truncate.js";
 import { slackText, teamsElement } from "./chat-text.js";
 import { hintOf } from "./notice.js";
 import type { Notice } from "./notice.js";
@@ -37,10 +37,10 @@ export function bodiesFor(
 }
 
 function slackBody(notice: Notice, charsMax: number): unknown {
-  const title = `*${slackText(shortened(notice.title, TITLE_MAX), notice.addrs)}*`;
+  const title = `*${slackText(truncate(notice.title, TITLE_MAX), notice.addrs)}*`;
   // Shortened before it is escaped, because a cut through inline code would expose the markup in it.
   for (let kept = charsMax; ; kept = Math.floor(kept * 0.9)) {
-    const lines = [title, slackText(shortened(notice.text, kept), notice.addrs)];
+    const lines = [title, slackText(truncate(notice.text, kept), notice.addrs)];
     const text = [...lines, ...hintOf(notice, "`")].join("\n");
     if (text.length > charsMax && kept > 1) continue;
     // Without `parse`, Slack links the host name in a node address.
@@ -53,8 +53,8 @@ function slackBody(notice: Notice, charsMax: number): unknown {
 /** An Adaptive Card, as workflows expect it. */
 function teamsBody(notice: Notice): unknown {
   const body = [
-    teamsElement(shortened(notice.title, TITLE_MAX), notice.addrs, { weight: "bolder", size: "medium" }),
-    ...[shortened(notice.text, CHAT_MAX), ...hintOf(notice)].map((text) => teamsElement(text, notice.addrs)),
+    teamsElement(truncate(notice.title, TITLE_MAX), notice.addrs, { weight: "bolder", size: "medium" }),
+    ...[truncate(notice.text, CHAT_MAX), ...hintOf(notice)].map((text) => teamsElement(text, notice.addrs)),
   ];
   const card = { $schema: "http://adaptivecards.io/schemas/adaptive-card.json", type: "AdaptiveCard" };
   const content = { ...card, version: "1.4", body };
@@ -90,7 +90,7 @@ function pagerdutyBody(routingKey: string, action: PagerdutyAction, notice: Noti
     dedup_key: thread.slice(0, 255),
     client: "clusterduck",
     payload: {
-      summary: shortened(text, SUMMARY_MAX),
+      summary: truncate(text, SUMMARY_MAX),
       source: cluster,
       severity: severityOf(notice),
       timestamp: new Date(atMs).toISOString(),

@@ -1,7 +1,7 @@
 import type { Clock } from "../../../common/async/clock.js";
 import { messageOf } from "../../../common/errors.js";
 import type { Logger } from "../../../common/logging/logger.js";
-import { shortened } from "../../../common/text/truncate.js";
+import { truncate } from "../../../common/text/truncate.js";
 import type { Replica } from "../../replica/replica.js";
 import { REFUSAL_MERGE_MS, auditActorOf } from "../../state/access/audit.js";
 import type { AuditRecord } from "../../state/model.js";
@@ -41,7 +41,7 @@ export class AuditNotes {
   }
 
   add(given: Note): void {
-    const whole = { ...given, why: shortened(given.why, WHY_MAX) };
+    const whole = { ...given, why: truncate(given.why, WHY_MAX) };
     const note = this.#joined.has(keyOf(whole)) || this.#hasLineFor(whole) ? whole : togetherWith(whole);
     const known = this.#joined.get(keyOf(note));
     if (known !== undefined) {

@@ -4,7 +4,7 @@ import type { Caller } from "../../../common/auth/roles.js";
 import { ClusterduckError } from "../../../common/errors.js";
 import { withSocketAdvice } from "../../../common/grpc/plain-port.js";
 import type { BoundService, CallContext } from "../../../common/grpc/service.js";
-import { shortened } from "../../../common/text/truncate.js";
+import { truncate } from "../../../common/text/truncate.js";
 import type { ControlMethod } from "../../../common/grpc/control-methods.js";
 import type { AuditNotes } from "./audit-notes.js";
 import { hostOf } from "./allowances.js";
@@ -107,5 +107,5 @@ export function subjectOf(request: Message): readonly string[] {
   const triggerKey = trigger ? `${cluster}/${trigger}` : undefined;
   const subject =
     node === undefined ? String(triggerKey ?? name ?? id ?? to ?? "") : `${node.cluster}/${node.addr}`;
-  return subject === "" ? [] : [shortened(subject, SUBJECT_MAX)];
+  return subject === "" ? [] : [truncate(subject, SUBJECT_MAX)];
 }

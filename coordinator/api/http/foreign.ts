@@ -1,7 +1,7 @@
 import type { IncomingMessage } from "node:http";
 
 import { ClusterduckError } from "../../../common/errors.js";
-import { isNamedByAddress } from "../../../common/net/named-by-address.js";
+import { isRebindSafeHost } from "../../../common/net/named-by-address.js";
 
 /**
  * Whether a request comes from a page of somebody else that a browser of ours has open; null: no. Browsers send no
@@ -13,7 +13,7 @@ export function complaintOfForeign(
   isTls: boolean,
 ): ClusterduckError | null {
   const { host = "", origin } = headers;
-  if (!isTls && !isNamedByAddress(host)) {
+  if (!isTls && !isRebindSafeHost(host)) {
     return foreign(
       `Host header ${JSON.stringify(host)} is not allowed without TLS`,
       "Use the coordinator's IP address or localhost",

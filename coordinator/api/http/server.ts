@@ -13,7 +13,7 @@ import { authorise } from "../../../common/grpc/authorise.js";
 import type { BoundService } from "../../../common/grpc/service.js";
 import { limitConnections } from "../../../common/net/connection-limit.js";
 import { isLoopbackHost } from "../../../common/net/loopback.js";
-import { takeRequest } from "../../../common/net/pipelining.js";
+import { admitPipelined } from "../../../common/net/pipelining.js";
 import { readCertificate } from "../../../common/tls/certificate.js";
 import { assertMayListen } from "../../../common/tls/demand.js";
 import { serverOptions } from "../../../common/tls/material.js";
@@ -138,7 +138,7 @@ function noSchemas(): never {
 /** An answer that stands behind another one never hears that its connection has ended: what was begun for it would stay. */
 function answerInTurn(server: FastifyInstance): void {
   server.addHook("onRequest", (request, { raw }, begin) => {
-    if (!takeRequest(request.raw, raw)) return;
+    if (!admitPipelined(request.raw, raw)) return;
     if (raw.socket === null)
       raw.once("socket", () => setImmediate(() => request.raw.socket.destroyed || begin()));
     else begin();

@@ -2,7 +2,7 @@ import type { IncomingMessage } from "node:http";
 import type { FastifyInstance } from "fastify";
 
 import { messageOf } from "../../../common/errors.js";
-import { shortened } from "../../../common/text/truncate.js";
+import { truncate } from "../../../common/text/truncate.js";
 import type { Access } from "../access/access.js";
 import { complaintOfForeign } from "./foreign.js";
 import { refusalOf, refuse } from "./refusal.js";
@@ -22,7 +22,7 @@ export function refuseStrangers(
     access.noteRefusal({
       who,
       from: `${socket.remoteAddress ?? ""}:${socket.remotePort ?? 0}`,
-      what: `${method} ${shortened(url, URL_SHOWN)}`,
+      what: `${method} ${truncate(url, URL_SHOWN)}`,
       why,
     });
   server.setErrorHandler((thrown, { raw }, reply) => {

@@ -1,4 +1,4 @@
-import { timeWords } from "../../../common/text/time-format.js";
+import { formatUtcTime } from "../../../common/text/time-format.js";
 import type { ControlContext, ControlHandlers } from "../context.js";
 import { clusterNodes } from "../../state/state.js";
 import { nodesInOrder, requireCluster } from "../rpc/lookup.js";
@@ -42,7 +42,7 @@ function protectionsOf(name: string, context: ControlContext): string[] {
   const panic = state.panics.get(name);
   return [
     ...(isLed ? [] : ["No leader is elected, so node states cannot change"]),
-    ...(panic === undefined ? [] : [`In panic mode since ${timeWords(panic.sinceMs, clock.wallMs())}`]),
+    ...(panic === undefined ? [] : [`In panic mode since ${formatUtcTime(panic.sinceMs, clock.wallMs())}`]),
     ...poolWords(name, context),
     ...heldProblems(clusterNodes(state, name), context).map(({ message }) => message ?? ""),
   ];

@@ -7,7 +7,7 @@ import { describeCounts } from "../../../common/display/node-counts.js";
 import type { NodeCounts } from "../../../common/display/node-counts.js";
 import { counted } from "../../../common/text/plural.js";
 import { andList } from "../../../common/text/name-list.js";
-import { timeWords } from "../../../common/text/time-format.js";
+import { formatUtcTime } from "../../../common/text/time-format.js";
 
 export type Situation = {
   /** Unix milliseconds. */
@@ -101,7 +101,7 @@ function leaderlessWords({ leaderless, nowMs }: Situation): string | null {
   const kept = "Load balancers keep their current configuration.";
   if (missing.length === 0) return `A leader election is in progress. ${kept}`;
   // The time is that of the leader's loss: a coordinator may have been unreachable long before.
-  const what = sinceMs === null ? "No leader is elected" : `No leader since ${timeWords(sinceMs, nowMs)}`;
+  const what = sinceMs === null ? "No leader is elected" : `No leader since ${formatUtcTime(sinceMs, nowMs)}`;
   const rejected =
     rejecting.length === 0
       ? ""
@@ -116,7 +116,7 @@ function leaderlessWords({ leaderless, nowMs }: Situation): string | null {
 function stalledWords({ stalledLeader, nowMs }: Situation): string | null {
   if (stalledLeader === undefined) return null;
   const { name, sinceMs } = stalledLeader;
-  return `The leader, ${name}, has been unable to commit changes since ${timeWords(sinceMs, nowMs)}. Node states may be out of date, and no failover is possible.`;
+  return `The leader, ${name}, has been unable to commit changes since ${formatUtcTime(sinceMs, nowMs)}. Node states may be out of date, and no failover is possible.`;
 }
 
 function minorityWords({ isMajorityAway, missing, nowMs }: Situation): string | null {
@@ -178,7 +178,7 @@ function lateWords({ lateProxies, nowMs }: Situation): string | null {
   if (first === undefined) return null;
   if (byName.size > 1) return `Load balancers out of sync: ${andList([...byName.keys()])}.`;
   const { name, sinceMs, consequence } = first;
-  return `Load balancer ${name} has been out of sync since ${timeWords(sinceMs, nowMs)}.${sentence(consequence)}`;
+  return `Load balancer ${name} has been out of sync since ${formatUtcTime(sinceMs, nowMs)}.${sentence(consequence)}`;
 }
 
 function lossWords(known: readonly ClusterStanding[], situation: Situation): string | null {
@@ -210,7 +210,7 @@ function goneSince(
   nowMs: number,
 ): { readonly names: string; readonly since: string; readonly isAtOnce: boolean } {
   const inOrder = [...gone].sort((left, right) => left.sinceMs - right.sinceMs);
-  const times = inOrder.map(({ sinceMs }) => timeWords(sinceMs, nowMs));
+  const times = inOrder.map(({ sinceMs }) => formatUtcTime(sinceMs, nowMs));
   const [since = ""] = times;
   const isAtOnce = since === times.at(-1);
   const names = inOrder.map(({ name }, at) => (at > 0 || isAtOnce ? name : `${name} (since ${since})`));

@@ -1,7 +1,7 @@
 /** What people are told of the servers that agents start because clusters need more nodes. */
 import type { ClusterConfig } from "../../../common/config/model.js";
 import { counted } from "../../../common/text/plural.js";
-import { timeWords } from "../../../common/text/time-format.js";
+import { formatUtcTime } from "../../../common/text/time-format.js";
 import { allows } from "../../state/features.js";
 import type { PoolServerRecord } from "../../state/model.js";
 import {
@@ -27,7 +27,7 @@ export function poolWords(name: string, { replica, clock }: ControlContext): rea
     if (phase === "serving") return [];
     const what = addr === "" ? command : `${command} at ${addr}`;
     return [
-      `Server ${what} on agent "${agentId}": ${WORDS[phase]} since ${timeWords(sinceMs, clock.wallMs())}`,
+      `Server ${what} on agent "${agentId}": ${WORDS[phase]} since ${formatUtcTime(sinceMs, clock.wallMs())}`,
     ];
   });
 }

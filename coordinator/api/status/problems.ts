@@ -1,7 +1,7 @@
 import { timestampFromMs } from "@bufbuild/protobuf/wkt";
 
 import { balancerConflicts } from "../../../common/config/balancer-conflicts.js";
-import { wholeSecond } from "../../../common/text/time-format.js";
+import { floorToSecond } from "../../../common/text/time-format.js";
 import { majorityOf } from "../../../common/model/majority.js";
 import { ABSTAIN_LEVEL } from "../../../common/model/assignment.js";
 import { counted } from "../../../common/text/plural.js";
@@ -234,7 +234,7 @@ function lagWords({ state, error }: ProxySyncStatus): string {
 
 /** Unix milliseconds; null: not known. */
 function sinceOf(atMs: number | null): Pick<Problem, "since"> {
-  return atMs === null ? {} : { since: timestampFromMs(wholeSecond(atMs)) };
+  return atMs === null ? {} : { since: timestampFromMs(floorToSecond(atMs)) };
 }
 
 /** Only a configuration that an older version accepted can have these. */

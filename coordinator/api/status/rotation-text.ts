@@ -1,5 +1,5 @@
 import { assertNever } from "../../../common/errors.js";
-import { timeWords } from "../../../common/text/time-format.js";
+import { formatUtcTime } from "../../../common/text/time-format.js";
 import { returnAtMs } from "../../state/nodes/damping.js";
 import type { NodeRecord } from "../../state/model.js";
 import { clusterConfig } from "../../state/state.js";
@@ -37,7 +37,7 @@ export function rotationWords(
       return "the cluster is in panic mode, which keeps all nodes in rotation unless their failure is conclusive";
     case "damping":
       // A moment, not a while: people may read it later.
-      return `it is flapping; flap damping ends by ${timeWords(returnAtMs(node.damping), clock.wallMs())}`;
+      return `it is flapping; flap damping ends by ${formatUtcTime(returnAtMs(node.damping), clock.wallMs())}`;
     default:
       return assertNever(rule);
   }

@@ -3,7 +3,7 @@ import type { EventType } from "../../../common/events/catalogue.js";
 import type { ProxySyncStatus } from "../../deliver/sync-status.js";
 import type { NodeRecord } from "../../state/model.js";
 import { heldStateOf, isAssessed, clusterNodes, nodeCounts } from "../../state/state.js";
-import { wholeSecond } from "../../../common/text/time-format.js";
+import { floorToSecond } from "../../../common/text/time-format.js";
 import { consequenceOfLag, trafficWords } from "./consequences.js";
 import { isMajorityAway } from "../../members/tier-health.js";
 import type { MemberHealth } from "../../members/tier-health.js";
@@ -41,7 +41,7 @@ export function situationOf(context: ControlContext, problems: readonly Problem[
     lateProxies: balancers.balancers().flatMap(({ name, proxies }) =>
       proxies.filter(isLate).map((line) => ({
         name: balancerAt(name, line.target),
-        sinceMs: wholeSecond(nowMs - line.lagMs),
+        sinceMs: floorToSecond(nowMs - line.lagMs),
         consequence: consequenceOfLag(name, line, context),
       })),
     ),
@@ -100,7 +100,7 @@ export function missingOf(members: readonly MemberHealth[], nowMs: number): read
     .filter(({ state }) => state === "missing")
     .map(({ id, silentMs, trouble }) => ({
       name: id,
-      sinceMs: wholeSecond(nowMs - (silentMs ?? 0)),
+      sinceMs: floorToSecond(nowMs - (silentMs ?? 0)),
       trouble: trouble?.kind,
     }));
 }

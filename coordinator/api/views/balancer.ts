@@ -1,7 +1,7 @@
 import type { MessageInitShape } from "@bufbuild/protobuf";
 import { timestampFromMs } from "@bufbuild/protobuf/wkt";
 
-import { wholeSecond } from "../../../common/text/time-format.js";
+import { floorToSecond } from "../../../common/text/time-format.js";
 import { formatAddress } from "../../../common/model/address.js";
 import type { BalancerSchema } from "../../../proto/gen/clusterduck/v1/control_pb.js";
 import { proxyHealthToWire } from "../../../common/wire/proxy-health.js";
@@ -35,7 +35,7 @@ export function balancerViews(
         ...(proxy.lagMs === 0
           ? {}
           : {
-              behindSince: timestampFromMs(wholeSecond(context.clock.wallMs() - proxy.lagMs)),
+              behindSince: timestampFromMs(floorToSecond(context.clock.wallMs() - proxy.lagMs)),
             }),
         ...(proxy.health === null ? {} : { health: proxyHealthToWire(config.name, proxy.health, nowMs) }),
       })),

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { NodeRole } from "../../../common/model/node.js";
-import type { PoolWord } from "../../../common/model/pool.js";
+import type { PoolServerReport } from "../../../common/model/pool.js";
 import { clusterOf } from "../../../test/support/cluster-config.js";
 import { encodeCommand } from "../../state/codec.js";
 import type { Command } from "../../state/commands.js";
@@ -13,9 +13,12 @@ import { poolChores } from "./plan.js";
 /** A tier whose agents do at once, or never, what they are told. */
 class Tier {
   readonly machine = new StateMachine();
-  readonly agents = new Map<string, { isConnected: boolean; lostMs: number; words: Map<string, PoolWord> }>();
+  readonly agents = new Map<
+    string,
+    { isConnected: boolean; lostMs: number; words: Map<string, PoolServerReport> }
+  >();
   /** What an agent answers to an order; null: nothing yet. */
-  onOrder: (agentId: string, id: string) => PoolWord | null = (agentId, id) => ({
+  onOrder: (agentId: string, id: string) => PoolServerReport | null = (agentId, id) => ({
     addr: `${agentId}:${id}`,
     error: "",
   });
@@ -54,7 +57,7 @@ class Tier {
     this.agents.set(id, {
       isConnected: true,
       lostMs: this.atMs,
-      words: this.agents.get(id)?.words ?? new Map<string, PoolWord>(),
+      words: this.agents.get(id)?.words ?? new Map<string, PoolServerReport>(),
     });
   }
 

@@ -7,7 +7,7 @@ import { CONFIG_DEFAULTS } from "../../../common/config/defaults.js";
 import type { ClusterConfig } from "../../../common/config/model.js";
 import { formatDuration } from "../../../common/text/duration.js";
 import { nodeKey } from "../../../common/model/node.js";
-import type { PoolWord } from "../../../common/model/pool.js";
+import type { PoolServerReport } from "../../../common/model/pool.js";
 import { counted } from "../../../common/text/plural.js";
 import { allows } from "../../state/features.js";
 import type { Command } from "../../state/commands.js";
@@ -32,7 +32,7 @@ export type PoolAgent = {
   /** Names of the commands that it may start servers with. */
   readonly serverCommands?: readonly string[];
   /** What became of those that it was to start. Key: id. */
-  readonly poolServers?: ReadonlyMap<string, PoolWord>;
+  readonly poolServers?: ReadonlyMap<string, PoolServerReport>;
 };
 
 /** One that has served is missed when its agent, or after that it, does not bring it back. Milliseconds. */

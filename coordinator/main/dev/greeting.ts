@@ -2,7 +2,7 @@ import { basename } from "node:path";
 import { isSea } from "node:sea";
 import { nodeKey } from "../../../common/model/node.js";
 import type { NodeRef } from "../../../common/model/node.js";
-import { shellWord } from "../../../common/text/shell-quote.js";
+import { shellArg } from "../../../common/text/shell-quote.js";
 import type { RedisReadiness } from "./demo-readiness.js";
 import { REDIS_CLUSTER } from "./example.js";
 import type { Example } from "./example.js";
@@ -130,7 +130,7 @@ function addressOf({ port }: ExampleService): string {
 function restartCommand(program: string, { command }: ExampleService, ...redirections: string[]): string {
   const here = `${process.cwd()}/`;
   const words = [program, ...command.slice(1).map((word) => word.replace(here, ""))];
-  return [...words.map(shellWord), ...redirections, "&"].join(" ");
+  return [...words.map(shellArg), ...redirections, "&"].join(" ");
 }
 
 function table(rows: readonly Row[], prefix: string): readonly string[] {

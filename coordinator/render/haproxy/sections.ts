@@ -1,6 +1,6 @@
 import { CLUSTER_TYPES } from "../../../common/config/cluster-types.js";
 import type { BalancerConfig } from "../../../common/config/model.js";
-import { haproxyWord } from "../../../common/text/haproxy-quote.js";
+import { haproxyQuote } from "../../../common/text/haproxy-quote.js";
 import { GENERATION_VARIABLE, markerOf } from "../../../common/model/generation.js";
 import type { ClusterSlice } from "../balancer-view.js";
 
@@ -20,7 +20,7 @@ export function globalSection(balancer: BalancerConfig): readonly string[] {
   const isDeclared = has(/^\s*stats\s+socket\s/);
   // Admin level: state changes go through it. expose-fd: a reload by signal takes the listeners over.
   if (socket !== null && !isDeclared) {
-    lines.push(`  stats socket ${haproxyWord(socket)} mode 600 level admin expose-fd listeners`);
+    lines.push(`  stats socket ${haproxyQuote(socket)} mode 600 level admin expose-fd listeners`);
   }
   lines.push(...indented(balancer.globalOptions), "");
   return lines;

@@ -3,7 +3,7 @@ import { certificateText } from "../../../common/display/certificate-text.js";
 import { formatSpan } from "../../../common/text/duration.js";
 import { expiryDay } from "../../../common/model/node-certificate.js";
 import type { CertificateReport } from "../../../common/model/node-certificate.js";
-import { timeWords } from "../../../common/text/time-format.js";
+import { formatUtcTime } from "../../../common/text/time-format.js";
 import { ACCEPTED } from "../context.js";
 import type { ApplyContext } from "../context.js";
 import type { CommandResult, ConditionRecord, NodeCertificateCondition } from "../model.js";
@@ -80,7 +80,7 @@ function emitConditionEvent(context: ApplyContext, condition: ConditionRecord, i
           }
         : {
             type: "coordinator.lost",
-            message: `Coordinator "${coordinator}" has been unavailable since ${timeWords(sinceMs, atMs)}${why}`,
+            message: `Coordinator "${coordinator}" has been unavailable since ${formatUtcTime(sinceMs, atMs)}${why}`,
             data: { coordinator, since, cause },
           },
     );

@@ -1,5 +1,5 @@
 /** Commands that record leader elections and losses of quorum as events. */
-import { timeWords } from "../../../common/text/time-format.js";
+import { formatUtcTime } from "../../../common/text/time-format.js";
 import { ACCEPTED, refused } from "../context.js";
 import type { ApplyContext } from "../context.js";
 import type { CommandResult, StateView } from "../model.js";
@@ -28,7 +28,7 @@ export function noteLeader(
   const before = state.leader;
   if (before?.term === term) return ACCEPTED;
   state.leader = { id: leaderId, term, sinceMs, isOutageTold: false };
-  const since = `at ${timeWords(sinceMs, context.atMs)}`;
+  const since = `at ${formatUtcTime(sinceMs, context.atMs)}`;
   const why = reason === "" ? "" : `: ${reason}`;
   const after = before === null ? "" : before.id === leaderId ? ", as before" : `, replacing "${before.id}"`;
   context.emit({
@@ -67,8 +67,8 @@ export function noteOutage(
   state.leader = { ...leader, isOutageTold: true };
   const period = (from: number, until: number | null): string =>
     until === null
-      ? `since ${timeWords(from, atMs)}`
-      : `from ${timeWords(from, atMs)} to ${timeWords(until, atMs)}`;
+      ? `since ${formatUtcTime(from, atMs)}`
+      : `from ${formatUtcTime(from, atMs)} to ${formatUtcTime(until, atMs)}`;
   const absences = missing.map(({ id, fromMs: from, untilMs }) => `"${id}" ${period(from, untilMs)}`);
   context.emit({
     type: "majority",
