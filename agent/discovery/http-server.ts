@@ -8,7 +8,7 @@ import { parseDuration } from "../../common/text/duration.js";
 import { ClusterduckError, messageOf } from "../../common/errors.js";
 import { limitConnections } from "../../common/net/connection-limit.js";
 import { isLoopbackHost } from "../../common/net/loopback.js";
-import { isRebindSafeHost } from "../../common/net/named-by-address.js";
+import { isRebindSafeHost } from "../../common/net/dns-rebinding.js";
 import { admitPipelined } from "../../common/net/pipelining.js";
 import type { KnownServices, ServiceRole } from "./known-services.js";
 

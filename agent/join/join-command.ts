@@ -14,7 +14,7 @@ import { canUseSystemd, runWithSystemd } from "../../common/daemon/run-with-syst
 import { ClusterduckError, messageOf } from "../../common/errors.js";
 import { canonicalAddress } from "../../common/model/address.js";
 import type { NodeRef } from "../../common/model/node.js";
-import { sourceAddressFor } from "../../common/net/address-towards.js";
+import { sourceAddressFor } from "../../common/net/source-address.js";
 import { systemRandom } from "../../common/async/random.js";
 import { readPem, replaceFile } from "../../common/tls/folder.js";
 import { askToJoin, hasJoined } from "./ask-to-join.js";

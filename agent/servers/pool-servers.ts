@@ -7,7 +7,7 @@ import { ClusterduckError, messageOf } from "../../common/errors.js";
 import type { Logger } from "../../common/logging/logger.js";
 import type { PoolOrder, PoolOrders, PoolServerReport } from "../../common/model/pool.js";
 import { withAnySignal } from "../../common/async/any-signal.js";
-import { sourceAddressFor } from "../../common/net/address-towards.js";
+import { sourceAddressFor } from "../../common/net/source-address.js";
 import { KeptServer } from "./kept-server.js";
 import { ServerNotes } from "./server-notes.js";
 import type { ServerNote } from "./server-notes.js";

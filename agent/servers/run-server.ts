@@ -12,7 +12,7 @@ import { formatDuration, parseDuration } from "../../common/text/duration.js";
 import { ClusterduckError, messageOf } from "../../common/errors.js";
 import type { Logger } from "../../common/logging/logger.js";
 import { readStatus } from "../status.js";
-import { sourceAddressFor } from "../../common/net/address-towards.js";
+import { sourceAddressFor } from "../../common/net/source-address.js";
 import { KeptServer } from "./kept-server.js";
 import type { StopResult } from "./kept-server.js";
 import { ServerNotes } from "./server-notes.js";

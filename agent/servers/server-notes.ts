@@ -1,7 +1,7 @@
 import { mkdirSync, readdirSync, rmSync } from "node:fs";
 import { readdir, rename, rm, stat } from "node:fs/promises";
 import { join } from "node:path";
-import { readProcessRecord, writeProcessRecord } from "../../common/process/notes.js";
+import { readProcessRecord, writeProcessRecord } from "../../common/process/process-records.js";
 import { claimPidFile } from "../../common/daemon/pid-file.js";
 import type { PidFile } from "../../common/daemon/pid-file.js";
 import type { ProcessId } from "../../common/process/processes.js";

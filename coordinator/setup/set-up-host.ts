@@ -11,7 +11,7 @@ import { supervisorOf } from "../../common/daemon/external-supervisor.js";
 import { formatDuration } from "../../common/text/duration.js";
 import { ClusterduckError, messageOf } from "../../common/errors.js";
 import { decodeJoinToken } from "../../common/auth/join-token.js";
-import { sourceAddressFor } from "../../common/net/address-towards.js";
+import { sourceAddressFor } from "../../common/net/source-address.js";
 import { localAddresses } from "../../common/net/host-identity.js";
 import { isLoopbackHost } from "../../common/net/loopback.js";
 import { counted } from "../../common/text/plural.js";

@@ -1,7 +1,7 @@
 import type { IncomingMessage } from "node:http";
 
 import { ClusterduckError } from "../../../common/errors.js";
-import { isRebindSafeHost } from "../../../common/net/named-by-address.js";
+import { isRebindSafeHost } from "../../../common/net/dns-rebinding.js";
 
 /**
  * Whether a request comes from a page of somebody else that a browser of ours has open; null: no. Browsers send no
