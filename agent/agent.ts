@@ -17,8 +17,8 @@ import type { StoredServices } from "./discovery/known-services.js";
 import { Fencers } from "./fencing/fencers.js";
 import { agentIdentity, buildHello } from "./identity.js";
 import { LocalProxies } from "./proxies/local-proxies.js";
-import { ownWord } from "./proxies/local-verdict.js";
-import type { OwnWord } from "./proxies/local-verdict.js";
+import { localVerdictOf } from "./proxies/local-verdict.js";
+import type { LocalVerdict } from "./proxies/local-verdict.js";
 import type { AgentDependencies } from "./dependencies.js";
 import { HostServers } from "./servers/host-servers.js";
 import { PoolServers } from "./servers/pool-servers.js";
@@ -143,7 +143,7 @@ export class Agent {
       this.#schedule.assign(this.#nodes);
       this.#fencers.assign(this.#nodes);
       this.#pool.start();
-      await this.#proxies.applies.observeAll();
+      await this.#proxies.dispatcher.observeAll();
       await this.#triggerRuns.load();
       logger.info("agent.started", {
         agent: id,
@@ -187,7 +187,7 @@ export class Agent {
       nodes: this.#nodes.length,
       checks: { ...checks, tainted: checks.stalls },
       selfDoubt: this.#schedule.selfDoubt(),
-      proxies: this.#proxies.applies.states(),
+      proxies: this.#proxies.dispatcher.states(),
       servers: this.#servers.all().map(({ name, cluster, addr, phase }) => {
         const isRegistered = this.#findNode(nodeKey({ cluster, addr })) !== null;
         return { name, cluster, addr, phase, isRegistered };
@@ -196,11 +196,11 @@ export class Agent {
   }
 
   /** The response to HAProxy's agent check for a node. */
-  localVerdict(key: string): OwnWord {
-    return ownWord({
+  localVerdict(key: string): LocalVerdict {
+    return localVerdictOf({
       node: this.#findNode(key),
       reports: this.#schedule.latest().filter(({ node }) => nodeKey(node) === key),
-      isTierDeciding: this.#coordinators.streams().some((stream) => stream.isDeciding),
+      hasLeader: this.#coordinators.streams().some((stream) => stream.isDeciding),
       selfDoubt: this.#schedule.selfDoubt(),
       nowMs: this.#options.clock.monotonicMs(),
     });
@@ -213,11 +213,11 @@ export class Agent {
   }
 
   #streamHandlers(): StreamHandlers {
-    const { applies } = this.#proxies;
+    const { dispatcher } = this.#proxies;
     return {
       hello: () => {
         const config = { ...this.#config, nodes: [...this.#config.nodes, ...this.#servers.nodes()] };
-        return buildHello(this.#identity, config, applies.states(), this.#clusterId, this.#addresses);
+        return buildHello(this.#identity, config, dispatcher.states(), this.#clusterId, this.#addresses);
       },
       heartbeat: () => {
         const { checks, latenessP99Ms } = this.#schedule.stats();
@@ -232,7 +232,7 @@ export class Agent {
       },
       latest: () => this.#schedule.latest(),
       services: () => this.services.stored?.services ?? null,
-      leaseRequest: () => this.#fencers.request(),
+      leaseRequest: () => this.#fencers.leaseRequest(),
       onWelcome: (address, welcome) => this.#onWelcome(address, welcome),
       onMembers: (address, members) => this.#coordinators.onWelcome(address, members),
       onPrimaries: (primaries) => {
@@ -244,7 +244,7 @@ export class Agent {
       onPoolOrders: (orders) => this.#pool.take(orders),
       onAssignment: () => this.#assign(),
       onProbe: (node, durationMs) => this.#schedule.probe(node, durationMs),
-      onBundle: (message) => applies.receive(message),
+      onBundle: (message) => dispatcher.receive(message),
       onLease: (lease) => this.#fencers.onLease(lease),
       onRun: (order) => this.#triggerRuns.handleOrder(order),
     };

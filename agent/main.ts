@@ -2,7 +2,7 @@ import { createAppliers } from "../appliers/registry.js";
 import { createHealthCheck } from "../checks/registry.js";
 import { createSchedule } from "../checks/schedule/scheduler.js";
 import { openTlsSource } from "../common/tls/source.js";
-import { stayKnown } from "./join/stay-known.js";
+import { runCertificateRenewal } from "./join/stay-known.js";
 import type { AgentDependencies, RunningAgent } from "./dependencies.js";
 import { runAgentWith } from "./run-agent.js";
 import { connectGrpc } from "./stream/stream.js";
@@ -47,7 +47,14 @@ export async function runAgent(options: AgentOptions): Promise<void> {
       onStarted: (agent) => {
         tls?.onChange(() => agent.reconnect());
         if (tls !== null)
-          void stayKnown({ tls, clock, random, logger, signal, coordinators: agent.coordinators });
+          void runCertificateRenewal({
+            tls,
+            clock,
+            random,
+            logger,
+            signal,
+            coordinators: agent.coordinators,
+          });
         options.onStarted?.({ ...agent, reloadTls: async () => tls?.reload() ?? false });
       },
     });

@@ -22,7 +22,7 @@ import { temporaryFolder } from "../test/support/at-end.js";
 import { startAgent } from "../test/support/fleet-harness.js";
 import type { HarnessAgent } from "../test/support/fleet-harness.js";
 import { until } from "../test/support/until.js";
-import { Applies } from "./proxies/applies.js";
+import { BundleDispatcher } from "./proxies/applies.js";
 import { StateStore } from "./state-store.js";
 
 const CHECK = { everyMs: 1_000, timeoutMs: 1_000, fall: 1, rise: 1 };
@@ -77,7 +77,7 @@ test("a check with an unknown type or address is inconclusive and reports why", 
 
 test("a bundle with an unknown type of load balancer or file is refused without an error for the stream", (t) => {
   const outcomes: ApplyOutcome[] = [];
-  const applies = new Applies({
+  const dispatcher = new BundleDispatcher({
     proxies: new Map(),
     onOutcome: (outcome) => outcomes.push(outcome),
     logger: silentLogger,
@@ -86,8 +86,8 @@ test("a bundle with an unknown type of load balancer or file is refused without 
   });
   const header = { balancer: "edge", generation: "g1", fencingTerm: 2n, fencingIndex: 7n };
 
-  applies.receive(create(ApplySchema, { ...header, kind: "caddy" }));
-  applies.receive(create(ApplySchema, { ...header, kind: "haproxy", files: [{ role: "map" }] }));
+  dispatcher.receive(create(ApplySchema, { ...header, kind: "caddy" }));
+  dispatcher.receive(create(ApplySchema, { ...header, kind: "haproxy", files: [{ role: "map" }] }));
 
   const refusal = ["refused", "g1", { term: 2, index: 7 }];
   assert.deepEqual(

@@ -10,7 +10,7 @@ import { Fencer } from "./fencer.js";
 import type { FencingMemory } from "./memory.js";
 
 /** A server whose agent has just started, and has not heard from a coordinator yet. */
-function started(
+function startFencer(
   status: Partial<ServerStatus> = { role: "primary" },
   memory: FencingMemory = { runId: "run" },
 ) {
@@ -48,10 +48,10 @@ test("a primary accepts writes while it has a lease, and then while all other no
     ["replicating", "leading"],
     ["no", "fenced"],
   ] as const) {
-    const { clock, fencer, world, state } = started();
+    const { clock, fencer, world, state } = startFencer();
     world.following = () => following;
     await clock.advance(LEASE_MS - 100);
-    fencer.granted(clock.monotonicMs(), LEASE_MS);
+    fencer.onLeaseGranted(clock.monotonicMs(), LEASE_MS);
     await clock.advance(LEASE_MS - 100);
     assert.equal(state(), "leading", "it has a lease");
 
@@ -61,8 +61,8 @@ test("a primary accepts writes while it has a lease, and then while all other no
   }
 });
 
-test("without coordinators a replica that is sometimes late stops no writes, and one that is gone does in time", async () => {
-  const { clock, world, state } = started();
+test("without coordinators, a sometimes slow replica stops no writes, but a lost one fences the primary in time", async () => {
+  const { clock, world, state } = startFencer();
   let checks = 0;
   world.following = () => (checks++ % 2 === 0 ? "no" : "replicating");
   await clock.advance(10 * LEASE_MS);
@@ -76,10 +76,10 @@ test("without coordinators a replica that is sometimes late stops no writes, and
 
 test("a primary whose lease expired resumes when its replicas are back, unless it was refused or has restarted", async () => {
   for (const meanwhile of ["nothing", "refused", "restarted"]) {
-    const { clock, fencer, world, state } = started();
+    const { clock, fencer, world, state } = startFencer();
     await clock.advance(2 * LEASE_MS);
     assert.equal(state(), "fenced");
-    if (meanwhile === "refused") fencer.refused();
+    if (meanwhile === "refused") fencer.onLeaseRefused();
     if (meanwhile === "restarted") world.status = { ...world.status, runId: "new" };
 
     world.following = () => (world.status.role === "primary" ? "replicating" : "configured");
@@ -90,7 +90,7 @@ test("a primary whose lease expired resumes when its replicas are back, unless i
 });
 
 test("a resumed primary is fenced again if its replicas do not reconnect, and does not flap", async () => {
-  const { clock, world, state } = started();
+  const { clock, world, state } = startFencer();
   world.following = () => "configured";
 
   await clock.advance(50_000);
@@ -99,9 +99,9 @@ test("a resumed primary is fenced again if its replicas do not reconnect, and do
 });
 
 test("a replica keeps replicating when its agent starts", async () => {
-  const { clock, fencer, world, state } = started({});
+  const { clock, fencer, world, state } = startFencer({});
 
-  fencer.refused();
+  fencer.onLeaseRefused();
   await clock.advance(LEASE_MS);
 
   assert.deepEqual([state(), world.fences], ["following", 0]);
@@ -112,7 +112,7 @@ test("a replica that restarts with data is detached if its configuration names a
     ["a:1", "following"],
     ["c:1", "fenced"],
   ] as const) {
-    const { clock, state } = started({ runId: "new" }, { runId: "run", upstream: { addr, runId: "x" } });
+    const { clock, state } = startFencer({ runId: "new" }, { runId: "run", upstream: { addr, runId: "x" } });
 
     await clock.advance(100);
 
@@ -126,11 +126,11 @@ test("a replaced primary is fenced, also while it is stopped, unless a switchove
     [{}, true],
     [{ isStopped: true }, true],
   ] as const) {
-    const { clock, fencer, world } = started();
+    const { clock, fencer, world } = startFencer();
     await clock.advance(10);
     Object.assign(world, change);
 
-    fencer.refused();
+    fencer.onLeaseRefused();
     await clock.advance(100);
 
     assert.equal(world.fences > 0, isFenced);

@@ -8,7 +8,7 @@ import { ACL_HINT, replyErrorOf } from "../../redis/driver.js";
 import type { ServerStatus } from "../../redis/status.js";
 import type { Failsafe } from "./failsafe.js";
 import type { LocalRedis } from "./local-redis.js";
-import type { MemoryCell } from "./memory.js";
+import type { FencingMemoryStore } from "./memory.js";
 import type { UpstreamWatch } from "./upstream-watch.js";
 
 const CHECK_EVERY_MS = 250;
@@ -18,7 +18,7 @@ const RETRY_BACKOFF = { firstMs: 2, maxMs: 20, factor: 1.05 };
 const PROMOTION_GRACE_MS = 300;
 /** A replaced primary that does not report a new role within this time is fenced without waiting for its reply. */
 const LAST_CHECK_MS = 50;
-/** With less of the lease left, the failsafe is checked ahead, so that a replica may reply late twice. */
+/** With less lease time left, the failsafe is checked early, so that two late replica replies are tolerated. */
 const FAILSAFE_AHEAD_MS = 700;
 /** Replicas reconnect once per second, so a resumed primary waits this long for them. */
 const RECONNECT_GRACE_MS = 3_000;
@@ -30,17 +30,17 @@ const REASONS = {
   replaced: "another node is the primary",
   expired: "the lease expired, and at least one other node does not replicate from this server",
 } as const;
-type Reason = keyof typeof REASONS;
+type FenceReason = keyof typeof REASONS;
 
 export type FencerOptions = {
   readonly addr: string;
   readonly redis: Pick<LocalRedis, keyof LocalRedis>;
   readonly upstream: Pick<UpstreamWatch, "follow" | "close">;
   readonly failsafe: Pick<Failsafe, "check" | "close">;
-  readonly memory: MemoryCell;
+  readonly memory: FencingMemoryStore;
   readonly clock: Clock;
   readonly logger: Logger;
-  /** The report has changed, and the leader should get it now. */
+  /** Called when the fencing report has changed, so that the leader gets it immediately. */
   readonly onChange: () => void;
 };
 
@@ -49,19 +49,19 @@ export type FencerOptions = {
  * restarts, or that an operator promotes by hand, is fenced until the leader confirms it. Times are monotonic.
  */
 export class Fencer {
-  /** The other nodes of the cluster. Empty: the failsafe is turned off. */
+  /** The other nodes of the cluster. An empty list disables the failsafe. */
   others: readonly string[] = [];
   readonly #options: FencerOptions;
   /** A server that has not been seen yet may be the primary. */
   #state: FencingState = "leading";
-  #last: ServerStatus | null = null;
+  #lastStatus: ServerStatus | null = null;
   #leaseUntilMs = Number.NEGATIVE_INFINITY;
-  /** A lease requested before this time was for an earlier process or an earlier term as primary. */
+  /** A lease requested before this time belongs to an earlier server process or period as primary. */
   #leaseValidFromMs = Number.NEGATIVE_INFINITY;
-  #leaderSays: "nothing" | "granted" | "refused" = "nothing";
+  #leaseDecision: "nothing" | "granted" | "refused" = "nothing";
   #isLeaseLogged = false;
   /** A fence that the server has not confirmed yet. */
-  #pendingFence: Reason | null = null;
+  #pendingFence: FenceReason | null = null;
   #isFencing = false;
   /** The server was fenced only because its lease expired, so the failsafe may make it the primary again. */
   #isResumable = false;
@@ -75,40 +75,40 @@ export class Fencer {
   }
 
   report(): FencingReport {
-    const isReady = this.#state === "following" && this.#leaderSays === "granted";
+    const isReady = this.#state === "following" && this.#leaseDecision === "granted";
     const state = !this.#options.redis.canFence ? "unable" : isReady ? "ready" : this.#state;
     return { state, isResumable: this.#isResumable, liveness: this.#options.redis.liveness() };
   }
 
-  /** @param askedAtMs Zero: the leader announces a promotion, and grants no time yet. */
-  granted(askedAtMs: number, durationMs: number): void {
+  /** @param requestedAtMs 0 if the leader only announces a promotion and grants no lease time yet. */
+  onLeaseGranted(requestedAtMs: number, durationMs: number): void {
     const { addr, logger } = this.#options;
-    this.#leaderSays = "granted";
-    if (askedAtMs < this.#leaseValidFromMs) return;
-    if (askedAtMs > 0 && !this.#isLeaseLogged) {
+    this.#leaseDecision = "granted";
+    if (requestedAtMs < this.#leaseValidFromMs) return;
+    if (requestedAtMs > 0 && !this.#isLeaseLogged) {
       this.#isLeaseLogged = true;
       logger.info("guard.granted", { addr });
     }
-    this.#leaseUntilMs = Math.max(this.#leaseUntilMs, askedAtMs + durationMs);
+    this.#leaseUntilMs = Math.max(this.#leaseUntilMs, requestedAtMs + durationMs);
   }
 
-  /** Another node is the primary, or is about to be. */
-  refused(): void {
-    const wasRefused = this.#leaderSays === "refused";
-    this.#leaderSays = "refused";
+  /** The leader refused the lease: another node is the primary, or is about to be. */
+  onLeaseRefused(): void {
+    const wasRefused = this.#leaseDecision === "refused";
+    this.#leaseDecision = "refused";
     this.#leaseUntilMs = Number.NEGATIVE_INFINITY;
     this.#isResumable = false;
     // A server that has not been seen yet may be a replica, which a fence would detach.
-    if (wasRefused || this.#last === null || this.#state !== "leading") return;
+    if (wasRefused || this.#lastStatus === null || this.#state !== "leading") return;
     // After a switchover the server is a replica already, and one more check shows that.
     this.wake();
     this.#cancelFence();
     this.#cancelFence = this.#options.clock.after(LAST_CHECK_MS, () => {
-      if (this.#leaderSays === "refused" && this.#state === "leading") void this.#fence("replaced");
+      if (this.#leaseDecision === "refused" && this.#state === "leading") void this.#fence("replaced");
     });
   }
 
-  /** Checks the server now. */
+  /** Triggers an immediate check of the server. */
   wake(): void {
     this.#sleep.abort();
   }
@@ -117,7 +117,7 @@ export class Fencer {
   async detachFrom(primary: string): Promise<void> {
     const { redis, addr, logger } = this.#options;
     // The replica is being promoted, and a late detach would undo that.
-    if (this.#leaderSays === "granted") return;
+    if (this.#leaseDecision === "granted") return;
     if (!(await redis.detachFrom(primary).catch(() => false))) return;
     logger.info("guard.parted", { addr, primary, why: "its primary exited, restarted or changed" });
     this.wake();
@@ -149,38 +149,38 @@ export class Fencer {
 
   async #reconcile(status: ServerStatus): Promise<void> {
     const { clock, memory } = this.#options;
-    const last = this.#last;
-    this.#last = status;
-    const knownRun = memory.read().runId;
-    const hasRestarted = knownRun !== "" && status.runId !== knownRun;
-    // An operator may promote it right after a switchover. Its earlier lease does not cover that.
+    const last = this.#lastStatus;
+    this.#lastStatus = status;
+    const knownRunId = memory.read().runId;
+    const hasRestarted = knownRunId !== "" && status.runId !== knownRunId;
+    // An operator may promote the server right after a switchover. Its earlier lease does not cover that.
     const wasPromotedAgain = status.previous !== null && status.previous.id !== last?.previous?.id;
-    const hasYielded =
+    const wasDemoted =
       this.#state === "leading" && last !== null && (status.role !== "primary" || wasPromotedAgain);
-    if (hasRestarted || hasYielded) {
+    if (hasRestarted || wasDemoted) {
       this.#leaseUntilMs = Number.NEGATIVE_INFINITY;
       this.#leaseValidFromMs = clock.monotonicMs();
     }
     if (hasRestarted) {
       this.#isResumable = false;
-      if (this.#leaderSays === "granted") this.#leaderSays = "nothing";
+      if (this.#leaseDecision === "granted") this.#leaseDecision = "nothing";
     }
     if (status.role !== "primary") return this.#reconcileReplica(status, hasRestarted);
     this.#options.upstream.follow(status);
-    // The status may be older than a fence that is on its way.
+    // The status may predate a fence command that is in flight.
     if (this.#isFencing) return;
     if (hasRestarted) return this.#fence("restarted");
     if (this.#pendingFence !== null) return this.#fence(this.#pendingFence);
     this.#isResumable = false;
-    if (knownRun === "") memory.update({ runId: status.runId });
-    if (this.#leaderSays === "refused") return this.#fence("replaced");
+    if (knownRunId === "") memory.update({ runId: status.runId });
+    if (this.#leaseDecision === "refused") return this.#fence("replaced");
     const nowMs = clock.monotonicMs();
     // A restart of the agent must not stop writes.
     if (last === null) this.#leaseUntilMs = Math.max(this.#leaseUntilMs, nowMs + LEASE_MS);
-    else if ((hasYielded || this.#state !== "leading") && nowMs >= this.#leaseUntilMs) {
+    else if ((wasDemoted || this.#state !== "leading") && nowMs >= this.#leaseUntilMs) {
       this.#leaseUntilMs = nowMs + PROMOTION_GRACE_MS;
-      if (hasYielded) this.#options.onChange();
-      return this.#become("leading");
+      if (wasDemoted) this.#options.onChange();
+      return this.#setState("leading");
     }
     return this.#reconcileLease(status);
   }
@@ -188,13 +188,13 @@ export class Fencer {
   async #reconcileLease(status: ServerStatus): Promise<void> {
     const { clock, failsafe } = this.#options;
     const nowMs = clock.monotonicMs();
-    if (nowMs < this.#leaseUntilMs) this.#become("leading");
+    if (nowMs < this.#leaseUntilMs) this.#setState("leading");
     if (this.#leaseUntilMs - nowMs > FAILSAFE_AHEAD_MS) return;
-    const following = await failsafe.check(this.others, status);
-    if (this.#leaderSays === "refused") return;
-    const isReconnecting = following === "configured" && nowMs - this.#resumedMs < RECONNECT_GRACE_MS;
-    if (following === "replicating") this.#resumedMs = Number.NEGATIVE_INFINITY;
-    if (following === "replicating" || isReconnecting)
+    const failsafeResult = await failsafe.check(this.others, status);
+    if (this.#leaseDecision === "refused") return;
+    const isReconnecting = failsafeResult === "configured" && nowMs - this.#resumedMs < RECONNECT_GRACE_MS;
+    if (failsafeResult === "replicating") this.#resumedMs = Number.NEGATIVE_INFINITY;
+    if (failsafeResult === "replicating" || isReconnecting)
       this.#leaseUntilMs = Math.max(this.#leaseUntilMs, nowMs + FAILSAFE_MS);
     else if (clock.monotonicMs() >= this.#leaseUntilMs) await this.#fence("expired");
   }
@@ -202,12 +202,12 @@ export class Fencer {
   async #reconcileReplica(status: ServerStatus, hasRestarted: boolean): Promise<void> {
     const { memory, upstream } = this.#options;
     this.#pendingFence = null;
-    // Its configuration file names an outdated primary, whose dataset may be older than its own.
+    // The server's configuration file names an outdated primary, whose dataset may be older than its own.
     const isMisdirected =
       hasRestarted && status.role === "replica" && status.source !== memory.read().upstream?.addr;
     if (isMisdirected && !status.isLinkUp && (status.isLoading || status.keys > 0)) {
       this.#pendingFence = "restarted";
-      this.#become("following");
+      this.#setState("following");
       return this.detachFrom(status.source);
     }
     if (status.runId !== memory.read().runId) memory.update({ runId: status.runId });
@@ -215,7 +215,7 @@ export class Fencer {
     // A restarted replica may start a full sync as soon as it has loaded its data.
     if (status.isLoading && status.role === "replica") this.#pendingFence = "restarted";
     if (status.role !== "fenced") this.#isResumable = false;
-    this.#become(status.role === "fenced" ? "fenced" : "following");
+    this.#setState(status.role === "fenced" ? "fenced" : "following");
     if (this.#isResumable) await this.#resume(status);
   }
 
@@ -233,22 +233,23 @@ export class Fencer {
     this.wake();
   }
 
-  async #fence(reason: Reason): Promise<void> {
+  async #fence(reason: FenceReason): Promise<void> {
     const { redis, addr, logger, memory } = this.#options;
     if (this.#pendingFence === null) logger.warn("guard.fenced", { addr, why: REASONS[reason] });
-    const fenced = redis.fence(this.#last?.runId !== memory.read().runId);
+    const fenced = redis.fence(this.#lastStatus?.runId !== memory.read().runId);
     this.#isLeaseLogged = false;
     this.#isResumable = reason === "expired" && this.others.length > 0;
     this.#pendingFence = reason;
     this.#isFencing = true;
-    // A stopped server has the command in its socket, and one that has exited is fenced when it starts.
-    if (this.#state !== "unable") this.#become("fenced");
+    // A paused server finds the command in its socket, and one that has exited is fenced when it starts.
+    if (this.#state !== "unable") this.#setState("fenced");
     try {
       await fenced;
       this.#pendingFence = null;
-      this.#become("fenced");
-      // Only now: if the agent dies earlier, its successor must find that the server has restarted.
-      if (reason === "restarted" && this.#last !== null) memory.update({ runId: this.#last.runId });
+      this.#setState("fenced");
+      // Saved only after the fence: if the agent dies earlier, the next agent must still detect the restart.
+      if (reason === "restarted" && this.#lastStatus !== null)
+        memory.update({ runId: this.#lastStatus.runId });
     } catch (thrown) {
       this.#onError(thrown);
     } finally {
@@ -256,7 +257,7 @@ export class Fencer {
     }
   }
 
-  #become(state: FencingState): void {
+  #setState(state: FencingState): void {
     if (state === this.#state) return;
     this.#state = state;
     this.#options.onChange();
@@ -269,7 +270,7 @@ export class Fencer {
     const { addr, logger } = this.#options;
     if (this.#state !== "unable")
       logger.warn("guard.unable", { addr, message: messageOf(thrown), hint: ACL_HINT });
-    this.#become("unable");
+    this.#setState("unable");
   }
 
   #close(): void {

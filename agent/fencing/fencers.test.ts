@@ -83,13 +83,13 @@ test("a lease that the agent's previous process requested is ignored", async () 
   const node = { cluster: "cache", addr: "a:1" };
   for (const { assign } of [before, now]) assign(node.addr);
   await before.clock.advance(100 * LEASE_MS);
-  const { askedAtMs = 0 } = before.fencers.request() ?? {};
+  const { askedAtMs = 0 } = before.fencers.leaseRequest() ?? {};
 
   await now.clock.advance(10);
   const answer = create(LeaseSchema, encodeLease({ askedAtMs, granted: [node], refused: [] }));
   now.fencers.onLease(answer);
   await now.clock.advance(2 * LEASE_MS);
 
-  assert.equal(now.fencers.request()?.nodes?.[0]?.state, "fenced");
+  assert.equal(now.fencers.leaseRequest()?.nodes?.[0]?.state, "fenced");
   for (const { fencers } of [before, now]) fencers.close();
 });

@@ -14,7 +14,7 @@ import { Failsafe } from "./failsafe.js";
 import { Fencer } from "./fencer.js";
 import { LocalRedis } from "./local-redis.js";
 import type { LocalRedisOptions } from "./local-redis.js";
-import type { FencingMemory, MemoryCell } from "./memory.js";
+import type { FencingMemory, FencingMemoryStore } from "./memory.js";
 import { UpstreamWatch } from "./upstream-watch.js";
 
 export type FencersOptions = Pick<LocalRedisOptions, "connect" | "findProcess"> & {
@@ -29,16 +29,20 @@ export type FencersOptions = Pick<LocalRedisOptions, "connect" | "findProcess"> 
 
 /** Longer than any process runs. */
 const EPOCH_MAX_MS = 2 ** 40;
-/** So many servers that are not assigned any more are remembered, because they may be assigned again. */
+/** How many unassigned servers keep their `FencingMemory`, because they may be assigned again. */
 const FORMER_SERVERS_MAX = 100;
 const PEER_TIMEOUT_MS = 2_000;
 
-type Entry = { readonly node: ScheduledNode; readonly fencer: Fencer; readonly stopping: AbortController };
+type RunningFencer = {
+  readonly node: ScheduledNode;
+  readonly fencer: Fencer;
+  readonly stopping: AbortController;
+};
 
 /** Runs one `Fencer` for each local Redis of a cluster with automatic failover, and renews their leases. */
 export class Fencers {
   readonly #options: FencersOptions;
-  readonly #entries = new Map<NodeKey, Entry>();
+  readonly #entries = new Map<NodeKey, RunningFencer>();
   readonly #memories: Map<NodeKey, FencingMemory>;
   /** A random origin for request times, so that a late response to the agent's previous process is not accepted. */
   readonly #epochMs: number;
@@ -71,8 +75,8 @@ export class Fencers {
     for (const key of former.slice(0, -FORMER_SERVERS_MAX)) this.#memories.delete(key);
   }
 
-  /** Null: no server needs a lease. */
-  request(): MessageInitShape<typeof LeaseRequestSchema> | null {
+  /** Returns null if no server needs a lease. */
+  leaseRequest(): MessageInitShape<typeof LeaseRequestSchema> | null {
     if (this.#entries.size === 0) return null;
     return {
       askedAtMs: this.#epochMs + this.#options.clock.monotonicMs(),
@@ -86,8 +90,8 @@ export class Fencers {
     const askedAtMs = lease.askedAtMs === 0 ? 0 : lease.askedAtMs - this.#epochMs;
     if (askedAtMs < 0 || askedAtMs > this.#options.clock.monotonicMs()) return;
     for (const node of lease.granted)
-      this.#entries.get(nodeKey(fromNodeRef(node)))?.fencer.granted(askedAtMs, durationMs);
-    for (const node of lease.refused) this.#entries.get(nodeKey(fromNodeRef(node)))?.fencer.refused();
+      this.#entries.get(nodeKey(fromNodeRef(node)))?.fencer.onLeaseGranted(askedAtMs, durationMs);
+    for (const node of lease.refused) this.#entries.get(nodeKey(fromNodeRef(node)))?.fencer.onLeaseRefused();
     // The leader waits for the next request as the acknowledgement of an unsolicited message.
     if (lease.askedAtMs === 0) this.#options.requestLeases();
   }
@@ -105,7 +109,7 @@ export class Fencers {
     for (const { stopping } of this.#entries.values()) stopping.abort();
   }
 
-  #start(key: NodeKey, node: ScheduledNode): Entry {
+  #start(key: NodeKey, node: ScheduledNode): RunningFencer {
     const { clock, logger, requestLeases, connect, findProcess } = this.#options;
     const { addr } = node.node;
     const { checks } = node;
@@ -141,7 +145,7 @@ export class Fencers {
     return entry;
   }
 
-  #memoryOf(key: NodeKey): MemoryCell {
+  #memoryOf(key: NodeKey): FencingMemoryStore {
     const read = (): FencingMemory => this.#memories.get(key) ?? { runId: "" };
     return {
       read,

@@ -1,4 +1,4 @@
-/** The Redis on the agent's own host: how to observe it, fence it, and tell why it does not respond. */
+/** Observes and fences the Redis server on the agent's host, and diagnoses why it does not respond. */
 import type { Clock } from "../../common/async/clock.js";
 import type { Activity, Liveness } from "../../common/model/lease.js";
 import { RedisDriver, driverCause, isForbidden, replyErrorOf } from "../../redis/driver.js";
@@ -9,10 +9,10 @@ import type { RedisProcess } from "../../redis/process-activity.js";
 import { isHangUp, isConnectionRefused } from "../../redis/resp/connection-error.js";
 import { parseStatus } from "../../redis/status.js";
 import type { ServerStatus } from "../../redis/status.js";
-import type { MemoryCell } from "./memory.js";
+import type { FencingMemoryStore } from "./memory.js";
 
 export type LocalRedisOptions = Pick<DriverOptions, "addr" | "checks" | "clock" | "connect"> & {
-  readonly memory: MemoryCell;
+  readonly memory: FencingMemoryStore;
   readonly findProcess?: ((fields: InfoFields) => RedisProcess | null) | undefined;
   /** The server closed the connection, so it may be restarting. */
   readonly onLoss: () => void;
@@ -26,7 +26,7 @@ const BUSY_MEMORY_MS = 1_000;
 const INSPECT_EVERY_MS = 30_000;
 const READ_ONLY = "replica-read-only";
 
-/** Requests never time out, so a stopped server finds the fence in its socket when it continues. */
+/** Requests never time out, so a paused server finds the fence in its socket. Throws like `RedisDriver`. */
 export class LocalRedis {
   readonly #options: LocalRedisOptions;
   readonly #clock: Clock;
@@ -36,11 +36,11 @@ export class LocalRedis {
   #hasRoleCommand = true;
   #canSetReadOnly = true;
   #allowsReplicaWrites = false;
-  #respondedMs: number | null = null;
+  #respondedAtMs: number | null = null;
   /** When the oldest unanswered request was sent. */
-  #askedMs: number | null = null;
+  #pendingSinceMs: number | null = null;
   #isGone = false;
-  #busyMs = Number.NEGATIVE_INFINITY;
+  #busyAtMs = Number.NEGATIVE_INFINITY;
 
   constructor(options: LocalRedisOptions) {
     const { clock, onLoss } = options;
@@ -50,7 +50,7 @@ export class LocalRedis {
       ...options,
       timeoutMs: null,
       onLoss: () => {
-        this.#respondedMs = clock.monotonicMs();
+        this.#respondedAtMs = clock.monotonicMs();
         onLoss();
       },
     });
@@ -64,33 +64,31 @@ export class LocalRedis {
     const nowMs = this.#clock.monotonicMs();
     return {
       activity: this.#activity(nowMs),
-      silentMs: this.#respondedMs === null ? null : nowMs - this.#respondedMs,
+      silentMs: this.#respondedAtMs === null ? null : nowMs - this.#respondedAtMs,
       isProcessVisible: this.#process !== null,
     };
   }
 
-  /** @throws as `RedisDriver`. */
   async status(): Promise<ServerStatus> {
-    this.#askedMs ??= this.#clock.monotonicMs();
+    this.#pendingSinceMs ??= this.#clock.monotonicMs();
     const fields = await this.#driver.info().catch((thrown: unknown) => {
       this.#isGone = isConnectionRefused(driverCause(thrown)) || isHangUp(driverCause(thrown));
-      if (replyErrorOf(thrown).startsWith("BUSY")) this.#busyMs = this.#clock.monotonicMs();
+      if (replyErrorOf(thrown).startsWith("BUSY")) this.#busyAtMs = this.#clock.monotonicMs();
       throw thrown;
     });
-    this.#respondedMs = this.#clock.monotonicMs();
-    this.#askedMs = null;
+    this.#respondedAtMs = this.#clock.monotonicMs();
+    this.#pendingSinceMs = null;
     this.#isGone = false;
     const status = parseStatus(fields);
     const { runId, atMs } = this.#inspected;
     // Not awaited: a restarted server has to be fenced first.
-    if (status.runId !== runId || this.#respondedMs - atMs >= INSPECT_EVERY_MS)
+    if (status.runId !== runId || this.#respondedAtMs - atMs >= INSPECT_EVERY_MS)
       void this.#inspect(fields, status);
     return status;
   }
 
-  /** @throws as `RedisDriver`. */
   async fence(hasRestarted: boolean): Promise<void> {
-    this.#askedMs ??= this.#clock.monotonicMs();
+    this.#pendingSinceMs ??= this.#clock.monotonicMs();
     if (this.#allowsReplicaWrites) void this.#makeReadOnly();
     await this.#driver.fence({ hasRestarted }).catch((thrown: unknown) => {
       if (isForbidden(thrown)) this.#hasRoleCommand = false;
@@ -98,12 +96,11 @@ export class LocalRedis {
     });
   }
 
-  /** @throws as `RedisDriver`. */
   promote(): Promise<void> {
     return this.#driver.promote();
   }
 
-  /** Resolves to whether the server still replicated from `source`. @throws as `RedisDriver`. */
+  /** Detaches the server if it still replicates from `source`, and returns whether it did. */
   async detachFrom(source: string): Promise<boolean> {
     if ((await this.#driver.status()).source !== source) return false;
     await this.#driver.detach();
@@ -159,10 +156,10 @@ export class LocalRedis {
 
   #activity(nowMs: number): Activity {
     if (this.#isGone) return "gone";
-    if (this.#askedMs === null || nowMs - this.#askedMs < OVERDUE_MS) return "responsive";
+    if (this.#pendingSinceMs === null || nowMs - this.#pendingSinceMs < OVERDUE_MS) return "responsive";
     const activity = this.#process?.activity() ?? "unknown";
     if (activity === "stopped") return activity;
-    if (activity === "busy") this.#busyMs = nowMs;
-    return nowMs - this.#busyMs < BUSY_MEMORY_MS ? "busy" : activity;
+    if (activity === "busy") this.#busyAtMs = nowMs;
+    return nowMs - this.#busyAtMs < BUSY_MEMORY_MS ? "busy" : activity;
   }
 }

@@ -6,14 +6,14 @@ import { aStatus } from "../../test/support/failover-views.js";
 import type { FencingMemory } from "./memory.js";
 import { UpstreamWatch } from "./upstream-watch.js";
 
-/** A primary by its run ID, which is also its replication ID; or why it cannot be reached. */
+/** A primary's run ID, which is also its replication ID, or the error from connecting to it. */
 type Primary = string | ConnectionError;
 
 const REFUSED = new ConnectionError("socket", "refused", { code: "ECONNREFUSED" });
 const HUNG_UP = new ConnectionError("closed", "the server closed the connection");
 const UNREACHABLE = new ConnectionError("socket", "no route", { code: "EHOSTUNREACH" });
 
-function watched(first: Primary, memory: FencingMemory = { runId: "" }) {
+function startWatch(first: Primary, memory: FencingMemory = { runId: "" }) {
   let primary = first;
   let hangUp = (): void => undefined;
   const unsafe: string[] = [];
@@ -45,7 +45,7 @@ function watched(first: Primary, memory: FencingMemory = { runId: "" }) {
 
 test("a primary that exits or restarts is reported until the replica is detached", async () => {
   for (const end of ["second", REFUSED, HUNG_UP]) {
-    const { unsafe, check, becomes } = watched("first");
+    const { unsafe, check, becomes } = startWatch("first");
     await check("a:1");
 
     await becomes(end);
@@ -60,11 +60,11 @@ test("a primary that exits or restarts is reported until the replica is detached
 });
 
 test("a primary that only closes connections, is unreachable, or was never seen is not reported", async () => {
-  const known = watched("first");
+  const known = startWatch("first");
   await known.check("a:1");
   for (const primary of ["first", UNREACHABLE]) await known.becomes(primary);
   await known.check("a:1");
-  const unknown = watched(REFUSED);
+  const unknown = startWatch(REFUSED);
   await unknown.check("a:1");
   await unknown.check("a:1");
 
@@ -73,7 +73,7 @@ test("a primary that only closes connections, is unreachable, or was never seen 
 
 test("a restart that happened while the agent was down is reported, unless the replica has synced since", async () => {
   const memory = { runId: "", upstream: { addr: "a:1", runId: "first" } };
-  const [stale, synced] = [watched("second", memory), watched("second", memory)];
+  const [stale, synced] = [startWatch("second", memory), startWatch("second", memory)];
 
   await stale.check("a:1", "first");
   await synced.check("a:1", "second");

@@ -6,11 +6,11 @@ import { driverCause } from "../../redis/driver.js";
 import type { RedisDriver } from "../../redis/driver.js";
 import { isHangUp, isConnectionRefused } from "../../redis/resp/connection-error.js";
 import type { ServerStatus } from "../../redis/status.js";
-import type { MemoryCell } from "./memory.js";
+import type { FencingMemoryStore } from "./memory.js";
 
 export type UpstreamWatchOptions = {
   readonly connect: (addr: string, onLoss: () => void) => Pick<RedisDriver, "addr" | "status" | "close">;
-  readonly memory: MemoryCell;
+  readonly memory: FencingMemoryStore;
   /** The replica must not sync from `addr`. Repeated at every check until the replica is detached. */
   readonly onUnsafe: (addr: string) => void;
 };

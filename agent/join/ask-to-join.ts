@@ -20,13 +20,12 @@ import {
   writeOwnCertificate,
 } from "./own-certificate.js";
 import type { OwnCertificate } from "./own-certificate.js";
-import { isHalfOver } from "./stay-known.js";
+import { isDueForRenewal } from "./stay-known.js";
 
-export type AskOptions = {
-  /** Of coordinators; one suffices. */
+export type AgentJoinOptions = {
+  /** Coordinator addresses. One reachable coordinator is enough. */
   readonly addresses: readonly string[];
   readonly agentId: string;
-  /** Where its certificates lie. */
   readonly files: TlsConfig;
   readonly clock: Clock;
   readonly random: Random;
@@ -37,8 +36,8 @@ const CALL_TIMEOUT_MS = 10_000;
 const RETRY_BACKOFF = { firstMs: 1_000, maxMs: 8_000, jitter: [0.5, 1.5] } as const;
 const ATTEMPTS_MAX = 5;
 
-/** Whether the tier knows this agent already, so that to join once more changes nothing. */
-export async function hasJoined({ addresses, agentId, files, clock }: AskOptions): Promise<boolean> {
+/** Whether the coordinators already accept this agent's certificate, which makes joining idempotent. */
+export async function hasJoined({ addresses, agentId, files, clock }: AgentJoinOptions): Promise<boolean> {
   const expected = { role: "agent", name: agentId } as const;
   let tls: TlsSource;
   try {
@@ -52,7 +51,7 @@ export async function hasJoined({ addresses, agentId, files, clock }: AskOptions
       await client.call.renewAgent({}, { timeoutMs: CALL_TIMEOUT_MS });
       return true;
     } catch {
-      // Another one may know it. If none does, a token helps.
+      // Try the next coordinator. If none accepts the certificate, the agent joins with a token.
     } finally {
       client.close();
     }
@@ -61,11 +60,11 @@ export async function hasJoined({ addresses, agentId, files, clock }: AskOptions
 }
 
 /**
- * Has a tier know this agent by a certificate that it makes for that, and keeps both.
- * @returns Where all coordinators are.
- * @throws ClusterduckError UNREACHABLE, UNAUTHENTICATED for a coordinator of another tier, or with the tier's reason.
+ * Creates a certificate, registers it with the coordinators, and saves it with the CA certificates. Returns the
+ * addresses of all coordinators.
+ * @throws ClusterduckError UNREACHABLE, UNAUTHENTICATED for another installation, or the coordinator's error.
  */
-export async function askToJoin(options: AskOptions, token: string): Promise<readonly string[]> {
+export async function requestAgentJoin(options: AgentJoinOptions, token: string): Promise<readonly string[]> {
   const { addresses, clock, random } = options;
   const { authority, coordinatorId } = decodeJoinToken(token);
   if (coordinatorId !== "") {
@@ -78,26 +77,26 @@ export async function askToJoin(options: AskOptions, token: string): Promise<rea
     );
   }
   for (let attempt = 1; ; attempt++) {
-    let problem: unknown = null;
+    let lastError: unknown = null;
     for (const address of addresses) {
       try {
         return await joinAt(address, { ...options, token, authority });
       } catch (thrown) {
-        if (!mayHelpToWait(thrown)) throw thrown;
-        problem = thrown;
+        if (!isRetryable(thrown)) throw thrown;
+        lastError = thrown;
       }
     }
-    if (attempt === ATTEMPTS_MAX) throw problem;
+    if (attempt === ATTEMPTS_MAX) throw lastError;
     await clock.sleep(jitteredBackoffMs(RETRY_BACKOFF, attempt, random));
   }
 }
 
-function mayHelpToWait(thrown: unknown): boolean {
+function isRetryable(thrown: unknown): boolean {
   const { code } = thrown as { readonly code?: string };
   return code === "UNREACHABLE" || code === "TIMED_OUT" || code === "OVERLOADED" || code === "NOT_LEADER";
 }
 
-/** @param authority Fingerprint of whom the token trusts. */
+/** @param authority The CA fingerprint that the token pins. */
 async function joinAt(
   address: string,
   {
@@ -106,9 +105,9 @@ async function joinAt(
     clock,
     token,
     authority,
-  }: AskOptions & { readonly token: string; readonly authority: string },
+  }: AgentJoinOptions & { readonly token: string; readonly authority: string },
 ): Promise<readonly string[]> {
-  const { tier, trusted } = await meet(address, authority);
+  const { tier, trusted } = await fetchPinnedCa(address, authority);
   const own = await pendingCertificate({ agentId, tier, files, clock });
   const client = createGrpcClient(AgentJoinService, address, { authority: trusted.x509.toString() });
   try {
@@ -123,10 +122,10 @@ async function joinAt(
 }
 
 /**
- * The first contact. What answers is not trusted and not told anything; it only has to name the authority that the token
- * means, and nobody else can show a certificate of that one afterwards.
+ * The first contact is unauthenticated, so it sends no secret. The peer must present the CA that the token pins, and
+ * the next connection verifies the peer against that CA.
  */
-async function meet(
+async function fetchPinnedCa(
   address: string,
   authority: string,
 ): Promise<{ readonly tier: string; readonly trusted: Certificate }> {
@@ -142,24 +141,25 @@ async function meet(
   }
 }
 
-/**
- * Kept before anybody is asked: should the answer get lost, this host asks again with the same one, and has the name still.
- */
+/** Saved before the request, so that a retry after a lost response uses the same certificate and keeps the name. */
 async function pendingCertificate({
   agentId,
   tier,
   files,
   clock,
-}: Pick<AskOptions, "agentId" | "files" | "clock"> & { readonly tier: string }): Promise<OwnCertificate> {
+}: Pick<AgentJoinOptions, "agentId" | "files" | "clock"> & {
+  readonly tier: string;
+}): Promise<OwnCertificate> {
   const file = pendingFile(files);
   const identity = { role: "agent", name: agentId, cluster: tier } as const;
-  const kept = await readOwnCertificate(file);
+  const saved = await readOwnCertificate(file);
   const isUsable =
-    kept?.certificate.uris[0] === identityUri(identity) && !isHalfOver(kept.certificate, clock.wallMs());
-  if (kept !== null && isUsable) return kept;
-  const made = await makeOwnCertificate(identity, clock.wallMs());
-  await writeOwnCertificate(file, made);
-  return made;
+    saved?.certificate.uris[0] === identityUri(identity) &&
+    !isDueForRenewal(saved.certificate, clock.wallMs());
+  if (saved !== null && isUsable) return saved;
+  const created = await makeOwnCertificate(identity, clock.wallMs());
+  await writeOwnCertificate(file, created);
+  return created;
 }
 
 function pendingFile({ cert }: TlsConfig): string {

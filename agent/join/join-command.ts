@@ -17,17 +17,17 @@ import type { NodeRef } from "../../common/model/node.js";
 import { sourceAddressFor } from "../../common/net/source-address.js";
 import { systemRandom } from "../../common/async/random.js";
 import { readPem, replaceFile } from "../../common/tls/folder.js";
-import { askToJoin, hasJoined } from "./ask-to-join.js";
-import { nameTier } from "./name-tier.js";
-import { joinedFiles } from "./own-certificate.js";
+import { requestAgentJoin, hasJoined } from "./ask-to-join.js";
+import { withJoinSettings } from "./name-tier.js";
+import { joinedTlsFiles } from "./own-certificate.js";
 
 type JoinFlags = CommonFlags &
-  TokenFlags & { readonly id?: string; readonly node?: readonly WantedNode[]; readonly start: boolean };
+  TokenFlags & { readonly id?: string; readonly node?: readonly NodeFlag[]; readonly start: boolean };
 
-/** `host` null: this one. */
-type WantedNode = { readonly cluster: string; readonly host: string | null; readonly port: string };
+/** A parsed `--node` flag. `host` is null for this host. */
+type NodeFlag = { readonly cluster: string; readonly host: string | null; readonly port: string };
 
-/** Everything that a host needs to have an agent: its certificate, its configuration, and that it runs. */
+/** `duck-agent join`: creates the agent's certificate and configuration, and starts the agent. */
 export function addJoinCommand({ program, io, withCommonFlags, launch }: DaemonCommands): void {
   withJoinToken(withCommonFlags(program.command("join")), "duckctl agents add")
     .argument("<coordinator...>", "address of a coordinator as host:port; one is enough", collectAddress)
@@ -46,15 +46,20 @@ export function addJoinCommand({ program, io, withCommonFlags, launch }: DaemonC
       const { agent } = parseConfigText(text.trim() === "" ? "agent: {}" : text, file);
       const agentId = flags.id ?? agent.id;
       await makeStateDir(agent.stateDir);
-      const files = joinedFiles(agent.stateDir);
+      const files = joinedTlsFiles(agent.stateDir);
       const options = { addresses, agentId, files, clock: systemClock, random: systemRandom };
-      const isKnown = await hasJoined(options);
-      const coordinators = isKnown ? agent.coordinators : await askWithToken(options, flags);
+      const isJoined = await hasJoined(options);
+      const coordinators = isJoined ? agent.coordinators : await joinWithToken(options, flags);
       const nodes = await Promise.all((flags.node ?? []).map((node) => nodeOf(node, addresses[0] ?? "")));
-      const joined = { id: agentId, coordinators: merged(addresses, coordinators), tls: files, nodes };
-      const written = nameTier(text, file, joined);
+      const joined = {
+        id: agentId,
+        coordinators: mergeAddresses(addresses, coordinators),
+        tls: files,
+        nodes,
+      };
+      const written = withJoinSettings(text, file, joined);
       if (written !== text) await replaceFile(file, written, 0o644);
-      io.out(`Agent "${agentId}" ${isKnown ? "has already joined" : "has joined"}\n`);
+      io.out(`Agent "${agentId}" ${isJoined ? "has already joined" : "has joined"}\n`);
       for (const { cluster, addr } of nodes) io.out(`Node ${cluster}/${addr} is declared in ${file}\n`);
       if (!flags.start) {
         io.err(`Start the agent: duck-agent -d -c ${file}\n`);
@@ -65,35 +70,35 @@ export function addJoinCommand({ program, io, withCommonFlags, launch }: DaemonC
     });
 }
 
-/** Closed to others, as the agent itself would make it. The folder above may be a coordinator's, too. */
+/** Uses the same restricted mode as the agent. The parent stays readable: a coordinator may share it. */
 async function makeStateDir(stateDir: string): Promise<void> {
   try {
     await mkdir(dirname(stateDir), { recursive: true, mode: 0o755 });
     await mkdir(stateDir, { mode: 0o750 });
   } catch {
-    // It is there; or whoever writes the certificate says why it cannot be.
+    // Either the directory exists, or writing the certificate reports the error.
   }
 }
 
-async function askWithToken(
-  options: Parameters<typeof askToJoin>[0],
+async function joinWithToken(
+  options: Parameters<typeof requestAgentJoin>[0],
   flags: TokenFlags,
 ): Promise<readonly string[]> {
   const token = await readTokenOption(flags);
-  if (token !== null) return askToJoin(options, token);
+  if (token !== null) return requestAgentJoin(options, token);
   const name = options.agentId === hostname() ? "" : ` ${options.agentId}`;
   throw new ClusterduckError("INVALID_ARGUMENT", "Cannot join: no join token was given", {
     hint: `Run \`duckctl agents add${name}\` on a coordinator host; it prints the join command with a token`,
   });
 }
 
-/** The one that was asked works for certain, and so stands first. */
-function merged(asked: readonly string[], told: readonly string[]): readonly string[] {
-  const isDefault = told.length === 1 && told[0] === CONFIG_DEFAULTS.agent.coordinators[0];
-  return [...new Set([...asked, ...(isDefault ? [] : told)])];
+/** The addresses given on the command line come first, because they are known to work. */
+function mergeAddresses(given: readonly string[], reported: readonly string[]): readonly string[] {
+  const isDefault = reported.length === 1 && reported[0] === CONFIG_DEFAULTS.agent.coordinators[0];
+  return [...new Set([...given, ...(isDefault ? [] : reported)])];
 }
 
-async function nodeOf({ cluster, host, port }: WantedNode, coordinator: string): Promise<NodeRef> {
+async function nodeOf({ cluster, host, port }: NodeFlag, coordinator: string): Promise<NodeRef> {
   const own = host ?? (await sourceAddressFor(coordinator));
   const bare = own.replace(/^\[|\]$/g, "");
   return { cluster, addr: canonicalAddress(bare.includes(":") ? `[${bare}]:${port}` : `${bare}:${port}`) };
@@ -109,7 +114,7 @@ function collectAddress(text: string, before: readonly string[] | undefined): re
   }
 }
 
-function collectNode(text: string, before: readonly WantedNode[] | undefined): readonly WantedNode[] {
+function collectNode(text: string, before: readonly NodeFlag[] | undefined): readonly NodeFlag[] {
   const [, cluster, host, port] = /^([^/\s]+)\/(?:(\S+):)?(\d{1,5})$/.exec(text) ?? [];
   if (cluster === undefined || port === undefined)
     throw new InvalidArgumentError("expected CLUSTER/PORT or CLUSTER/HOST:PORT, such as web/8080");

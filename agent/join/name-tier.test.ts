@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { parseConfigText } from "../../common/config/load.js";
-import { nameTier } from "./name-tier.js";
+import { withJoinSettings } from "./name-tier.js";
 
 const TLS = { ca: "/s/ca.crt", cert: "/s/agent.pem", key: "/s/agent.pem" };
 const JOINED = {
@@ -11,8 +11,8 @@ const JOINED = {
   nodes: [{ cluster: "web", addr: "10.0.0.7:8080" }],
 };
 
-test("a host without a configuration gets a whole one", () => {
-  const { agent } = parseConfigText(nameTier("", "a.yaml", JOINED), "a.yaml");
+test("a host without a configuration gets a complete one", () => {
+  const { agent } = parseConfigText(withJoinSettings("", "a.yaml", JOINED), "a.yaml");
 
   assert.deepEqual([agent.id, agent.coordinators, agent.tls], ["web-1", ["c1:7400"], TLS]);
   assert.deepEqual(
@@ -21,7 +21,7 @@ test("a host without a configuration gets a whole one", () => {
   );
 });
 
-test("what else stands in a configuration stays, and joining again changes nothing", () => {
+test("other keys and comments are preserved, and joining again changes nothing", () => {
   const before = `# mine
 agent:
   zone: a # north
@@ -29,12 +29,12 @@ agent:
     - { cluster: web, addr: 10.0.0.7:8080, weight: 3 }
 `;
 
-  const once = nameTier(before, "a.yaml", JOINED);
+  const once = withJoinSettings(before, "a.yaml", JOINED);
 
   assert.ok(once.startsWith(before), once);
-  assert.equal(nameTier(once, "a.yaml", JOINED), once);
+  assert.equal(withJoinSettings(once, "a.yaml", JOINED), once);
 });
 
-test("a configuration that is wrong is not made worse", () => {
-  assert.throws(() => nameTier("agent: {zone: [}", "a.yaml", JOINED), { code: "CONFIG_INVALID" });
+test("an invalid configuration is rejected", () => {
+  assert.throws(() => withJoinSettings("agent: {zone: [}", "a.yaml", JOINED), { code: "CONFIG_INVALID" });
 });

@@ -8,16 +8,15 @@ export type JoinedAgent = {
   readonly id: string;
   readonly coordinators: readonly string[];
   readonly tls: TlsConfig;
-  /** Beside it, in addition to those that the configuration has. */
+  /** Local nodes to add to those in the configuration. */
   readonly nodes: readonly NodeRef[];
 };
 
 /**
- * A configuration's text in which the agent belongs to a tier. What else stands there, comments too, stays.
- * @param text Empty: there is none yet.
+ * Adds the join settings to the configuration `text`, which may be empty. Preserves other keys and comments.
  * @throws ClusterduckError CONFIG_INVALID
  */
-export function nameTier(text: string, fileName: string, joined: JoinedAgent): string {
+export function withJoinSettings(text: string, fileName: string, joined: JoinedAgent): string {
   const before = text.trim() === "" ? [] : parseConfigText(text, fileName).agent.nodes;
   const document = editableYaml(text);
   const { id, coordinators, tls } = joined;

@@ -6,34 +6,34 @@ import { readPem, replaceFile } from "../../common/tls/folder.js";
 import type { TlsIdentity } from "../../common/tls/identity.js";
 
 /**
- * What an agent is known by: a certificate that it makes itself, together with its key in one file, so that no crash parts
- * them. The key is never anywhere else.
+ * The agent's self-signed certificate. It shares one file with its private key, so that a crash cannot leave a
+ * mismatched pair. The key never leaves that file.
  */
 export type OwnCertificate = {
-  /** For the tier. */
+  /** The certificate alone, as sent to the coordinators. */
   readonly cert: string;
-  /** Both, for the file. */
+  /** The certificate and the key, as saved in the file. */
   readonly pem: string;
   readonly certificate: Certificate;
 };
 
-/** Below the agent's state: a program writes them, not a person. */
-export function joinedFiles(stateDir: string): TlsConfig {
+/** The TLS files of a joined agent. They are in the state directory, because the agent rewrites them. */
+export function joinedTlsFiles(stateDir: string): TlsConfig {
   const pair = join(stateDir, "tls", "agent.pem");
   return { ca: join(stateDir, "tls", "ca.crt"), cert: pair, key: pair };
 }
 
 export async function makeOwnCertificate(identity: TlsIdentity, wallMs: number): Promise<OwnCertificate> {
-  // Loaded when it is needed, which is every few weeks.
+  // Imported lazily, because it is needed only every few weeks.
   const { createOwnCertificate } = await import("../../common/tls/issue.js");
   const { cert, key } = await createOwnCertificate(identity, { wallMs });
-  return read(`${cert}${key}`);
+  return parseOwnCertificate(`${cert}${key}`);
 }
 
-/** Null: there is none. @throws ClusterduckError CONFIG_UNREADABLE, CONFIG_INVALID */
+/** Returns null if the file does not exist. @throws ClusterduckError CONFIG_UNREADABLE, CONFIG_INVALID */
 export async function readOwnCertificate(file: string): Promise<OwnCertificate | null> {
   const pem = await readPem(file);
-  return pem === null ? null : read(pem, `"${file}"`);
+  return pem === null ? null : parseOwnCertificate(pem, `"${file}"`);
 }
 
 export function writeOwnCertificate(file: string, { pem }: OwnCertificate): Promise<void> {
@@ -44,7 +44,7 @@ export async function writeAuthorities(file: string, authorities: string): Promi
   if ((await readPem(file)) !== authorities) await replaceFile(file, authorities, 0o644);
 }
 
-function read(pem: string, source = "the agent's own certificate"): OwnCertificate {
+function parseOwnCertificate(pem: string, source = "the agent's own certificate"): OwnCertificate {
   const [certificate] = parseCertificates(pem, source);
   return { pem, cert: certificate.x509.toString(), certificate };
 }

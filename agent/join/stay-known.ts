@@ -9,7 +9,7 @@ import type { TlsSource } from "../../common/tls/source.js";
 import { AgentJoinService } from "../../proto/gen/clusterduck/v1/agent_pb.js";
 import { makeOwnCertificate, writeAuthorities, writeOwnCertificate } from "./own-certificate.js";
 
-export type StayKnownOptions = {
+export type RenewalOptions = {
   readonly tls: TlsSource;
   readonly coordinators: () => readonly string[];
   readonly clock: Clock;
@@ -18,45 +18,44 @@ export type StayKnownOptions = {
   readonly signal: AbortSignal;
 };
 
-/** On average. Thousands of agents that have joined together must not ask together. Milliseconds. */
-const ASK_EVERY_MS = 3_600_000;
-const TRY_AGAIN_MS = 600_000;
+/** The mean of a random interval, so that agents that joined together do not renew together. */
+const REFRESH_EVERY_MS = 3_600_000;
+const RETRY_DELAY_MS = 600_000;
 const CALL_TIMEOUT_MS = 10_000;
 
 /**
- * Keeps an agent that has joined known to its tier: half-way to the end of its certificate it makes the next one, and now and
- * then it asks whom to trust, so that an authority can be replaced without a visit to every host. Never rejects. Does nothing
- * for a certificate that an authority has signed.
+ * Renews a joined agent's certificate after half of its lifetime. Also refreshes the trusted CAs periodically, so that
+ * a CA can be rotated without touching each host. Does nothing for a CA-signed certificate. Never rejects.
  */
-export async function stayKnown(options: StayKnownOptions): Promise<void> {
+export async function runCertificateRenewal(options: RenewalOptions): Promise<void> {
   const { tls, clock, random, logger, signal } = options;
   if (!isOwnMade(tls.material.own) || tls.config.cert !== tls.config.key) return;
-  let waitMs = isHalfOver(tls.material.own, tls.wallMs()) ? 0 : 2 * ASK_EVERY_MS * random();
+  let waitMs = isDueForRenewal(tls.material.own, tls.wallMs()) ? 0 : 2 * REFRESH_EVERY_MS * random();
   while (!signal.aborted) {
     await clock.sleep(waitMs, signal);
     if (signal.aborted) return;
     try {
       await renew(options);
-      waitMs = 2 * ASK_EVERY_MS * random();
+      waitMs = 2 * REFRESH_EVERY_MS * random();
     } catch (error) {
       if (signal.aborted) return;
       logger.warn("tls.renewal_failed", { error });
-      waitMs = TRY_AGAIN_MS * (1 + random());
+      waitMs = RETRY_DELAY_MS * (1 + random());
     }
   }
 }
 
-export function isHalfOver({ notBeforeMs, notAfterMs }: Certificate, wallMs: number): boolean {
+export function isDueForRenewal({ notBeforeMs, notAfterMs }: Certificate, wallMs: number): boolean {
   return wallMs > (notBeforeMs + notAfterMs) / 2;
 }
 
-/** @throws ClusterduckError when no coordinator has answered, or one refuses. */
-async function renew({ tls, coordinators, signal }: StayKnownOptions): Promise<void> {
+/** @throws ClusterduckError if every coordinator is unreachable or refuses. */
+async function renew({ tls, coordinators, signal }: RenewalOptions): Promise<void> {
   const { own, identity } = tls.material;
-  const next = isHalfOver(own, tls.wallMs()) ? await makeOwnCertificate(identity, tls.wallMs()) : null;
+  const next = isDueForRenewal(own, tls.wallMs()) ? await makeOwnCertificate(identity, tls.wallMs()) : null;
   let authorities = "";
-  let problem: unknown = new ClusterduckError("UNREACHABLE", "No coordinator address is known");
-  // Each is asked, so that none refuses the new certificate because it has not heard of it yet.
+  let lastError: unknown = new ClusterduckError("UNREACHABLE", "No coordinator address is known");
+  // A new certificate goes to every coordinator, so that none rejects it as unknown.
   for (const address of coordinators()) {
     const client = createGrpcClient(AgentJoinService, address, { tls });
     try {
@@ -64,12 +63,12 @@ async function renew({ tls, coordinators, signal }: StayKnownOptions): Promise<v
       ({ authorities } = await client.call.renewAgent(request, { signal, timeoutMs: CALL_TIMEOUT_MS }));
       if (next === null) break;
     } catch (thrown) {
-      problem = thrown;
+      lastError = thrown;
     } finally {
       client.close();
     }
   }
-  if (authorities === "") throw problem;
+  if (authorities === "") throw lastError;
   await writeAuthorities(tls.config.ca, authorities);
   if (next !== null) await writeOwnCertificate(tls.config.cert, next);
   await tls.reload();

@@ -6,9 +6,9 @@ import { test } from "node:test";
 import type { TestContext } from "node:test";
 import { atEnd } from "../../test/support/at-end.js";
 import { serveAgentCheck } from "./agent-check.js";
-import type { OwnWord } from "./local-verdict.js";
+import type { LocalVerdict } from "./local-verdict.js";
 
-const WORDS: Readonly<Record<string, OwnWord>> = {
+const VERDICTS: Readonly<Record<string, LocalVerdict>> = {
   "web/10.0.0.1:80": { kind: "up" },
   "web/10.0.0.2:80": { kind: "down", reason: "tcp: refused" },
 };
@@ -16,7 +16,7 @@ const WORDS: Readonly<Record<string, OwnWord>> = {
 async function serve(t: TestContext): Promise<number> {
   const server = await serveAgentCheck(
     { host: "127.0.0.1", port: 0 },
-    (key) => WORDS[key] ?? { kind: "hold" },
+    (key) => VERDICTS[key] ?? { kind: "hold" },
   );
   atEnd(t, () => server.close());
   return server.port;
@@ -30,42 +30,42 @@ async function open(t: TestContext, port: number): Promise<Socket> {
   return socket;
 }
 
-async function answerTo(socket: Socket): Promise<string> {
+async function readResponse(socket: Socket): Promise<string> {
   let text = "";
   socket.on("data", (chunk) => (text += chunk.toString()));
   await once(socket, "close");
   return text;
 }
 
-test("one port answers for many nodes, with an empty line for those it knows nothing of", async (t) => {
+test("one port serves many nodes, and responds with an empty line for an unknown node", async (t) => {
   const port = await serve(t);
-  const ask = async (question: string): Promise<string> => {
+  const send = async (request: string): Promise<string> => {
     const socket = await open(t, port);
-    socket.write(question);
-    return answerTo(socket);
+    socket.write(request);
+    return readResponse(socket);
   };
 
-  assert.equal(await ask("web/10.0.0.1:80\n"), "up\n");
-  assert.equal(await ask("web/10.0.0.2:80\r\n"), "down # tcp: refused\n");
-  assert.equal(await ask("web/10.0.0.3:80\n"), "\n");
+  assert.equal(await send("web/10.0.0.1:80\n"), "up\n");
+  assert.equal(await send("web/10.0.0.2:80\r\n"), "down # tcp: refused\n");
+  assert.equal(await send("web/10.0.0.3:80\n"), "\n");
 });
 
-test("strangers who say too much, or nothing on every connection there is, do not shut HAProxy out", async (t) => {
+test("oversized requests and idle connections do not lock out HAProxy", async (t) => {
   const port = await serve(t);
 
-  const talker = await open(t, port);
-  talker.write("x".repeat(10_000));
-  assert.equal(await answerTo(talker), "");
+  const oversized = await open(t, port);
+  oversized.write("x".repeat(10_000));
+  assert.equal(await readResponse(oversized), "");
 
   const silent = await Promise.all(Array.from({ length: 300 }, () => open(t, port)));
   const haproxy = await open(t, port);
   haproxy.write("web/10.0.0.1:80\n");
-  assert.equal(await answerTo(haproxy), "up\n");
-  // And all of them go by themselves.
+  assert.equal(await readResponse(haproxy), "up\n");
+  // The idle connections time out.
   await Promise.all(silent.filter((socket) => !socket.closed).map((socket) => once(socket, "close")));
 });
 
-test("a port that is taken is named, with the key to change", async (t) => {
+test("the error for a port in use names the address", async (t) => {
   const port = await serve(t);
 
   await assert.rejects(

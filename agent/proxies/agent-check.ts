@@ -1,43 +1,43 @@
-/** The port on which HAProxies ask this agent about nodes. Source: HAProxy's configuration manual, "agent-check". */
+/** Serves HAProxy's agent checks. Source: HAProxy's configuration manual, "agent-check". */
 import { once } from "node:events";
 import { createServer } from "node:net";
 import type { Socket } from "node:net";
 import { systemClock } from "../../common/async/clock.js";
 import type { ListenConfig } from "../../common/config/model.js";
 import { ClusterduckError, messageOf } from "../../common/errors.js";
-import type { OwnWord } from "./local-verdict.js";
+import type { LocalVerdict } from "./local-verdict.js";
 
-/** Longer than any node's name; HAProxy sends it at once. */
-const QUESTION_BYTES_MAX = 512;
-const QUESTION_TIMEOUT_MS = 2_000;
-/** Beyond it the connection that has waited longest goes: HAProxy's own never wait, and strangers cannot shut it out. */
+/** Longer than any node key. */
+const REQUEST_BYTES_MAX = 512;
+const REQUEST_TIMEOUT_MS = 2_000;
+/** At this limit the oldest connection is closed, so idle clients cannot lock out HAProxy, which never idles. */
 const CONNECTIONS_MAX = 256;
 
 /**
- * Answers lines of the form `CLUSTER/ADDRESS`. Anybody may ask, and learns one word.
+ * Responds to a line `CLUSTER/ADDRESS` with the node's local verdict. Clients are not authenticated.
  * @throws ClusterduckError LISTEN_FAILED
  */
 export async function serveAgentCheck(
   { host, port }: ListenConfig,
-  wordOn: (nodeKey: string) => OwnWord,
+  verdictOf: (nodeKey: string) => LocalVerdict,
 ): Promise<{ readonly port: number; close(): Promise<void> }> {
-  const waiting = new Set<Socket>();
+  const sockets = new Set<Socket>();
   const server = createServer((socket) => {
-    const [oldest] = waiting;
-    if (waiting.size >= CONNECTIONS_MAX) oldest?.destroy();
-    waiting.add(socket);
-    const cancel = systemClock.deadline(QUESTION_TIMEOUT_MS, () => socket.destroy());
+    const [oldest] = sockets;
+    if (sockets.size >= CONNECTIONS_MAX) oldest?.destroy();
+    sockets.add(socket);
+    const cancel = systemClock.deadline(REQUEST_TIMEOUT_MS, () => socket.destroy());
     socket.once("close", () => {
       cancel();
-      waiting.delete(socket);
+      sockets.delete(socket);
     });
     socket.on("error", () => socket.destroy());
-    let question = "";
+    let request = "";
     socket.on("data", (chunk) => {
-      question += chunk.toString("latin1");
-      const end = question.indexOf("\n");
-      if (end >= 0) socket.end(answerOf(wordOn(question.slice(0, end).trim())));
-      else if (question.length > QUESTION_BYTES_MAX) socket.destroy();
+      request += chunk.toString("latin1");
+      const end = request.indexOf("\n");
+      if (end >= 0) socket.end(formatResponse(verdictOf(request.slice(0, end).trim())));
+      else if (request.length > REQUEST_BYTES_MAX) socket.destroy();
     });
   });
   try {
@@ -57,22 +57,22 @@ export async function serveAgentCheck(
       if (!server.listening) return;
       const closed = once(server, "close");
       server.close();
-      for (const socket of waiting) socket.destroy();
+      for (const socket of sockets) socket.destroy();
       await closed;
     },
   };
 }
 
 /**
- * Never "ready", "drain", "maint" or a weight: those would undo what the tier or a person has set. An empty line
- * leaves the server as it is.
+ * Never returns "ready", "drain", "maint" or a weight, which would undo what the coordinators or an operator set. An
+ * empty line leaves the server unchanged.
  */
-function answerOf(word: OwnWord): string {
-  switch (word.kind) {
+function formatResponse(verdict: LocalVerdict): string {
+  switch (verdict.kind) {
     case "up":
       return "up\n";
     case "down":
-      return `down # ${word.reason}\n`;
+      return `down # ${verdict.reason}\n`;
     case "hold":
       return "\n";
   }

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { Applier, ApplyOutcome, Bundle } from "../../appliers/applier.js";
 import { createLogger } from "../../common/logging/logger.js";
-import { Applies } from "./applies.js";
+import { BundleDispatcher } from "./applies.js";
 
 function bundle(index: number): Bundle {
   return {
@@ -15,7 +15,7 @@ function bundle(index: number): Bundle {
   };
 }
 
-test("an order that fails again and again is logged when it begins, when the reason changes, and when it is over", async () => {
+test("a repeatedly failing update is logged at the first failure, when the error changes, and on recovery", async () => {
   const errors = ["disk full", "disk full", "no permission", "no permission", "", ""];
   const applier: Applier = {
     apply: ({ balancer, generation, fencing }) => {
@@ -41,7 +41,7 @@ test("an order that fails again and again is logged when it begins, when the rea
   const lines: Record<string, unknown>[] = [];
   let nowMs = 0;
   let onOutcome: () => void = () => undefined;
-  const applies = new Applies({
+  const dispatcher = new BundleDispatcher({
     proxies: new Map([["edge", { kind: "haproxy", applier }]]),
     onOutcome: () => onOutcome(),
     logger: createLogger({
@@ -55,7 +55,7 @@ test("an order that fails again and again is logged when it begins, when the rea
   for (let index = 1; index <= 6; index++) {
     nowMs += 1_000;
     const settled = new Promise<void>((resolve) => (onOutcome = resolve));
-    applies.offer(bundle(index));
+    dispatcher.offer(bundle(index));
     await settled;
   }
 

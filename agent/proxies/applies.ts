@@ -12,7 +12,7 @@ import type { Apply } from "../../proto/gen/clusterduck/v1/agent_pb.js";
 
 export type DeclaredProxy = { readonly kind: ProxyType; readonly applier: Applier };
 
-/** What a proxy holds, for the Hello. */
+/** The generations of a proxy, as reported in the hello and the agent's status. */
 export type ProxyState = {
   readonly balancer: string;
   readonly kind: string;
@@ -21,8 +21,8 @@ export type ProxyState = {
   readonly error: string;
 };
 
-export type AppliesOptions = {
-  /** One per proxy of this agent's own configuration. Key: balancer. */
+export type DispatcherOptions = {
+  /** The proxies in `agent.proxies`, by load balancer name. */
   readonly proxies: ReadonlyMap<string, DeclaredProxy>;
   readonly onOutcome: (outcome: ApplyOutcome) => void;
   readonly logger: Logger;
@@ -31,25 +31,25 @@ export type AppliesOptions = {
 };
 
 /**
- * Hands bundles to the proxies: only to declared ones, and never an older order after a newer one. The
- * applier of each proxy joins what comes in quick succession, and remembers the newest order over restarts.
+ * Passes configuration bundles to the appliers of declared proxies, and rejects stale ones by fencing token. Each
+ * applier coalesces bursts of updates and remembers the newest token across restarts.
  */
-export class Applies {
-  readonly #options: AppliesOptions;
+export class BundleDispatcher {
+  readonly #options: DispatcherOptions;
   #proxies: ReadonlyMap<string, DeclaredProxy>;
-  /** Orders under way. Key: balancer. */
-  readonly #busy = new Map<string, number>();
-  readonly #fencing = new Map<string, FencingToken>();
+  /** The number of updates in flight, by load balancer. */
+  readonly #inFlight = new Map<string, number>();
+  readonly #newestTokens = new Map<string, FencingToken>();
   readonly #states = new Map<string, ProxyState>();
-  /** An order that fails is repeated: what is wrong is logged once. Key: balancer. */
-  readonly #troubles = new Map<string, FailureLogThrottle>();
+  /** By load balancer. Failed updates are retried, so a repeated error is logged only once. */
+  readonly #logThrottles = new Map<string, FailureLogThrottle>();
 
-  constructor(options: AppliesOptions) {
+  constructor(options: DispatcherOptions) {
     this.#options = options;
     this.#proxies = options.proxies;
   }
 
-  /** Other proxies are declared from now on; those that stay keep what is known of them. */
+  /** Replaces the declared proxies. Unchanged ones keep their state. */
   async replace(proxies: ReadonlyMap<string, DeclaredProxy>): Promise<void> {
     const before = this.#proxies;
     this.#proxies = proxies;
@@ -59,46 +59,49 @@ export class Applies {
     await this.observeAll();
   }
 
-  /** Looks once at the proxies that nothing is known of; before that their states are empty. */
+  /** Reads the state of each proxy that has none yet. */
   async observeAll(): Promise<void> {
     await Promise.all(
       [...this.#proxies].map(async ([balancer, { kind, applier }]) => {
         if (this.#states.has(balancer)) return;
-        const seen = await applier.observe();
+        const observed = await applier.observe();
         if (this.#proxies.get(balancer)?.applier !== applier || this.#states.has(balancer)) return;
-        this.#states.set(balancer, { balancer, kind, ...seen });
+        this.#states.set(balancer, { balancer, kind, ...observed });
       }),
     );
   }
 
-  /**
-   * Looks whether the proxies still are what they were when they took their last order, and tells when one is
-   * not. Those that failed wait for their next order anyway.
-   */
-  async lookForDrift(): Promise<void> {
+  /** Reports proxies that changed since their last update. Skips failed ones, which await a retry anyway. */
+  async checkDrift(): Promise<void> {
     for (const [balancer, { applier }] of this.#proxies) {
       const before = this.#states.get(balancer);
-      const isSettled = before?.error === "" && before.appliedGeneration !== "" && !this.#busy.has(balancer);
+      const isSettled =
+        before?.error === "" && before.appliedGeneration !== "" && !this.#inFlight.has(balancer);
       if (!isSettled) continue;
-      const seen = await applier.observe();
-      // It may have taken an order, or have left the configuration, while we looked.
-      if (this.#states.get(balancer) !== before || this.#busy.has(balancer)) continue;
+      const observed = await applier.observe();
+      // The proxy may have been updated or removed in the meantime.
+      if (this.#states.get(balancer) !== before || this.#inFlight.has(balancer)) continue;
       const isSame =
-        seen.error === "" &&
-        seen.appliedGeneration === before.appliedGeneration &&
-        (seen.observedGeneration === "" || seen.observedGeneration === before.appliedGeneration);
-      const isTold = seen.error === before.error && seen.observedGeneration === before.observedGeneration;
-      if (isSame || (isTold && seen.appliedGeneration === before.appliedGeneration)) continue;
-      this.#states.set(balancer, { ...before, ...seen });
-      this.#options.logger.warn("proxy.drifted", { balancer, expected: before.appliedGeneration, ...seen });
+        observed.error === "" &&
+        observed.appliedGeneration === before.appliedGeneration &&
+        (observed.observedGeneration === "" || observed.observedGeneration === before.appliedGeneration);
+      const isReported =
+        observed.error === before.error && observed.observedGeneration === before.observedGeneration;
+      if (isSame || (isReported && observed.appliedGeneration === before.appliedGeneration)) continue;
+      this.#states.set(balancer, { ...before, ...observed });
+      this.#options.logger.warn("proxy.drifted", {
+        balancer,
+        expected: before.appliedGeneration,
+        ...observed,
+      });
       this.#options.onOutcome({
         balancer,
         wantedGeneration: before.appliedGeneration,
-        ...seen,
+        ...observed,
         warnings: [],
         method: "unchanged",
         durationMs: 0,
-        // Answers no order.
+        // Not a response to any update.
         fencing: { term: 0, index: 0 },
       });
     }
@@ -141,28 +144,28 @@ export class Applies {
       return;
     }
     if (proxy.kind !== bundle.kind) {
-      const [is, wanted] = [proxy.kind, bundle.kind].map((kind) => PROXY_RULES[kind].title);
-      const why = `the update is for ${wanted}, but this agent is configured for ${is}; set "type: ${bundle.kind}" in its agent.proxies entry`;
+      const [configured, wanted] = [proxy.kind, bundle.kind].map((kind) => PROXY_RULES[kind].title);
+      const why = `the update is for ${wanted}, but this agent is configured for ${configured}; set "type: ${bundle.kind}" in its agent.proxies entry`;
       this.#refuse(bundle, why);
       return;
     }
-    const newest = this.#fencing.get(bundle.balancer);
+    const newest = this.#newestTokens.get(bundle.balancer);
     if (newest !== undefined && isOlderToken(bundle.fencing, newest)) {
       this.#refuse(
         bundle,
-        `the update (${describe(bundle.fencing)}) is older than one already received (${describe(newest)})`,
+        `the update (${formatToken(bundle.fencing)}) is older than one already received (${formatToken(newest)})`,
       );
       return;
     }
-    this.#fencing.set(bundle.balancer, bundle.fencing);
-    // Settled inside: what an applier throws has become an outcome.
+    this.#newestTokens.set(bundle.balancer, bundle.fencing);
+    // Never rejects: an applier's error becomes an outcome.
     void this.#apply(bundle, proxy.applier);
   }
 
   async #apply(bundle: Bundle, applier: Applier): Promise<void> {
     const { signal } = this.#options;
     const { balancer } = bundle;
-    this.#busy.set(balancer, (this.#busy.get(balancer) ?? 0) + 1);
+    this.#inFlight.set(balancer, (this.#inFlight.get(balancer) ?? 0) + 1);
     try {
       const outcome = await applier.apply(bundle, signal);
       this.#log(balancer, outcome.error, outcome);
@@ -175,7 +178,7 @@ export class Applies {
       });
       this.#options.onOutcome(outcome);
     } catch (thrown) {
-      // A stopping applier may end its waiting with an error.
+      // An applier may throw when the agent stops.
       if (signal.aborted) return;
       this.#log(balancer, messageOf(thrown), { balancer, error: thrown });
       this.#options.onOutcome({
@@ -183,23 +186,23 @@ export class Applies {
         ...this.#generations(bundle.balancer),
       });
     } finally {
-      const left = (this.#busy.get(balancer) ?? 1) - 1;
-      if (left > 0) this.#busy.set(balancer, left);
-      else this.#busy.delete(balancer);
+      const left = (this.#inFlight.get(balancer) ?? 1) - 1;
+      if (left > 0) this.#inFlight.set(balancer, left);
+      else this.#inFlight.delete(balancer);
     }
   }
 
-  /** `problem`: empty when all went well. */
+  /** `problem` is empty on success. */
   #log(balancer: string, problem: string, fields: LogFields): void {
     const { logger, clock } = this.#options;
-    const trouble = this.#troubles.get(balancer) ?? new FailureLogThrottle(clock);
-    this.#troubles.set(balancer, trouble);
+    const throttle = this.#logThrottles.get(balancer) ?? new FailureLogThrottle(clock);
+    this.#logThrottles.set(balancer, throttle);
     if (problem === "") {
-      logger.info("proxy.applied", { ...fields, ...trouble.recovered() });
+      logger.info("proxy.applied", { ...fields, ...throttle.recovered() });
       return;
     }
-    const told = trouble.failed(problem);
-    if (told !== null) logger.error("proxy.apply_failed", { ...fields, ...told });
+    const failure = throttle.failed(problem);
+    if (failure !== null) logger.error("proxy.apply_failed", { ...fields, ...failure });
   }
 
   #refuse(bundle: BundleHeader, why: string): void {
@@ -231,6 +234,6 @@ function refusalOf(bundle: BundleHeader, error: string): ApplyOutcome {
   };
 }
 
-function describe(fencing: FencingToken): string {
+function formatToken(fencing: FencingToken): string {
   return `term ${fencing.term}, index ${fencing.index}`;
 }

@@ -3,14 +3,14 @@ import type { ApplierFactory } from "../../appliers/applier.js";
 import type { Clock } from "../../common/async/clock.js";
 import type { AgentConfig, AgentProxyConfig } from "../../common/config/model.js";
 import type { ProxyHealth } from "../../common/model/delivery.js";
-import { Applies } from "./applies.js";
-import type { AppliesOptions, DeclaredProxy } from "./applies.js";
+import { BundleDispatcher } from "./applies.js";
+import type { DispatcherOptions, DeclaredProxy } from "./applies.js";
 
 const HEALTH_EVERY_MS = 1_000;
-/** The same interval as a coordinator uses for its own local proxies. Milliseconds. */
+/** The same interval as a coordinator uses for its own local proxies. */
 const DRIFT_EVERY_MS = 10_000;
 
-type LocalProxiesOptions = Omit<AppliesOptions, "proxies"> & {
+type LocalProxiesOptions = Omit<DispatcherOptions, "proxies"> & {
   readonly clock: Clock;
   readonly createApplier: ApplierFactory;
   /** The interval of the drift check. Milliseconds. */
@@ -21,8 +21,8 @@ type Proxy = DeclaredProxy & { readonly target: AgentProxyConfig };
 
 /** The proxies in `agent.proxies`: creates their appliers, and polls them for health and configuration drift. */
 export class LocalProxies {
-  readonly applies: Applies;
-  /** The result of the last poll. Key: balancer. */
+  readonly dispatcher: BundleDispatcher;
+  /** The result of the last poll, by load balancer. */
   health: ReadonlyMap<string, ProxyHealth> = new Map();
   readonly #options: LocalProxiesOptions;
   #proxies: ReadonlyMap<string, Proxy> = new Map();
@@ -30,13 +30,13 @@ export class LocalProxies {
   constructor(targets: AgentConfig["proxies"], options: LocalProxiesOptions) {
     this.#options = options;
     this.#proxies = this.#proxiesFor(targets);
-    this.applies = new Applies({ ...options, proxies: this.#proxies });
+    this.dispatcher = new BundleDispatcher({ ...options, proxies: this.#proxies });
   }
 
   /** Resolves when the state of every new proxy is known. */
   configure(targets: AgentConfig["proxies"]): Promise<void> {
     this.#proxies = this.#proxiesFor(targets);
-    return this.applies.replace(this.#proxies);
+    return this.dispatcher.replace(this.#proxies);
   }
 
   async run(signal: AbortSignal): Promise<void> {
@@ -59,7 +59,7 @@ export class LocalProxies {
     const { clock, observeEveryMs = DRIFT_EVERY_MS } = this.#options;
     while (!signal.aborted) {
       await clock.sleep(observeEveryMs, signal);
-      if (!signal.aborted) await this.applies.lookForDrift();
+      if (!signal.aborted) await this.dispatcher.checkDrift();
     }
   }
 

@@ -2,8 +2,8 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { Observation, ObservationReport } from "../../common/model/observation.js";
 import { fakeCheckConfig, fakeNode } from "../../test/support/fake-service.js";
-import { ownWord } from "./local-verdict.js";
-import type { OwnSight } from "./local-verdict.js";
+import { localVerdictOf } from "./local-verdict.js";
+import type { LocalVerdictInput } from "./local-verdict.js";
 
 const NODE = fakeNode("10.0.0.1:80", {
   checks: [fakeCheckConfig({ id: "tcp" }), fakeCheckConfig({ id: "http" })],
@@ -19,11 +19,11 @@ function report(check: string, observation: Observation, more: Partial<Observati
   return { node, check, observation, ...counters, ...more };
 }
 
-function wordOf(reports: readonly ObservationReport[], more: Partial<OwnSight> = {}): string {
-  const word = ownWord({
+function wordOf(reports: readonly ObservationReport[], more: Partial<LocalVerdictInput> = {}): string {
+  const word = localVerdictOf({
     node: NODE,
     reports,
-    isTierDeciding: false,
+    hasLeader: false,
     selfDoubt: SURE,
     nowMs: 10_000,
     ...more,
@@ -42,7 +42,7 @@ test("without a tier one failing check takes a node out, and all must pass to br
 });
 
 test("while a tier decides only an exited process speaks against it", () => {
-  const tier = { isTierDeciding: true };
+  const tier = { hasLeader: true };
 
   assert.equal(wordOf([report("tcp", REFUSED), report("http", REFUSED)], tier), "up");
   assert.equal(wordOf([report("tcp", REFUSED, { hasProcessExited: true })], tier), "down: process exited");

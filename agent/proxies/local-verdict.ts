@@ -1,39 +1,39 @@
-/** What an agent says of a node by itself when a HAProxy asks it: the tier's decision counts, while there is one. */
+/** The agent's own verdict on a node, for HAProxy's agent check. */
 import type { CheckConfig } from "../../common/config/model.js";
 import { ABSTAIN_LEVEL, freshnessMs } from "../../common/model/assignment.js";
 import type { ScheduledNode, ObserverOverload } from "../../common/model/assignment.js";
 import { isSilence } from "../../common/model/observation.js";
 import type { ObservationReport } from "../../common/model/observation.js";
 
-/** `hold`: changes nothing. */
-export type OwnWord =
+/** `hold` leaves the server's state in HAProxy unchanged. */
+export type LocalVerdict =
   | { readonly kind: "up" }
   | { readonly kind: "hold" }
   | { readonly kind: "down"; readonly reason: string };
 
-export type OwnSight = {
-  /** The node and its checks; null when nobody has told this agent to look at it. */
+export type LocalVerdictInput = {
+  /** The node and its checks. Null if the node is not assigned to this agent. */
   readonly node: ScheduledNode | null;
-  /** The newest report of each of its checks. */
+  /** The latest report of each check. */
   readonly reports: readonly ObservationReport[];
-  /** Some coordinator is there, and has a leader. */
-  readonly isTierDeciding: boolean;
+  /** Whether a connected coordinator knows a leader. */
+  readonly hasLeader: boolean;
   readonly selfDoubt: ObserverOverload;
   /** Monotonic milliseconds, as in the reports. */
   readonly nowMs: number;
 };
 
 /**
- * Down is a node whose process has exited, whoever lives: the tier decides the same. All else is the tier's to
- * decide, and its agents say "up"; without a tier, one check that fails `fall` times in a row takes the node out, and
- * all that pass `rise` times bring it back. Whatever is old, mixed or heard by a deaf observer changes nothing. Pure.
+ * A node whose process has exited is always down; the coordinators would decide the same. Otherwise the verdict is "up"
+ * while there is a leader, which leaves the decision to the coordinators. Without a leader, the node is down when one
+ * check fails `fall` times in a row, and up when all pass `rise` times. Anything else is "hold". Pure.
  */
-export function ownWord(sight: OwnSight): OwnWord {
-  const { node, isTierDeciding } = sight;
-  const checks = (node?.checks ?? []).map((check) => ({ check, report: freshReport(check, sight) }));
+export function localVerdictOf(input: LocalVerdictInput): LocalVerdict {
+  const { node, hasLeader } = input;
+  const checks = (node?.checks ?? []).map((check) => ({ check, report: freshReport(check, input) }));
   const exited = checks.find(({ report }) => report?.hasProcessExited === true);
   if (exited !== undefined) return { kind: "down", reason: "process exited" };
-  if (isTierDeciding) return { kind: "up" };
+  if (hasLeader) return { kind: "up" };
   for (const { check, report } of checks) {
     if (report?.observation.outcome === "failed" && report.consecutive >= check.fall)
       return { kind: "down", reason: `${check.id}: ${report.observation.reason}` };
@@ -42,8 +42,11 @@ export function ownWord(sight: OwnSight): OwnWord {
   return { kind: checks.length > 0 && isPassing ? "up" : "hold" };
 }
 
-/** Null: none that counts. */
-function freshReport(check: CheckConfig, { reports, selfDoubt, nowMs }: OwnSight): ObservationReport | null {
+/** Null if the report is missing or stale, or is a timeout seen by a fully overloaded observer. */
+function freshReport(
+  check: CheckConfig,
+  { reports, selfDoubt, nowMs }: LocalVerdictInput,
+): ObservationReport | null {
   const report = reports.find((each) => each.check === check.id) ?? null;
   if (report === null || nowMs - report.takenAtMs > freshnessMs(check, selfDoubt.level)) return null;
   return selfDoubt.level >= ABSTAIN_LEVEL && isSilence(report.observation) ? null : report;

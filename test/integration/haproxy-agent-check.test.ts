@@ -11,7 +11,7 @@ import { test, type TestContext } from "node:test";
 import { fileURLToPath } from "node:url";
 
 import { serveAgentCheck } from "../../agent/proxies/agent-check.js";
-import type { OwnWord } from "../../agent/proxies/local-verdict.js";
+import type { LocalVerdict } from "../../agent/proxies/local-verdict.js";
 import { queryHaproxy } from "../../appliers/haproxy/cli.js";
 import { systemClock } from "../../common/async/clock.js";
 import { raceDeadline } from "../../common/async/deadline.js";
@@ -106,7 +106,7 @@ coordinator: { id: c1, data_dir: data, listen: "127.0.0.1:${grpc}", http: false 
 );
 
 test("an agent check result is not drift, and the coordinators' decision overrides a stopped agent's last \"down\"", async (t) => {
-  let verdict: OwnWord = { kind: "up" };
+  let verdict: LocalVerdict = { kind: "up" };
   const queries = new Set<string>();
   const agent = await serveAgentCheck({ host: "127.0.0.1", port: 0 }, (key) => {
     queries.add(key);

@@ -83,8 +83,8 @@ export class SimulatedAgent {
     return this.request()?.nodes?.[0]?.state ?? "";
   }
 
-  request(): ReturnType<Fencers["request"]> {
-    return this.#fencers.request();
+  request(): ReturnType<Fencers["leaseRequest"]> {
+    return this.#fencers.leaseRequest();
   }
 
   /** Handles a lease response from a coordinator. */
