@@ -5,7 +5,7 @@ import { updateTimeoutOf } from "../common/config/update-timeout.js";
 import type { NodeRef } from "../common/model/node.js";
 import { networkIdentity } from "../common/net/host-identity.js";
 import type { AddressHistory } from "./address-history.js";
-import type { ProxyState } from "./proxies/applies.js";
+import type { ProxyState } from "./proxies/bundle-dispatcher.js";
 
 /** Identifies the agent. Constant for the lifetime of the process. */
 export type AgentIdentity = {

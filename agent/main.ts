@@ -2,7 +2,7 @@ import { createAppliers } from "../appliers/registry.js";
 import { createHealthCheck } from "../checks/registry.js";
 import { createSchedule } from "../checks/schedule/scheduler.js";
 import { openTlsSource } from "../common/tls/source.js";
-import { runCertificateRenewal } from "./join/stay-known.js";
+import { runCertificateRenewal } from "./join/certificate-renewal.js";
 import type { AgentDependencies, RunningAgent } from "./dependencies.js";
 import { runAgentWith } from "./run-agent.js";
 import { connectGrpc } from "./stream/stream.js";

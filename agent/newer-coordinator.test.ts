@@ -22,7 +22,7 @@ import { temporaryFolder } from "../test/support/at-end.js";
 import { startAgent } from "../test/support/fleet-harness.js";
 import type { HarnessAgent } from "../test/support/fleet-harness.js";
 import { until } from "../test/support/until.js";
-import { BundleDispatcher } from "./proxies/applies.js";
+import { BundleDispatcher } from "./proxies/bundle-dispatcher.js";
 import { StateStore } from "./state-store.js";
 
 const CHECK = { everyMs: 1_000, timeoutMs: 1_000, fall: 1, rise: 1 };

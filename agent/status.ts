@@ -9,7 +9,7 @@ import { systemClock } from "../common/async/clock.js";
 import { withDeadline } from "../common/async/deadline.js";
 import { ClusterduckError, messageOf } from "../common/errors.js";
 import { probeSocket } from "../common/net/dead-sockets.js";
-import type { ProxyState } from "./proxies/applies.js";
+import type { ProxyState } from "./proxies/bundle-dispatcher.js";
 import type { ServerNote } from "./servers/server-notes.js";
 import type { StreamStatus } from "./stream/stream.js";
 

@@ -17,8 +17,8 @@ import type { NodeRef } from "../../common/model/node.js";
 import { sourceAddressFor } from "../../common/net/source-address.js";
 import { systemRandom } from "../../common/async/random.js";
 import { readPem, replaceFile } from "../../common/tls/folder.js";
-import { requestAgentJoin, hasJoined } from "./ask-to-join.js";
-import { withJoinSettings } from "./name-tier.js";
+import { requestAgentJoin, hasJoined } from "./join-client.js";
+import { withJoinSettings } from "./joined-config.js";
 import { joinedTlsFiles } from "./own-certificate.js";
 
 type JoinFlags = CommonFlags &

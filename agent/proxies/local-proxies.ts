@@ -3,8 +3,8 @@ import type { ApplierFactory } from "../../appliers/applier.js";
 import type { Clock } from "../../common/async/clock.js";
 import type { AgentConfig, AgentProxyConfig } from "../../common/config/model.js";
 import type { ProxyHealth } from "../../common/model/delivery.js";
-import { BundleDispatcher } from "./applies.js";
-import type { DispatcherOptions, DeclaredProxy } from "./applies.js";
+import { BundleDispatcher } from "./bundle-dispatcher.js";
+import type { DispatcherOptions, DeclaredProxy } from "./bundle-dispatcher.js";
 
 const HEALTH_EVERY_MS = 1_000;
 /** The same interval as a coordinator uses for its own local proxies. */

@@ -20,7 +20,7 @@ import {
   writeOwnCertificate,
 } from "./own-certificate.js";
 import type { OwnCertificate } from "./own-certificate.js";
-import { isDueForRenewal } from "./stay-known.js";
+import { isDueForRenewal } from "./certificate-renewal.js";
 
 export type AgentJoinOptions = {
   /** Coordinator addresses. One reachable coordinator is enough. */

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { parseConfigText } from "../../common/config/load.js";
-import { withJoinSettings } from "./name-tier.js";
+import { withJoinSettings } from "./joined-config.js";
 
 const TLS = { ca: "/s/ca.crt", cert: "/s/agent.pem", key: "/s/agent.pem" };
 const JOINED = {

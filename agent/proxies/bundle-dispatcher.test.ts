@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { Applier, ApplyOutcome, Bundle } from "../../appliers/applier.js";
 import { createLogger } from "../../common/logging/logger.js";
-import { BundleDispatcher } from "./applies.js";
+import { BundleDispatcher } from "./bundle-dispatcher.js";
 
 function bundle(index: number): Bundle {
   return {
