@@ -18,9 +18,9 @@ import { Declarations } from "../fleet/declarations.js";
 import { Readiness } from "../readiness/readiness.js";
 import { primariesSource } from "../sentinel/primaries-source.js";
 import { RedisClusters } from "../sentinel/redis-clusters.js";
-import { AgentRuns } from "../triggers/agent-runs.js";
+import { AgentRunDispatcher } from "../triggers/agent-runs.js";
 import { AlertResender } from "../triggers/alert-resender.js";
-import { placeOfRun } from "../triggers/run-owners.js";
+import { ownershipOfRun } from "../triggers/run-owners.js";
 import { startTriggerRunner } from "../triggers/runner.js";
 import type { TriggerRunner } from "../triggers/runner.js";
 import type { Closers } from "./closers.js";
@@ -134,7 +134,7 @@ export function startControlLoops(parts: ControlLoopOptions, closers: Closers): 
   });
   closers.add(() => readiness.close());
   const triggers = startTriggers(parts, closers);
-  const agentRuns = new AgentRuns({
+  const agentRuns = new AgentRunDispatcher({
     replica,
     fleet,
     clock,
@@ -222,7 +222,7 @@ function startTriggers(
             const nowMs = clock.monotonicMs();
             const presenceOf = (other: string) => tier()?.presenceOf(other);
             const leadingMs = watch.leadershipMs();
-            return placeOfRun(run, { ownId: id, isLeader: isLeader(), presenceOf, leadingMs, nowMs });
+            return ownershipOfRun(run, { ownId: id, isLeader: isLeader(), presenceOf, leadingMs, nowMs });
           },
         }),
     clock,

@@ -1,47 +1,48 @@
-/** A burst of events starts no more commands than this at once: each is a process that wants a processor. */
-const FRESH_AT_ONCE = 32;
-/** A command that goes on for longer mostly waits for something. Milliseconds. */
+/** Admission control for trigger runs: limits how many commands and requests run concurrently. */
+/** Limits the commands that started within `FRESH_MS`, because a starting process needs CPU time. */
+const MAX_FRESH_COMMANDS = 32;
+/** A command that runs for longer than this is assumed to be mostly idle. */
 const FRESH_MS = 1_000;
-/** Commands that hang keep nobody from running others, as long as they are fewer. They cost memory. */
-const COMMANDS_AT_ONCE = 64;
-/** Requests cost a socket each. So many clusters may tell one receiver that does not answer. */
-const REQUESTS_AT_ONCE = 512;
+/** Limits all running commands, because each needs memory. It is higher so that hung ones do not block others. */
+const MAX_COMMANDS = 64;
+/** Each request needs a socket. The limit is high because many clusters may share one unresponsive receiver. */
+const MAX_REQUESTS = 512;
 
-/** What a run does, as far as its cost goes. */
-export type Cost = "command" | "request";
+/** Which limit a run counts against. */
+export type RunCost = "command" | "request";
 
-export type Admitted<Run> = {
+export type AdmittedRuns<Run> = {
   readonly runs: readonly Run[];
-  /** Others may begin after this long, milliseconds, though nothing ends; null: they cannot. */
-  readonly againInMs: number | null;
+  /** When more runs may start even if none finishes. Null if only a finished run frees capacity. */
+  readonly retryInMs: number | null;
 };
 
 /**
- * Chooses those of the runs that are ready, oldest first, which there is room for. Neither commands that hang nor
- * receivers that never answer hold up the runs of other triggers.
+ * Selects the ready runs that fit the limits, oldest first. Commands and requests have separate limits, so hung
+ * commands and unresponsive receivers do not block each other.
  */
-export function admit<Run>(
+export function admitRuns<Run>(
   ready: readonly Run[],
   {
-    underWay,
+    inFlight,
     costOf,
     nowMs,
   }: {
-    readonly underWay: Iterable<{ readonly cost: Cost; readonly sinceMs: number }>;
-    readonly costOf: (run: Run) => Cost;
+    readonly inFlight: Iterable<{ readonly cost: RunCost; readonly sinceMs: number }>;
+    readonly costOf: (run: Run) => RunCost;
     readonly nowMs: number;
   },
-): Admitted<Run> {
-  const now = [...underWay];
-  const commands = now.filter(({ cost }) => cost === "command");
+): AdmittedRuns<Run> {
+  const running = [...inFlight];
+  const commands = running.filter(({ cost }) => cost === "command");
   const fresh = commands.map(({ sinceMs }) => sinceMs).filter((sinceMs) => nowMs - sinceMs < FRESH_MS);
-  const freeCommands = COMMANDS_AT_ONCE - commands.length;
-  const room = {
-    command: Math.max(0, Math.min(FRESH_AT_ONCE - fresh.length, freeCommands)),
-    request: Math.max(0, REQUESTS_AT_ONCE - (now.length - commands.length)),
+  const freeCommands = MAX_COMMANDS - commands.length;
+  const capacity = {
+    command: Math.max(0, Math.min(MAX_FRESH_COMMANDS - fresh.length, freeCommands)),
+    request: Math.max(0, MAX_REQUESTS - (running.length - commands.length)),
   };
-  const runs = ready.filter((run) => room[costOf(run)]-- > 0);
-  const isHeldBack = room.command < 0 && freeCommands > 0;
+  const runs = ready.filter((run) => capacity[costOf(run)]-- > 0);
+  const isHeldBack = capacity.command < 0 && freeCommands > 0;
   const oldestMs = fresh.length === 0 ? nowMs : Math.min(...fresh);
-  return { runs, againInMs: isHeldBack ? oldestMs + FRESH_MS - nowMs : null };
+  return { runs, retryInMs: isHeldBack ? oldestMs + FRESH_MS - nowMs : null };
 }

@@ -11,10 +11,10 @@ import { NOTHING_DONE } from "../../triggers/actions/action.js";
 import type { RunOrder } from "../../triggers/order.js";
 import type { AgentSession, FleetListener } from "../fleet/fleet.js";
 import { FEATURE_LEVEL } from "../state/features.js";
-import { AgentRuns } from "./agent-runs.js";
+import { AgentRunDispatcher } from "./agent-runs.js";
 
-test("an agent is told once on each stream, and by each leader, until it says how the run ended", async (t) => {
-  const bench = await benchOf(t);
+test("a run is sent once per stream and per leader, until the agent reports its result", async (t) => {
+  const bench = await setUp(t);
   const { orders } = bench;
   await bench.add("10.0.0.1:80");
   await until(() => orders.length === 1, "the order");
@@ -41,8 +41,8 @@ test("an agent is told once on each stream, and by each leader, until it says ho
   assert.equal(orders.length, 3);
 });
 
-test("nothing begins for an agent that is away, and one run does when it is back", async (t) => {
-  const bench = await benchOf(t);
+test("no run starts for a disconnected agent, and one starts when it reconnects", async (t) => {
+  const bench = await setUp(t);
   bench.isConnected = false;
   for (const last of [1, 2, 3]) await bench.add(`10.0.0.${last}:80`);
   const before = bench.outcomes();
@@ -55,8 +55,8 @@ test("nothing begins for an agent that is away, and one run does when it is back
   assert.equal(bench.orders[0]?.env["nodes_count"], "3");
 });
 
-test("an agent that does not have the command is not asked, and the run says what to do", async (t) => {
-  const bench = await benchOf(t, "other");
+test("a run for an agent without the command fails without being sent, and the error says what to do", async (t) => {
+  const bench = await setUp(t, "other");
   await bench.add("10.0.0.1:80");
   await until(() => bench.outcomes()[0] === "failed", "the record");
 
@@ -65,8 +65,8 @@ test("an agent that does not have the command is not asked, and the run says wha
   assert.match(run?.error ?? "", /^Agent "a1" has no command "other": add it to agent\.commands/);
 });
 
-test("an agent whose certificate is for some clusters hears of no others, by runs or by the headline", async (t) => {
-  const [foreign, own] = [await benchOf(t, "note", ["shop"]), await benchOf(t, "note", ["web"])];
+test("an agent with a certificate for some clusters gets neither other clusters' runs nor the headline", async (t) => {
+  const [foreign, own] = [await setUp(t, "note", ["shop"]), await setUp(t, "note", ["web"])];
 
   for (const bench of [foreign, own]) await bench.add("10.0.0.1:80");
   await until(() => own.orders.length === 1, "the order");
@@ -76,7 +76,7 @@ test("an agent whose certificate is for some clusters hears of no others, by run
   assert.equal(own.orders[0]?.env["HEADLINE"], "");
 });
 
-async function benchOf(t: TestContext, command = "note", clusters?: readonly string[]) {
+async function setUp(t: TestContext, command = "note", clusters?: readonly string[]) {
   const replica = machineReplica(systemClock);
   const orders: RunOrder[] = [];
   const bench = {
@@ -103,7 +103,7 @@ async function benchOf(t: TestContext, command = "note", clusters?: readonly str
     "test",
   );
   await replica.propose({ type: "agentFound", agent }, "test");
-  const runs = new AgentRuns({
+  const runs = new AgentRunDispatcher({
     replica,
     clock: systemClock,
     logger: silentLogger,

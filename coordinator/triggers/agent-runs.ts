@@ -11,33 +11,33 @@ import { mayAccessCluster } from "../fleet/declaration-rules.js";
 import type { RunRecord } from "../state/model.js";
 import { runHostName, openRuns, runSlotOf } from "../state/triggers/run-records.js";
 import { eventJson, eventVariables } from "./environment.js";
-import { endOf, triggerOf } from "./run-end.js";
+import { finishCommandOf, triggerOf } from "./run-end.js";
 
-/** Between two attempts to record that a run begins, or how it ended. Milliseconds. */
-const AGAIN_MS = 500;
+/** The delay before another attempt to commit a run's start or result. */
+const PROPOSE_RETRY_MS = 500;
 
 type AgentRunsOptions = {
   readonly replica: Replica;
   readonly isLeader: () => boolean;
   readonly fleet: Pick<Fleet, "sessions" | "run" | "listen">;
-  /** Its wall clock is the leader's. */
+  /** Its wall time is the leader's. */
   readonly clock: Clock;
   readonly logger: Logger;
-  /** As with runs on coordinators. */
+  /** Identifies this coordinator process. Runs are started under this name. */
   readonly owner: string;
   readonly headline?: (afterIndex: number) => string;
 };
 
 /**
- * Has agents execute the runs that are theirs, while this coordinator leads. A run is committed as started before its agent
- * hears of it, and the agent begins each start once, however often it is told. So whatever is not known to have ended is
- * told again: by a new leader, and on each new stream. Runs of agents that are away wait.
+ * Dispatches runs to agents while this coordinator is the leader. A run is committed as started before it is sent, and
+ * the agent deduplicates starts. So every unfinished run can safely be sent again, by a new leader and on each new
+ * stream. Runs for disconnected agents wait.
  */
-export class AgentRuns {
+export class AgentRunDispatcher {
   readonly #options: AgentRunsOptions;
-  /** What was said on the streams that there are now. Key: run; value: the entry that began it. */
-  readonly #told = new Map<string, number>();
-  /** Runs that an entry is proposed for. */
+  /** The runs that were sent on the current streams. Key: run ID. Value: the attempt's `startIndex`. */
+  readonly #sent = new Map<string, number>();
+  /** The IDs of runs with a proposal in flight. */
   readonly #proposing = new Set<string>();
   readonly #subscriptions: readonly (() => void)[];
   #isClosed = false;
@@ -52,20 +52,20 @@ export class AgentRuns {
       }),
       replica.onReplaced(() => this.wake()),
       fleet.listen({
-        onStream: (agentId) => this.#tellAgain(agentId),
-        onRunEnded: (agentId, end) => this.#ended(agentId, end),
+        onStream: (agentId) => this.#resendTo(agentId),
+        onRunEnded: (agentId, end) => this.#onRunEnded(agentId, end),
       }),
     ];
   }
 
-  /** Looks for what is to be done; also after gaining leadership. */
+  /** Starts and sends the runs that are due. Also call it after becoming the leader. */
   wake(): void {
     this.#cancelTimer?.();
     this.#cancelTimer = null;
     if (this.#isClosed) return;
     const { replica, isLeader, fleet, clock } = this.#options;
     if (!isLeader()) {
-      this.#told.clear();
+      this.#sent.clear();
       return;
     }
     let sessions: ReadonlyMap<string, AgentSession> | null = null;
@@ -74,11 +74,11 @@ export class AgentRuns {
     const busy = new Set<string>();
     for (const run of openRuns(replica.state.runs)) {
       if (run.host?.kind !== "agent" || (run.outcome !== "pending" && run.outcome !== "started")) continue;
-      const place = runSlotOf(run);
-      if (busy.has(place)) continue;
-      busy.add(place);
+      const slot = runSlotOf(run);
+      if (busy.has(slot)) continue;
+      busy.add(slot);
       if (this.#proposing.has(run.id)) continue;
-      if (run.outcome === "started" && this.#told.get(run.id) === run.startIndex) continue;
+      if (run.outcome === "started" && this.#sent.get(run.id) === run.startIndex) continue;
       if (run.outcome === "pending" && run.notBeforeMs > nowMs) {
         nextAtMs = Math.min(nextAtMs, run.notBeforeMs);
         continue;
@@ -86,7 +86,7 @@ export class AgentRuns {
       sessions ??= new Map(fleet.sessions().map((session) => [session.id, session]));
       const session = sessions.get(run.host.id);
       if (session?.isConnected !== true) continue;
-      if (run.outcome === "started") this.#tell(run, session);
+      if (run.outcome === "started") this.#send(run, session);
       else void this.#start(run);
     }
     if (nextAtMs < Infinity) this.#wakeIn(nextAtMs - nowMs);
@@ -102,59 +102,59 @@ export class AgentRuns {
     await this.#propose(run, { type: "startRun", runId: run.id });
   }
 
-  #tell(run: RunRecord, session: AgentSession): void {
+  #send(run: RunRecord, session: AgentSession): void {
     const { replica, fleet, headline } = this.#options;
     const runOn = triggerOf(replica, run)?.runOn;
     const commands = runOn?.kind === "agents" ? runOn.commands.map(({ name }) => name) : [];
-    const error = obstacleTo(run, session, commands);
+    const error = dispatchError(run, session, commands);
     if (error !== null) {
       void this.#finish(run, { ...NOTHING_DONE, isSuccess: false, error });
       return;
     }
-    const isTold = fleet.run(session.id, {
+    const isSent = fleet.run(session.id, {
       start: startOf(run),
       commands,
-      // The headline is about all clusters.
+      // The headline covers all clusters, so an agent that is restricted to some clusters does not get it.
       env: eventVariables(run, session.clusters === undefined ? headline?.(run.event.index) : ""),
       input: eventJson(run),
     });
-    if (isTold && run.startIndex !== undefined) this.#told.set(run.id, run.startIndex);
+    if (isSent && run.startIndex !== undefined) this.#sent.set(run.id, run.startIndex);
   }
 
-  #tellAgain(agentId: string): void {
+  #resendTo(agentId: string): void {
     const { runs } = this.#options.replica.state;
-    for (const id of this.#told.keys()) {
+    for (const id of this.#sent.keys()) {
       const host = runs.get(id)?.host;
-      if (host === undefined || host.id === agentId) this.#told.delete(id);
+      if (host === undefined || host.id === agentId) this.#sent.delete(id);
     }
     this.wake();
   }
 
-  #ended(agentId: string, { start, outcome }: RunEnd): void {
+  #onRunEnded(agentId: string, { start, outcome }: RunEnd): void {
     const { replica, isLeader } = this.#options;
     if (!isLeader()) return;
-    const place = `${start.trigger} ${runHostName({ kind: "agent", id: agentId })}`;
+    const slot = `${start.trigger} ${runHostName({ kind: "agent", id: agentId })}`;
     const run = [...openRuns(replica.state.runs)].find(
-      (each) => each.outcome === "started" && runSlotOf(each) === place,
+      (each) => each.outcome === "started" && runSlotOf(each) === slot,
     );
     if (run === undefined || this.#proposing.has(run.id)) return;
     if (compareStarts(startOf(run), start) === 0) void this.#finish(run, outcome);
-    // It was busy with one that had been given up, and took no other.
-    else this.#tellAgain(agentId);
+    // The result is from an abandoned attempt. The agent ignored the current one while it was busy.
+    else this.#resendTo(agentId);
   }
 
   async #finish(run: RunRecord, outcome: ActionOutcome): Promise<void> {
     const { replica, clock, logger } = this.#options;
-    const end = endOf(run, triggerOf(replica, run), outcome, clock.wallMs());
+    const end = finishCommandOf(run, triggerOf(replica, run), outcome, clock.wallMs());
     if (!(await this.#propose(run, end))) return;
     const { id, cluster, trigger, host } = run;
-    this.#told.delete(id);
+    this.#sent.delete(id);
     const { isSuccess, error, exitCode } = outcome;
-    const what = { run: id, cluster, trigger, agent: host?.id, is_success: isSuccess };
-    logger.info("trigger.run_finished", { ...what, exit_code: exitCode, error });
+    const fields = { run: id, cluster, trigger, agent: host?.id, is_success: isSuccess };
+    logger.info("trigger.run_finished", { ...fields, exit_code: exitCode, error });
   }
 
-  /** One at a time for each run. What cannot be recorded now is asked for again. Never rejects. */
+  /** Returns whether the command was accepted, and schedules a retry if the proposal fails. Never rejects. */
   async #propose(run: RunRecord, command: Parameters<Replica["propose"]>[0]): Promise<boolean> {
     const { replica, owner, logger } = this.#options;
     this.#proposing.add(run.id);
@@ -163,8 +163,8 @@ export class AgentRuns {
       return result.isAccepted;
     } catch (thrown) {
       logger.info("trigger.run_not_recorded", { run: run.id, error: messageOf(thrown) });
-      this.#told.delete(run.id);
-      this.#wakeIn(AGAIN_MS);
+      this.#sent.delete(run.id);
+      this.#wakeIn(PROPOSE_RETRY_MS);
       return false;
     } finally {
       this.#proposing.delete(run.id);
@@ -180,16 +180,16 @@ export class AgentRuns {
   }
 }
 
-/** Why an agent is not told of a run; null: it is. */
-function obstacleTo(
+/** Why the run cannot be sent to the agent. Null if it can. */
+function dispatchError(
   { cluster }: RunRecord,
   session: AgentSession,
   commands: readonly string[],
 ): string | null {
-  // Its labels are its own word, and an event tells where the nodes are.
+  // An agent chooses its own labels, so they grant no access to an event, which contains node addresses.
   if (!mayAccessCluster(session, cluster))
     return `The certificate of agent "${session.id}" does not cover cluster "${cluster}": issue one that does, or exclude the agent with the labels in run_on`;
-  // Older agents would not even answer.
+  // Checked here, because older agents do not respond to such an order.
   const unknown = commands.find((name) => session.commands?.includes(name) !== true);
   if (unknown === undefined) return null;
   return `Agent "${session.id}" has no command "${unknown}": add it to agent.commands in the agent's configuration file`;

@@ -33,7 +33,7 @@ type Batch = readonly [DueAlert, ...DueAlert[]];
 export class AlertResender {
   readonly #options: AlertResenderOptions;
   readonly #closing = new AbortController();
-  /** The key of both is the receiver's configuration. */
+  /** Both maps are keyed by the receiver's configuration. */
   readonly #sending = new Map<string, Promise<void>>();
   readonly #failures = new Map<string, ResendFailure>();
   #cancelTimer: (() => void) | null = null;

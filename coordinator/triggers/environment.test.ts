@@ -46,7 +46,7 @@ const RUN: RunRecord = {
   error: "",
 };
 
-test("environmentOf() carries the seed's variables and what happened", () => {
+test("environmentOf() sets the variables that describe the event", () => {
   const env = environmentOf(RUN, TRIGGER, ACTION, {}, "Calm.");
 
   assert.deepEqual(env, {
@@ -89,7 +89,7 @@ test("environmentOf() names the node of a state event", () => {
   assert.equal(env["NODE_CAUSE"], "refused");
 });
 
-test("an agent passes on all that a command on a coordinator is told", () => {
+test("an agent passes on all event variables that a command on a coordinator gets", () => {
   const node = { cluster: "web", addr: "a", from: "healthy", to: "down", cause: "refused" } as const;
 
   const lost = { name: "web", nodes: 2, lost: 1, examples: [], lacksPrimary: false };
@@ -102,13 +102,13 @@ test("an agent passes on all that a command on a coordinator is told", () => {
     acknowledged: null,
   };
 
-  const told = eventVariables({ ...RUN, event: { ...RUN.event, node, incident } }, "Calm.");
+  const variables = eventVariables({ ...RUN, event: { ...RUN.event, node, incident } }, "Calm.");
 
-  assert.deepEqual([told["NODE"], told["INCIDENT"]], ["a", "7"]);
-  assert.deepEqual(toldVariables({ ...told, LD_PRELOAD: "x" }), told);
+  assert.deepEqual([variables["NODE"], variables["INCIDENT"]], ["a", "7"]);
+  assert.deepEqual(toldVariables({ ...variables, LD_PRELOAD: "x" }), variables);
 });
 
-test("a command starts whatever the event holds, and gets all of it on standard input", async () => {
+test("a command starts despite oversized values and control characters, and gets the whole event on standard input", async () => {
   const addrs = Array.from({ length: 20_000 }, (_, at) => `10.1.${at >> 8}.${at & 255}:8080`);
   const cause = "ERR \0\u001b[2J";
   const node = { cluster: "web", addr: "10.1.0.0:8080", from: "healthy", to: "down", cause } as const;
@@ -129,9 +129,9 @@ test("a command starts whatever the event holds, and gets all of it on standard 
   });
 
   assert.equal(outcome.error, "");
-  const [told, size] = outcome.outputTail.split("\n");
+  const [variables, size] = outcome.outputTail.split("\n");
   assert.match(
-    told ?? "",
+    variables ?? "",
     /^ERR {3}\[2J\|20000\|\(\d+ bytes are too long for a variable: read standard input\)$/,
   );
   assert.equal(Number(size), Buffer.byteLength(eventJson(run)));
@@ -149,7 +149,7 @@ test("environmentOf() passes secrets of the coordinator on only with inherit_env
   assert.ok(!("EMPTY" in inherited));
 });
 
-test("environmentOf() lets the action's env win over the trigger's, and that over all else", () => {
+test("environmentOf() gives the action's env precedence over the trigger's, and that over all other variables", () => {
   const trigger = { ...TRIGGER, env: { A: "trigger", B: "trigger", CLUSTER: "mine" } };
   const action = { ...ACTION, env: { A: "action" } };
 

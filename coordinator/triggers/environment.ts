@@ -8,26 +8,27 @@ import { ALWAYS_PASSED } from "../../triggers/actions/action.js";
 import type { RunRecord } from "../state/model.js";
 
 /**
- * The environment of a trigger's command: the seed's names (`CLUSTER`, `nodes_active_addrs` as a JSON array,
- * `nodes_active_count`), what happened, then the trigger's `env` and the action's `env`, which win.
- * No event keeps the command from starting: its values are made to fit.
+ * The environment of a trigger's command. In rising order of precedence: variables inherited from the coordinator, the
+ * event's variables, the trigger's `env`, and the action's `env`.
  */
 export function environmentOf(
   run: RunRecord,
   trigger: Pick<TriggerConfig, "env">,
   action: ActionConfig,
-  own: Readonly<Record<string, string | undefined>>,
+  processEnv: Readonly<Record<string, string | undefined>>,
   headline = "",
 ): Record<string, string> {
   const { inheritEnv, env } = "inheritEnv" in action ? action : { inheritEnv: false, env: {} };
-  const passed = inheritEnv ? Object.keys(own) : ALWAYS_PASSED;
-  return { ...pickVariables(own, passed), ...eventVariables(run, headline), ...trigger.env, ...env };
+  const passed = inheritEnv ? Object.keys(processEnv) : ALWAYS_PASSED;
+  return { ...pickVariables(processEnv, passed), ...eventVariables(run, headline), ...trigger.env, ...env };
 }
 
-/** What happened, for commands on any host. */
+/**
+ * The variables that describe the event. Values are sanitized, so that no event can prevent a command from starting.
+ */
 export function eventVariables(run: RunRecord, headline = ""): Record<string, string> {
   const { event } = run;
-  const told: Readonly<Record<string, string>> = {
+  const variables: Readonly<Record<string, string>> = {
     CLUSTER: event.cluster,
     EVENT: event.type,
     EVENT_INDEX: String(event.index),
@@ -55,14 +56,14 @@ export function eventVariables(run: RunRecord, headline = ""): Record<string, st
         }),
     ...(event.failover === undefined ? {} : { FAILOVER_TEXT: failoverText(event.failover, event.atMs) }),
   };
-  return Object.fromEntries(Object.entries(told).map(([name, value]) => [name, fitting(value)]));
+  return Object.fromEntries(Object.entries(variables).map(([name, value]) => [name, sanitize(value)]));
 }
 
 /**
- * A node's answer may stand in a value, with a NUL in it. Of what is too long nothing is kept: half of a list, or an
- * empty one, would be taken for the whole, and this is not JSON.
+ * Replaces control characters, because a value may quote a node's response with a NUL in it. An oversized value becomes
+ * a notice that is not valid JSON: a truncated or empty list could be mistaken for the full one.
  */
-function fitting(value: string): string {
+function sanitize(value: string): string {
   const bytes = Buffer.byteLength(value);
   if (bytes > MAX_VARIABLE_BYTES) return `(${bytes} bytes are too long for a variable: read standard input)`;
   return value.replaceAll(/[\u0000-\u001f\u007f]/g, " ");

@@ -3,7 +3,7 @@ import { test } from "node:test";
 
 import type { RunRecord } from "../state/model.js";
 import { nextRuns } from "./queue.js";
-import type { NextRuns, RunPlace } from "./queue.js";
+import type { NextRuns, RunOwnership } from "./queue.js";
 
 const NOW_MS = 1_000_000;
 
@@ -41,10 +41,10 @@ function run(id: string, trigger: string, more: Partial<RunRecord> = {}): [strin
 
 function next(
   runs: ReadonlyMap<string, RunRecord>,
-  mine: ReadonlySet<string>,
-  { isLeader = true, place = "here" }: { isLeader?: boolean; place?: RunPlace } = {},
+  executing: ReadonlySet<string>,
+  { isLeader = true, place = "here" }: { isLeader?: boolean; place?: RunOwnership } = {},
 ): NextRuns {
-  return nextRuns({ runs, mine, nowMs: NOW_MS, isLeader, ownId: "c1", placeOf: () => place });
+  return nextRuns({ runs, executing, nowMs: NOW_MS, isLeader, ownId: "c1", ownershipOf: () => place });
 }
 
 const ids = (runs: readonly RunRecord[]): readonly string[] => runs.map((each) => each.id);
@@ -52,42 +52,42 @@ const ids = (runs: readonly RunRecord[]): readonly string[] => runs.map((each) =
 test("nextRuns() gives one run per trigger, oldest first", () => {
   const runs = new Map([run("1.0", "a"), run("2.0", "a"), run("2.1", "b")]);
 
-  const found = next(runs, new Set());
+  const result = next(runs, new Set());
 
-  assert.deepEqual(ids(found.ready), ["1.0", "2.1"]);
+  assert.deepEqual(ids(result.ready), ["1.0", "2.1"]);
 });
 
-test("nextRuns() keeps a trigger's later runs back while an earlier one is under way", () => {
+test("nextRuns() holds back a trigger's later runs while an earlier one is executing", () => {
   const runs = new Map([run("1.0", "a", { outcome: "started" }), run("2.0", "a")]);
 
-  const found = next(runs, new Set(["1.0"]));
+  const result = next(runs, new Set(["1.0"]));
 
-  assert.deepEqual(ids(found.ready), []);
-  assert.deepEqual(ids(found.inherited), []);
+  assert.deepEqual(ids(result.ready), []);
+  assert.deepEqual(ids(result.inherited), []);
 });
 
-test("nextRuns() finds the runs whose coordinator died under them", () => {
+test("nextRuns() finds the runs that were interrupted by a coordinator crash", () => {
   const runs = new Map([run("1.0", "a", { outcome: "started" }), run("2.0", "a")]);
 
-  const found = next(runs, new Set());
+  const result = next(runs, new Set());
 
-  assert.deepEqual(ids(found.inherited), ["1.0"]);
-  assert.deepEqual(ids(found.ready), []);
+  assert.deepEqual(ids(result.inherited), ["1.0"]);
+  assert.deepEqual(ids(result.ready), []);
 });
 
-test("nextRuns() waits for throttled runs and says until when", () => {
+test("nextRuns() waits for throttled runs and returns when the first is due", () => {
   const runs = new Map([
     run("1.0", "a", { notBeforeMs: NOW_MS + 500 }),
     run("1.1", "b", { notBeforeMs: NOW_MS + 200 }),
   ]);
 
-  const found = next(runs, new Set());
+  const result = next(runs, new Set());
 
-  assert.deepEqual(ids(found.ready), []);
-  assert.equal(found.nextAtMs, NOW_MS + 200);
+  assert.deepEqual(ids(result.ready), []);
+  assert.equal(result.nextAtMs, NOW_MS + 200);
 });
 
-test("nextRuns() passes over what has ended", () => {
+test("nextRuns() skips finished runs", () => {
   const runs = new Map([
     run("1.0", "a", { outcome: "succeeded" }),
     run("2.0", "a", { outcome: "failed" }),
@@ -97,13 +97,13 @@ test("nextRuns() passes over what has ended", () => {
   assert.deepEqual(ids(next(runs, new Set()).ready), ["3.0"]);
 });
 
-test("nextRuns() leaves a run to the coordinator that began it, and looks again", () => {
+test("nextRuns() leaves a run to the coordinator that started it, and schedules another check", () => {
   const runs = new Map([run("1.0", "a", { outcome: "started" }), run("2.0", "a")]);
 
-  const found = next(runs, new Set(), { place: "elsewhere" });
+  const result = next(runs, new Set(), { place: "elsewhere" });
 
-  assert.deepEqual([found.ready, found.inherited, found.lost], [[], [], []]);
-  assert.ok((found.nextAtMs ?? 0) > NOW_MS);
+  assert.deepEqual([result.ready, result.inherited, result.lost], [[], [], []]);
+  assert.ok((result.nextAtMs ?? 0) > NOW_MS);
 });
 
 test("nextRuns() gives up a run whose coordinator is gone for too long", () => {
@@ -112,7 +112,7 @@ test("nextRuns() gives up a run whose coordinator is gone for too long", () => {
   assert.deepEqual(ids(next(runs, new Set(), { place: "lost" }).lost), ["1.0"]);
 });
 
-test("nextRuns() lets a follower settle what it began, and nothing else", () => {
+test("nextRuns() lets a follower finish the runs that it started, and nothing else", () => {
   const runs = new Map([run("1.0", "a", { outcome: "started" }), run("2.0", "b")]);
 
   assert.deepEqual(ids(next(runs, new Set(), { isLeader: false }).inherited), ["1.0"]);
@@ -123,7 +123,7 @@ test("nextRuns() lets a follower settle what it began, and nothing else", () => 
   }
 });
 
-test("nextRuns() starts what belongs to this coordinator, whoever leads, and leaves other hosts' runs alone", () => {
+test("nextRuns() starts the runs assigned to this coordinator, even on a follower, and ignores other hosts' runs", () => {
   const own = { kind: "coordinator", id: "c1" } as const;
   const runs = new Map([
     run("1.0", "a", { host: { kind: "coordinator", id: "c2" } }),

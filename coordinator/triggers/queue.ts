@@ -1,26 +1,26 @@
 import type { RunRecord } from "../state/model.js";
 import { openRuns } from "../state/triggers/run-records.js";
 
-/** Who settles a run that is recorded as started and that nobody here executes. */
-export type RunPlace =
-  /** This coordinator: it began it, in this life or an earlier one. */
+/** Who must record the result of a run that is marked as started but is not executing in this process. */
+export type RunOwnership =
+  /** This coordinator started it, possibly before a restart. */
   | "here"
-  /** Another coordinator, which tells how it ends. */
+  /** Another coordinator started it and will report the result. */
   | "elsewhere"
-  /** Whoever leads: its coordinator is gone, and so is its command by now. */
+  /** Its coordinator is gone and its command must have ended, so the leader records a failure. */
   | "lost";
 
 export type RunsView = {
   readonly runs: ReadonlyMap<string, RunRecord>;
-  /** Executed here at the moment. */
-  readonly mine: { readonly has: (runId: string) => boolean };
+  /** The runs that this process is executing. */
+  readonly executing: { readonly has: (runId: string) => boolean };
   /** Unix milliseconds. */
   readonly nowMs: number;
-  /** Only the leader starts runs; what it began before it is to be settled all the same. */
+  /** Only the leader starts runs without a host. A former leader still finishes those that it started. */
   readonly isLeader: boolean;
-  /** Of this coordinator: runs that belong to it are its own business, whoever leads. */
+  /** This coordinator's ID. It executes the runs assigned to it even as a follower. */
   readonly ownId: string | undefined;
-  readonly placeOf: (run: RunRecord) => RunPlace;
+  readonly ownershipOf: (run: RunRecord) => RunOwnership;
   /** Whether later runs of the trigger may start while this run waits for a retry. Default: never. */
   readonly mayBeOvertaken?: (run: RunRecord) => boolean;
 };
@@ -28,28 +28,28 @@ export type RunsView = {
 export type NextRuns = {
   /** May start now, oldest first, at most one per trigger. */
   readonly ready: readonly RunRecord[];
-  /** Begun here before: to be settled by what this host knows of them. */
+  /** Runs that this coordinator started earlier. Their result must be recovered from this host. */
   readonly inherited: readonly RunRecord[];
   /** To be recorded as failed. */
   readonly lost: readonly RunRecord[];
-  /** When to look again (Unix milliseconds), null when only a change of the state can bring work. */
+  /** When to call `nextRuns` again, in Unix milliseconds. Null if only a state change can create work. */
   readonly nextAtMs: number | null;
 };
 
-/** Whether a coordinator that has begun a run still lives is looked at this often. Milliseconds. */
-const LOOK_AGAIN_MS = 1_000;
+/** How often the leader checks whether the coordinator that started a run is still alive. */
+const OWNER_POLL_MS = 1_000;
 
 /**
- * Chooses what to run. The runs of one trigger go one after the other in the order of their events, so that
- * the last event's command is also the last one to write its file; different triggers do not wait for each other.
+ * Selects the runs to execute. The runs of one trigger execute sequentially in event order, so that the last event's
+ * command has the last effect. Different triggers run concurrently.
  */
-export function nextRuns({ runs, mine, nowMs, placeOf, ...view }: RunsView): NextRuns {
+export function nextRuns({ runs, executing, nowMs, ownershipOf, ...view }: RunsView): NextRuns {
   const ready: RunRecord[] = [];
   const inherited: RunRecord[] = [];
   const lost: RunRecord[] = [];
-  const taken = new Set<string>();
+  const busyLanes = new Set<string>();
   let nextAtMs: number | null = null;
-  const lookAt = (atMs: number): void => {
+  const wakeAt = (atMs: number): void => {
     nextAtMs = Math.min(nextAtMs ?? Infinity, atMs);
   };
   for (const run of openRuns(runs)) {
@@ -58,19 +58,19 @@ export function nextRuns({ runs, mine, nowMs, placeOf, ...view }: RunsView): Nex
     if (run.host !== undefined && !isOwn) continue;
     const isLeader = view.isLeader || isOwn;
     const lane = `${run.cluster}/${run.trigger}/${run.action ?? ""}`;
-    if (taken.has(lane)) continue;
+    if (busyLanes.has(lane)) continue;
     const isWaiting = run.outcome === "pending" && run.notBeforeMs > nowMs;
-    if (!isWaiting || view.mayBeOvertaken?.(run) !== true) taken.add(lane);
-    if (mine.has(run.id)) continue;
+    if (!isWaiting || view.mayBeOvertaken?.(run) !== true) busyLanes.add(lane);
+    if (executing.has(run.id)) continue;
     if (run.outcome === "started") {
-      const place = isOwn ? "here" : placeOf(run);
-      if (place === "here") inherited.push(run);
+      const ownership = isOwn ? "here" : ownershipOf(run);
+      if (ownership === "here") inherited.push(run);
       else if (!isLeader) continue;
-      else if (place === "lost") lost.push(run);
-      else lookAt(nowMs + LOOK_AGAIN_MS);
+      else if (ownership === "lost") lost.push(run);
+      else wakeAt(nowMs + OWNER_POLL_MS);
     } else if (!isLeader) continue;
     else if (run.notBeforeMs <= nowMs) ready.push(run);
-    else lookAt(run.notBeforeMs);
+    else wakeAt(run.notBeforeMs);
   }
   return { ready, inherited, lost, nextAtMs };
 }

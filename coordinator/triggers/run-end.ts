@@ -1,3 +1,4 @@
+/** Looks up the actions of a run, and turns an attempt's outcome into a result or a retry. */
 import { backoffMs } from "../../common/async/backoff.js";
 import type { ActionConfig, TriggerConfig } from "../../common/config/model.js";
 import type { ActionOutcome } from "../../triggers/actions/action.js";
@@ -6,14 +7,14 @@ import type { Command } from "../state/commands.js";
 import type { RunRecord } from "../state/model.js";
 
 const RETRY_BACKOFF = { firstMs: 1_000, maxMs: 60_000 };
-/** No receiver keeps the later events of its trigger waiting for longer, whatever it asks for. Milliseconds. */
+/** Caps the delay that a receiver can request, because later events of the trigger wait behind the retry. */
 const RETRY_AFTER_MAX_MS = 3_600_000;
 
 export function triggerOf(replica: Pick<Replica, "state">, run: RunRecord): TriggerConfig | undefined {
   return replica.state.config.value.clusters[run.cluster]?.triggers.find((each) => each.id === run.trigger);
 }
 
-/** What a run does on a coordinator. */
+/** The actions that a run executes on a coordinator. */
 export function actionsOf(
   { action }: RunRecord,
   trigger: TriggerConfig | undefined,
@@ -29,8 +30,8 @@ export function isPartlyDeliveredMail(run: RunRecord, trigger: TriggerConfig | u
   );
 }
 
-/** Records how an attempt ended, and whether there is another one. */
-export function endOf(
+/** Builds the command that records an attempt's outcome and schedules the retry, if any. */
+export function finishCommandOf(
   run: RunRecord,
   trigger: TriggerConfig | undefined,
   outcome: ActionOutcome,
@@ -54,8 +55,8 @@ export function endOf(
 }
 
 /**
- * When the next attempt may begin; null: there is none. It does everything again, so each action that was begun has to
- * allow it, and not only the one that failed.
+ * When the next attempt may start, or null if there is none. A retry repeats all actions, so every action that was
+ * started must have retries left, not only the one that failed.
  */
 function retryTime(
   run: RunRecord,
@@ -64,9 +65,9 @@ function retryTime(
   nowMs: number,
 ): number | null {
   const all = trigger?.runOn?.kind === "agents" ? trigger.runOn.commands : actionsOf(run, trigger);
-  const begun = all.slice(0, position + 1);
-  if (isSuccess || retryAfterMs === null || begun.length === 0) return null;
-  if (run.attempts > Math.min(...begun.map(({ retries }) => retries))) return null;
+  const started = all.slice(0, position + 1);
+  if (isSuccess || retryAfterMs === null || started.length === 0) return null;
+  if (run.attempts > Math.min(...started.map(({ retries }) => retries))) return null;
   const pauseMs = backoffMs(RETRY_BACKOFF, run.attempts);
   return nowMs + Math.max(pauseMs, Math.min(RETRY_AFTER_MAX_MS, retryAfterMs));
 }

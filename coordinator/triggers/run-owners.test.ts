@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { placeOfRun } from "./run-owners.js";
+import { ownershipOfRun } from "./run-owners.js";
 import type { OwnersView } from "./run-owners.js";
 
 const LEADER: OwnersView = {
@@ -10,42 +10,45 @@ const LEADER: OwnersView = {
   leadingMs: 200_000,
   nowMs: 300_000,
 };
-const begunBy = (startedBy: string): { startedBy: string; limitMs: number } => ({
+const runStartedBy = (startedBy: string): { startedBy: string; limitMs: number } => ({
   startedBy,
   limitMs: 45_000,
 });
-const seen = (isConnected: boolean, sinceMs: number, leadingMs = 200_000): OwnersView => ({
+const withPresence = (isConnected: boolean, sinceMs: number, leadingMs = 200_000): OwnersView => ({
   ...LEADER,
   leadingMs,
   presenceOf: (id) => (id === "c2" ? { bootId: "b", isConnected, sinceMs } : undefined),
 });
 
-test("a run is settled by the coordinator that began it, in whichever life, leader or not", () => {
+test("a run belongs to the coordinator that started it, even after a restart or as a follower", () => {
   for (const isLeader of [true, false]) {
-    assert.equal(placeOfRun(begunBy("coordinator:c1#b1"), { ...LEADER, isLeader }), "here");
+    assert.equal(ownershipOfRun(runStartedBy("coordinator:c1#b1"), { ...LEADER, isLeader }), "here");
   }
-  assert.equal(placeOfRun(begunBy("coordinator:c2#b1"), seen(true, 0)), "elsewhere");
-  assert.equal(placeOfRun(begunBy("coordinator:c2#b1"), { ...LEADER, isLeader: false }), "elsewhere");
+  assert.equal(ownershipOfRun(runStartedBy("coordinator:c2#b1"), withPresence(true, 0)), "elsewhere");
+  assert.equal(
+    ownershipOfRun(runStartedBy("coordinator:c2#b1"), { ...LEADER, isLeader: false }),
+    "elsewhere",
+  );
 });
 
-test("a run whose coordinator is away is lost once its command must have ended", () => {
-  const run = begunBy("coordinator:c2#b1");
+test("a run whose coordinator is disconnected is lost once its time limit has passed", () => {
+  const run = runStartedBy("coordinator:c2#b1");
 
-  assert.equal(placeOfRun(run, seen(false, 260_000)), "elsewhere", "it went 40 s ago");
-  assert.equal(placeOfRun(run, seen(false, 250_000)), "lost", "it went 50 s ago");
+  assert.equal(ownershipOfRun(run, withPresence(false, 260_000)), "elsewhere", "it went 40 s ago");
+  assert.equal(ownershipOfRun(run, withPresence(false, 250_000)), "lost", "it went 50 s ago");
 });
 
-test("what a coordinator did while another led, a new leader does not know: the time counts from its election", () => {
-  const run = begunBy("coordinator:c2#b1");
+test("a new leader counts a coordinator's absence only from its own election", () => {
+  const run = runStartedBy("coordinator:c2#b1");
 
-  assert.equal(placeOfRun(run, { ...LEADER, leadingMs: 40_000 }), "elsewhere");
-  assert.equal(placeOfRun(run, seen(false, 0, 40_000)), "elsewhere");
-  assert.equal(placeOfRun(run, { ...LEADER, leadingMs: 50_000 }), "lost");
+  assert.equal(ownershipOfRun(run, { ...LEADER, leadingMs: 40_000 }), "elsewhere");
+  assert.equal(ownershipOfRun(run, withPresence(false, 0, 40_000)), "elsewhere");
+  assert.equal(ownershipOfRun(run, { ...LEADER, leadingMs: 50_000 }), "lost");
 });
 
-test("a run from before there was a tier is settled by the leader", () => {
-  for (const run of [begunBy("leader"), {}]) {
-    assert.equal(placeOfRun(run, LEADER), "here");
-    assert.equal(placeOfRun(run, { ...LEADER, isLeader: false }), "elsewhere");
+test("a run that a standalone coordinator started belongs to the leader", () => {
+  for (const run of [runStartedBy("leader"), {}]) {
+    assert.equal(ownershipOfRun(run, LEADER), "here");
+    assert.equal(ownershipOfRun(run, { ...LEADER, isLeader: false }), "elsewhere");
   }
 });

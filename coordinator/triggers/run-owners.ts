@@ -1,35 +1,38 @@
 import type { RunRecord } from "../state/model.js";
-import type { RunPlace } from "./queue.js";
+import type { RunOwnership } from "./queue.js";
 import type { Presence } from "../decide/loop/vote-receiver.js";
 
-/** Of a run that does not say how long it may take; none of this version. Milliseconds. */
-const LIMIT_MS = 60_000;
+/** The time limit for runs that an older version started without `limitMs`. */
+const DEFAULT_LIMIT_MS = 60_000;
 
 export type OwnersView = {
   readonly ownId: string;
   readonly isLeader: boolean;
-  /** Of another coordinator, while this one leads. */
+  /** The connection status of another coordinator. Known only on the leader. */
   readonly presenceOf: (id: string) => Presence | undefined;
-  /** How long this coordinator leads, milliseconds: before, nobody reported to it. */
+  /** How long this coordinator has been the leader. It has no connection status from before that. */
   readonly leadingMs: number;
   readonly nowMs: number;
 };
 
-/** The coordinator that calls itself so in the log; undefined: it was none of a tier. */
+/** Extracts the coordinator ID from a run's `startedBy`. Undefined if a standalone coordinator started the run. */
 export function coordinatorOf(owner = ""): string | undefined {
   return /^coordinator:(.+)#[^#]+$/.exec(owner)?.[1];
 }
 
 /**
- * Who settles a started run. Whoever began it knows best, also after a restart: its host goes on with the command and
- * keeps the outcome. One that is away may come back until its command must have ended; only then is the run lost, so
- * that no later one of the same trigger, and no other attempt, overlaps with it. Pure.
+ * Decides who records the result of a started run. The coordinator that started it does, even after a restart, because
+ * the command keeps running on its host and the outcome is saved there. The run is lost only when that coordinator has
+ * been absent for the run's time limit, so that no later run or retry overlaps with it. Pure.
  */
-export function placeOfRun(run: Pick<RunRecord, "startedBy" | "limitMs">, view: OwnersView): RunPlace {
+export function ownershipOfRun(
+  run: Pick<RunRecord, "startedBy" | "limitMs">,
+  view: OwnersView,
+): RunOwnership {
   const ownerId = coordinatorOf(run.startedBy);
   if (ownerId === view.ownId) return "here";
   if (!view.isLeader) return "elsewhere";
-  // Begun before there was a tier: by the one that became the first of it.
+  // A standalone coordinator started it, and then became the first member of the tier.
   if (ownerId === undefined) return "here";
   const presence = view.presenceOf(ownerId);
   if (presence?.isConnected === true) return "elsewhere";
@@ -37,5 +40,5 @@ export function placeOfRun(run: Pick<RunRecord, "startedBy" | "limitMs">, view: 
     view.leadingMs,
     presence === undefined ? Infinity : view.nowMs - presence.sinceMs,
   );
-  return absentMs < (run.limitMs ?? LIMIT_MS) ? "elsewhere" : "lost";
+  return absentMs < (run.limitMs ?? DEFAULT_LIMIT_MS) ? "elsewhere" : "lost";
 }

@@ -25,15 +25,15 @@ const OWNER = "coordinator:c1#b1";
 const A = "10.0.0.1:80";
 const B = "10.0.0.2:80";
 
-test("a command runs once per change, with the seed's variables, and its run is a record", async (t) => {
-  const bed = await bench(t);
-  const { lines, replica, command } = bed;
+test("a command runs once per change with the event's variables, and its run is recorded", async (t) => {
+  const fixture = await setUp(t);
+  const { lines, replica, command } = fixture;
   await configure(replica, { command: `${command} $CLUSTER $nodes_active_addrs $nodes_active_count` });
-  run(t, bed);
+  run(t, fixture);
 
-  await cut(replica, A, "unknown", "healthy");
+  await decide(replica, A, "unknown", "healthy");
   await until(() => finished(replica).length === 1, "the first run");
-  await cut(replica, B, "unknown", "healthy");
+  await decide(replica, B, "unknown", "healthy");
   await until(() => finished(replica).length === 2, "the second run");
 
   assert.deepEqual(await lines(), [`web ["${A}"] 1`, `web ["${A}","${B}"] 2`]);
@@ -46,13 +46,13 @@ test("a command runs once per change, with the seed's variables, and its run is 
   );
 });
 
-test("a command that fails is tried again as often as asked, and its last words are kept", async (t) => {
-  const bed = await bench(t);
-  const { replica } = bed;
+test("a failing command is retried as configured, and the end of its output is kept", async (t) => {
+  const fixture = await setUp(t);
+  const { replica } = fixture;
   await configure(replica, { command: "echo no space >&2; exit 3", retries: 1 });
-  run(t, bed);
+  run(t, fixture);
 
-  await cut(replica, A, "unknown", "healthy");
+  await decide(replica, A, "unknown", "healthy");
   await until(() => finished(replica).length === 1, "the last attempt");
 
   const [record] = finished(replica);
@@ -62,15 +62,15 @@ test("a command that fails is tried again as often as asked, and its last words 
   );
 });
 
-test("a run whose coordinator died under it is recorded as failed and not executed again", async (t) => {
-  const bed = await bench(t);
-  const { replica, command, lines } = bed;
+test("a run interrupted by a coordinator crash is recorded as failed and not executed again", async (t) => {
+  const fixture = await setUp(t);
+  const { replica, command, lines } = fixture;
   await configure(replica, { command: `${command} again` });
-  await cut(replica, A, "unknown", "healthy");
+  await decide(replica, A, "unknown", "healthy");
   const [id = ""] = [...replica.state.runs.keys()];
   await replica.propose({ type: "startRun", runId: id }, "a coordinator that died");
 
-  run(t, bed);
+  run(t, fixture);
   await until(() => finished(replica).length === 1, "the record");
 
   assert.equal(finished(replica)[0]?.outcome, "failed");
@@ -78,20 +78,20 @@ test("a run whose coordinator died under it is recorded as failed and not execut
   assert.deepEqual(await lines(), []);
 });
 
-test("how a run ended is recorded as soon as that is possible, and its command runs once", async (t) => {
-  const bed = await bench(t);
-  const { replica, command, lines } = bed;
+test("committing a result is retried after transient errors, and the command runs once", async (t) => {
+  const fixture = await setUp(t);
+  const { replica, command, lines } = fixture;
   await configure(replica, { command: `${command} ran` });
   let refusals = 0;
-  const propose: Replica["propose"] = async (wish, by) => {
-    if (wish.type === "finishRun" && refusals++ < 2) {
+  const propose: Replica["propose"] = async (request, by) => {
+    if (request.type === "finishRun" && refusals++ < 2) {
       throw new ClusterduckError(refusals === 1 ? "NOT_LEADER" : "UNREACHABLE", "not now");
     }
-    return replica.propose(wish, by);
+    return replica.propose(request, by);
   };
-  run(t, { ...bed, replica: withPropose(replica, propose) });
+  run(t, { ...fixture, replica: withPropose(replica, propose) });
 
-  await cut(replica, A, "unknown", "healthy");
+  await decide(replica, A, "unknown", "healthy");
   await until(() => finished(replica).length === 1, "the record");
 
   assert.equal(refusals, 3);
@@ -99,37 +99,37 @@ test("how a run ended is recorded as soon as that is possible, and its command r
   assert.equal(finished(replica)[0]?.outcome, "succeeded");
 });
 
-test("a run whose start was committed though nobody said so is executed, once", async (t) => {
-  const bed = await bench(t);
-  const { replica, command, lines } = bed;
+test("a run executes once if its start was committed but the response was lost", async (t) => {
+  const fixture = await setUp(t);
+  const { replica, command, lines } = fixture;
   await configure(replica, { command: `${command} ran` });
   let starts = 0;
-  const propose: Replica["propose"] = async (wish, by) => {
-    const answer = await replica.propose(wish, by);
-    if (wish.type === "startRun" && starts++ === 0) throw new ClusterduckError("UNREACHABLE", "no answer");
+  const propose: Replica["propose"] = async (request, by) => {
+    const answer = await replica.propose(request, by);
+    if (request.type === "startRun" && starts++ === 0) throw new ClusterduckError("UNREACHABLE", "no answer");
     return answer;
   };
-  run(t, { ...bed, replica: withPropose(replica, propose) });
+  run(t, { ...fixture, replica: withPropose(replica, propose) });
 
-  await cut(replica, A, "unknown", "healthy");
+  await decide(replica, A, "unknown", "healthy");
   await until(() => finished(replica).length === 1, "the record");
 
   assert.deepEqual(await lines(), ["ran"]);
   assert.deepEqual([finished(replica)[0]?.outcome, finished(replica)[0]?.attempts], ["succeeded", 1]);
 });
 
-test("a coordinator that died between a run's start and its command leaves it to its next life, which runs it once", async (t) => {
-  const bed = await bench(t);
-  const { replica, command, lines, dir } = bed;
+test("after a crash between a run's start and its command, the restarted coordinator runs it once", async (t) => {
+  const fixture = await setUp(t);
+  const { replica, command, lines, dir } = fixture;
   await configure(replica, { command: `${command} ran` });
-  await cut(replica, A, "unknown", "healthy");
+  await decide(replica, A, "unknown", "healthy");
   const [record] = replica.state.runs.values();
   assert.ok(record !== undefined);
   const earlier = new RunKeeper({ dir, clock: systemClock, logger: silentLogger });
   const order = await earlier.prepare({ ...record, attempts: 1 }, 20_000);
   await replica.propose({ type: "startRun", runId: record.id, limitMs: 20_000 }, "coordinator:c1#earlier");
 
-  run(t, bed);
+  run(t, fixture);
   await until(() => finished(replica).length === 1, "the record");
   const late = await earlier.run(
     { ...record, attempts: 1 },
@@ -148,16 +148,16 @@ test("a coordinator that died between a run's start and its command leaves it to
   assert.match(late.error, /The run was not started/);
 });
 
-test("a follower starts nothing, and records how a run of its earlier life ended", async (t) => {
-  const bed = await bench(t);
-  const { replica, command, lines } = bed;
+test("a follower starts no runs, but records the result of one that it started before a restart", async (t) => {
+  const fixture = await setUp(t);
+  const { replica, command, lines } = fixture;
   await configure(replica, { command: `${command} again` });
-  await cut(replica, A, "unknown", "healthy");
+  await decide(replica, A, "unknown", "healthy");
   const [id = ""] = [...replica.state.runs.keys()];
   await replica.propose({ type: "startRun", runId: id, limitMs: 20_000 }, "coordinator:c1#earlier");
-  await cut(replica, B, "unknown", "healthy");
+  await decide(replica, B, "unknown", "healthy");
 
-  run(t, bed, systemClock, { isLeader: () => false });
+  run(t, fixture, systemClock, { isLeader: () => false });
   await until(() => finished(replica).length === 1, "the record");
 
   assert.match(finished(replica)[0]?.error ?? "", /stopped before it could record/);
@@ -168,10 +168,10 @@ test("a follower starts nothing, and records how a run of its earlier life ended
   assert.deepEqual(await lines(), []);
 });
 
-test("what an attempt of before says about its end does not end the one that is under way", async (t) => {
-  const { replica } = await bench(t);
+test("a late result from an earlier attempt does not finish the current attempt", async (t) => {
+  const { replica } = await setUp(t);
   await configure(replica, { command: "true", retries: 1 });
-  await cut(replica, A, "unknown", "healthy");
+  await decide(replica, A, "unknown", "healthy");
   const [id = ""] = [...replica.state.runs.keys()];
   await replica.propose({ type: "startRun", runId: id }, "coordinator:c2#b");
   const end = { exitCode: 0, signal: null, outputTail: "", error: "", isSuccess: true, retryAtMs: null };
@@ -187,19 +187,19 @@ test("what an attempt of before says about its end does not end the one that is 
   assert.equal(replica.state.runs.get(id)?.outcome, "started");
 });
 
-test("a coordinator that stops does not wait for a tier that cannot record", async (t) => {
-  const bed = await bench(t);
-  const { replica } = bed;
+test("a stopping coordinator does not hang if it cannot commit a result", async (t) => {
+  const fixture = await setUp(t);
+  const { replica } = fixture;
   await configure(replica, { command: "true" });
-  let isAsked = false;
-  const propose: Replica["propose"] = async (wish, by) => {
-    if (wish.type !== "finishRun") return replica.propose(wish, by);
-    isAsked = true;
+  let isProposed = false;
+  const propose: Replica["propose"] = async (request, by) => {
+    if (request.type !== "finishRun") return replica.propose(request, by);
+    isProposed = true;
     throw new ClusterduckError("NOT_LEADER", "no leader");
   };
-  const runner = run(t, { ...bed, replica: withPropose(replica, propose) });
-  await cut(replica, A, "unknown", "healthy");
-  await until(() => isAsked, "it is asked to record");
+  const runner = run(t, { ...fixture, replica: withPropose(replica, propose) });
+  await decide(replica, A, "unknown", "healthy");
+  await until(() => isProposed, "it is asked to record");
 
   const startedAtMs = performance.now();
   await runner.stop(0);
@@ -209,18 +209,18 @@ test("a coordinator that stops does not wait for a tier that cannot record", asy
 });
 
 test("events within the throttle share one run, which sees the last of them", async (t) => {
-  const bed = await bench(t);
-  const { replica, command, lines } = bed;
+  const fixture = await setUp(t);
+  const { replica, command, lines } = fixture;
   let passedMs = 0;
   const clock: Clock = { ...systemClock, wallMs: () => systemClock.wallMs() + passedMs };
   await configure(replica, { command: `${command} $nodes_active_count`, throttleMs: 60_000 });
-  const runner = run(t, bed, clock);
-  await cut(replica, A, "unknown", "healthy");
+  const runner = run(t, fixture, clock);
+  await decide(replica, A, "unknown", "healthy");
   await until(() => finished(replica).length === 1, "the first run");
 
-  await cut(replica, A, "healthy", "down");
-  await cut(replica, B, "unknown", "healthy");
-  await cut(replica, A, "down", "healthy");
+  await decide(replica, A, "healthy", "down");
+  await decide(replica, B, "unknown", "healthy");
+  await decide(replica, A, "down", "healthy");
   const [first, second, ...more] = replica.state.runs.values();
   assert.equal(second?.outcome, "pending");
   assert.ok(second.notBeforeMs - (first?.createdAtMs ?? Infinity) >= 60_000);
@@ -232,17 +232,17 @@ test("events within the throttle share one run, which sees the last of them", as
   assert.deepEqual(await lines(), ["1", "2"]);
 });
 
-test("a receiver that fails gets the same event again, and what stands before it is done again only if it may be", async (t) => {
-  const bed = await bench(t);
-  const { replica, command, lines } = bed;
+test("a failed webhook is retried with the same event, unless an earlier action allows no retries", async (t) => {
+  const fixture = await setUp(t);
+  const { replica, command, lines } = fixture;
   const { url, received } = await startReceiver(t, [respondWith(500), respondWith(500), respondWith(200)]);
   const alone = { ...triggerOf("alone", ["active"]), actions: [webhookOf(url)] };
   const shell = shellOf(`${command} ran`);
   const after = { ...triggerOf("after", ["active"]), actions: [shell, webhookOf(`${url}/after`)] };
   await configure(replica, { triggers: [alone, after] });
-  run(t, bed);
+  run(t, fixture);
 
-  await cut(replica, A, "unknown", "healthy");
+  await decide(replica, A, "unknown", "healthy");
   await until(() => finished(replica).length === 2, "both runs");
 
   const ends = finished(replica).map(({ trigger, outcome, attempts }) => `${trigger} ${outcome} ${attempts}`);
@@ -253,9 +253,9 @@ test("a receiver that fails gets the same event again, and what stands before it
   assert.match(String(ids[0]), /^run_\d+-0_\d+_0$/);
 });
 
-test("receivers that never answer hold up no other trigger", async (t) => {
-  const bed = await bench(t);
-  const { replica, command, lines } = bed;
+test("unresponsive receivers do not delay other triggers", async (t) => {
+  const fixture = await setUp(t);
+  const { replica, command, lines } = fixture;
   const { url, received } = await startReceiver(t, [() => undefined]);
   const dead = Array.from({ length: 12 }, (_, at) => ({
     ...triggerOf(`dead-${at}`, ["active"]),
@@ -263,36 +263,36 @@ test("receivers that never answer hold up no other trigger", async (t) => {
   }));
   const living = { ...triggerOf("living", ["active"]), actions: [shellOf(`${command} ran`)] };
   await configure(replica, { triggers: [...dead, living] });
-  run(t, bed);
+  run(t, fixture);
 
-  await cut(replica, A, "unknown", "healthy");
+  await decide(replica, A, "unknown", "healthy");
   await until(() => finished(replica).length === 1 && received.length === 12, "the living one");
 
   assert.deepEqual(await lines(), ["ran"]);
 });
 
-test("a host's clock that is set back an hour holds no run up", async (t) => {
-  const bed = await bench(t);
-  const { replica, command, lines } = bed;
+test("setting the host's clock back by an hour does not delay runs", async (t) => {
+  const fixture = await setUp(t);
+  const { replica, command, lines } = fixture;
   let stepMs = 0;
   const host: Clock = { ...systemClock, wallMs: () => systemClock.wallMs() + stepMs };
   await configure(replica, { command: `${command} ran` });
   run(
     t,
-    bed,
+    fixture,
     leaderClock(host, () => replica.state.atMs),
   );
 
   stepMs = -3_600_000;
-  await cut(replica, A, "unknown", "healthy");
+  await decide(replica, A, "unknown", "healthy");
   await until(() => finished(replica).length === 1, "the run");
 
   assert.deepEqual(await lines(), ["ran"]);
 });
 
-type Bench = Awaited<ReturnType<typeof bench>>;
+type Fixture = Awaited<ReturnType<typeof setUp>>;
 
-async function bench(t: TestContext) {
+async function setUp(t: TestContext) {
   const dir = await mkdtemp(join(tmpdir(), "clusterduck-triggers-"));
   t.after(() => rm(dir, { recursive: true }));
   const path = join(dir, "out");
@@ -306,7 +306,7 @@ async function bench(t: TestContext) {
 
 function run(
   t: TestContext,
-  { replica, dir }: Pick<Bench, "replica" | "dir">,
+  { replica, dir }: Pick<Fixture, "replica" | "dir">,
   clock: Clock = systemClock,
   more: Partial<TriggerRunnerOptions> = {},
 ): TriggerRunner {
@@ -325,7 +325,7 @@ function run(
   return runner;
 }
 
-/** The replica with another way to propose; its state stays live. */
+/** Replaces the replica's `propose`, and keeps its state live. */
 function withPropose(replica: Replica, propose: Replica["propose"]): Replica {
   return {
     get state() {
@@ -360,18 +360,18 @@ const webhookOf = (url: string): ActionConfig => ({
 });
 
 async function configure(
-  replica: Bench["replica"],
-  wish:
+  replica: Fixture["replica"],
+  request:
     | { readonly command: string; readonly retries?: number; readonly throttleMs?: number }
     | { readonly triggers: readonly TriggerConfig[] },
 ): Promise<void> {
   const triggers =
-    "triggers" in wish
-      ? wish.triggers
+    "triggers" in request
+      ? request.triggers
       : [
           {
-            ...triggerOf("t", ["active"], wish.throttleMs ?? 0),
-            actions: [shellOf(wish.command, wish.retries)],
+            ...triggerOf("t", ["active"], request.throttleMs ?? 0),
+            actions: [shellOf(request.command, request.retries)],
           },
         ];
   const web = clusterOf({ name: "web", nodes: [nodeOf(A), nodeOf(B)], triggers });
@@ -383,8 +383,8 @@ async function configure(
   );
 }
 
-async function cut(
-  replica: Bench["replica"],
+async function decide(
+  replica: Fixture["replica"],
   addr: string,
   from: "unknown" | "healthy" | "down",
   to: "healthy" | "down",
@@ -395,7 +395,7 @@ async function cut(
   await replica.propose({ type: "cut", transitions: [transition] }, "test");
 }
 
-function finished(replica: Bench["replica"]): readonly RunRecord[] {
+function finished(replica: Fixture["replica"]): readonly RunRecord[] {
   return [...replica.state.runs.values()].filter(
     ({ outcome }) => outcome === "succeeded" || outcome === "failed",
   );

@@ -11,21 +11,20 @@ import { environmentOf, eventJson } from "./environment.js";
 import { isMessage } from "../../triggers/describe-action.js";
 import { limitOf, RunKeeper, SLACK_MS } from "../../triggers/keeper.js";
 import type { Order } from "../../triggers/keeper.js";
-import { admit } from "./admission.js";
-import type { Cost } from "./admission.js";
+import { admitRuns } from "./admission.js";
+import type { RunCost } from "./admission.js";
 import { nextRuns } from "./queue.js";
-import type { RunPlace } from "./queue.js";
-import { actionsOf, endOf, isPartlyDeliveredMail, triggerOf } from "./run-end.js";
+import type { RunOwnership } from "./queue.js";
+import { actionsOf, finishCommandOf, isPartlyDeliveredMail, triggerOf } from "./run-end.js";
 import { coordinatorOf } from "./run-owners.js";
 import { NOTHING_DONE } from "../../triggers/actions/action.js";
 import type { ActionOutcome } from "../../triggers/actions/action.js";
 
-/** Between two attempts to record that a run begins, or how it ended. Milliseconds. */
-const RECORD_AGAIN_MS = 500;
-/** How long a coordinator that stops tries to record how its runs ended, milliseconds; its next life goes on with it. */
+/** The delay before another attempt to commit a run's start or result. */
+const RECORD_RETRY_MS = 500;
+/** How long a stopping coordinator tries to commit results. It commits the rest after its restart. */
 const RECORD_MAX_MS = 3_000;
-/** Recording failed, and may work in a moment. */
-const PASSING: readonly ErrorCode[] = ["NOT_LEADER", "UNREACHABLE", "OVERLOADED", "DISK_FULL"];
+const TRANSIENT_ERRORS: readonly ErrorCode[] = ["NOT_LEADER", "UNREACHABLE", "OVERLOADED", "DISK_FULL"];
 
 const UNKNOWN_OUTCOME: ActionOutcome = {
   ...NOTHING_DONE,
@@ -39,7 +38,7 @@ const LOST_OUTCOME: ActionOutcome = {
   error: "The outcome is unknown: the coordinator that started the run did not report a result in time",
 };
 
-/** Has commands run so that they outlive the coordinator, and remembers how they ended. */
+/** Runs commands in processes that outlive the coordinator, and saves their outcomes. */
 export type RunKeeping = Pick<RunKeeper, "prepare" | "run" | "inherited" | "forget" | "keepOnly" | "close">;
 
 export type TriggerRunnerOptions = {
@@ -49,45 +48,45 @@ export type TriggerRunnerOptions = {
   readonly logger: Logger;
   /** The coordinator's own environment, for `inherit_env`. */
   readonly env: Readonly<Record<string, string | undefined>>;
-  /** How all stands, in a sentence, after an entry of the log; left out: nobody can say. */
+  /** A one-sentence status summary as of a log index. If absent, `HEADLINE` is empty. */
   readonly headline?: (afterIndex: number) => string;
-  /** This life of this coordinator: runs are started in its name. */
+  /** Identifies this coordinator process. Runs are started under this name. */
   readonly owner: string;
-  /** Who settles a started run that is not executed here. Default: this coordinator, which stands alone. */
-  readonly placeOf?: (run: RunRecord) => RunPlace;
-  /** For notes about the runs under way on this host. */
+  /** Who finishes a started run that is not executing here. The default, for a standalone coordinator, is "here". */
+  readonly placeOf?: (run: RunRecord) => RunOwnership;
+  /** The directory for the state files of runs in progress on this host. */
   readonly dir: string;
-  /** Left out: processes of this host. */
+  /** Defaults to real processes on this host. */
   readonly keeping?: RunKeeping | undefined;
 };
 
 export type TriggerRunner = {
-  /** Looks for runs to start: after gaining leadership, and when the configuration's clusters changed. */
+  /** Starts the runs that are due. Call it after becoming the leader, and when the configured clusters change. */
   readonly wake: () => void;
-  /** Waits for running commands at most `graceMs`, then ends them; their runs are recorded as failed. */
+  /** Waits up to `graceMs` for running commands, then kills them and records their runs as failed. */
   readonly stop: (graceMs: number) => Promise<void>;
 };
 
-/** A run that is executed or settled here. */
-type Owned = { readonly settled: Promise<void>; readonly cost: Cost; readonly sinceMs: number };
+/** A run that this process is executing or recovering. */
+type ActiveRun = { readonly settled: Promise<void>; readonly cost: RunCost; readonly sinceMs: number };
 
 /**
- * Executes the runs that the state machine has created for this coordinator, and while it leads also those that belong to
- * no host. A run is committed as started before its command begins and as finished after it ended, so that no run is lost
- * and none happens twice. The command of a coordinator that died goes on under its keeper: the next one on the host waits
- * for it and records how it ended, or that nobody knows, and only then it is tried again if `retries` allow it.
+ * Executes the runs assigned to this coordinator and, on the leader, those without a host. A run is committed as
+ * started before its command begins and as finished after it ends, so no run is lost or executed twice. If the
+ * coordinator crashes, the command continues under its keeper process. After the restart, the coordinator waits for it
+ * and records its outcome, or that the outcome is unknown. Only then is the run retried, if `retries` allows.
  */
 export function startTriggerRunner(options: TriggerRunnerOptions): TriggerRunner {
   const { replica, clock, logger } = options;
-  const mine = new Map<string, Owned>();
+  const executing = new Map<string, ActiveRun>();
   const keeper = options.keeping ?? new RunKeeper({ dir: options.dir, clock, logger });
-  /** Ends commands. */
+  /** Kills running commands. */
   const abort = new AbortController();
-  /** Ends waiting for commands that are not ours. */
+  /** Stops waiting for commands inherited from an earlier process. */
   const stopping = new AbortController();
-  /** Ends attempts to record what cannot be recorded now. */
+  /** Stops retrying to commit results. */
   const givingUp = new AbortController();
-  // Each run listens to them, and there may be hundreds.
+  // Each run listens to these signals, and there may be hundreds of runs.
   setMaxListeners(0, abort.signal, stopping.signal, givingUp.signal);
   let isStopping = false;
   let cancelTimer: (() => void) | null = null;
@@ -98,67 +97,71 @@ export function startTriggerRunner(options: TriggerRunnerOptions): TriggerRunner
     if (isStopping) return;
     const { ready, inherited, lost, nextAtMs } = nextRuns({
       runs: replica.state.runs,
-      mine,
+      executing,
       nowMs: clock.wallMs(),
       isLeader: options.isLeader(),
       ownId: coordinatorOf(options.owner),
-      placeOf: options.placeOf ?? (() => "here"),
+      ownershipOf: options.placeOf ?? (() => "here"),
       mayBeOvertaken: (run) => isPartlyDeliveredMail(run, triggerOf(replica, run)),
     });
-    for (const run of inherited) own(run, () => settle(run));
-    for (const run of lost) own(run, () => finish(run, LOST_OUTCOME));
-    const costOf = (run: RunRecord): Cost => costOfTrigger(triggerOf(replica, run));
-    const admitted = admit(ready, { underWay: mine.values(), costOf, nowMs: clock.monotonicMs() });
-    for (const run of admitted.runs) own(run, () => execute(run));
+    for (const run of inherited) track(run, () => recover(run));
+    for (const run of lost) track(run, () => finish(run, LOST_OUTCOME));
+    const costOf = (run: RunRecord): RunCost => costOfTrigger(triggerOf(replica, run));
+    const admitted = admitRuns(ready, { inFlight: executing.values(), costOf, nowMs: clock.monotonicMs() });
+    for (const run of admitted.runs) track(run, () => execute(run));
     const dueMs = nextAtMs === null ? Infinity : nextAtMs - clock.wallMs();
-    const againInMs = Math.min(dueMs, admitted.againInMs ?? Infinity);
-    if (againInMs < Infinity) cancelTimer = clock.after(Math.max(1, againInMs), wake);
+    const wakeInMs = Math.min(dueMs, admitted.retryInMs ?? Infinity);
+    if (wakeInMs < Infinity) cancelTimer = clock.after(Math.max(1, wakeInMs), wake);
   };
 
-  const own = (run: RunRecord, work: () => Promise<void>): void => {
+  const track = (run: RunRecord, work: () => Promise<void>): void => {
     const { id: runId } = run;
-    // Begins when the run is in `mine`: else it would look as if its coordinator had died.
+    // Deferred until the run is in `executing`. Otherwise it would look like a run interrupted by a crash.
     const settled = Promise.resolve()
       .then(work)
       .catch(async (thrown: unknown) => {
         logger.warn("trigger.run_not_recorded", { run: runId, error: messageOf(thrown) });
-        // A full disk, for example, refuses again at once.
-        await clock.sleep(RECORD_AGAIN_MS, stopping.signal);
+        // Avoids a busy loop on errors that persist, such as a full disk.
+        await clock.sleep(RECORD_RETRY_MS, stopping.signal);
       })
       .finally(() => {
-        mine.delete(runId);
+        executing.delete(runId);
         wake();
       });
     const cost = costOfTrigger(triggerOf(replica, run));
-    mine.set(runId, { settled, cost, sinceMs: clock.monotonicMs() });
+    executing.set(runId, { settled, cost, sinceMs: clock.monotonicMs() });
   };
 
-  const settle = async (run: RunRecord): Promise<void> => {
-    const found = await keeper.inherited(run, stopping.signal);
-    if (found.kind === "stillRunning") return;
-    if (found.kind === "ended") await finish(run, found.outcome);
-    // Its coordinator died before its command began, or the answer to its start came late or got lost.
-    else if (found.kind === "notBegun" || run.startedBy === options.owner) await perform(run, -Infinity);
+  const recover = async (run: RunRecord): Promise<void> => {
+    const recovered = await keeper.inherited(run, stopping.signal);
+    if (recovered.kind === "stillRunning") return;
+    if (recovered.kind === "ended") await finish(run, recovered.outcome);
+    // The coordinator crashed before the command began, or the response to `startRun` was late or lost.
+    else if (recovered.kind === "notBegun" || run.startedBy === options.owner) await perform(run, -Infinity);
     else await finish(run, UNKNOWN_OUTCOME);
   };
 
   const execute = async (run: RunRecord): Promise<void> => {
     const limitMs = limitOf(actionsOf(run, triggerOf(replica, run)));
-    await tidied;
+    await cleanedUp;
     const order = await keeper.prepare({ ...run, attempts: run.attempts + 1 }, limitMs);
-    const askedAtMs = clock.monotonicMs();
+    const proposedAtMs = clock.monotonicMs();
     const { result } = await replica.propose({ type: "startRun", runId: run.id, limitMs }, options.owner);
-    // Somebody else has started it, an earlier life of ours for one, or its cluster has been removed meanwhile.
-    if (result.isAccepted) await perform(replica.state.runs.get(run.id) ?? run, askedAtMs, order);
+    // Rejected if the run was already started, for example before a restart, or if its cluster was removed.
+    if (result.isAccepted) await perform(replica.state.runs.get(run.id) ?? run, proposedAtMs, order);
   };
 
-  /** `knownAtMs`: when it was certain that the run is ours. Monotonic milliseconds. */
-  const perform = async (run: RunRecord, knownAtMs: number, order: Order | null = null): Promise<void> => {
-    // After a pause others may have given the run up.
-    for (let atMs = knownAtMs; clock.monotonicMs() - atMs > SLACK_MS / 2;) {
+  /** `confirmedAtMs` is the monotonic time at which this process last knew that it owns the run. */
+  const perform = async (
+    run: RunRecord,
+    confirmedAtMs: number,
+    order: Order | null = null,
+  ): Promise<void> => {
+    // After a stall, the leader may have declared the run lost, so confirm ownership first.
+    for (let atMs = confirmedAtMs; clock.monotonicMs() - atMs > SLACK_MS / 2;) {
       atMs = clock.monotonicMs();
       await replica.readBarrier();
-      if (!isUnderWay(replica, run)) return;
+      if (!isCurrentAttempt(replica, run)) return;
     }
     const outcome = await runActions(run, triggerOf(replica, run), order);
     logger.info("trigger.run_finished", {
@@ -187,30 +190,30 @@ export function startTriggerRunner(options: TriggerRunnerOptions): TriggerRunner
         ? {}
         : environmentOf(run, trigger, action, options.env, options.headline?.(run.event.index)),
     }));
-    // A log that was lost numbers its runs anew.
+    // Run IDs repeat if the log is lost, so the key includes the creation time.
     const key = `run_${run.id.replaceAll(".", "-")}_${run.createdAtMs}`;
     const { recipients } = run;
     return keeper.run(run, { order, actions, key, input: eventJson(run), recipients, signal: abort.signal });
   };
 
   const finish = async (run: RunRecord, outcome: ActionOutcome): Promise<void> => {
-    const end = endOf(run, triggerOf(replica, run), outcome, clock.wallMs());
-    while (isUnderWay(replica, run)) {
+    const end = finishCommandOf(run, triggerOf(replica, run), outcome, clock.wallMs());
+    while (isCurrentAttempt(replica, run)) {
       try {
         await replica.propose(end, options.owner);
         break;
       } catch (thrown) {
-        const isPassing = thrown instanceof ClusterduckError && PASSING.includes(thrown.code);
-        if (!isPassing || givingUp.signal.aborted) throw thrown;
-        await clock.sleep(RECORD_AGAIN_MS, givingUp.signal);
+        const isTransient = thrown instanceof ClusterduckError && TRANSIENT_ERRORS.includes(thrown.code);
+        if (!isTransient || givingUp.signal.aborted) throw thrown;
+        await clock.sleep(RECORD_RETRY_MS, givingUp.signal);
       }
     }
     await keeper.forget(run);
   };
 
-  /** Notes of runs whose outcome was committed just before a coordinator died. */
-  const tidy = async (): Promise<void> => {
-    // Before that the state may be older than the notes.
+  /** Deletes the state files of runs whose result was committed just before a crash. */
+  const cleanUp = async (): Promise<void> => {
+    // Without the barrier, the state may be older than the files.
     await replica.readBarrier();
     keeper.keepOnly([...openRuns(replica.state.runs)].filter((run) => run.outcome === "started"));
   };
@@ -221,7 +224,7 @@ export function startTriggerRunner(options: TriggerRunnerOptions): TriggerRunner
     }),
     replica.onReplaced(wake),
   ];
-  const tidied = tidy().catch((thrown: unknown) =>
+  const cleanedUp = cleanUp().catch((thrown: unknown) =>
     logger.info("trigger.notes_kept", { error: messageOf(thrown) }),
   );
   wake();
@@ -235,21 +238,21 @@ export function startTriggerRunner(options: TriggerRunnerOptions): TriggerRunner
       cancelTimer?.();
       const cancelAbort = clock.after(graceMs, () => abort.abort());
       const cancelGivingUp = clock.after(graceMs + RECORD_MAX_MS, () => givingUp.abort());
-      await Promise.all([...mine.values()].map(({ settled }) => settled));
+      await Promise.all([...executing.values()].map(({ settled }) => settled));
       cancelAbort();
       cancelGivingUp();
-      await tidied;
+      await cleanedUp;
       await keeper.close();
     },
   };
 }
 
-/** This very attempt, as far as this coordinator knows. */
-function isUnderWay({ state }: Replica, { id, attempts }: RunRecord): boolean {
-  const now = state.runs.get(id);
-  return now?.outcome === "started" && now.attempts === attempts;
+/** Whether this attempt is still the started one, according to the local state. */
+function isCurrentAttempt({ state }: Replica, { id, attempts }: RunRecord): boolean {
+  const current = state.runs.get(id);
+  return current?.outcome === "started" && current.attempts === attempts;
 }
 
-function costOfTrigger(trigger: TriggerConfig | undefined): Cost {
+function costOfTrigger(trigger: TriggerConfig | undefined): RunCost {
   return trigger?.actions.every(isMessage) === true ? "request" : "command";
 }

@@ -6,8 +6,8 @@ import { VirtualClock } from "../../support/virtual-clock.js";
 import { encodeCommand } from "../../../coordinator/state/codec.js";
 import type { Command } from "../../../coordinator/state/commands.js";
 import { FEATURE_LEVEL } from "../../../coordinator/state/features.js";
-import { AgentRuns } from "../../../coordinator/triggers/agent-runs.js";
-import { placeOfRun } from "../../../coordinator/triggers/run-owners.js";
+import { AgentRunDispatcher } from "../../../coordinator/triggers/agent-runs.js";
+import { ownershipOfRun } from "../../../coordinator/triggers/run-owners.js";
 import { startTriggerRunner } from "../../../coordinator/triggers/runner.js";
 import { clusterOf, triggerOf } from "../../support/cluster-config.js";
 import { pick } from "../failover/fault-timing.js";
@@ -178,7 +178,7 @@ class TriggerWorld {
       dir: "",
       owner: `coordinator:${id}#${++this.#processCount}`,
       placeOf: (each) =>
-        placeOfRun(each, {
+        ownershipOfRun(each, {
           ownId: id,
           isLeader: isLeader(),
           presenceOf,
@@ -187,7 +187,7 @@ class TriggerWorld {
         }),
       keeping: this.#hosts.get(member)?.keeping(process),
     });
-    const agentRuns = new AgentRuns({
+    const agentRuns = new AgentRunDispatcher({
       replica,
       isLeader,
       clock: process,
