@@ -11,7 +11,7 @@ import { mayAccessCluster } from "../fleet/declaration-rules.js";
 import type { RunRecord } from "../state/model.js";
 import { runHostName, openRuns, runSlotOf } from "../state/triggers/run-records.js";
 import { eventJson, eventVariables } from "./environment.js";
-import { finishCommandOf, triggerOf } from "./run-end.js";
+import { finishCommandOf, triggerOf } from "./run-attempts.js";
 
 /** The delay before another attempt to commit a run's start or result. */
 const PROPOSE_RETRY_MS = 500;

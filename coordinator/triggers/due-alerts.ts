@@ -8,7 +8,7 @@ import { currentIncidentReport, incidentClusterOf, incidentTriggers } from "../s
 import type { StateView } from "../state/model.js";
 import { eventAddrsOf } from "../state/triggers/new-run.js";
 import { eventJson } from "./environment.js";
-import { actionsOf, triggerOf } from "./run-end.js";
+import { actionsOf, triggerOf } from "./run-attempts.js";
 
 /** During an upgrade an older coordinator, which does not resend, may become the leader. Milliseconds. */
 const VALID_WITHOUT_RESEND_MS = 86_400_000;

@@ -15,7 +15,7 @@ import { admitRuns } from "./admission.js";
 import type { RunCost } from "./admission.js";
 import { nextRuns } from "./queue.js";
 import type { RunOwnership } from "./queue.js";
-import { actionsOf, finishCommandOf, isPartlyDeliveredMail, triggerOf } from "./run-end.js";
+import { actionsOf, finishCommandOf, isPartlyDeliveredMail, triggerOf } from "./run-attempts.js";
 import { coordinatorOf } from "./run-owners.js";
 import { NOTHING_DONE } from "../../triggers/actions/action.js";
 import type { ActionOutcome } from "../../triggers/actions/action.js";

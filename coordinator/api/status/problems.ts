@@ -12,7 +12,7 @@ import type { RunRecord } from "../../state/model.js";
 import { currentRuns } from "../../state/triggers/host-runs.js";
 import { runHostName, newestOfEachAction, openRuns } from "../../state/triggers/run-records.js";
 import { clusterConfig, quoteList } from "../../state/state.js";
-import { actionsOf, triggerOf } from "../../triggers/run-end.js";
+import { actionsOf, triggerOf } from "../../triggers/run-attempts.js";
 import type { BalancerSyncStatus, ProxySyncStatus } from "../../deliver/sync-status.js";
 import { consequenceOfLag } from "./consequences.js";
 import type { ControlContext, Problem } from "../context.js";
