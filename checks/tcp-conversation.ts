@@ -1,5 +1,5 @@
 import type { Socket } from "node:net";
-import type { TcpAnswer, TcpOptions, TcpPayload } from "../common/config/checks/tcp.js";
+import type { TcpExpectation, TcpOptions, TcpPayload } from "../common/config/checks/tcp.js";
 import { Pattern } from "../common/text/pattern.js";
 
 /** One step of the send/expect conversation of a `tcp` check. */
@@ -97,7 +97,7 @@ function sendStep(payload: TcpPayload): TcpStep {
   };
 }
 
-function expectStep(expected: TcpAnswer): TcpStep {
+function expectStep(expected: TcpExpectation): TcpStep {
   if (typeof expected === "object" && "regex" in expected) {
     const pattern = new Pattern(expected.regex);
     return {

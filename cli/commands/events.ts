@@ -5,9 +5,9 @@ import type { Timestamp } from "@bufbuild/protobuf/wkt";
 
 import { formatAge, parseDuration } from "../../common/text/duration.js";
 import { EVENT_TYPES } from "../../common/events/catalogue.js";
-import { subjectOf } from "../../common/events/cloud-event.js";
-import { isAfter, placeText, readPlace } from "../../common/events/place.js";
-import type { EventPlace } from "../../common/events/place.js";
+import { eventSubjectOf } from "../../common/events/cloud-event.js";
+import { isAfter, formatEventPosition, parseEventPosition } from "../../common/events/place.js";
+import type { EventPosition } from "../../common/events/place.js";
 import { toPlain } from "../../common/wire/plain.js";
 import type { PlainObject } from "../../common/wire/plain.js";
 import { EventSchema } from "../../proto/gen/clusterduck/v1/control_pb.js";
@@ -51,7 +51,7 @@ export function defineEvents(events: Command, context: CommandContext): void {
     );
 }
 
-type Since = EventPlace | { readonly atMs: number };
+type Since = EventPosition | { readonly atMs: number };
 
 const TIME = /^\d{4}-\d\d-\d\d(?:[T ]\d\d:\d\d(?::\d\d(?:\.\d+)?)?)?(?<zone>Z|[+-]\d\d:\d\d)?$/i;
 const CLOCK_SKEW_MAX_MS = 60_000;
@@ -59,7 +59,7 @@ const CLOCK_SKEW_MAX_MS = 60_000;
 /** Parses an event id, a time or an age. @throws InvalidArgumentError */
 export function parseSince(text: string, nowMs: number): Since {
   const trimmed = text.trim();
-  const cursor = readPlace(trimmed);
+  const cursor = parseEventPosition(trimmed);
   if (cursor !== null) return cursor;
   const atMs = TIME.test(trimmed) ? parseTime(trimmed) : nowMs - parseAge(trimmed);
   if (atMs <= nowMs + CLOCK_SKEW_MAX_MS) return { atMs };
@@ -90,7 +90,7 @@ function sinceRequest(since: Since | null) {
   if ("atMs" in since) return { sinceTime: timestampFromMs(since.atMs) };
   // Older coordinators ignore `sinceId` and resend all events of that log entry. `follow` skips those.
   const sinceIndex = BigInt(since.ordinal === Infinity ? since.index : Math.max(0, since.index - 1));
-  return { sinceIndex, sinceId: placeText(since) };
+  return { sinceIndex, sinceId: formatEventPosition(since) };
 }
 
 async function showEvents(session: CliSession, options: EventOptions): Promise<void> {
@@ -103,7 +103,7 @@ async function showEvents(session: CliSession, options: EventOptions): Promise<v
     // A finite list is printed as one document, a followed stream as one record per event.
     if (isData && !isFollowing) events.push(event);
     else if (isData) printStreamed(io, format, eventData(event));
-    else if (format === "name") io.out(`${placeText(cursorOf(event))}\n`);
+    else if (format === "name") io.out(`${formatEventPosition(cursorOf(event))}\n`);
     else io.out(formatEvent(event));
   }
   if (isData && !isFollowing) printData(io, format, events.map(eventData));
@@ -159,7 +159,7 @@ async function* follow(session: CliSession, options: EventOptions): AsyncGenerat
   }
 }
 
-function cursorOf({ index, ordinal }: Event): EventPlace {
+function cursorOf({ index, ordinal }: Event): EventPosition {
   return { index: Number(index), ordinal };
 }
 
@@ -178,7 +178,7 @@ function eventFormatter(io: CliIo): (event: Event) => string {
   let subjectWidth = SUBJECT_WIDTH;
   return (event) => {
     const at = event.at === undefined ? "-" : timestampDate(event.at).toISOString();
-    const subject = subjectOf({ ...event, data: event.data ?? {} }) || "-";
+    const subject = eventSubjectOf({ ...event, data: event.data ?? {} }) || "-";
     typeWidth = Math.max(typeWidth, event.type.length);
     subjectWidth = Math.max(subjectWidth, subject.length);
     const cells = [

@@ -4,7 +4,7 @@ import { CONFIG_LIMITS } from "./defaults.js";
 import { parseConfigText } from "./load.js";
 import { ConfigError } from "./problem.js";
 import { decodeConfig, readConfigText } from "./read-file.js";
-import { findExcess } from "./yaml-limits.js";
+import { checkYamlLimits } from "./yaml-limits.js";
 
 function errorOf(text: string, env: Readonly<Record<string, string>> = {}): ConfigError {
   try {
@@ -151,7 +151,7 @@ test("brackets in text, and sibling keys of any length, do not count as nesting"
     (_, index) => `${"k".repeat(index + 1)}:\n- a: |\n    [\n  b: "["\n`,
   );
 
-  assert.equal(findExcess(siblings.join("")), null);
+  assert.equal(checkYamlLimits(siblings.join("")), null);
 });
 
 test("aliases and variables cannot multiply a long value without limit", () => {

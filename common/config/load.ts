@@ -16,7 +16,7 @@ import { CLUSTER_KEYS } from "./schema/cluster.js";
 import { SchemaShape } from "./shape.js";
 import { yamlValue } from "./raw-scalar.js";
 import { defaultStateDir } from "./state-dir.js";
-import { findExcess } from "./yaml-limits.js";
+import { checkYamlLimits } from "./yaml-limits.js";
 import { TooManyProblems, YamlProblems } from "./yaml-problems.js";
 import type { ProblemDetails } from "./yaml-problems.js";
 import { YamlSource } from "./yaml-source.js";
@@ -53,7 +53,7 @@ export function readDaemonSections(path: string, env: Environment = process.env)
   const fileName = resolve(path);
   try {
     const whole = readConfigText(path);
-    const excess = findExcess(whole);
+    const excess = checkYamlLimits(whole);
     const text = excess === null ? whole : whole.slice(0, Math.min(excess.offset, SAMPLE_LENGTH));
     const problems = new YamlProblems(text, fileName);
     const source = new YamlSource(text, env, problems, {
@@ -77,7 +77,7 @@ export function parseConfigText(text: string, fileName: string, env: Environment
   assertConfigSize(fileName, Buffer.byteLength(text));
   const yaml = text.startsWith("\ufeff") ? text.slice(1) : text;
   const collector = new YamlProblems(yaml, fileName);
-  const excess = findExcess(yaml);
+  const excess = checkYamlLimits(yaml);
   if (excess !== null) {
     collector.addUnparsed(excess.offset, `the file ${excess.message}`);
     throw new ConfigError(fileName, collector.problems);

@@ -5,7 +5,7 @@ import type { JsonValue } from "./model.js";
 import { nodeAttributes } from "./schema/node.js";
 import { SchemaShape } from "./shape.js";
 import { readUnquoted, yamlValue } from "./raw-scalar.js";
-import { UNUSABLE_KEY } from "./yaml-nodes.js";
+import { FORBIDDEN_KEY } from "./yaml-nodes.js";
 import { PARSE_OPTIONS, reportIssues } from "./zod-problems.js";
 
 /** Characters in all attributes of a node. They are stored on every coordinator and rendered for every proxy. */
@@ -33,10 +33,10 @@ export function validateNodeAttributes(input: Readonly<Record<string, unknown>>)
     );
   }
   // The schema would silently drop this key, and protobuf cannot carry it.
-  if (Object.hasOwn(input, UNUSABLE_KEY)) {
+  if (Object.hasOwn(input, FORBIDDEN_KEY)) {
     throw new ClusterduckError(
       "INVALID_ARGUMENT",
-      `Invalid attribute "${UNUSABLE_KEY}": is a reserved name: use another name`,
+      `Invalid attribute "${FORBIDDEN_KEY}": is a reserved name: use another name`,
     );
   }
   const parsed = nodeAttributes.safeParse(input, PARSE_OPTIONS);

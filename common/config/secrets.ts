@@ -10,7 +10,7 @@ import type { JsonValue } from "./model.js";
 import { isSecretPath } from "./problem.js";
 import type { PathSegment } from "./problem.js";
 import { forEachNode, parseYaml } from "./yaml-document.js";
-import { findExcess, tokensOf } from "./yaml-limits.js";
+import { checkYamlLimits, tokensOf } from "./yaml-limits.js";
 import { isMerge, keyName, rangeOf } from "./yaml-nodes.js";
 
 /*
@@ -40,7 +40,7 @@ export function maskSecrets(text: string, key: string): string {
  */
 export function unmaskSecrets(text: string, texts: readonly string[], key: string): string {
   // Validation refuses a text that exceeds a limit.
-  if (text.search(MASK) < 0 || findExcess(text) !== null) return text;
+  if (text.search(MASK) < 0 || checkYamlLimits(text) !== null) return text;
   const rest = [...texts];
   const known = new Map<string, Secret>();
   const secretOf = (mask: string): Secret | undefined => {

@@ -3,7 +3,7 @@ import { isObject } from "./preprocess.js";
 import type { JsonValue } from "./model.js";
 import type { PathSegment } from "./problem.js";
 import { hints } from "./schema/hints.js";
-import type { Hint } from "./schema/hints.js";
+import type { SchemaHint } from "./schema/hints.js";
 
 type Schema = z.core.$ZodType;
 type Definition = z.core.$ZodTypes["_zod"]["def"];
@@ -16,7 +16,7 @@ export class SchemaShape {
   readonly schemas: readonly Schema[];
   readonly types = new Set<Definition["type"]>();
   readonly literals = new Set<unknown>();
-  readonly hints = new Set<Hint>();
+  readonly hints = new Set<SchemaHint>();
   /** Numbers and booleans are accepted only as a way to write text, as in a header. */
   isText = false;
   /** Any JSON value is accepted, and its type matters. */

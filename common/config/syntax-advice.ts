@@ -9,7 +9,7 @@ const INVISIBLE_NAMES: Readonly<Record<string, string>> = {
   "\u200b": "a zero-width space",
   "\ufeff": "a byte order mark",
 };
-/** In the indentation, or after `:` or `-`. Web pages, chats and word processors put these there. */
+/** Unicode spaces in the indentation, or after `:` or `-`. They come from web pages, chats and documents. */
 const INVISIBLE = /(?<=^ {0,200}|[:-] ?)[\u00a0\u2000-\u200b\u202f\u2060\u3000\ufeff]/m;
 
 /** The first character that looks like a space where YAML needs a real one. */

@@ -18,7 +18,7 @@ function problemsOf(text: string): readonly string[] {
   return [];
 }
 
-test("certificates are named by path, counted from the file's folder, in either words", () => {
+test("certificate paths are resolved against the file's directory, with or without the _file suffix", () => {
   const wanted = {
     ca: "/etc/clusterduck/tls/ca.crt",
     cert: "/srv/c1.crt",
@@ -37,7 +37,7 @@ test("certificates are named by path, counted from the file's folder, in either 
   assert.equal(parse("{}").agent.tls, null);
 });
 
-test("the original's pattern names all three files, also where the original had it", () => {
+test("a %s pattern names all three files, under coordinator.tls or in the raft transport", () => {
   const wanted = {
     ca: "/etc/clusterduck/duck.ca",
     cert: "/etc/clusterduck/duck.crt",
@@ -49,7 +49,7 @@ test("the original's pattern names all three files, also where the original had 
   assert.equal(parse("transports: [{type: raft, address: 'tls://127.0.0.1:1'}]").coordinator.tls, null);
 });
 
-test("certificates may stand in the configuration itself, keys may not and are never shown", () => {
+test("certificates can be inline, but an inline key is rejected and never shown", () => {
   const { tls } = parse(`coordinator: {tls: {ca: "${PEM}", cert: "${PEM}", key: c1.key}}`).coordinator;
 
   assert.equal(tls?.ca, PEM.replaceAll("\\n", "\n"));
@@ -65,7 +65,7 @@ test("certificates may stand in the configuration itself, keys may not and are n
   assert.deepEqual(others, []);
 });
 
-test("what is missing, twice there, or no pattern is told", () => {
+test("missing keys, duplicate keys and an invalid pattern are reported", () => {
   assert.deepEqual(problemsOf("coordinator: {tls: {ca: a, cert: b}}"), [
     'coordinator.tls: key is missing: ca, cert and key are all required [{"ca":"a","cert":"b"}]',
   ]);
@@ -80,7 +80,7 @@ test("what is missing, twice there, or no pattern is told", () => {
   assert.match(problemsOf("agent: {tls: {cacert: a}}").join("\n"), /unknown key "cacert"/);
 });
 
-test("with certificates a coordinator listens anywhere, and says where it is reached", () => {
+test("with TLS, a coordinator can listen on any address and advertise another", () => {
   const { coordinator } = parse(
     "coordinator: {listen: '0.0.0.0:7400', http: '[::]:8484', advertise: 'tls://c1.example:7400', tls: duck.%s}",
   );

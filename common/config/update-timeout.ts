@@ -1,10 +1,10 @@
 import { CONFIG_DEFAULTS } from "./defaults.js";
 import type { ProxyTargetConfig } from "./model.js";
 
-/** For writing the files and reporting the result. Milliseconds. */
+/** Allowance for writing the files and reporting the result. */
 const MARGIN_MS = 10_000;
 
-/** How long one update of a load balancer may take. `reload.timeout` limits the reload, and then the wait for a new worker. */
+/** Time limit of one load balancer update. `reload.timeout` applies twice: to the reload and the new worker. */
 export function updateTimeoutOf({ validateTimeoutMs, reload }: ProxyTargetConfig): number {
   const defaults = CONFIG_DEFAULTS.balancer;
   const reloadMs = reload.kind === "none" ? 0 : (reload.timeoutMs ?? defaults.reloadCommandTimeoutMs);

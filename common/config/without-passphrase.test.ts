@@ -13,7 +13,7 @@ for (const [form, written] of [
   ["anchored", `&secret ${SECRET}`],
   ["with a default in it", `"\${DUCK:-${SECRET}} and more"`],
 ] as const) {
-  test(`a passphrase ${form} leaves the text, and nothing else does`, () => {
+  test(`a passphrase (${form}) is removed, and the rest of the text is kept`, () => {
     const before =
       "# passphrase: see below\nclusters: {web: {type: tcp}} # kept\ntransports:\n  - type: raft\n";
     const after = "    address: 127.0.0.1:9910\n";
@@ -27,7 +27,7 @@ for (const [form, written] of [
   });
 }
 
-test("a passphrase in braces leaves them whole; a variable, a file and other texts stay", () => {
+test("a passphrase is removed from a flow mapping, while variables, file paths and comments are kept", () => {
   assert.equal(
     withoutPassphrase(`transports: [{type: raft, passphrase: ${SECRET}, address: 1}]`),
     "transports: [{type: raft, passphrase: null, address: 1}]",
@@ -40,7 +40,7 @@ test("a passphrase in braces leaves them whole; a variable, a file and other tex
     assert.equal(withoutPassphrase(text), text);
 });
 
-test("the passphrase is a text, a variable or a file, long enough, and never shown", () => {
+test("the passphrase can be text, a variable or a file, has a minimum length, and is never shown", () => {
   const passphraseOf = (entry: string, env = {}) =>
     parseConfigText(`transports: [{type: raft, ${entry}}]`, "/etc/d/c.yaml", env).coordinator.raft.passphrase;
 

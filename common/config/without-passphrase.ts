@@ -3,8 +3,8 @@ import { parseYaml } from "./yaml-document.js";
 import { findPair } from "./yaml-nodes.js";
 
 /**
- * The text of a configuration without the passphrase that it may hold, for what all coordinators share and
- * `duckctl config show` prints. `${VAR}` stays, as it tells nothing. The rest of the text stays as it is.
+ * Replaces the Raft passphrase with null before the text is replicated or shown by `duckctl config show`. A plain
+ * `${VAR}` reference reveals nothing and is kept, as is the rest of the text.
  */
 export function withoutPassphrase(text: string): string {
   if (!text.includes("passphrase")) return text;
@@ -22,7 +22,7 @@ export function withoutPassphrase(text: string): string {
     .filter(({ value }) => !/^\$\{[^}]*\}$/.test(value))
     .sort((left, right) => right.start - left.start)
     .reduce((rest, { start, end }) => {
-      // A block of lines ends with the line break before what follows.
+      // A block scalar's range includes its final line break, which must be kept.
       const ending = rest.slice(start, end).endsWith("\n") ? "\n" : "";
       return `${rest.slice(0, start)}null${ending}${rest.slice(end)}`;
     }, text);

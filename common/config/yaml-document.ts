@@ -3,9 +3,9 @@ import type { Document, LineCounter, Scalar, ScalarTag, YAMLMap, YAMLSeq } from 
 import type { JsonValue } from "./model.js";
 import { toScalar, RawScalar } from "./raw-scalar.js";
 
-/* The one way to parse a configuration text. Check a text with `findExcess` first, unless it was accepted before. */
+/* All configuration text is parsed here. Check untrusted text with `checkYamlLimits` first. */
 
-const SPELLED_TAG: ScalarTag = {
+const RAW_SCALAR_TAG: ScalarTag = {
   tag: "!spelled",
   default: true,
   identify: (value) => value instanceof RawScalar,
@@ -26,7 +26,7 @@ export function parseYaml(text: string, lineCounter?: LineCounter): Document.Par
       version: "1.2",
       schema: "core",
       merge: true,
-      customTags: [SPELLED_TAG],
+      customTags: [RAW_SCALAR_TAG],
       // The library's duplicate check is quadratic in the number of keys.
       uniqueKeys: false,
       prettyErrors: false,
@@ -56,8 +56,8 @@ function linkAliases(document: Document): void {
 }
 
 /**
- * A document for changing a user's text. Printing it keeps `0123` and `1.10` as they are, because such values are
- * `Spelled`, also in the result of `toData`.
+ * Parses a user's text for editing. Values such as `0123` and `1.10` become `RawScalar`, also in the result of
+ * `toData`, so that printing the document keeps their spelling.
  */
 export function editableYaml(text: string): Document.Parsed {
   const document = parseYaml(text);

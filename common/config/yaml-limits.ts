@@ -2,7 +2,7 @@ import { CST, Lexer } from "yaml";
 import { CONFIG_LIMITS } from "./defaults.js";
 
 /** A limit that a text exceeds, and the offset at which it does. */
-export type Excess = { readonly offset: number; readonly message: string };
+export type LimitViolation = { readonly offset: number; readonly message: string };
 
 export const TOO_DEEP = `is nested more than ${CONFIG_LIMITS.depth} levels deep`;
 const TOO_MANY_TOKENS = `has more than ${CONFIG_LIMITS.tokens} YAML tokens (keys, values, punctuation and line breaks): share settings with anchors, or let agents register the nodes`;
@@ -16,7 +16,7 @@ type Level = { readonly column: number | null; readonly isList: boolean; entries
  * Checks the size limits in constant memory. The parser needs about 500 bytes per value, and time quadratic in the
  * depth, so it may only see texts that pass.
  */
-export function findExcess(text: string): Excess | null {
+export function checkYamlLimits(text: string): LimitViolation | null {
   const levels: Level[] = [];
   let tokens = 0;
   let lineStart = 0;

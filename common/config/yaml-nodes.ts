@@ -3,13 +3,10 @@ import type { Document, Node, Pair, YAMLMap } from "yaml";
 import { isExtensionKey } from "./preprocess.js";
 import { forEachNode } from "./yaml-document.js";
 
-/* Small questions about a YAML text and the nodes of its document. */
+/* Helpers for inspecting the nodes of a parsed YAML document. */
 
-/**
- * Assigned to a plain object this key sets its prototype and is lost, also in protobuf's maps and structs. No
- * header, attribute, label or variable needs it, so it is refused wherever it stands.
- */
-export const UNUSABLE_KEY = "__proto__";
+/** Rejected everywhere: assigning it sets an object's prototype, and protobuf maps and structs lose it too. */
+export const FORBIDDEN_KEY = "__proto__";
 
 /** The pair that sets a key, in the mapping itself or in a merged one. Aliases must not form a cycle. */
 export function findPair(map: YAMLMap, key: string, document: Document): Pair | undefined {
@@ -26,7 +23,7 @@ export function findPair(map: YAMLMap, key: string, document: Document): Pair | 
   return undefined;
 }
 
-/** A key as it is written: `1.10`, `0x10` and `null` are text. Null for a key that is empty or no scalar. */
+/** A key's source text, so `1.10`, `0x10` and `null` stay text. Null if the key is empty or not a scalar. */
 export function keyName(pair: unknown): string | null {
   if (!isPair(pair) || !isScalar(pair.key)) return null;
   const { value, source = "" } = pair.key;
@@ -39,9 +36,9 @@ export function isMerge(pair: Pair): boolean {
 }
 
 /** Offsets of the start and the end in the text. */
-export type Range = readonly [number, number];
+export type TextRange = readonly [number, number];
 
-export function rangeOf(node: unknown): Range {
+export function rangeOf(node: unknown): TextRange {
   const range = typeof node === "object" && node !== null && "range" in node ? (node as Node).range : null;
   return range ? [range[0], range[1]] : [0, 1];
 }

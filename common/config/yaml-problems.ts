@@ -16,7 +16,7 @@ import {
 import { secretsIn } from "./secrets.js";
 import { describeSyntaxError, findInvisible, QUOTE_SECRET, quotingAdvice } from "./syntax-advice.js";
 import { findPair, rangeOf } from "./yaml-nodes.js";
-import type { Range } from "./yaml-nodes.js";
+import type { TextRange } from "./yaml-nodes.js";
 
 type Path = readonly PathSegment[];
 
@@ -24,16 +24,13 @@ export type ProblemDetails = {
   readonly value?: JsonValue | undefined;
   readonly allowed?: readonly string[];
   readonly suggestion?: string | null;
-  /** Mark the key rather than its value. */
+  /** Underline the key rather than its value. */
   readonly isAboutKey?: boolean;
-  /**
-   * For an entry that can be a secret under a misspelt key or at a wrong indentation: the message without the value.
-   * It is used if there is a secret nearby.
-   */
+  /** A message without the value, used if a secret is nearby: the entry may be a misspelt or misindented secret. */
   readonly ifMisplacedSecret?: string;
 };
 
-/** Ends validation early, when looking for more problems is not worth its cost. */
+/** Ends validation early, once the limit of reported problems is reached. */
 export class TooManyProblems extends Error {}
 
 export const SYNTAX_ERRORS_MAX = 20;
@@ -52,7 +49,7 @@ export class YamlProblems {
   document: Document | undefined;
   readonly #text: string;
   readonly #fileName: string;
-  #secretRanges: readonly Range[] | undefined;
+  #secretRanges: readonly TextRange[] | undefined;
   #warningCount = 0;
 
   constructor(text: string, fileName: string) {
@@ -77,7 +74,7 @@ export class YamlProblems {
     } else this.add(range, path, message, details);
   }
 
-  /** Repeats, which aliases cause, are dropped. */
+  /** Drops duplicate warnings for one position, which aliases cause. */
   warn(path: Path, message: string, isAboutKey = false): void {
     if (++this.#warningCount > CONFIG_LIMITS.problems) return;
     const { line, column } = this.#lineAt(this.#find(path, isAboutKey).range[0]);
@@ -85,7 +82,7 @@ export class YamlProblems {
     this.warnings.push({ line, column, path: formatPath(path), message });
   }
 
-  /** For a text that was not parsed. */
+  /** Adds a problem for a text that was not parsed, so its line starts must be computed here. */
   addUnparsed(offset: number, message: string): void {
     this.lines.addNewLine(0);
     for (let at = this.#text.indexOf("\n"); at >= 0 && at < offset; at = this.#text.indexOf("\n", at + 1))
@@ -93,7 +90,7 @@ export class YamlProblems {
     this.add([offset, offset + 1], [], message, { isLineHidden: true });
   }
 
-  /** One mistake causes many errors after it, so only the first error of each of the first lines is reported. */
+  /** One mistake causes follow-up errors, so only the first few are reported, at most one per line. */
   addSyntaxErrors(errors: readonly YAMLError[]): void {
     const first = errors.slice(0, SYNTAX_ERRORS_MAX);
     const invisible = findInvisible(this.#text);
@@ -129,7 +126,7 @@ export class YamlProblems {
 
   /** @throws TooManyProblems */
   add(
-    [from, to]: Range,
+    [from, to]: TextRange,
     path: Path,
     message: string,
     details: ProblemDetails & { readonly isLineHidden?: boolean } = {},
@@ -175,7 +172,7 @@ export class YamlProblems {
     return this.#secretRanges.some(([from, to]) => from < end && to > start);
   }
 
-  /** Something missing at the end is reported after the last word, not on the empty line below it. */
+  /** An offset in trailing whitespace is moved back to the last word, not reported on an empty line. */
   #lineAt(offset: number): { line: number; column: number; start: number; text: string } {
     const { line, col } = this.lines.linePos(Math.min(offset, this.#text.length));
     const start = this.lines.lineStarts[line - 1] ?? 0;
@@ -184,10 +181,10 @@ export class YamlProblems {
   }
 
   /** The position of the key or the value at `path`, and its pair if it is in a mapping. */
-  #find(path: Path, isAboutKey: boolean): { readonly range: Range; readonly pair: Pair | undefined } {
+  #find(path: Path, isAboutKey: boolean): { readonly range: TextRange; readonly pair: Pair | undefined } {
     const document = this.document as Document;
     let node: unknown = document.contents;
-    let place: unknown = node;
+    let target: unknown = node;
     let pair: Pair | undefined;
     for (const [position, segment] of path.entries()) {
       if (isAlias(node)) node = node.resolve(document);
@@ -199,9 +196,9 @@ export class YamlProblems {
       const isBlock = (isMap(next) || isSeq(next)) && next.flow !== true;
       const [start, end] = rangeOf(next);
       const prefersKey = (isLast && isAboutKey) || isBlock || next === null || end <= start;
-      place = pair !== undefined && prefersKey ? pair.key : next;
+      target = pair !== undefined && prefersKey ? pair.key : next;
       node = next;
     }
-    return { range: rangeOf(place), pair };
+    return { range: rangeOf(target), pair };
   }
 }

@@ -12,7 +12,7 @@ import { isHiddenValue } from "./redact.js";
 import { readUnquoted, toScalar } from "./raw-scalar.js";
 import { parseYaml } from "./yaml-document.js";
 import { TOO_DEEP } from "./yaml-limits.js";
-import { anchorKeysOf, isMerge, keyName, rangeOf, UNUSABLE_KEY } from "./yaml-nodes.js";
+import { anchorKeysOf, isMerge, keyName, rangeOf, FORBIDDEN_KEY } from "./yaml-nodes.js";
 import { SYNTAX_ERRORS_MAX, TooManyProblems } from "./yaml-problems.js";
 import type { YamlProblems } from "./yaml-problems.js";
 
@@ -20,8 +20,8 @@ export type { ProblemDetails } from "./yaml-problems.js";
 
 type Path = readonly PathSegment[];
 
-/** For reading a part of a text that may be invalid elsewhere. */
-type Excerpt = {
+/** Options for reading part of a text that may be invalid elsewhere. */
+type PartialRead = {
   /** Read only these top-level keys. */
   readonly sections?: readonly string[];
   /** Ignore syntax errors from this offset on. */
@@ -29,8 +29,8 @@ type Excerpt = {
 };
 
 /**
- * Reads a YAML text that has passed `findExcess` into plain data, with aliases, merge keys and variables expanded.
- * Scalars can be `Spelled`.
+ * Converts a YAML text that has passed `checkYamlLimits` to plain data, with aliases, merge keys and variables
+ * expanded. Scalars can be `RawScalar`.
  */
 export class YamlSource {
   /** Undefined if the text is not YAML or exceeds a limit. A value that has a problem is null. */
@@ -50,7 +50,7 @@ export class YamlSource {
     text: string,
     env: Environment,
     problems: YamlProblems,
-    { sections, errorsBefore = Infinity }: Excerpt = {},
+    { sections, errorsBefore = Infinity }: PartialRead = {},
   ) {
     this.#env = env;
     this.#problems = problems;
@@ -115,14 +115,14 @@ export class YamlSource {
   #readMap(map: YAMLMap, path: Path, depth: number, aliases: readonly Node[]): JsonValue {
     const result: Record<string, JsonValue> = {};
     let merged: Record<string, JsonValue> | undefined;
-    const firstPlaces = new Map<string, unknown>();
+    const firstKeys = new Map<string, unknown>();
     for (const pair of map.items) {
       const name = keyName(pair);
-      if (this.#isAborted || !this.#fits(name ?? "", pair.key, path)) return null;
+      if (this.#isAborted || !this.#countLength(name ?? "", pair.key, path)) return null;
       const keyPath = [...path, name ?? ""];
       if (name === null) {
         this.#problems.addUnusableKey(pair.key, path);
-      } else if (name === UNUSABLE_KEY) {
+      } else if (name === FORBIDDEN_KEY) {
         this.#reject(pair.key, keyPath, `the key "${name}" is not allowed: use another name`);
       } else if (isMerge(pair)) {
         merged ??= {};
@@ -135,11 +135,11 @@ export class YamlSource {
           else if (!this.#isAborted)
             this.#reject(pair.value, path, "<< needs a mapping, or a list of mappings");
         }
-      } else if (firstPlaces.has(name)) {
-        const line = this.#problems.lineOf(firstPlaces.get(name));
+      } else if (firstKeys.has(name)) {
+        const line = this.#problems.lineOf(firstKeys.get(name));
         this.#reject(pair.key, keyPath, `duplicate key "${name}": it is already set on line ${line}`);
       } else {
-        firstPlaces.set(name, pair.key);
+        firstKeys.set(name, pair.key);
         result[name] = this.#read(pair.value, keyPath, depth + 1, aliases);
       }
     }
@@ -148,12 +148,12 @@ export class YamlSource {
 
   #readScalar(node: Scalar, path: Path): JsonValue {
     const { value, source = "" } = node;
-    if (!this.#fits(source, node, path)) return null;
+    if (!this.#countLength(source, node, path)) return null;
     if (value === null || typeof value === "boolean" || typeof value === "number") {
       // A tag such as !!int states the type.
       return toScalar(value, node.tag === undefined ? source : String(value ?? ""));
     }
-    // After a %YAML 1.1 directive.
+    // The parser produces dates only after a %YAML 1.1 directive.
     if (value instanceof Date && node.tag === undefined) return source;
     if (typeof value !== "string")
       return this.#reject(node, path, "must be text, a number, true, false or null");
@@ -169,12 +169,12 @@ export class YamlSource {
       if (isExtensionKey(String(path[0]))) this.#deferred.push({ node, path, message });
       else this.#reject(node, path, message);
     }
-    if (!this.#fits(text.slice(value.length), node, path)) return null;
+    if (!this.#countLength(text.slice(value.length), node, path)) return null;
     return node.type === "PLAIN" && text !== value ? readUnquoted(text) : text;
   }
 
   /** Counts text towards the limit: a few aliases or variables can repeat one long value many times. */
-  #fits(text: string, node: unknown, path: Path): boolean {
+  #countLength(text: string, node: unknown, path: Path): boolean {
     this.#expandedLength += text.length;
     if (this.#expandedLength <= CONFIG_LIMITS.expandedLength) return true;
     this.#abort(

@@ -7,8 +7,8 @@ import { closestMatch } from "./suggest.js";
 import type { ProblemDetails } from "./yaml-problems.js";
 
 /*
- * Zod's issues in our words. Zod leaves out of an issue what the schema would have allowed, so the error
- * map notes it in the message; a message without the mark was written by the schema itself and stands.
+ * Converts Zod's issues to configuration problems. Zod omits the allowed keys from an issue, so the error map encodes
+ * them in the message, after `MARK`. A message without `MARK` comes from the schema and is kept.
  */
 
 type Issue = z.core.$ZodIssue;
@@ -17,9 +17,9 @@ type Report = (path: readonly PathSegment[], message: string, details?: ProblemD
 const MARK = "\u0000";
 
 /** For `safeParse`. Zod would compile a parser per object schema, which takes longer than it saves on one file. */
-export const PARSE_OPTIONS = { error: noteAllowed, jitless: true } as const;
+export const PARSE_OPTIONS = { error: encodeAllowed, jitless: true } as const;
 
-function noteAllowed(issue: z.core.$ZodRawIssue): string {
+function encodeAllowed(issue: z.core.$ZodRawIssue): string {
   return MARK + JSON.stringify(allowedBy(issue));
 }
 
@@ -41,19 +41,18 @@ type Definition = {
   }[];
 };
 
-/** Reports every issue of a parse. `data` is what was parsed. */
 export function reportIssues(issues: readonly Issue[], data: JsonValue, report: Report): void {
   for (const issue of issues) reportIssue(issue, issue.path as PathSegment[], data, report);
 }
 
 function reportIssue(issue: Issue, path: readonly PathSegment[], data: JsonValue, report: Report): void {
-  const value = shownAt(data, path);
-  const own = issue.message.startsWith(MARK) ? null : issue.message;
-  const allowed = own === null ? (JSON.parse(issue.message.slice(1)) as string[]) : [];
+  const value = displayValueAt(data, path);
+  const custom = issue.message.startsWith(MARK) ? null : issue.message;
+  const allowed = custom === null ? (JSON.parse(issue.message.slice(1)) as string[]) : [];
   switch (issue.code) {
     case "unrecognized_keys":
       for (const key of issue.keys) {
-        const message = own ?? `unknown key ${show(key)}`;
+        const message = custom ?? `unknown key ${show(key)}`;
         report([...path, key], message, {
           ifMisplacedSecret: message,
           allowed,
@@ -66,7 +65,7 @@ function reportIssue(issue: Issue, path: readonly PathSegment[], data: JsonValue
       }
       return;
     case "invalid_union":
-      reportUnion(issue, path, data, { own, allowed }, report);
+      reportUnion(issue, path, data, { custom, allowed }, report);
       return;
     case "invalid_key": {
       const [inner] = issue.issues;
@@ -83,10 +82,10 @@ function reportIssue(issue: Issue, path: readonly PathSegment[], data: JsonValue
       const values = issue.values.map(String);
       if (value === undefined) report(path, "is missing", { allowed: values });
       else
-        report(path, own ?? `${show(value)} is not an allowed value`, {
+        report(path, custom ?? `${show(value)} is not an allowed value`, {
           value,
           allowed: values,
-          suggestion: nearestTo(value, values),
+          suggestion: suggestFor(value, values),
         });
       return;
     }
@@ -96,7 +95,7 @@ function reportIssue(issue: Issue, path: readonly PathSegment[], data: JsonValue
       const details = isStrayItem
         ? { value, ifMisplacedSecret: "expected a mapping: check the indentation" }
         : { value };
-      report(path, own ?? describe(issue, value), details);
+      report(path, custom ?? describe(issue, value), details);
     }
   }
 }
@@ -105,33 +104,33 @@ function reportUnion(
   issue: z.core.$ZodIssueInvalidUnion,
   path: readonly PathSegment[],
   data: JsonValue,
-  words: { readonly own: string | null; readonly allowed: readonly string[] },
+  info: { readonly custom: string | null; readonly allowed: readonly string[] },
   report: Report,
 ): void {
-  const value = shownAt(data, path);
+  const value = displayValueAt(data, path);
   if (issue.errors.length === 0) {
     if (typeof value !== "string")
       return report(
         path,
-        value === undefined ? "is missing" : (words.own ?? `${show(value)} is not an allowed value`),
-        { value, allowed: words.allowed },
+        value === undefined ? "is missing" : (info.custom ?? `${show(value)} is not an allowed value`),
+        { value, allowed: info.allowed },
       );
-    return report(path, words.own ?? `${show(value)} is not an allowed value`, {
+    return report(path, info.custom ?? `${show(value)} is not an allowed value`, {
       value,
-      allowed: words.allowed,
-      suggestion: closestMatch(value, words.allowed),
+      allowed: info.allowed,
+      suggestion: closestMatch(value, info.allowed),
     });
   }
-  // The form that was meant is the one whose outside fits; what is wrong inside is then the problem.
-  const fitting = issue.errors.filter((branch) => !branch.some(isOutsideMismatch));
-  const fewest = Math.min(...fitting.map((branch) => branch.length));
-  const [meant, rival] = fitting.filter((branch) => branch.length === fewest);
-  if (meant !== undefined && rival === undefined) {
-    for (const inner of meant) reportIssue(inner, [...path, ...(inner.path as PathSegment[])], data, report);
+  // Report the inner issues of the union member whose outer type matches and that has the fewest issues.
+  const matching = issue.errors.filter((branch) => !branch.some(isOuterMismatch));
+  const fewest = Math.min(...matching.map((branch) => branch.length));
+  const [best, tied] = matching.filter((branch) => branch.length === fewest);
+  if (best !== undefined && tied === undefined) {
+    for (const inner of best) reportIssue(inner, [...path, ...(inner.path as PathSegment[])], data, report);
     return;
   }
-  if (words.own !== null)
-    return report(path, value === undefined ? `is missing: ${words.own}` : words.own, { value });
+  if (info.custom !== null)
+    return report(path, value === undefined ? `is missing: ${info.custom}` : info.custom, { value });
   const expected = new Set(expectations({ ...issue, path: [] }));
   const list = [...expected].join(", or ");
   report(
@@ -141,13 +140,13 @@ function reportUnion(
   );
 }
 
-/** The value is of another kind altogether: a text where a list was asked for. */
+/** Whether the value has the wrong type altogether, such as text instead of a list. */
 function isMismatch(issue: Issue): boolean {
   if (issue.code !== "invalid_union") return issue.code === "invalid_type" || issue.code === "invalid_value";
-  return issue.errors.length > 0 && issue.errors.every((branch) => branch.some(isOutsideMismatch));
+  return issue.errors.length > 0 && issue.errors.every((branch) => branch.some(isOuterMismatch));
 }
 
-function isOutsideMismatch(issue: Issue): boolean {
+function isOuterMismatch(issue: Issue): boolean {
   return issue.path.length === 0 && isMismatch(issue);
 }
 
@@ -170,9 +169,9 @@ function describe(issue: Issue, value: JsonValue | undefined): string {
       return `expected ${typeName(issue.expected)}, found ${kindOf(value)}${quotes}`;
     }
     case "too_small":
-      return `${measured(issue.origin, value)} must be at least ${String(issue.minimum)}`;
+      return `${describeSize(issue.origin, value)} must be at least ${String(issue.minimum)}`;
     case "too_big":
-      return `${measured(issue.origin, value)} must be at most ${String(issue.maximum)}`;
+      return `${describeSize(issue.origin, value)} must be at most ${String(issue.maximum)}`;
     case "invalid_format":
       return `${show(value)} has an invalid format`;
     case "not_multiple_of":
@@ -182,7 +181,7 @@ function describe(issue: Issue, value: JsonValue | undefined): string {
   }
 }
 
-function measured(origin: string, value: JsonValue | undefined): string {
+function describeSize(origin: string, value: JsonValue | undefined): string {
   if (value === HIDDEN) return origin === "string" ? "its length" : "its value";
   if (origin === "string" && typeof value === "string") return `has ${counted(value.length, "character")},`;
   if (Array.isArray(value)) return `has ${counted(value.length, "entry", "entries")},`;
@@ -211,7 +210,7 @@ function kindOf(value: JsonValue): string {
   return typeof value === "string" ? `the text ${show(value)}` : show(value);
 }
 
-function nearestTo(value: JsonValue, candidates: readonly string[]): string | null {
+function suggestFor(value: JsonValue, candidates: readonly string[]): string | null {
   return typeof value === "string" ? closestMatch(value, candidates) : null;
 }
 
@@ -228,13 +227,12 @@ function has(value: JsonValue | undefined, key: string): boolean {
 
 const HIDDEN = "(hidden)";
 
-/** The value for messages; of a secret, only whether it is there. */
-function shownAt(data: JsonValue, path: readonly PathSegment[]): JsonValue | undefined {
+/** The value at `path` for use in messages. A secret scalar is replaced by `HIDDEN`. */
+function displayValueAt(data: JsonValue, path: readonly PathSegment[]): JsonValue | undefined {
   const value = valueAt(data, path);
   return typeof value !== "object" && value !== undefined && isHiddenValue(path, value) ? HIDDEN : value;
 }
 
-/** What stands at a path; undefined when nothing does. */
 function valueAt(data: JsonValue, path: readonly PathSegment[]): JsonValue | undefined {
   let value: JsonValue | undefined = data;
   for (const segment of path) {

@@ -7,7 +7,7 @@ import { EVENTS } from "./catalogue.js";
 const PAGE = new URL("../../docs/reference/events.md", import.meta.url);
 const HEADING = "## Event types\n";
 
-test("the reference page has every type of event, with what it tells", () => {
+test("the reference page lists every event type with its fields", () => {
   const [introduction = "", types = ""] = readFileSync(PAGE, "utf8").split(HEADING);
   const wanted = Object.entries(EVENTS).map(([type, { when, data }]) => {
     const fields = Object.entries(data).map(([field, meaning]) => `- \`${field}\`: ${meaning}`);
@@ -16,5 +16,5 @@ test("the reference page has every type of event, with what it tells", () => {
 
   if (process.env["UPDATE_GOLDEN"] === "1")
     writeFileSync(PAGE, `${introduction}${HEADING}${wanted.join("")}`);
-  else assert.equal(types, wanted.join(""), "UPDATE_GOLDEN=1 writes the page anew");
+  else assert.equal(types, wanted.join(""), "UPDATE_GOLDEN=1 regenerates the page");
 });

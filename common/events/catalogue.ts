@@ -1,6 +1,6 @@
 /**
- * Everything that the tier tells of, by type: when, and what the event's `data` hold besides `message`, `cluster` and
- * `addr`. The reference page is this text. A type stays what it is: people's programs go by it.
+ * All event types: when each is emitted, and the fields of its `data` besides `message`, `cluster` and `addr`.
+ * docs/reference/events.md is generated from this table. Never rename a type: users' programs depend on them.
  */
 export const EVENTS = {
   state: {
@@ -287,7 +287,7 @@ export const EVENTS = {
 
 export type EventType = keyof typeof EVENTS;
 
-/** What an event of a type may tell besides its message. */
+/** The `data` fields that an event of this type may have. */
 export type EventData<Type extends EventType> = {
   readonly [Field in keyof (typeof EVENTS)[Type]["data"]]?: unknown;
 };

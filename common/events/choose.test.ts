@@ -1,26 +1,26 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
-import { isTypeOf, readEventType } from "./choose.js";
+import { matchesEventType, parseEventType } from "./choose.js";
 
-test("readEventType() takes whole types, the part before a dot, and the seed's word", () => {
-  assert.equal(readEventType("state"), "state");
-  assert.equal(readEventType("agent"), "agent");
-  assert.equal(readEventType("agent.lost"), "agent.lost");
-  assert.equal(readEventType("changed"), "nodes");
+test("parseEventType() accepts full types, prefixes and the alias changed", () => {
+  assert.equal(parseEventType("state"), "state");
+  assert.equal(parseEventType("agent"), "agent");
+  assert.equal(parseEventType("agent.lost"), "agent.lost");
+  assert.equal(parseEventType("changed"), "nodes");
 });
 
-test("readEventType() refuses a misspelt type, which would stay silent for ever", () => {
+test("parseEventType() rejects a misspelt type, which would silently match nothing", () => {
   for (const text of ["states", "agent.", "", "constructor"]) {
-    assert.throws(() => readEventType(text), {
+    assert.throws(() => parseEventType(text), {
       code: "INVALID_ARGUMENT",
       message: /expected one of state, active/,
     });
   }
 });
 
-test("isTypeOf() matches whole words only", () => {
-  assert.ok(isTypeOf("agent.lost", "agent"));
-  assert.ok(!isTypeOf("agent.lost", "age"));
-  assert.ok(!isTypeOf("nodes", "node"));
+test("matchesEventType() matches whole segments only", () => {
+  assert.ok(matchesEventType("agent.lost", "agent"));
+  assert.ok(!matchesEventType("agent.lost", "age"));
+  assert.ok(!matchesEventType("nodes", "node"));
 });

@@ -1,22 +1,22 @@
 import { ClusterduckError } from "../errors.js";
 import { EVENT_TYPES } from "./catalogue.js";
 
-/** The seed's word for a changed set of nodes. */
+/** `changed` is the original clusterduck's name for the `nodes` event. */
 const ALIASES: Readonly<Record<string, string>> = { changed: "nodes" };
 
 /**
- * A type as people ask for it: `agent` stands for `agent.lost` and `agent.found`.
- * @throws ClusterduckError INVALID_ARGUMENT that lists the types: a misspelt one would stay silent for ever.
+ * Parses an event type or a prefix: `agent` selects `agent.lost`, `agent.found` and so on.
+ * @throws ClusterduckError INVALID_ARGUMENT for an unknown type, which would silently match nothing.
  */
-export function readEventType(text: string): string {
+export function parseEventType(text: string): string {
   const type = Object.hasOwn(ALIASES, text) ? (ALIASES[text] ?? text) : text;
-  if (EVENT_TYPES.some((each) => isTypeOf(each, type))) return type;
+  if (EVENT_TYPES.some((each) => matchesEventType(each, type))) return type;
   throw new ClusterduckError(
     "INVALID_ARGUMENT",
     `Unknown event type ${JSON.stringify(text)}: expected one of ${EVENT_TYPES.join(", ")}, or a prefix such as agent`,
   );
 }
 
-export function isTypeOf(type: string, wanted: string): boolean {
-  return type === wanted || type.startsWith(`${wanted}.`);
+export function matchesEventType(type: string, filter: string): boolean {
+  return type === filter || type.startsWith(`${filter}.`);
 }

@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
-import { cloudEvent } from "./cloud-event.js";
-import { readPlace } from "./place.js";
+import { toCloudEvent } from "./cloud-event.js";
+import { parseEventPosition } from "./place.js";
 
 const LOST = {
   clusterId: "k1",
@@ -16,8 +16,8 @@ const LOST = {
   data: { agent: "a1", cause: "silent" },
 };
 
-test("cloudEvent() has everything that CloudEvents 1.0 asks for, and an id that says where it stands", () => {
-  assert.deepEqual(cloudEvent(LOST), {
+test("toCloudEvent() sets all required CloudEvents 1.0 attributes, with the log position as id", () => {
+  assert.deepEqual(toCloudEvent(LOST), {
     specversion: "1.0",
     id: "4711.2",
     source: "/clusterduck/k1",
@@ -29,18 +29,18 @@ test("cloudEvent() has everything that CloudEvents 1.0 asks for, and an id that 
   });
 });
 
-test("cloudEvent() names the node or the cluster that it is about, and nothing where it is about nothing", () => {
-  const node = cloudEvent({ ...LOST, cluster: "web", addr: "10.0.0.1:80" });
-  const config = cloudEvent({ ...LOST, data: {} });
+test("toCloudEvent() uses the node or cluster as subject, and omits the subject if there is none", () => {
+  const node = toCloudEvent({ ...LOST, cluster: "web", addr: "10.0.0.1:80" });
+  const config = toCloudEvent({ ...LOST, data: {} });
 
   assert.equal(node.subject, "web/10.0.0.1:80");
   assert.deepEqual([node.data.cluster, node.data.addr], ["web", "10.0.0.1:80"]);
   assert.equal("subject" in config, false);
 });
 
-test("readPlace() takes the id of an event and the index of an entry, and nothing else", () => {
-  assert.deepEqual(readPlace("4711.2"), { index: 4711, ordinal: 2 });
-  assert.deepEqual(readPlace("4711"), { index: 4711, ordinal: Infinity });
+test("parseEventPosition() accepts only an event id or a log index", () => {
+  assert.deepEqual(parseEventPosition("4711.2"), { index: 4711, ordinal: 2 });
+  assert.deepEqual(parseEventPosition("4711"), { index: 4711, ordinal: Infinity });
   for (const text of ["", "4711.", ".2", "-1", "1e3", "4711.2.1", "9999999999999999"])
-    assert.equal(readPlace(text), null, text);
+    assert.equal(parseEventPosition(text), null, text);
 });

@@ -1,9 +1,9 @@
-import { placeText } from "./place.js";
+import { formatEventPosition } from "./place.js";
 
-/** An event as programs are told of it. Source: CloudEvents 1.0, https://github.com/cloudevents/spec */
+/** An event as it is sent to other programs. Source: CloudEvents 1.0, https://github.com/cloudevents/spec */
 export type CloudEvent = {
   readonly specversion: "1.0";
-  /** The entry of the log, and the event's place among those of that entry: the same for ever, at every coordinator. */
+  /** `INDEX.ORDINAL` (see `EventPosition`). It never changes and is the same on every coordinator. */
   readonly id: string;
   readonly source: string;
   readonly type: string;
@@ -18,25 +18,25 @@ export type CloudEvent = {
   };
 };
 
-export type ToldEvent = {
+export type CloudEventInput = {
   readonly clusterId: string;
   readonly index: number;
   readonly ordinal: number;
   readonly type: string;
   readonly atMs: number;
-  /** Empty where it concerns none. */
+  /** `cluster` and `addr` are empty if the event is not about a cluster or node. */
   readonly cluster: string;
   readonly addr: string;
   readonly message: string;
   readonly data: Readonly<Record<string, unknown>>;
 };
 
-export function cloudEvent(event: ToldEvent): CloudEvent {
+export function toCloudEvent(event: CloudEventInput): CloudEvent {
   const { clusterId, type, atMs, cluster, addr, message, data } = event;
-  const subject = subjectOf(event);
+  const subject = eventSubjectOf(event);
   return {
     specversion: "1.0",
-    id: placeText(event),
+    id: formatEventPosition(event),
     source: clusterId === "" ? SOURCE : `${SOURCE}/${clusterId}`,
     type,
     ...(subject === "" ? {} : { subject }),
@@ -53,8 +53,12 @@ export function cloudEvent(event: ToldEvent): CloudEvent {
 
 const SOURCE = "/clusterduck";
 
-/** What an event is about: a node, a cluster, or whom its data name; empty: nothing in particular. */
-export function subjectOf({ cluster, addr, data }: Pick<ToldEvent, "cluster" | "addr" | "data">): string {
+/** The node, cluster, agent, load balancer or coordinator that an event is about. Empty if there is none. */
+export function eventSubjectOf({
+  cluster,
+  addr,
+  data,
+}: Pick<CloudEventInput, "cluster" | "addr" | "data">): string {
   if (addr !== "") return `${cluster}/${addr}`;
   if (cluster !== "") return cluster;
   const named = data["agent"] ?? data["balancer"] ?? data["coordinator"];

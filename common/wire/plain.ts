@@ -4,7 +4,7 @@ import type { Timestamp } from "@bufbuild/protobuf/wkt";
 import { StructSchema, TimestampSchema, timestampDate, timestampMs } from "@bufbuild/protobuf/wkt";
 import type { Event } from "../../proto/gen/clusterduck/v1/control_pb.js";
 import { EventSchema, ProxyDeliverySchema } from "../../proto/gen/clusterduck/v1/control_pb.js";
-import { cloudEvent } from "../events/cloud-event.js";
+import { toCloudEvent } from "../events/cloud-event.js";
 import { enumWord } from "./enums.js";
 
 export type Plain = JsonValue;
@@ -43,7 +43,7 @@ function plainMessage(desc: DescMessage, message: Message): PlainObject {
 
 function plainEvent({ index, at, data, ...event }: Event): PlainObject {
   const atMs = at === undefined ? 0 : timestampMs(at);
-  return cloudEvent({ ...event, index: Number(index), atMs, data: data ?? {} }) as PlainObject;
+  return toCloudEvent({ ...event, index: Number(index), atMs, data: data ?? {} }) as PlainObject;
 }
 
 function plainField(field: DescField, value: unknown): Plain {

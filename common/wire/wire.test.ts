@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { create, fromBinary, toBinary } from "@bufbuild/protobuf";
 import { AppliedSchema, ApplySchema, AssignedNodeSchema } from "../../proto/gen/clusterduck/v1/agent_pb.js";
 import { ObservationSchema, ProxyHealthSchema } from "../../proto/gen/clusterduck/v1/model_pb.js";
-import { UNUSABLE_KEY } from "../config/yaml-nodes.js";
+import { FORBIDDEN_KEY } from "../config/yaml-nodes.js";
 import type { CheckConfig, JsonObject } from "../config/model.js";
 import type { ScheduledNode } from "../model/assignment.js";
 import type { ApplyOutcome, Bundle } from "../model/delivery.js";
@@ -21,7 +21,7 @@ const count = fc.integer({ min: 1, max: 0xffff_ffff });
 const index = fc.maxSafeNat();
 const ms = fc.double({ min: 0, max: 1e9, noNaN: true }).map((value) => value + 0);
 /** Neither a Struct nor a map carries this key; the configuration refuses it everywhere (config/load.test.ts). */
-const optionName = name.filter((word) => word !== UNUSABLE_KEY);
+const optionName = name.filter((word) => word !== FORBIDDEN_KEY);
 const facts = fc.dictionary(optionName, text(), { minKeys: 1, maxKeys: 5, noNullPrototype: true });
 const warnings = fc.array(text(), { minLength: 1, maxLength: 3 });
 const reason = fc.constantFrom("refused", "timedOut", "badStatus", "overloaded", "internal");
@@ -58,7 +58,7 @@ const check: fc.Arbitrary<CheckConfig> = fc.record({
   options: fc
     .dictionary(optionName, fc.jsonValue(), { noNullPrototype: true })
     .map((value) => JSON.parse(JSON.stringify(value)) as JsonObject)
-    .filter((value) => !JSON.stringify(value).includes(JSON.stringify(UNUSABLE_KEY))),
+    .filter((value) => !JSON.stringify(value).includes(JSON.stringify(FORBIDDEN_KEY))),
   everyMs: ms.map((value) => value + 1),
   timeoutMs: ms.map((value) => value + 1),
   fall: count,

@@ -1,9 +1,9 @@
 import { ClusterduckError } from "../../common/errors.js";
 import { timestampFromMs, timestampMs } from "@bufbuild/protobuf/wkt";
 
-import { readEventType } from "../../common/events/choose.js";
-import { readPlace } from "../../common/events/place.js";
-import type { EventPlace } from "../../common/events/place.js";
+import { parseEventType } from "../../common/events/choose.js";
+import { parseEventPosition } from "../../common/events/place.js";
+import type { EventPosition } from "../../common/events/place.js";
 import { bindService } from "../../common/grpc/service.js";
 import type { BoundService } from "../../common/grpc/service.js";
 import { ControlService } from "../../proto/gen/clusterduck/v1/control_pb.js";
@@ -143,7 +143,7 @@ export function controlService(context: ControlContext): BoundService {
       await upToDate(replica, request);
       if (request.cluster !== "") requireCluster(replica.state, request.cluster);
       const { cluster } = request;
-      const types = request.types.map(readEventType);
+      const types = request.types.map(parseEventType);
       const sinceMs = request.sinceTime === undefined ? 0 : timestampMs(request.sinceTime);
       const since = sinceOf(request);
       if (since !== null && !request.isStale) assertReached(replica.state, since);
@@ -169,9 +169,9 @@ export function controlService(context: ControlContext): BoundService {
 }
 
 /** Null: from the oldest that is kept. @throws ClusterduckError INVALID_ARGUMENT */
-function sinceOf({ sinceId, sinceIndex }: WatchEventsRequest): EventPlace | null {
+function sinceOf({ sinceId, sinceIndex }: WatchEventsRequest): EventPosition | null {
   if (sinceId === "") return sinceIndex === 0n ? null : { index: Number(sinceIndex), ordinal: Infinity };
-  const place = readPlace(sinceId);
+  const place = parseEventPosition(sinceId);
   if (place !== null) return place;
   const message = `Invalid since_id ${JSON.stringify(sinceId)}: expected an event ID such as 4711.0`;
   throw new ClusterduckError("INVALID_ARGUMENT", message);

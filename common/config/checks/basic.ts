@@ -1,9 +1,9 @@
 import * as z from "zod";
 import { redisConnectionShape, regexText } from "./parts.js";
 
-const word = z.union([z.string(), z.number(), z.boolean()]).transform(String);
+const argument = z.union([z.string(), z.number(), z.boolean()]).transform(String);
 
-/** Commands that would change what the check's persistent connection is, with what to do instead. */
+/** Commands that would change the state of the check's persistent connection, with advice for each. */
 const REFUSED_COMMANDS: Readonly<Record<string, string>> = {
   AUTH: "use username and password",
   HELLO: "use username and password",
@@ -18,9 +18,9 @@ const REFUSED_COMMANDS: Readonly<Record<string, string>> = {
   PSYNC: "use type: info",
 };
 
-const words = z
+const commandLine = z
   .union([
-    z.array(word).min(1, "is empty: list the command name and its arguments"),
+    z.array(argument).min(1, "is empty: list the command name and its arguments"),
     z
       .string()
       .regex(
@@ -38,23 +38,23 @@ const words = z
     });
   });
 
-/** The kinds of reply that can be told apart: `nil` is an absent value, `status` is a text as well. */
+/** The reply types that a check can expect. `string` includes status replies; `nil` is a missing value. */
 export const replyType = z.enum(["string", "integer", "array", "nil"]);
 export type ReplyType = z.infer<typeof replyType>;
 
 const expectation = z.union([
   z.string(),
   z.number().transform(String),
-  z.strictObject({ equals: word }),
+  z.strictObject({ equals: argument }),
   z.strictObject({ regex: regexText }),
   z.strictObject({ type: replyType }),
 ]);
 
-/** Options of the Redis check `basic`: commands that all must succeed, in order. */
+/** Options of the Redis check `basic`, which runs commands in order. All must succeed. */
 export const basicOptions = z.strictObject({
   ...redisConnectionShape,
   commands: z
-    .array(z.union([words, z.strictObject({ command: words, expect: expectation.optional() })]))
+    .array(z.union([commandLine, z.strictObject({ command: commandLine, expect: expectation.optional() })]))
     .min(1, "is empty: list at least one command, such as [PING]")
     .max(64)
     .default(() => [["PING"]]),

@@ -1,10 +1,10 @@
 import * as z from "zod";
 
-/** Options of the check `exec`: which of the host's own commands to run. */
+/** Options of the check `exec`, which runs a command that the host has defined. */
 export const execOptions = z.strictObject({
   /**
-   * A name from `exec_checks` in the configuration of the process that runs the check. The command line
-   * stands only there: nothing that arrives over the network can choose what a host executes.
+   * A name from `exec_checks` in the configuration of the process that runs the check. The command line is defined only
+   * there, so that input from the network cannot choose what a host executes.
    */
   command: z
     .string()

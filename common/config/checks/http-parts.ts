@@ -4,7 +4,7 @@ import { messageOf } from "../../errors.js";
 import { byteSize } from "../schema/byte-size.js";
 import { absolutePath } from "./parts.js";
 
-/* Pieces that the checks `http` and `websocket` share. Their output passes the same schema again. */
+/* Options shared by the `http` and `websocket` checks. Their output is valid input for the same schema. */
 
 export const byteCount = byteSize({
   minBytes: 1,
@@ -12,7 +12,7 @@ export const byteCount = byteSize({
   advice: "use a value such as 64KiB, from 1 byte to 64MiB",
 });
 
-/** A path, or a whole URL of one of the schemes. The connection goes to the node; host and SNI are the URL's. */
+/** A path or a full URL. The check always connects to the node; a URL's host sets Host and SNI. */
 export function targetUrl(schemes: readonly string[]) {
   return z.string().superRefine((text, context) => {
     const problem = problemOfUrl(text, schemes);
@@ -35,12 +35,12 @@ function problemOfUrl(text: string, schemes: readonly string[]): string | null {
 }
 
 const HEADER_NAME = /^[A-Za-z0-9!#$%&'*+.^_`|~-]+$/;
-const FRAMING =
+const RESERVED_HEADERS =
   /^(content-length|transfer-encoding|connection|upgrade|keep-alive|te|trailer|expect|sec-websocket-.*)$/i;
 /** Node and undici write headers as latin1. */
 const HEADER_VALUE = /^[\t\u0020-\u007e\u0080-\u00ff]*$/;
 
-/** Names are tokens (RFC 9110, section 5.6.2). What frames the message is ours to set. */
+/** Names are tokens (RFC 9110, section 5.6.2). Headers that control message framing are reserved. */
 export const requestHeaders = z
   .record(z.string(), z.union([z.string(), z.number(), z.boolean()]).transform(String))
   .superRefine((headers, context) => {
@@ -52,7 +52,7 @@ export const requestHeaders = z
 
 function problemOfHeader(name: string, value: string): string | null {
   if (!HEADER_NAME.test(name)) return "is not a valid header name: use letters, digits and -";
-  if (FRAMING.test(name)) return "is a reserved header that clusterduck controls: remove it";
+  if (RESERVED_HEADERS.test(name)) return "is a reserved header that clusterduck controls: remove it";
   return HEADER_VALUE.test(value)
     ? null
     : "contains characters that are not allowed in a header: use printable Latin-1 text";
@@ -62,7 +62,7 @@ export const basicAuth = z
   .strictObject({
     username: z.string().regex(/^[^:\u0000-\u001f]*$/, "must not contain a colon or control characters"),
     password: z.string().optional(),
-    /** Read again when it changes. */
+    /** Re-read when the file changes. */
     password_file: absolutePath.optional(),
   })
   .refine((auth) => (auth.password === undefined) !== (auth.password_file === undefined), {
@@ -72,13 +72,13 @@ export type BasicAuth = z.infer<typeof basicAuth>;
 
 const days = z.int().min(0).max(3650);
 
-/** A number warns; `{warn, degrade}` also degrades the node, which takes it out of some uses. 0: never. */
+/** Days before expiry at which to warn or, with `{warn, degrade}`, to mark the node degraded. 0 disables it. */
 export const certificateExpiryDays = z.union([
   days,
   z.strictObject({ warn: days.default(14), degrade: days.default(0) }),
 ]);
 
-const triple = z
+const jsonMatcher = z
   .array(z.json())
   .min(2)
   .max(3)
@@ -90,8 +90,8 @@ const triple = z
     }
   });
 
-/** `[path, operator, value]`, or a list of those that must all hold. Produces the list. */
+/** `[path, operator, value]`, or a list of such matchers that must all hold. Produces a list. */
 export const jsonMatches = z
   .union([z.array(z.array(z.json())), z.array(z.json())])
   .transform((value) => (Array.isArray(value[0]) ? value : [value]))
-  .pipe(z.array(triple).min(1).max(32));
+  .pipe(z.array(jsonMatcher).min(1).max(32));

@@ -6,7 +6,7 @@ import { websocketOptions } from "./websocket.js";
 const problems = (schema: typeof httpOptions | typeof websocketOptions, options: unknown) =>
   (schema.safeParse(options).error?.issues ?? []).map((issue) => `${issue.path.join(".")} ${issue.message}`);
 
-test("what the schemas produce is JSON that passes them again unchanged", () => {
+test("the output of the schemas is JSON that parses again unchanged", () => {
   const http = httpOptions.parse({
     url: "https://a.example/c",
     status: [200, "3xx", "400-404"],
@@ -32,7 +32,7 @@ test("what the schemas produce is JSON that passes them again unchanged", () => 
   assert.deepEqual([http.max_body, http.slow, http.http_version], [65_536, 500, "1.1"]);
 });
 
-test("the original's match of one triple becomes a list of one", () => {
+test("a single matcher, as in the original clusterduck, becomes a list of one", () => {
   const { flow } = websocketOptions.parse({
     flow: [{ expect_json: { match: ["a", "eq", 1], skip_forward: true } }],
   });
@@ -40,7 +40,7 @@ test("the original's match of one triple becomes a list of one", () => {
   assert.deepEqual(flow, [{ expect_json: { match: [["a", "eq", 1]], skip_forward: true } }]);
 });
 
-test("mistakes are named with what would work", () => {
+test("invalid options are reported with advice", () => {
   assert.match(
     problems(httpOptions, { url: "health" }).join(),
     /^url is neither a path nor a URL: use a path such as/,

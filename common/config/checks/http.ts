@@ -21,7 +21,7 @@ const statuses = z
   .union([code, range, z.array(z.union([code, range], STATUS_ADVICE)).min(1)], STATUS_ADVICE)
   .transform((value) => (Array.isArray(value) ? value : [value]));
 
-/** What the body must be. Everything given must hold. Text alone is looked for anywhere in the body. */
+/** Conditions on the response body, all of which must hold. Plain text is shorthand for `contains`. */
 const bodyExpectation = z.union(
   [
     z.string().min(1),
@@ -29,7 +29,7 @@ const bodyExpectation = z.union(
       .strictObject({
         contains: z.string().min(1).optional(),
         not_contains: z.string().min(1).optional(),
-        /** The whole body, without white space around it. */
+        /** Compared with the whole body, ignoring surrounding whitespace. */
         equals: z.string().optional(),
         regex: regexText.optional(),
         json: jsonMatches.optional(),
@@ -50,12 +50,9 @@ const version = z
   })
   .transform((value) => String(value) as "1.1" | "2" | "auto");
 
-/** Options of the check `http`. */
 export const httpOptions = z
   .strictObject({
-    /**
-     * A path, or a URL whose host is asked for by name (Host, SNI) while the connection goes to the node,
-     * to the URL's port if it has one. */
+    /** The check connects to the node's host. A full URL sets Host and SNI, and the port if it has one. */
     url: targetUrl(["http", "https"]).default("/"),
     method: z
       .string()
@@ -65,25 +62,25 @@ export const httpOptions = z
       .default("GET"),
     headers: requestHeaders.default({}),
     body: z.string().optional(),
-    /** Statuses that pass. Default as Consul's: 2xx, so a redirect to a login page does not count. */
+    /** Statuses that pass. The default is 2xx, as in Consul, so a redirect to a login page fails. */
     status: statuses.default(["200-299"]),
-    /** Statuses of a node that is alive but asks for less, such as 429. */
+    /** Statuses that mark the node degraded, such as 429. */
     degraded_status: statuses.optional(),
     expect_body: bodyExpectation.optional(),
-    /** A longer body fails the check where its content matters, and is not read on where it does not. */
+    /** A longer body fails the check if `expect_body` is set. Otherwise the rest is not read. */
     max_body: byteCount.default(1_048_576),
-    /** How many redirects to follow; the status at the end is judged. They stay on the node. */
+    /** How many redirects to follow, always on the same node. The final status is evaluated. */
     redirects: z.int().min(0).max(10).default(0),
     tls: tlsOption.optional(),
     certificate_expiry_days: certificateExpiryDays.default(14),
-    /** `auto` takes what the server prefers over TLS, and 1.1 without TLS. `2` without TLS is prior knowledge (h2c). */
+    /** `auto` negotiates over TLS and uses 1.1 otherwise. `2` without TLS uses prior knowledge (h2c). */
     http_version: version.default("1.1"),
     basic_auth: basicAuth.optional(),
-    /** Read again when it changes. */
+    /** Re-read when the file changes. */
     bearer_token_file: absolutePath.optional(),
-    /** An answer that takes longer is degraded. */
+    /** A slower response marks the node degraded. */
     slow: durationMs.optional(),
-    /** Every so many runs use a new connection, to see full backlogs and client limits. 0: never, 1: always. */
+    /** Every Nth check opens a new connection, to detect full backlogs and client limits. 0 means never. */
     fresh_every: z.int().min(0).max(1_000_000).default(30),
   })
   .refine(

@@ -58,12 +58,12 @@ export const CHECK_SCHEMAS = {
 } satisfies { readonly [Type in CheckType]: z.ZodType<{ type: Type }> };
 
 type CheckSchema = (typeof CHECK_SCHEMAS)[CheckType];
-const typed = Object.values(CHECK_SCHEMAS) as [CheckSchema, ...CheckSchema[]];
+const schemas = Object.values(CHECK_SCHEMAS) as [CheckSchema, ...CheckSchema[]];
 
-export type NamelessCheck = Omit<CheckConfig, "id"> & { readonly name: string | undefined };
+export type CheckEntry = Omit<CheckConfig, "id"> & { readonly name: string | undefined };
 
-/** One entry of `health_checks`; its id is found when the whole list is known. */
-export const check = z.discriminatedUnion("type", typed).transform((value, context): NamelessCheck => {
+/** One entry of `health_checks`. `normalise` assigns its id once the whole list is known. */
+export const check = z.discriminatedUnion("type", schemas).transform((value, context): CheckEntry => {
   if (value.every !== undefined && value.interval !== undefined) {
     context.addIssue({
       code: "custom",
@@ -81,7 +81,7 @@ export const check = z.discriminatedUnion("type", typed).transform((value, conte
     type: value.type,
     options: Object.fromEntries(options as [string, JsonValue][]) satisfies JsonObject,
     everyMs,
-    // Looking less often at what fails would only notice its return later.
+    // A longer interval for a failing check would only delay detecting its recovery.
     ...(failingEveryMs === undefined || failingEveryMs >= everyMs ? {} : { failingEveryMs }),
     timeoutMs: value.timeout,
     fall: value.fall,

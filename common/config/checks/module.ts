@@ -1,12 +1,12 @@
 import * as z from "zod";
-import { givenOptions, name } from "../schema/values.js";
+import { opaqueOptions, name } from "../schema/values.js";
 
-/** Options of the check `module`: which of the host's own extensions looks at the node. */
+/** Options of the check `module`, which runs an extension that the host has defined. */
 export const moduleOptions = z.strictObject({
   /**
-   * A name from `extensions` in the configuration of the process that runs the check. The file stands only there: nothing
-   * that arrives over the network can choose what a host loads.
+   * A name from `extensions` in the configuration of the process that runs the check. The path is defined only there,
+   * so that input from the network cannot choose what a host loads.
    */
   module: name,
-  options: givenOptions,
+  options: opaqueOptions,
 });

@@ -5,8 +5,8 @@ import { Pattern } from "../../text/pattern.js";
 import { hints } from "../schema/hints.js";
 
 /*
- * Pieces that several check types share. Whatever they produce is plain JSON and passes the same schema
- * again: options are checked when the file is read, replicated, and read again by the check itself.
+ * Options shared by several check types. Their output must be plain JSON and valid input for the same schema, because
+ * options are validated at load time, replicated, and parsed again by the check.
  */
 
 const LIMITS = { minMs: 1, maxMs: LONGEST_DURATION_MS };
@@ -38,22 +38,22 @@ export const absolutePath = z
   .string()
   .regex(/^\/[^\0]*$/, "must be an absolute path (starting with /) on the host that uses it");
 
-/** Text that becomes a header or a protocol word: no control characters. */
-export const wordText = z.string().regex(/^[^\u0000-\u001f\u007f]*$/, "must not contain control characters");
+/** Text for a header or a protocol field, which must not contain control characters. */
+export const fieldText = z.string().regex(/^[^\u0000-\u001f\u007f]*$/, "must not contain control characters");
 
-/** TLS towards the node. `true`: the system's authorities, verified against the node's host name. */
+/** TLS for an outgoing connection. `true` verifies the host name against the system CAs. */
 export const tlsOption = z.union([
   z.boolean(),
   z
     .strictObject({
-      /** PEM file with the authorities to trust instead of the system's. */
+      /** PEM file with the CAs to trust instead of the system CAs. */
       ca_file: absolutePath.optional(),
-      /** PEM files of our own certificate and its key; both or neither. */
+      /** PEM files of the client certificate and its key. Set both or neither. */
       cert_file: absolutePath.optional(),
       key_file: absolutePath.optional(),
-      /** The name to ask for (SNI) and to verify, when the address does not tell. */
-      server_name: wordText.min(1).optional(),
-      /** Accept any certificate. The connection is then open to whoever stands between. */
+      /** The name to send (SNI) and verify, if it differs from the address. */
+      server_name: fieldText.min(1).optional(),
+      /** Accept any certificate, which allows man-in-the-middle attacks. */
       skip_verify: z.boolean().optional(),
     })
     .refine((tls) => (tls.cert_file === undefined) === (tls.key_file === undefined), {
@@ -62,23 +62,20 @@ export const tlsOption = z.union([
 ]);
 export type TlsOption = z.infer<typeof tlsOption>;
 
-/** Warn this many days before the node's certificate expires. 0: never. */
+/** Warn this many days before the node's certificate expires. 0 disables the warning. */
 export const expiryWarningDays = z.int().min(0).max(3650);
 
-/** How a Redis check connects. */
+/** Connection options of the Redis checks. */
 export const redisConnectionShape = {
-  /** ACL user; without it, AUTH names no user. */
-  username: wordText.min(1).optional(),
-  /** The newest first: while it is rotated, servers may know any of them. */
+  /** ACL user. Without it, AUTH sends only the password. */
+  username: fieldText.min(1).optional(),
+  /** A list, newest first, supports password rotation: a server may accept any of them. */
   password: z
     .union([z.string().min(1), z.array(z.string().min(1)).min(1).max(8)], {
       error: "expected a password, or a list of passwords with the newest first",
     })
     .optional(),
-  /**
-   * One on a line, the newest first. Read again for each connection, so a rotated password needs no restart. Wins over
-   * `password`.
-   */
+  /** One password per line, newest first. Re-read for each connection. Overrides `password`. */
   password_file: absolutePath.optional(),
   tls: tlsOption.optional(),
   certificate_expiry_days: expiryWarningDays.optional(),

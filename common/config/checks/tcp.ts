@@ -15,29 +15,28 @@ const escapedText = z
   );
 
 const payload = z.union([escapedText, z.strictObject({ hex: hexText })]);
-const answer = z.union([
+const expectation = z.union([
   escapedText,
   z.strictObject({ hex: hexText }),
   z.strictObject({ regex: regexText.min(1) }),
 ]);
 
-/** Options of the check `tcp`. */
 export const tcpOptions = z
   .strictObject({
-    /** Sent once connected (and, with `persistent`, in every run). */
+    /** Sent after connecting or, with `persistent`, in every check. */
     send: payload.optional(),
-    /** What must appear in the answer, anywhere in its first 64 KiB. */
-    expect: answer.optional(),
-    /** A conversation instead of one `send` and `expect`. */
+    /** Must appear within the first 64 KiB of the response. */
+    expect: expectation.optional(),
+    /** A sequence of steps, instead of a single `send` and `expect`. */
     flow: z
-      .array(z.union([z.strictObject({ send: payload }), z.strictObject({ expect: answer })]))
+      .array(z.union([z.strictObject({ send: payload }), z.strictObject({ expect: expectation })]))
       .min(1)
       .max(32)
       .optional(),
     tls: tlsOption.optional(),
-    /** With `tls`: warn when the certificate ends within this many days. 0: never. */
+    /** With `tls`, warn this many days before the certificate expires. 0 disables the warning. */
     certificate_expiry_days: z.int().min(0).max(3650).default(14),
-    /** Keep the connection between runs. Only for protocols that answer more than one request. */
+    /** Reuse the connection between checks. Only for protocols that allow several requests on it. */
     persistent: z.boolean().default(false),
   })
   .refine(
@@ -49,12 +48,12 @@ export const tcpOptions = z
   .refine((options) => !options.persistent || (options.expect ?? options.flow) !== undefined, {
     message: "persistent requires expect: an open connection alone does not show that the service responds",
   })
-  .refine((options) => !options.persistent || !isBegunByService(options), {
+  .refine((options) => !options.persistent || !startsWithExpect(options), {
     message:
       "persistent requires send before expect, because a service sends its greeting only once per connection: start with send, or remove persistent",
   });
 
-function isBegunByService(options: {
+function startsWithExpect(options: {
   readonly send?: unknown;
   readonly expect?: unknown;
   readonly flow?: readonly object[] | undefined;
@@ -65,4 +64,4 @@ function isBegunByService(options: {
 
 export type TcpOptions = z.infer<typeof tcpOptions>;
 export type TcpPayload = z.infer<typeof payload>;
-export type TcpAnswer = z.infer<typeof answer>;
+export type TcpExpectation = z.infer<typeof expectation>;

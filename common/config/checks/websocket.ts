@@ -9,7 +9,7 @@ import {
   targetUrl,
 } from "./http-parts.js";
 
-/** Skip messages until one fits, rather than judge the next one. */
+/** Skip messages until one matches, instead of testing only the next one. */
 const skipForward = z.boolean().default(false);
 
 const textExpectation = z.union([
@@ -32,7 +32,7 @@ const step = z.union(
     z.strictObject({ send_json: z.json() }),
     z.strictObject({ expect: textExpectation }),
     z.strictObject({ expect_json: z.strictObject({ match: jsonMatches, skip_forward: skipForward }) }),
-    /** A protocol ping that must be answered. */
+    /** A WebSocket ping, which must get a pong. */
     z.strictObject({ ping: z.literal(true) }),
   ],
   { error: "is not a valid step: use send, send_json, expect, expect_json or ping" },
@@ -43,12 +43,10 @@ const subprotocol = z
   .string()
   .regex(/^[A-Za-z0-9!#$%&'*+.^_`|~-]+$/, "is not a valid subprotocol: use a single word");
 
-/** Options of the check `websocket`. Without a flow, the handshake and one ping are the check. */
+/** Options of the check `websocket`. The default flow is one ping after the handshake. */
 export const websocketOptions = z
   .strictObject({
-    /**
-     * A path, or a URL whose host is asked for by name (Host, SNI) while the connection goes to the node,
-     * to the URL's port if it has one. */
+    /** The check connects to the node's host. A full URL sets Host and SNI, and the port if it has one. */
     url: targetUrl(["ws", "wss", "http", "https"]).default("/"),
     flow: z
       .array(step)
@@ -64,13 +62,13 @@ export const websocketOptions = z
     tls: tlsOption.optional(),
     certificate_expiry_days: certificateExpiryDays.default(14),
     basic_auth: basicAuth.optional(),
-    /** Read again when it changes. */
+    /** Re-read when the file changes. */
     bearer_token_file: absolutePath.optional(),
     /** A longer message fails the check. */
     max_payload: byteCount.default(1_048_576),
-    /** Keep the connection and play the flow on it again. Only for services whose answers do not depend on what came before. */
+    /** Repeat the flow on one connection. Only for services whose responses do not depend on earlier ones. */
     persistent: z.boolean().default(false),
-    /** A flow that takes longer is degraded. */
+    /** A slower flow marks the node degraded. */
     slow: durationMs.optional(),
   })
   .refine(

@@ -8,7 +8,7 @@ import {
   TIMER,
   duration,
   durationOr,
-  givenOptions,
+  opaqueOptions,
   labels,
   line,
   lines,
@@ -20,7 +20,7 @@ import {
 } from "./values.js";
 
 const DEFAULTS = CONFIG_DEFAULTS.balancer;
-const RELOAD_WAYS = "master: SOCKET, pid_file: FILE, command: COMMAND, or none";
+const RELOAD_METHODS = "master: SOCKET, pid_file: FILE, command: COMMAND, or none";
 
 const workerTimeout = duration(TIMER).optional();
 
@@ -41,7 +41,7 @@ const reload = z
         timeout: durationOr(DEFAULTS.reloadCommandTimeoutMs, TIMER),
       }),
     ],
-    { error: `is not a valid reload method: use ${RELOAD_WAYS}` },
+    { error: `is not a valid reload method: use ${RELOAD_METHODS}` },
   )
   .transform((value): ReloadConfig => {
     if (value === "none") return { kind: "none" };
@@ -55,7 +55,7 @@ const targetShape = {
   module: z
     .union([
       path.transform((value) => ({ path: value, options: {} })),
-      z.strictObject({ path, options: givenOptions }),
+      z.strictObject({ path, options: opaqueOptions }),
     ])
     .optional()
     .describe(
@@ -98,30 +98,31 @@ const fileCheck = line
     "With type template: a command that validates the new file ($FILE) or the directory of new files ($FILES)",
   );
 
-const KINDS = Object.keys(PROXY_RULES) as [ProxyType, ...ProxyType[]];
+const PROXY_TYPES = Object.keys(PROXY_RULES) as [ProxyType, ...ProxyType[]];
 
-/** An entry of an agent's `proxies`: what may be written on its host. */
+/** An entry of `agent.proxies`: a local proxy that the agent may configure. */
 export const proxyTarget = z
   .strictObject({
-    type: z.enum(KINDS).default("haproxy"),
+    type: z.enum(PROXY_TYPES).default("haproxy"),
     path: filePath.describe(
       "The file to write, or the file with the marker lines. With type template, also a mapping of names to paths",
     ),
-    reload: reload.optional().describe(`How to reload the proxy: ${RELOAD_WAYS}`),
+    reload: reload.optional().describe(`How to reload the proxy: ${RELOAD_METHODS}`),
     ...targetShape,
     check: fileCheck.optional(),
   })
   .superRefine((value, context) => {
-    reloadAgrees(value.type, value.reload, context);
+    checkReload(value.type, value.reload, context);
     if (typeof value.path !== "string" && value.type !== "template")
       context.addIssue({ code: "custom", path: ["path"], message: FILES_PROBLEM });
     if (value.check !== undefined && value.type !== "template")
       context.addIssue({ code: "custom", path: ["check"], message: CHECK_PROBLEM });
     if (value.module !== undefined && value.type !== "template")
       context.addIssue({ code: "custom", path: ["module"], message: MODULE_PROBLEM });
-    const lacked =
+    const unsupported =
       value.stats_socket === undefined ? undefined : PROXY_RULES[value.type].unsupportedKeys.stats_socket;
-    if (lacked !== undefined) context.addIssue({ code: "custom", path: ["stats_socket"], message: lacked });
+    if (unsupported !== undefined)
+      context.addIssue({ code: "custom", path: ["stats_socket"], message: unsupported });
   })
   .transform((value) => ({ type: value.type, ...toTarget(value) }));
 
@@ -148,7 +149,7 @@ const ALGORITHM =
   /^(roundrobin|static-rr|leastconn|first|hash|source|uri|url_param|hdr|random|rdp-cookie|sticky)(\([^()\s]+\))?( [^\s].*)?$/;
 
 const shape = {
-  type: z.enum(KINDS).describe("Load balancer type"),
+  type: z.enum(PROXY_TYPES).describe("Load balancer type"),
   clusters: oneOrMore(z.string()).optional().describe("Clusters to route to, in order"),
   mode: z
     .enum(["file", "include", "marker", "ads"])
@@ -171,7 +172,7 @@ const shape = {
   path: filePath
     .optional()
     .describe("The file to write. With type template, also a mapping of names to paths"),
-  reload: reload.optional().describe(`How to reload the proxy: ${RELOAD_WAYS}`),
+  reload: reload.optional().describe(`How to reload the proxy: ${RELOAD_METHODS}`),
   ...targetShape,
   bind: frontend.shape.bind
     .optional()
@@ -244,21 +245,21 @@ const shape = {
     .describe("Envoy: shard the keys of a Redis cluster across its nodes with this hash policy"),
 };
 
-/** A balancer, before its name and clusters are known. */
-export const namedBalancer = z.strictObject(shape).superRefine(agrees).transform(toBalancer);
+/** A load balancer in a mapping, where its key is its name. */
+export const namedBalancer = z.strictObject(shape).superRefine(checkBalancer).transform(toBalancer);
 export const listedBalancer = z
   .strictObject({
     name: name.optional().describe("Unique name in the file. Default: CLUSTER-TYPE"),
     ...shape,
   })
-  .superRefine(agrees)
+  .superRefine(checkBalancer)
   .transform(toBalancer);
 
 type BalancerInput = z.output<z.ZodObject<typeof shape>> & { readonly name?: string | undefined };
 export type BalancerEntry = ReturnType<typeof toBalancer>;
 
-/** What the keys must say together. */
-function agrees(value: BalancerInput, context: z.RefinementCtx): void {
+/** Validates the rules that involve several keys of a load balancer. */
+function checkBalancer(value: BalancerInput, context: z.RefinementCtx): void {
   const problem = (key: string | readonly string[], message: string): void => {
     context.addIssue({ code: "custom", path: [key].flat(), message });
   };
@@ -283,11 +284,14 @@ function agrees(value: BalancerInput, context: z.RefinementCtx): void {
   if (value.type !== "template" && typeof value.path === "object") problem("path", FILES_PROBLEM);
   if (value.type !== "template" && value.module !== undefined) problem("module", MODULE_PROBLEM);
   if (value.type === "template") {
-    const [places, texts] = [namesOf(value.path), namesOf(value.template)];
-    const isWritten = value.module !== undefined;
-    if (value.path !== undefined && value.template !== undefined && !isWritten && places !== texts)
-      problem("path", `defines ${places}, but "template" defines ${texts}: use the same names in both`);
-    if (value.template === undefined && !isWritten)
+    const [pathNames, templateNames] = [namesOf(value.path), namesOf(value.template)];
+    const hasModule = value.module !== undefined;
+    if (value.path !== undefined && value.template !== undefined && !hasModule && pathNames !== templateNames)
+      problem(
+        "path",
+        `defines ${pathNames}, but "template" defines ${templateNames}: use the same names in both`,
+      );
+    if (value.template === undefined && !hasModule)
       problem("template", "is missing: set it to the Liquid template of the file");
     for (const key of ["bind", "protocol"] as const)
       if (value[key] !== undefined)
@@ -304,18 +308,18 @@ function agrees(value: BalancerInput, context: z.RefinementCtx): void {
   }
   for (const key of value.type === "envoy" ? [] : ENVOY_KEYS)
     if (value[key] !== undefined) problem(key, `applies only to Envoy, not to ${title}: remove it`);
-  const isAsked = {
+  const isSet = {
     check: value.check === true,
     agent_check: value.agent_check !== undefined,
     slow_start: value.slow_start !== 0 && value.slow_start !== DEFAULTS.slowStartMs,
     stats_socket: value.stats_socket !== undefined,
   };
   for (const [key, message] of Object.entries(rules.unsupportedKeys))
-    if (isAsked[key as keyof typeof isAsked]) problem(key, message);
+    if (isSet[key as keyof typeof isSet]) problem(key, message);
   if (value.type !== "haproxy") {
-    bindsAgree(["bind"], value.bind ?? [], problem);
+    checkBinds(["bind"], value.bind ?? [], problem);
     for (const [cluster, { bind, options }] of Object.entries(value.frontends)) {
-      bindsAgree(["frontends", cluster, "bind"], bind, problem);
+      checkBinds(["frontends", cluster, "bind"], bind, problem);
       for (const line of options) {
         const why = rules.directiveProblem(line);
         if (why !== null) problem(["frontends", cluster, "options"], `${JSON.stringify(line)} ${why}`);
@@ -323,7 +327,7 @@ function agrees(value: BalancerInput, context: z.RefinementCtx): void {
     }
   }
   if (mode === "ads") {
-    for (const key of [...hostKeysOf(value), ...AGENT_KEYS.filter((each) => value[each] !== undefined)])
+    for (const key of [...hostKeysOf(value), ...DELIVERY_KEYS.filter((each) => value[each] !== undefined)])
       problem(key, "cannot be used with mode: ads, which writes no file: remove it");
     return;
   }
@@ -331,7 +335,7 @@ function agrees(value: BalancerInput, context: z.RefinementCtx): void {
   if (isLocal && value.path === undefined)
     problem("path", "is missing: deliver: local needs the path of the file to write");
   if (value.reload !== undefined || (isLocal && value.path !== undefined))
-    reloadAgrees(value.type, value.reload, context);
+    checkReload(value.type, value.reload, context);
   if (isLocal && value.agents !== undefined)
     problem(
       "agents",
@@ -351,53 +355,52 @@ function agrees(value: BalancerInput, context: z.RefinementCtx): void {
   }
 }
 
-/** The words are HAProxy's, and not all of them mean something elsewhere. */
-function bindsAgree(
-  place: readonly string[],
+/** Binds use HAProxy's syntax, of which other proxy types support only a subset. */
+function checkBinds(
+  keyPath: readonly string[],
   binds: readonly string[],
-  problem: (place: readonly string[], message: string) => void,
+  problem: (keyPath: readonly string[], message: string) => void,
 ): void {
   for (const bind of binds) {
-    const reading = parseBind(bind);
-    if (reading.kind === "refused") problem(place, `${JSON.stringify(bind)} ${reading.problem}`);
+    const result = parseBind(bind);
+    if (result.kind === "refused") problem(keyPath, `${JSON.stringify(bind)} ${result.problem}`);
   }
 }
 
-function reloadAgrees(type: ProxyType, reload: ReloadConfig | undefined, context: z.RefinementCtx): void {
+function checkReload(type: ProxyType, reload: ReloadConfig | undefined, context: z.RefinementCtx): void {
   const { title, reloadSignal } = PROXY_RULES[type];
   const problem = (message: string): void =>
     void context.addIssue({ code: "custom", path: ["reload"], message });
   const kind = reloadOf(type, reload)?.kind;
-  if (kind === undefined) problem(`is missing: set a reload method for ${title} (${RELOAD_WAYS})`);
+  if (kind === undefined) problem(`is missing: set a reload method for ${title} (${RELOAD_METHODS})`);
   else if (reloadSignal === null && kind !== "none")
     problem(`is not needed, because ${title} watches its files: remove it`);
   else if (kind === "master" && type !== "haproxy")
     problem(`${title} has no master socket: use pid_file: FILE, command: COMMAND, or none`);
 }
 
-/** Undefined: somebody has to say it. */
+/** Undefined if the proxy type needs a reload method and none is set. */
 function reloadOf(type: ProxyType, reload: ReloadConfig | undefined): ReloadConfig | undefined {
   return reload ?? (PROXY_RULES[type].reloadSignal === null ? { kind: "none" } : undefined);
 }
 
-/** Of several files, their names; in words, so that they can be compared and told. */
+/** The sorted file names as text, for comparison and for messages. */
 function namesOf(value: BalancerInput["path"]): string {
   return typeof value === "object" ? Object.keys(value).sort().join(", ") : "one unnamed file";
 }
 
 const FILES_PROBLEM = "must be a single path: multiple files require type: template";
 const MODULE_PROBLEM = "applies only to type: template: remove it";
-/** What a module gets. */
+/** The default template with a module, whose input is then the clusters as JSON. */
 const MODULE_TEMPLATE = "{{ clusters | json }}";
 const CHECK_PROBLEM = "must be true or false: a validation command applies only to type: template";
 
-/** Keys that only Envoy has a use for. */
 const ENVOY_KEYS = ["admin", "connect_timeout", "op_timeout", "dns_type", "lb_policy"] as const;
 
-/** Keys that say who writes a file. */
-const AGENT_KEYS = ["deliver", "agents"] as const;
+/** Keys that select which process writes the file. */
+const DELIVERY_KEYS = ["deliver", "agents"] as const;
 
-/** Keys that say something of one host, and what they are when nobody gave them. */
+/** Host-specific keys, with their values when they are not set. */
 const HOST_KEYS = {
   path: undefined,
   module: undefined,
@@ -420,11 +423,11 @@ function hostKeysOf(value: BalancerInput): readonly string[] {
 
 function toBalancer(value: BalancerInput) {
   const mode = value.mode ?? PROXY_RULES[value.type].modes[0];
-  const byFile = value.deliver ?? (value.path === undefined ? "agents" : "local");
-  const deliver = mode === "ads" ? mode : byFile;
+  const fileDelivery = value.deliver ?? (value.path === undefined ? "agents" : "local");
+  const deliver = mode === "ads" ? mode : fileDelivery;
   return {
     name: value.name,
-    /** null: the cluster it stands in. */
+    /** Null for the cluster under which the load balancer is defined. */
     clusters: value.clusters ?? null,
     bind: value.bind ?? null,
     config: {
@@ -500,7 +503,7 @@ function toTarget(value: TargetInput): ProxyTargetConfig {
     ...(value.health_timeout === undefined ? {} : { healthTimeoutMs: value.health_timeout }),
     ...(value.validate_timeout === undefined ? {} : { validateTimeoutMs: value.validate_timeout }),
     extraFiles: value.extra_files,
-    // Where it has to be given, it is.
+    // Validation has already reported a missing reload method.
     reload: reloadOf(value.type, value.reload) ?? { kind: "none" },
     quietMs: value.quiet,
     quietMaxMs: value.quiet_max,

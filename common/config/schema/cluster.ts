@@ -6,7 +6,7 @@ import { listedBalancer, namedBalancer } from "./balancer.js";
 import { failoverPolicy } from "./failover-policy.js";
 import { node } from "./node.js";
 import { trigger } from "./trigger.js";
-import { TIMER, duration, durationOr, name, share } from "./values.js";
+import { TIMER, duration, durationOr, name, fraction } from "./values.js";
 
 const DEFAULTS = CONFIG_DEFAULTS.policy;
 
@@ -22,7 +22,7 @@ const TYPE_NAMES = {
 
 type TypeName = keyof typeof TYPE_NAMES;
 
-/** Resolves the `type` of a cluster that has not been validated yet. Null: it is not a cluster type. */
+/** Resolves the `type` of a cluster that has not been validated yet. Null if it is not a cluster type. */
 export function parseClusterType(name: unknown): ClusterType | null {
   return typeof name === "string" && Object.hasOwn(TYPE_NAMES, name) ? TYPE_NAMES[name as TypeName] : null;
 }
@@ -43,10 +43,10 @@ const policy = z
       .boolean()
       .default(DEFAULTS.isDampingEnabled)
       .describe("Flap damping: delay the return of a flapping node to rotation"),
-    removal_budget: share
+    removal_budget: fraction
       .prefault(DEFAULTS.removalBudget)
       .describe("Maximum fraction of nodes that timeouts alone can take out of rotation"),
-    panic_threshold: share
+    panic_threshold: fraction
       .prefault(DEFAULTS.panicThreshold)
       .describe(
         "If more than this fraction of nodes is unhealthy, route to all nodes that are not confirmed dead",
@@ -81,7 +81,7 @@ const agentPattern = z
 
 const count = z.int().min(0).max(100_000);
 
-/** One cluster, before its name is known. */
+/** One cluster. Its name is its key, which `normalise` adds. */
 export const cluster = z
   .strictObject({
     type: clusterType.describe("Protocol of the nodes"),

@@ -22,15 +22,15 @@ import {
   path,
   portRange,
   secureListen,
-  userName,
+  userOrUid,
 } from "./values.js";
 
-/* What belongs to one process on one host; nothing here is replicated. */
+/* The `coordinator`, `transports` and `agent` sections. They apply to one host and are not replicated. */
 
 const COORDINATOR = CONFIG_DEFAULTS.coordinator;
 const RAFT = CONFIG_DEFAULTS.raft;
 
-/** Where a daemon is found. A URL's scheme is accepted, as the seed wrote `tls://host:port`. */
+/** A coordinator's address. A scheme is accepted, because the original clusterduck uses `tls://host:port`. */
 const peer = z
   .string()
   .transform((text) => text.replace(/^(tls|https?|grpcs?):\/\//, ""))
@@ -40,10 +40,9 @@ const listenOrOff = z.union([z.literal(false), z.literal("off"), listen], {
   error: "expected a port, host:port, or false",
 });
 
-const SENTINEL_MEANS =
+const SENTINEL_DESCRIPTION =
   "Redis Sentinel endpoint: a port, host:port (usually 0.0.0.0:26379), or a mapping. Default: off";
 
-/** The `coordinator` section. */
 export const coordinator = z.strictObject({
   id: name.optional().describe("Unique ID of this coordinator. Default: the host name"),
   data_dir: path
@@ -64,7 +63,7 @@ export const coordinator = z.strictObject({
     .describe(
       "Certificate for `http` on a non-loopback address, such as one that browsers trust. Default: the `tls` certificate",
     ),
-  sentinel: sentinel.optional().describe(SENTINEL_MEANS),
+  sentinel: sentinel.optional().describe(SENTINEL_DESCRIPTION),
   control_group: z
     .string()
     .regex(/^[A-Za-z0-9_][A-Za-z0-9_.-]{0,63}$/, { error: "expected a group name or GID" })
@@ -139,31 +138,31 @@ const httpTransport = z.strictObject({
   listen: listen.describe("Listen address: a port, or host:port"),
 });
 
-/** An entry of `transports`, the seed's form of what `coordinator` says as well. */
+/** An entry of `transports`, the original clusterduck's syntax for the coordinator's listeners. */
 export const transport = z.discriminatedUnion("type", [raftTransport, httpTransport]);
 
-/** Arguments may be empty: `redis-server --save ""` saves nothing. */
-const commandWords = oneOrMore(z.string())
+/** Arguments may be empty, as in `redis-server --save ""`. */
+const argv = oneOrMore(z.string())
   .refine(([program = ""]) => program !== "", { message: "is empty: list the program and its arguments" })
   .refine((words) => !words.some((word) => word.includes("\0")), {
     message: "must not contain a NUL character",
   });
 
 const commandObject = z.strictObject({
-  command: commandWords.describe("Program and arguments, run without a shell"),
+  command: argv.describe("Program and arguments, run without a shell"),
   cwd: path.optional(),
   env: environment.prefault({}),
-  user: userName.optional().describe("Run as this user"),
+  user: userOrUid.optional().describe("Run as this user"),
 });
 
 const execCommand = z
-  .union([commandWords, commandObject])
+  .union([argv, commandObject])
   .transform((value) => (Array.isArray(value) ? { command: value, env: {} } : value))
   .transform(toCommand);
 
 const agentCommand = z
   .union([
-    commandWords,
+    argv,
     commandObject.extend({
       timeout: durationOr(CONFIG_DEFAULTS.action.timeoutMs, TIMER).describe(
         "A trigger run is killed after this time",
@@ -198,7 +197,6 @@ const agentNode = nodeObject
   .safeExtend({ cluster: z.string().describe("The cluster to register the node in") })
   .transform(({ cluster, ...rest }) => ({ ...toNode(rest), cluster }));
 
-/** The `agent` section. */
 export const agent = z.strictObject({
   id: name.optional().describe("Unique ID of this agent. Default: the host name"),
   coordinators: oneOrMore(peer)
@@ -250,7 +248,7 @@ export const agent = z.strictObject({
   agent_check: listenOrOff
     .optional()
     .describe("Listen address for HAProxy agent checks of local nodes: a port, or host:port. Default: off"),
-  sentinel: sentinel.optional().describe(SENTINEL_MEANS),
+  sentinel: sentinel.optional().describe(SENTINEL_DESCRIPTION),
   state_dir: path
     .optional()
     .describe(

@@ -5,7 +5,7 @@ import { isLoopbackHost } from "../../net/loopback.js";
 import type { ListenConfig } from "../model.js";
 
 const DNS_PORT = 53;
-/** They are tried in turn, and a client does not wait for more. */
+/** Recursors are tried in order, and a client would time out before more were reached. */
 const RECURSORS_MAX = 4;
 
 /** Never a host name: resolving it could need the recursor itself. */
@@ -27,7 +27,7 @@ export const recursors = z
     `has too many entries: list at most ${RECURSORS_MAX} DNS servers`,
   );
 
-/** Produces CIDR notation. A single address is a network of one. */
+/** Produces CIDR notation. A single address becomes a /32 or /128. */
 export const clientNetworks = z.array(
   z.string().transform((text, context) => {
     const [ip = "", bits] = text.split("/");

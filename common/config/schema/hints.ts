@@ -1,6 +1,6 @@
 import * as z from "zod";
 
-/** What a schema stands for, where its types do not show it. interpret.ts reads it. */
-export type Hint = "duration" | "path";
+/** The meaning of a schema whose input types do not show it. Used by coerce.ts. */
+export type SchemaHint = "duration" | "path";
 
-export const hints = z.registry<{ readonly hint: Hint }>();
+export const hints = z.registry<{ readonly hint: SchemaHint }>();

@@ -1,12 +1,14 @@
 import * as z from "zod";
 import type { NodeConfig } from "../model.js";
-import { line, nodePlace } from "./values.js";
+import { line, nodeAddr } from "./values.js";
 
 const flag = z.boolean();
 const count = z.int().min(0);
-/** Kept as written: it goes into a proxy's file in the proxy's own spelling. */
+/** Not parsed, because it is copied to the proxy's file in the proxy's own syntax. */
 const proxyTime = z.union([line, z.int().min(0)], { error: "expected a duration such as 10s" });
-const free = z.union([line, z.number(), z.boolean()], { error: "expected text, a number, true or false" });
+const anyScalar = z.union([line, z.number(), z.boolean()], {
+  error: "expected text, a number, true or false",
+});
 
 const attributeShape = {
   disabled: flag.optional().describe("Keep the node out of rotation until an operator enables it"),
@@ -19,7 +21,7 @@ const attributeShape = {
     .optional()
     .describe("Share of the traffic relative to the other nodes. HAProxy's maximum is 256"),
   maxconn: count.optional().describe("HAProxy: maximum concurrent connections"),
-  cookie: free.optional().describe("HAProxy: cookie value that routes to this node"),
+  cookie: anyScalar.optional().describe("HAProxy: cookie value that routes to this node"),
   check: flag.optional().describe("HAProxy: enable its own health check for this server"),
   backup: flag.optional().describe("Use the node only when all other nodes are unavailable"),
   max_conns: count.optional().describe("nginx: maximum concurrent connections"),
@@ -35,18 +37,18 @@ const attributeShape = {
   drain: flag.optional().describe("nginx: drain the server; rendered as down"),
 };
 
-/** Attributes alone, as a command gives them: the same rules as in a file. */
-export const nodeAttributes = z.object(attributeShape).catchall(free).superRefine(haveNames);
+/** A node's attributes without its address, for commands. The rules are the same as in a file. */
+export const nodeAttributes = z.object(attributeShape).catchall(anyScalar).superRefine(checkAttributeNames);
 
-/** A node with attributes. Known ones are checked; others are free and passed on. */
+/** A node with attributes. Known attributes are validated; custom ones accept any scalar. */
 export const nodeObject = z
-  .object({ addr: nodePlace.describe("host:port, [v6]:port or unix:/path"), ...attributeShape })
-  .catchall(free)
-  .superRefine(haveNames);
+  .object({ addr: nodeAddr.describe("host:port, [v6]:port or unix:/path"), ...attributeShape })
+  .catchall(anyScalar)
+  .superRefine(checkAttributeNames);
 
 export const ATTRIBUTE_NAME = /^[A-Za-z_][A-Za-z0-9_.-]{0,63}$/;
 
-function haveNames(attributes: Readonly<Record<string, unknown>>, context: z.RefinementCtx): void {
+function checkAttributeNames(attributes: Readonly<Record<string, unknown>>, context: z.RefinementCtx): void {
   for (const key of Object.keys(attributes)) {
     if (ATTRIBUTE_NAME.test(key)) continue;
     context.addIssue({
@@ -59,7 +61,7 @@ function haveNames(attributes: Readonly<Record<string, unknown>>, context: z.Ref
 
 /** One entry of `nodes`: an address, or a mapping with `addr`. */
 export const node = z
-  .union([nodePlace, nodeObject], { error: "expected a node: host:port, or a mapping with addr" })
+  .union([nodeAddr, nodeObject], { error: "expected a node: host:port, or a mapping with addr" })
   .transform((value) => (typeof value === "string" ? toNode({ addr: value }) : toNode(value)));
 
 export function toNode(value: z.output<typeof nodeObject>): NodeConfig {

@@ -19,7 +19,7 @@ function problemsOf(trigger: string): readonly string[] {
   return [];
 }
 
-test("a trigger that only tells people is told of incidents, and may wait for nobody to look after them", () => {
+test("a trigger with only notify actions runs on incidents, and can wait for an acknowledgement", () => {
   const trigger = parse(
     "{escalate_after: 15m, do: {type: notify, via: pagerduty, routing_key_file: /etc/key}}",
   );
@@ -43,7 +43,7 @@ test("a trigger that only tells people is told of incidents, and may wait for no
   });
 });
 
-test("a mail server has longer to answer than others, who answer before they do their work", () => {
+test("mail has a longer default timeout than other receivers", () => {
   const timeoutOf = (action: string): unknown => {
     const [found] = parse(`{do: {type: notify, ${action}}}`)?.actions ?? [];
     return found?.type === "notify" ? found.timeoutMs : found;
@@ -54,7 +54,7 @@ test("a mail server has longer to answer than others, who answer before they do 
   assert.equal(timeoutOf("via: slack, url: 'http://a/'"), 10_000);
 });
 
-test("a notification without a way to send it is refused with what is missing", () => {
+test("a receiver with a missing or invalid destination or password is rejected", () => {
   assert.deepEqual(problemsOf("{do: {type: notify, via: slack}}"), [
     ".do: needs exactly one of url and url_file",
   ]);
@@ -69,7 +69,7 @@ test("a notification without a way to send it is refused with what is missing", 
   ]);
 });
 
-test("what does not go with incidents is refused", () => {
+test("settings that conflict with on: incident, or require it, are rejected", () => {
   const url = "do: {type: notify, via: url, url: 'http://a/'}";
 
   assert.deepEqual(problemsOf("{do: {type: shell, commands: a}}"), [

@@ -6,7 +6,7 @@ import type { NotifyAction, SharedReceiver } from "../model.js";
 import { checkMailTls, mailKeys } from "./mail.js";
 import { TIMER, duration, durationOr, line, name, scalarText } from "./values.js";
 
-/* Where notifications go. What lets anybody write there is a secret, and may stand in a file of its own. */
+/* Notification receivers. Their URLs, keys and passwords are secrets, and can be kept in separate files. */
 
 const DEFAULTS = CONFIG_DEFAULTS.notify;
 
@@ -45,7 +45,7 @@ const teams = z.strictObject({
   via: z.literal("teams").describe("Microsoft Teams workflow webhook"),
   ...url,
 });
-const plain = z.strictObject({
+const genericUrl = z.strictObject({
   ...common,
   via: z.literal("url").describe("JSON POST to any URL"),
   ...url,
@@ -88,10 +88,10 @@ export const notifyAction = receiverWith({ type })
   .transform(({ timeout, ...action }): NotifyAction => ({ ...action, timeoutMs: timeout }));
 
 /** Minimum and maximum of `escalate_after`. */
-export const ESCALATION = { minMs: 1_000, maxMs: TIMER.maxMs };
+export const ESCALATION_LIMITS = { minMs: 1_000, maxMs: TIMER.maxMs };
 
 const EXPECTED_RECEIVERS = "expected receivers by name, such as chat: { via: slack, url_file: PATH }";
-const unlessMapping = {
+const notMappingError = {
   error: ({ code }: { readonly code?: string }) => (code === "invalid_type" ? EXPECTED_RECEIVERS : undefined),
 };
 
@@ -99,11 +99,11 @@ const sharedReceiver = receiverWith(
   {
     // Accepted so that an action can be moved here unchanged.
     type: type.default("notify"),
-    escalate_after: duration(ESCALATION)
+    escalate_after: duration(ESCALATION_LIMITS)
       .optional()
       .describe("Notify only if the incident is still unacknowledged after this time"),
   },
-  unlessMapping,
+  notMappingError,
 )
   .superRefine(checkSecret)
   .superRefine(checkMailTls)
@@ -114,9 +114,9 @@ const sharedReceiver = receiverWith(
   }));
 
 /** The top-level `notifications` section. */
-export const sharedReceivers = z.record(name, sharedReceiver, unlessMapping);
+export const sharedReceivers = z.record(name, sharedReceiver, notMappingError);
 
-function receiverWith<Keys extends z.ZodRawShape>(keys: Keys, options?: typeof unlessMapping) {
+function receiverWith<Keys extends z.ZodRawShape>(keys: Keys, options?: typeof notMappingError) {
   return z.discriminatedUnion(
     "via",
     [
@@ -125,7 +125,7 @@ function receiverWith<Keys extends z.ZodRawShape>(keys: Keys, options?: typeof u
       pagerduty.extend(keys),
       alertmanager.extend(keys),
       mail.extend(keys),
-      plain.extend(keys),
+      genericUrl.extend(keys),
     ],
     options,
   );

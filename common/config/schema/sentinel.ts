@@ -2,7 +2,7 @@ import * as z from "zod";
 import { httpTls } from "./tls.js";
 import { line, listen, path } from "./values.js";
 
-/** Where clients of Redis Sentinel are answered, by a coordinator as by an agent. */
+/** The Redis Sentinel endpoint of a coordinator or agent. */
 export const sentinel = z.union([
   z.literal("off"),
   z.literal(false).transform(() => "off" as const),

@@ -1,11 +1,11 @@
 import * as z from "zod";
 import { CONFIG_DEFAULTS } from "../defaults.js";
-import { certificate, key } from "./tls.js";
+import { certificate, privateKeyPath } from "./tls.js";
 import { line, oneOrMore, path } from "./values.js";
 
 const ENDPOINT = /^(?:(https?):\/\/)?([A-Za-z0-9_.-]+|\[[0-9A-Fa-f:.]+\]):(\d{1,5})\/?$/;
 
-/** As etcd's own tools take it: `https://` stands for TLS. Produces host:port. */
+/** Uses etcdctl's syntax, where `https://` enables TLS. */
 const endpoint = line
   .refine((text) => ENDPOINT.test(text), {
     message: "is not a valid endpoint: use host:port or https://host:port",
@@ -24,7 +24,7 @@ const etcd = z
       .strictObject({
         ca: certificate.optional().describe("CA of etcd's certificates. Default: the system CAs"),
         cert: certificate.optional().describe("Client certificate for etcd. Default: none"),
-        key: key.optional().describe("Path of the private key"),
+        key: privateKeyPath.optional().describe("Path of the private key"),
       })
       .refine(({ cert, key: own }) => (cert === undefined) === (own === undefined), {
         message: "has only one of cert and key: set both or neither",
@@ -48,7 +48,7 @@ const etcd = z
     message: "has only one of user and password_file: set both or neither",
   });
 
-/** Where the tier's state is kept. */
+/** The external store for the coordinators' state. */
 export const store = z.strictObject({
   etcd: etcd.describe("Store the state in an existing etcd, version 3.4 or later"),
 });

@@ -2,7 +2,7 @@ import * as z from "zod";
 import type { TlsConfig } from "../model.js";
 import { path } from "./values.js";
 
-/* Which certificates a program shows and trusts. The keys with _file are the words that checks use. */
+/* Certificate settings of the daemons. The `_file` aliases match the key names that health checks use. */
 
 export function isPem(value: string): boolean {
   return value.includes("-----BEGIN ");
@@ -10,7 +10,7 @@ export function isPem(value: string): boolean {
 
 const file = path.refine((text) => !isPem(text));
 
-/** Certificates are no secret: their text may stand in the configuration itself. */
+/** Certificates are not secret, so they may be inline PEM text. */
 export const certificate = z
   .string()
   .max(1024 * 1024)
@@ -18,8 +18,8 @@ export const certificate = z
     message: "must be a path or a PEM certificate",
   });
 
-/** The configuration's text is replicated and shown by `duckctl config show`: no place for a key. */
-export const key = z
+/** A key must be a path, because the configuration text is replicated and shown by `duckctl config show`. */
+export const privateKeyPath = z
   .string()
   .refine((text) => !isPem(text), {
     message:
@@ -27,32 +27,32 @@ export const key = z
   })
   .pipe(path);
 
-/** `%s` stands for `key`, `crt` and `ca`, as the original had it. */
+/** `%s` is replaced by `key`, `crt` and `ca`, as in the original clusterduck. */
 export const tlsPattern = path.refine((text) => text.includes("%s"), {
   message: 'must contain %s, as in clusterduck.%s, or be a mapping with "ca", "cert" and "key"',
 });
 
 export function filesOfPattern(pattern: string): TlsConfig {
-  const place = (word: string): string => pattern.replaceAll("%s", word);
-  return { ca: place("ca"), cert: place("crt"), key: place("key") };
+  const expand = (suffix: string): string => pattern.replaceAll("%s", suffix);
+  return { ca: expand("ca"), cert: expand("crt"), key: expand("key") };
 }
 
 const PARTS = ["ca", "cert", "key"] as const;
 
-/** A public authority's certificate: whom to trust is the other side's matter. */
+/** A server certificate. There is no `ca`, because the clients decide which CAs they trust. */
 export const httpTls = z.strictObject({
   cert: path.describe("Path of the certificate, including intermediate certificates"),
   key: path.describe("Path of the private key"),
 });
 
-/** Produces `ca`, `cert` and `key`, whichever words were used. */
+/** Produces `ca`, `cert` and `key` from a pattern or from a mapping with either spelling. */
 export const tls = z.union([
   tlsPattern.transform(filesOfPattern),
   z
     .strictObject({
       ca: certificate.optional().describe("Trusted CA certificates: a path, or PEM text"),
       cert: certificate.optional().describe("Certificate of this coordinator or agent: a path, or PEM text"),
-      key: key.optional().describe("Path of the private key"),
+      key: privateKeyPath.optional().describe("Path of the private key"),
       ca_file: file.optional().describe("Alias of ca"),
       cert_file: file.optional().describe("Alias of cert"),
       key_file: file.optional().describe("Alias of key"),

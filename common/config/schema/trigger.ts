@@ -3,7 +3,7 @@ import { requestHeaders } from "../checks/http-parts.js";
 import { absolutePath, tlsOption } from "../checks/parts.js";
 import { CONFIG_DEFAULTS } from "../defaults.js";
 import type { ActionConfig, RunOn, TriggerEventType } from "../model.js";
-import { ESCALATION, notifyAction } from "./notify.js";
+import { ESCALATION_LIMITS, notifyAction } from "./notify.js";
 import {
   TIMER,
   duration,
@@ -11,11 +11,11 @@ import {
   environment,
   labels,
   line,
-  givenOptions,
+  opaqueOptions,
   name,
   oneOrMore,
   path,
-  userName,
+  userOrUid,
   webUrl,
 } from "./values.js";
 
@@ -25,7 +25,7 @@ const event = z.enum(["nodes", "changed", "active", "state", "primary", "inciden
 
 const retries = z.int().min(0).max(100).describe("Number of retries after a failed attempt");
 
-/** How an action's process runs. */
+/** Settings of the actions that run as a child process. */
 const processShape = {
   cwd: path.optional().describe("Working directory"),
   env: environment.prefault({}).describe("Environment variables in addition to those of the event"),
@@ -34,7 +34,7 @@ const processShape = {
     .default(DEFAULTS.inheritEnv)
     .describe("Pass the coordinator's environment to the process"),
   timeout: durationOr(DEFAULTS.timeoutMs, TIMER).describe("The process is killed after this time"),
-  user: userName.optional().describe("Run as this user. The coordinator needs permission to switch users"),
+  user: userOrUid.optional().describe("Run as this user. The coordinator needs permission to switch users"),
   retries: retries.default(DEFAULTS.retries),
 };
 
@@ -100,7 +100,7 @@ const moduleAction = z
   .strictObject({
     type: z.literal("module").describe("Run a JavaScript module"),
     path: path.describe("Module file or npm package directory. Must exist on every coordinator"),
-    options: givenOptions,
+    options: opaqueOptions,
     ...processShape,
   })
   .transform((action): ActionConfig => ({
@@ -132,7 +132,7 @@ const runOn = z
   })
   .transform((value) => (value === "agents" ? { agents: {} } : value));
 
-/** One entry of `triggers`; its id is found when the whole list is known. */
+/** One entry of `triggers`. `normalise` assigns its id once the whole list is known. */
 export const trigger = z
   .strictObject({
     name: name.optional().describe("Unique name in the cluster. Default: the events, joined with +"),
@@ -147,7 +147,7 @@ export const trigger = z
       .describe(
         "Events. incident: an incident opens, gets worse or is resolved (the default if all actions are notify); nodes (or changed): the node list changes; active: the nodes in rotation change; state: a node changes state; primary: the Redis primary changes",
       ),
-    escalate_after: duration(ESCALATION)
+    escalate_after: duration(ESCALATION_LIMITS)
       .optional()
       .describe("With on: incident, run only if the incident is still unacknowledged after this time"),
     throttle: duration({ maxMs: TIMER.maxMs })
@@ -212,11 +212,11 @@ export const trigger = z
   }));
 
 function toRunOn(
-  place: z.output<typeof runOn>,
+  target: z.output<typeof runOn>,
   entries: readonly z.output<typeof commandAction>[],
 ): { readonly runOn?: RunOn } {
-  if (place === "leader") return {};
-  if (place === "coordinators") return { runOn: { kind: "coordinators" } };
+  if (target === "leader") return {};
+  if (target === "coordinators") return { runOn: { kind: "coordinators" } };
   const commands = entries.map(({ type: _, ...command }) => command);
-  return { runOn: { kind: "agents", labels: place.agents, commands } };
+  return { runOn: { kind: "agents", labels: target.agents, commands } };
 }

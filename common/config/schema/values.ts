@@ -6,7 +6,7 @@ import { canonicalAddress, nodeAddress } from "../../model/address.js";
 import type { ListenConfig, PortRange } from "../model.js";
 import { hints } from "./hints.js";
 
-/* Single values that several parts of the configuration share. */
+/* Schemas of single values that several sections share. */
 
 const DAY_MS = 86_400_000;
 
@@ -16,13 +16,13 @@ export function duration(limits: Partial<DurationLimits> = {}) {
   return z
     .union([z.string(), z.number()], { error: "expected a duration such as 500ms, 10s or 1m30s" })
     .register(hints, { hint: "duration" })
-    .transform((value, context) => attempt(context, () => parseDuration(value, bounds)));
+    .transform((value, context) => tryParse(context, () => parseDuration(value, bounds)));
 }
 
-/** Times that become timers: a timer longer than a day is a mistake in the unit. */
+/** Limits of durations that become timers. More than a day is probably a mistake in the unit. */
 export const TIMER: DurationLimits = { minMs: 1, maxMs: DAY_MS };
 
-/** A default in the words that the file would use, so that it shows in the JSON Schema. */
+/** A duration with a default, which is formatted as in YAML so that the JSON Schema shows it. */
 export function durationOr(defaultMs: number, limits?: Partial<DurationLimits>) {
   return duration(limits).prefault(formatDuration(defaultMs));
 }
@@ -30,10 +30,10 @@ export function durationOr(defaultMs: number, limits?: Partial<DurationLimits>) 
 /** `host:port`, `[v6]:port`, `tcp://…`, `unix:/path` or `/path`. Produces the canonical text. */
 export const address = z
   .string()
-  .transform((text, context) => attempt(context, () => canonicalAddress(text)));
+  .transform((text, context) => tryParse(context, () => canonicalAddress(text)));
 
-/** Of a node: what leads others there. */
-export const nodePlace = z.string().transform((text, context) => attempt(context, () => nodeAddress(text)));
+/** A node's address, which other hosts must be able to connect to. */
+export const nodeAddr = z.string().transform((text, context) => tryParse(context, () => nodeAddress(text)));
 
 const CONTROL = /[\u0000-\u001f\u007f-\u009f\u2028\u2029]/;
 
@@ -45,16 +45,15 @@ export const line = z
     message: "must not contain a line break or another control character",
   });
 
-/** Where something is posted to. */
 export const webUrl = line.refine(
   (text) => /^https?:\/\/[^\s]+$/.test(text) && URL.canParse(text) && new URL(text).hostname !== "",
   { message: "is not a valid URL: use https://HOST/PATH" },
 );
 
-/** A path of the file system. A relative one counts from the configuration file's directory. */
+/** A file system path. A relative path is resolved against the configuration file's directory. */
 export const path = line.min(1).register(hints, { hint: "path" });
 
-/** A word that people choose: names of checks, triggers, balancers, commands. */
+/** A user-chosen name, such as that of a check, trigger, load balancer or command. */
 export const name = z
   .string()
   .regex(
@@ -64,7 +63,7 @@ export const name = z
   .refine((text) => !(text in Object.prototype), { message: "is a reserved name: use another name" });
 
 /** `0.34` or `34%`. Produces a number from 0 to 1. */
-export const share = z
+export const fraction = z
   .union([z.string(), z.number()], { error: "expected a fraction such as 0.34 or 34%" })
   .transform((value, context) => {
     const match = /^(\d+(?:\.\d+)?) ?(%?)$/.exec(String(value).trim());
@@ -74,14 +73,14 @@ export const share = z
     return z.NEVER;
   });
 
-/** One or a list of them. Produces the list. */
+/** A single item or a list. Produces a list. */
 export function oneOrMore<Item extends z.ZodType>(item: Item) {
   return z
     .union([item, z.array(item)])
     .transform((value) => (Array.isArray(value) ? value : [value]) as z.output<Item>[]);
 }
 
-/** Text, or text over several lines, or a list of lines. Produces lines without line breaks. */
+/** Text, which may have several lines, or a list of texts. Produces the non-empty lines. */
 export const lines = oneOrMore(z.string()).transform((texts, context) => {
   const split = texts.flatMap((text) => text.split(/\r?\n/)).map((text) => text.trimEnd());
   if (split.some((text) => CONTROL.test(text.replaceAll("\t", " ")))) {
@@ -96,7 +95,7 @@ export const scalarText = z
   .union([z.string(), z.number(), z.boolean(), z.null()], { error: "expected text, a number, true or false" })
   .transform((value) => (value === null ? "" : String(value)));
 
-/** One value, or several by names that people choose. */
+/** A single value, or a mapping of user-chosen names to values. */
 export function oneOrNamed<Value extends z.ZodType>(value: Value) {
   const named = z.record(name, value).refine((values) => Object.keys(values).length > 0, {
     message: "is empty: add at least one named entry",
@@ -104,10 +103,10 @@ export function oneOrNamed<Value extends z.ZodType>(value: Value) {
   return z.union([value, named]);
 }
 
-/** What agents are chosen by. */
+/** Agent labels, or a selector for them. */
 export const labels = z.record(name, scalarText);
 
-/** Linux starts no program with a variable of 128 KiB or more, its name included. */
+/** Linux cannot start a program if one environment variable, including its name, has 128 KiB or more. */
 export const MAX_VARIABLE_BYTES = 120 * 1024;
 
 export const environment = z.record(
@@ -121,25 +120,24 @@ export const environment = z.record(
     }),
 );
 
-/** For a module of the user's, which judges them itself. */
-export const givenOptions = z
+export const opaqueOptions = z
   .record(z.string().max(200), z.json())
   .default({})
   .describe("Options passed to the module, which validates them");
 
-export const userName = z
+export const userOrUid = z
   .union([z.string(), z.number()], { error: "expected a user name or UID" })
   .transform(String)
   .refine((text) => /^([a-z_][a-z0-9_.-]{0,31}\$?|\d{1,10})$/i.test(text), {
     message: "is not a valid user name or UID",
   });
 
-/** A port alone, or host and port. Port 0: any free one. Whether it may be more than loopback, others judge. */
+/** A port, or host and port. Port 0 picks a free port. cross-checks.ts enforces the loopback rule. */
 export const listen = z
   .union([z.string(), z.number()], { error: "expected a port, or host:port" })
   .transform(toListen);
 
-/** The same, and whether TLS is asked for, as the seed wrote it: `tls://host:port`. */
+/** Like `listen`, but also reports whether the address starts with `tls://`. */
 export const secureListen = z
   .union([z.string(), z.number()], { error: "expected a port, or host:port" })
   .transform((value, context) => ({
@@ -178,8 +176,8 @@ export const portRange = z
     return z.NEVER;
   });
 
-/** Turns what a parser throws into a problem of this value. */
-function attempt<Result>(context: z.RefinementCtx, parse: () => Result): Result {
+/** Reports an error thrown by `parse` as a Zod issue of the current value. */
+function tryParse<Result>(context: z.RefinementCtx, parse: () => Result): Result {
   try {
     return parse();
   } catch (thrown) {

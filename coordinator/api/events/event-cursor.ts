@@ -1,13 +1,13 @@
 import { ClusterduckError } from "../../../common/errors.js";
-import { isAfter, placeText } from "../../../common/events/place.js";
-import type { EventPlace } from "../../../common/events/place.js";
+import { isAfter, formatEventPosition } from "../../../common/events/place.js";
+import type { EventPosition } from "../../../common/events/place.js";
 import type { EventRecord, StateView } from "../../state/model.js";
 
 /** Told in one turn, with the rest of their last entry: some milliseconds. */
 const EVENTS_AT_ONCE = 250;
 
 /** The kept events that come after a place. They are in order, and there may be many. */
-export function eventsAfter(events: readonly EventRecord[], place: EventPlace): readonly EventRecord[] {
+export function eventsAfter(events: readonly EventRecord[], place: EventPosition): readonly EventRecord[] {
   return events.slice(countUpTo(events, place));
 }
 
@@ -18,7 +18,7 @@ export function firstEntries(events: readonly EventRecord[]): readonly EventReco
 }
 
 /** How many of the events do not come after a place. */
-export function countUpTo(events: readonly EventRecord[], place: EventPlace): number {
+export function countUpTo(events: readonly EventRecord[], place: EventPosition): number {
   let from = 0;
   let to = events.length;
   while (from < to) {
@@ -32,7 +32,7 @@ export function countUpTo(events: readonly EventRecord[], place: EventPlace): nu
 /** Whoever has read up to a place can go on there. @throws ClusterduckError NOT_FOUND when events after it are gone. */
 export function assertKept(
   { events, eventsLostTo }: Pick<StateView, "events" | "eventsLostTo">,
-  place: EventPlace,
+  place: EventPosition,
   hint = `List the retained events: duckctl events --since ${eventsLostTo}`,
 ): void {
   const { index, ordinal } = place;
@@ -41,7 +41,7 @@ export function assertKept(
   const isNext = oldest?.index === index && oldest.ordinal <= ordinal + 1;
   if (index > eventsLostTo || (index === eventsLostTo && (ordinal === Infinity || isNext))) return;
   const since = oldest === undefined ? "" : ` (${new Date(oldest.atMs).toISOString()})`;
-  const message = `Some events after ${placeText(place)} have been discarded: the history is complete after log index ${eventsLostTo}${since}`;
+  const message = `Some events after ${formatEventPosition(place)} have been discarded: the history is complete after log index ${eventsLostTo}${since}`;
   throw new ClusterduckError("NOT_FOUND", message, { hint });
 }
 
@@ -49,9 +49,9 @@ export function assertKept(
  * For a state that is the newest.
  * @throws ClusterduckError NOT_FOUND for a place that the log has not come to: it began anew from an older copy.
  */
-export function assertReached({ index }: Pick<StateView, "index">, place: EventPlace): void {
+export function assertReached({ index }: Pick<StateView, "index">, place: EventPosition): void {
   if (place.index <= index) return;
-  const message = `Event ${placeText(place)} does not exist: the log ends at index ${index}. The coordinators may have been restored from an older snapshot`;
+  const message = `Event ${formatEventPosition(place)} does not exist: the log ends at index ${index}. The coordinators may have been restored from an older snapshot`;
   throw new ClusterduckError("NOT_FOUND", message, {
     hint: `List recent events: duckctl events --since 1h`,
   });

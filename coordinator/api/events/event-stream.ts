@@ -1,5 +1,5 @@
-import { isTypeOf } from "../../../common/events/choose.js";
-import type { EventPlace } from "../../../common/events/place.js";
+import { matchesEventType } from "../../../common/events/choose.js";
+import type { EventPosition } from "../../../common/events/place.js";
 import type { Replica } from "../../replica/replica.js";
 import type { EventRecord } from "../../state/model.js";
 import { assertKept, countUpTo } from "./event-cursor.js";
@@ -20,7 +20,7 @@ export type EventFilter = {
  */
 export async function* eventStream(
   replica: Replica,
-  request: { readonly since: EventPlace | null; readonly follow: boolean; readonly filter: EventFilter },
+  request: { readonly since: EventPosition | null; readonly follow: boolean; readonly filter: EventFilter },
   signal: AbortSignal,
 ): AsyncGenerator<EventRecord> {
   let wake: (() => void) | null = null;
@@ -55,6 +55,6 @@ function matches(event: EventRecord, filter: EventFilter): boolean {
   return (
     event.atMs >= filter.sinceMs &&
     (filter.cluster === "" || event.cluster === filter.cluster) &&
-    (filter.types.length === 0 || filter.types.some((type) => isTypeOf(event.type, type)))
+    (filter.types.length === 0 || filter.types.some((type) => matchesEventType(event.type, type)))
   );
 }

@@ -3,7 +3,7 @@ import type { DescMessage, MessageInitShape } from "@bufbuild/protobuf";
 
 import { groupBy } from "../../../common/group-by.js";
 import type { Grant } from "../../../common/auth/roles.js";
-import { isTypeOf } from "../../../common/events/choose.js";
+import { matchesEventType } from "../../../common/events/choose.js";
 import type { NodeRef } from "../../../common/model/node.js";
 import { nodeKey } from "../../../common/model/node.js";
 import { toPlain } from "../../../common/wire/plain.js";
@@ -44,7 +44,7 @@ export function changesOf(
     (event) =>
       (cluster === "" || event.cluster === cluster) &&
       hearsOf(wish, event, context.replica.state) &&
-      (types.length === 0 || types.some((type) => isTypeOf(event.type, type))),
+      (types.length === 0 || types.some((type) => matchesEventType(event.type, type))),
   );
   const byIndex = groupBy(wanted, ({ index }) => index);
   return [...byIndex].map(([index, all]) => changeOf(index, all, wish, context));

@@ -2,7 +2,7 @@ import type { MessageInitShape } from "@bufbuild/protobuf";
 
 import type { Grant } from "../../../common/auth/roles.js";
 import type { Clock } from "../../../common/async/clock.js";
-import type { EventPlace } from "../../../common/events/place.js";
+import type { EventPosition } from "../../../common/events/place.js";
 import { GetStatusResponseSchema } from "../../../proto/gen/clusterduck/v1/control_pb.js";
 import type { EventRecord } from "../../state/model.js";
 import type { ControlContext } from "../context.js";
@@ -77,7 +77,7 @@ export class EventFeed {
   readonly #clock: Clock;
   readonly #channels = new Map<string, Channel>();
   /** They know more than this coordinator does yet. */
-  readonly #ahead = new Map<Reader, { readonly wish: Wish; readonly since: EventPlace }>();
+  readonly #ahead = new Map<Reader, { readonly wish: Wish; readonly since: EventPosition }>();
   /** They are told a long past, in turns. */
   readonly #behind = new Set<Reader>();
   readonly #unsubscribe: readonly (() => void)[];
@@ -114,7 +114,7 @@ export class EventFeed {
   }
 
   /** What comes after a place; the status first, unless that is long ago. Ends with `remove`. */
-  add(reader: Reader, wish: Wish, since: EventPlace): void {
+  add(reader: Reader, wish: Wish, since: EventPosition): void {
     const { context } = this.#options;
     if (since.index > this.#newestIndex) {
       this.#ahead.set(reader, { wish, since });

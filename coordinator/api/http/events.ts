@@ -2,9 +2,9 @@ import type { FastifyInstance, FastifyReply, FastifyRequest } from "fastify";
 
 import type { Caller, Grant } from "../../../common/auth/roles.js";
 import { ClusterduckError } from "../../../common/errors.js";
-import { readEventType } from "../../../common/events/choose.js";
-import { readPlace } from "../../../common/events/place.js";
-import type { EventPlace } from "../../../common/events/place.js";
+import { parseEventType } from "../../../common/events/choose.js";
+import { parseEventPosition } from "../../../common/events/place.js";
+import type { EventPosition } from "../../../common/events/place.js";
 import { nextTurn } from "../../../common/async/next-turn.js";
 import type { EventRecord } from "../../state/model.js";
 import type { Stays } from "../access/stays.js";
@@ -106,7 +106,7 @@ function readWish({ cluster = "", type = [] }: Query, { replica }: ControlContex
   const { role, clusters } = grant;
   return {
     cluster,
-    types: [type].flat().map(readEventType).sort(),
+    types: [type].flat().map(parseEventType).sort(),
     role: role === "guest" ? role : "viewer",
     clusters,
   };
@@ -121,8 +121,8 @@ export function assertKnown(query: Query, names: readonly string[]): void {
   throw new ClusterduckError("INVALID_ARGUMENT", message);
 }
 
-function readSince(given: string | readonly string[]): EventPlace {
-  const place = typeof given === "string" ? readPlace(given) : null;
+function readSince(given: string | readonly string[]): EventPosition {
+  const place = typeof given === "string" ? parseEventPosition(given) : null;
   if (place === null) throw invalid("since", given, "a log index or an event ID");
   return place;
 }
