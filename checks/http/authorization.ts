@@ -1,5 +1,5 @@
 import { stat } from "node:fs/promises";
-import type { BasicAuth } from "../../common/config/checks/http-parts.js";
+import type { BasicAuth } from "../../common/config/checks/http-options.js";
 import type { Clock } from "../../common/async/clock.js";
 import { ClusterduckError, messageOf } from "../../common/errors.js";
 import { readSecret } from "../../common/tls/client-options.js";

@@ -1,7 +1,7 @@
 import { connect as connectPlain } from "node:net";
 import type { Socket } from "node:net";
 import { checkServerIdentity, connect as connectTls } from "node:tls";
-import type { TlsOption } from "../../common/config/checks/parts.js";
+import type { TlsOption } from "../../common/config/checks/common-options.js";
 import type { Address } from "../../common/model/address.js";
 import { sharedReads } from "../../common/net/shared-reads.js";
 import { certificateEnd, loadTls } from "../../common/tls/client-options.js";

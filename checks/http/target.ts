@@ -1,5 +1,5 @@
 import { isIP } from "node:net";
-import type { TlsOption } from "../../common/config/checks/parts.js";
+import type { TlsOption } from "../../common/config/checks/common-options.js";
 import { formatAddress, publicHost } from "../../common/model/address.js";
 import type { Address } from "../../common/model/address.js";
 

@@ -1,7 +1,7 @@
 /** Edits the configuration's text. Comments and everything unrelated stay as they are. */
 import { isMap } from "yaml";
 
-import type { TlsOption } from "../../common/config/checks/parts.js";
+import type { TlsOption } from "../../common/config/checks/common-options.js";
 import { CONFIG_DEFAULTS } from "../../common/config/defaults.js";
 import { editableYaml, parseYaml, toData } from "../../common/config/yaml-document.js";
 import { formatDuration } from "../../common/text/duration.js";

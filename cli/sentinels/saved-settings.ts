@@ -2,7 +2,7 @@
 import { readFile, writeFile } from "node:fs/promises";
 import * as z from "zod";
 
-import { tlsOption } from "../../common/config/checks/parts.js";
+import { tlsOption } from "../../common/config/checks/common-options.js";
 import { ClusterduckError, messageOf } from "../../common/errors.js";
 
 const monitoredSchema = z.object({

@@ -1,7 +1,7 @@
 import { Redis } from "ioredis";
 
 import { systemClock } from "../../common/async/clock.js";
-import type { TlsOption } from "../../common/config/checks/parts.js";
+import type { TlsOption } from "../../common/config/checks/common-options.js";
 import { raceDeadline } from "../../common/async/deadline.js";
 import { loadTls } from "../../common/tls/client-options.js";
 import { parseAddress, formatAddress } from "../../common/model/address.js";

@@ -1,8 +1,8 @@
 /** Which connections of a Sentinel deployment use TLS, and with which certificates. */
 import { resolve } from "node:path";
 
-import { tlsOption } from "../../common/config/checks/parts.js";
-import type { TlsOption } from "../../common/config/checks/parts.js";
+import { tlsOption } from "../../common/config/checks/common-options.js";
+import type { TlsOption } from "../../common/config/checks/common-options.js";
 import { ClusterduckError } from "../../common/errors.js";
 import { directivesIn } from "./logins.js";
 

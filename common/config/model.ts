@@ -1,5 +1,5 @@
 import type { NodeAttributes } from "../model/node.js";
-import type { TlsOption } from "./checks/parts.js";
+import type { TlsOption } from "./checks/common-options.js";
 
 /*
  * The validated configuration: defaults are filled in, durations are in milliseconds and addresses canonical.

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 
 import { toCloudEvent } from "./cloud-event.js";
-import { parseEventPosition } from "./place.js";
+import { parseEventPosition } from "./position.js";
 
 const LOST = {
   clusterId: "k1",

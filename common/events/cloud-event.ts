@@ -1,4 +1,4 @@
-import { formatEventPosition } from "./place.js";
+import { formatEventPosition } from "./position.js";
 
 /** An event as it is sent to other programs. Source: CloudEvents 1.0, https://github.com/cloudevents/spec */
 export type CloudEvent = {

@@ -1,7 +1,7 @@
 import { readFile } from "node:fs/promises";
 import { isIP } from "node:net";
 import type { ConnectionOptions, PeerCertificate } from "node:tls";
-import type { TlsOption } from "../config/checks/parts.js";
+import type { TlsOption } from "../config/checks/common-options.js";
 import { ClusterduckError, messageOf } from "../errors.js";
 import { publicHost } from "../model/address.js";
 import type { Address } from "../model/address.js";

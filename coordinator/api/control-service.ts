@@ -1,9 +1,9 @@
 import { ClusterduckError } from "../../common/errors.js";
 import { timestampFromMs, timestampMs } from "@bufbuild/protobuf/wkt";
 
-import { parseEventType } from "../../common/events/choose.js";
-import { parseEventPosition } from "../../common/events/place.js";
-import type { EventPosition } from "../../common/events/place.js";
+import { parseEventType } from "../../common/events/type-filter.js";
+import { parseEventPosition } from "../../common/events/position.js";
+import type { EventPosition } from "../../common/events/position.js";
 import { bindService } from "../../common/grpc/service.js";
 import type { BoundService } from "../../common/grpc/service.js";
 import { ControlService } from "../../proto/gen/clusterduck/v1/control_pb.js";

@@ -1,4 +1,4 @@
-import { requestHeaders } from "../../common/config/checks/http-parts.js";
+import { requestHeaders } from "../../common/config/checks/http-options.js";
 import type { NotifyAction } from "../../common/config/model.js";
 import { ClusterduckError } from "../../common/errors.js";
 import { readSecretFile } from "../../common/system/secret-file.js";

@@ -2,7 +2,7 @@ import { STATUS_CODES } from "node:http";
 import { EnvHttpProxyAgent, request } from "undici";
 import type { Dispatcher } from "undici";
 
-import type { TlsOption } from "../../common/config/checks/parts.js";
+import type { TlsOption } from "../../common/config/checks/common-options.js";
 import { formatDuration } from "../../common/text/duration.js";
 import { messageOf } from "../../common/errors.js";
 import { OutputTail } from "../../common/process/output-tail.js";

@@ -1,5 +1,5 @@
 import * as z from "zod";
-import { redisConnectionShape, regexText } from "./parts.js";
+import { redisConnectionShape, regexText } from "./common-options.js";
 
 const argument = z.union([z.string(), z.number(), z.boolean()]).transform(String);
 

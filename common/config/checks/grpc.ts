@@ -1,5 +1,5 @@
 import * as z from "zod";
-import { expiryWarningDays, tlsOption, fieldText } from "./parts.js";
+import { expiryWarningDays, tlsOption, fieldText } from "./common-options.js";
 
 /** Options of the check `grpc`: the standard health service, grpc.health.v1.Health/Check. */
 export const grpcOptions = z.strictObject({

@@ -1,5 +1,5 @@
 import * as z from "zod";
-import { absolutePath, durationMs, regexText, tlsOption } from "./parts.js";
+import { absolutePath, durationMs, regexText, tlsOption } from "./common-options.js";
 import {
   basicAuth,
   byteCount,
@@ -7,7 +7,7 @@ import {
   jsonMatches,
   requestHeaders,
   targetUrl,
-} from "./http-parts.js";
+} from "./http-options.js";
 
 const code = z.int().min(100).max(599);
 const range = z

@@ -1,5 +1,5 @@
 import * as z from "zod";
-import { durationMs, redisConnectionShape } from "./parts.js";
+import { durationMs, redisConnectionShape } from "./common-options.js";
 
 /** Options of the Redis check `info`, which evaluates the replies to ROLE and INFO. */
 export const infoOptions = z.strictObject({

@@ -1,5 +1,5 @@
 import * as z from "zod";
-import { regexText, tlsOption } from "./parts.js";
+import { regexText, tlsOption } from "./common-options.js";
 
 const hexText = z
   .string()

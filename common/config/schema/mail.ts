@@ -1,6 +1,6 @@
 import * as z from "zod";
 import { isLoopbackHost } from "../../net/loopback.js";
-import { absolutePath, tlsOption } from "../checks/parts.js";
+import { absolutePath, tlsOption } from "../checks/common-options.js";
 import { CONFIG_DEFAULTS } from "../defaults.js";
 import type { MailSettings } from "../model.js";
 import { line, oneOrMore } from "./values.js";

@@ -1,6 +1,6 @@
 import * as z from "zod";
-import { requestHeaders } from "../checks/http-parts.js";
-import { absolutePath, tlsOption } from "../checks/parts.js";
+import { requestHeaders } from "../checks/http-options.js";
+import { absolutePath, tlsOption } from "../checks/common-options.js";
 import { CONFIG_DEFAULTS } from "../defaults.js";
 import type { NotifyAction, SharedReceiver } from "../model.js";
 import { checkMailTls, mailKeys } from "./mail.js";

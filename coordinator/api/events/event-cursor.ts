@@ -1,6 +1,6 @@
 import { ClusterduckError } from "../../../common/errors.js";
-import { isAfter, formatEventPosition } from "../../../common/events/place.js";
-import type { EventPosition } from "../../../common/events/place.js";
+import { isAfter, formatEventPosition } from "../../../common/events/position.js";
+import type { EventPosition } from "../../../common/events/position.js";
 import type { EventRecord, StateView } from "../../state/model.js";
 
 /** Told in one turn, with the rest of their last entry: some milliseconds. */

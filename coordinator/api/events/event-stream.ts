@@ -1,5 +1,5 @@
-import { matchesEventType } from "../../../common/events/choose.js";
-import type { EventPosition } from "../../../common/events/place.js";
+import { matchesEventType } from "../../../common/events/type-filter.js";
+import type { EventPosition } from "../../../common/events/position.js";
 import type { Replica } from "../../replica/replica.js";
 import type { EventRecord } from "../../state/model.js";
 import { assertKept, countUpTo } from "./event-cursor.js";

@@ -3,7 +3,7 @@ import type { DescMessage, MessageInitShape } from "@bufbuild/protobuf";
 
 import { groupBy } from "../../../common/group-by.js";
 import type { Grant } from "../../../common/auth/roles.js";
-import { matchesEventType } from "../../../common/events/choose.js";
+import { matchesEventType } from "../../../common/events/type-filter.js";
 import type { NodeRef } from "../../../common/model/node.js";
 import { nodeKey } from "../../../common/model/node.js";
 import { toPlain } from "../../../common/wire/plain.js";

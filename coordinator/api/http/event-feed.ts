@@ -2,7 +2,7 @@ import type { MessageInitShape } from "@bufbuild/protobuf";
 
 import type { Grant } from "../../../common/auth/roles.js";
 import type { Clock } from "../../../common/async/clock.js";
-import type { EventPosition } from "../../../common/events/place.js";
+import type { EventPosition } from "../../../common/events/position.js";
 import { GetStatusResponseSchema } from "../../../proto/gen/clusterduck/v1/control_pb.js";
 import type { EventRecord } from "../../state/model.js";
 import type { ControlContext } from "../context.js";

@@ -2,9 +2,9 @@ import type { FastifyInstance, FastifyReply, FastifyRequest } from "fastify";
 
 import type { Caller, Grant } from "../../../common/auth/roles.js";
 import { ClusterduckError } from "../../../common/errors.js";
-import { parseEventType } from "../../../common/events/choose.js";
-import { parseEventPosition } from "../../../common/events/place.js";
-import type { EventPosition } from "../../../common/events/place.js";
+import { parseEventType } from "../../../common/events/type-filter.js";
+import { parseEventPosition } from "../../../common/events/position.js";
+import type { EventPosition } from "../../../common/events/position.js";
 import { nextTurn } from "../../../common/async/next-turn.js";
 import type { EventRecord } from "../../state/model.js";
 import type { Stays } from "../access/stays.js";

@@ -2,7 +2,7 @@ import * as z from "zod";
 import { compileJsonMatcher } from "../../text/json-match.js";
 import { messageOf } from "../../errors.js";
 import { byteSize } from "../schema/byte-size.js";
-import { absolutePath } from "./parts.js";
+import { absolutePath } from "./common-options.js";
 
 /* Options shared by the `http` and `websocket` checks. Their output is valid input for the same schema. */
 

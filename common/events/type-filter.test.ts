@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
-import { matchesEventType, parseEventType } from "./choose.js";
+import { matchesEventType, parseEventType } from "./type-filter.js";
 
 test("parseEventType() accepts full types, prefixes and the alias changed", () => {
   assert.equal(parseEventType("state"), "state");
