@@ -3,7 +3,7 @@ import type { CheckConfig } from "../../common/config/model.js";
 import { nodeKey, type NodeKey, type NodeRef } from "../../common/model/node.js";
 import type { Observation, ObservationReport } from "../../common/model/observation.js";
 import type { ProcessEvidence } from "./process-evidence.js";
-import { count, NO_STREAK, outcomeClass, type Streak } from "./streak.js";
+import { extendStreak, NO_STREAK, outcomeClass, type Streak } from "./streak.js";
 import { isSuspicious, isUrgent, mayBeExit } from "./watch-rules.js";
 
 export type ReporterHost = {
@@ -60,7 +60,7 @@ export class CheckReporter {
       this.stopExitPolling();
       if (this.#streak.outcome !== "passing") this.#host.onAlive(this.#node.addr);
     }
-    this.#streak = count(this.#streak, observation, nowMs);
+    this.#streak = extendStreak(this.#streak, observation, nowMs);
     const evidence = mayBeExit(observation) ? this.#host.evidence(this.#node.addr) : null;
     if (evidence?.state === "running" && isSuspicious(this.#streak, config)) this.#pollForExit(0);
     const hasProcessExited = evidence?.state === "exited";

@@ -5,7 +5,7 @@ import type { Observation } from "../../common/model/observation.js";
 import type { HealthCheck } from "../check.js";
 import { brokenCheck, markSlow, Run, timedOut, type RunOwner } from "./run.js";
 import { outcomeClass } from "./streak.js";
-import { looksAtOnce, overdueAfterMs } from "./watch-rules.js";
+import { concurrentRunsMax, overdueAfterMs } from "./watch-rules.js";
 import type { TimingWheel } from "./wheel.js";
 
 export type RunnerHost = {
@@ -81,7 +81,7 @@ export class CheckRunner implements RunOwner {
     if (check === null) return;
     // Superseded runs that hang must not pile up.
     const oldest = this.#runs[0];
-    if (oldest !== undefined && this.#runs.length > looksAtOnce(config)) this.#abandon(oldest);
+    if (oldest !== undefined && this.#runs.length > concurrentRunsMax(config)) this.#abandon(oldest);
     const stretch = this.#host.stretch();
     const timeoutMs = config.timeoutMs * stretch;
     this.#spareRun?.reuse(nowMs, timeoutMs);

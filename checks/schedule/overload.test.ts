@@ -7,14 +7,17 @@ import { MassLossDetector } from "./mass-loss.js";
 import { NO_OVERLOAD, nextOverload, type OverloadSignals } from "./overload.js";
 import { parseCpuPressure } from "./host-load.js";
 
-const CALM: OverloadSignals = { loopDelayP99Ms: 2, cpuPressure: 10, canaryMs: 1, massLoss: null };
+const HEALTHY: OverloadSignals = { loopDelayP99Ms: 2, cpuPressure: 10, canaryMs: 1, massLoss: null };
 
-function stepTimes(times: number, signs: OverloadSignals, from = NO_OVERLOAD): ObserverOverload {
-  return Array.from({ length: times }).reduce<ObserverOverload>((doubt) => nextOverload(doubt, signs), from);
+function stepTimes(times: number, signals: OverloadSignals, from = NO_OVERLOAD): ObserverOverload {
+  return Array.from({ length: times }).reduce<ObserverOverload>(
+    (overload) => nextOverload(overload, signals),
+    from,
+  );
 }
 
-test("being late makes patient, a step at a time; hearing nobody makes abstain at once", () => {
-  const signs: readonly [Partial<OverloadSignals>, RegExp, first: number, most: number][] = [
+test("local delay raises the level one step at a time, and lost connectivity sets the abstain level immediately", () => {
+  const signals: readonly [Partial<OverloadSignals>, RegExp, first: number, most: number][] = [
     [{ loopDelayP99Ms: 51 }, /event loop delay 51 ms/, 1, 3],
     [{ cpuPressure: 75, loopDelayP99Ms: 40 }, /CPU pressure 75%/, 1, 3],
     [{ canaryMs: 300 }, /the loopback self-test took 300 ms/, 1, 3],
@@ -26,28 +29,33 @@ test("being late makes patient, a step at a time; hearing nobody makes abstain a
       ABSTAIN_LEVEL,
     ],
   ];
-  for (const [sign, cause, first, most] of signs) {
-    const once = nextOverload(NO_OVERLOAD, { ...CALM, ...sign });
+  for (const [signal, cause, first, most] of signals) {
+    const once = nextOverload(NO_OVERLOAD, { ...HEALTHY, ...signal });
     assert.equal(once.level, first);
     assert.match(once.cause, cause);
-    assert.equal(stepTimes(20, { ...CALM, ...sign }).level, most);
+    assert.equal(stepTimes(20, { ...HEALTHY, ...signal }).level, most);
   }
 });
 
-test("pressure on a host whose scheduler still serves us on time is no reason to doubt", () => {
-  assert.equal(nextOverload(NO_OVERLOAD, { ...CALM, cpuPressure: 99 }).level, 0);
+test("CPU pressure without event loop delay is not overload", () => {
+  assert.equal(nextOverload(NO_OVERLOAD, { ...HEALTHY, cpuPressure: 99 }).level, 0);
 });
 
-test("it decays a step at a time, keeps the cause while any is left, and forgets it at 0", () => {
-  const doubtful = nextOverload(NO_OVERLOAD, { ...CALM, canaryMs: Infinity });
+test("the level falls one step at a time, and the cause is kept until it reaches 0", () => {
+  const overloaded = nextOverload(NO_OVERLOAD, { ...HEALTHY, canaryMs: Infinity });
 
-  const calmer = nextOverload(doubtful, CALM);
-  assert.equal(calmer.level, 3);
-  assert.equal(calmer.cause, "the loopback self-test got no response");
-  assert.deepEqual(stepTimes(9, CALM, doubtful), { level: 0, cause: "", loopDelayP99Ms: 2, cpuPressure: 10 });
+  const recovering = nextOverload(overloaded, HEALTHY);
+  assert.equal(recovering.level, 3);
+  assert.equal(recovering.cause, "the loopback self-test got no response");
+  assert.deepEqual(stepTimes(9, HEALTHY, overloaded), {
+    level: 0,
+    cause: "",
+    loopDelayP99Ms: 2,
+    cpuPressure: 10,
+  });
 });
 
-test("the kernel's text is read, and none is -1", () => {
+test("parseCpuPressure() reads avg10, and returns -1 for other text", () => {
   const text =
     "some avg10=12.34 avg60=5.92 avg300=3.76 total=1\nfull avg10=0.00 avg60=0.00 avg300=0.00 total=0\n";
 
@@ -57,9 +65,9 @@ test("the kernel's text is read, and none is -1", () => {
 
 type Host = { readonly zone?: string; readonly nodes: number };
 
-function lossesOf(hosts: readonly Host[]): MassLossDetector {
-  const losses = new MassLossDetector();
-  losses.setTargets(
+function detectorFor(hosts: readonly Host[]): MassLossDetector {
+  const detector = new MassLossDetector();
+  detector.setTargets(
     new Map(
       hosts.flatMap(({ zone, nodes }, host) =>
         Array.from(
@@ -69,38 +77,38 @@ function lossesOf(hosts: readonly Host[]): MassLossDetector {
       ),
     ),
   );
-  return losses;
+  return detector;
 }
 
 function fail(
-  losses: MassLossDetector,
+  detector: MassLossDetector,
   key: string,
   takenAtMs: number,
   reason: "timedOut" | "refused" = "timedOut",
 ): void {
   const observation = { outcome: "failed", reason, detail: "", latencyMs: 1 } as const;
-  losses.onReport(key, { observation, takenAtMs } as ObservationReport);
+  detector.onReport(key, { observation, takenAtMs } as ObservationReport);
 }
 
-test("more than half of at least four hosts falling silent within ten seconds is a mass loss", () => {
-  const losses = lossesOf([{ nodes: 1 }, { nodes: 1 }, { nodes: 1 }, { nodes: 1 }]);
+test("more than half of at least four hosts timing out within ten seconds is a mass loss", () => {
+  const detector = detectorFor([{ nodes: 1 }, { nodes: 1 }, { nodes: 1 }, { nodes: 1 }]);
 
-  fail(losses, "0/0", 1_000);
-  fail(losses, "1/0", 1_000);
-  assert.equal(losses.massLoss(2_000), null);
-  fail(losses, "2/0", 1_500, "refused");
-  assert.equal(losses.massLoss(2_000), null);
-  fail(losses, "2/0", 1_500);
-  assert.equal(losses.massLoss(2_000), "3 of 4 hosts stopped responding at the same time");
-  assert.equal(losses.massLoss(20_000), null);
+  fail(detector, "0/0", 1_000);
+  fail(detector, "1/0", 1_000);
+  assert.equal(detector.massLoss(2_000), null);
+  fail(detector, "2/0", 1_500, "refused");
+  assert.equal(detector.massLoss(2_000), null);
+  fail(detector, "2/0", 1_500);
+  assert.equal(detector.massLoss(2_000), "3 of 4 hosts stopped responding at the same time");
+  assert.equal(detector.massLoss(20_000), null);
 });
 
-test("one dead host with many services, a dead zone of several, or three hosts in all say nothing about us", () => {
-  const dense = lossesOf([{ nodes: 10 }, { nodes: 1 }, { nodes: 1 }, { nodes: 1 }]);
+test("one dead host with many services, one dead zone, or a total of three hosts is not a mass loss", () => {
+  const dense = detectorFor([{ nodes: 10 }, { nodes: 1 }, { nodes: 1 }, { nodes: 1 }]);
   for (let node = 0; node < 10; node++) fail(dense, `0/${node}`, 1_000);
   assert.equal(dense.massLoss(1_100), null);
 
-  const zoned = lossesOf([
+  const zoned = detectorFor([
     { nodes: 1, zone: "a" },
     { nodes: 1, zone: "a" },
     { nodes: 1, zone: "a" },
@@ -112,7 +120,7 @@ test("one dead host with many services, a dead zone of several, or three hosts i
   fail(zoned, "3/0", 1_050);
   assert.equal(zoned.massLoss(1_100), "4 of 5 hosts stopped responding at the same time");
 
-  const few = lossesOf([{ nodes: 1 }, { nodes: 1 }, { nodes: 1 }]);
+  const few = detectorFor([{ nodes: 1 }, { nodes: 1 }, { nodes: 1 }]);
   for (const host of [0, 1, 2]) fail(few, `${host}/0`, 1_000);
   assert.equal(few.massLoss(1_100), null);
 });

@@ -4,12 +4,15 @@ import type { NodeRef } from "../../common/model/node.js";
 import type { ScheduledNode } from "../schedule.js";
 import type { WatchTarget } from "./watch.js";
 
-/** Which check of which node. A line break stands in none of the parts. */
-export function watchKey(of: { readonly node: NodeRef; readonly epoch: number }, check: CheckConfig): string {
-  return `${of.node.cluster}\n${of.node.addr}\n${of.epoch}\n${check.id}`;
+/** Identifies one check of one node. None of the parts can contain a line break. */
+export function watchKey(
+  target: { readonly node: NodeRef; readonly epoch: number },
+  check: CheckConfig,
+): string {
+  return `${target.node.cluster}\n${target.node.addr}\n${target.epoch}\n${check.id}`;
 }
 
-/** Whether a watch can go on with another config: what its connections were made from is the same. */
+/** Whether a watch can keep its check and connections under the new configuration. */
 export function isSameCheck(target: WatchTarget, node: ScheduledNode, check: CheckConfig): boolean {
   const { config } = target;
   if (target.clusterType !== node.clusterType) return false;

@@ -1,78 +1,70 @@
+/** Pure rules for the intervals, limits and urgency of one check's runs. */
 import type { RateLimit } from "../../common/async/rate-limit.js";
 import type { CheckConfig } from "../../common/config/model.js";
 import type { Observation, CheckReason } from "../../common/model/observation.js";
 import { outcomeClass, type Streak } from "./streak.js";
 
-/** The most that a reply may be late before we look again, milliseconds. */
+/** The fast interval is FAST_SHARE of the timeout, clamped to FAST_MIN_MS and FAST_MAX_MS. */
 const FAST_MAX_MS = 250;
-/** The same as a share of the timeout. */
 const FAST_SHARE = 1 / 8;
-/** Never faster than this, however short the timeout. Milliseconds. */
 const FAST_MIN_MS = 10;
-/** A check that usually takes long is late only after this many times its usual latency ... */
+/** A slow check is overdue after this multiple of its usual latency, but at most OVERDUE_SHARE_MAX of its timeout. */
 const USUAL_FACTOR = 3;
-/** ... and in any case after this share of its timeout. */
 const OVERDUE_SHARE_MAX = 1 / 2;
-/** Rechecks per interval that a check may sustain. */
+/** The sustained rate limit for rechecks. */
 export const RECHECKS_PER_INTERVAL = 2;
-/** Looks beyond `fall` that may be in the air or saved up. */
-const SPARE_LOOKS = 2;
+/** Allowance beyond `fall`, for concurrent runs and for bursts. */
+const SPARE_RUNS = 2;
 
-/** How soon to look again while something is wrong. `stretch` is 1 + the level of self-doubt. */
+/** The interval of rechecks and probes. `stretch` is 1 + the observer's overload level. */
 export function fastIntervalMs(config: CheckConfig, stretch: number): number {
   return Math.max(FAST_MIN_MS, Math.min(FAST_MAX_MS, config.timeoutMs * FAST_SHARE)) * stretch;
 }
 
-/** When a reply counts as overdue, after the start of the run. `usualMs`: the smoothed latency of passes. */
+/** Time from the start of a run until it is overdue. `usualMs` is the average latency of passed runs. */
 export function overdueAfterMs(config: CheckConfig, stretch: number, usualMs: number): number {
-  const patientMs = Math.min(usualMs * USUAL_FACTOR, config.timeoutMs * OVERDUE_SHARE_MAX * stretch);
-  return Math.max(fastIntervalMs(config, stretch), patientMs);
+  const slowMs = Math.min(usualMs * USUAL_FACTOR, config.timeoutMs * OVERDUE_SHARE_MAX * stretch);
+  return Math.max(fastIntervalMs(config, stretch), slowMs);
 }
 
-/**
- * Looks of a probe in a row without a pass, after which more of them tell nothing new: whoever asked for the
- * probe has had its word, and a service that stays away is not to be hammered.
- */
-export function fruitlessLooksMax(config: CheckConfig): number {
-  return Math.max(config.fall, config.rise) + 2 * SPARE_LOOKS;
+/** After this many runs without a pass, a probe has enough evidence and slows down to spare the service. */
+export function failedProbeRunsMax(config: CheckConfig): number {
+  return Math.max(config.fall, config.rise) + 2 * SPARE_RUNS;
 }
 
-/** Looks that may be outstanding at once, so that a hung service does not collect our connections. */
-export function looksAtOnce(config: CheckConfig): number {
-  return Math.min(8, config.fall + SPARE_LOOKS);
+/** Limits the runs in flight, so that connections do not pile up on a hung service. */
+export function concurrentRunsMax(config: CheckConfig): number {
+  return Math.min(8, config.fall + SPARE_RUNS);
 }
 
-/** Rechecks stay within their share of the base rate on average; the burst is enough for one incident. */
+/** The burst is enough to confirm one failure. */
 export function recheckLimit({ everyMs, fall }: CheckConfig): RateLimit {
-  return { perSecond: (RECHECKS_PER_INTERVAL * 1_000) / everyMs, burst: fall + 2 * SPARE_LOOKS };
+  return { perSecond: (RECHECKS_PER_INTERVAL * 1_000) / everyMs, burst: fall + 2 * SPARE_RUNS };
 }
 
 export function isDown(streak: Streak, config: CheckConfig): boolean {
   return streak.outcome === "failing" && streak.count >= config.fall;
 }
 
-/** Failing, but not often enough yet to stop looking faster. */
+/** Failing, but fewer than `fall` times, so rechecks continue at the fast interval. */
 export function isSuspicious(streak: Streak, config: CheckConfig): boolean {
   return streak.outcome === "failing" && streak.count < config.fall;
 }
 
-/** What a process that ended leaves behind for those who were talking to it. */
+/** The errors that clients see after a server process exits. */
 const EXIT_REASONS: ReadonlySet<CheckReason> = new Set(["refused", "reset", "closed", "unreachable"]);
 
 export function mayBeExit(observation: Observation): boolean {
   return observation.outcome === "failed" && EXIT_REASONS.has(observation.reason);
 }
 
-/**
- * Time between two looks of the cadence: a failing check may be looked at more often, to see its return. Only
- * what passes steadily is looked at less often by a busy observer.
- */
+/** A failing check may have a shorter interval, to detect recovery. Overload slows only steadily passing checks. */
 export function intervalMs(streak: Streak, config: CheckConfig, stretch: number): number {
   if (streak.outcome === "failing") return config.failingEveryMs ?? config.everyMs;
   return config.everyMs * (streak.count < config.rise ? 1 : stretch);
 }
 
-/** Changes that somebody decides on at once; the rest may wait for a batch. */
+/** Whether a report may change a verdict, and therefore must not wait for a batch. */
 export function isUrgent(
   before: Observation | null,
   after: Observation,

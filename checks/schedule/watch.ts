@@ -254,12 +254,12 @@ export class Watch implements RunListener, ReporterOwner {
   }
 
   #probeIntervalMs(): number {
-    if (this.#runsWithoutPass < rules.fruitlessLooksMax(this.config)) return this.#fastMs();
+    if (this.#runsWithoutPass < rules.failedProbeRunsMax(this.config)) return this.#fastMs();
     return Math.max(this.#fastMs(), this.#regularIntervalMs());
   }
 
   #hasCapacity(): boolean {
-    return this.#runner.pendingCount < rules.looksAtOnce(this.config);
+    return this.#runner.pendingCount < rules.concurrentRunsMax(this.config);
   }
 
   #isProbing(nowMs: number): boolean {

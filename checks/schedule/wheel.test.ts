@@ -6,7 +6,7 @@ import { fc, runs } from "../../test/support/properties.js";
 
 const SLOT_MS = 8;
 
-test("every entry runs once, never early and at most one slot late, also beyond one turn of the wheel", async () => {
+test("every entry runs once, never early and at most one slot late, even beyond one rotation", async () => {
   await fc.assert(
     fc.asyncProperty(
       fc.array(fc.double({ min: 0, max: 50_000, noNaN: true }), { maxLength: 60 }),
@@ -37,7 +37,7 @@ test("every entry runs once, never early and at most one slot late, also beyond 
   );
 });
 
-test("an entry may move, cancel its neighbours and set itself again while it runs", async () => {
+test("a running entry can reschedule or cancel other entries, and reschedule itself", async () => {
   const clock = new VirtualClock({ startMs: 0 });
   const wheel = new TimingWheel(clock);
   const ran: string[] = [];
@@ -61,7 +61,7 @@ test("an entry may move, cancel its neighbours and set itself again while it run
   assert.equal(ran.filter((name) => name === "third").length, 1);
 });
 
-test("it sleeps while nothing is due, and tells how late it was woken", async () => {
+test("the wheel sleeps while nothing is due, and reports how late it woke up", async () => {
   const clock = new VirtualClock({ startMs: 0 });
   const late: number[] = [];
   const wheel = new TimingWheel(clock, (lateMs) => late.push(lateMs));
@@ -80,7 +80,7 @@ test("it sleeps while nothing is due, and tells how late it was woken", async ()
   assert.equal(runs, 1);
 });
 
-test("after a stall of more than a turn everything that was due runs, and the rest does not", async () => {
+test("after a stall longer than one rotation, only the due entries run", async () => {
   const clock = new VirtualClock({ startMs: 0 });
   const wheel = new TimingWheel(clock);
   const ran: number[] = [];

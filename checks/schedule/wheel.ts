@@ -1,19 +1,19 @@
 import type { Clock } from "../../common/async/clock.js";
 
-/** Width of a slot, milliseconds: how much a start may be put off so that one wake-up serves many. */
+/** A timer may fire this much late, so that one wake-up serves many timers. */
 const SLOT_MS = 8;
-/** A power of two. One turn of the wheel is SLOTS * SLOT_MS, 16 s; later entries wait for a later turn. */
+/** A power of two. One rotation takes SLOTS * SLOT_MS = 16 s; later entries wait for a later rotation. */
 const SLOTS = 2_048;
 
-/** What a sum of fractional milliseconds may be off by, in slots: a few nanoseconds. */
+/** Tolerance for floating-point error, in slots: a few nanoseconds. */
 const ROUNDING = 1e-6;
 
-/** Something that will run. Made once per purpose and set again and again, so that a run allocates no timer. */
+/** A reusable timer, so that scheduling a run allocates nothing. */
 export type WheelEntry = {
   readonly run: () => void;
-  /** Slot number since the wheel began; -1: not set. */
+  /** The slot number, counted from the creation of the wheel. -1 if the entry is not scheduled. */
   tick: number;
-  /** Where it stands in its slot's list, so that taking it out costs nothing. */
+  /** Position in the slot's array, for removal in constant time. */
   index: number;
 };
 
@@ -22,25 +22,25 @@ export function wheelEntry(run: () => void): WheelEntry {
 }
 
 /**
- * Thousands of timers on one (Varghese and Lauck, 1987). Measured with 10,000 one-second timers: 6 % of a
- * core against 10 % for a `setTimeout` each. Sleeps until the next slot that holds something, so an agent with
- * ten checks wakes up ten times a second, not 125.
+ * A timing wheel (Varghese and Lauck, 1987): thousands of timers on one system timer. 10,000 one-second timers use 6%
+ * of a core, against 10% with `setTimeout`. Empty slots cause no wake-up, so an agent with ten checks wakes 10 times
+ * per second, not 125.
  */
 export class TimingWheel {
   readonly #clock: Clock;
   readonly #originMs: number;
   readonly #onWake: (lateMs: number, nowMs: number) => void;
   readonly #slots: WheelEntry[][] = Array.from({ length: SLOTS }, () => []);
-  /** Every slot up to this one has been served. */
+  /** The last tick that has been processed. */
   #served = -1;
   #count = 0;
-  /** The slot that the clock's timer is set for; -1: none. */
+  /** The tick that the system timer is set for, or -1. */
   #armedTick = -1;
   #cancelTimer: (() => void) | null = null;
   #isServing = false;
   #isClosed = false;
 
-  /** `onWake` hears, before any entry runs, how late the wheel was woken. */
+  /** `onWake` receives the lateness of each wake-up, before any entry runs. */
   constructor(clock: Clock, onWake: (lateMs: number, nowMs: number) => void = () => {}) {
     this.#clock = clock;
     this.#originMs = clock.monotonicMs();
@@ -51,7 +51,7 @@ export class TimingWheel {
     return this.#count;
   }
 
-  /** Runs the entry at `dueMs` or up to one slot later, never earlier. An entry that is set already moves. */
+  /** Runs the entry at `dueMs` or up to one slot later, never earlier. Reschedules an entry that is already set. */
   set(entry: WheelEntry, dueMs: number): void {
     if (this.#isClosed) return;
     this.cancel(entry);
@@ -75,7 +75,7 @@ export class TimingWheel {
     this.#count -= 1;
   }
 
-  /** When an entry that is set will be run, clock's milliseconds. Lateness is measured against this. */
+  /** The monotonic time at which a scheduled entry should run. Lateness is measured against it. */
   dueMsOf(entry: WheelEntry): number {
     return this.#originMs + entry.tick * SLOT_MS;
   }
@@ -96,7 +96,7 @@ export class TimingWheel {
     this.#cancelTimer?.();
     this.#armedTick = tick;
     const waitMs = this.#originMs + tick * SLOT_MS - this.#clock.monotonicMs();
-    // Timers of the platform count whole milliseconds and may end a fraction early.
+    // System timers use whole milliseconds and may fire slightly early.
     this.#cancelTimer = this.#clock.after(Math.max(0, Math.ceil(waitMs)), () => this.#wake());
   }
 
@@ -106,11 +106,11 @@ export class TimingWheel {
     this.#armedTick = -1;
     this.#cancelTimer = null;
     this.#onWake(nowMs - dueMs, nowMs);
-    // Rounding must not make a slot look early that is due: its timer would be set again and again.
+    // Without ROUNDING, a due slot could appear early, and its timer would be set again in a loop.
     const nowTick = Math.floor((nowMs - this.#originMs) / SLOT_MS + ROUNDING);
     this.#isServing = true;
     try {
-      // After a stall of more than a turn every slot is visited once: whatever is due stands in one of them.
+      // After a stall longer than one rotation, visiting each slot once finds every due entry.
       const first = Math.max(this.#served + 1, nowTick - SLOTS + 1);
       for (let tick = first; tick <= nowTick && !this.#isClosed; tick++) this.#serve(tick, nowTick);
       this.#served = Math.max(this.#served, nowTick);
@@ -130,7 +130,7 @@ export class TimingWheel {
         index += 1;
         continue;
       }
-      // The last entry takes this place, so the index stays.
+      // cancel() moves the last entry to this index, so the index does not advance.
       this.cancel(entry);
       entry.run();
     }

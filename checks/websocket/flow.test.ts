@@ -4,21 +4,21 @@ import { websocketOptions } from "../../common/config/checks/websocket.js";
 import { advanceFlow, beginFlow, compileFlow, describeWait } from "./flow.js";
 import type { FlowEvent } from "./flow.js";
 
-/** Plays events and gives what the flow did and how it ended. */
+/** Feeds events to a flow and returns its effects and result. */
 function play(options: unknown, events: readonly FlowEvent[]) {
   const flow = compileFlow(websocketOptions.parse(options));
-  let turn = beginFlow(flow);
-  const effects = [...turn.effects];
+  let update = beginFlow(flow);
+  const effects = [...update.effects];
   for (const event of events) {
-    if (turn.result !== null) break;
-    turn = advanceFlow(flow, turn.state, event);
-    effects.push(...turn.effects);
+    if (update.result !== null) break;
+    update = advanceFlow(flow, update.state, event);
+    effects.push(...update.effects);
   }
-  return { effects, result: turn.result, wait: describeWait(flow, turn.state) };
+  return { effects, result: update.result, wait: describeWait(flow, update.state) };
 }
 const message = (text: string): FlowEvent => ({ kind: "message", text });
 
-test("sends go out together up to the first step that waits", () => {
+test("all sends before the first waiting step are emitted together", () => {
   const { effects, result } = play(
     { flow: [{ send: "a" }, { send_json: { b: 1 } }, { expect: "c" }, { send: "d" }] },
     [],
@@ -31,7 +31,7 @@ test("sends go out together up to the first step that waits", () => {
   assert.equal(result, null);
 });
 
-test("a message that came early is judged when its step is reached", () => {
+test("a message that arrives early is evaluated when its step is reached", () => {
   const { result } = play({ flow: [{ ping: true }, { expect: "early" }] }, [
     message("early"),
     { kind: "pong" },
@@ -40,7 +40,7 @@ test("a message that came early is judged when its step is reached", () => {
   assert.deepEqual(result, { outcome: "passed" });
 });
 
-test("a pong that nobody waits for is ignored, and a ping is sent once", () => {
+test("an unexpected pong is ignored, and a ping is sent once", () => {
   const { effects, result } = play({ flow: [{ expect: "a" }, { ping: true }, { expect: "b" }] }, [
     { kind: "pong" },
     message("a"),
@@ -58,7 +58,7 @@ test("without skip_forward the next message decides", () => {
   assert.equal(result?.outcome, "failed");
 });
 
-test("with skip_forward messages are passed over until one fits, and the wait remembers the last", () => {
+test("with skip_forward, messages are skipped until one matches, and a timeout reports the last mismatch", () => {
   const options = { flow: [{ expect: { regex: "^a", skip_forward: true } }] };
 
   assert.equal(play(options, [message("b"), message("c"), message("ab")]).result?.outcome, "passed");
@@ -68,7 +68,7 @@ test("with skip_forward messages are passed over until one fits, and the wait re
   );
 });
 
-test("messages are not hoarded without end while a ping is awaited", () => {
+test("the messages buffered while waiting for a pong are limited by max_payload", () => {
   const { result } = play({ flow: [{ ping: true }], max_payload: 10 }, [
     message("12345"),
     message("1234567"),

@@ -4,10 +4,10 @@ import { compileJsonMatcher, jsonMismatch } from "../../common/text/json-match.j
 import type { CheckReason } from "../../common/model/observation.js";
 import { Pattern } from "../../common/text/pattern.js";
 
-/** A conversation, prepared once per check. */
+/** The compiled send/expect steps of a WebSocket check. This file is a pure state machine that runs them. */
 export type Flow = {
   readonly steps: readonly Step[];
-  /** Characters of messages kept while a ping is awaited. */
+  /** Limits the messages buffered while waiting for a pong, in characters. */
   readonly maxPendingLength: number;
 };
 
@@ -16,15 +16,15 @@ type Step =
   | { readonly kind: "ping" }
   | {
       readonly kind: "expect";
-      /** Why a message does not fit; null when it does. */
+      /** Describes how a message differs from the expected one. Null if it matches. */
       readonly mismatch: (message: string) => string | null;
       readonly isSkipping: boolean;
     };
 
 export type FlowState = {
-  /** The step that waits for something. */
+  /** Index of the current step. */
   readonly position: number;
-  /** Messages that came before a step asked for one. */
+  /** Messages received before an expect step consumed them. */
   readonly pending: readonly string[];
   readonly skipped: number;
   readonly lastMismatch: string | null;
@@ -36,11 +36,10 @@ export type FlowResult =
   | { readonly outcome: "passed" }
   | { readonly outcome: "failed"; readonly reason: CheckReason; readonly detail: string };
 
-export type FlowTurn = {
+export type FlowUpdate = {
   readonly state: FlowState;
-  /** What to do now, in order. */
   readonly effects: readonly FlowEffect[];
-  /** null: the flow waits for an event. */
+  /** Null while the flow waits for an event. */
   readonly result: FlowResult | null;
 };
 
@@ -64,31 +63,31 @@ function compileStep(step: WebsocketOptions["flow"][number]): Step {
   }
   const { expect } = step;
   if (typeof expect === "string") {
-    return { kind: "expect", isSkipping: false, mismatch: (message) => missing(message, expect) };
+    return { kind: "expect", isSkipping: false, mismatch: (message) => containsProblem(message, expect) };
   }
   const regex = expect.regex === undefined ? null : new Pattern(expect.regex);
   return {
     kind: "expect",
     isSkipping: expect.skip_forward,
     mismatch: (message) => {
-      const problem = expect.contains === undefined ? null : missing(message, expect.contains);
+      const problem = expect.contains === undefined ? null : containsProblem(message, expect.contains);
       if (problem !== null) return problem;
       if (expect.equals !== undefined && message !== expect.equals) {
-        return `message is ${brief(message)}, expected ${brief(expect.equals)}`;
+        return `message is ${quote(message)}, expected ${quote(expect.equals)}`;
       }
       if (regex === null || regex.test(message)) return null;
-      return `message is ${brief(message)}, expected it to match ${brief(regex.source)}`;
+      return `message is ${quote(message)}, expected it to match ${quote(regex.source)}`;
     },
   };
 }
 
-/** The first turn: everything up to the first step that waits. */
-export function beginFlow(flow: Flow): FlowTurn {
+/** Runs up to the first step that waits. */
+export function beginFlow(flow: Flow): FlowUpdate {
   return proceed(flow, START);
 }
 
-/** Takes an event and plays on to the next step that waits. */
-export function advanceFlow(flow: Flow, state: FlowState, event: FlowEvent): FlowTurn {
+/** Applies an event and runs up to the next step that waits. */
+export function advanceFlow(flow: Flow, state: FlowState, event: FlowEvent): FlowUpdate {
   const step = flow.steps[state.position];
   if (event.kind === "pong") {
     return step?.kind === "ping"
@@ -105,7 +104,7 @@ export function advanceFlow(flow: Flow, state: FlowState, event: FlowEvent): Flo
   return step?.kind === "expect" ? proceed(flow, next) : { state: next, effects: [], result: null };
 }
 
-/** What the flow was waiting for, for the day it waits in vain. */
+/** Describes what the flow is waiting for, as the detail of a timeout. */
 export function describeWait(flow: Flow, state: FlowState): string {
   const step = flow.steps[state.position];
   const place = `step ${state.position + 1} of ${flow.steps.length}`;
@@ -114,7 +113,7 @@ export function describeWait(flow: Flow, state: FlowState): string {
   return `${place}: timed out waiting for a matching message (${state.skipped} skipped): ${state.lastMismatch}`;
 }
 
-function proceed(flow: Flow, from: FlowState): FlowTurn {
+function proceed(flow: Flow, from: FlowState): FlowUpdate {
   const effects: FlowEffect[] = [];
   let state = from;
   for (;;) {
@@ -126,7 +125,7 @@ function proceed(flow: Flow, from: FlowState): FlowTurn {
       continue;
     }
     if (step.kind === "ping") {
-      // Reached, not resumed: a ping step is left by its pong only.
+      // The ping is sent only once, because `proceed` is not called again until its pong arrives.
       return { state, effects: [...effects, { kind: "ping" }], result: null };
     }
     const [message, ...pending] = state.pending;
@@ -151,7 +150,7 @@ function jsonProblem(
   try {
     document = JSON.parse(message);
   } catch (thrown) {
-    return `message ${brief(message)} is not JSON: ${messageOf(thrown).slice(0, 120)}`;
+    return `message ${quote(message)} is not JSON: ${messageOf(thrown).slice(0, 120)}`;
   }
   for (const matcher of matchers) {
     const mismatch = jsonMismatch(document, matcher);
@@ -160,12 +159,12 @@ function jsonProblem(
   return null;
 }
 
-function missing(message: string, part: string): string | null {
+function containsProblem(message: string, part: string): string | null {
   return message.includes(part)
     ? null
-    : `message is ${brief(message)}, expected it to contain ${brief(part)}`;
+    : `message is ${quote(message)}, expected it to contain ${quote(part)}`;
 }
 
-function brief(text: string): string {
+function quote(text: string): string {
   return JSON.stringify(text.length > 80 ? `${text.slice(0, 79)}…` : text);
 }

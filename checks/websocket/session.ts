@@ -6,21 +6,21 @@ import { dial } from "../http/dial.js";
 import type { DialOptions } from "../http/dial.js";
 import { ProtocolError } from "../http/http-errors.js";
 import { advanceFlow, beginFlow, describeWait } from "./flow.js";
-import type { Flow, FlowResult, FlowTurn } from "./flow.js";
+import type { Flow, FlowResult, FlowUpdate } from "./flow.js";
 
-/** How long the peer has to answer our close before the socket goes. */
+/** How long the server has to complete the closing handshake before the socket is destroyed. */
 const CLOSE_GRACE_MS = 1_000;
 
-export type SessionOptions = DialOptions & {
+export type WebSocketSessionOptions = DialOptions & {
   readonly headers: Readonly<Record<string, string>>;
   readonly subprotocols: readonly string[];
   readonly maxPayloadBytes: number;
   readonly clock: Clock;
-  /** The server ended the session while no flow was played. */
+  /** Called when the session closes while no flow is running. */
   readonly onLost: (session: WebSocketSession) => void;
 };
 
-/** The server answered the handshake with an ordinary HTTP status. */
+/** The server responded to the handshake with a status other than 101. */
 export class HandshakeRefused extends Error {
   override readonly name = "HandshakeRefused";
   readonly status: number;
@@ -31,49 +31,46 @@ export class HandshakeRefused extends Error {
   }
 }
 
-/** The server ended the session in the midst of a flow. */
+/** The server closed the session during a flow. */
 export class SessionEnded extends Error {
   override readonly name = "SessionEnded";
-  readonly hasAnswered: boolean;
+  readonly hasResponded: boolean;
 
-  constructor(code: number, reason: string, hasAnswered: boolean) {
+  constructor(code: number, reason: string, hasResponded: boolean) {
     super(
       `the server closed the WebSocket with code ${code}${reason === "" ? "" : ` ${JSON.stringify(reason)}`}`,
     );
-    this.hasAnswered = hasAnswered;
+    this.hasResponded = hasResponded;
   }
 }
 
-/** An open WebSocket to a node, on which a flow is played. */
+/** An open WebSocket to a node, which runs one flow at a time. */
 export class WebSocketSession {
   readonly certificateEndMs: number | null;
   readonly #socket: WebSocket;
-  readonly #options: SessionOptions;
-  #playing: Playing | null = null;
-  /** What came before the first flow began: a greeting belongs to it. null: begun. */
+  readonly #options: WebSocketSessionOptions;
+  #flowRun: FlowRun | null = null;
+  /** Buffers messages, such as a greeting, for the first flow. Null once that flow has started. */
   #early: string[] | null = [];
   #error: Error | null = null;
 
-  /**
-   * Connects and shakes hands.
-   * @throws the socket's error, HandshakeRefused, ProtocolError, or the signal's reason.
-   */
-  static async open(options: SessionOptions, signal: AbortSignal): Promise<WebSocketSession> {
+  /** Connects and upgrades. @throws the socket's error, HandshakeRefused, ProtocolError, or the signal's reason. */
+  static async open(options: WebSocketSessionOptions, signal: AbortSignal): Promise<WebSocketSession> {
     const { socket, certificateEndMs } = await dial(options, signal);
     const webSocket = new WebSocket(`ws://node${options.target.path}`, [...options.subprotocols], {
       createConnection: () => socket,
       headers: { ...options.headers },
       maxPayload: options.maxPayloadBytes,
-      // A compressed bomb is not worth the saving.
+      // Compression would save little and allow compression bombs.
       perMessageDeflate: false,
       followRedirects: false,
-      // As for http: line ends and folded headers that browsers' servers get away with.
+      // Like the `http` check, accept bare LF line endings and folded headers.
       insecureHTTPParser: true,
     });
-    // Listens from the start: the first messages may come with the handshake's answer.
+    // Listen before the handshake ends: the first messages may arrive with its response.
     const session = new WebSocketSession(webSocket, certificateEndMs, options);
     try {
-      await shakeHands(webSocket, signal);
+      await waitForHandshake(webSocket, signal);
     } catch (thrown) {
       session.terminate();
       socket.destroy();
@@ -82,26 +79,26 @@ export class WebSocketSession {
     return session;
   }
 
-  private constructor(socket: WebSocket, certificateEndMs: number | null, options: SessionOptions) {
+  private constructor(socket: WebSocket, certificateEndMs: number | null, options: WebSocketSessionOptions) {
     this.#socket = socket;
     this.#options = options;
     this.certificateEndMs = certificateEndMs;
-    // What comes between two flows answers nothing that was asked.
+    // Messages between two flows are unsolicited and are dropped.
     socket.on("message", (data) => {
-      if (this.#playing !== null) this.#playing.onMessage(textOf(data));
+      if (this.#flowRun !== null) this.#flowRun.onMessage(textOf(data));
       else this.#early?.push(textOf(data));
     });
-    socket.on("pong", () => this.#playing?.onPong());
+    socket.on("pong", () => this.#flowRun?.onPong());
     socket.on("error", (error) => (this.#error = error));
-    socket.on("close", (code, reason) => this.#closed(code, reason.toString("utf8")));
+    socket.on("close", (code, reason) => this.#onClose(code, reason.toString("utf8")));
   }
 
   get isOpen(): boolean {
     return this.#socket.readyState === WebSocket.OPEN;
   }
 
-  /** Plays a flow to its end. @throws SessionEnded, FlowTimedOut, or the socket's error. */
-  async play(flow: Flow, signal: AbortSignal): Promise<FlowResult> {
+  /** @throws SessionEnded, FlowTimedOut, or the socket's error. */
+  async runFlow(flow: Flow, signal: AbortSignal): Promise<FlowResult> {
     signal.throwIfAborted();
     const early = this.#early ?? [];
     this.#early = null;
@@ -110,28 +107,28 @@ export class WebSocketSession {
       const settle = (act: () => void) => {
         isSettled = true;
         signal.removeEventListener("abort", onAbort);
-        this.#playing = null;
+        this.#flowRun = null;
         act();
       };
-      const playing = new Playing(flow, this.#socket, (result) => settle(() => resolve(result)));
-      playing.fail = (error) => settle(() => reject(error));
+      const flowRun = new FlowRun(flow, this.#socket, (result) => settle(() => resolve(result)));
+      flowRun.fail = (error) => settle(() => reject(error));
       const onAbort = () => {
-        const detail = playing.describeWait();
+        const detail = flowRun.describeWait();
         settle(() => reject(new FlowTimedOut(detail)));
         this.#socket.terminate();
       };
       signal.addEventListener("abort", onAbort);
-      this.#playing = playing;
-      playing.begin();
+      this.#flowRun = flowRun;
+      flowRun.begin();
       for (const text of early) {
-        if (!isSettled) playing.onMessage(text);
+        if (!isSettled) flowRun.onMessage(text);
       }
-      // It may have ended with what it had to say, or before.
-      if (!isSettled && this.#error !== null) playing.fail(this.#error);
+      // The session may have failed or closed before this flow started.
+      if (!isSettled && this.#error !== null) flowRun.fail(this.#error);
     });
   }
 
-  /** Says goodbye, and cuts the line when the peer does not answer. */
+  /** Closes gracefully, and destroys the socket if the server does not respond. */
   close(): void {
     this.#socket.close(1000);
     const cancel = this.#options.clock.after(CLOSE_GRACE_MS, () => this.#socket.terminate());
@@ -142,65 +139,64 @@ export class WebSocketSession {
     this.#socket.terminate();
   }
 
-  #closed(code: number, reason: string): void {
-    const playing = this.#playing;
-    this.#error ??= new SessionEnded(code, reason, playing?.hasHeard ?? false);
-    if (playing === null) this.#options.onLost(this);
-    else playing.fail(this.#error);
+  #onClose(code: number, reason: string): void {
+    const flowRun = this.#flowRun;
+    this.#error ??= new SessionEnded(code, reason, flowRun?.hasReceived ?? false);
+    if (flowRun === null) this.#options.onLost(this);
+    else flowRun.fail(this.#error);
   }
 }
 
-/** Nothing that the flow waits for came in time. */
 export class FlowTimedOut extends Error {
   override readonly name = "FlowTimedOut";
 }
 
-/** One flow on one socket. */
-class Playing {
+/** Runs one flow on one socket. */
+class FlowRun {
   readonly #flow: Flow;
   readonly #socket: WebSocket;
   readonly #done: (result: FlowResult) => void;
-  #turn: FlowTurn;
-  hasHeard = false;
+  #update: FlowUpdate;
+  hasReceived = false;
   fail: (error: Error) => void = () => undefined;
 
   constructor(flow: Flow, socket: WebSocket, done: (result: FlowResult) => void) {
     this.#flow = flow;
     this.#socket = socket;
     this.#done = done;
-    this.#turn = beginFlow(flow);
+    this.#update = beginFlow(flow);
   }
 
   begin(): void {
-    this.#act(this.#turn);
+    this.#apply(this.#update);
   }
 
   onMessage(text: string): void {
-    this.hasHeard = true;
-    this.#act(advanceFlow(this.#flow, this.#turn.state, { kind: "message", text }));
+    this.hasReceived = true;
+    this.#apply(advanceFlow(this.#flow, this.#update.state, { kind: "message", text }));
   }
 
   onPong(): void {
-    this.hasHeard = true;
-    this.#act(advanceFlow(this.#flow, this.#turn.state, { kind: "pong" }));
+    this.hasReceived = true;
+    this.#apply(advanceFlow(this.#flow, this.#update.state, { kind: "pong" }));
   }
 
   describeWait(): string {
-    return describeWait(this.#flow, this.#turn.state);
+    return describeWait(this.#flow, this.#update.state);
   }
 
-  #act(turn: FlowTurn): void {
-    this.#turn = turn;
-    for (const effect of turn.effects) {
-      // A send that fails shows as the socket's close.
+  #apply(update: FlowUpdate): void {
+    this.#update = update;
+    for (const effect of update.effects) {
+      // A failed send is reported by the socket's close event.
       if (effect.kind === "send") this.#socket.send(effect.text, () => undefined);
       else this.#socket.ping(undefined, undefined, () => undefined);
     }
-    if (turn.result !== null) this.#done(turn.result);
+    if (update.result !== null) this.#done(update.result);
   }
 }
 
-function shakeHands(socket: WebSocket, signal: AbortSignal): Promise<void> {
+function waitForHandshake(socket: WebSocket, signal: AbortSignal): Promise<void> {
   return new Promise((resolve, reject) => {
     const settle = (error: Error | null) => {
       signal.removeEventListener("abort", onAbort);
@@ -210,7 +206,7 @@ function shakeHands(socket: WebSocket, signal: AbortSignal): Promise<void> {
     };
     const onOpen = () => settle(null);
     const onAbort = () => settle(new FlowTimedOut("timed out waiting for the WebSocket handshake"));
-    // Errors of sockets and parsers have codes; those of the handshake itself do not.
+    // Socket and parser errors have a code, but handshake errors do not.
     const onError = (error: Error) => settle("code" in error ? error : new ProtocolError(error.message));
     const onResponse = (_request: unknown, response: IncomingMessage) => {
       settle(new HandshakeRefused(response.statusCode ?? 0));

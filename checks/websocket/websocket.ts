@@ -15,15 +15,14 @@ import { parseOptions } from "../parse-options.js";
 import { compileFlow } from "./flow.js";
 import type { Flow, FlowResult } from "./flow.js";
 import { FlowTimedOut, HandshakeRefused, SessionEnded, WebSocketSession } from "./session.js";
-import type { SessionOptions } from "./session.js";
+import type { WebSocketSessionOptions } from "./session.js";
 
-/** One in use and one standing by for a run that overlaps it. */
+/** One session for the current run and a standby for an overlapping run. */
 const IDLE_MAX = 2;
 
 /**
- * Checks a node by a WebSocket conversation, on a session of its own for each run or, with `persistent`,
- * on one that stays open.
- * @throws ClusterduckError CONFIG_INVALID
+ * The `websocket` check: runs a flow on a new session, or with `persistent` on one that stays open.
+ * @throws ClusterduckError CONFIG_INVALID for invalid options.
  */
 export function createWebsocketCheck(context: CheckContext, clock: Clock = systemClock): HealthCheck {
   return new WebsocketCheck(context, parseOptions(websocketOptions, context.config), clock);
@@ -35,7 +34,7 @@ class WebsocketCheck implements HealthCheck {
   readonly #certificate: CertificateCheck;
   readonly #flow: Flow;
   readonly #authorization: AuthorizationSource;
-  readonly #session: Omit<SessionOptions, "headers">;
+  readonly #sessionOptions: Omit<WebSocketSessionOptions, "headers">;
   readonly #headers: Readonly<Record<string, string>>;
   readonly #running = new Set<AbortController>();
   #idle: WebSocketSession[] = [];
@@ -49,11 +48,11 @@ class WebsocketCheck implements HealthCheck {
     this.#authorization = createAuthorization(options, clock);
     const target = httpTargetOf(options.url, options.tls, context.address);
     this.#headers = headersOf(options, target.host);
-    this.#session = {
+    this.#sessionOptions = {
       address: connectAddressOf(options.url, context.reach),
       target,
       tls: options.tls,
-      // WebSocket over HTTP/2 is another protocol (RFC 8441), which hardly any server speaks.
+      // Few servers support WebSocket over HTTP/2 (RFC 8441).
       alpn: ["http/1.1"],
       subprotocols: options.subprotocol ?? [],
       maxPayloadBytes: options.max_payload,
@@ -74,7 +73,7 @@ class WebsocketCheck implements HealthCheck {
     else signal.addEventListener("abort", onAbort);
     this.#running.add(controller);
     try {
-      const { result, certificateEndMs } = await this.#converse(controller.signal);
+      const { result, certificateEndMs } = await this.#runFlow(controller.signal);
       return this.#observe(result, certificateEndMs, this.#clock.monotonicMs() - startMs);
     } catch (thrown) {
       const latencyMs = this.#clock.monotonicMs() - startMs;
@@ -93,39 +92,39 @@ class WebsocketCheck implements HealthCheck {
     for (const session of this.#idle.splice(0)) session.terminate();
   }
 
-  async #converse(
+  async #runFlow(
     signal: AbortSignal,
   ): Promise<{ readonly result: FlowResult; readonly certificateEndMs: number | null }> {
     if (this.#certificate.takeReconnect()) for (const session of this.#idle.splice(0)) session.close();
-    const kept = this.#idle.pop();
-    if (kept !== undefined) {
+    const reused = this.#idle.pop();
+    if (reused !== undefined) {
       try {
-        return await this.#playOn(kept, signal);
+        return await this.#runOn(reused, signal);
       } catch (thrown) {
-        // The server ended the idle session just when we used it: ask once more, on a new one.
+        // The server closed the idle session just as we used it, so retry once on a new one.
         if (!isIdleRace(thrown)) throw thrown;
       }
     }
-    return this.#playOn(await this.#open(signal), signal);
+    return this.#runOn(await this.#open(signal), signal);
   }
 
   async #open(signal: AbortSignal): Promise<WebSocketSession> {
     const authorization = await this.#authorization();
     const headers = authorization === undefined ? this.#headers : { authorization, ...this.#headers };
-    return WebSocketSession.open({ ...this.#session, headers }, signal);
+    return WebSocketSession.open({ ...this.#sessionOptions, headers }, signal);
   }
 
-  async #playOn(session: WebSocketSession, signal: AbortSignal) {
+  async #runOn(session: WebSocketSession, signal: AbortSignal) {
     const { certificateEndMs } = session;
     try {
-      const result = await session.play(this.#flow, signal);
-      const isKept =
+      const result = await session.runFlow(this.#flow, signal);
+      const isReusable =
         this.#options.persistent &&
         result.outcome === "passed" &&
         session.isOpen &&
         !this.#isClosed &&
         this.#idle.length < IDLE_MAX;
-      if (isKept) this.#idle.push(session);
+      if (isReusable) this.#idle.push(session);
       else if (result.outcome === "passed") session.close();
       else session.terminate();
       return { result, certificateEndMs };
@@ -136,13 +135,13 @@ class WebsocketCheck implements HealthCheck {
   }
 
   #observe(result: FlowResult, certificateEndMs: number | null, latencyMs: number): Observation {
-    const circumstances = { latencyMs, slowMs: this.#options.slow, warnings: [], degradation: null };
-    return this.#certificate.apply(toHttpObservation(result, circumstances), certificateEndMs);
+    const findings = { latencyMs, slowMs: this.#options.slow, warnings: [], degradation: null };
+    return this.#certificate.apply(toHttpObservation(result, findings), certificateEndMs);
   }
 }
 
 function isIdleRace(thrown: unknown): boolean {
-  return thrown instanceof SessionEnded ? !thrown.hasAnswered : isClosedByPeer(thrown);
+  return thrown instanceof SessionEnded ? !thrown.hasResponded : isClosedByPeer(thrown);
 }
 
 function observationOfSessionError(thrown: unknown, latencyMs: number): Observation {

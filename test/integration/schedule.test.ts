@@ -287,7 +287,7 @@ test("a paused process has failed three times about 1.25 s after its first unans
 /** Overload detection would extend the timeouts beyond the stalls, and jitter would desynchronize the checks. */
 const UNSTRETCHED = {
   random: () => 0.5,
-  selfDoubtRules: { ...OVERLOAD_DEFAULTS, loopDelayMs: Infinity },
+  overloadRules: { ...OVERLOAD_DEFAULTS, loopDelayMs: Infinity },
 } as const;
 
 /** How late a timeout may fire: one slot of the timer wheel, plus a margin. */
