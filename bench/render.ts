@@ -7,8 +7,8 @@
 import { parseHaproxyConfig } from "../appliers/haproxy/config-parser.js";
 import type { BalancerConfig } from "../common/config/model.js";
 import { nodeKey } from "../common/model/node.js";
-import { snapshotOf } from "../coordinator/deliver/envoy/snapshot.js";
-import type { Snapshot } from "../coordinator/deliver/envoy/snapshot.js";
+import { toXdsSnapshot } from "../coordinator/deliver/envoy/snapshot.js";
+import type { XdsSnapshot } from "../coordinator/deliver/envoy/snapshot.js";
 import { loadEncoder } from "../coordinator/deliver/envoy/encode.js";
 import { renderBalancer } from "../coordinator/render/render.js";
 import { envoyConfig } from "../test/support/envoy-golden.js";
@@ -41,7 +41,7 @@ function measure(size: number, kind: string, config: BalancerConfig): void {
   const replica = fakeReplica([config], nodes);
   const renderMs: number[] = [];
   const parseAndEncodeMs: number[] = [];
-  let snapshot: Snapshot | null = null;
+  let snapshot: XdsSnapshot | null = null;
   for (let round = 0; round <= ROUNDS; round++) {
     const node = nodes[(round * 7) % size];
     if (node !== undefined && round > 0)
@@ -60,7 +60,7 @@ function measure(size: number, kind: string, config: BalancerConfig): void {
       cpuMsOf(() => {
         if (kind === "haproxy") parseHaproxyConfig(text, "all");
         if (kind !== "envoy") return;
-        snapshot = snapshotOf(generation, text, snapshot);
+        snapshot = toXdsSnapshot(generation, text, snapshot);
         for (const resource of snapshot.resources.endpoints.values()) encode("endpoints", resource);
       }),
     );

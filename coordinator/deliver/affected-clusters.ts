@@ -12,7 +12,7 @@ const RENDER_EVENTS: ReadonlySet<EventType> = new Set([
 ]);
 
 /** Clusters whose rendering an applied entry may have changed. */
-export function clustersTouched(applied: AppliedEntry): ReadonlySet<string> | "all" {
+export function clustersToRender(applied: AppliedEntry): ReadonlySet<string> | "all" {
   const { command, events } = applied;
   const touched = command === null ? [] : definitionOf(command).touches(command);
   if (touched === "all") return "all";

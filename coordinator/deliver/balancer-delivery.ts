@@ -39,7 +39,7 @@ export type BalancerDependencies = {
   readonly logger: Logger;
   readonly random: Random;
   readonly createApplier: ApplierFactory;
-  readonly envoys: Pick<EnvoyService, "want" | "retry" | "forget" | "lines">;
+  readonly envoys: Pick<EnvoyService, "want" | "retry" | "forget" | "statuses">;
   readonly recorder: DeliveryRecorder;
   /** Removes and returns the state that an agent reported before its proxy had a `ProxyDelivery`. */
   readonly takeReport: (balancer: string, agentId: string) => ApplyOutcome | undefined;
@@ -195,7 +195,7 @@ export class BalancerDelivery {
   #proxyStatuses(): readonly ProxySyncStatus[] {
     const { envoys, fleet } = this.#deps;
     const { deliver, name: balancer } = this.#config;
-    if (deliver === "ads") return envoys.lines(balancer);
+    if (deliver === "ads") return envoys.statuses(balancer);
     const nowMs = this.#deps.clock.monotonicMs();
     const sessions = new Map(fleet.sessions().map((session) => [session.id, session]));
     const healthOf = (name: string): ProxyHealth | null | undefined =>

@@ -10,7 +10,7 @@ import type { BalancerDependencies } from "./balancer-delivery.js";
 import { hasFirstRound } from "./first-round.js";
 import type { BalancerSyncStatus } from "./sync-status.js";
 import { DeliveryRecorder } from "./recorder.js";
-import { clustersTouched } from "./affected-clusters.js";
+import { clustersToRender } from "./affected-clusters.js";
 import { Rollouts } from "./rollouts.js";
 
 export type DeliveryOptions = Pick<
@@ -84,7 +84,7 @@ class Deliverer implements Delivery {
     this.#unsubscribe.push(
       replica.onApplied((applied) => {
         if (this.#caughtUpMs === null) return;
-        const touched = clustersTouched(applied);
+        const touched = clustersToRender(applied);
         if (touched === "all") this.#evaluateAll();
         else if (touched.size > 0) this.#evaluateClusters(touched);
       }),

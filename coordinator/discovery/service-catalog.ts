@@ -2,7 +2,7 @@ import type { Clock } from "../../common/async/clock.js";
 import { NO_SERVICES } from "../../common/model/services.js";
 import type { ServiceNodes, Services } from "../../common/model/services.js";
 import { isSameNodes } from "../../common/wire/services.js";
-import { clustersTouched } from "../deliver/affected-clusters.js";
+import { clustersToRender } from "../deliver/affected-clusters.js";
 import type { ReplicatedLog } from "../log/replicated-log.js";
 import type { AppliedEntry, Replica } from "../replica/replica.js";
 import type { ServicesSource } from "../fleet/sent-services.js";
@@ -96,7 +96,7 @@ export class ServiceCatalog implements ServicesSource {
   #touchedBy(applied: AppliedEntry): ReadonlySet<string> | "all" {
     const { command } = applied;
     if (command?.type === "setMember") return "all";
-    if (command?.type !== "agentFound") return clustersTouched(applied);
+    if (command?.type !== "agentFound") return clustersToRender(applied);
     const { id, networkIdentity } = command.agent;
     const hasMoved = this.#networks.has(id) && this.#networks.get(id) !== networkIdentity;
     this.#networks.set(id, networkIdentity);

@@ -3,7 +3,7 @@ import type { ClusterConfig } from "../../common/config/model.js";
 import type { ServiceNode, ServiceNodes } from "../../common/model/services.js";
 import { NO_VERDICT_GRACE_MS } from "../deliver/first-round.js";
 import { networkScopeOf } from "../fleet/assignment.js";
-import { byRole } from "../render/by-role.js";
+import { placeNodesByRole } from "../render/by-role.js";
 import type { NodeRecord, StateView } from "../state/model.js";
 import { isAssessed } from "../state/state.js";
 
@@ -39,7 +39,7 @@ export function serviceNodesOf(
   });
   const { hasRoles } = CLUSTER_TYPES[cluster.type];
   const addrsWithRole = (role: "primary" | "replica"): ReadonlySet<string> => {
-    const nodes = hasRoles ? byRole(role, placed, context.state, cluster.name) : [];
+    const nodes = hasRoles ? placeNodesByRole(role, placed, context.state, cluster.name) : [];
     return new Set(nodes.filter(({ place }) => place === "in").map(({ addr }) => addr));
   };
   const [primaries, replicas] = [addrsWithRole("primary"), addrsWithRole("replica")];

@@ -1,6 +1,4 @@
-/*
- * Node attributes are free facts in whatever form their owner wrote them: `5`, `"5"` and `yes` are read here.
- */
+/* Parses node attributes, which are untyped: a user may write `5`, `"5"` or `yes`. */
 
 export function integerOf(value: string | number | boolean): number | null {
   if (typeof value === "number") return Number.isInteger(value) ? value : null;

@@ -23,7 +23,7 @@ function textOf(settings: BalancerConfig, node: NodeRecord): string {
   return rendering.files[0]?.text ?? "";
 }
 
-test("every kind of proxy is sent where a node's name led the checks", () => {
+test("every kind of proxy gets the IP address that the checks resolved", () => {
   const moved = nodeRecord("web", "shop.example:8080", { ip: "2001:db8::7" });
 
   assert.match(textOf(haproxyConfig(), moved), /server shop\.example:8080 \[2001:db8::7\]:8080\n/);
@@ -35,18 +35,18 @@ test("every kind of proxy is sent where a node's name led the checks", () => {
   assert.doesNotMatch(envoy, /STRICT_DNS/);
 });
 
-test("HAProxy looks names up itself where nobody has found them, or it is told how", () => {
-  const lost = nodeRecord("web", "shop.example:8080");
+test("HAProxy resolves a name itself if no IP address is known or the node sets resolvers", () => {
+  const unresolved = nodeRecord("web", "shop.example:8080");
   const resolved = nodeRecord("web", "shop.example:8080", {
     ip: "10.0.0.7",
     attributes: { resolvers: "dns" },
   });
 
-  for (const node of [lost, resolved])
+  for (const node of [unresolved, resolved])
     assert.match(textOf(haproxyConfig(), node), /server shop\.example:8080 shop\.example:8080 .*init-addr/);
 });
 
-test("a loopback address of one host is told to no proxy of another", () => {
+test("a resolved loopback address is not rendered if there are several hosts", () => {
   const node = nodeRecord("web", "shop.example:80", { ip: "127.0.1.1" });
   const { state } = fakeReplica([haproxyConfig()], [node]);
   const member = (id: string, networkIdentity: string) =>
@@ -58,7 +58,7 @@ test("a loopback address of one host is told to no proxy of another", () => {
   assert.equal(ipWith(member("c1", "here"), member("c2", "there")), undefined);
 });
 
-test("a cluster that nobody can judge is used whole, but for what an operator took out", () => {
+test("a cluster without any decision uses all nodes except those with an override", () => {
   const unknown = { state: "unknown" } as const;
   const drained = { kind: "drain", reason: "", untilMs: null } as const;
   const out = { place: "out", rule: "overlay", sinceMs: 0 } as const;
@@ -70,8 +70,8 @@ test("a cluster that nobody can judge is used whole, but for what an operator to
   ];
 
   assert.deepEqual(placesOf(fakeReplica([haproxyConfig()], nodes).state), ["in", "out"]);
-  const judged = [...nodes, nodeRecord("web", "10.0.0.3:80")];
-  assert.deepEqual(placesOf(fakeReplica([haproxyConfig()], judged).state), ["out", "out", "in"]);
+  const decided = [...nodes, nodeRecord("web", "10.0.0.3:80")];
+  assert.deepEqual(placesOf(fakeReplica([haproxyConfig()], decided).state), ["out", "out", "in"]);
 });
 
 test("nginx files keep the comments of the last release until all coordinators are upgraded", () => {

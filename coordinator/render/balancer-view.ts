@@ -6,16 +6,16 @@ import type { NodeAttributes, NodeRole, Rotation } from "../../common/model/node
 import { allows } from "../state/features.js";
 import type { NodeRecord, StateView } from "../state/model.js";
 import { isAssessed } from "../state/state.js";
-import { byRole } from "./by-role.js";
+import { placeNodesByRole } from "./by-role.js";
 import { checkedTlsOf } from "./node-tls.js";
 import type { CheckedTls } from "./node-tls.js";
 
-/** What a renderer reads of the state, and nothing else: what is not here cannot change a generation. */
+/** The only part of the state that renderers read, so nothing else can change a generation. */
 export type BalancerView = {
   readonly balancer: BalancerConfig;
-  /** In the balancer's order. */
+  /** In the configured order. */
   readonly clusters: readonly ClusterSlice[];
-  /** Clusters that the balancer names and the state does not have. */
+  /** Clusters that the load balancer references but that do not exist. */
   readonly missing: readonly string[];
   /** Set while older coordinators may be members: rendered comments must then match theirs, or the generations would differ. */
   readonly hasLegacyComments?: true;
@@ -26,10 +26,7 @@ export type BalancerView = {
 export type ClusterSlice = {
   readonly name: string;
   readonly type: ClusterType;
-  /**
-   * The role that nodes have to have in order to serve, where anybody who connects can see it; null: none is asked for,
-   * or it takes a password or a certificate to see it.
-   */
+  /** The role that the proxy's own check can require. Null if there is none, or if Redis needs a password or TLS. */
   readonly visibleRole: NodeRole | null;
   /** Set for a frontend with `role: primary` whose servers accept a plain TCP connection, without TLS. */
   readonly isPlainPrimary?: true;
@@ -41,13 +38,12 @@ export type ClusterSlice = {
 
 export type NodeSlice = {
   readonly addr: string;
-  /** Where its name leads, an IP address; absent: it has none, or proxies have to find out themselves. */
+  /** The IP address that the host name resolved to. If absent, the proxy resolves any name itself. */
   readonly ip?: string;
   readonly attributes: NodeAttributes;
   readonly place: Rotation["place"];
 };
 
-/** Where a balancer's proxies listen for a cluster; undefined: they do not. */
 export function frontendOf(
   { frontends }: BalancerConfig,
   cluster: string,
@@ -55,25 +51,24 @@ export function frontendOf(
   return Object.hasOwn(frontends, cluster) ? frontends[cluster] : undefined;
 }
 
-/** Cuts the part of the state that one balancer depends on. */
 export function balancerView(state: StateView, balancer: BalancerConfig): BalancerView {
   const { clusters } = state.config.value;
   const nodesOf = new Map<string, NodeSlice[]>(balancer.clusters.map((cluster) => [cluster, []]));
   const isOneHost = networksOf(state).size <= 1;
-  const judged = judgedClusters(state);
+  const decided = clustersWithDecisions(state);
   for (const record of state.nodes.values()) {
     const { cluster, rotation, ip } = record;
     const nodes = nodesOf.get(cluster);
     if (nodes === undefined) continue;
-    // Another host's loopback address leads a proxy to itself.
-    const isMeant = ip !== undefined && (isOneHost || !isLoopbackHost(ip));
-    // Without checks, a keeper's word on its server says nothing against the others.
-    const isBeyondJudging = !judged.has(cluster) || clusters[cluster]?.checks.length === 0;
-    const place = isBeyondJudging && !isAssessed(record) ? "in" : rotation.place;
-    nodes.push(sliceOf(record, place, isMeant ? ip : undefined));
+    // A loopback address resolved on another host would point the proxy at itself.
+    const isIpUsable = ip !== undefined && (isOneHost || !isLoopbackHost(ip));
+    // Without checks, an agent's report about one supervised server must not exclude the other nodes.
+    const isUnchecked = !decided.has(cluster) || clusters[cluster]?.checks.length === 0;
+    const place = isUnchecked && !isAssessed(record) ? "in" : rotation.place;
+    nodes.push(sliceOf(record, place, isIpUsable ? ip : undefined));
   }
 
-  const found: ClusterSlice[] = [];
+  const clusterSlices: ClusterSlice[] = [];
   const missing: string[] = [];
   for (const [cluster, nodes] of nodesOf) {
     const config = Object.hasOwn(clusters, cluster) ? clusters[cluster] : undefined;
@@ -84,42 +79,44 @@ export function balancerView(state: StateView, balancer: BalancerConfig): Balanc
     nodes.sort((a, b) => (a.addr < b.addr ? -1 : 1));
     const slice = { name: cluster, type: config.type, visibleRole: visibleRoleOf(config), nodes };
     const checkedTls = checkedTlsOf(config.checks);
-    found.push(...sidesOf({ ...slice, ...(checkedTls && { checkedTls }) }, balancer, config, state));
+    clusterSlices.push(
+      ...slicesPerFrontend({ ...slice, ...(checkedTls && { checkedTls }) }, balancer, config, state),
+    );
   }
   return {
     balancer,
-    clusters: found,
+    clusters: clusterSlices,
     missing,
     ...(!allows(state, "rewordedComments") && { hasLegacyComments: true }),
     ...(!allows(state, "alignedProxies") && { hasLegacySettings: true }),
   };
 }
 
-/** A cluster as each of the frontends has it that lead to it. */
-function sidesOf(
+/** One slice for each frontend that routes to the cluster, with the nodes placed for that frontend's role. */
+function slicesPerFrontend(
   slice: ClusterSlice,
   { frontends }: BalancerConfig,
   { checks }: ClusterConfig,
   state: StateView,
 ): readonly ClusterSlice[] {
-  const leading = Object.entries(frontends).filter(([name, { cluster = name }]) => cluster === slice.name);
-  if (leading.every(([name, { role }]) => name === slice.name && role === undefined)) return [slice];
-  return leading.map(([name, { role }]) =>
+  const routing = Object.entries(frontends).filter(([name, { cluster = name }]) => cluster === slice.name);
+  if (routing.every(([name, { role }]) => name === slice.name && role === undefined)) return [slice];
+  return routing.map(([name, { role }]) =>
     role === undefined
       ? { ...slice, name }
       : {
           ...slice,
           name,
           ...(role === "primary" && !usesTls(checks) ? { isPlainPrimary: true as const } : {}),
-          visibleRole: role === "replica" || isLocked(checks) ? null : role,
-          nodes: byRole(role, slice.nodes, state, slice.name),
+          visibleRole: role === "replica" || needsCredentials(checks) ? null : role,
+          nodes: placeNodesByRole(role, slice.nodes, state, slice.name),
         },
   );
 }
 
 const slices = new WeakMap<NodeRecord, NodeSlice>();
 
-/** The same object for as long as nothing of it changes: what was made of it can then be used again. */
+/** Returns the same object while the node is unchanged, so that renderers can cache by identity. */
 function sliceOf(record: NodeRecord, place: NodeSlice["place"], ip: string | undefined): NodeSlice {
   const before = slices.get(record);
   if (before !== undefined && before.place === place && before.ip === ip) return before;
@@ -130,23 +127,23 @@ function sliceOf(record: NodeRecord, place: NodeSlice["place"], ip: string | und
 }
 
 /**
- * Clusters with a node that a quorum has judged. Where none is, be it for a wrong password, proxies do what they would
- * without us, and use them all: "not known" rendered as "not used" would be an outage of our own.
+ * Clusters in which at least one node has a decision. In the others (for example with a wrong password) proxies use all
+ * nodes, because treating "unknown" as "out of rotation" would cause an outage.
  */
-function judgedClusters({ nodes }: StateView): ReadonlySet<string> {
-  const judged = new Set<string>();
+function clustersWithDecisions({ nodes }: StateView): ReadonlySet<string> {
+  const decided = new Set<string>();
   for (const node of nodes.values())
-    if (!judged.has(node.cluster) && node.overlay === null && isAssessed(node)) judged.add(node.cluster);
-  return judged;
+    if (!decided.has(node.cluster) && node.overlay === null && isAssessed(node)) decided.add(node.cluster);
+  return decided;
 }
 
-/** Of all coordinators and agents: a loopback address means the same within one. */
+/** The networks of all coordinators and agents. A loopback address is only meaningful within one. */
 function networksOf({ members, agents }: StateView): ReadonlySet<string | undefined> {
   const present = [...members.values()].filter(({ removedAtMs }) => removedAtMs === null);
   return new Set([...present, ...agents.values()].map(({ networkIdentity }) => networkIdentity));
 }
 
-/** Where a proxy connects to for a node: where checks found it, if that is known. */
+/** The address that a proxy connects to: the IP address that the checks resolved, if it is known. */
 export function reachOf({ ip }: NodeSlice, address: Address): Address {
   return ip === undefined || address.kind === "unix" ? address : { ...address, host: ip };
 }
@@ -155,16 +152,16 @@ function visibleRoleOf({ type, checks }: ClusterConfig): NodeRole | null {
   if (!CLUSTER_TYPES[type].hasRoles) return null;
   const roles = checks.map(({ options }) => options["require_role"]).filter((role) => role !== undefined);
   const [role] = roles;
-  return isLocked(checks) || (role !== "primary" && role !== "replica") ? null : role;
+  return needsCredentials(checks) || (role !== "primary" && role !== "replica") ? null : role;
 }
 
-function isLocked(checks: ClusterConfig["checks"]): boolean {
-  return checks.some(({ options }) => REDIS_KEYS.some((key) => options[key] !== undefined));
+function needsCredentials(checks: ClusterConfig["checks"]): boolean {
+  return checks.some(({ options }) => CREDENTIAL_KEYS.some((key) => options[key] !== undefined));
 }
 
 function usesTls(checks: ClusterConfig["checks"]): boolean {
   return checks.some(({ options }) => options["tls"] !== undefined && options["tls"] !== false);
 }
 
-/** What a Redis check shows in order to be let in. */
-const REDIS_KEYS = ["username", "password", "password_file", "tls"];
+/** The options of a Redis check that imply credentials. */
+const CREDENTIAL_KEYS = ["username", "password", "password_file", "tls"];

@@ -11,7 +11,7 @@ const FRONTENDS = {
   reads: { bind: [":6381"], options: [], cluster: "cache", role: "replica" },
 } as const;
 
-/** Who is in use behind each frontend; "*" for a backup. */
+/** The nodes in rotation behind each frontend. "*" marks a backup. */
 function inUse(
   nodes: readonly NodeRecord[],
   chosen?: string,
@@ -49,12 +49,12 @@ const primary = nodeRecord("cache", "a:1", { role: "primary", cutIndex: 5 });
 const replica = nodeRecord("cache", "b:1", { role: "replica" });
 const dead = { state: "down", heldState: "down" } as const;
 
-test("writes go to the primary, and reads to replicas as long as there are some", () => {
+test("writes go to the primary, and reads go to the replicas with the primary as backup", () => {
   assert.deepEqual(inUse([primary, replica]), { writes: ["a:1"], reads: ["a:1*", "b:1"] });
   assert.deepEqual(inUse([{ ...primary, ...dead }, replica]), { writes: [], reads: ["b:1"] });
 });
 
-test("no protection gives a dead primary writes, takes them from one that leads, or gives two a part each", () => {
+test("safeguards never send writes to a dead primary, withhold them from a live one, or split them between two", () => {
   const back = nodeRecord("cache", "c:1", { role: "primary", cutIndex: 9 });
 
   for (const rule of ["panic", "budget", "pace"] as const) {
@@ -67,13 +67,13 @@ test("no protection gives a dead primary writes, takes them from one that leads,
   assert.deepEqual(inUse([primary, back], "c:1")["writes"], ["c:1"], "somebody has chosen it");
 });
 
-test("writes follow a change of the primary before the checks have seen it, and the checks after that", () => {
+test("writes follow a failover immediately, until later checks contradict it", () => {
   assert.deepEqual(inUse([primary, replica], "b:1", 6)["writes"], ["b:1"]);
   assert.deepEqual(inUse([primary, { ...replica, cutIndex: 7 }], "b:1", 6)["writes"], ["a:1"]);
   assert.deepEqual(inUse([primary, { ...replica, ...dead }], "b:1", 6)["writes"], ["a:1"]);
 });
 
-test("where no node has told its role, none is kept from traffic", () => {
+test("all nodes get traffic while none has reported a role", () => {
   const silent = [nodeRecord("cache", "a:1"), nodeRecord("cache", "b:1")];
 
   assert.deepEqual(inUse(silent), { writes: ["a:1", "b:1"], reads: ["a:1", "b:1"] });

@@ -5,7 +5,7 @@ import { currentPrimary } from "../state/failover/primary.js";
 import { clusterNodes, heldStateOf } from "../state/state.js";
 
 type Role = NonNullable<FrontendConfig["role"]>;
-type Placed = {
+type PlacedNode = {
   readonly addr: string;
   readonly attributes: NodeAttributes;
   readonly place: Rotation["place"];
@@ -17,7 +17,7 @@ type Placed = {
  * While no node has reported a role, all nodes keep their place.
  * @param nodes The nodes of `cluster` with their ordinary places.
  */
-export function byRole<Node extends Placed>(
+export function placeNodesByRole<Node extends PlacedNode>(
   role: Role,
   nodes: readonly Node[],
   state: Pick<StateView, "config" | "nodes" | "failovers">,
@@ -31,7 +31,7 @@ export function byRole<Node extends Placed>(
   return nodes.map((node) => {
     if (role === "primary") return { ...node, place: node.addr === primary ? "in" : "out" };
     const record = byAddr.get(node.addr);
-    // Checks that ask for the primary keep it in reserve, which is not meant for this frontend.
+    // Checks that require the primary role leave replicas on standby, but a replica frontend should use them.
     const isReady = record?.rotation.rule === "standby" && heldStateOf(record) === "healthy";
     if (record?.role === "replica") return isReady ? { ...node, place: "in" } : node;
     const isPrimary = node.addr === primary;

@@ -1,4 +1,4 @@
-/** Whatever nodes, their agents and who adds them say: it stays a value, in every format. */
+/** Untrusted node data must stay a plain value in every output format, and never inject directives. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
@@ -17,14 +17,14 @@ import { renderNginx } from "./nginx/render.js";
 import type { Rendering } from "./rendering.js";
 import { renderTemplate } from "./template/render.js";
 
-/** Directives, each as its words, as the format's own reader takes them apart. */
+/** Directives split into words, as the proxy's own parser would split them. */
 type Directives = readonly (readonly string[])[];
 
 type Format = {
   readonly render: (view: BalancerView) => Rendering;
   readonly view: (cluster: ClusterSlice) => BalancerView;
   readonly read: (text: string) => Directives;
-  /** What nodes have beside the hostile value, so that there is a place for it. */
+  /** Attributes that the node needs so that the hostile value is rendered at all. */
   readonly attributes?: NodeAttributes;
 };
 
@@ -52,13 +52,13 @@ const FORMATS: Readonly<Record<string, Format>> = {
   template: {
     render: renderTemplate,
     view: (cluster) => viewOf(haproxyConfig({ type: "template", template: TEMPLATE }), [cluster]),
-    // Every mark that some reader takes for the end of a line.
+    // Every character that some parser treats as a line break.
     read: (text) => text.split(/[\n\v\f\r\u0085\u2028\u2029]/).map((line) => line.split(" ").slice(0, 2)),
   },
 };
 
-/** What breaks out of a word, a line, a block, a string or a variable somewhere. */
-const MARKS = [
+/** Characters that end a word, line, block or string, or start a variable, in some format. */
+const SPECIAL_CHARACTERS = [
   "\n",
   "\r",
   "\u0085",
@@ -91,9 +91,12 @@ const hostile = fc.oneof(
     "a' b\" c",
   ),
   fc
-    .array(fc.oneof(fc.constantFrom(...MARKS), fc.constantFrom("server", "a", "1", ":80", "evil")), {
-      maxLength: 8,
-    })
+    .array(
+      fc.oneof(fc.constantFrom(...SPECIAL_CHARACTERS), fc.constantFrom("server", "a", "1", ":80", "evil")),
+      {
+        maxLength: 8,
+      },
+    )
     .map((parts) => parts.join("")),
   fc.string({ unit: "binary" }),
 );
@@ -113,7 +116,7 @@ const attribute = fc.constantFrom(
   ...["down", "resolve", "drain", "of-my-own"],
 );
 const FIRST = nodeSlice("10.0.0.1:80");
-/** Of each kind of address one that means no harm. */
+/** One harmless address of each kind. */
 const HARMLESS = ["10.0.0.9:80", "[fe80::9]:80", "plain.example:80", "unix:/run/plain"];
 
 for (const [name, format] of Object.entries(FORMATS)) {
@@ -127,22 +130,24 @@ for (const [name, format] of Object.entries(FORMATS)) {
   const kinds = (read: Directives): readonly string[] =>
     read.map(([kind = ""]) => kind).filter((kind) => kind !== "");
 
-  test(`${name}: an attribute is one value, whatever it holds`, () => {
+  test(`${name}: an attribute is rendered as a single value, whatever it contains`, () => {
     fc.assert(
       fc.property(attribute, hostile, (key, value) => {
-        // A number, yes and no may change a structure rightly, and so does Envoy's TLS that goes with its switch.
+        // Numbers, booleans and Envoy's `ssl` may legitimately change the structure.
         fc.pre(
           booleanOf(value) === null && integerOf(value) === null && !(name === "envoy" && key === "ssl"),
         );
         const { attributes = {} } = format;
         const without = directives(clusterSlice([{ ...FIRST, attributes }]));
-        const found = directives(clusterSlice([{ ...FIRST, attributes: { ...attributes, [key]: value } }]));
+        const rendered = directives(
+          clusterSlice([{ ...FIRST, attributes: { ...attributes, [key]: value } }]),
+        );
         assert.ok(without);
-        if (found === null) return;
+        if (rendered === null) return;
 
-        assert.deepEqual(kinds(found.read), kinds(without.read));
+        assert.deepEqual(kinds(rendered.read), kinds(without.read));
         const known = new Set(without.read.flat());
-        const added = found.read.flat().filter((word) => !known.has(word));
+        const added = rendered.read.flat().filter((word) => !known.has(word));
         const allowed = [value, key, `${key}=${value}`, "backup", "down", "max_fails=1"];
         if (name !== "template")
           assert.deepEqual(
@@ -154,7 +159,7 @@ for (const [name, format] of Object.entries(FORMATS)) {
     );
   });
 
-  test(`${name}: an address is one node's, or the node is left out and named`, () => {
+  test(`${name}: an address renders exactly one node, or the node is omitted with a warning`, () => {
     const address = fc.oneof(
       hostile,
       hostile.map((text) => `10.0.0.9:80${text}`),
@@ -164,55 +169,58 @@ for (const [name, format] of Object.entries(FORMATS)) {
     );
     const structureOf = (...nodes: readonly NodeSlice[]): string =>
       kinds(directives(clusterSlice(nodes))?.read ?? []).join("\n");
-    const [alone, beside] = [structureOf(FIRST), HARMLESS.map((addr) => structureOf(FIRST, nodeSlice(addr)))];
+    const [alone, withSecondNode] = [
+      structureOf(FIRST),
+      HARMLESS.map((addr) => structureOf(FIRST, nodeSlice(addr))),
+    ];
     fc.assert(
       fc.property(address, (addr) => {
-        const found = directives(clusterSlice([FIRST, nodeSlice(addr)]));
-        if (found === null) return;
+        const rendered = directives(clusterSlice([FIRST, nodeSlice(addr)]));
+        if (rendered === null) return;
 
-        const structure = kinds(found.read).join("\n");
-        if (structure === alone) assert.notDeepEqual(found.warnings, []);
-        else assert.ok(beside.includes(structure), structure);
+        const structure = kinds(rendered.read).join("\n");
+        if (structure === alone) assert.notDeepEqual(rendered.warnings, []);
+        else assert.ok(withSecondNode.includes(structure), structure);
       }),
       runs(1_000),
     );
   });
 
-  test(`${name}: a cluster's name is a word, or nothing is rendered`, () => {
+  test(`${name}: a cluster name is rendered as one word, or rendering is refused`, () => {
     fc.assert(
       fc.property(hostile, (cluster) => {
         const usual = directives(clusterSlice([FIRST], { name: "plain" }));
-        const found = directives(clusterSlice([FIRST], { name: cluster }));
+        const rendered = directives(clusterSlice([FIRST], { name: cluster }));
         assert.ok(usual);
 
-        if (found !== null) assert.deepEqual(kinds(found.read), kinds(usual.read));
+        if (rendered !== null) assert.deepEqual(kinds(rendered.read), kinds(usual.read));
       }),
       runs(1_000),
     );
   });
 }
 
-/** The generation, which HAProxy shows in its environment. */
+/** Whether the word is HAProxy's generation marker. */
 function isMarker(word: string): boolean {
   return /^[0-9a-f]{16}$/.test(word);
 }
 
-/** Words as HAProxy and nginx know them: quotes and backslashes join, `#` where a word would begin is a comment. */
+/** Splits words like HAProxy and nginx do, with quotes, backslash escapes and `#` comments. */
 function wordsOf(text: string, blank: RegExp): readonly string[] {
   const words: string[] = [];
   let word: string | null = null;
   let quote = "";
   for (let at = 0; at < text.length; at++) {
-    const sign = text[at] ?? "";
-    if (sign === "\\" && quote !== "'") word = (word ?? "") + (text[++at] ?? "");
+    const character = text[at] ?? "";
+    if (character === "\\" && quote !== "'") word = (word ?? "") + (text[++at] ?? "");
     else if (quote !== "") {
-      if (sign === quote) quote = "";
-      else word = (word ?? "") + sign;
-    } else if (sign === '"' || sign === "'") {
-      quote = sign;
+      if (character === quote) quote = "";
+      else word = (word ?? "") + character;
+    } else if (character === '"' || character === "'") {
+      quote = character;
       word ??= "";
-    } else if (sign === "#") break;
-    else if (!blank.test(sign)) word = (word ?? "") + sign;
+    } else if (character === "#") break;
+    else if (!blank.test(character)) word = (word ?? "") + character;
     else if (word !== null) {
       words.push(word);
       word = null;
@@ -222,7 +230,7 @@ function wordsOf(text: string, blank: RegExp): readonly string[] {
   return word === null ? words : [...words, word];
 }
 
-/** A directive ends with ";" or with a bracket, not with its line. */
+/** An nginx directive ends at ";" or a brace, not at the end of the line. */
 function directivesOfNginx(text: string): Directives {
   const directives: string[][] = [[]];
   for (const line of text.split("\n")) {
@@ -238,8 +246,8 @@ function directivesOfNginx(text: string): Directives {
   return directives;
 }
 
-/** Each value with its place. */
-function leavesOf(value: JsonValue, place: string): Directives {
-  if (typeof value !== "object" || value === null) return [[place, String(value)]];
-  return Object.entries(value).flatMap(([key, item]) => leavesOf(item, `${place}/${key}`));
+/** Each leaf value with its JSON path. */
+function leavesOf(value: JsonValue, path: string): Directives {
+  if (typeof value !== "object" || value === null) return [[path, String(value)]];
+  return Object.entries(value).flatMap(([key, item]) => leavesOf(item, `${path}/${key}`));
 }

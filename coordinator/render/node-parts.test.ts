@@ -23,13 +23,13 @@ const changed = fc.record({
   ip: fc.constantFrom(undefined, "10.9.9.9", "127.0.0.1"),
   attributes: fc.constantFrom({}, { weight: 3 }, { weight: -1 }, { backup: true }, { ssl: true, sni: "a" }),
   state: fc.constantFrom("healthy" as const, "unknown" as const),
-  /** What a loopback address leads to depends on how many there are. */
+  /** Whether a loopback address is rendered depends on the number of hosts. */
   hosts: fc.integer({ min: 1, max: 2 }),
   host: fc.constantFrom("10.0.0.1", "db.example", "fe80::1%eth0"),
 });
 
 for (const [kind, config] of Object.entries(CONFIGS)) {
-  test(`what ${kind} gets does not depend on what it got before`, () => {
+  test(`the ${kind} rendering is the same with a warm and a cold cache`, () => {
     fc.assert(
       fc.property(fc.array(changed, { maxLength: 12 }), (changes) => {
         const replica = fakeReplica([config], []);
@@ -51,7 +51,7 @@ for (const [kind, config] of Object.entries(CONFIGS)) {
   });
 }
 
-/** The same state, of which nothing has been seen before. */
+/** A copy of the state that misses every cache. */
 function copyOf(state: StateView): StateView {
   const nodes = new Map<string, NodeRecord>(
     [...state.nodes].map(([key, node]) => [key, structuredClone(node)]),

@@ -6,52 +6,57 @@ import { nodeKey } from "../../common/model/node.js";
 import type { NodeKey } from "../../common/model/node.js";
 import type { ClusterSlice, NodeSlice } from "./balancer-view.js";
 
-/** What renderers learn of nodes on their way. */
-export type Found = {
+/** Collects the by-products of rendering nodes. */
+export type RenderNotes = {
   /** `cluster/addr` of every node that new traffic may go to. */
   readonly routable: Set<string>;
   readonly warnings: string[];
 };
 
-export type PartOptions<Part> = {
+export type RenderNodesOptions<Part> = {
   readonly balancer: BalancerConfig;
-  /** All else that `make` goes by. */
+  /** A cache key for all other inputs of `make`. */
   readonly variant: string;
-  /** Null: the node is left out, which `warn` should tell. What it throws leaves the node out, too. */
+  /** To omit the node, it either calls `warn` and returns null, or throws. */
   readonly make: (node: NodeSlice, address: Address, warn: (problem: string) => void) => Part | null;
 };
 
-type Made = {
+type CachedPart = {
   readonly variant: string;
   readonly key: NodeKey;
   readonly part: unknown;
   readonly warnings: readonly string[];
 };
 
-/** A slice is the same object as long as nothing of it has changed. */
-const known = new WeakMap<BalancerConfig, WeakMap<NodeSlice, Made>>();
+/** Keyed by identity: a node's slice stays the same object while the node is unchanged. */
+const caches = new WeakMap<BalancerConfig, WeakMap<NodeSlice, CachedPart>>();
 
-/**
- * One part of a balancer's configuration, a line or an endpoint, for each node of a cluster. A cut changes a few nodes of
- * ten thousand: what was made of the others is used again.
- */
-export function partsOf<Part>(cluster: ClusterSlice, options: PartOptions<Part>, found: Found): Part[] {
+/** Renders one part (a server line or endpoint) per node. Cached, because a decision changes few of many nodes. */
+export function renderNodes<Part>(
+  cluster: ClusterSlice,
+  options: RenderNodesOptions<Part>,
+  notes: RenderNotes,
+): Part[] {
   const { balancer, variant } = options;
-  let made = known.get(balancer);
-  if (made === undefined) known.set(balancer, (made = new WeakMap()));
+  let cache = caches.get(balancer);
+  if (cache === undefined) caches.set(balancer, (cache = new WeakMap()));
   const parts: Part[] = [];
   for (const node of cluster.nodes) {
-    let one = made.get(node);
-    if (one?.variant !== variant) made.set(node, (one = makePart(cluster.name, node, options)));
-    for (const warning of one.warnings) found.warnings.push(warning);
-    if (one.part === null) continue;
-    parts.push(one.part as Part);
-    if (node.place === "in") found.routable.add(one.key);
+    let entry = cache.get(node);
+    if (entry?.variant !== variant) cache.set(node, (entry = makePart(cluster.name, node, options)));
+    for (const warning of entry.warnings) notes.warnings.push(warning);
+    if (entry.part === null) continue;
+    parts.push(entry.part as Part);
+    if (node.place === "in") notes.routable.add(entry.key);
   }
   return parts;
 }
 
-function makePart<Part>(cluster: string, node: NodeSlice, { variant, make }: PartOptions<Part>): Made {
+function makePart<Part>(
+  cluster: string,
+  node: NodeSlice,
+  { variant, make }: RenderNodesOptions<Part>,
+): CachedPart {
   const { addr } = node;
   const warnings: string[] = [];
   const warn = (problem: string): void => {

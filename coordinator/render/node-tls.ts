@@ -12,14 +12,14 @@ export const SYSTEM_CA_FILE = "/etc/ssl/certs/ca-certificates.crt";
 
 /** How a cluster's health checks use TLS. */
 export type CheckedTls = {
-  /** The SNI that they send. Null: each node's own host name. */
+  /** The SNI that they send. Null if it is each node's own host name. */
   readonly serverName: string | null;
   /** A passing check proves that the node's certificate is valid for that name. */
   readonly isNameVerified: boolean;
 };
 
 export type NodeTls = {
-  /** The SNI to send. Null: the node has only an IP address or a socket path. */
+  /** The SNI to send. Null if the node has only an IP address or a socket path. */
   readonly name: string | null;
   /** The host name in the node's address. */
   readonly host: string | null;
@@ -32,7 +32,7 @@ export type NodeTls = {
   readonly certificate: string | null;
 };
 
-/** Null: the node does not use TLS. */
+/** Null if the node does not use TLS. */
 export function nodeTlsOf(
   attributes: NodeAttributes,
   address: Address,
@@ -40,9 +40,9 @@ export function nodeTlsOf(
 ): NodeTls | null {
   if (booleanOf(attributes["ssl"] ?? false) !== true) return null;
   const host = address.kind === "tcp" ? hostNameOf(address.host) : null;
-  const sni = fixedNameOf(textOf(attributes, "sni"));
-  const verifyHost = textOf(attributes, "verifyhost");
-  const isVerified = textOf(attributes, "verify") !== "none";
+  const sni = fixedNameOf(stringAttribute(attributes, "sni"));
+  const verifyHost = stringAttribute(attributes, "verifyhost");
+  const isVerified = stringAttribute(attributes, "verify") !== "none";
   // Load balancers verify the name that they send, so an unverified one could fail where the checks pass.
   const checkedName = checked?.isNameVerified === true || !isVerified ? checked?.serverName : null;
   return {
@@ -51,14 +51,14 @@ export function nodeTlsOf(
     sni,
     verifyHost,
     isVerified,
-    caFile: textOf(attributes, "ca-file")?.replace(/^@system-ca$/, SYSTEM_CA_FILE) ?? SYSTEM_CA_FILE,
-    certificate: textOf(attributes, "crt"),
+    caFile: stringAttribute(attributes, "ca-file")?.replace(/^@system-ca$/, SYSTEM_CA_FILE) ?? SYSTEM_CA_FILE,
+    certificate: stringAttribute(attributes, "crt"),
   };
 }
 
-/** Undefined: no check uses TLS on the port that gets the traffic. */
+/** Undefined if no check uses TLS on the port that gets the traffic. */
 export function checkedTlsOf(checks: readonly CheckConfig[]): CheckedTls | undefined {
-  const found = checks.flatMap(({ options }): readonly CheckedTls[] => {
+  const candidates = checks.flatMap(({ options }): readonly CheckedTls[] => {
     const { url = "/", tls = false } = options as { readonly url?: unknown; readonly tls?: TlsOption };
     const [, scheme, urlHost, port] = /^(\w+):\/\/(\[[^\]]*\]|[^/?#:]*)(:\d)?/.exec(String(url)) ?? [];
     const isTls = scheme === undefined ? tls !== false : /^(https|wss)$/i.test(scheme);
@@ -69,7 +69,7 @@ export function checkedTlsOf(checks: readonly CheckConfig[]): CheckedTls | undef
     const isName = given === undefined || serverName !== null;
     return [{ serverName, isNameVerified: isName && settings.skip_verify !== true }];
   });
-  return found.find(({ isNameVerified }) => isNameVerified) ?? found[0];
+  return candidates.find(({ isNameVerified }) => isNameVerified) ?? candidates[0];
 }
 
 /** Reads `str(NAME)` or `NAME`. HAProxy's sample fetches for names all contain `_` or `(`. */
@@ -83,7 +83,7 @@ function hostNameOf(text: string): string | null {
   return /^[\w.-]{1,254}$/.test(text) && /[a-z]/i.test(text) ? publicHost(text) : null;
 }
 
-export function textOf(attributes: NodeAttributes, name: string): string | null {
+export function stringAttribute(attributes: NodeAttributes, name: string): string | null {
   const value = attributeOf(attributes, name);
   return typeof value === "string" && value !== "" ? value : null;
 }

@@ -1,21 +1,20 @@
 import { assertNever } from "../../common/errors.js";
 import { frontendOf } from "./balancer-view.js";
 import type { BalancerView } from "./balancer-view.js";
-import { hasControlCharacter, isName } from "./text.js";
+import { hasControlCharacter, isValidProxyName } from "./text.js";
 
 /**
- * What makes a balancer impossible to render. A line that holds a control character is not left out but
- * stops everything: it may be the one that keeps strangers away.
+ * The errors that prevent rendering. A line with a control character is fatal, because omitting it could drop an ACL.
  */
-export function problemsOf(view: BalancerView): readonly string[] {
+export function renderErrorsOf(view: BalancerView): readonly string[] {
   const { balancer, clusters, missing } = view;
   const problems: string[] = [];
   for (const name of missing) problems.push(`cluster "${name}" does not exist`);
   if (clusters.length + missing.length === 0) problems.push("the load balancer has no clusters");
-  // One that is empty yet keeps no other from its proxies.
+  // One empty cluster must not block the others.
   const isEmpty = clusters.every(({ nodes }) => nodes.length === 0);
   for (const cluster of clusters) {
-    if (!isName(cluster.name)) {
+    if (!isValidProxyName(cluster.name)) {
       problems.push(
         `cluster name ${JSON.stringify(cluster.name)} is not a valid backend name; use letters, digits, "_", ".", ":" and "-"`,
       );
@@ -27,10 +26,10 @@ export function problemsOf(view: BalancerView): readonly string[] {
       );
     }
   }
-  for (const [place, line] of linesOf(view)) {
+  for (const [source, line] of linesOf(view)) {
     if (hasControlCharacter(line)) {
       problems.push(
-        `${place} ${JSON.stringify(line)} contains a control character; write one line per entry`,
+        `${source} ${JSON.stringify(line)} contains a control character; write one line per entry`,
       );
     }
   }
@@ -39,8 +38,8 @@ export function problemsOf(view: BalancerView): readonly string[] {
 
 function linesOf({ balancer, clusters }: BalancerView): readonly (readonly [string, string])[] {
   const lines: [string, string][] = [];
-  const add = (place: string, values: readonly string[]): void => {
-    for (const value of values) lines.push([place, value]);
+  const add = (source: string, values: readonly string[]): void => {
+    for (const value of values) lines.push([source, value]);
   };
   switch (balancer.mode) {
     case "marker":

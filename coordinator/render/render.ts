@@ -17,7 +17,7 @@ const RENDERERS: Readonly<Record<ProxyType, Renderer>> = {
   template: renderTemplate,
 };
 
-/** Renders a balancer of the replicated configuration with these settings, which may be others than it has there. */
+/** Renders a load balancer. `settings` may differ from those in the state, for example during a rollout. */
 export function renderBalancer(state: StateView, settings: BalancerConfig): Rendering {
   return RENDERERS[settings.type](balancerView(state, settings));
 }

@@ -1,6 +1,6 @@
 import type { RenderedFile } from "../../appliers/applier.js";
 
-/** What one balancer should run. Equal state gives equal bytes on every member. */
+/** The configuration of one load balancer. The same state gives the same bytes on every coordinator. */
 export type Rendering =
   | {
       readonly kind: "rendered";
@@ -8,10 +8,10 @@ export type Rendering =
       /** Content hash of the files. */
       readonly generation: string;
       readonly files: readonly RenderedFile[];
-      /** `cluster/addr` of every node that new traffic may go to: losing one makes a delivery urgent. */
+      /** `cluster/addr` of every node that gets new traffic. Losing one makes a delivery urgent. */
       readonly routable: ReadonlySet<string>;
-      /** What was left out, and why. */
+      /** What was omitted, and why. */
       readonly warnings: readonly string[];
     }
-  /** Nothing that could be delivered: the proxy stays as it is. */
+  /** Rendering failed, so the proxies keep their configuration. */
   | { readonly kind: "refused"; readonly balancer: string; readonly problems: readonly string[] };

@@ -7,7 +7,7 @@ import { test } from "node:test";
 import { promisify } from "node:util";
 
 import { loadEncoder } from "../../coordinator/deliver/envoy/encode.js";
-import { snapshotOf } from "../../coordinator/deliver/envoy/snapshot.js";
+import { toXdsSnapshot } from "../../coordinator/deliver/envoy/snapshot.js";
 import { XDS_KINDS } from "../../common/model/envoy-resources.js";
 import type { EnvoyResources } from "../../common/model/envoy-resources.js";
 import { staticConfig } from "../../appliers/envoy/validate.js";
@@ -38,7 +38,7 @@ for (const name of Object.keys(envoyGoldenViews)) {
     assert.match(stdout, /configuration '.*' OK/);
     assert.equal(stderr, "");
     const encode = await loadEncoder();
-    const snapshot = snapshotOf("g", text, null);
+    const snapshot = toXdsSnapshot("g", text, null);
     for (const kind of XDS_KINDS)
       for (const resource of snapshot.resources[kind].values()) assert.ok(encode(kind, resource).length > 0);
   });

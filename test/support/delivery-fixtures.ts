@@ -39,7 +39,7 @@ export const NO_ENVOYS: DeliveryOptions["envoys"] = {
   want: () => undefined,
   retry: () => undefined,
   forget: () => undefined,
-  lines: () => [],
+  statuses: () => [],
 };
 
 /** The health of a proxy that has no problems and reports no statistics. */

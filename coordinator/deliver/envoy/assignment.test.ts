@@ -5,8 +5,8 @@ import { fromBinary, toJson } from "@bufbuild/protobuf";
 import type { JsonObject } from "../../../common/config/model.js";
 import { XDS_TYPES } from "../../../common/model/envoy-resources.js";
 import { loadEncoder, loadXdsTypes } from "./encode.js";
-import { snapshotOf } from "./snapshot.js";
-import type { Snapshot } from "./snapshot.js";
+import { toXdsSnapshot } from "./snapshot.js";
+import type { XdsSnapshot } from "./snapshot.js";
 
 const HEALTHY = "HEALTHY";
 
@@ -19,7 +19,7 @@ test("assignments that reuse cached endpoints decode to the right message", asyn
     healthStatus: health,
   });
   const group = (...endpoints: readonly JsonObject[]): JsonObject => ({ lbEndpoints: endpoints });
-  let snapshot: Snapshot | null = null;
+  let snapshot: XdsSnapshot | null = null;
 
   for (const wanted of [
     { clusterName: "web", endpoints: [group(endpoint(1), endpoint(2))] },
@@ -32,7 +32,7 @@ test("assignments that reuse cached endpoints decode to the right message", asyn
     { clusterName: "web" },
   ]) {
     const text = JSON.stringify({ ...EMPTY, endpoints: [inProtoNames(wanted)] });
-    snapshot = snapshotOf(text, text, snapshot);
+    snapshot = toXdsSnapshot(text, text, snapshot);
     const resource = snapshot.resources.endpoints.get("web");
     assert.ok(resource !== undefined);
 

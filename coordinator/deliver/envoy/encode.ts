@@ -7,10 +7,10 @@ import type { JsonObject } from "../../../common/config/model.js";
 import { XDS_TYPES } from "../../../common/model/envoy-resources.js";
 import type { XdsKind } from "../../../common/model/envoy-resources.js";
 import { encodeAssignment } from "./assignment.js";
-import type { Resource } from "./snapshot.js";
+import type { XdsResource } from "./snapshot.js";
 
 /** Encodes a resource as protobuf, once for all Envoys. @throws If the JSON does not match the type. */
-export type XdsEncoder = (kind: XdsKind, resource: Resource) => Uint8Array;
+export type XdsEncoder = (kind: XdsKind, resource: XdsResource) => Uint8Array;
 
 let loading: Promise<XdsEncoder> | null = null;
 
@@ -27,13 +27,13 @@ async function load(): Promise<XdsEncoder> {
     if (type === undefined) throw new Error(`the descriptor set lacks ${name}`);
     return toBinary(type, fromJson(type, json as JsonValue, { registry }));
   };
-  const cache = new WeakMap<Resource, Uint8Array>();
+  const cache = new WeakMap<XdsResource, Uint8Array>();
   return (kind, resource) => {
     const cached = cache.get(resource);
     if (cached !== undefined) return cached;
-    const { json, knownEndpoints } = resource;
+    const { json, endpointCache } = resource;
     const bytes =
-      kind === "endpoints" ? encodeAssignment(json, knownEndpoints, toBytes) : toBytes(XDS_TYPES[kind], json);
+      kind === "endpoints" ? encodeAssignment(json, endpointCache, toBytes) : toBytes(XDS_TYPES[kind], json);
     cache.set(resource, bytes);
     return bytes;
   };

@@ -22,8 +22,8 @@ import { until } from "../../../test/support/until.js";
 import { NOT_CONNECTED } from "../../state/proxies/deliveries.js";
 import { EnvoyService } from "./service.js";
 
-test("an Envoy that died with its coordinator is unreachable, and one that another serves is not", async (t) => {
-  const { clock, envoys, record, states } = leading(t);
+test("an Envoy that died with its coordinator is unreachable, but one connected to another coordinator is not", async (t) => {
+  const { clock, envoys, record, states } = startOnLeader(t);
   await record("gone", "g1", "");
   await record("elsewhere", "g1", "");
   envoys.want("edge", () => bundleFixture("g1", { kind: "envoy" }));
@@ -40,8 +40,8 @@ test("an Envoy that died with its coordinator is unreachable, and one that anoth
   assert.deepEqual(states(), ["elsewhere converged", "gone unreachable"]);
 });
 
-test("an Envoy that nobody has heard of for an hour is waited for no longer", async (t) => {
-  const { clock, envoys, record, states } = leading(t);
+test("an Envoy that has been silent for an hour is dropped from the status", async (t) => {
+  const { clock, envoys, record, states } = startOnLeader(t);
   envoys.hearOthers(() => null);
   await record("gone", "g2", NOT_CONNECTED);
   await record("elsewhere", "g2", "");
@@ -55,13 +55,13 @@ test("an Envoy that nobody has heard of for an hour is waited for no longer", as
   await clock.advance(1);
   assert.deepEqual(states(), ["elsewhere converged", "refusing failed"]);
 
-  // Whoever is connected to another coordinator gets the time to answer.
+  // An Envoy connected to another coordinator gets time to respond.
   envoys.want("edge", () => bundleFixture("g3", { kind: "envoy" }));
   assert.ok(states().includes("elsewhere pending"));
 });
 
-test("what Envoys call themselves, and why they refuse something, is kept up to a measure", async (t) => {
-  const { envoys, record, replica } = leading(t);
+test("the number of Envoy names and the length of NACK errors are limited", async (t) => {
+  const { envoys, record, replica } = startOnLeader(t);
   replica.setBalancers([{ name: "edge", clusters: [], deliver: "ads" } as unknown as BalancerConfig]);
   const text = JSON.stringify({
     clusters: [{ name: "web" }],
@@ -73,26 +73,26 @@ test("what Envoys call themselves, and why they refuse something, is kept up to 
   envoys.want("edge", () => bundleFixture("g1", { kind: "envoy", files: [{ role: "config", text }] }));
   const { deliveries } = replica.state;
 
-  await refuse(envoys, "edge1", { why: "x".repeat(1_000_000), isOver: () => deliveries.has("edge@edge1") });
+  await nack(envoys, "edge1", { why: "x".repeat(1_000_000), isOver: () => deliveries.has("edge@edge1") });
   assert.match(deliveries.get("edge@edge1")?.error ?? "", /^Envoy rejected its clusters: x{1000,1100}…$/);
 
   for (let at = 1; at < 5_000; at++) await record(`other${at}`, "g1", "");
-  await refuse(envoys, "edge1", { why: "known ones may come again", isOver: () => true });
-  await assert.rejects(refuse(envoys, "edge2", { why: "", isOver: () => true }), {
+  await nack(envoys, "edge1", { why: "known ones may come again", isOver: () => true });
+  await assert.rejects(nack(envoys, "edge2", { why: "", isOver: () => true }), {
     code: "OVERLOADED",
     message: /limit of 5000 Envoys/,
   });
 });
 
-test("an Envoy tells of its load under the name that it has elsewhere", async (t) => {
-  const { envoys } = leading(t);
+test("a load report with an invalid node ID is refused", async (t) => {
+  const { envoys } = startOnLeader(t);
   const [, { handlers }] = envoys.services as readonly [BoundService, BoundService];
   const { streamLoadStats } = handlers as ServiceHandlers<typeof LoadReportingService>;
   const first = create(LoadStatsRequestSchema, { node: { id: "x".repeat(1_000_000), cluster: "edge" } });
 
-  const answers = streamLoadStats(Readable.from([first]), CONTEXT)[Symbol.asyncIterator]();
+  const responses = streamLoadStats(Readable.from([first]), CONTEXT)[Symbol.asyncIterator]();
 
-  await assert.rejects(answers.next(), { code: "INVALID_ARGUMENT" });
+  await assert.rejects(responses.next(), { code: "INVALID_ARGUMENT" });
 });
 
 const CONTEXT = {
@@ -102,29 +102,29 @@ const CONTEXT = {
   who: { ...ADMIN_GRANT, name: "", from: "" },
 };
 
-/** An Envoy that comes, does not want what it is sent, and goes. */
-async function refuse(
+/** Simulates an Envoy that connects, rejects the first response and disconnects. */
+async function nack(
   envoys: EnvoyService,
   id: string,
   { why, isOver }: { readonly why: string; readonly isOver: () => boolean },
 ): Promise<void> {
   const [{ handlers }] = envoys.services as readonly [BoundService];
   const { deltaAggregatedResources } = handlers as ServiceHandlers<typeof AggregatedDiscoveryService>;
-  const ask = (request: MessageInitShape<typeof DeltaDiscoveryRequestSchema>) =>
+  const toRequest = (request: MessageInitShape<typeof DeltaDiscoveryRequestSchema>) =>
     create(DeltaDiscoveryRequestSchema, { typeUrl: TYPE_URL_PREFIX + XDS_TYPES.clusters, ...request });
   let acknowledge: (nonce: string) => void = () => undefined;
   const answered = new Promise<string>((resolve) => (acknowledge = resolve));
   const requests = async function* () {
-    yield ask({ node: { id, cluster: "edge" } });
-    yield ask({ responseNonce: await answered, errorDetail: { message: why } });
+    yield toRequest({ node: { id, cluster: "edge" } });
+    yield toRequest({ responseNonce: await answered, errorDetail: { message: why } });
     await until(isOver, "its refusal is committed");
   };
   for await (const { nonce = "" } of deltaAggregatedResources(requests(), CONTEXT)) acknowledge(nonce);
 }
 
-/** The service of a coordinator that leads, and what was committed of Envoys. */
-function leading(t: TestContext) {
-  // As old as the records that the replica makes.
+/** Starts the service on a leader, with helpers to commit and read the states of Envoys. */
+function startOnLeader(t: TestContext) {
+  // Matches the timestamps of the fake replica's records.
   const clock = new VirtualClock({ wallStartMs: 0 });
   const replica = fakeReplica([], []);
   const envoys = new EnvoyService({
@@ -147,6 +147,6 @@ function leading(t: TestContext) {
     await replica.propose({ type: "recordDelivery", delivery: { ...delivery, error } }, "leader");
   };
   const states = (): readonly string[] =>
-    envoys.lines("edge").map(({ target, state }) => `${target} ${state}`);
+    envoys.statuses("edge").map(({ target, state }) => `${target} ${state}`);
   return { clock, envoys, record, replica, states };
 }

@@ -31,10 +31,10 @@ import { loadEncoder } from "./encode.js";
 import type { XdsEncoder } from "./encode.js";
 import { assertValidEnvoyNode } from "./node-name.js";
 import { EnvoyLoadReports } from "./load-reports.js";
-import { snapshotOf } from "./snapshot.js";
-import type { Snapshot } from "./snapshot.js";
+import { toXdsSnapshot } from "./snapshot.js";
+import type { XdsSnapshot } from "./snapshot.js";
 import { EnvoyStream } from "./stream.js";
-import type { Answer, Form, SubscriptionRequest } from "./subscriptions.js";
+import type { XdsResponse, XdsVariant, SubscriptionRequest } from "./subscriptions.js";
 
 export type EnvoyServiceOptions = {
   readonly replica: Replica;
@@ -74,7 +74,7 @@ type Wanted = {
   /** Monotonic time since which this generation is wanted. */
   readonly sinceMs: number;
   /** The last two snapshots, newest first, because a rollout uses two at a time. */
-  snapshots: readonly Snapshot[];
+  snapshots: readonly XdsSnapshot[];
 };
 
 /**
@@ -109,9 +109,9 @@ export class EnvoyService {
       AggregatedDiscoveryService,
       {
         streamAggregatedResources: (requests, context) =>
-          this.#serve("all", requests, context, readSotwRequest, toSotwResponse),
+          this.#serve("sotw", requests, context, readSotwRequest, toSotwResponse),
         deltaAggregatedResources: (requests, context) =>
-          this.#serve("changes", requests, context, readDeltaRequest, toDeltaResponse),
+          this.#serve("delta", requests, context, readDeltaRequest, toDeltaResponse),
       },
       ["balancer"],
     );
@@ -152,7 +152,7 @@ export class EnvoyService {
   }
 
   /** The status of each Envoy: live if it is connected here, otherwise as committed. Omits those that are long gone. */
-  lines(balancer: string): readonly ProxySyncStatus[] {
+  statuses(balancer: string): readonly ProxySyncStatus[] {
     const { replica, clock } = this.#options;
     const { deliveries } = replica.state;
     const records = { deliveries, nowMs: clock.wallMs() };
@@ -172,7 +172,7 @@ export class EnvoyService {
       if (!isSilent || records.nowMs - atMs <= PROXY_EXPIRY_MS) statuses.set(target, status);
     }
     for (const stream of this.#streamsOf(balancer))
-      if (!stream.isClient) statuses.set(stream.proxy, stream.line());
+      if (!stream.isClient) statuses.set(stream.proxy, stream.status());
     return [...statuses.values()]
       .sort((a, b) => (a.target < b.target ? -1 : 1))
       .map((status) => ({ ...status, health: this.#loadReports.healthOf(balancer, status.target) }));
@@ -187,16 +187,16 @@ export class EnvoyService {
   }
 
   async *#serve<Request extends { readonly node?: Node | undefined; readonly typeUrl: string }, Response>(
-    form: Form,
+    variant: XdsVariant,
     requests: AsyncIterable<Request>,
     context: CallContext,
     read: (request: Request, kind: XdsKind) => SubscriptionRequest,
-    write: (response: Answer, encode: XdsEncoder) => Response,
+    write: (response: XdsResponse, encode: XdsEncoder) => Response,
   ): AsyncGenerator<Response> {
     const iterator = requests[Symbol.asyncIterator]();
     const first = await iterator.next();
     if (first.done === true) return;
-    const stream = await this.#open(form, first.value.node, context);
+    const stream = await this.#open(variant, first.value.node, context);
     const encode = await loadEncoder();
     const onGone = (): void => stream.end(null);
     context.signal.addEventListener("abort", onGone, { once: true });
@@ -223,7 +223,7 @@ export class EnvoyService {
       handle(first.value);
       // Reads concurrently with the loop below, and ends that loop when the requests end.
       void readRequests();
-      for await (const response of stream.answers()) yield write(response, encode);
+      for await (const response of stream.responses()) yield write(response, encode);
     } finally {
       context.signal.removeEventListener("abort", onGone);
       this.#close(stream);
@@ -231,7 +231,7 @@ export class EnvoyService {
   }
 
   /** @throws ClusterduckError If the Envoy is not authorized or should use another coordinator. */
-  async #open(form: Form, node: Node | undefined, context: CallContext): Promise<EnvoyStream> {
+  async #open(variant: XdsVariant, node: Node | undefined, context: CallContext): Promise<EnvoyStream> {
     const { clock, logger } = this.#options;
     const { id = "", cluster = "" } = node ?? {};
     const isClient = node?.userAgentName.startsWith("gRPC") === true;
@@ -264,7 +264,7 @@ export class EnvoyService {
       balancer: cluster,
       proxy: id,
       isClient,
-      form,
+      variant,
       clock,
       onSettled: (status) => this.#onSettled(stream, status, takeIsFirst()),
     });
@@ -331,7 +331,7 @@ export class EnvoyService {
     const { deliveries } = replica.state;
     this.#cancelPresenceCheck = clock.after(PRESENCE_CHECK_MS, () => this.#checkPresence());
     for (const stream of this.#streams) {
-      const status = stream.line();
+      const status = stream.status();
       const isLost = deliveries.get(`${stream.balancer}@${stream.proxy}`)?.error === NOT_CONNECTED;
       // The Envoy reconnected just as the leader recorded it as gone.
       if (isLost && !stream.isClient && (status.state === "converged" || status.state === "failed"))
@@ -377,7 +377,7 @@ function pushSnapshot(stream: EnvoyStream, wanted: Wanted): void {
   const [newest = null] = wanted.snapshots;
   let snapshot = wanted.snapshots.find((each) => each.generation === generation);
   if (snapshot === undefined) {
-    snapshot = snapshotOf(generation, files[0]?.text ?? "", newest);
+    snapshot = toXdsSnapshot(generation, files[0]?.text ?? "", newest);
     wanted.snapshots = newest === null ? [snapshot] : [snapshot, newest];
   }
   stream.want(snapshot);
@@ -407,7 +407,7 @@ function nackErrorOf(detail: { readonly message: string } | undefined): string |
 
 function readSotwRequest(request: DiscoveryRequest, kind: XdsKind): SubscriptionRequest {
   const { responseNonce: nonce, errorDetail, resourceNames: names } = request;
-  return { kind, nonce, error: nackErrorOf(errorDetail), names, dropped: [], held: {} };
+  return { kind, nonce, error: nackErrorOf(errorDetail), names, unsubscribed: [], initialVersions: {} };
 }
 
 function readDeltaRequest(request: DeltaDiscoveryRequest, kind: XdsKind): SubscriptionRequest {
@@ -416,13 +416,13 @@ function readDeltaRequest(request: DeltaDiscoveryRequest, kind: XdsKind): Subscr
     nonce: request.responseNonce,
     error: nackErrorOf(request.errorDetail),
     names: request.resourceNamesSubscribe,
-    dropped: request.resourceNamesUnsubscribe,
-    held: request.initialResourceVersions,
+    unsubscribed: request.resourceNamesUnsubscribe,
+    initialVersions: request.initialResourceVersions,
   };
 }
 
 function toSotwResponse(
-  { kind, nonce, generation, resources }: Answer,
+  { kind, nonce, generation, resources }: XdsResponse,
   encode: XdsEncoder,
 ): MessageInitShape<typeof DiscoveryResponseSchema> {
   const typeUrl = TYPE_URL_PREFIX + XDS_TYPES[kind];
@@ -435,7 +435,7 @@ function toSotwResponse(
 }
 
 function toDeltaResponse(
-  { kind, nonce, generation, resources, removed }: Answer,
+  { kind, nonce, generation, resources, removed }: XdsResponse,
   encode: XdsEncoder,
 ): MessageInitShape<typeof DeltaDiscoveryResponseSchema> {
   const typeUrl = TYPE_URL_PREFIX + XDS_TYPES[kind];

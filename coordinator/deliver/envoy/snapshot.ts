@@ -4,29 +4,29 @@ import type { JsonObject } from "../../../common/config/model.js";
 import type { EndpointCache } from "./assignment.js";
 import type { EnvoyResources, XdsKind } from "../../../common/model/envoy-resources.js";
 
-export type Resource = {
+export type XdsResource = {
   readonly name: string;
   /** Content hash. */
   readonly version: string;
   readonly json: JsonObject;
-  /** What an Envoy waits for once this one has changed, whether that has changed or not: endpoints of a cluster, routes of a listener. */
-  readonly follower: string;
-  /** For those who ask for it by its name: an Envoy that takes all listeners would refuse it. */
+  /** The resource that Envoy needs again after this one changes: a cluster's endpoints, or a listener's routes. */
+  readonly dependent: string;
+  /** An API listener for proxyless gRPC clients. Excluded from wildcard subscriptions, as Envoy would reject it. */
   readonly isForClients: boolean;
-  /** Handed on from version to version. */
-  readonly knownEndpoints: EndpointCache;
+  /** Shared by all versions of this resource. */
+  readonly endpointCache: EndpointCache;
 };
 
-/** Everything that the Envoys of one balancer should have. */
-export type Snapshot = {
+/** All xDS resources of one generation of a load balancer. */
+export type XdsSnapshot = {
   readonly generation: string;
-  readonly resources: Readonly<Record<XdsKind, ReadonlyMap<string, Resource>>>;
+  readonly resources: Readonly<Record<XdsKind, ReadonlyMap<string, XdsResource>>>;
 };
 
-/** Takes a rendering apart. What is as it was in `before` stays the same object, so that it is encoded once. */
-export function snapshotOf(generation: string, text: string, before: Snapshot | null): Snapshot {
+/** Splits a rendering into resources. Reuses unchanged objects from `before`, so that each is encoded only once. */
+export function toXdsSnapshot(generation: string, text: string, before: XdsSnapshot | null): XdsSnapshot {
   const rendered = JSON.parse(text) as EnvoyResources;
-  const collect = (kind: XdsKind): ReadonlyMap<string, Resource> =>
+  const collect = (kind: XdsKind): ReadonlyMap<string, XdsResource> =>
     new Map(
       rendered[kind].map((json) => {
         const name = [json["name"], json["cluster_name"]].find((each) => typeof each === "string") ?? "";
@@ -36,11 +36,11 @@ export function snapshotOf(generation: string, text: string, before: Snapshot | 
         if (known?.version === version) return [name, known];
         // A listener names its routes, and a cluster's endpoints have the cluster's name.
         const route = kind === "listeners" ? /"route_config_name":"([^"]*)"/.exec(jsonText)?.[1] : undefined;
-        const follower = route ?? name.split("@")[0] ?? name;
-        const knownEndpoints = known?.knownEndpoints ?? new Map();
+        const dependent = route ?? name.split("@")[0] ?? name;
+        const endpointCache = known?.endpointCache ?? new Map();
         return [
           name,
-          { name, version, json, follower, isForClients: "api_listener" in json, knownEndpoints },
+          { name, version, json, dependent, isForClients: "api_listener" in json, endpointCache },
         ];
       }),
     );

@@ -3,44 +3,43 @@ import type { ClusterduckError } from "../../../common/errors.js";
 import type { Clock } from "../../../common/async/clock.js";
 import { waitingState } from "../sync-status.js";
 import type { ProxySyncStatus } from "../sync-status.js";
-import type { Snapshot } from "./snapshot.js";
-import { Subscriptions } from "./subscriptions.js";
-import type { Answer, Form, SubscriptionRequest } from "./subscriptions.js";
+import type { XdsSnapshot } from "./snapshot.js";
+import { XdsSubscriptions } from "./subscriptions.js";
+import type { XdsResponse, XdsVariant, SubscriptionRequest } from "./subscriptions.js";
 
 export type EnvoyStreamOptions = {
   readonly balancer: string;
-  /** The proxy's name in the ledger. */
+  /** Envoy's node ID. */
   readonly proxy: string;
-  /** A gRPC client that does without a proxy: it comes and goes as its program does, and nobody waits for it. */
+  /** A proxyless gRPC client. These come and go with their application, so delivery to them is not tracked. */
   readonly isClient: boolean;
-  readonly form: Form;
+  readonly variant: XdsVariant;
   readonly clock: Clock;
-  /** It has taken a generation, or refused something, or refuses it no longer. */
-  readonly onSettled: (line: ProxySyncStatus) => void;
+  /** Called when the Envoy has acknowledged a generation, or when its NACK error changes. */
+  readonly onSettled: (status: ProxySyncStatus) => void;
 };
 
-/** What was refused may have been right at a bad moment: a port that was in use. Milliseconds. */
+/** How often rejected resources are resent, because the cause may be temporary, such as a port in use. */
 const RETRY_MS = 30_000;
 
-/** One Envoy on one stream: when it is sent something, and how it stands to what it should have. */
+/** One Envoy's ADS stream: produces the responses and tracks whether the Envoy is in sync. */
 export class EnvoyStream {
   readonly #options: EnvoyStreamOptions;
-  readonly #subscriptions: Subscriptions;
+  readonly #subscriptions: XdsSubscriptions;
   readonly #wakeup = new Wakeup();
   readonly #ended = new AbortController();
   #wanted = "";
   #wantedAtMs: number;
-  /** Since when it has not had what it should. */
   #lagSinceMs: number;
-  #told = "";
-  /** Of what was told last. */
+  #lastReported = "";
+  /** When `onSettled` was last called. */
   #settledAtMs: number;
   #durationMs = 0;
   #cancelRetry: () => void = () => undefined;
 
   constructor(options: EnvoyStreamOptions) {
     this.#options = options;
-    this.#subscriptions = new Subscriptions(options.form);
+    this.#subscriptions = new XdsSubscriptions(options.variant);
     this.#wantedAtMs = this.#settledAtMs = this.#lagSinceMs = options.clock.monotonicMs();
   }
 
@@ -56,7 +55,7 @@ export class EnvoyStream {
     return this.#options.isClient;
   }
 
-  want(snapshot: Snapshot): void {
+  want(snapshot: XdsSnapshot): void {
     if (snapshot.generation === this.#wanted) return;
     this.#wantedAtMs = this.#options.clock.monotonicMs();
     if (this.#isConverged()) this.#lagSinceMs = this.#wantedAtMs;
@@ -70,25 +69,25 @@ export class EnvoyStream {
     this.#wakeup.wake();
   }
 
-  /** Sends again what was refused. */
+  /** Resends rejected resources. */
   retry(): void {
     this.#subscriptions.retry();
     this.#wakeup.wake();
   }
 
-  /** @param reason What the Envoy is told; null: it went by itself. */
+  /** @param reason The error to send to the Envoy. Null if the Envoy closed the stream. */
   end(reason: ClusterduckError | null): void {
     this.#cancelRetry();
     this.#ended.abort(reason);
   }
 
-  /** One at a time, when the last one has left. @throws the reason that it was ended with. */
-  async *answers(): AsyncGenerator<Answer> {
+  /** Yields each response only after the previous one is consumed. @throws The reason passed to `end`. */
+  async *responses(): AsyncGenerator<XdsResponse> {
     const { signal } = this.#ended;
     while (!signal.aborted) {
-      const answer = this.#subscriptions.next();
-      if (answer !== null) {
-        yield answer;
+      const response = this.#subscriptions.next();
+      if (response !== null) {
+        yield response;
         continue;
       }
       this.#settle();
@@ -97,7 +96,7 @@ export class EnvoyStream {
     if (signal.reason !== null) throw signal.reason as ClusterduckError;
   }
 
-  line(): ProxySyncStatus {
+  status(): ProxySyncStatus {
     const { acknowledged, error } = this.#subscriptions;
     const isConverged = this.#isConverged();
     const nowMs = this.#options.clock.monotonicMs();
@@ -106,7 +105,7 @@ export class EnvoyStream {
       target: this.#options.proxy,
       wantedGeneration: this.#wanted,
       appliedGeneration: acknowledged,
-      // Envoy acknowledges what it runs, and tells nothing else on its stream.
+      // xDS reports nothing beyond the ACK.
       observedGeneration: "",
       state: isConverged ? "converged" : error === "" ? waitingState(lagMs) : "failed",
       error,
@@ -126,15 +125,15 @@ export class EnvoyStream {
 
   #settle(): void {
     const { acknowledged, error } = this.#subscriptions;
-    const isTaken = this.#wanted !== "" && acknowledged === this.#wanted;
-    const news = error === "" ? (isTaken ? acknowledged : this.#told) : `${this.#wanted} ${error}`;
-    if (news === this.#told) return;
-    this.#told = news;
+    const isAcked = this.#wanted !== "" && acknowledged === this.#wanted;
+    const report = error === "" ? (isAcked ? acknowledged : this.#lastReported) : `${this.#wanted} ${error}`;
+    if (report === this.#lastReported) return;
+    this.#lastReported = report;
     this.#settledAtMs = this.#options.clock.monotonicMs();
     this.#durationMs = this.#settledAtMs - this.#wantedAtMs;
     this.#cancelRetry();
     if (error !== "") this.#cancelRetry = this.#options.clock.after(RETRY_MS, () => this.#retryLater());
-    this.#options.onSettled(this.line());
+    this.#options.onSettled(this.status());
   }
 
   #retryLater(): void {

@@ -4,15 +4,15 @@ import { test } from "node:test";
 import type { JsonObject } from "../../../common/config/model.js";
 import { XDS_KINDS } from "../../../common/model/envoy-resources.js";
 import type { XdsKind } from "../../../common/model/envoy-resources.js";
-import { snapshotOf } from "./snapshot.js";
-import type { Snapshot } from "./snapshot.js";
-import { Subscriptions } from "./subscriptions.js";
-import type { Answer, Form, SubscriptionRequest } from "./subscriptions.js";
+import { toXdsSnapshot } from "./snapshot.js";
+import type { XdsSnapshot } from "./snapshot.js";
+import { XdsSubscriptions } from "./subscriptions.js";
+import type { XdsResponse, XdsVariant, SubscriptionRequest } from "./subscriptions.js";
 
-/** Clusters with a number that stands for what they say of themselves, and one for their endpoints. */
+/** Clusters by name, with a revision number for the cluster and one for its endpoints. */
 type World = Readonly<Record<string, { readonly cluster?: number; readonly endpoints?: number }>>;
 
-function snapshot(world: World): Snapshot {
+function snapshot(world: World): XdsSnapshot {
   const names = Object.keys(world);
   const text = JSON.stringify({
     clusters: names.map((name) => ({ name, number: world[name]?.cluster ?? 0 })),
@@ -21,63 +21,63 @@ function snapshot(world: World): Snapshot {
     routes: names.map((name): JsonObject => ({ name })),
     secrets: [],
   });
-  return snapshotOf(text, text, null);
+  return toXdsSnapshot(text, text, null);
 }
 
-/** An Envoy: subscribes to what it is told of, and acknowledges, unless it finds something wrong. */
+/** A fake Envoy: subscribes to referenced resources, and ACKs each response unless it is set to reject it. */
 class Client {
-  readonly stream: Subscriptions;
+  readonly stream: XdsSubscriptions;
   readonly seen: string[] = [];
-  /** Why it refuses a resource, by kind and name. */
+  /** The NACK errors to send, by kind and name. */
   readonly refuses = new Map<string, string>();
-  /** What it has, by kind and name. */
+  /** The loaded versions, by kind and name. */
   readonly has: Record<XdsKind, Map<string, string>> = emptyWorld();
-  readonly #form: Form;
+  readonly #variant: XdsVariant;
   readonly #nonces = new Map<XdsKind, string>();
 
-  constructor(form: Form, before?: Client) {
-    this.#form = form;
-    this.stream = new Subscriptions(form);
+  constructor(variant: XdsVariant, before?: Client) {
+    this.#variant = variant;
+    this.stream = new XdsSubscriptions(variant);
     if (before !== undefined) for (const kind of XDS_KINDS) this.has[kind] = new Map(before.has[kind]);
   }
 
-  /** The first requests of a stream: with what it has from earlier ones. */
+  /** Sends the initial requests of a stream, including the versions from earlier streams. */
   open(): this {
     for (const kind of XDS_KINDS) {
-      const isWild = kind === "clusters" || kind === "listeners";
-      if (!isWild && this.has[kind].size === 0) continue;
-      const held = this.#form === "changes" ? Object.fromEntries(this.has[kind]) : {};
-      this.#send(kind, { names: isWild ? [] : [...this.has[kind].keys()], held });
+      const isWildcard = kind === "clusters" || kind === "listeners";
+      if (!isWildcard && this.has[kind].size === 0) continue;
+      const initialVersions = this.#variant === "delta" ? Object.fromEntries(this.has[kind]) : {};
+      this.#send(kind, { names: isWildcard ? [] : [...this.has[kind].keys()], initialVersions });
     }
     return this;
   }
 
-  /** Takes answers until there are none. */
+  /** Handles responses until there are none. */
   drain(): readonly string[] {
     const from = this.seen.length;
-    for (let answer = this.stream.next(); answer !== null; answer = this.stream.next()) {
+    for (let response = this.stream.next(); response !== null; response = this.stream.next()) {
       assert.ok(this.seen.length < 200, "it goes on for ever");
-      this.take(answer);
+      this.take(response);
     }
     return this.seen.slice(from);
   }
 
-  take(answer: Answer): void {
-    const { kind, nonce, resources, removed } = answer;
+  take(response: XdsResponse): void {
+    const { kind, nonce, resources, removed } = response;
     const names = resources.map(({ name }) => name);
     this.seen.push(`${kind}: ${[...names, ...removed.map((name) => `-${name}`)].join(" ")}`.trim());
     this.#nonces.set(kind, nonce);
-    const isWhole = this.#form === "all" && (kind === "clusters" || kind === "listeners");
+    const isWhole = this.#variant === "sotw" && (kind === "clusters" || kind === "listeners");
     const gone = isWhole ? [...this.has[kind].keys()].filter((name) => !names.includes(name)) : removed;
     for (const name of gone) this.has[kind].delete(name);
     const bad = names.map((name) => this.refuses.get(`${kind} ${name}`)).find((why) => why !== undefined);
     for (const { name, version } of resources)
       if (!this.refuses.has(`${kind} ${name}`)) this.has[kind].set(name, version);
-    const follows = FOLLOWS[kind];
-    if (follows !== undefined)
+    const dependentKind = DEPENDENT_KINDS[kind];
+    if (dependentKind !== undefined)
       this.#follow(
-        follows,
-        resources.map(({ follower }) => follower),
+        dependentKind,
+        resources.map(({ dependent }) => dependent),
         gone,
       );
     if (bad === undefined) this.#send(kind, {});
@@ -87,29 +87,32 @@ class Client {
   #follow(kind: XdsKind, added: readonly string[], gone: readonly string[]): void {
     const wanted = new Set(this.has[kind].keys());
     const fresh = added.filter((name) => !wanted.has(name));
-    const dropped = gone.map((name) => name.split("@")[0] ?? name).filter((name) => wanted.has(name));
-    for (const name of dropped) this.has[kind].delete(name);
+    const unsubscribed = gone.map((name) => name.split("@")[0] ?? name).filter((name) => wanted.has(name));
+    for (const name of unsubscribed) this.has[kind].delete(name);
     for (const name of fresh) this.has[kind].set(name, "");
-    if (fresh.length + dropped.length > 0) this.#send(kind, { names: fresh, dropped });
+    if (fresh.length + unsubscribed.length > 0) this.#send(kind, { names: fresh, unsubscribed });
   }
 
   #send(kind: XdsKind, request: Partial<SubscriptionRequest>): void {
-    const isWild = kind === "clusters" || kind === "listeners";
-    const all = isWild ? [] : [...this.has[kind].keys()];
+    const isWildcard = kind === "clusters" || kind === "listeners";
+    const all = isWildcard ? [] : [...this.has[kind].keys()];
     this.stream.request({
       kind,
       nonce: this.#nonces.get(kind) ?? "",
       error: null,
       names: [],
-      dropped: [],
-      held: {},
+      unsubscribed: [],
+      initialVersions: {},
       ...request,
-      ...(this.#form === "all" ? { names: all } : {}),
+      ...(this.#variant === "sotw" ? { names: all } : {}),
     });
   }
 }
 
-const FOLLOWS: Readonly<Partial<Record<XdsKind, XdsKind>>> = { clusters: "endpoints", listeners: "routes" };
+const DEPENDENT_KINDS: Readonly<Partial<Record<XdsKind, XdsKind>>> = {
+  clusters: "endpoints",
+  listeners: "routes",
+};
 
 function emptyWorld(): Record<XdsKind, Map<string, string>> {
   return {
@@ -121,15 +124,15 @@ function emptyWorld(): Record<XdsKind, Map<string, string>> {
   };
 }
 
-function connected(form: Form, world: World, before?: Client): Client {
-  const client = new Client(form, before).open();
+function connected(variant: XdsVariant, world: World, before?: Client): Client {
+  const client = new Client(variant, before).open();
   client.stream.want(snapshot(world));
   return client;
 }
 
-for (const form of ["changes", "all"] as const) {
-  test(`${form}: a new Envoy gets everything, each after what it refers to`, () => {
-    const client = new Client(form).open();
+for (const variant of ["delta", "sotw"] as const) {
+  test(`${variant}: a new Envoy gets all resources, in dependency order`, () => {
+    const client = new Client(variant).open();
     assert.deepEqual(client.drain(), [], "nothing is known yet, and nothing is said");
 
     const world = snapshot({ a: {}, b: {} });
@@ -145,8 +148,8 @@ for (const form of ["changes", "all"] as const) {
     assert.equal(client.stream.error, "");
   });
 
-  test(`${form}: changed endpoints go alone`, () => {
-    const client = connected(form, { a: {}, b: {} });
+  test(`${variant}: a change of endpoints sends only those endpoints`, () => {
+    const client = connected(variant, { a: {}, b: {} });
     client.drain();
 
     client.stream.want(snapshot({ a: {}, b: { endpoints: 1 } }));
@@ -154,17 +157,17 @@ for (const form of ["changes", "all"] as const) {
     assert.deepEqual(client.drain(), ["endpoints: b"]);
   });
 
-  test(`${form}: a changed cluster is followed by its endpoints, though they are as they were`, () => {
-    const client = connected(form, { a: {}, b: {} });
+  test(`${variant}: a changed cluster is followed by its endpoints, even if they are unchanged`, () => {
+    const client = connected(variant, { a: {}, b: {} });
     client.drain();
 
     client.stream.want(snapshot({ a: { cluster: 1 }, b: {} }));
 
-    assert.deepEqual(client.drain(), [form === "all" ? "clusters: a b" : "clusters: a", "endpoints: a"]);
+    assert.deepEqual(client.drain(), [variant === "sotw" ? "clusters: a b" : "clusters: a", "endpoints: a"]);
   });
 
-  test(`${form}: what is added comes first, and a cluster goes when nothing leads to it any more`, () => {
-    const client = connected(form, { a: {}, b: {} });
+  test(`${variant}: additions are sent first, and a cluster is removed only when nothing references it`, () => {
+    const client = connected(variant, { a: {}, b: {} });
     client.drain();
 
     client.stream.want(snapshot({ b: {}, c: {} }));
@@ -172,15 +175,15 @@ for (const form of ["changes", "all"] as const) {
     const seen = client.drain();
     assert.deepEqual(
       seen,
-      form === "all"
+      variant === "sotw"
         ? ["clusters: b c a", "endpoints: c", "listeners: b@:80 c@:80", "routes: c", "clusters: b c"]
         : ["clusters: c", "endpoints: c", "listeners: c@:80 -a@:80", "routes: c", "clusters: -a"],
     );
     assert.deepEqual([...client.has.clusters.keys()].sort(), ["b", "c"]);
   });
 
-  test(`${form}: a cluster that went and came back as it was is sent with its endpoints`, () => {
-    const client = connected(form, { a: {}, b: {} });
+  test(`${variant}: a cluster that is removed and added again is sent with its endpoints`, () => {
+    const client = connected(variant, { a: {}, b: {} });
     client.drain();
     client.stream.want(snapshot({ b: {} }));
     client.drain();
@@ -191,66 +194,73 @@ for (const form of ["changes", "all"] as const) {
     assert.equal(client.has.endpoints.size, 2);
   });
 
-  test(`${form}: a name that was dropped and is asked for again is answered at an equal version`, () => {
-    const client = connected(form, { a: {}, b: {} });
+  test(`${variant}: a resubscribed name is sent again although its version is unchanged`, () => {
+    const client = connected(variant, { a: {}, b: {} });
     client.drain();
-    const ask = (names: readonly string[], dropped: readonly string[], nonce: string): void =>
-      client.stream.request({ kind: "endpoints", nonce, error: null, names, dropped, held: {} });
+    const request = (names: readonly string[], unsubscribed: readonly string[], nonce: string): void =>
+      client.stream.request({
+        kind: "endpoints",
+        nonce,
+        error: null,
+        names,
+        unsubscribed,
+        initialVersions: {},
+      });
     const last = "2";
 
-    ask(form === "all" ? ["a"] : [], ["b"], last);
+    request(variant === "sotw" ? ["a"] : [], ["b"], last);
     assert.deepEqual(client.drain(), []);
-    ask(form === "all" ? ["a", "b"] : ["b"], [], last);
+    request(variant === "sotw" ? ["a", "b"] : ["b"], [], last);
 
     assert.deepEqual(client.drain(), ["endpoints: b"]);
   });
 
-  test(`${form}: a name that does not exist is answered, once`, () => {
-    const client = connected(form, { a: {} });
+  test(`${variant}: a subscription to a nonexistent name gets exactly one response`, () => {
+    const client = connected(variant, { a: {} });
     client.drain();
 
     client.stream.request({
       kind: "endpoints",
       nonce: "2",
       error: null,
-      dropped: [],
-      held: {},
-      names: form === "all" ? ["a", "gone"] : ["gone"],
+      unsubscribed: [],
+      initialVersions: {},
+      names: variant === "sotw" ? ["a", "gone"] : ["gone"],
     });
 
-    assert.deepEqual(client.drain(), [form === "all" ? "endpoints:" : "endpoints: -gone"]);
+    assert.deepEqual(client.drain(), [variant === "sotw" ? "endpoints:" : "endpoints: -gone"]);
     assert.deepEqual(client.drain(), []);
   });
 
-  test(`${form}: another coordinator sends again only what may have been lost with the first one's stream`, () => {
-    const first = connected(form, { a: {}, b: {} });
+  test(`${variant}: after a reconnect, only resources that the Envoy may be missing are sent`, () => {
+    const first = connected(variant, { a: {}, b: {} });
     first.drain();
 
-    const second = connected(form, { a: {}, b: {} }, first);
+    const second = connected(variant, { a: {}, b: {} }, first);
 
     const rest = ["endpoints: a b", "routes: a b"];
     assert.deepEqual(
       second.drain(),
-      form === "changes"
+      variant === "delta"
         ? rest
         : ["clusters: a b", "endpoints: a b", "listeners: a@:80 b@:80", "routes: a b"],
     );
     assert.equal(second.stream.acknowledged, snapshot({ a: {}, b: {} }).generation);
   });
 
-  test(`${form}: what is gone when it comes to another coordinator is taken away there`, () => {
-    const first = connected(form, { a: {}, b: {} });
+  test(`${variant}: resources deleted during a reconnect are removed by the new coordinator`, () => {
+    const first = connected(variant, { a: {}, b: {} });
     first.drain();
 
-    const second = connected(form, { b: {} }, first);
+    const second = connected(variant, { b: {} }, first);
     second.drain();
 
     assert.deepEqual([...second.has.clusters.keys()], ["b"]);
     assert.deepEqual([...second.has.listeners.keys()], ["b@:80"]);
   });
 
-  test(`${form}: what was refused waits until something has changed, and is then mended`, () => {
-    const client = connected(form, { a: {}, b: {} });
+  test(`${variant}: a rejected resource is not resent until it changes, and the error then clears`, () => {
+    const client = connected(variant, { a: {}, b: {} });
     client.refuses.set("clusters a", "no such thing");
     client.drain();
 
@@ -259,16 +269,16 @@ for (const form of ["changes", "all"] as const) {
     assert.deepEqual(client.drain(), [], "it is not sent again and again");
 
     client.refuses.clear();
-    const mended = snapshot({ a: { cluster: 1, endpoints: 1 }, b: {} });
-    client.stream.want(mended);
+    const fixed = snapshot({ a: { cluster: 1, endpoints: 1 }, b: {} });
+    client.stream.want(fixed);
     client.drain();
 
     assert.equal(client.stream.error, "");
-    assert.equal(client.stream.acknowledged, mended.generation);
+    assert.equal(client.stream.acknowledged, fixed.generation);
   });
 
-  test(`${form}: what was refused goes again with the next change of its kind`, () => {
-    const client = connected(form, { a: {}, b: {}, c: {} });
+  test(`${variant}: a rejected resource is resent with the next change of its kind`, () => {
+    const client = connected(variant, { a: {}, b: {}, c: {} });
     client.drain();
     client.refuses.set("endpoints a", "not now");
     client.stream.want(snapshot({ a: { endpoints: 1 }, b: { endpoints: 1 }, c: {} }));
@@ -281,8 +291,8 @@ for (const form of ["changes", "all"] as const) {
     assert.equal(client.stream.error, "");
   });
 
-  test(`${form}: what was refused goes again when somebody asks for it`, () => {
-    const client = connected(form, { a: {} });
+  test(`${variant}: retry() resends a rejected resource`, () => {
+    const client = connected(variant, { a: {} });
     client.refuses.set("listeners a@:80", "the port is in use");
     client.drain();
     client.refuses.clear();
@@ -293,8 +303,8 @@ for (const form of ["changes", "all"] as const) {
     assert.equal(client.stream.error, "");
   });
 
-  test(`${form}: a stale acknowledgement neither brings an answer nor counts for a newer one`, () => {
-    const client = new Client(form).open();
+  test(`${variant}: a stale ACK triggers no response and does not acknowledge a newer one`, () => {
+    const client = new Client(variant).open();
     client.stream.want(snapshot({ a: {} }));
     const first = client.stream.next();
     assert.equal(first?.kind, "clusters");
@@ -308,63 +318,63 @@ for (const form of ["changes", "all"] as const) {
       nonce: first.nonce,
       error: null,
       names: [],
-      dropped: [],
-      held: {},
+      unsubscribed: [],
+      initialVersions: {},
     });
 
     assert.notEqual(client.stream.next()?.kind, "clusters");
     assert.equal(client.stream.acknowledged, "");
   });
 
-  test(`${form}: a thousand clusters go in one answer of each kind`, () => {
+  test(`${variant}: a thousand clusters are sent in one response per kind`, () => {
     const names = Array.from({ length: 1_000 }, (_, number) => `c${number}`);
-    const client = connected(form, Object.fromEntries(names.map((name) => [name, {}])));
+    const client = connected(variant, Object.fromEntries(names.map((name) => [name, {}])));
 
     assert.equal(client.drain().length, 4);
     assert.equal(client.has.endpoints.size, 1_000);
   });
 }
 
-test("an Envoy that subscribes to names without end is refused, and none are kept beyond measure", () => {
-  const stream = new Subscriptions("changes");
-  const ask = (from: number): void =>
+test("an Envoy that subscribes to too many names is refused", () => {
+  const stream = new XdsSubscriptions("delta");
+  const request = (from: number): void =>
     stream.request({
       kind: "endpoints",
       nonce: "",
       error: null,
-      dropped: [],
-      held: {},
+      unsubscribed: [],
+      initialVersions: {},
       names: Array.from({ length: 10_000 }, (_, at) => `cluster-${from + at}`),
     });
 
-  ask(0);
+  request(0);
 
-  assert.throws(() => Array.from({ length: 10 }, (_, at) => ask(at * 10_000)), {
+  assert.throws(() => Array.from({ length: 10 }, (_, at) => request(at * 10_000)), {
     code: "INVALID_ARGUMENT",
     message: /resource names?, which exceeds the size limit/,
   });
 });
 
-test("an Envoy that acknowledges nothing is sent no more after a hundred answers, and all once it does", () => {
-  const stream = new Subscriptions("changes");
-  const ask = (nonce: string): void =>
+test("sending pauses after 100 unacknowledged responses, and resumes after an ACK", () => {
+  const stream = new XdsSubscriptions("delta");
+  const request = (nonce: string): void =>
     stream.request({
       kind: "endpoints",
       nonce,
       error: null,
       names: ["a"],
-      dropped: [],
-      held: {},
+      unsubscribed: [],
+      initialVersions: {},
     });
   stream.want(snapshot({ a: {} }));
 
   let last = "";
   for (let at = 0; at < 1_000; at++) {
-    ask("");
+    request("");
     last = stream.next()?.nonce ?? last;
   }
 
   assert.equal(last, "100");
-  ask(last);
+  request(last);
   assert.equal(stream.next()?.nonce, "101");
 });

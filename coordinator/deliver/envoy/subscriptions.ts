@@ -5,109 +5,112 @@ import { XDS_KINDS } from "../../../common/model/envoy-resources.js";
 import type { XdsKind } from "../../../common/model/envoy-resources.js";
 import { counted } from "../../../common/text/plural.js";
 import { invalid } from "../../../common/wire/values.js";
-import type { Resource, Snapshot } from "./snapshot.js";
+import type { XdsResource, XdsSnapshot } from "./snapshot.js";
 
 /**
- * `changes`: Envoy's delta protocol, answers hold what has changed. `all`: state of the world, an answer with clusters
- * or listeners holds all of them, and what is not in it is deleted.
+ * The xDS protocol variant. `delta`: responses contain only changes. `sotw` (state of the world): a CDS or LDS response
+ * contains all resources, and Envoy deletes those that are missing.
  */
-export type Form = "changes" | "all";
+export type XdsVariant = "delta" | "sotw";
 
 export type SubscriptionRequest = {
   readonly kind: XdsKind;
-  /** Of the answer that this one acknowledges, or refuses; empty: of none. */
+  /** The nonce of the response that this request ACKs or NACKs, or empty. */
   readonly nonce: string;
-  /** Why the answer was refused; null: it was not. */
+  /** The error of a NACK, otherwise null. */
   readonly error: string | null;
-  /** `all`: the names asked for from now on. `changes`: those added. */
+  /** `sotw`: all subscribed names. `delta`: the newly subscribed names. */
   readonly names: readonly string[];
-  /** `changes` only. */
-  readonly dropped: readonly string[];
-  /** `changes` only: versions by name, left from an earlier stream. */
-  readonly held: Readonly<Record<string, string>>;
+  /** `delta` only: the unsubscribed names. */
+  readonly unsubscribed: readonly string[];
+  /** `delta` only: the resource versions that Envoy has from an earlier stream, by name. */
+  readonly initialVersions: Readonly<Record<string, string>>;
 };
 
-export type Answer = {
+export type XdsResponse = {
   readonly kind: XdsKind;
   readonly nonce: string;
   readonly generation: string;
-  readonly resources: readonly Resource[];
-  /** `changes` only: what does not exist, or no longer. */
+  readonly resources: readonly XdsResource[];
+  /** `delta` only: names of deleted or nonexistent resources. */
   readonly removed: readonly string[];
 };
 
 type Subscription = {
-  /** Everything there is, whatever its name: clusters and listeners can be asked for so. */
+  /** Subscribed to all resources of the kind. Only clusters and listeners support this. */
   isWildcard: boolean;
   names: ReadonlySet<string>;
-  /** What the Envoy was sent, by name; no resource: another coordinator sent it. */
-  readonly sent: Map<string, { readonly version: string; readonly resource: Resource | null }>;
-  /** To be answered although nothing has changed. */
+  /** The versions sent, by name. `resource` is null if it was sent on an earlier stream. */
+  readonly sent: Map<string, { readonly version: string; readonly resource: XdsResource | null }>;
+  /** Names to send even if they are unchanged. */
   readonly due: Set<string>;
-  /** There has to be an answer, if only an empty one. */
+  /** The Envoy waits for a response, even an empty one. */
   isAwaited: boolean;
-  /** Answers without an acknowledgement, oldest first. */
-  unanswered: readonly { readonly nonce: string; readonly names: readonly string[] }[];
+  /** Responses without an ACK or NACK, oldest first. */
+  unacked: readonly { readonly nonce: string; readonly names: readonly string[] }[];
   lastNonce: string;
-  /** Why resources were refused: they come again only once something of their kind has changed. */
-  readonly refused: Map<string, string>;
+  /** NACK errors by name. These resources are resent on `retry`, or when another of their kind changes. */
+  readonly rejected: Map<string, string>;
 };
 
-/** Answers that may wait to be acknowledged: whoever says nothing to so many is sent no more. */
-const UNANSWERED_MAX = 100;
-/** Of all that one stream asks for, in characters: ten thousand clusters have less. */
+/** Back pressure: after this many unacknowledged responses of a kind, no more are sent. */
+const UNACKED_MAX = 100;
+/** The limit for all subscribed names of a stream, in characters. Enough for 10,000 clusters. */
 const NAMES_SIZE_MAX = 2 * 1024 * 1024;
-/** What a name costs beside its characters. */
+/** The overhead counted for each name. */
 const NAME_SIZE = 50;
 
 const HAS_WILDCARD: ReadonlySet<XdsKind> = new Set(["clusters", "listeners"]);
-const FOLLOWERS: Readonly<Partial<Record<XdsKind, XdsKind>>> = { clusters: "endpoints", listeners: "routes" };
+const DEPENDENT_KINDS: Readonly<Partial<Record<XdsKind, XdsKind>>> = {
+  clusters: "endpoints",
+  listeners: "routes",
+};
 
 /**
- * What one Envoy has subscribed to on one stream, and what it is to be sent next. Pure: whoever owns it has the stream,
- * and asks for the next answer when the last one has left, so that a slow reader gets the newest and not all between.
+ * The xDS state machine of one stream: the Envoy's subscriptions, and the response to send next. Pure. The caller pulls
+ * a response only after sending the previous one, so a slow Envoy skips intermediate versions.
  */
-export class Subscriptions {
-  readonly #form: Form;
+export class XdsSubscriptions {
+  readonly #variant: XdsVariant;
   readonly #subscriptions = new Map<XdsKind, Subscription>();
-  #wanted: Snapshot | null = null;
+  #wanted: XdsSnapshot | null = null;
   #nonce = 0;
   #acknowledged = "";
 
-  constructor(form: Form) {
-    this.#form = form;
+  constructor(variant: XdsVariant) {
+    this.#variant = variant;
   }
 
-  /** Generation that was taken whole; empty: none on this stream. */
+  /** The last generation that the Envoy acknowledged completely on this stream, or empty. */
   get acknowledged(): string {
     return this.#acknowledged;
   }
 
-  /** The first refusal that still holds; empty: none. */
+  /** The first NACK error that still applies, or empty. */
   get error(): string {
-    for (const [kind, { refused }] of this.#subscriptions) {
-      // What is wanted no longer is no trouble any more.
-      for (const [name, why] of refused)
+    for (const [kind, { rejected }] of this.#subscriptions) {
+      // Ignore errors about resources that have since been removed.
+      for (const [name, why] of rejected)
         if (this.#wanted?.resources[kind].has(name) === true) return `Envoy rejected its ${kind}: ${why}`;
     }
     return "";
   }
 
-  want(snapshot: Snapshot): void {
+  want(snapshot: XdsSnapshot): void {
     this.#wanted = snapshot;
   }
 
-  /** Sends again what was refused, because somebody asked for it. */
+  /** Marks the rejected resources to be sent again. */
   retry(): void {
-    for (const { refused, due } of this.#subscriptions.values())
-      for (const name of refused.keys()) due.add(name);
+    for (const { rejected, due } of this.#subscriptions.values())
+      for (const name of rejected.keys()) due.add(name);
   }
 
-  /** @throws ClusterduckError INVALID_ARGUMENT when it asks for more than any Envoy needs. */
+  /** @throws ClusterduckError INVALID_ARGUMENT if the subscribed names exceed the size limit. */
   request(request: SubscriptionRequest): void {
-    this.#take(request);
+    this.#handle(request);
     const names = [...this.#subscriptions.values()].flatMap((each) => [...each.names]);
-    const size = [...names, ...Object.keys(request.held)].reduce(
+    const size = [...names, ...Object.keys(request.initialVersions)].reduce(
       (sum, { length }) => sum + NAME_SIZE + length,
       0,
     );
@@ -117,149 +120,156 @@ export class Subscriptions {
       );
   }
 
-  #take(request: SubscriptionRequest): void {
+  #handle(request: SubscriptionRequest): void {
     const { kind } = request;
     const known = this.#subscriptions.get(kind);
     if (known === undefined) {
-      this.#subscriptions.set(kind, opened(this.#form, request));
+      this.#subscriptions.set(kind, newSubscription(this.#variant, request));
       return;
     }
     const isCurrent = request.nonce === known.lastNonce;
-    settle(known, request);
-    if (this.#form === "changes") {
-      for (const name of request.dropped) drop(known, name);
+    handleAck(known, request);
+    if (this.#variant === "delta") {
+      for (const name of request.unsubscribed) unsubscribe(known, name);
       const names = new Set(known.names);
-      for (const name of request.dropped) names.delete(name);
+      for (const name of request.unsubscribed) names.delete(name);
       for (const name of request.names) {
         names.add(name);
-        // One that was dropped and asked for again has been forgotten meanwhile, whatever its version.
+        // Always send a newly subscribed name, because Envoy forgets a resource when it unsubscribes.
         known.due.add(name);
       }
-      ask(known, kind, names, known.isWildcard && !request.dropped.includes("*"));
+      subscribe(known, kind, names, known.isWildcard && !request.unsubscribed.includes("*"));
     } else if (isCurrent) {
-      // An older one was overtaken by an answer of ours: its names will come again with the next.
+      // A request with a stale nonce is ignored: Envoy repeats its names when it ACKs the newer response.
       const names = new Set(request.names);
-      for (const name of known.names) if (!names.has(name)) drop(known, name);
+      for (const name of known.names) if (!names.has(name)) unsubscribe(known, name);
       for (const name of names) if (!known.names.has(name)) known.due.add(name);
-      ask(known, kind, names, names.size === 0 && known.isWildcard);
+      subscribe(known, kind, names, names.size === 0 && known.isWildcard);
     }
   }
 
-  /** The next answer; null: the Envoy has been sent everything. */
-  next(): Answer | null {
+  /** The next response, or null if everything has been sent. */
+  next(): XdsResponse | null {
     const wanted = this.#wanted;
     if (wanted === null) return null;
     for (const kind of XDS_KINDS) {
-      const answer = this.#additions(kind, wanted);
-      if (answer !== null) return answer;
+      const response = this.#additions(kind, wanted);
+      if (response !== null) return response;
     }
-    // Last, when nothing leads to them any more.
-    const answer = this.#removals("clusters", wanted);
-    if (answer === null) this.#note(wanted);
-    return answer;
+    // Make before break: remove clusters last, when no listener or route references them.
+    const response = this.#removals("clusters", wanted);
+    if (response === null) this.#updateAcknowledged(wanted);
+    return response;
   }
 
-  #additions(kind: XdsKind, wanted: Snapshot): Answer | null {
+  #additions(kind: XdsKind, wanted: XdsSnapshot): XdsResponse | null {
     const subscription = this.#subscriptions.get(kind);
-    if (subscription === undefined || subscription.unanswered.length >= UNANSWERED_MAX) return null;
-    const { sent, due, refused } = subscription;
-    const there = wanted.resources[kind];
-    const asked = [...there.values()].filter((resource) => isAsked(subscription, resource));
-    const changed = asked.filter(({ name, version }) => sent.get(name)?.version !== version);
-    const missing = [...due].filter((name) => name !== "*" && !there.has(name));
-    // A listener goes before another one can take its place.
-    const gone = kind === "listeners" ? goneFrom(subscription, there) : [];
+    if (subscription === undefined || subscription.unacked.length >= UNACKED_MAX) return null;
+    const { sent, due, rejected } = subscription;
+    const available = wanted.resources[kind];
+    const subscribed = [...available.values()].filter((resource) => isSubscribed(subscription, resource));
+    const changed = subscribed.filter(({ name, version }) => sent.get(name)?.version !== version);
+    const missing = [...due].filter((name) => name !== "*" && !available.has(name));
+    // Remove old listeners in the same response, so that new ones can take their addresses.
+    const gone = kind === "listeners" ? removedNames(subscription, available) : [];
     const isDue = subscription.isAwaited || due.size > 0;
     if (changed.length + gone.length === 0 && !isDue) return null;
 
-    const again = asked.filter(({ name, version }) => {
+    const resent = subscribed.filter(({ name, version }) => {
       const isSame = sent.get(name)?.version === version;
-      // Of an answer that was refused some may have been taken and some not.
-      return isSame && (due.has(name) || (changed.length > 0 && refused.has(name)));
+      // Envoy may have applied only part of a rejected response, so resend all of it.
+      return isSame && (due.has(name) || (changed.length > 0 && rejected.has(name)));
     });
     const resources = [
       ...changed,
-      ...again.map((each) => (refused.has(each.name) ? anew(each, sent) : each)),
+      ...resent.map((each) => (rejected.has(each.name) ? varyForRetry(each, sent) : each)),
     ];
-    this.#followUp(kind, changed);
-    if (this.#form === "changes")
-      return this.#answer(kind, subscription, wanted, {
+    this.#markDependents(kind, changed);
+    if (this.#variant === "delta")
+      return this.#respond(kind, subscription, wanted, {
         resources,
         removed: [...new Set([...missing, ...gone])],
       });
     if (!HAS_WILDCARD.has(kind))
-      return this.#answer(kind, subscription, wanted, { resources, removed: missing });
-    // What is about to go stays in the list until nothing leads to it.
-    const leaving = kind === "clusters" ? goneFrom(subscription, there) : [];
+      return this.#respond(kind, subscription, wanted, { resources, removed: missing });
+    // Keep removed clusters in the list until nothing references them.
+    const leaving = kind === "clusters" ? removedNames(subscription, available) : [];
     const kept = leaving.flatMap((name) => sent.get(name)?.resource ?? []);
-    return this.#answer(kind, subscription, wanted, { resources: [...asked, ...kept], removed: gone });
+    return this.#respond(kind, subscription, wanted, { resources: [...subscribed, ...kept], removed: gone });
   }
 
-  #removals(kind: XdsKind, wanted: Snapshot): Answer | null {
+  #removals(kind: XdsKind, wanted: XdsSnapshot): XdsResponse | null {
     const subscription = this.#subscriptions.get(kind);
-    if (subscription === undefined || subscription.unanswered.length >= UNANSWERED_MAX) return null;
-    const there = wanted.resources[kind];
-    const removed = goneFrom(subscription, there);
+    if (subscription === undefined || subscription.unacked.length >= UNACKED_MAX) return null;
+    const available = wanted.resources[kind];
+    const removed = removedNames(subscription, available);
     if (removed.length === 0) return null;
-    const rest = [...there.values()].filter((resource) => isAsked(subscription, resource));
-    return this.#answer(kind, subscription, wanted, { resources: this.#form === "all" ? rest : [], removed });
+    const rest = [...available.values()].filter((resource) => isSubscribed(subscription, resource));
+    return this.#respond(kind, subscription, wanted, {
+      resources: this.#variant === "sotw" ? rest : [],
+      removed,
+    });
   }
 
-  /** A changed cluster takes no traffic until its endpoints have come after it, and a listener none without its routes. */
-  #followUp(kind: XdsKind, changed: readonly Resource[]): void {
-    const following = FOLLOWERS[kind];
-    const subscription = following === undefined ? undefined : this.#subscriptions.get(following);
+  /** Resends EDS and RDS resources, because a changed cluster or listener stays warming until it receives them. */
+  #markDependents(kind: XdsKind, changed: readonly XdsResource[]): void {
+    const dependentKind = DEPENDENT_KINDS[kind];
+    const subscription = dependentKind === undefined ? undefined : this.#subscriptions.get(dependentKind);
     if (subscription === undefined) return;
-    for (const { follower } of changed) if (subscription.names.has(follower)) subscription.due.add(follower);
+    for (const { dependent } of changed)
+      if (subscription.names.has(dependent)) subscription.due.add(dependent);
   }
 
-  #answer(
+  #respond(
     kind: XdsKind,
     subscription: Subscription,
-    { generation }: Snapshot,
-    { resources, removed }: Pick<Answer, "resources" | "removed">,
-  ): Answer {
+    { generation }: XdsSnapshot,
+    { resources, removed }: Pick<XdsResponse, "resources" | "removed">,
+  ): XdsResponse {
     const nonce = String(++this.#nonce);
     for (const resource of resources)
       subscription.sent.set(resource.name, { version: resource.version, resource });
     for (const name of removed) subscription.sent.delete(name);
     const names = [...resources.map(({ name }) => name), ...removed];
-    subscription.unanswered = [...subscription.unanswered, { nonce, names }];
+    subscription.unacked = [...subscription.unacked, { nonce, names }];
     subscription.lastNonce = nonce;
     subscription.due.clear();
     subscription.isAwaited = false;
-    return { kind, nonce, generation, resources, removed: this.#form === "changes" ? removed : [] };
+    return { kind, nonce, generation, resources, removed: this.#variant === "delta" ? removed : [] };
   }
 
-  /** Nothing is left to be sent: when all of it was taken, so was the generation. */
-  #note({ generation }: Snapshot): void {
+  /** Called when nothing is left to send. Marks the generation as acknowledged if all responses are. */
+  #updateAcknowledged({ generation }: XdsSnapshot): void {
     const isOpen = this.#subscriptions.has("clusters") && this.#subscriptions.has("listeners");
-    const isTaken = [...this.#subscriptions.values()].every(({ unanswered }) => unanswered.length === 0);
-    if (isOpen && isTaken && this.error === "") this.#acknowledged = generation;
+    const isAcked = [...this.#subscriptions.values()].every(({ unacked }) => unacked.length === 0);
+    if (isOpen && isAcked && this.error === "") this.#acknowledged = generation;
   }
 }
 
-function opened(form: Form, { kind, names, held }: SubscriptionRequest): Subscription {
+function newSubscription(
+  variant: XdsVariant,
+  { kind, names, initialVersions }: SubscriptionRequest,
+): Subscription {
   const isWildcard = HAS_WILDCARD.has(kind) && (names.length === 0 || names.includes("*"));
-  const versions = Object.entries(held);
+  const versions = Object.entries(initialVersions);
   return {
     isWildcard,
     names: new Set(names.filter((name) => name !== "*")),
     sent: new Map(versions.map(([name, version]) => [name, { version, resource: null }])),
-    // Endpoints that it has, but got before their cluster changed, are worth nothing to it: they come again always.
-    due: new Set(names.filter((name) => name !== "*" && !(isWildcard && name in held))),
-    isAwaited: form === "all" || versions.length === 0,
-    unanswered: [],
+    // Always resend resources subscribed by name: Envoy needs a cluster's endpoints again after the cluster changed.
+    due: new Set(names.filter((name) => name !== "*" && !(isWildcard && name in initialVersions))),
+    isAwaited: variant === "sotw" || versions.length === 0,
+    unacked: [],
     lastNonce: "",
-    refused: new Map(),
+    rejected: new Map(),
   };
 }
 
 /**
- * Envoy takes a certificate that it has refused for known when the same comes again, and says that all is well. So each time it
- * is said otherwise: to look at the file's directory means the same as to look at the file.
+ * Envoy ACKs a rejected certificate without loading it if the same resource arrives again. So retries alternate between
+ * two equivalent forms: with and without `watched_directory`.
  */
-function anew(resource: Resource, sent: Subscription["sent"]): Resource {
+function varyForRetry(resource: XdsResource, sent: Subscription["sent"]): XdsResource {
   const certificate = resource.json["tls_certificate"] as JsonObject | undefined;
   if (certificate === undefined || sent.get(resource.name)?.resource !== resource) return resource;
   const watched = { path: dirname(resource.name) };
@@ -267,17 +277,17 @@ function anew(resource: Resource, sent: Subscription["sent"]): Resource {
   return { ...resource, json };
 }
 
-/** An answer counts for all before it: Envoy may join its acknowledgements. */
-function settle(subscription: Subscription, { nonce, error }: SubscriptionRequest): void {
-  const { unanswered, refused } = subscription;
-  const at = unanswered.findIndex((each) => each.nonce === nonce);
+/** Handles an ACK or NACK. It also covers all earlier responses, because Envoy may coalesce them. */
+function handleAck(subscription: Subscription, { nonce, error }: SubscriptionRequest): void {
+  const { unacked, rejected } = subscription;
+  const at = unacked.findIndex((each) => each.nonce === nonce);
   if (at === -1) return;
-  for (const { names } of unanswered.slice(0, at + 1)) for (const name of names) refused.delete(name);
-  if (error !== null) for (const name of unanswered[at]?.names ?? []) refused.set(name, error);
-  subscription.unanswered = unanswered.slice(at + 1);
+  for (const { names } of unacked.slice(0, at + 1)) for (const name of names) rejected.delete(name);
+  if (error !== null) for (const name of unacked[at]?.names ?? []) rejected.set(name, error);
+  subscription.unacked = unacked.slice(at + 1);
 }
 
-function ask(
+function subscribe(
   subscription: Subscription,
   kind: XdsKind,
   names: ReadonlySet<string>,
@@ -287,14 +297,17 @@ function ask(
   subscription.names = new Set([...names].filter((name) => name !== "*"));
 }
 
-function drop({ sent, due, refused }: Subscription, name: string): void {
-  for (const each of [sent, due, refused]) each.delete(name);
+function unsubscribe({ sent, due, rejected }: Subscription, name: string): void {
+  for (const each of [sent, due, rejected]) each.delete(name);
 }
 
-function isAsked({ isWildcard, names }: Subscription, { name, isForClients }: Resource): boolean {
+function isSubscribed({ isWildcard, names }: Subscription, { name, isForClients }: XdsResource): boolean {
   return names.has(name) || (isWildcard && !isForClients);
 }
 
-function goneFrom({ sent }: Subscription, there: ReadonlyMap<string, Resource>): readonly string[] {
-  return [...sent.keys()].filter((name) => !there.has(name));
+function removedNames(
+  { sent }: Subscription,
+  available: ReadonlyMap<string, XdsResource>,
+): readonly string[] {
+  return [...sent.keys()].filter((name) => !available.has(name));
 }

@@ -2,23 +2,24 @@ import type { Algorithm } from "../../../common/config/algorithm.js";
 import { assertNever } from "../../../common/errors.js";
 import type { JsonObject } from "../../../common/config/model.js";
 
-/** How Envoy chooses a node. */
-export type Balance = {
+/** Envoy's settings for a load balancing algorithm. */
+export type LbSettings = {
   /** Fields of the cluster. */
   readonly cluster: JsonObject;
-  /** What is hashed, where something is, in the words of an HTTP route and of a TCP proxy. */
+  /** The `hash_policy` of an HTTP route and of a TCP proxy. Empty if nothing is hashed. */
   readonly httpHash: readonly JsonObject[];
   readonly tcpHash: readonly JsonObject[];
 };
 
-/** Nodes looked at for the one with the fewest requests: as good as all of them where there are a dozen. */
-const LEAST_OF = 8;
-/** HAProxy's `random` draws two and takes the less busy. */
-const RANDOM_OF = 2;
+/** The number of nodes compared for `leastconn`. With a dozen nodes, this is as good as comparing all. */
+const LEASTCONN_CHOICES = 8;
+/** HAProxy's `random` picks the less busy of two random nodes. */
+const RANDOM_CHOICES = 2;
 
-/** Hashes are consistent: few clients move when a node comes or goes. */
-export function balanceOf(algorithm: Algorithm, slowStartMs: number): Balance {
-  const slow = slowStartMs > 0 ? { slow_start_config: { slow_start_window: seconds(slowStartMs) } } : {};
+/** Hash algorithms use Maglev, which is consistent: few clients move when a node is added or removed. */
+export function lbSettingsOf(algorithm: Algorithm, slowStartMs: number): LbSettings {
+  const slow =
+    slowStartMs > 0 ? { slow_start_config: { slow_start_window: toProtoDuration(slowStartMs) } } : {};
   switch (algorithm.kind) {
     case "roundrobin":
       return unhashed({
@@ -27,7 +28,7 @@ export function balanceOf(algorithm: Algorithm, slowStartMs: number): Balance {
       });
     case "leastconn":
     case "random": {
-      const count = algorithm.kind === "leastconn" ? LEAST_OF : RANDOM_OF;
+      const count = algorithm.kind === "leastconn" ? LEASTCONN_CHOICES : RANDOM_CHOICES;
       return unhashed({
         lb_policy: "LEAST_REQUEST",
         least_request_lb_config: { choice_count: count, ...slow },
@@ -40,12 +41,12 @@ export function balanceOf(algorithm: Algorithm, slowStartMs: number): Balance {
   }
 }
 
-function unhashed(cluster: JsonObject): Balance {
+function unhashed(cluster: JsonObject): LbSettings {
   return { cluster, httpHash: [], tcpHash: [] };
 }
 
-function hashed(key: Extract<Algorithm, { kind: "hash" }>["key"]): Balance {
-  const ofRequests = (hash: JsonObject): Balance => ({
+function hashed(key: Extract<Algorithm, { kind: "hash" }>["key"]): LbSettings {
+  const httpOnly = (hash: JsonObject): LbSettings => ({
     cluster: { lb_policy: "MAGLEV" },
     httpHash: [hash],
     tcpHash: [],
@@ -59,18 +60,18 @@ function hashed(key: Extract<Algorithm, { kind: "hash" }>["key"]): Balance {
       };
     case "path": {
       const withoutQuery = { pattern: { regex: "\\?.*" }, substitution: "" };
-      return ofRequests({ header: { header_name: ":path", regex_rewrite: withoutQuery } });
+      return httpOnly({ header: { header_name: ":path", regex_rewrite: withoutQuery } });
     }
     case "parameter":
-      return ofRequests({ query_parameter: { name: key.name } });
+      return httpOnly({ query_parameter: { name: key.name } });
     case "header":
-      return ofRequests({ header: { header_name: key.name } });
+      return httpOnly({ header: { header_name: key.name } });
     default:
       return assertNever(key);
   }
 }
 
-/** As protobuf's JSON has durations. */
-export function seconds(milliseconds: number): string {
+/** Formats a duration for protobuf JSON. */
+export function toProtoDuration(milliseconds: number): string {
   return `${milliseconds / 1_000}s`;
 }

@@ -3,38 +3,38 @@ import { CLUSTER_TYPES } from "../../../common/config/cluster-types.js";
 import type { BalancerConfig, EnvoyConfig, JsonObject } from "../../../common/config/model.js";
 import type { Protocol } from "../../../common/config/protocol.js";
 import type { BalancerView, ClusterSlice } from "../balancer-view.js";
-import { balanceOf, seconds } from "./balance.js";
-import type { Balance } from "./balance.js";
-import type { Endpoints } from "./endpoints.js";
+import { lbSettingsOf, toProtoDuration } from "./balance.js";
+import type { LbSettings } from "./balance.js";
+import type { ClusterEndpoints } from "./endpoints.js";
 import { packAny } from "../../../common/model/envoy-resources.js";
 
-/** What a cluster's parts have in common. */
+/** The settings shared by a cluster's CDS, LDS and RDS resources. */
 export type ClusterPlan = {
   readonly cluster: ClusterSlice;
   readonly protocol: Protocol;
-  /** Envoy speaks Redis itself and sends each command to the node that has its key. */
+  /** Envoy's Redis proxy routes each command to the node that owns its key. */
   readonly isSharded: boolean;
-  readonly balance: Balance;
+  readonly balance: LbSettings;
   readonly hasLegacySettings: boolean;
 };
 
-export function planOf(view: BalancerView, cluster: ClusterSlice, protocol: Protocol): ClusterPlan {
+export function clusterPlanOf(view: BalancerView, cluster: ClusterSlice, protocol: Protocol): ClusterPlan {
   const { balancer, hasLegacySettings = false } = view;
   const lbPolicy = balancer.envoy?.lbPolicy ?? null;
   const isSharded = lbPolicy !== null && CLUSTER_TYPES[cluster.type].speaksResp;
   const algorithm = parseAlgorithm(balancer.algorithm) ?? { kind: "roundrobin" };
-  const balance: Balance = isSharded
+  const balance: LbSettings = isSharded
     ? { cluster: { lb_policy: lbPolicy }, httpHash: [], tcpHash: [] }
-    : balanceOf(algorithm, balancer.slowStartMs);
+    : lbSettingsOf(algorithm, balancer.slowStartMs);
   return { cluster, protocol, isSharded, balance, hasLegacySettings };
 }
 
-/** Envoy's own limits of 1,024 connections and requests are for meshes; here the nodes say what they take. */
+/** Disables Envoy's default circuit breakers (1,024), which suit a service mesh. Nodes set limits with `maxconn`. */
 const NO_LIMIT = 1_000_000;
 
-export function clusterOf(
+export function renderCluster(
   { cluster, protocol, balance, hasLegacySettings }: ClusterPlan,
-  endpoints: Endpoints,
+  endpoints: ClusterEndpoints,
   { balancer, envoy }: { readonly balancer: BalancerConfig; readonly envoy: EnvoyConfig },
 ): JsonObject {
   // Envoy refuses a LOGICAL_DNS cluster with more than one endpoint.
@@ -42,12 +42,12 @@ export function clusterOf(
   return {
     name: cluster.name,
     ...discoveryOf(endpoints, dnsType),
-    connect_timeout: seconds(envoy.connectTimeoutMs),
+    connect_timeout: toProtoDuration(envoy.connectTimeoutMs),
     ...balance.cluster,
     common_lb_config: {
-      // By itself Envoy sends traffic to dead nodes once half of them are dead: that is for coordinators to decide.
+      // Disables Envoy's own panic mode, which uses dead nodes once half are down. The coordinators decide that.
       healthy_panic_threshold: { value: 0 },
-      // Otherwise a change of weight or health may wait for a second.
+      // Otherwise Envoy may delay a change of weight or health by a second.
       update_merge_window: "0s",
     },
     ignore_health_on_host_removal: true,
@@ -58,8 +58,11 @@ export function clusterOf(
   };
 }
 
-/** Endpoints come by themselves, so that a node's change leaves its cluster as it is; names do not go that way. */
-function discoveryOf({ assignment, hasNames }: Endpoints, dnsType: EnvoyConfig["dnsType"]): JsonObject {
+/** Uses EDS, so that a node change leaves the cluster untouched. Host names need a DNS cluster instead. */
+function discoveryOf(
+  { assignment, hasNames }: ClusterEndpoints,
+  dnsType: EnvoyConfig["dnsType"],
+): JsonObject {
   if (!hasNames)
     return { type: "EDS", eds_cluster_config: { eds_config: { ads: {}, resource_api_version: "V3" } } };
   return { type: dnsType, dns_lookup_family: "V4_PREFERRED", load_assignment: assignment };
@@ -79,14 +82,13 @@ function circuitBreakersOf(maxConnections: number | null): JsonObject {
   };
 }
 
-/** `INFO replication`, as whoever types it sends it. */
-const ASK_FOR_ROLE = hex("INFO replication\r\n");
-const ROLE_WORDS = { primary: hex("role:master"), replica: hex("role:slave") } as const;
+/** `INFO replication` as an inline command. */
+const ROLE_QUERY = hex("INFO replication\r\n");
+const ROLE_RESPONSES = { primary: hex("role:master"), replica: hex("role:slave") } as const;
 
 /**
- * Envoy closes a TCP session only when a check of its own fails. So where a Redis has to have a role in order to serve,
- * Envoy watches that too: clients would stay with a demoted primary for ever. For everything else coordinators look,
- * and Envoy only when asked to.
+ * Envoy closes TCP sessions only when its own health check fails. So it checks the required Redis role itself, or
+ * clients would stay on a demoted primary forever. Other clusters are checked only if the user enables it.
  */
 function healthChecksOf({ visibleRole, isPlainPrimary }: ClusterSlice, isChecked: boolean): JsonObject {
   if (visibleRole !== null) {
@@ -100,8 +102,8 @@ function healthChecksOf({ visibleRole, isPlainPrimary }: ClusterSlice, isChecked
           unhealthy_threshold: 2,
           healthy_threshold: 1,
           tcp_health_check: {
-            send: { text: ASK_FOR_ROLE },
-            receive: [{ text: ROLE_WORDS[visibleRole] }],
+            send: { text: ROLE_QUERY },
+            receive: [{ text: ROLE_RESPONSES[visibleRole] }],
           },
         },
       ],
@@ -109,7 +111,7 @@ function healthChecksOf({ visibleRole, isPlainPrimary }: ClusterSlice, isChecked
   }
   // A password hides the role, but a failed connect still reveals a lost host. With TLS, Redis would log every probe.
   if (isPlainPrimary === true) return connectCheck("0.5s", { fall: 2, rise: 1 });
-  // As often as HAProxy's "check" does.
+  // The defaults of HAProxy's `check`.
   return isChecked ? connectCheck("2s", { fall: 3, rise: 2 }) : {};
 }
 
@@ -136,7 +138,7 @@ function hex(text: string): string {
   return Buffer.from(text).toString("hex");
 }
 
-function socketsOf({ sockets }: Endpoints): JsonObject {
+function socketsOf({ sockets }: ClusterEndpoints): JsonObject {
   const [only] = sockets.values();
   if (sockets.size <= 1) return only == null ? {} : { transport_socket: only };
   return {
@@ -158,7 +160,7 @@ function protocolOptions(protocol: "http" | "grpc"): JsonObject {
     protocol === "grpc"
       ? { explicit_http_config: { http2_protocol_options: {} } }
       : {
-          // Many servers close a connection that was idle for 5 s: a request must not meet that on its way.
+          // Many servers close idle connections after 5 s. Closing first avoids a race with a new request.
           common_http_protocol_options: { idle_timeout: "4s" },
           explicit_http_config: { http_protocol_options: {} },
         };

@@ -7,33 +7,31 @@ import { PROXY_RULES } from "../../../common/config/proxy-rules.js";
 import { booleanOf, integerOf } from "../attribute-values.js";
 import { reachOf } from "../balancer-view.js";
 import type { ClusterSlice, NodeSlice } from "../balancer-view.js";
-import { partsOf } from "../node-parts.js";
-import type { Found } from "../node-parts.js";
-import { tagOf, upstreamSocket } from "./tls.js";
+import { renderNodes } from "../node-parts.js";
+import type { RenderNotes } from "../node-parts.js";
+import { socketTagOf, upstreamSocket } from "./tls.js";
 import type { UpstreamTlsContext } from "./tls.js";
 
-/** The nodes of a cluster as Envoy takes them, and what they ask of their cluster. */
-export type Endpoints = {
+/** A cluster's rendered endpoints, and the cluster settings that they require. */
+export type ClusterEndpoints = {
   /** A `ClusterLoadAssignment`. */
   readonly assignment: JsonObject;
-  /** Some have names for addresses, which Envoy looks up itself. */
+  /** Some addresses are host names, which Envoy resolves itself. */
   readonly hasNames: boolean;
-  /** Number of endpoints in the assignment. */
   readonly count: number;
-  /** How nodes are spoken to, by their tags; null: in the clear. */
+  /** The transport sockets by tag. A null value means plain text. */
   readonly sockets: ReadonlyMap<string, JsonObject | null>;
-  /** Connections that each of them takes; null: any number. */
+  /** The connection limit per node. Null if there is none. */
   readonly maxConnections: number | null;
 };
 
 const HEALTH = { in: "HEALTHY", draining: "DRAINING", out: "UNHEALTHY" } as const;
-const BEYOND_ENVOY = Object.keys(PROXY_RULES.envoy.attributes);
+const UNSUPPORTED_ATTRIBUTES = Object.keys(PROXY_RULES.envoy.attributes);
 const WEIGHT_MAX = 65_535;
 
 type Warn = (problem: string) => void;
 
-/** A node as Envoy takes it, and what it asks of its cluster. */
-type Part = {
+type RenderedNode = {
   readonly addr: string;
   /** An `LbEndpoint`. */
   readonly endpoint: JsonObject;
@@ -42,62 +40,62 @@ type Part = {
   readonly tag: string;
   readonly socket: JsonObject | null;
   readonly certificates: ReadonlySet<string>;
-  /** 0: any number. */
+  /** 0 means no limit. */
   readonly maxConnections: number;
-  /** Attributes that Envoy has nothing for. */
-  readonly beyond: readonly string[];
+  /** Attributes that Envoy does not support. */
+  readonly unsupported: readonly string[];
 };
 
 /**
- * All nodes, also those that get no traffic: one that were left out would keep what it has in Envoy, and none at all
- * is what an outage looks like.
- * @param certificates Gets the files with certificates of Envoy's own.
+ * Includes nodes out of rotation, as unhealthy: Envoy would keep the connections of an omitted node, and an empty list
+ * looks like an outage. @param certificates Receives the paths of Envoy's client certificates.
  */
-export function endpointsOf(
+export function renderEndpoints(
   cluster: ClusterSlice,
   { balancer, ...context }: UpstreamTlsContext & { readonly balancer: BalancerConfig },
   certificates: Set<string>,
-  found: Found,
-): Endpoints {
-  const parts = partsOf(
+  notes: RenderNotes,
+): ClusterEndpoints {
+  const parts = renderNodes(
     cluster,
-    { balancer, variant: JSON.stringify(context), make: (...node) => partOf(context, ...node) },
-    found,
+    { balancer, variant: JSON.stringify(context), make: (...node) => renderNode(context, ...node) },
+    notes,
   );
-  const warn = (problem: string): void => void found.warnings.push(`cluster "${cluster.name}": ${problem}`);
+  const warn = (problem: string): void => void notes.warnings.push(`cluster "${cluster.name}": ${problem}`);
   const sockets = new Map<string, JsonObject | null>();
-  const beyond = new Set<string>();
+  const unsupported = new Set<string>();
   for (const part of parts) {
     sockets.set(part.tag, part.socket);
     for (const file of part.certificates) certificates.add(file);
-    for (const name of part.beyond) {
-      if (!beyond.has(name)) warn(`attribute "${name}" of ${part.addr} is ignored: Envoy has no equivalent`);
-      beyond.add(name);
+    for (const name of part.unsupported) {
+      if (!unsupported.has(name))
+        warn(`attribute "${name}" of ${part.addr} is ignored: Envoy has no equivalent`);
+      unsupported.add(name);
     }
   }
-  const endpointIn = ({ endpoint, tag }: Part): JsonObject =>
+  const withSocketTag = ({ endpoint, tag }: RenderedNode): JsonObject =>
     sockets.size > 1
       ? { ...endpoint, metadata: { filter_metadata: { "envoy.transport_socket_match": { tag } } } }
       : endpoint;
   const [serving, backups] = [false, true].map((isBackup) =>
-    parts.filter((part) => part.isBackup === isBackup).map(endpointIn),
+    parts.filter((part) => part.isBackup === isBackup).map(withSocketTag),
   ) as [JsonObject[], JsonObject[]];
-  // As HAProxy does, one backup after the other: several that take writes would each have a part of them.
+  // One priority per backup, so that only one is used at a time, as in HAProxy. Otherwise writes would be split.
   const ranked = backups.slice(0, BACKUP_RANKS).map((backup) => [backup]);
   const rest = backups.slice(BACKUP_RANKS);
-  // Priorities begin at 0 and have no holes: backups alone are none.
+  // Priorities must start at 0 and have no gaps.
   const groups = [serving, ...ranked, rest].filter((group) => group.length > 0);
   return {
     assignment: {
       cluster_name: cluster.name,
       endpoints: groups.map((endpoints, priority) => ({
         ...(priority === 0 ? {} : { priority }),
-        // gRPC's own clients leave out what is nowhere, or weighs nothing.
+        // Proxyless gRPC clients ignore a group without a locality and a weight.
         ...(context.isHttp2 ? { locality: {}, load_balancing_weight: 1 } : {}),
         lb_endpoints: endpoints,
       })),
-      // By itself Envoy asks backups for help as soon as some of the others are gone.
-      ...(groups.length > 1 ? { policy: { overprovisioning_factor: ONE_IS_ENOUGH } } : {}),
+      // By default Envoy spills over to backups as soon as some regular nodes are down.
+      ...(groups.length > 1 ? { policy: { overprovisioning_factor: OVERPROVISIONING_FACTOR } } : {}),
     },
     hasNames: parts.some(({ hasName }) => hasName),
     count: parts.length,
@@ -106,15 +104,20 @@ export function endpointsOf(
   };
 }
 
-function partOf(context: UpstreamTlsContext, node: NodeSlice, address: Address, warn: Warn): Part | null {
+function renderNode(
+  context: UpstreamTlsContext,
+  node: NodeSlice,
+  address: Address,
+  warn: Warn,
+): RenderedNode | null {
   const { addr, attributes } = node;
-  const reach = reachOf(node, address);
-  const hasName = isName(reach);
+  const target = reachOf(node, address);
+  const hasName = isHostName(target);
   if (address.kind === "tcp" && address.host.includes("%")) {
     warn("Envoy does not support IPv6 zones, so the node is omitted; use an address without %");
     return null;
   }
-  // Nobody has found it yet, and a name that Envoy has to look up makes another cluster of it.
+  // Omit an unresolved node that is out of rotation, because its name would change the cluster's type to DNS.
   if (hasName && node.place === "out") return null;
   const certificates = new Set<string>();
   const socket = upstreamSocket(attributes, address, context, certificates);
@@ -123,19 +126,19 @@ function partOf(context: UpstreamTlsContext, node: NodeSlice, address: Address, 
     hasName,
     socket,
     certificates,
-    endpoint: endpointOf(node, reach, warn),
+    endpoint: endpointOf(node, target, warn),
     isBackup: booleanOf(attributes["backup"] ?? false) === true,
-    tag: tagOf(socket),
+    tag: socketTagOf(socket),
     maxConnections: integerOf(attributeOf(attributes, "maxconn") ?? 0) ?? 0,
-    beyond: BEYOND_ENVOY.filter((name) => (attributeOf(attributes, name) ?? false) !== false),
+    unsupported: UNSUPPORTED_ATTRIBUTES.filter((name) => (attributeOf(attributes, name) ?? false) !== false),
   };
 }
 
-/** Envoy knows priorities up to 128. */
+/** Envoy's highest priority is 128. */
 const BACKUP_RANKS = 127;
 
-/** Percent: one healthy node of ten thousand counts as all of them. */
-const ONE_IS_ENOUGH = 1_000_000;
+/** In percent. One healthy node out of 10,000 is enough to prevent spillover. */
+const OVERPROVISIONING_FACTOR = 1_000_000;
 
 function endpointOf({ attributes, place }: NodeSlice, address: Address, warn: Warn): JsonObject {
   const weight = integerOf(attributes["weight"] ?? 1);
@@ -144,28 +147,28 @@ function endpointOf({ attributes, place }: NodeSlice, address: Address, warn: Wa
     const value = JSON.stringify(attributes["weight"]);
     warn(`attribute "weight" is ignored: got ${value}, expected an integer from 0 to ${WEIGHT_MAX}`);
   }
-  // Weight 0 is HAProxy's word for: finish what you have, take nothing new. Envoy refuses the number.
+  // Weight 0 means drain in HAProxy. Envoy rejects that weight, so use its health status instead.
   const isDrained = weight === 0 && place === "in";
   return {
-    endpoint: { address: addressOf(address) },
+    endpoint: { address: toEnvoyAddress(address) },
     health_status: isDrained ? HEALTH.draining : HEALTH[place],
     ...(isWeight && weight > 1 ? { load_balancing_weight: weight } : {}),
   };
 }
 
-export function addressOf(address: Address): JsonObject {
+export function toEnvoyAddress(address: Address): JsonObject {
   return address.kind === "unix"
     ? { pipe: { path: address.path } }
     : { socket_address: { address: address.host, port_value: address.port } };
 }
 
-function isName(address: Address): boolean {
+function isHostName(address: Address): boolean {
   if (address.kind === "unix") return false;
   return !ipaddr.IPv4.isValidFourPartDecimal(address.host) && !ipaddr.IPv6.isValid(address.host);
 }
 
-/** Envoy has one limit for each node of a cluster, and the same for all. */
-function maxConnectionsOf(parts: readonly Part[], warn: Warn): number | null {
+/** Envoy has only one per-host limit for the whole cluster. */
+function maxConnectionsOf(parts: readonly RenderedNode[], warn: Warn): number | null {
   const [first = 0, ...others] = new Set(parts.map(({ maxConnections }) => maxConnections));
   if (others.length > 0) warn("maxconn is ignored: Envoy needs the same value for all nodes of a cluster");
   return others.length === 0 && first > 0 ? first : null;

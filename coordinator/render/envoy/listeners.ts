@@ -1,7 +1,7 @@
 import { parseBind } from "../../../common/config/bind.js";
 import type { Bind, BindAddress } from "../../../common/config/bind.js";
 import type { EnvoyConfig, JsonObject } from "../../../common/config/model.js";
-import { seconds } from "./balance.js";
+import { toProtoDuration } from "./balance.js";
 import type { ClusterPlan } from "./clusters.js";
 import { packAny } from "../../../common/model/envoy-resources.js";
 import { proxiedRouteName } from "./routes.js";
@@ -10,32 +10,32 @@ import { downstreamSocket } from "./tls.js";
 const FILTERS = "envoy.extensions.filters";
 
 /**
- * A listener for each place: one that is added or taken away leaves the others as they are.
- * @param certificates Gets the files that listeners have their certificates from.
+ * One listener per bind address, so that adding or removing one does not affect the others.
+ * @param certificates Receives the paths of the listeners' certificates.
  */
-export function listenersOf(
+export function renderListeners(
   plan: ClusterPlan,
   binds: readonly string[],
   envoy: EnvoyConfig,
   certificates: Set<string>,
 ): readonly JsonObject[] {
   return binds.flatMap((text) => {
-    const reading = parseBind(text);
-    // Others are refused with the configuration.
-    if (reading.kind === "refused") return [];
-    const { bind } = reading;
+    const parsed = parseBind(text);
+    // Configuration validation has already rejected invalid binds.
+    if (parsed.kind === "refused") return [];
+    const { bind } = parsed;
     if (bind.tls !== null) certificates.add(bind.tls.certificate);
-    return bind.endpoints.map((place) => listenerOf(plan, bind, place, envoy));
+    return bind.endpoints.map((address) => listenerOf(plan, bind, address, envoy));
   });
 }
 
-function listenerOf(plan: ClusterPlan, bind: Bind, place: BindAddress, envoy: EnvoyConfig): JsonObject {
+function listenerOf(plan: ClusterPlan, bind: Bind, address: BindAddress, envoy: EnvoyConfig): JsonObject {
   const { name } = plan.cluster;
-  const where = place.kind === "unix" ? place.path : `${place.host}:${place.port}`;
+  const where = address.kind === "unix" ? address.path : `${address.host}:${address.port}`;
   const protocols = plan.protocol === "tcp" ? [] : bind.hasHttp2 || plan.protocol === "grpc" ? HTTP2 : HTTP1;
   return {
     name: `${name}@${where}`,
-    address: placeOf(place),
+    address: listenAddressOf(address),
     ...(bind.isBehindProxy
       ? {
           listener_filters: [
@@ -58,9 +58,9 @@ function listenerOf(plan: ClusterPlan, bind: Bind, place: BindAddress, envoy: En
 const HTTP1 = ["http/1.1"];
 const HTTP2 = ["h2", "http/1.1"];
 
-function placeOf(place: BindAddress): JsonObject {
-  if (place.kind === "unix") return { pipe: { path: place.path } };
-  const { host, port, isIpv6Only } = place;
+function listenAddressOf(address: BindAddress): JsonObject {
+  if (address.kind === "unix") return { pipe: { path: address.path } };
+  const { host, port, isIpv6Only } = address;
   return {
     socket_address: {
       address: host,
@@ -77,18 +77,15 @@ function filterOf(plan: ClusterPlan, bind: Bind, envoy: EnvoyConfig): JsonObject
   return httpManager(plan, { ...FORWARDING, skip_xff_append: false }, proxiedRouteName(plan));
 }
 
-/**
- * How gRPC's own clients, which do without a proxy, find a cluster: by its name as that of a listener that listens nowhere.
- * Source: gRPC proposal A27.
- */
-export function clientListenerOf(plan: ClusterPlan): JsonObject {
+/** The API listener that proxyless gRPC clients look up by the cluster's name. Source: gRPC proposal A27. */
+export function renderApiListener(plan: ClusterPlan): JsonObject {
   return {
     name: plan.cluster.name,
     api_listener: { api_listener: httpManager(plan, {})["typed_config"] ?? {} },
   };
 }
 
-/** Tries of one connection, as HAProxy's "retries 3": the first and three more, elsewhere. */
+/** The first attempt plus three retries on other nodes, like HAProxy's `retries 3`. */
 const ATTEMPTS = 4;
 
 function tcpProxy({ cluster, balance }: ClusterPlan): JsonObject {
@@ -104,15 +101,15 @@ function tcpProxy({ cluster, balance }: ClusterPlan): JsonObject {
 }
 
 /**
- * Clients share connections to the nodes here. A SELECT would move all of them to another database, and a WATCH would
- * protect nothing while it says OK: both are answered with an error.
+ * Clients share the upstream connections, so SELECT would switch the database for all of them, and WATCH would return
+ * OK without protecting anything. Both commands therefore return an error.
  */
 function redisProxy({ cluster }: ClusterPlan, envoy: EnvoyConfig): JsonObject {
   return {
     name: "redis",
     typed_config: packAny(`${FILTERS}.network.redis_proxy.v3.RedisProxy`, {
       stat_prefix: cluster.name,
-      settings: { op_timeout: seconds(envoy.opTimeoutMs), enable_hashtagging: true },
+      settings: { op_timeout: toProtoDuration(envoy.opTimeoutMs), enable_hashtagging: true },
       prefix_routes: { catch_all_route: { cluster: cluster.name } },
       faults: [
         {
@@ -126,8 +123,8 @@ function redisProxy({ cluster }: ClusterPlan, envoy: EnvoyConfig): JsonObject {
 }
 
 /**
- * As HAProxy passes them: X-Forwarded-Proto stays as a proxy before this one has set it, and routes add the address that
- * connects to X-Forwarded-For. gRPC's own clients refuse these fields.
+ * Matches HAProxy: X-Forwarded-Proto from an earlier proxy is kept, and the routes append the peer's address to
+ * X-Forwarded-For. Proxyless gRPC clients reject these fields.
  */
 const FORWARDING = { use_remote_address: true, skip_xff_append: true, xff_num_trusted_hops: 1 };
 
@@ -168,7 +165,7 @@ function httpManager(
       server_header_transformation: "PASS_THROUGH",
       http_protocol_options: http1Options(plan),
       request_headers_timeout: "10s",
-      // A WebSocket may be silent for as long.
+      // Allows WebSockets to be idle for an hour.
       stream_idle_timeout: "3600s",
       ...(protocol === "grpc" ? {} : { upgrade_configs: [{ upgrade_type: "websocket" }] }),
     }),

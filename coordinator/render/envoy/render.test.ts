@@ -23,7 +23,7 @@ for (const [name, view] of Object.entries(envoyGoldenViews)) {
   });
 }
 
-test("a node's change leaves everything but its cluster's endpoints as it was", () => {
+test("a node change alters only the endpoints of its cluster", () => {
   const partsWith = (place: "in" | "out"): Readonly<Record<string, unknown>> => {
     const nodes = [nodeSlice("10.0.0.1:80", { place }), nodeSlice("10.0.0.2:80")];
     const rendering = renderEnvoy(viewOf(envoyConfig(), [clusterSlice(nodes)]));
@@ -38,7 +38,7 @@ test("a node's change leaves everything but its cluster's endpoints as it was", 
   assert.deepEqual({ ...before, endpoints: null }, { ...after, endpoints: null });
 });
 
-test("what Envoy cannot do for a node is named, and no text leaves its place", () => {
+test("unsupported node settings produce warnings, and hostile text cannot alter the JSON structure", () => {
   const hostile = 'x"}],"evil":[{"a":"';
   const nodes = [
     nodeSlice("10.0.0.1:80", { attributes: { cookie: "a", weight: 70_000, sni: hostile, ssl: true } }),

@@ -2,21 +2,21 @@ import { protocolOf } from "../../../common/config/protocol.js";
 import { generationOf } from "../../../common/model/generation.js";
 import { frontendOf } from "../balancer-view.js";
 import type { BalancerView } from "../balancer-view.js";
-import { problemsOf } from "../problems.js";
+import { renderErrorsOf } from "../problems.js";
 import type { Rendering } from "../rendering.js";
-import { clusterOf, planOf } from "./clusters.js";
-import { addressOf, endpointsOf } from "./endpoints.js";
-import { clientListenerOf, listenersOf } from "./listeners.js";
+import { renderCluster, clusterPlanOf } from "./clusters.js";
+import { toEnvoyAddress, renderEndpoints } from "./endpoints.js";
+import { renderApiListener, renderListeners } from "./listeners.js";
 import { envoyNamesOf } from "./names.js";
 import { formatEnvoyJson } from "../../../common/model/envoy-resources.js";
-import { routesOf } from "./routes.js";
-import { secretOf } from "./tls.js";
+import { renderRoutes } from "./routes.js";
+import { renderSecret } from "./tls.js";
 
-/** Renders what a balancer's Envoys are given: sorted, so that equal state gives equal bytes. */
+/** Renders a load balancer's xDS resources as JSON, sorted so that the same state gives the same bytes. */
 export function renderEnvoy(view: BalancerView): Rendering {
   const { balancer, clusters } = view;
   const { envoy } = balancer;
-  const problems = problemsOf(view);
+  const problems = renderErrorsOf(view);
   if (problems.length > 0 || envoy === undefined)
     return { kind: "refused", balancer: balancer.name, problems };
 
@@ -28,14 +28,14 @@ export function renderEnvoy(view: BalancerView): Rendering {
     .sort((a, b) => (a.name < b.name ? -1 : 1))
     .map((slice) => {
       const cluster = { ...slice, name: names.get(slice.name) ?? slice.name };
-      const plan = planOf(view, cluster, protocolOf(balancer, cluster.type));
-      const how = {
+      const plan = clusterPlanOf(view, cluster, protocolOf(balancer, cluster.type));
+      const context = {
         balancer,
         isHttp2: plan.protocol === "grpc",
         checkedTls: cluster.checkedTls,
         hasLegacySettings: plan.hasLegacySettings,
       };
-      const endpoints = endpointsOf(cluster, how, certificates, { routable, warnings });
+      const endpoints = renderEndpoints(cluster, context, certificates, { routable, warnings });
       const hasClients = plan.protocol === "grpc" && balancer.deliver === "ads" && !endpoints.hasNames;
       const binds = frontendOf(balancer, slice.name)?.bind ?? [];
       if (binds.length === 0 && !hasClients)
@@ -43,25 +43,26 @@ export function renderEnvoy(view: BalancerView): Rendering {
           `cluster "${slice.name}" has no bind, so only listeners in your own Envoy configuration can route to it`,
         );
       return {
-        cluster: clusterOf(plan, endpoints, { balancer, envoy }),
+        cluster: renderCluster(plan, endpoints, { balancer, envoy }),
         endpoints: endpoints.hasNames ? [] : [endpoints.assignment],
         listeners: [
-          ...listenersOf(plan, binds, envoy, certificates),
-          ...(hasClients ? [{ ...clientListenerOf(plan), name: slice.name }] : []),
+          ...renderListeners(plan, binds, envoy, certificates),
+          ...(hasClients ? [{ ...renderApiListener(plan), name: slice.name }] : []),
         ],
-        routes: (binds.length === 0 && !hasClients) || plan.protocol === "tcp" ? [] : routesOf(plan, binds),
+        routes:
+          (binds.length === 0 && !hasClients) || plan.protocol === "tcp" ? [] : renderRoutes(plan, binds),
       };
     });
   const text = formatEnvoyJson({
-    // Who asks a coordinator has been told so by the file that it was started with.
+    // With ADS, the bootstrap file configures the admin interface.
     ...(balancer.deliver === "ads" || envoy.admin === null
       ? {}
-      : { admin: addressOf({ kind: "tcp", ...envoy.admin }) }),
+      : { admin: toEnvoyAddress({ kind: "tcp", ...envoy.admin }) }),
     clusters: parts.map(({ cluster }) => cluster),
     endpoints: parts.flatMap(({ endpoints }) => endpoints),
     listeners: parts.flatMap(({ listeners }) => listeners),
     routes: parts.flatMap(({ routes }) => routes),
-    secrets: [...certificates].sort().map((file) => secretOf(file)),
+    secrets: [...certificates].sort().map((file) => renderSecret(file)),
   });
   const generation = generationOf(text);
   const files = [{ role: "config", text }] as const;

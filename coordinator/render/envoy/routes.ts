@@ -2,13 +2,13 @@ import { parseBind } from "../../../common/config/bind.js";
 import type { JsonObject } from "../../../common/config/model.js";
 import type { ClusterPlan } from "./clusters.js";
 
-/** What a node cannot have acted on: no connection, or it was closed before the request had left. */
-const UNSENT = "connect-failure,refused-stream,reset-before-request";
-/** Further tries, each with another node. */
+/** The failures after which the node cannot have processed the request. */
+const RETRY_IF_UNSENT = "connect-failure,refused-stream,reset-before-request";
+/** Each retry goes to another node. */
 const RETRIES = 3;
 
 /** A cluster's route configuration, and a second one if some of its listeners accept the PROXY protocol. */
-export function routesOf(plan: ClusterPlan, binds: readonly string[]): readonly JsonObject[] {
+export function renderRoutes(plan: ClusterPlan, binds: readonly string[]): readonly JsonObject[] {
   const direct = routeOf(plan);
   const isBehindProxy = binds.map(parseBind).some((each) => each.kind === "read" && each.bind.isBehindProxy);
   if (!isBehindProxy || plan.hasLegacySettings) return [direct];
@@ -29,7 +29,7 @@ function routeOf({ cluster, balance }: ClusterPlan): JsonObject {
     match: { prefix: "/", ...match },
     route: {
       cluster: name,
-      // An answer may take its time.
+      // Disables the response timeout.
       timeout: "0s",
       retry_policy: {
         retry_on: retryOn,
@@ -40,7 +40,7 @@ function routeOf({ cluster, balance }: ClusterPlan): JsonObject {
       ...(balance.httpHash.length === 0 ? {} : { hash_policy: balance.httpHash }),
     },
   });
-  const reading = { name: ":method", string_match: { safe_regex: { regex: "GET|HEAD" } } };
+  const isReadMethod = { name: ":method", string_match: { safe_regex: { regex: "GET|HEAD" } } };
   return {
     name,
     request_headers_to_add: [
@@ -54,7 +54,7 @@ function routeOf({ cluster, balance }: ClusterPlan): JsonObject {
       {
         name,
         domains: ["*"],
-        routes: [route({ headers: [reading] }, `${UNSENT},reset`), route({}, UNSENT)],
+        routes: [route({ headers: [isReadMethod] }, `${RETRY_IF_UNSENT},reset`), route({}, RETRY_IF_UNSENT)],
       },
     ],
   };

@@ -3,7 +3,7 @@ import { createHash } from "node:crypto";
 import type { JsonObject } from "../../../common/config/model.js";
 import type { Address } from "../../../common/model/address.js";
 import type { NodeAttributes } from "../../../common/model/node.js";
-import { nodeTlsOf, textOf } from "../node-tls.js";
+import { nodeTlsOf, stringAttribute } from "../node-tls.js";
 import type { CheckedTls, NodeTls } from "../node-tls.js";
 import { packAny } from "../../../common/model/envoy-resources.js";
 
@@ -16,8 +16,8 @@ export type UpstreamTlsContext = {
 };
 
 /**
- * The transport socket for a node with `ssl`. Null: plain text.
- * @param certificates Gets the file that `secretOf` has to make a secret of.
+ * The transport socket for a node with `ssl`, or null for plain text.
+ * @param certificates Receives the path of the client certificate, which needs an SDS secret.
  */
 export function upstreamSocket(
   attributes: NodeAttributes,
@@ -27,11 +27,11 @@ export function upstreamSocket(
 ): JsonObject | null {
   const tls = nodeTlsOf(attributes, address, checkedTls);
   if (tls === null) return null;
-  const legacyName = textOf(attributes, "sni")?.replace(/^str\((.*)\)$/, "$1") ?? tls.host;
+  const legacyName = stringAttribute(attributes, "sni")?.replace(/^str\((.*)\)$/, "$1") ?? tls.host;
   const name = hasLegacySettings ? legacyName : tls.name;
   const accepted = acceptedNames(hasLegacySettings ? { ...tls, sni: legacyName } : tls);
-  const own = tls.certificate;
-  if (own !== null) certificates.add(own);
+  const clientCertificate = tls.certificate;
+  if (clientCertificate !== null) certificates.add(clientCertificate);
   const matchers = accepted.map((exact) => ({ san_type: "DNS", matcher: { exact } }));
   const validation = {
     trusted_ca: { filename: tls.caFile },
@@ -42,10 +42,12 @@ export function upstreamSocket(
     typed_config: packAny(`${TLS}.UpstreamTlsContext`, {
       ...(name === null ? {} : { sni: name }),
       common_tls_context: {
-        // As a client Envoy stops at 1.2 by itself.
+        // Envoy's default maximum for upstream connections is TLS 1.2.
         tls_params: { tls_maximum_protocol_version: "TLSv1_3" },
         ...(isHttp2 ? { alpn_protocols: ["h2"] } : {}),
-        ...(own === null ? {} : { tls_certificate_sds_secret_configs: [secretNamed(own)] }),
+        ...(clientCertificate === null
+          ? {}
+          : { tls_certificate_sds_secret_configs: [secretNamed(clientCertificate)] }),
         ...(tls.isVerified ? { validation_context: validation } : {}),
       },
     }),
@@ -62,7 +64,7 @@ function acceptedNames({ verifyHost, sni, host, name }: NodeTls): readonly strin
   return host === null ? [] : [...new Set([host, name ?? host])];
 }
 
-/** TLS towards clients, with a certificate that `secretOf` has to make a secret of. */
+/** The transport socket of a TLS listener. The certificate needs an SDS secret. */
 export function downstreamSocket(certificate: string, protocols: readonly string[]): JsonObject {
   return {
     name: "tls",
@@ -75,11 +77,8 @@ export function downstreamSocket(certificate: string, protocols: readonly string
   };
 }
 
-/**
- * HAProxy's one file of certificate and key. Envoy takes the file that is moved into its place, which it does not where
- * a listener or a cluster names the file itself.
- */
-export function secretOf(file: string): JsonObject {
+/** An SDS secret for a PEM file with certificate and key. Envoy reloads a replaced file only through SDS. */
+export function renderSecret(file: string): JsonObject {
   return {
     name: file,
     tls_certificate: { certificate_chain: { filename: file }, private_key: { filename: file } },
@@ -90,8 +89,8 @@ function secretNamed(name: string): JsonObject {
   return { name, sds_config: { ads: {}, resource_api_version: "V3" } };
 }
 
-/** Nodes that want the same have the same tag, by which their cluster finds how to speak to them. */
-export function tagOf(socket: JsonObject | null): string {
+/** The `transport_socket_match` tag of an endpoint. Equal sockets have equal tags. */
+export function socketTagOf(socket: JsonObject | null): string {
   return socket === null
     ? "plain"
     : createHash("sha256").update(JSON.stringify(socket)).digest("hex").slice(0, 12);

@@ -1,7 +1,7 @@
 import { booleanOf, integerOf } from "../attribute-values.js";
-import { isToken } from "../text.js";
+import { isPlainToken } from "../text.js";
 
-/** How one server parameter of HAProxy is checked and written. */
+/** The value type of an HAProxy server parameter. */
 type Parameter =
   | { readonly kind: "flag" }
   | { readonly kind: "integer"; readonly min: number; readonly max: number }
@@ -18,9 +18,8 @@ const word = (...allowed: readonly string[]): Parameter => ({ kind: "word", allo
 const TLS_VERSIONS = word("SSLv3", "TLSv1.0", "TLSv1.1", "TLSv1.2", "TLSv1.3");
 
 /**
- * Node attributes that HAProxy understands, in the order they are written. Attributes are free facts, so
- * one that is not here is nobody's mistake and is left out silently.
- * `weight`, `disabled` and `comment` are written by the server line itself.
+ * The node attributes that map to HAProxy server parameters, in rendering order. Attributes are free-form, so others
+ * are silently ignored. `weight`, `disabled` and `comment` are handled in server-line.ts.
  * Source: HAProxy's configuration manual, section 5.2 (parameters of 2.4 and later).
  */
 export const SERVER_PARAMETERS: ReadonlyMap<string, Parameter> = new Map<string, Parameter>([
@@ -84,7 +83,7 @@ export const SERVER_PARAMETERS: ReadonlyMap<string, Parameter> = new Map<string,
   ["resolve-net", TOKEN],
 ]);
 
-/** A number of a time unit, as HAProxy writes it: `500`, `2s`, `1500ms`, `1m`. */
+/** HAProxy's time format: `500`, `2s`, `1500ms`, `1m`. */
 const TIME_PATTERN = /^\d{1,9}(us|ms|s|m|h|d)?$/;
 
 export type WrittenParameter =
@@ -92,7 +91,7 @@ export type WrittenParameter =
   | { readonly kind: "absent" }
   | { readonly kind: "refused"; readonly expected: string };
 
-/** Writes one parameter, or says what its value should have been. */
+/** Formats one parameter, or returns what was expected if its value is invalid. */
 export function writeParameter(name: string, value: string | number | boolean): WrittenParameter {
   const parameter = SERVER_PARAMETERS.get(name);
   if (parameter === undefined) return { kind: "absent" };
@@ -120,9 +119,9 @@ export function writeParameter(name: string, value: string | number | boolean): 
       }
       return { kind: "written", text: `${name} ${value}` };
     case "token":
-      // `cookie: true` and the like: a key that is only switched off is not a value.
+      // `false` turns the parameter off, as in `cookie: false`. `true` is not a usable value.
       if (value === false) return { kind: "absent" };
-      if (value === true || !isToken(String(value))) {
+      if (value === true || !isPlainToken(String(value))) {
         return { kind: "refused", expected: "text without spaces, quotes, # or $" };
       }
       return { kind: "written", text: `${name} ${value}` };

@@ -25,7 +25,7 @@ for (const [name, view] of Object.entries(haproxyGoldenViews)) {
   });
 }
 
-test("the generation is the hash of the text, with and without its own marker in it", () => {
+test("the generation is the hash of the text, excluding the generation marker", () => {
   for (const view of Object.values(haproxyGoldenViews)) {
     const rendering = renderHaproxy(view);
 
@@ -58,7 +58,7 @@ test("a cluster without nodes is refused unless the operator allows it", () => {
   assert.equal(allowed.kind, "rendered");
 });
 
-test("a cluster that has no nodes yet keeps no other from its proxies", () => {
+test("an empty cluster does not block the rendering of the others", () => {
   const clusters = [clusterSlice([nodeSlice("10.0.0.1:80")]), clusterSlice([], { name: "later" })];
 
   const rendering = renderHaproxy(viewOf(haproxyConfig({ clusters: ["web", "later"] }), clusters));
@@ -67,7 +67,7 @@ test("a cluster that has no nodes yet keeps no other from its proxies", () => {
   assert.match(rendering.files[0]?.text ?? "", /server 10\.0\.0\.1:80 /);
 });
 
-test("an attribute that HAProxy would refuse is left out and named", () => {
+test("an attribute that HAProxy would reject is omitted with a warning", () => {
   const attributes = {
     weight: 300,
     maxconn: "many",
@@ -93,7 +93,7 @@ test("an attribute that HAProxy would refuse is left out and named", () => {
   ]);
 });
 
-test("a node with more parameters than HAProxy takes in a line is left out, and the file stands", () => {
+test("a node with too many server parameters is omitted, and the rest is rendered", () => {
   const times = ["inter", "fastinter", "downinter", "slowstart", "agent-inter", "pool-purge-delay"];
   const words = [...SERVER_PARAMETERS].flatMap(([name, { kind }]) => (kind === "token" ? [[name, "x"]] : []));
   const flags = [...SERVER_PARAMETERS].flatMap(([name, { kind }]) => (kind === "flag" ? [[name, true]] : []));
@@ -125,7 +125,7 @@ test("a control character in an option stops the rendering", () => {
   assert.match(rendering.problems.join(), /control character/);
 });
 
-test("old workers end some time after a reload, unless the user says when", () => {
+test("hard-stop-after is set by default, unless the user sets it", () => {
   const linesWith = (globalOptions: readonly string[]): unknown => {
     const rendering = renderHaproxy(
       viewOf(haproxyConfig({ globalOptions }), [clusterSlice([nodeSlice("10.0.0.1:80")])]),

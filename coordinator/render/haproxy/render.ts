@@ -5,30 +5,29 @@ import { protocolOf } from "../../../common/config/protocol.js";
 import { generationOf } from "../../../common/model/generation.js";
 import { frontendOf } from "../balancer-view.js";
 import type { BalancerView, ClusterSlice } from "../balancer-view.js";
-import { partsOf } from "../node-parts.js";
-import type { Found } from "../node-parts.js";
+import { renderNodes } from "../node-parts.js";
+import type { RenderNotes } from "../node-parts.js";
 import type { Rendering } from "../rendering.js";
-import { problemsOf } from "../problems.js";
+import { renderErrorsOf } from "../problems.js";
 import { frontendNamesOf } from "./frontend-names.js";
 import {
   MARKER_SECTION,
-  backendHead,
+  backendHeader,
   defaultsSection,
   fillMarker,
   frontendSection,
   globalSection,
   withHeaderRules,
 } from "./sections.js";
-import { addressProblem, serverLine } from "./server-line.js";
+import { addressProblem, haproxyServerLine } from "./server-line.js";
 
 /**
- * Renders a balancer's HAProxy configuration: sorted, so that equal state gives equal bytes. Every node is
- * listed, also those that get no traffic: a backend without servers is what the classic outage looks like,
- * and a listed server can return without a reload.
+ * Renders an HAProxy configuration, sorted so that the same state gives the same bytes. Nodes out of rotation are
+ * listed too: an empty backend looks like an outage, and a listed server can return without a reload.
  */
 export function renderHaproxy(view: BalancerView): Rendering {
   const { balancer, clusters } = view;
-  const problems = problemsOf(view);
+  const problems = renderErrorsOf(view);
   if (problems.length > 0) return { kind: "refused", balancer: balancer.name, problems };
 
   const routable = new Set<string>();
@@ -51,24 +50,24 @@ type Block = {
   readonly lines: readonly string[];
 };
 
-function serverLines(view: BalancerView, cluster: ClusterSlice, found: Found): readonly string[] {
+function serverLines(view: BalancerView, cluster: ClusterSlice, notes: RenderNotes): readonly string[] {
   const { balancer, hasLegacySettings = false } = view;
   const { name, checkedTls } = cluster;
   const protocol = protocolOf(balancer, cluster.type);
   const context = { cluster: name, balancer, protocol, checkedTls, hasLegacySettings };
-  return partsOf(
+  return renderNodes(
     cluster,
     {
       balancer,
       variant: JSON.stringify([protocol, checkedTls, hasLegacySettings]),
       make: (node, address, warn) => {
         const problem = addressProblem(address, balancer);
-        if (problem === null) return serverLine(node, address, context, warn);
+        if (problem === null) return haproxyServerLine(node, address, context, warn);
         warn(`${problem}; the node is omitted`);
         return null;
       },
     },
-    found,
+    notes,
   );
 }
 
@@ -120,7 +119,7 @@ function frontend(
 }
 
 function backend(balancer: BalancerConfig, { cluster, isTcp, lines }: Block): readonly string[] {
-  return [...backendHead(cluster, isTcp, balancer), ...lines.map((line) => `  ${line}`), ""];
+  return [...backendHeader(cluster, isTcp, balancer), ...lines.map((line) => `  ${line}`), ""];
 }
 
 function markerBlock({ cluster, lines }: Block): string {

@@ -4,21 +4,21 @@ import { haproxyQuote } from "../../../common/text/haproxy-quote.js";
 import { GENERATION_VARIABLE, markerOf } from "../../../common/model/generation.js";
 import type { ClusterSlice } from "../balancer-view.js";
 
-/** The sections of a whole file that do not depend on nodes. Lines are without their newline. */
+/** The sections of an HAProxy file that do not depend on nodes, as lines without newlines. */
 
 /**
- * After a reload the old worker stays for the connections that it has. One that is never idle, such as a Redis client's, would
- * keep one worker for each reload; this long after it they are closed, and their clients connect anew.
+ * After a reload, the old worker keeps serving its connections. Long-lived ones, such as a Redis client's, would leave
+ * one worker behind per reload, so they are closed after this time.
  */
-const OLD_WORKER_ENDS = "30m";
+const HARD_STOP_AFTER = "30m";
 
 export function globalSection(balancer: BalancerConfig): readonly string[] {
   const lines = ["global", MARKER_PLACEHOLDER];
   const has = (word: RegExp): boolean => balancer.globalOptions.some((line) => word.test(line));
-  if (!has(/^\s*hard-stop-after\s/)) lines.push(`  hard-stop-after ${OLD_WORKER_ENDS}`);
+  if (!has(/^\s*hard-stop-after\s/)) lines.push(`  hard-stop-after ${HARD_STOP_AFTER}`);
   const socket = balancer.target?.statsSocket ?? null;
   const isDeclared = has(/^\s*stats\s+socket\s/);
-  // Admin level: state changes go through it. expose-fd: a reload by signal takes the listeners over.
+  // State changes need `level admin`. `expose-fd` lets a reload by signal take over the listeners.
   if (socket !== null && !isDeclared) {
     lines.push(`  stats socket ${haproxyQuote(socket)} mode 600 level admin expose-fd listeners`);
   }
@@ -27,8 +27,8 @@ export function globalSection(balancer: BalancerConfig): readonly string[] {
 }
 
 /**
- * Timeouts that fit requests; a tunnel (WebSocket) may be silent for an hour. A failed connection attempt
- * is repeated at once on another server, which hides a death until it is decided.
+ * Timeouts for HTTP requests; a tunnel (WebSocket) may be idle for an hour. A failed connection is retried immediately
+ * on another server, which hides a dead node until it is out of rotation.
  */
 export function defaultsSection(balancer: BalancerConfig): readonly string[] {
   return [
@@ -47,8 +47,8 @@ export function defaultsSection(balancer: BalancerConfig): readonly string[] {
   ];
 }
 
-/** An idle Redis connection is in use: its pool's owner expects it to be there. */
-const TCP_IDLE = "1h";
+/** Long, because connection pools expect their idle Redis connections to stay open. */
+const TCP_IDLE_TIMEOUT = "1h";
 
 type Frontend = { readonly bind: readonly string[]; readonly options: readonly string[] };
 
@@ -60,8 +60,8 @@ export function frontendSection(
   return [
     `frontend ${name}`,
     ...(isTcp
-      ? ["  mode tcp", `  timeout client ${TCP_IDLE}`]
-      : // Without it a reload closes keep-alive connections on which a request may be on its way.
+      ? ["  mode tcp", `  timeout client ${TCP_IDLE_TIMEOUT}`]
+      : // Otherwise a reload closes keep-alive connections that may have a request in flight.
         ["  mode http", "  option idle-close-on-response", "  option forwardfor"]),
     ...frontend.bind.map((bind) => `  bind ${bind}`),
     ...indented(frontend.options),
@@ -91,29 +91,29 @@ export function withHeaderRules({ bind, options }: Frontend, balancer: BalancerC
 }
 
 /**
- * A client whose Redis has just died connects anew, and has nowhere else to go until another one leads. HAProxy waits between
- * two attempts at one server for as long as an attempt may take, up to a second: the new primary is there sooner.
+ * Keeps a client's connection attempt alive through a failover. HAProxy waits for the connect timeout (at most 1 s)
+ * between retries to one server, so a short timeout reaches the new primary sooner.
  */
-const REDIS_ATTEMPTS = ["  timeout connect 300ms", "  retries 10"];
+const FAILOVER_RETRIES = ["  timeout connect 300ms", "  retries 10"];
 
-export function backendHead(
+export function backendHeader(
   { name, type }: Pick<ClusterSlice, "name" | "type">,
   isTcp: boolean,
   balancer: BalancerConfig,
 ): readonly string[] {
   return [
     `backend ${name}`,
-    ...(isTcp ? ["  mode tcp", `  timeout server ${TCP_IDLE}`] : ["  mode http"]),
-    ...(CLUSTER_TYPES[type].hasFailover ? REDIS_ATTEMPTS : []),
+    ...(isTcp ? ["  mode tcp", `  timeout server ${TCP_IDLE_TIMEOUT}`] : ["  mode http"]),
+    ...(CLUSTER_TYPES[type].hasFailover ? FAILOVER_RETRIES : []),
     `  balance ${balancer.algorithm}`,
     ...indented(balancer.backendOptions),
   ];
 }
 
-/** Stands where the marker goes, because the marker is the hash of all else. */
+/** A placeholder, because the marker is the hash of the rest of the file. */
 const MARKER_PLACEHOLDER = `  setenv ${GENERATION_VARIABLE} -`;
 
-/** An include file may have a `global` of its own: HAProxy joins them. */
+/** An include file may have its own `global` section, because HAProxy merges them. */
 export const MARKER_SECTION: readonly string[] = ["global", MARKER_PLACEHOLDER, ""];
 
 export function fillMarker(text: string, generation: string): string {

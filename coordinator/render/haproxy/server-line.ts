@@ -10,17 +10,17 @@ import { nodeKey } from "../../../common/model/node.js";
 import { integerOf } from "../attribute-values.js";
 import { SERVER_PARAMETERS, writeParameter } from "./attributes.js";
 import type { CheckedTls } from "../node-tls.js";
-import { hasControlCharacter, isName } from "../text.js";
+import { hasControlCharacter, isValidProxyName } from "../text.js";
 import { addTlsParameters } from "./tls.js";
 
-/** HAProxy's largest weight; 0 means: finish what you have, take nothing new. */
+/** HAProxy's largest weight. Weight 0 drains a server. */
 const WEIGHT_MAX = 256;
-/** HAProxy refuses its whole file for a line of more than 64 words: name, address, weight and state, and two each for these. */
+/** HAProxy rejects a line of more than 64 words. The fixed part takes up to 6, and each parameter up to 2. */
 const PARAMETERS_MAX = 29;
 /** HAProxy counts a comment as one more word. */
 const WORDS_MAX = 64;
 
-/** How often HAProxy asks a node's agent, unless the node's `agent_inter` says otherwise. */
+/** The default interval of the agent check. A node's `agent_inter` overrides it. */
 const AGENT_INTERVAL = "1s";
 
 export type ServerLineContext = {
@@ -32,25 +32,24 @@ export type ServerLineContext = {
 };
 
 /**
- * One `server` line. Weight and `disabled` come in fixed places, because they are what an applier can
- * change in the running proxy; all else is structure.
- * @throws Error for more parameters than a line may have: to leave out some could be to leave out TLS.
+ * Renders one `server` line. Weight and `disabled` have fixed positions, because appliers change them at run time.
+ * @throws Error If there are too many parameters, because dropping some could disable TLS.
  */
-export function serverLine(
+export function haproxyServerLine(
   node: NodeSlice,
   address: Address,
   context: ServerLineContext,
   warn: (problem: string) => void,
 ): string {
   const { attributes, place } = node;
-  const reach = placeOf(node, address);
-  const parameters = parametersOf(node, { address, reach }, context, warn);
+  const target = targetOf(node, address);
+  const parameters = parametersOf(node, { address, target }, context, warn);
   if (parameters.length > PARAMETERS_MAX)
     throw new Error(
       `its attributes produce ${parameters.length} server parameters, but HAProxy accepts at most ${PARAMETERS_MAX}`,
     );
   const weight = place === "draining" ? 0 : weightOf(node, warn);
-  const parts = ["server", serverName(address), serverAddress(reach)];
+  const parts = ["server", serverName(address), serverAddress(target)];
   if (weight !== null) parts.push(`weight ${weight}`);
   if (place === "out") parts.push("disabled");
   parts.push(...parameters);
@@ -63,7 +62,7 @@ export function serverLine(
   return parts.join(" ");
 }
 
-/** A name that depends on the address alone, so that a server keeps its identity when others come and go. */
+/** The name depends only on the address, so that it is stable when other servers are added or removed. */
 export function serverName(address: Address): string {
   if (address.kind === "tcp") return `${address.host.replaceAll("%", "_")}:${address.port}`;
   const name = `unix${address.path.replaceAll("/", "_")}`;
@@ -72,8 +71,8 @@ export function serverName(address: Address): string {
   return `${name}-${tag}`;
 }
 
-/** Where it stands. Whoever names resolvers of HAProxy's own has it find out for itself. */
-function placeOf(node: NodeSlice, address: Address): Address {
+/** A node with `resolvers` keeps its host name, so that HAProxy resolves it. */
+function targetOf(node: NodeSlice, address: Address): Address {
   return "resolvers" in node.attributes ? address : reachOf(node, address);
 }
 
@@ -99,7 +98,7 @@ function weightOf(node: NodeSlice, warn: (problem: string) => void): number | nu
 
 function parametersOf(
   node: NodeSlice,
-  { address, reach }: { readonly address: Address; readonly reach: Address },
+  { address, target }: { readonly address: Address; readonly target: Address },
   context: ServerLineContext,
   warn: (problem: string) => void,
 ): readonly string[] {
@@ -109,15 +108,15 @@ function parametersOf(
     const name = key.includes("_") ? key.replaceAll("_", "-") : key;
     if (value !== undefined && SERVER_PARAMETERS.has(name)) values.set(name, value);
   }
-  if (context.balancer.isCheckedByProxy) propose(values, "check", true);
+  if (context.balancer.isCheckedByProxy) setDefault(values, "check", true);
   if (!context.hasLegacySettings && values.has("ssl")) addTlsParameters(values, address, context);
-  addDefaults(values, reach, context);
-  // HAProxy knows no zones, but which interface to use.
-  const zone = reach.kind === "tcp" ? reach.host.split("%")[1] : undefined;
+  addDefaults(values, target, context);
+  // HAProxy does not support IPv6 zones, but it can bind to an interface.
+  const zone = target.kind === "tcp" ? target.host.split("%")[1] : undefined;
   const written = zone === undefined || values.has("source") ? [] : [`source 0.0.0.0 interface ${zone}`];
   if (values.size === 0) return written;
 
-  const ordered = values.size === 1 ? values : [...values].sort(byPlace);
+  const ordered = values.size === 1 ? values : [...values].sort(byParameterOrder);
   for (const [name, value] of ordered) {
     const parameter = writeParameter(name, value);
     if (parameter.kind === "written") written.push(parameter.text);
@@ -125,13 +124,14 @@ function parametersOf(
       warn(`attribute "${name}" is ignored: got ${JSON.stringify(value)}, expected ${parameter.expected}`);
     }
   }
-  // The newline ends the question; HAProxy makes it of these two characters.
+  // HAProxy turns the two characters `\
+  // ` into the newline that ends the request.
   if (context.balancer.agentCheckPort !== undefined && written.includes("agent-check"))
     written.push(`agent-send ${nodeKey({ cluster: context.cluster, addr: node.addr })}\\n`);
   return written;
 }
 
-function propose(
+function setDefault(
   values: Map<string, string | number | boolean>,
   name: string,
   value: string | number | boolean,
@@ -139,53 +139,53 @@ function propose(
   if (!values.has(name)) values.set(name, value);
 }
 
-const PLACES: ReadonlyMap<string, number> = new Map(
+const PARAMETER_ORDER: ReadonlyMap<string, number> = new Map(
   [...SERVER_PARAMETERS.keys()].map((name, at) => [name, at]),
 );
 
-/** HAProxy takes any order; ours is fixed, so that equal attributes give equal bytes. */
-function byPlace([a]: readonly [string, unknown], [b]: readonly [string, unknown]): number {
-  return (PLACES.get(a) ?? 0) - (PLACES.get(b) ?? 0);
+/** HAProxy accepts any order. A fixed one makes equal attributes give equal bytes. */
+function byParameterOrder([a]: readonly [string, unknown], [b]: readonly [string, unknown]): number {
+  return (PARAMETER_ORDER.get(a) ?? 0) - (PARAMETER_ORDER.get(b) ?? 0);
 }
 
-/** What the balancer's configuration adds where the node says nothing itself. */
+/** Adds the load balancer's defaults for parameters that the node does not set. */
 function addDefaults(
   values: Map<string, string | number | boolean>,
   address: Address,
   { balancer, protocol }: ServerLineContext,
 ): void {
   if (balancer.agentCheckPort !== undefined && values.get("agent-check") !== false) {
-    propose(values, "agent-check", true);
-    propose(values, "agent-port", balancer.agentCheckPort);
-    propose(values, "agent-inter", AGENT_INTERVAL);
-    // HAProxy asks at the server's own address, and a unix socket's host is its own.
-    if (address.kind === "unix") propose(values, "agent-addr", "127.0.0.1");
+    setDefault(values, "agent-check", true);
+    setDefault(values, "agent-port", balancer.agentCheckPort);
+    setDefault(values, "agent-inter", AGENT_INTERVAL);
+    // HAProxy sends the agent check to the server's address. For a Unix socket, the agent is on the same host.
+    if (address.kind === "unix") setDefault(values, "agent-addr", "127.0.0.1");
   }
-  // HAProxy ramps the weight when a server returns at runtime or by its own check; never after a reload.
-  if (balancer.slowStartMs > 0) propose(values, "slowstart", `${Math.round(balancer.slowStartMs)}ms`);
-  // Clients of a connection-bound service would stay with a dead or demoted server for ever.
-  if (protocol === "tcp") propose(values, "on-marked-down", "shutdown-sessions");
-  if (protocol === "grpc" && values.get("ssl") !== true) propose(values, "proto", "h2");
-  // HAProxy refuses the whole configuration when `ssl` has no word on verification; the safe word is this.
+  // HAProxy applies slow start when a server returns at run time or by its own check, but not after a reload.
+  if (balancer.slowStartMs > 0) setDefault(values, "slowstart", `${Math.round(balancer.slowStartMs)}ms`);
+  // Otherwise clients with persistent connections would stay on a dead or demoted server forever.
+  if (protocol === "tcp") setDefault(values, "on-marked-down", "shutdown-sessions");
+  if (protocol === "grpc" && values.get("ssl") !== true) setDefault(values, "proto", "h2");
+  // HAProxy rejects the whole configuration if `ssl` has no verification settings, so add the secure default.
   if (values.get("ssl") === true && !values.has("verify") && !values.has("ca-file")) {
     values.set("verify", "required");
     values.set("ca-file", "@system-ca");
   }
   // A name that does not resolve must not make HAProxy refuse all other servers.
-  if (address.kind === "tcp" && !isLiteral(address.host)) propose(values, "init-addr", "last,libc,none");
+  if (address.kind === "tcp" && !isIpLiteral(address.host)) setDefault(values, "init-addr", "last,libc,none");
 }
 
-function isLiteral(host: string): boolean {
+function isIpLiteral(host: string): boolean {
   return host.includes(":") || /^\d{1,3}(\.\d{1,3}){3}$/.test(host);
 }
 
-/** Why an address cannot stand on a server line; null when it can. */
+/** Why the address cannot be used in a server line, or null if it can. */
 export function addressProblem(address: Address, { mode, globalOptions }: BalancerConfig): string | null {
   if (address.kind === "tcp" && address.host.includes("%")) {
-    // To choose an interface takes rights that HAProxy will not give up, and with a user to become it does not start.
-    const keepsRights = mode === "file" && !globalOptions.some((line) => /^\s*(user|uid)\s/.test(line));
-    if (!keepsRights)
+    // Binding to an interface needs privileges, so HAProxy refuses to start if it must also switch user.
+    const keepsPrivileges = mode === "file" && !globalOptions.some((line) => /^\s*(user|uid)\s/.test(line));
+    if (!keepsPrivileges)
       return 'an IPv6 zone requires mode: file without a "user" line, so that HAProxy keeps its privileges; use an address without %';
   }
-  return isName(serverName(address)) ? null : "its server name would be longer than 200 characters";
+  return isValidProxyName(serverName(address)) ? null : "its server name would be longer than 200 characters";
 }

@@ -32,8 +32,8 @@ export function addTlsParameters(
   if (context.protocol === "grpc" && isUnset("alpn", "proto")) values.set("alpn", "h2");
   if (booleanOf(values.get("sni") ?? true) === false) values.set("sni", false);
 
-  const isProposed = isUnset("sni") && !inherited.includes("verifyhost") && maySendName(tls, context);
-  const name = isProposed ? tls.name : tls.sni;
+  const useDefaultName = isUnset("sni") && !inherited.includes("verifyhost") && maySendName(tls, context);
+  const name = useDefaultName ? tls.name : tls.sni;
   if (name === null) return;
   values.set("sni", `str(${name})`);
   // HAProxy's own check ignores `sni`. With `port` or `addr` it connects to another listener.

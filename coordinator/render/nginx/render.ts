@@ -4,7 +4,7 @@ import { assertNever } from "../../../common/errors.js";
 import { generationOf } from "../../../common/model/generation.js";
 import { frontendOf } from "../balancer-view.js";
 import type { BalancerView } from "../balancer-view.js";
-import { problemsOf } from "../problems.js";
+import { renderErrorsOf } from "../problems.js";
 import type { Rendering } from "../rendering.js";
 import { arrangeBlocks, serverNameSettings, withoutUserNames, withSocketOptionsOnce } from "./collisions.js";
 import { withLegacyComments } from "./comments.js";
@@ -24,7 +24,7 @@ export function renderNginx(view: BalancerView): Rendering {
   const found = { routable: new Set<string>(), warnings: [] as string[] };
   const upstreams = clusters.map((cluster) => upstreamOf(view, cluster, found));
   const { frontends, problems } = frontendsOf(view, upstreams, found.warnings);
-  const all = [...problemsOf(view), ...problems, ...problemsOfNames(balancer, upstreams)];
+  const all = [...renderErrorsOf(view), ...problems, ...problemsOfNames(balancer, upstreams)];
   if (all.length > 0) return { kind: "refused", balancer: balancer.name, problems: all };
 
   const current = assemble(view, upstreams, frontends);

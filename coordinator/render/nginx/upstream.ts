@@ -6,8 +6,8 @@ import type { Protocol } from "../../../common/config/protocol.js";
 import { integerOf } from "../attribute-values.js";
 import { reachOf } from "../balancer-view.js";
 import type { BalancerView, ClusterSlice, NodeSlice } from "../balancer-view.js";
-import { partsOf } from "../node-parts.js";
-import type { Found } from "../node-parts.js";
+import { renderNodes } from "../node-parts.js";
+import type { RenderNotes } from "../node-parts.js";
 import { isBackup, serverLine } from "./server-line.js";
 import { beside, indented } from "./lines.js";
 
@@ -25,7 +25,7 @@ export type Upstream = {
 /** nginx refuses an upstream without servers, and the whole file with it; nobody listens here, and nobody is asked. */
 const NOBODY = "server 127.0.0.1:1 down; # no nodes";
 
-export function upstreamOf(view: BalancerView, cluster: ClusterSlice, found: Found): Upstream {
+export function upstreamOf(view: BalancerView, cluster: ClusterSlice, found: RenderNotes): Upstream {
   const { balancer, hasLegacySettings = false } = view;
   const protocol = protocolOf(balancer, cluster.type);
   const method = methodOf(balancer.algorithm, protocol);
@@ -39,7 +39,7 @@ export function upstreamOf(view: BalancerView, cluster: ClusterSlice, found: Fou
   const backups = { mayBe: mayBackUp, next };
   const isRing = [method ?? "", ...balancer.backendOptions].some((line) => /\sconsistent\s*;/.test(line));
   const divisor = isRing && !hasLegacySettings ? weightDivisorOf(cluster.nodes) : 1;
-  const servers = partsOf(
+  const servers = renderNodes(
     cluster,
     {
       balancer,

@@ -9,7 +9,7 @@ import { nodeKey } from "../../../common/model/node.js";
 import type { RenderedFile } from "../../../appliers/applier.js";
 import { reachOf } from "../balancer-view.js";
 import type { BalancerView, ClusterSlice, NodeSlice } from "../balancer-view.js";
-import { problemsOf } from "../problems.js";
+import { renderErrorsOf } from "../problems.js";
 import type { Rendering } from "../rendering.js";
 import { hasControlCharacter } from "../text.js";
 
@@ -53,7 +53,7 @@ for (const filter of REFUSED) liquid.unregisterFilter(filter);
 export function renderTemplate(view: BalancerView): Rendering {
   const { balancer, clusters } = view;
   const { name } = balancer;
-  const problems = [...problemsOf(view)];
+  const problems = [...renderErrorsOf(view)];
   if (problems.length > 0) return { kind: "refused", balancer: name, problems };
   const warnings: string[] = [];
   const values = clusters.map((cluster) => valueOf(cluster, warnings));
