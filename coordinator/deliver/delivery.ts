@@ -10,7 +10,7 @@ import type { BalancerDependencies } from "./balancer-delivery.js";
 import { hasFirstRound } from "./first-round.js";
 import type { BalancerSyncStatus } from "./sync-status.js";
 import { DeliveryRecorder } from "./recorder.js";
-import { clustersToRender } from "./affected-clusters.js";
+import { clustersToRender } from "./clusters-to-render.js";
 import { Rollouts } from "./rollouts.js";
 
 export type DeliveryOptions = Pick<

@@ -2,7 +2,7 @@ import type { Clock } from "../../common/async/clock.js";
 import { NO_SERVICES } from "../../common/model/services.js";
 import type { ServiceNodes, Services } from "../../common/model/services.js";
 import { isSameNodes } from "../../common/wire/services.js";
-import { clustersToRender } from "../deliver/affected-clusters.js";
+import { clustersToRender } from "../deliver/clusters-to-render.js";
 import type { ReplicatedLog } from "../log/replicated-log.js";
 import type { AppliedEntry, Replica } from "../replica/replica.js";
 import type { ServicesSource } from "../fleet/sent-services.js";

@@ -7,8 +7,8 @@ import { PROXY_RULES } from "../../../common/config/proxy-rules.js";
 import { booleanOf, integerOf } from "../attribute-values.js";
 import { reachOf } from "../balancer-view.js";
 import type { ClusterSlice, NodeSlice } from "../balancer-view.js";
-import { renderNodes } from "../node-parts.js";
-import type { RenderNotes } from "../node-parts.js";
+import { renderNodes } from "../render-nodes.js";
+import type { RenderNotes } from "../render-nodes.js";
 import { socketTagOf, upstreamSocket } from "./tls.js";
 import type { UpstreamTlsContext } from "./tls.js";
 

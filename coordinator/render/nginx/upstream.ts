@@ -6,8 +6,8 @@ import type { Protocol } from "../../../common/config/protocol.js";
 import { integerOf } from "../attribute-values.js";
 import { reachOf } from "../balancer-view.js";
 import type { BalancerView, ClusterSlice, NodeSlice } from "../balancer-view.js";
-import { renderNodes } from "../node-parts.js";
-import type { RenderNotes } from "../node-parts.js";
+import { renderNodes } from "../render-nodes.js";
+import type { RenderNotes } from "../render-nodes.js";
 import { isBackup, serverLine } from "./server-line.js";
 import { beside, indented } from "./lines.js";
 
