@@ -12,7 +12,7 @@ import { createSchedule } from "../checks/schedule/scheduler.js";
 import { silentLogger } from "../common/logging/logger.js";
 import type { ApplyOutcome } from "../common/model/delivery.js";
 import { VirtualClock } from "../test/support/virtual-clock.js";
-import { decodeNode } from "../common/wire/assignment.js";
+import { decodeScheduledNode } from "../common/wire/assignment.js";
 import {
   ApplySchema,
   AssignedNodeSchema,
@@ -67,7 +67,7 @@ test("a check with an unknown type or address is inconclusive and reports why", 
   });
   t.after(() => schedule.close());
 
-  schedule.assign(NODES.map((node) => decodeNode(create(AssignedNodeSchema, node))));
+  schedule.assign(NODES.map((node) => decodeScheduledNode(create(AssignedNodeSchema, node))));
   await clock.advance(2_000);
 
   const [sql, tcp] = schedule.latest().map(({ observation }) => JSON.stringify(observation));

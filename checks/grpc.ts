@@ -17,7 +17,7 @@ import { evaluateCallError, evaluateServingStatus } from "./grpc/grpc-status.js"
 import { peekCertificate } from "./grpc/peek-certificate.js";
 import { parseOptions } from "./parse-options.js";
 import { observationOfError } from "./socket-errors.js";
-import { certificateEnd, loadTls } from "../common/tls/client-options.js";
+import { certificateExpiryMs, loadClientTls } from "../common/tls/client-options.js";
 
 const METHOD = "/grpc.health.v1.Health/Check";
 const MAX_MESSAGE_BYTES = 64 * 1024;
@@ -97,7 +97,7 @@ class GrpcCheck implements HealthCheck {
   /** @throws ClusterduckError CONFIG_UNREADABLE for a TLS file. */
   async #open(): Promise<Client> {
     const { address, reach } = this.#context;
-    const tls = await loadTls(this.#options.tls, address);
+    const tls = await loadClientTls(this.#options.tls, address);
     const channelCredentials =
       tls === undefined
         ? credentials.createInsecure()
@@ -112,7 +112,7 @@ class GrpcCheck implements HealthCheck {
   /** Runs in the background, so it cannot delay or fail a check. Never rejects. */
   async #readCertificateExpiry(): Promise<void> {
     const { address, reach, config } = this.#context;
-    const tls = await loadTls(this.#options.tls, address).catch(() => undefined);
+    const tls = await loadClientTls(this.#options.tls, address).catch(() => undefined);
     if (tls === undefined || this.#isClosed) return;
     const endMs = await peekCertificate(reach, tls, AbortSignal.timeout(config.timeoutMs));
     this.#peekedExpiryMs = endMs ?? this.#peekedExpiryMs;
@@ -148,7 +148,7 @@ class GrpcCheck implements HealthCheck {
           else
             resolve({
               response,
-              certificateEndMs: certificateEnd(call.getAuthContext()?.sslPeerCertificate),
+              certificateEndMs: certificateExpiryMs(call.getAuthContext()?.sslPeerCertificate),
             });
         },
       );

@@ -9,7 +9,7 @@ import type { HealthCheck, CheckContext } from "./check.js";
 import { parseOptions } from "./parse-options.js";
 import { reasonOfError } from "./socket-errors.js";
 import { runConversation, tcpStepsOf, type ConversationEnd, type TcpStep } from "./tcp-conversation.js";
-import { certificateEnd, loadTls, type TlsMaterial } from "../common/tls/client-options.js";
+import { certificateExpiryMs, loadClientTls, type ClientTlsOptions } from "../common/tls/client-options.js";
 
 type Result =
   | { readonly kind: "passed"; readonly certificateEndMs: number | null }
@@ -77,7 +77,7 @@ class TcpCheck implements HealthCheck {
     signal.addEventListener("abort", onAbort, { once: true });
     try {
       if (socket === null) {
-        const tls = await loadTls(this.#options.tls, this.#context.address);
+        const tls = await loadClientTls(this.#options.tls, this.#context.address);
         if (signal.aborted || this.#isClosed) return timedOut("timed out while connecting");
         socket = open(this.#context.reach, tls);
         this.#track(socket);
@@ -99,7 +99,7 @@ class TcpCheck implements HealthCheck {
     switch (end.kind) {
       case "done": {
         const certificateEndMs =
-          socket instanceof TLSSocket ? certificateEnd(socket.getPeerCertificate()) : null;
+          socket instanceof TLSSocket ? certificateExpiryMs(socket.getPeerCertificate()) : null;
         this.#keepOrClose(socket);
         return { kind: "passed", certificateEndMs };
       }
@@ -150,7 +150,7 @@ class TcpCheck implements HealthCheck {
   }
 }
 
-function open(address: Address, tls: TlsMaterial | undefined): Socket {
+function open(address: Address, tls: ClientTlsOptions | undefined): Socket {
   const endpoint =
     address.kind === "tcp" ? { host: address.host, port: address.port } : { path: address.path };
   return tls === undefined ? connect(endpoint) : connectTls({ ...endpoint, ...tls });

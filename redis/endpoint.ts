@@ -4,7 +4,7 @@ import type { InfoOptions } from "../common/config/checks/info.js";
 import type { CheckConfig } from "../common/config/model.js";
 import { parseAddress } from "../common/model/address.js";
 import type { Address } from "../common/model/address.js";
-import { loadTls, readSecret } from "../common/tls/client-options.js";
+import { loadClientTls, readOptionFile } from "../common/tls/client-options.js";
 import type { RedisEndpoint } from "./resp/connection.js";
 
 /** The connection options that the `basic` and `info` checks share. */
@@ -16,8 +16,8 @@ export async function loadEndpoint(
   options: RedisOptions,
 ): Promise<Omit<RedisEndpoint, "isBrief">> {
   const [secret, tls] = await Promise.all([
-    readSecret(options.password_file, "password_file"),
-    loadTls(options.tls, address),
+    readOptionFile(options.password_file, "password_file"),
+    loadClientTls(options.tls, address),
   ]);
   return {
     address: reach,

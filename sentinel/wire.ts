@@ -2,7 +2,7 @@ import type { MessageInitShape } from "@bufbuild/protobuf";
 
 import { CONFIG_DEFAULTS } from "../common/config/defaults.js";
 import type { FencingToken } from "../common/model/delivery.js";
-import { fromName, fromUint64, invalid, toUint64 } from "../common/wire/values.js";
+import { fromName, fromUint64, invalidMessage, toUint64 } from "../common/wire/values.js";
 import type {
   Primaries,
   PrimariesSchema,
@@ -98,7 +98,7 @@ function fromCluster(wire: RedisCluster, nowMs: number): MasterGroup {
 }
 
 function fromInstance(wire: RedisInstance | undefined, nowMs: number): Instance {
-  if (wire === undefined) throw invalid("a Redis cluster without a primary");
+  if (wire === undefined) throw invalidMessage("a Redis cluster without a primary");
   const { host, port, isDown, isSilent, info, progress } = wire;
   return {
     host,

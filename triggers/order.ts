@@ -1,5 +1,5 @@
 import type { MessageInitShape } from "@bufbuild/protobuf";
-import { fromName, fromText, fromUint64, invalid, toUint64 } from "../common/wire/values.js";
+import { fromName, fromText, fromUint64, invalidMessage, toUint64 } from "../common/wire/values.js";
 import type {
   RunEnded,
   RunEndedSchema,
@@ -115,7 +115,7 @@ function encodeStart({ trigger, atMs, index }: RunStart): MessageInitShape<typeo
 }
 
 function decodeStart(start: WireStart | undefined): RunStart {
-  if (start === undefined) throw invalid("a run has no start time");
+  if (start === undefined) throw invalidMessage("a run has no start time");
   return {
     trigger: fromName(start.trigger, "a run's trigger"),
     atMs: fromUint64(start.atMs, "the time of a run"),

@@ -6,7 +6,7 @@ import { RENEW_EVERY_MS } from "../../common/model/lease.js";
 import { nodeKey } from "../../common/model/node.js";
 import type { NodeKey } from "../../common/model/node.js";
 import type { Random } from "../../common/async/random.js";
-import { encodeReport } from "../../common/wire/lease.js";
+import { encodeFencingReport } from "../../common/wire/lease.js";
 import { fromDuration, fromNodeRef } from "../../common/wire/values.js";
 import type { Lease, LeaseRequestSchema } from "../../proto/gen/clusterduck/v1/agent_pb.js";
 import { RedisDriver } from "../../redis/driver.js";
@@ -80,7 +80,9 @@ export class Fencers {
     if (this.#entries.size === 0) return null;
     return {
       askedAtMs: this.#epochMs + this.#options.clock.monotonicMs(),
-      nodes: [...this.#entries.values()].map(({ node, fencer }) => encodeReport(node.node, fencer.report())),
+      nodes: [...this.#entries.values()].map(({ node, fencer }) =>
+        encodeFencingReport(node.node, fencer.report()),
+      ),
     };
   }
 

@@ -3,7 +3,7 @@ import { ClusterduckError } from "../../common/errors.js";
 import { createGrpcClient } from "../../common/grpc/client.js";
 import type { Logger } from "../../common/logging/logger.js";
 import type { Random } from "../../common/async/random.js";
-import { isOwnMade } from "../../common/tls/certificate.js";
+import { isSelfSigned } from "../../common/tls/certificate.js";
 import type { Certificate } from "../../common/tls/certificate.js";
 import type { TlsSource } from "../../common/tls/source.js";
 import { AgentJoinService } from "../../proto/gen/clusterduck/v1/agent_pb.js";
@@ -29,7 +29,7 @@ const CALL_TIMEOUT_MS = 10_000;
  */
 export async function runCertificateRenewal(options: RenewalOptions): Promise<void> {
   const { tls, clock, random, logger, signal } = options;
-  if (!isOwnMade(tls.material.own) || tls.config.cert !== tls.config.key) return;
+  if (!isSelfSigned(tls.material.own) || tls.config.cert !== tls.config.key) return;
   let waitMs = isDueForRenewal(tls.material.own, tls.wallMs()) ? 0 : 2 * REFRESH_EVERY_MS * random();
   while (!signal.aborted) {
     await clock.sleep(waitMs, signal);

@@ -9,7 +9,7 @@ import { silentLogger } from "../../common/logging/logger.js";
 import type { Random } from "../../common/async/random.js";
 import type { Certificate } from "../../common/tls/certificate.js";
 import { identityUri } from "../../common/tls/identity.js";
-import { STRANGERS_BYTES_MAX, pinnedAuthority } from "../../common/tls/pinned-authority.js";
+import { UNVERIFIED_BYTES_MAX, pinnedAuthority } from "../../common/tls/pinned-authority.js";
 import { readTlsOnce } from "../../common/tls/source.js";
 import type { TlsSource } from "../../common/tls/source.js";
 import { AgentJoinService } from "../../proto/gen/clusterduck/v1/agent_pb.js";
@@ -131,7 +131,7 @@ async function fetchPinnedCa(
 ): Promise<{ readonly tier: string; readonly trusted: Certificate }> {
   const client = createGrpcClient(AgentJoinService, address, {
     authority: null,
-    messageBytesMax: STRANGERS_BYTES_MAX,
+    messageBytesMax: UNVERIFIED_BYTES_MAX,
   });
   try {
     const { tier, authorities } = await client.call.getTier({}, { timeoutMs: CALL_TIMEOUT_MS });

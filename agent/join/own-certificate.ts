@@ -25,7 +25,7 @@ export function joinedTlsFiles(stateDir: string): TlsConfig {
 
 export async function makeOwnCertificate(identity: TlsIdentity, wallMs: number): Promise<OwnCertificate> {
   // Imported lazily, because it is needed only every few weeks.
-  const { createOwnCertificate } = await import("../../common/tls/issue.js");
+  const { createSelfSigned: createOwnCertificate } = await import("../../common/tls/issue.js");
   const { cert, key } = await createOwnCertificate(identity, { wallMs });
   return parseOwnCertificate(`${cert}${key}`);
 }

@@ -2,7 +2,7 @@ import type { Assignment } from "../../proto/gen/clusterduck/v1/agent_pb.js";
 import type { ScheduledNode } from "../../checks/schedule.js";
 import type { NodeKey } from "../../common/model/node.js";
 import { nodeKey } from "../../common/model/node.js";
-import { decodeNode } from "../../common/wire/assignment.js";
+import { decodeScheduledNode } from "../../common/wire/assignment.js";
 import { fromNodeRef, fromUint64 } from "../../common/wire/values.js";
 
 /** What one coordinator wants checked. Revision 0: it has not said yet. */
@@ -24,7 +24,7 @@ export function applyAssignment(held: HeldAssignment, wire: Assignment): HeldAss
   const nodes = new Map(wire.isFull ? [] : held.nodes);
   for (const removed of wire.removed) nodes.delete(nodeKey(fromNodeRef(removed)));
   for (const added of wire.nodes) {
-    const node = decodeNode(added);
+    const node = decodeScheduledNode(added);
     nodes.set(nodeKey(node.node), node);
   }
   return { revision, nodes };

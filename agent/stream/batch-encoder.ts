@@ -3,7 +3,7 @@ import { ObservationBatchSchema } from "../../proto/gen/clusterduck/v1/agent_pb.
 import type { ObservationBatch } from "../../proto/gen/clusterduck/v1/agent_pb.js";
 import { nodeKey } from "../../common/model/node.js";
 import type { Facts, Observation, ObservationReport } from "../../common/model/observation.js";
-import { encodeReport } from "../../common/wire/observation.js";
+import { encodeObservationReport } from "../../common/wire/observation.js";
 import { toUint32, toUint64 } from "../../common/wire/values.js";
 import type { Batch } from "./observation-buffer.js";
 
@@ -40,7 +40,7 @@ export class BatchEncoder {
 
   /** @param nowMs the moment of sending, on the same monotonic clock as the reports. */
   encode(batch: Batch, dropped: number, nowMs: number): ObservationBatch {
-    const observations: (ReturnType<typeof encodeReport> & { readonly number: number })[] = [];
+    const observations: (ReturnType<typeof encodeObservationReport> & { readonly number: number })[] = [];
     const repeats: Repeats = { numbers: [], latencyMs: [], ageMs: [], consecutive: [] };
     this.#forgetSilent(nowMs);
     for (const report of batch.reports) {
@@ -52,7 +52,10 @@ export class BatchEncoder {
       said.sequence = batch.sequence;
       // A doubt is told once, and what was seen before it stays what was seen last.
       if (!report.isDoubt) said.report = report;
-      observations.push({ ...encodeReport(report, nowMs), number: report.isDoubt ? 0 : said.number });
+      observations.push({
+        ...encodeObservationReport(report, nowMs),
+        number: report.isDoubt ? 0 : said.number,
+      });
     }
     return create(ObservationBatchSchema, {
       sequence: toUint64(batch.sequence),

@@ -15,8 +15,8 @@ import { ClusterduckError } from "../../common/errors.js";
 import type { ApplyOutcome, ProxyHealth } from "../../common/model/delivery.js";
 import type { ObservationReport } from "../../common/model/observation.js";
 import type { PoolServerReport } from "../../common/model/pool.js";
-import { encodeOutcome } from "../../common/wire/bundle.js";
-import { encodePoolWords } from "../../common/wire/pool.js";
+import { encodeApplyOutcome } from "../../common/wire/bundle.js";
+import { encodePoolReports } from "../../common/wire/pool.js";
 import { proxyHealthToWire } from "../../common/wire/proxy-health.js";
 import { toUint32, toUint64 } from "../../common/wire/values.js";
 import { encodeEnd } from "../../triggers/order.js";
@@ -84,7 +84,7 @@ export class StreamSession {
     return value === null ? null : { message: { case: "leaseRequest", value } };
   });
   readonly #outcomes = this.#outbox.addKeyed((outcome: ApplyOutcome) => ({
-    message: { case: "applied", value: encodeOutcome(outcome) },
+    message: { case: "applied", value: encodeApplyOutcome(outcome) },
   }));
   readonly #runEnds = this.#outbox.addKeyed((end: RunEnd) => ({
     message: { case: "runEnded", value: encodeEnd(end) },
@@ -221,7 +221,7 @@ export class StreamSession {
           checkLatenessP99Ms: latenessP99Ms,
           proxies: [...proxies].map(([balancer, health]) => proxyHealthToWire(balancer, health, nowMs)),
           ...encodeFileTrouble(fileTrouble, nowMs),
-          ...(poolWords === null ? {} : { poolWords: encodePoolWords(poolWords) }),
+          ...(poolWords === null ? {} : { poolWords: encodePoolReports(poolWords) }),
         },
       },
     };

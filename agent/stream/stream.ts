@@ -18,13 +18,13 @@ import type { PoolOrders } from "../../common/model/pool.js";
 import type { Random } from "../../common/async/random.js";
 import { STREAM_PROTOCOL } from "../../common/tls/client-hello.js";
 import type { TlsSource } from "../../common/tls/source.js";
-import { decodeNode } from "../../common/wire/assignment.js";
+import { decodeScheduledNode } from "../../common/wire/assignment.js";
 import { decodePoolOrders } from "../../common/wire/pool.js";
 import { fromDuration, fromUint64, toUint64 } from "../../common/wire/values.js";
 import { withAnySignal } from "../../common/async/any-signal.js";
 import { NO_SERVICES } from "../../common/model/services.js";
 import type { Services } from "../../common/model/services.js";
-import { decodeServices, digestOf } from "../../common/wire/services.js";
+import { decodeServices, servicesDigest } from "../../common/wire/services.js";
 import { decodePrimaries } from "../../sentinel/wire.js";
 import type { PrimariesSnapshot } from "../../sentinel/wire.js";
 import { decodeOrder } from "../../triggers/order.js";
@@ -223,7 +223,7 @@ export class CoordinatorStream {
         ...handlers.hello(),
         assignmentRevision: toUint64(this.held.revision),
         firstSequence: toUint64(this.#buffer.firstSequence),
-        servicesDigest: services === null ? "" : digestOf(services),
+        servicesDigest: services === null ? "" : servicesDigest(services),
       },
       buffer: this.#buffer,
       heartbeat: handlers.heartbeat,
@@ -308,7 +308,7 @@ export class CoordinatorStream {
         return;
       case "probe":
         handlers.onProbe(
-          decodeNode(message.value.node),
+          decodeScheduledNode(message.value.node),
           fromDuration(message.value.durationMs, "a probe's duration"),
         );
         return;

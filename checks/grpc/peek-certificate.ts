@@ -2,8 +2,8 @@ import { once } from "node:events";
 import { connect } from "node:tls";
 import type { TLSSocket } from "node:tls";
 import type { Address } from "../../common/model/address.js";
-import { certificateEnd } from "../../common/tls/client-options.js";
-import type { TlsMaterial } from "../../common/tls/client-options.js";
+import { certificateExpiryMs } from "../../common/tls/client-options.js";
+import type { ClientTlsOptions } from "../../common/tls/client-options.js";
 
 /**
  * Reads a certificate's expiry in a handshake of its own. grpc-js hides a certificate that only `skip_verify` accepts.
@@ -11,7 +11,7 @@ import type { TlsMaterial } from "../../common/tls/client-options.js";
  */
 export async function peekCertificate(
   address: Address,
-  tls: TlsMaterial,
+  tls: ClientTlsOptions,
   signal: AbortSignal,
 ): Promise<number | null> {
   const where = address.kind === "tcp" ? { host: address.host, port: address.port } : { path: address.path };
@@ -19,7 +19,7 @@ export async function peekCertificate(
   try {
     socket = connect({ ...where, ...tls, ALPNProtocols: ["h2"] }).on("error", () => undefined);
     await once(socket, "secureConnect", { signal });
-    return certificateEnd(socket.getPeerCertificate());
+    return certificateExpiryMs(socket.getPeerCertificate());
   } catch {
     return null;
   } finally {

@@ -2,7 +2,7 @@ import { stat } from "node:fs/promises";
 import type { BasicAuth } from "../../common/config/checks/http-options.js";
 import type { Clock } from "../../common/async/clock.js";
 import { ClusterduckError, messageOf } from "../../common/errors.js";
-import { readSecret } from "../../common/tls/client-options.js";
+import { readOptionFile } from "../../common/tls/client-options.js";
 
 /** How often a secret file is checked for changes. */
 const RECHECK_MS = 2_000;
@@ -45,7 +45,7 @@ function secretFileReader(path: string, option: string, clock: Clock): () => Pro
     if (cached !== null && clock.monotonicMs() - checkedAtMs < RECHECK_MS) return cached.secret;
     const version = await versionOf(path, option);
     if (cached?.version !== version) {
-      const secret = (await readSecret(path, option)).trim();
+      const secret = (await readOptionFile(path, option)).trim();
       // The HTTP client would also reject an invalid header value, but without naming the file.
       if (!/^[\u0020-\u007e\u0080-\u00ff]+$/.test(secret)) {
         throw new ClusterduckError(

@@ -4,7 +4,7 @@ import { checkServerIdentity, connect as connectTls } from "node:tls";
 import type { TlsOption } from "../../common/config/checks/common-options.js";
 import type { Address } from "../../common/model/address.js";
 import { sharedReads } from "../../common/net/shared-reads.js";
-import { certificateEnd, loadTls } from "../../common/tls/client-options.js";
+import { certificateExpiryMs, loadClientTls } from "../../common/tls/client-options.js";
 import { sniOf } from "./target.js";
 import type { HttpTarget } from "./target.js";
 
@@ -42,7 +42,7 @@ export async function dial(
     await waitForConnect(socket, "connect", signal);
     return { socket, certificateEndMs: null };
   }
-  const material = await loadTls(options.tls ?? true, address);
+  const material = await loadClientTls(options.tls ?? true, address);
   signal.throwIfAborted();
   const servername = sniOf(target);
   const socket = connectTls({
@@ -56,7 +56,7 @@ export async function dial(
   socket.setNoDelay(true);
   if (onBytes !== null) socket.on("data", onBytes);
   await waitForConnect(socket, "secureConnect", signal);
-  return { socket, certificateEndMs: certificateEnd(socket.getPeerCertificate()) };
+  return { socket, certificateEndMs: certificateExpiryMs(socket.getPeerCertificate()) };
 }
 
 function waitForConnect(

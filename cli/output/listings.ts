@@ -7,7 +7,7 @@ import { formatAge, formatDuration, formatOutage } from "../../common/text/durat
 import { ABSTAIN_LEVEL } from "../../common/model/assignment.js";
 import { formatRole } from "../../common/display/role-text.js";
 import { formatBytes } from "../../common/text/format-bytes.js";
-import { remaining } from "../../common/tls/words.js";
+import { formatTimeLeft } from "../../common/tls/words.js";
 import { enumWord } from "../../common/wire/enums.js";
 import {
   AgentSchema,
@@ -249,7 +249,7 @@ export const AGENT_LIST: Listing<typeof AgentSchema> = {
       value: ({ certificateEnds }) =>
         certificateEnds === undefined
           ? "-"
-          : remaining({ notAfterMs: timestampMs(certificateEnds) }, io.nowMs()),
+          : formatTimeLeft({ notAfterMs: timestampMs(certificateEnds) }, io.nowMs()),
     },
     {
       header: "OVERLOAD",

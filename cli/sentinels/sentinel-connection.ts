@@ -3,7 +3,7 @@ import { Redis } from "ioredis";
 import { systemClock } from "../../common/async/clock.js";
 import type { TlsOption } from "../../common/config/checks/common-options.js";
 import { raceDeadline } from "../../common/async/deadline.js";
-import { loadTls } from "../../common/tls/client-options.js";
+import { loadClientTls } from "../../common/tls/client-options.js";
 import { parseAddress, formatAddress } from "../../common/model/address.js";
 import { ClusterduckError, messageOf } from "../../common/errors.js";
 import type { Logins } from "./logins.js";
@@ -52,7 +52,7 @@ export async function connectSentinel(
   if (target.kind === "unix")
     throw new ClusterduckError("INVALID_ARGUMENT", `Invalid Sentinel address ${address}: expected HOST:PORT`);
   const tls = tlsAt(target.port);
-  const material = await loadTls(tls, target);
+  const material = await loadClientTls(tls, target);
   const client = new Redis(target.port, target.host, {
     ...login,
     ...(material === undefined ? {} : { tls: material }),

@@ -1,15 +1,15 @@
 import { validityAt } from "../../common/tls/certificate.js";
 import type { Certificate } from "../../common/tls/certificate.js";
-import { isDue } from "../../common/tls/due.js";
-import { purposeOf } from "../../common/tls/folder.js";
-import type { FoundCertificate } from "../../common/tls/folder.js";
-import { remaining } from "../../common/tls/words.js";
+import { isRenewalDue } from "../../common/tls/due.js";
+import { describeHolder } from "../../common/tls/folder.js";
+import type { CertificateFile } from "../../common/tls/folder.js";
+import { formatTimeLeft } from "../../common/tls/words.js";
 import type { CliIo } from "../io.js";
 import type { Format } from "../output/format.js";
 import { printData, tableWidth } from "../output/print.js";
 import { formatTable } from "../output/table.js";
 
-export function printCertificates(io: CliIo, format: Format, found: readonly FoundCertificate[]): void {
+export function printCertificates(io: CliIo, format: Format, found: readonly CertificateFile[]): void {
   const wallMs = io.nowMs();
   switch (format) {
     case "json":
@@ -31,9 +31,9 @@ export function printCertificates(io: CliIo, format: Format, found: readonly Fou
       }
       const rows = found.map(({ file, certificate }) => [
         file,
-        purposeOf(certificate),
+        describeHolder(certificate),
         stateOf(certificate, wallMs),
-        remaining(certificate, wallMs),
+        formatTimeLeft(certificate, wallMs),
         certificate.hosts.join(","),
       ]);
       io.out(formatTable(["FILE", "FOR", "STATE", "EXPIRES", "HOSTS"], rows, tableWidth(io, format)));
@@ -48,11 +48,11 @@ function stateOf(certificate: Certificate, wallMs: number): string {
     case "notYetValid":
       return "not yet valid";
     case "valid":
-      return isDue(certificate, wallMs) ? "renew" : "valid";
+      return isRenewalDue(certificate, wallMs) ? "renew" : "valid";
   }
 }
 
-function toData({ file, certificate }: FoundCertificate, wallMs: number) {
+function toData({ file, certificate }: CertificateFile, wallMs: number) {
   const { identity, hosts, uris, notBeforeMs, notAfterMs, fingerprint, issuer, isAuthority } = certificate;
   return {
     file,
@@ -70,12 +70,12 @@ function toData({ file, certificate }: FoundCertificate, wallMs: number) {
 }
 
 /** Formats all details of a certificate as `Label: value` lines. */
-export function certificateDetails({ file, certificate }: FoundCertificate, wallMs: number): string {
+export function certificateDetails({ file, certificate }: CertificateFile, wallMs: number): string {
   const { hosts, uris, notBeforeMs, notAfterMs, fingerprint, issuer } = certificate;
-  const [state, left] = [stateOf(certificate, wallMs), remaining(certificate, wallMs)];
+  const [state, left] = [stateOf(certificate, wallMs), formatTimeLeft(certificate, wallMs)];
   const lines = [
     ["File:", file],
-    ["For:", purposeOf(certificate)],
+    ["For:", describeHolder(certificate)],
     ["State:", state === "expired" ? left : `${state} (${left})`],
     ["Starts:", new Date(notBeforeMs).toISOString()],
     ["Expires:", new Date(notAfterMs).toISOString()],

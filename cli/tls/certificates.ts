@@ -1,18 +1,18 @@
 import { ClusterduckError } from "../../common/errors.js";
 import { parseCertificates } from "../../common/tls/certificate.js";
-import { isDue } from "../../common/tls/due.js";
+import { isRenewalDue } from "../../common/tls/due.js";
 import {
   authorityFiles,
-  createPair,
+  createKeyPairFiles,
   defaultHosts,
   leafFiles,
   listCertificates,
   readAuthority,
   readCertificateFile,
-  replacePair,
+  replaceKeyPairFiles,
   withLoopback,
 } from "../../common/tls/folder.js";
-import type { FoundCertificate, PairFiles } from "../../common/tls/folder.js";
+import type { CertificateFile, PairFiles } from "../../common/tls/folder.js";
 import { describeIdentity } from "../../common/tls/identity.js";
 import type { TlsIdentity, TlsRole } from "../../common/tls/identity.js";
 import type { KeyPair } from "../../common/tls/issue.js";
@@ -52,14 +52,14 @@ export async function initCertificates(io: CliIo, options: InitOptions): Promise
       }),
     })),
   );
-  await createPair(
+  await createKeyPairFiles(
     files,
     authority,
     "a certificate authority",
     "issue certificates from the existing CA with `duckctl tls issue`; hosts that trust it would not trust a new CA",
   );
   // Existing certificates were signed by a CA that is gone, so they can be overwritten.
-  for (const { identity, pair } of issued) await replacePair(leafFiles(dir, identity), pair);
+  for (const { identity, pair } of issued) await replaceKeyPairFiles(leafFiles(dir, identity), pair);
   printCertificates(io, options.output, await listCertificates(dir));
   if (options.output !== "table" && options.output !== "wide") return;
   const tlsSetting = (role: TlsRole, of: string): string => {
@@ -101,9 +101,9 @@ export async function issueOne(
     ...(options.lifetime === undefined ? {} : { lifetimeMs: options.lifetime }),
   });
   const files = leafFiles(options.out ?? options.dir, holder);
-  if (options.replace === true) await replacePair(files, pair);
+  if (options.replace === true) await replaceKeyPairFiles(files, pair);
   else {
-    await createPair(
+    await createKeyPairFiles(
       files,
       pair,
       `a certificate for ${describeIdentity(holder)}`,
@@ -140,7 +140,7 @@ export async function renewCertificates(
         ? []
         : (await listCertificates(options.dir)).filter(
             ({ certificate }) =>
-              certificate.identity !== null && (options.all === true || isDue(certificate, wallMs)),
+              certificate.identity !== null && (options.all === true || isRenewalDue(certificate, wallMs)),
           );
   for (const found of selected) {
     const { identity, hosts } = renewable(found, authority);
@@ -152,7 +152,7 @@ export async function renewCertificates(
     });
     renewed.push({ files: pairOf(found.file), pair });
   }
-  for (const each of renewed) await replacePair(each.files, each.pair);
+  for (const each of renewed) await replaceKeyPairFiles(each.files, each.pair);
   if (renewed.length === 0) {
     io.err("No certificate expires soon; use --all to renew them anyway\n");
     return;
@@ -167,7 +167,7 @@ export async function renewCertificates(
 
 /** @throws ClusterduckError INVALID_ARGUMENT if this CA cannot renew the certificate. */
 function renewable(
-  { file, certificate }: FoundCertificate,
+  { file, certificate }: CertificateFile,
   authority: KeyPair,
 ): { readonly identity: TlsIdentity; readonly hosts: readonly string[] } {
   const { identity, hosts } = certificate;

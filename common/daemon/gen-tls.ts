@@ -4,10 +4,10 @@ import { CONFIG_DEFAULTS } from "../config/defaults.js";
 import { readFileConfig } from "../config/load.js";
 import type { FileConfig, TlsConfig } from "../config/model.js";
 import { ClusterduckError } from "../errors.js";
-import { createPair, defaultHosts, readAuthority, readPem } from "../tls/folder.js";
+import { createKeyPairFiles, defaultHosts, readAuthority, readPem } from "../tls/folder.js";
 import { describeIdentity } from "../tls/identity.js";
 import type { TlsRole } from "../tls/identity.js";
-import { isInline } from "../tls/material.js";
+import { isInlinePem } from "../tls/material.js";
 import type { CommonFlags, DaemonCommands } from "./command-line.js";
 
 const TIER_NAME = "clusterduck";
@@ -29,7 +29,7 @@ export function addGenTlsCommand(
     .action(async ({ config: file }: CommonFlags) => {
       const { id, tls: configured } = options.settings(readFileConfig(file));
       const tls = configured ?? defaultFiles(file, options.role);
-      if (isInline(tls.ca) || isInline(tls.cert)) {
+      if (isInlinePem(tls.ca) || isInlinePem(tls.cert)) {
         throw new ClusterduckError(
           "CONFIG_INVALID",
           `Cannot write certificates: ${options.section}.tls contains inline certificates, not file paths`,
@@ -76,7 +76,7 @@ async function generate(
   const wallMs = Date.now();
   if ((await readPem(files.cert)) === null) {
     const authority = await createAuthority({ cluster: TIER_NAME, wallMs });
-    await createPair(
+    await createKeyPairFiles(
       files,
       authority,
       "a certificate authority",
@@ -86,7 +86,7 @@ async function generate(
   const authority = await readAuthority(files);
   const identity = { ...subject, cluster: authority.cluster };
   const pair = await issueCertificate(authority, { identity, hosts: defaultHosts(subject), wallMs });
-  await createPair(
+  await createKeyPairFiles(
     tls,
     pair,
     `a certificate for ${describeIdentity(subject)}`,

@@ -1,5 +1,5 @@
 import type { PeerCertificate } from "node:tls";
-import { shownCertificate } from "../tls/certificate.js";
+import { parsePeerCertificate } from "../tls/certificate.js";
 import type { Certificate } from "../tls/certificate.js";
 
 type AuthenticatedCall = {
@@ -9,5 +9,5 @@ type AuthenticatedCall = {
 /** The caller's verified certificate, or null without TLS. */
 export function callerCertificate(call: AuthenticatedCall): Certificate | null {
   const raw = call.getAuthContext().sslPeerCertificate?.raw;
-  return raw === undefined ? null : shownCertificate(raw);
+  return raw === undefined ? null : parsePeerCertificate(raw);
 }

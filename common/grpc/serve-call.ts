@@ -14,7 +14,7 @@ import type {
 import type { DescMethod, DescService, Message } from "@bufbuild/protobuf";
 import { ClusterduckError, messageOf } from "../errors.js";
 import type { Logger } from "../logging/logger.js";
-import { isOwnMade } from "../tls/certificate.js";
+import { isSelfSigned } from "../tls/certificate.js";
 import { GUEST_GRANT, describeCaller } from "../auth/roles.js";
 import type { Caller } from "../auth/roles.js";
 import { encodeResponse, encodeInSlices } from "./encode-response.js";
@@ -176,7 +176,7 @@ function contextOf(
     return { ...context, untriedSocket: untriedSocket(call.metadata, socketPath?.() ?? null) };
   if (certificate === null || identity === null) return context;
   // The names in a self-signed certificate prove nothing.
-  const certifiedHosts = isOwnMade(certificate) ? [] : [identity.name, ...certificate.hosts];
+  const certifiedHosts = isSelfSigned(certificate) ? [] : [identity.name, ...certificate.hosts];
   const { fingerprint, notBeforeMs, notAfterMs } = certificate;
   return { ...context, certificate: { fingerprint, notBeforeMs, notAfterMs }, certifiedHosts };
 }

@@ -4,12 +4,12 @@ import { checkServerIdentity, connect } from "node:tls";
 import type { ConnectionOptions, PeerCertificate, TLSSocket } from "node:tls";
 import { ClusterduckError } from "../errors.js";
 import type { Address } from "../model/address.js";
-import { shownCertificate } from "../tls/certificate.js";
+import { parsePeerCertificate } from "../tls/certificate.js";
 import { describeIdentity } from "../tls/identity.js";
-import { contextOptions, nameOf } from "../tls/material.js";
-import { endWithCertificate } from "../tls/peer-watch.js";
+import { tlsContextOptions, tlsFileLabel } from "../tls/material.js";
+import { watchPeerCertificate } from "../tls/peer-watch.js";
 import type { TlsSource } from "../tls/source.js";
-import { RENEW, complaintOfTime, issueCommand } from "../tls/words.js";
+import { RENEW_COMMAND, validityProblemOf, issueCommand } from "../tls/words.js";
 import { TransportError } from "./transport-error.js";
 
 /**
@@ -25,7 +25,7 @@ export function tlsConnector(
 ): TlsConnector {
   return connectorWith(
     { address, member },
-    () => ({ ...contextOptions(tls.material), ALPNProtocols: ["h2", ...protocols] }),
+    () => ({ ...tlsContextOptions(tls.material), ALPNProtocols: ["h2", ...protocols] }),
     () => tls.material.identity.cluster,
     tls,
   );
@@ -73,12 +73,12 @@ function connectorWith(
         // SNI does not allow IP addresses (RFC 6066). Any name will do, because `checkServer` checks the host.
         servername: isIP(host) === 0 ? host : "clusterduck",
         checkServerIdentity: (_name, certificate) => {
-          lastFingerprint = shownCertificate(certificate.raw).fingerprint;
+          lastFingerprint = parsePeerCertificate(certificate.raw).fingerprint;
           return checkServer({ address, host, member }, certificate, tier());
         },
       });
       if (tls !== null)
-        socket.once("secureConnect", () => endWithCertificate(socket, tls, { onEnd: () => undefined }));
+        socket.once("secureConnect", () => watchPeerCertificate(socket, tls, { onEnd: () => undefined }));
       return socket;
     },
     serverFingerprint: () => lastFingerprint,
@@ -96,7 +96,7 @@ function checkServer(
   given: PeerCertificate,
   cluster: string | null,
 ): ClusterduckError | undefined {
-  const { identity, commonName, hosts } = shownCertificate(given.raw);
+  const { identity, commonName, hosts } = parsePeerCertificate(given.raw);
   const untrusted = (why: string, hint: string): ClusterduckError =>
     new ClusterduckError("UNAUTHENTICATED", `Cannot trust ${address}: ${why}`, { hint });
   if (identity?.role !== "member") {
@@ -126,7 +126,7 @@ function checkServer(
 
 /** Rewrites the error of a TLS call to name the local files involved and the remedy. */
 export function explainTls(error: ClusterduckError, address: string, tls: TlsSource): ClusterduckError {
-  const cert = nameOf(tls.config, "cert");
+  const cert = tlsFileLabel(tls.config, "cert");
   if (error.code === "UNAUTHENTICATED" || error.code === "PERMISSION_DENIED") {
     // The server's message is about this client's certificate.
     const what = error.code === "UNAUTHENTICATED" ? "rejected" : "does not allow this request with";
@@ -144,7 +144,7 @@ export function explainTls(error: ClusterduckError, address: string, tls: TlsSou
     case "certificateExpired":
       return untrusted(
         "its certificate or its CA certificate has expired",
-        `Run ${RENEW} on the host that has the CA key, then copy the new files to the coordinator`,
+        `Run ${RENEW_COMMAND} on the host that has the CA key, then copy the new files to the coordinator`,
       );
     case "certificateNotYetValid":
       return untrusted(
@@ -153,7 +153,7 @@ export function explainTls(error: ClusterduckError, address: string, tls: TlsSou
       );
     case "unknownIssuer":
       return untrusted(
-        `its certificate is not signed by a CA in ${nameOf(tls.config, "ca")}`,
+        `its certificate is not signed by a CA in ${tlsFileLabel(tls.config, "ca")}`,
         "Use the coordinators' ca.crt as the CA file; `duckctl tls show FILE` shows a certificate's issuer",
       );
     case "wrongPurpose":
@@ -167,7 +167,7 @@ export function explainTls(error: ClusterduckError, address: string, tls: TlsSou
         "Configure certificates on the coordinator (coordinator.tls), or connect without certificates",
       );
     default: {
-      const validityProblem = complaintOfTime(tls.material.own, tls.wallMs());
+      const validityProblem = validityProblemOf(tls.material.own, tls.wallMs());
       // If the client's own certificate is outside its validity period, that is the likely cause.
       return validityProblem === null
         ? error

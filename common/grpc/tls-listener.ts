@@ -9,13 +9,13 @@ import type { ListenConfig } from "../config/model.js";
 import { ClusterduckError, messageOf } from "../errors.js";
 import type { Logger } from "../logging/logger.js";
 import { limitConnections } from "../net/connection-limit.js";
-import { describeCertificate, shownCertificate } from "../tls/certificate.js";
+import { describeCertificate, parsePeerCertificate } from "../tls/certificate.js";
 import type { Certificate } from "../tls/certificate.js";
 import { offersStream, readClientHello } from "../tls/client-hello.js";
-import { nameOf, serverOptions } from "../tls/material.js";
-import { endWithCertificate } from "../tls/peer-watch.js";
+import { tlsFileLabel, tlsServerOptions } from "../tls/material.js";
+import { watchPeerCertificate } from "../tls/peer-watch.js";
 import type { TlsView } from "../tls/source.js";
-import { complaintOfPeer } from "../tls/words.js";
+import { peerProblemOf } from "../tls/words.js";
 import { RefusalLog } from "./refusal-log.js";
 
 export type TlsListener = {
@@ -74,7 +74,7 @@ export function createTlsListener(server: Server, options: TlsListenOptions): Tl
   const refusals = new Map<string, Refusal>();
   const refusalLog = new RefusalLog(logger);
   const tlsServer = createServer({
-    ...serverOptions(tls.material),
+    ...tlsServerOptions(tls.material),
     requestCert: true,
     rejectUnauthorized: false,
     handshakeTimeout: HANDSHAKE_TIMEOUT_MS,
@@ -106,7 +106,7 @@ export function createTlsListener(server: Server, options: TlsListenOptions): Tl
     fields: Readonly<Record<string, unknown>>,
   ): void => {
     const from = socket.remoteAddress ?? "unknown";
-    refusalLog.warn(from, "tls.refused", { from, ...fields, ca: nameOf(tls.config, "ca") });
+    refusalLog.warn(from, "tls.refused", { from, ...fields, ca: tlsFileLabel(tls.config, "ca") });
   };
 
   const sockets = new Set<TLSSocket>();
@@ -121,7 +121,7 @@ export function createTlsListener(server: Server, options: TlsListenOptions): Tl
     if (isVouchedFor) socket.authorized = true;
     const refusal = refusalFor(socket, certificate, tls.wallMs());
     if (refusal === null) {
-      endWithCertificate(socket, tls, {
+      watchPeerCertificate(socket, tls, {
         onEnd: (ended, why) =>
           logger.info("tls.ended", {
             from: socket.remoteAddress,
@@ -175,7 +175,7 @@ export function createTlsListener(server: Server, options: TlsListenOptions): Tl
   tlsServer.on("tlsClientError", (error, socket) =>
     logRefusal(socket, { reason: describeHandshakeError(error) }),
   );
-  const unsubscribe = tls.onChange((material) => tlsServer.setSecureContext(serverOptions(material)));
+  const unsubscribe = tls.onChange((material) => tlsServer.setSecureContext(tlsServerOptions(material)));
 
   return {
     listen: async (at) => {
@@ -226,7 +226,7 @@ function refusalFor(
   wallMs: number,
 ): { readonly certificate: string; readonly error: ClusterduckError } | null {
   if (socket.authorized) return null;
-  const { message, hint } = complaintOfPeer(String(socket.authorizationError), certificate, {
+  const { message, hint } = peerProblemOf(String(socket.authorizationError), certificate, {
     wallMs,
     expected: "client",
   });
@@ -239,7 +239,7 @@ function refusalFor(
 function certificateOf(socket: TLSSocket): Certificate | null {
   // Node.js returns an empty object if there is no certificate.
   const { raw } = socket.getPeerCertificate() as { readonly raw?: Buffer };
-  return raw === undefined ? null : shownCertificate(raw);
+  return raw === undefined ? null : parsePeerCertificate(raw);
 }
 
 function describeHandshakeError(error: Error): string {

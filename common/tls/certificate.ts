@@ -4,9 +4,9 @@ import { ClusterduckError } from "../errors.js";
 import { describeIdentity, identityOfUris } from "./identity.js";
 import type { TlsIdentity } from "./identity.js";
 
-/** What we read of a certificate. */
+/** The parsed fields of an X.509 certificate. */
 export type Certificate = {
-  /** Null: none of ours, or a certificate authority. */
+  /** Null for a CA, or for a certificate without a clusterduck identity. */
   readonly identity: TlsIdentity | null;
   readonly commonName: string;
   /** DNS names and IP addresses, in the certificate's order. */
@@ -25,9 +25,8 @@ export type Certificate = {
 const BLOCK = /-----BEGIN CERTIFICATE-----[\s\S]*?-----END CERTIFICATE-----/g;
 
 /**
- * The certificates of a PEM text, in its order; what stands around them is passed over.
- * @param source Where the text comes from, for the message.
- * @throws ClusterduckError CONFIG_INVALID when there is none, or one cannot be read.
+ * Parses all certificates of a PEM text, in order, and ignores other content. `source` names it in errors.
+ * @throws ClusterduckError CONFIG_INVALID if there is none, or one is corrupt.
  */
 export function parseCertificates(pem: string, source: string): readonly [Certificate, ...Certificate[]] {
   const [first, ...others] = pem.match(BLOCK) ?? [];
@@ -52,26 +51,26 @@ export function parseCertificates(pem: string, source: string): readonly [Certif
   return [parse(first), ...others.map(parse)];
 }
 
-/** Those that were shown lately: one connection asks for the same five times, and OpenSSL 3 is slow to read one. */
-const shown = new Map<string, Certificate>();
-const SHOWN_MAX = 256;
+/** Each connection parses the same certificate about five times, and that is slow in OpenSSL 3. */
+const peerCache = new Map<string, Certificate>();
+const PEER_CACHE_MAX = 256;
 
-/** The one that the other end of a connection has shown. @param raw DER. */
-export function shownCertificate(raw: Buffer): Certificate {
+/** Parses a peer's DER certificate, with caching. */
+export function parsePeerCertificate(raw: Buffer): Certificate {
   const key = hash("sha256", raw);
-  const certificate = shown.get(key) ?? readCertificate(new X509Certificate(raw));
-  if (shown.size >= SHOWN_MAX) shown.clear();
-  shown.set(key, certificate);
+  const certificate = peerCache.get(key) ?? readCertificate(new X509Certificate(raw));
+  if (peerCache.size >= PEER_CACHE_MAX) peerCache.clear();
+  peerCache.set(key, certificate);
   return certificate;
 }
 
-/** Strangers show what they like, and OpenSSL passes it on: names that are empty, addresses and dates that are none. */
+/** Tolerates untrusted input: OpenSSL lets empty names and invalid addresses and dates through. */
 export function readCertificate(x509: X509Certificate): Certificate {
   const { subject = "", issuer = "" } = x509 as Partial<X509Certificate>;
   const names = splitAltNames(x509.subjectAltName ?? "");
-  const of = (kind: string): readonly string[] =>
+  const valuesOf = (kind: string): readonly string[] =>
     names.filter((each) => each.kind === kind).map(({ value }) => value);
-  const uris = of("URI");
+  const uris = valuesOf("URI");
   return {
     identity: x509.ca ? null : identityOfUris(uris),
     commonName: /^CN=(.*)$/m.exec(subject)?.[1] ?? "",
@@ -84,7 +83,7 @@ export function readCertificate(x509: X509Certificate): Certificate {
     ),
     uris,
     notBeforeMs: Date.parse(x509.validFrom) || 0,
-    // NaN would never be over.
+    // An invalid date counts as expired. NaN would never expire.
     notAfterMs: Date.parse(x509.validTo) || 0,
     fingerprint: x509.fingerprint256.replaceAll(":", "").toLowerCase(),
     issuer: /^CN=(.*)$/m.exec(issuer)?.[1] ?? issuer.replaceAll("\n", ", "),
@@ -93,40 +92,39 @@ export function readCertificate(x509: X509Certificate): Certificate {
   };
 }
 
-/** Whose it is, in words: `agent "a1"`, or what stands in its subject. */
+/** The holder, for messages: `agent "a1"`, or else the common name. */
 export function describeCertificate(certificate: Pick<Certificate, "identity" | "commonName">): string {
   const { identity, commonName } = certificate;
   return identity === null ? JSON.stringify(commonName) : describeIdentity(identity);
 }
 
-/** Whether a way of signatures leads from a certificate over `between` to one of `authorities`. */
+/** Whether the certificate chains to one of `authorities`, directly or through `intermediates`. */
 export function isSignedBy(
   certificate: Certificate,
   authorities: readonly Certificate[],
-  between: readonly Certificate[] = [],
+  intermediates: readonly Certificate[] = [],
 ): boolean {
   const isIssuer = (issuer: Certificate): boolean =>
     certificate.x509.checkIssued(issuer.x509) && certificate.x509.verify(issuer.x509.publicKey);
   if (authorities.some(isIssuer)) return true;
-  return between.some(
+  return intermediates.some(
     (issuer) =>
       issuer.isAuthority &&
       isIssuer(issuer) &&
       isSignedBy(
         issuer,
         authorities,
-        between.filter((each) => each !== issuer),
+        intermediates.filter((each) => each !== issuer),
       ),
   );
 }
 
-/** Its holder made it: it proves nothing, but that who shows it has its key. */
-export function isOwnMade({ x509 }: Pick<Certificate, "x509">): boolean {
+export function isSelfSigned({ x509 }: Pick<Certificate, "x509">): boolean {
   try {
-    // Not checkIssued(), which also asks whether it may sign others.
+    // Not checkIssued(), which also requires the right to sign certificates.
     return x509.issuer === x509.subject && x509.verify(x509.publicKey);
   } catch {
-    // Its key is none.
+    // The public key is invalid.
     return false;
   }
 }
@@ -141,13 +139,13 @@ export function validityAt(
   return wallMs > notAfterMs ? "expired" : "valid";
 }
 
-/** Node writes `DNS:a, IP Address:10.0.0.1, URI:x`, and a value with unusual characters as a JSON string. */
+/** Node.js writes `DNS:a, IP Address:10.0.0.1, URI:x`, and a value with unusual characters as a JSON string. */
 function splitAltNames(text: string): readonly { readonly kind: string; readonly value: string }[] {
   const pattern = /([A-Za-z ]+):("(?:[^"\\]|\\.)*"|[^,]*)(?:, |$)/y;
   const names: { kind: string; value: string }[] = [];
   for (let match = pattern.exec(text); match !== null; match = pattern.exec(text)) {
-    const [, kind = "", written = ""] = match;
-    names.push({ kind, value: written.startsWith('"') ? (JSON.parse(written) as string) : written });
+    const [, kind = "", raw = ""] = match;
+    names.push({ kind, value: raw.startsWith('"') ? (JSON.parse(raw) as string) : raw });
     if (pattern.lastIndex >= text.length) break;
   }
   return names;

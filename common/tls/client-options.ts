@@ -6,29 +6,28 @@ import { ClusterduckError, messageOf } from "../errors.js";
 import { publicHost } from "../model/address.js";
 import type { Address } from "../model/address.js";
 
-/** The part of Node's TLS options that a check sets; undici's `tls` takes the same. */
-export type TlsMaterial = Pick<
+/** The TLS options of a health check, for Node.js and undici. */
+export type ClientTlsOptions = Pick<
   ConnectionOptions,
   "ca" | "cert" | "key" | "servername" | "rejectUnauthorized"
 >;
 
 /**
- * TLS options for one connection; undefined when the check uses no TLS. Files are read at every call,
- * so that renewed ones count from the next connection on.
- * @throws ClusterduckError CONFIG_UNREADABLE that names the file.
+ * Reads the files for each connection, so that renewed certificates apply. Undefined if the check uses no TLS.
+ * @throws ClusterduckError CONFIG_UNREADABLE
  */
-export async function loadTls(
+export async function loadClientTls(
   option: TlsOption | undefined,
   address: Address,
-): Promise<TlsMaterial | undefined> {
+): Promise<ClientTlsOptions | undefined> {
   if (option === undefined || option === false) return undefined;
   const settings = option === true ? {} : option;
   const [ca, cert, key] = await Promise.all([
-    readSecret(settings.ca_file, "tls.ca_file"),
-    readSecret(settings.cert_file, "tls.cert_file"),
-    readSecret(settings.key_file, "tls.key_file"),
+    readOptionFile(settings.ca_file, "tls.ca_file"),
+    readOptionFile(settings.cert_file, "tls.cert_file"),
+    readOptionFile(settings.key_file, "tls.key_file"),
   ]);
-  const servername = settings.server_name ?? nameOf(address);
+  const servername = settings.server_name ?? sniName(address);
   return {
     ...(ca === undefined ? {} : { ca }),
     ...(cert === undefined ? {} : { cert }),
@@ -38,13 +37,10 @@ export async function loadTls(
   };
 }
 
-/**
- * A file of the host that an option names, as text.
- * @throws ClusterduckError CONFIG_UNREADABLE that names option and file.
- */
-export async function readSecret(path: string, option: string): Promise<string>;
-export async function readSecret(path: string | undefined, option: string): Promise<string | undefined>;
-export async function readSecret(path: string | undefined, option: string): Promise<string | undefined> {
+/** Reads the file that a configuration option names. @throws ClusterduckError CONFIG_UNREADABLE */
+export async function readOptionFile(path: string, option: string): Promise<string>;
+export async function readOptionFile(path: string | undefined, option: string): Promise<string | undefined>;
+export async function readOptionFile(path: string | undefined, option: string): Promise<string | undefined> {
   if (path === undefined) return undefined;
   try {
     return await readFile(path, "utf8");
@@ -55,13 +51,13 @@ export async function readSecret(path: string | undefined, option: string): Prom
   }
 }
 
-/** When a peer's certificate expires, in Unix milliseconds. Null: the peer has shown none. */
-export function certificateEnd(certificate: Partial<PeerCertificate> | undefined): number | null {
+/** When a peer's certificate expires, in Unix milliseconds. Null if the peer presented none. */
+export function certificateExpiryMs(certificate: Partial<PeerCertificate> | undefined): number | null {
   const endMs = Date.parse(certificate?.valid_to ?? "");
   return Number.isNaN(endMs) ? null : endMs;
 }
 
-/** SNI must not be an IP address (RFC 6066); Node then verifies the address against the certificate itself. */
-function nameOf(address: Address): string | undefined {
+/** SNI must not be an IP address (RFC 6066). Without SNI, Node.js verifies the certificate against the address. */
+function sniName(address: Address): string | undefined {
   return address.kind === "tcp" && isIP(address.host) === 0 ? publicHost(address.host) : undefined;
 }

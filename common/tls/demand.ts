@@ -2,7 +2,7 @@ import { ClusterduckError } from "../errors.js";
 import { isLoopbackHost } from "../net/loopback.js";
 import type { ListenConfig } from "../config/model.js";
 
-/** Beyond loopback anybody may knock, so certificates say who may come in. @throws ClusterduckError LISTEN_FAILED */
+/** Requires TLS on every address except loopback. @throws ClusterduckError LISTEN_FAILED */
 export function assertMayListen(listen: ListenConfig, hasTls: boolean): void {
   if (hasTls || isLoopbackHost(listen.host)) return;
   const { host, port } = listen;

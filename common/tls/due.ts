@@ -2,13 +2,12 @@ import type { Certificate } from "./certificate.js";
 
 type Validity = Pick<Certificate, "notBeforeMs" | "notAfterMs">;
 
-/** A third of the lifetime, but no more than this, milliseconds. */
+/** Renewal is due for the last third of the lifetime, but at most for this long. */
 const RENEW_BEFORE_MAX_MS = 30 * 86_400_000;
 
-/** Of those that agents make for themselves, and replace half-way: a host may be off for a month and still be known. Milliseconds. */
-export const OWN_LIFETIME_MS = 90 * 86_400_000;
+/** Agents renew their self-signed certificates halfway, so a host can be off for a month and still connect. */
+export const SELF_SIGNED_LIFETIME_MS = 90 * 86_400_000;
 
-/** Whether a certificate should be renewed, or should have been. */
-export function isDue({ notBeforeMs, notAfterMs }: Validity, wallMs: number): boolean {
+export function isRenewalDue({ notBeforeMs, notAfterMs }: Validity, wallMs: number): boolean {
   return notAfterMs - wallMs < Math.min(RENEW_BEFORE_MAX_MS, (notAfterMs - notBeforeMs) / 3);
 }

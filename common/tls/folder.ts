@@ -11,7 +11,7 @@ import { describeIdentity } from "./identity.js";
 import type { TlsIdentity, TlsRole } from "./identity.js";
 import type { KeyPair } from "./issue.js";
 
-/* Where certificates lie, and how they get there: whole or not at all, keys for their owner alone. */
+/* Names, reads and writes certificate files. Writes are atomic, and new keys are readable only by their owner. */
 
 export const DEFAULT_TLS_FOLDER = "/etc/clusterduck/tls";
 
@@ -25,10 +25,9 @@ export function leafFiles(folder: string, { role, name }: Pick<TlsIdentity, "rol
   return { cert: join(folder, `${role}-${name}.crt`), key: join(folder, `${role}-${name}.key`) };
 }
 
-/** Everything on a host calls its coordinator so. */
 const LOOPBACK_HOSTS = ["localhost", "127.0.0.1", "::1"];
 
-/** What a certificate is for when nobody says: a member is called by the name of its host, others by none. */
+/** A coordinator's certificate covers its name, its addresses and loopback. Other roles need no hosts. */
 export function defaultHosts({ role, name }: Pick<TlsIdentity, "role" | "name">): readonly string[] {
   if (role !== "member") return [];
   const own = name === hostname() ? localAddresses() : [];
@@ -36,18 +35,22 @@ export function defaultHosts({ role, name }: Pick<TlsIdentity, "role" | "name">)
   return [...named, ...own, ...LOOPBACK_HOSTS];
 }
 
-/** A member is always reached over loopback too. */
+/** Local programs always reach a coordinator over loopback. */
 export function withLoopback(role: TlsRole, hosts: readonly string[]): readonly string[] {
   return role === "member" ? [...new Set([...hosts, ...LOOPBACK_HOSTS])] : hosts;
 }
 
 /**
- * Writes a pair that was not there before.
- * @param what Whose it is, for the message.
- * @throws ClusterduckError CONFLICT when one of the files exists; then nothing was written. DISK_FAILED.
+ * Writes a new certificate and key. `what` and `hint` are for the error message.
+ * @throws ClusterduckError DISK_FAILED, or CONFLICT if either file exists. Nothing is written then.
  */
-export async function createPair(files: PairFiles, pair: KeyPair, what: string, hint: string): Promise<void> {
-  await inFolder(files.key);
+export async function createKeyPairFiles(
+  files: PairFiles,
+  pair: KeyPair,
+  what: string,
+  hint: string,
+): Promise<void> {
+  await makeParentFolder(files.key);
   await createFile(files.key, pair.key, 0o600, { what, hint });
   try {
     await createFile(files.cert, pair.cert, 0o644, { what, hint });
@@ -57,20 +60,20 @@ export async function createPair(files: PairFiles, pair: KeyPair, what: string, 
   }
 }
 
-/** Replaces a pair; owner and mode of files that were there stay, as a program may run as another user. Between the two files a reader may see halves that do not fit: it looks again. */
-export async function replacePair(files: PairFiles, pair: KeyPair): Promise<void> {
+/** The two files are not replaced together, so a reader may briefly see a mismatch and must retry. */
+export async function replaceKeyPairFiles(files: PairFiles, pair: KeyPair): Promise<void> {
   await replaceFile(files.key, pair.key, 0o600);
   await replaceFile(files.cert, pair.cert, 0o644);
 }
 
-/** Replaces a file as a whole, or makes it, with its folder. */
+/** Writes a file atomically. An existing file keeps its mode and, if possible, its owner: another user may need it. */
 export async function replaceFile(file: string, text: string, mode: number): Promise<void> {
-  await inFolder(file);
+  await makeParentFolder(file);
   await withTemporary(file, text, mode, async (temporary) => {
-    const before = await statOrNull(file);
-    if (before !== null) {
-      await chmod(temporary, before.mode & 0o777);
-      if (process.getuid?.() === 0) await chown(temporary, before.uid, before.gid);
+    const existing = await statOrNull(file);
+    if (existing !== null) {
+      await chmod(temporary, existing.mode & 0o777);
+      if (process.getuid?.() === 0) await chown(temporary, existing.uid, existing.gid);
     }
     await rename(temporary, file);
   });
@@ -117,10 +120,10 @@ export async function readAuthority(
   return { cert, key, certificate, cluster };
 }
 
-export type FoundCertificate = { readonly file: string; readonly certificate: Certificate };
+export type CertificateFile = { readonly file: string; readonly certificate: Certificate };
 
-/** The first certificate of each file, the authority first. @throws ClusterduckError NOT_FOUND, CONFIG_INVALID */
-export async function listCertificates(folder: string): Promise<readonly FoundCertificate[]> {
+/** The first certificate of each file, CAs first. @throws ClusterduckError NOT_FOUND, CONFIG_INVALID */
+export async function listCertificates(folder: string): Promise<readonly CertificateFile[]> {
   let names: readonly string[];
   try {
     names = await readdir(folder);
@@ -138,13 +141,13 @@ export async function listCertificates(folder: string): Promise<readonly FoundCe
 }
 
 /** @throws ClusterduckError NOT_FOUND, CONFIG_UNREADABLE, CONFIG_INVALID */
-export async function readCertificateFile(file: string): Promise<FoundCertificate> {
+export async function readCertificateFile(file: string): Promise<CertificateFile> {
   const pem = await readPem(file);
   if (pem === null) throw new ClusterduckError("NOT_FOUND", `File "${file}" does not exist`);
   return { file, certificate: parseCertificates(pem, `"${file}"`)[0] };
 }
 
-/** Null: there is no such file. @throws ClusterduckError CONFIG_UNREADABLE */
+/** Returns null if the file does not exist. @throws ClusterduckError CONFIG_UNREADABLE */
 export async function readPem(file: string): Promise<string | null> {
   try {
     return await readFile(file, "utf8");
@@ -154,7 +157,7 @@ export async function readPem(file: string): Promise<string | null> {
   }
 }
 
-async function inFolder(file: string): Promise<void> {
+async function makeParentFolder(file: string): Promise<void> {
   try {
     await mkdir(dirname(file), { recursive: true, mode: 0o755 });
   } catch (cause) {
@@ -162,20 +165,20 @@ async function inFolder(file: string): Promise<void> {
   }
 }
 
-/** Appears under its name with all of its text, and only where nothing was. */
+/** Creates a file atomically, and fails if it exists. */
 async function createFile(
   file: string,
   text: string,
   mode: number,
-  told: { readonly what: string; readonly hint: string },
+  conflict: { readonly what: string; readonly hint: string },
 ): Promise<void> {
   await withTemporary(file, text, mode, async (temporary) => {
     try {
       await link(temporary, file);
     } catch (cause) {
       if ((cause as NodeJS.ErrnoException).code !== "EEXIST") throw cause;
-      throw new ClusterduckError("CONFLICT", `Cannot create ${told.what}: "${file}" already exists`, {
-        hint: told.hint,
+      throw new ClusterduckError("CONFLICT", `Cannot create ${conflict.what}: "${file}" already exists`, {
+        hint: conflict.hint,
       });
     } finally {
       await rm(temporary, { force: true });
@@ -215,8 +218,8 @@ function unwritable(file: string, cause: unknown): ClusterduckError {
   );
 }
 
-/** What a file is for, in the words of a list. */
-export function purposeOf(certificate: Certificate): string {
+/** The certificate's holder, for listings. */
+export function describeHolder(certificate: Certificate): string {
   if (certificate.identity !== null) return describeIdentity(certificate.identity);
   return certificate.isAuthority ? "CA" : JSON.stringify(certificate.commonName);
 }

@@ -10,7 +10,7 @@ import {
 } from "./identity.js";
 import { fc } from "../../test/support/properties.js";
 
-test("an identity comes back from its URI as it went in", () => {
+test("an identity survives a round trip through its URI", () => {
   const cluster = fc.stringMatching(/^[A-Za-z0-9][A-Za-z0-9_.-]{0,63}$/);
   const name = fc.stringMatching(/^[A-Za-z0-9_][A-Za-z0-9_.:@-]{0,127}$/);
   fc.assert(
@@ -20,7 +20,7 @@ test("an identity comes back from its URI as it went in", () => {
   );
 });
 
-test("no text but the one that we write is an identity", () => {
+test("only the canonical URI form is accepted", () => {
   for (const uri of [
     "clusterduck://prod/member",
     "clusterduck://prod/member/",
@@ -49,13 +49,13 @@ test("a certificate with two identities has none", () => {
   assert.equal(identityOfUris([]), null);
 });
 
-test("names are what ids of coordinators and agents can be", () => {
+test("certificate names follow the rules for coordinator and agent ids", () => {
   assert.ok(isTlsName("host-1.example.org") && isTlsName("a@b:1"));
   assert.ok(!isTlsName("") && !isTlsName("a/b") && !isTlsName("-a") && !isTlsName("a".repeat(129)));
   assert.ok(isTierName("prod") && !isTierName("a b") && !isTierName("a:1"));
 });
 
-test("an agent's certificate may name the clusters that it may know of, and gives it no role", () => {
+test("an agent's certificate can restrict its clusters, but cannot grant a role", () => {
   const agent = { role: "agent", name: "a1", cluster: "prod" } as const;
   const limited = { ...agent, grant: { role: "viewer", clusters: ["web"] } } as const;
 

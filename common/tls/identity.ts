@@ -2,25 +2,25 @@ import { ROLES } from "../auth/roles.js";
 import type { Grant } from "../auth/roles.js";
 
 /**
- * What the holder of a certificate may do: vote in the tier, report as an agent, ask and tell as an operator, or
- * subscribe as an Envoy to the configuration of the balancer that it names.
+ * Certificate roles: a coordinator (`member`), an agent, an operator or tool (`client`), or an Envoy that subscribes to
+ * the configuration of the named load balancer.
  */
 export const TLS_ROLES = ["member", "agent", "client", "balancer"] as const;
 export type TlsRole = (typeof TLS_ROLES)[number];
 
-/** Who a certificate says that its holder is. */
+/** The identity in a certificate, stored as a URI subject alternative name. */
 export type TlsIdentity = {
   readonly role: TlsRole;
-  /** A coordinator's or an agent's id; a person's or a tool's name for clients; a balancer's name for its proxies. */
+  /** A coordinator or agent id, a client's name, or a load balancer's name. */
   readonly name: string;
-  /** The tier, as it was named when its certificate authority was made. */
+  /** The installation's name, chosen when its CA was created. Not a cluster of nodes. */
   readonly cluster: string;
-  /** For clients that may not do everything, and agents that may not know everything. */
+  /** Restricts a client's permissions, or the clusters that an agent may see. */
   readonly grant?: Grant;
 };
 
 const SCHEME = "clusterduck://";
-/** As wide as the ids of coordinators and agents. */
+/** Allows every coordinator and agent id. */
 const TLS_NAME = /^[A-Za-z0-9_][A-Za-z0-9_.:@-]{0,127}$/;
 const TIER_NAME = /^[A-Za-z0-9][A-Za-z0-9_.-]{0,63}$/;
 
@@ -28,19 +28,18 @@ export function isTlsName(name: string): boolean {
   return TLS_NAME.test(name);
 }
 
-/** Whether a tier can have this name: it becomes the host part of a URI. */
+/** The name must be valid as the host part of a URI. */
 export function isTierName(name: string): boolean {
   return TIER_NAME.test(name);
 }
 
-export function isTlsRole(word: string): word is TlsRole {
-  return TLS_ROLES.some((role) => role === word);
+export function isTlsRole(text: string): text is TlsRole {
+  return TLS_ROLES.some((role) => role === text);
 }
 
 /**
- * The form in which an identity stands among a certificate's names: `clusterduck://prod/member/c1`, or
- * `clusterduck://prod/client/alice?role=viewer&cluster=web`. Programs from before there were roles take the latter for
- * nobody's, and so let nobody do more than was meant.
+ * Returns `clusterduck://prod/member/c1` or `clusterduck://prod/client/alice?role=viewer&cluster=web`. Older versions
+ * without roles reject the second form, so they never grant more than intended.
  */
 export function identityUri({ role, name, cluster, grant }: TlsIdentity): string {
   const uri = `${SCHEME}${cluster}/${role}/${encodeURIComponent(name)}`;
@@ -49,7 +48,7 @@ export function identityUri({ role, name, cluster, grant }: TlsIdentity): string
   return `${uri}?role=${grant.role}${clusters.join("")}`;
 }
 
-/** Null for anything that `identityUri` does not make: an identity is read exactly or not at all. */
+/** Accepts only the exact output of `identityUri`. Returns null for anything else. */
 export function parseIdentityUri(uri: string): TlsIdentity | null {
   if (!uri.startsWith(SCHEME)) return null;
   const [path = "", query] = uri.slice(SCHEME.length).split("?");
@@ -58,24 +57,24 @@ export function parseIdentityUri(uri: string): TlsIdentity | null {
   const name = decode(encoded);
   if (name === null || !isTlsName(name)) return null;
   const grant = query === undefined ? undefined : parseGrant(query);
-  if (grant === null || (grant !== undefined && !mayBeLimited(role, grant))) return null;
+  if (grant === null || (grant !== undefined && !isGrantAllowed(role, grant))) return null;
   const identity = { role, name, cluster, ...(grant === undefined ? {} : { grant }) };
   return identityUri(identity) === uri ? identity : null;
 }
 
-/** An agent's certificate limits what it knows of, and says nothing of what it does. */
-function mayBeLimited(role: TlsRole, grant: Grant): boolean {
+/** An agent's grant can only restrict the clusters that it sees. */
+function isGrantAllowed(role: TlsRole, grant: Grant): boolean {
   return role === "client" || (role === "agent" && grant.role === "viewer" && grant.clusters !== null);
 }
 
 function parseGrant(query: string): Grant | null {
-  const words = new URLSearchParams(query);
-  const role = ROLES.find((each) => each === words.get("role"));
-  const clusters = words.getAll("cluster");
+  const params = new URLSearchParams(query);
+  const role = ROLES.find((each) => each === params.get("role"));
+  const clusters = params.getAll("cluster");
   return role === undefined ? null : { role, clusters: clusters.length === 0 ? null : clusters };
 }
 
-/** Of all URIs of a certificate. Two identities are none: nobody may choose who to be. */
+/** Returns null unless there is exactly one clusterduck URI, so that a holder cannot choose between identities. */
 export function identityOfUris(uris: readonly string[]): TlsIdentity | null {
   const ours = uris.filter((uri) => uri.startsWith(SCHEME));
   const [only] = ours;

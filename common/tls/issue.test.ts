@@ -4,14 +4,14 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
-import { isOwnMade, isSignedBy, parseCertificates, validityAt } from "./certificate.js";
-import { OWN_LIFETIME_MS } from "./due.js";
+import { isSelfSigned, isSignedBy, parseCertificates, validityAt } from "./certificate.js";
+import { SELF_SIGNED_LIFETIME_MS } from "./due.js";
 import type { TlsRole } from "./identity.js";
 import {
   AUTHORITY_LIFETIME_MS,
   LEAF_LIFETIME_MS,
   createAuthority,
-  createOwnCertificate,
+  createSelfSigned,
   issueCertificate,
   renewAuthority,
 } from "./issue.js";
@@ -21,7 +21,7 @@ const NOW = Date.UTC(2026, 10, 22);
 const identity = (role: TlsRole, name = "x1") => ({ role, name, cluster: "prod" });
 const read = ({ cert }: KeyPair) => parseCertificates(cert, "test")[0];
 
-test("a certificate tells who its holder is, where it is reached, and by whom it is signed", async () => {
+test("a certificate contains its holder's identity, hosts and issuer", async () => {
   const authority = await createAuthority({ cluster: "prod", wallMs: NOW });
 
   const pair = await issueCertificate(authority, {
@@ -41,21 +41,21 @@ test("a certificate tells who its holder is, where it is reached, and by whom it
   assert.equal(read(authority).identity, null);
 });
 
-test("a certificate of its holder's own making says who that is, and no authority has signed it", async () => {
+test("a self-signed certificate has an identity and does not verify against the CA", async () => {
   const authority = await createAuthority({ cluster: "prod", wallMs: NOW });
 
-  const own = read(await createOwnCertificate(identity("agent"), { wallMs: NOW }));
+  const own = read(await createSelfSigned(identity("agent"), { wallMs: NOW }));
   const signed = read(
     await issueCertificate(authority, { identity: identity("agent"), hosts: [], wallMs: NOW }),
   );
 
-  assert.deepEqual([isOwnMade(own), isOwnMade(signed)], [true, false]);
+  assert.deepEqual([isSelfSigned(own), isSelfSigned(signed)], [true, false]);
   assert.deepEqual([own.identity, own.hosts], [identity("agent"), []]);
-  assert.equal(own.notAfterMs, NOW + OWN_LIFETIME_MS);
+  assert.equal(own.notAfterMs, NOW + SELF_SIGNED_LIFETIME_MS);
   assert.ok(!isSignedBy(own, [read(authority)]));
 });
 
-test("another authority of the same tier has signed nothing of it", async () => {
+test("a certificate does not verify against another CA of the same installation", async () => {
   const [one, two] = await Promise.all([1, 2].map(() => createAuthority({ cluster: "prod", wallMs: NOW })));
   assert.ok(one !== undefined && two !== undefined);
 
@@ -65,7 +65,7 @@ test("another authority of the same tier has signed nothing of it", async () => 
   assert.ok(isSignedBy(leaf, [read(two), read(one)]));
 });
 
-test("a certificate holds a little before it was made, and never longer than its authority", async () => {
+test("a certificate is backdated, and never outlives its CA", async () => {
   const authority = await createAuthority({ cluster: "prod", wallMs: NOW, lifetimeMs: 60_000 });
 
   const leaf = read(
@@ -86,7 +86,7 @@ test("a certificate holds a little before it was made, and never longer than its
   );
 });
 
-test("a renewed authority vouches for what was signed before, and the old one for what is signed after", async () => {
+test("certificates verify against both the old and the renewed CA", async () => {
   const before = await createAuthority({ cluster: "prod", wallMs: NOW });
   const after = await renewAuthority(before, { wallMs: NOW + 1e9 });
 
@@ -100,7 +100,7 @@ test("a renewed authority vouches for what was signed before, and the old one fo
   assert.notEqual(read(after).fingerprint, read(before).fingerprint);
 });
 
-test("a damaged authority is told before anything is signed", async () => {
+test("a corrupt CA is reported before anything is signed", async () => {
   const authority = await createAuthority({ cluster: "prod", wallMs: NOW });
 
   await assert.rejects(
@@ -112,11 +112,11 @@ test("a damaged authority is told before anything is signed", async () => {
   );
 });
 
-test("openssl takes members for servers and clients, and agents and clients for clients only", async () => {
+test("openssl accepts coordinator certificates for servers and clients, and other roles only for clients", async () => {
   const wallMs = Date.now();
   const authority = await createAuthority({ cluster: "prod", wallMs });
   const folder = mkdtempSync(join(tmpdir(), "duck-issue-"));
-  const isTaken = (file: string, purpose: string): boolean => {
+  const isAccepted = (file: string, purpose: string): boolean => {
     try {
       execFileSync(
         "openssl",
@@ -141,8 +141,8 @@ test("openssl takes members for servers and clients, and agents and clients for 
       });
       writeFileSync(file, cert);
 
-      assert.ok(isTaken(file, "sslclient"), role);
-      assert.equal(isTaken(file, "sslserver"), role === "member", role);
+      assert.ok(isAccepted(file, "sslclient"), role);
+      assert.equal(isAccepted(file, "sslserver"), role === "member", role);
     }
   } finally {
     rmSync(folder, { recursive: true });

@@ -1,3 +1,4 @@
+/** Creates the certificate authority (CA) and signs certificates. */
 import "reflect-metadata";
 import { KeyObject, createPrivateKey, randomBytes, webcrypto } from "node:crypto";
 import { isIP } from "node:net";
@@ -16,7 +17,7 @@ import {
 import type { Extension, JsonGeneralName, JsonName } from "@peculiar/x509";
 import { formatDuration, formatRoughDuration } from "../text/duration.js";
 import { ClusterduckError } from "../errors.js";
-import { OWN_LIFETIME_MS } from "./due.js";
+import { SELF_SIGNED_LIFETIME_MS } from "./due.js";
 import type { TlsIdentity, TlsRole } from "./identity.js";
 import { identityUri } from "./identity.js";
 
@@ -24,13 +25,13 @@ import { identityUri } from "./identity.js";
 export type KeyPair = { readonly cert: string; readonly key: string };
 
 const DAY_MS = 86_400_000;
-/** Ten years: replacing an authority touches every host, and its key never leaves the host that issues. */
+/** Ten years, because replacing a CA affects every host, and its key never leaves the issuing host. */
 export const AUTHORITY_LIFETIME_MS = 3_650 * DAY_MS;
-/** A year and a month: renewing once a year is never late. */
+/** Thirteen months, so that a yearly renewal is never late. */
 export const LEAF_LIFETIME_MS = 397 * DAY_MS;
-/** Shorter, and hosts whose clocks differ would not agree whether it holds. */
+/** With a shorter lifetime, clock skew would make hosts disagree about validity. */
 export const LEAF_LIFETIME_MIN_MS = 10 * 60_000;
-/** Hosts' clocks differ: a certificate that was made now holds for one that is so much behind. */
+/** Tolerates hosts whose clocks are behind. */
 const BACKDATED_MS = 5 * 60_000;
 
 const KEY_ALGORITHM = { name: "ECDSA", namedCurve: "P-256" } as const;
@@ -42,7 +43,7 @@ export type AuthorityRequest = {
   readonly lifetimeMs?: number;
 };
 
-/** A new certificate authority. Its name differs from every other one's, so that two never look the same. */
+/** Creates a CA. A random suffix makes its name unique. */
 export async function createAuthority(request: AuthorityRequest): Promise<KeyPair> {
   const keys = await webcrypto.subtle.generateKey(KEY_ALGORITHM, true, ["sign", "verify"]);
   const name = `clusterduck CA ${request.cluster} ${randomBytes(3).toString("hex")}`;
@@ -50,7 +51,7 @@ export async function createAuthority(request: AuthorityRequest): Promise<KeyPai
   return { cert, key: exportKey(keys.privateKey) };
 }
 
-/** The same authority (name and key) with a new end: what it has signed stays good, under both. */
+/** Extends a CA with the same name and key, so that certificates verify against both the old and the new one. */
 export async function renewAuthority(
   authority: KeyPair,
   request: Omit<AuthorityRequest, "cluster">,
@@ -67,17 +68,16 @@ export async function renewAuthority(
 
 export type LeafRequest = {
   readonly identity: TlsIdentity;
-  /** DNS names and IP addresses under which the holder is reached. */
+  /** The holder's DNS names and IP addresses. */
   readonly hosts: readonly string[];
   readonly wallMs: number;
-  /** Default: `LEAF_LIFETIME_MS`, or what is left of the authority. */
+  /** Default: `LEAF_LIFETIME_MS`, capped at the CA's remaining lifetime. */
   readonly lifetimeMs?: number;
 };
 
 /**
- * A certificate with a new key. It never outlives its authority.
- * @throws ClusterduckError CONFIG_INVALID when the authority cannot sign, INVALID_ARGUMENT for a lifetime that is
- * too short to be of use, or longer than the authority's.
+ * Issues a certificate with a new key. It never outlives the CA.
+ * @throws ClusterduckError CONFIG_INVALID if the CA cannot sign, INVALID_ARGUMENT for an unusable lifetime.
  */
 export async function issueCertificate(authority: KeyPair, request: LeafRequest): Promise<KeyPair> {
   const { identity, hosts, wallMs, lifetimeMs = LEAF_LIFETIME_MS } = request;
@@ -111,8 +111,8 @@ export async function issueCertificate(authority: KeyPair, request: LeafRequest)
   return { cert: pemOf(leaf), key: exportKey(keys.privateKey) };
 }
 
-/** A new key with a certificate that it has signed itself: its public half, to be shown to who may vouch for it. */
-export async function createOwnCertificate(
+/** Creates a key and a self-signed certificate, which an agent registers with the coordinators when it joins. */
+export async function createSelfSigned(
   identity: TlsIdentity,
   { wallMs }: { readonly wallMs: number },
 ): Promise<KeyPair> {
@@ -121,7 +121,7 @@ export async function createOwnCertificate(
     serialNumber: serialNumber(),
     name: subjectOf(identity),
     notBefore: new Date(wallMs - BACKDATED_MS),
-    notAfter: new Date(wallMs + OWN_LIFETIME_MS),
+    notAfter: new Date(wallMs + SELF_SIGNED_LIFETIME_MS),
     signingAlgorithm: SIGNATURE_ALGORITHM,
     keys,
     extensions: leafExtensions(identity, []),
@@ -129,7 +129,7 @@ export async function createOwnCertificate(
   return { cert: pemOf(certificate), key: exportKey(keys.privateKey) };
 }
 
-/** A common name has at most 64 characters (X.520); the whole of the name stands in the URI. */
+/** A common name has at most 64 characters (X.520). The URI contains the full name. */
 function subjectOf({ name, role, cluster }: TlsIdentity): JsonName {
   return [{ CN: [name.slice(0, 64)] }, { OU: [role] }, { O: [cluster] }];
 }
@@ -158,7 +158,7 @@ function assertLifetime(lifetimeMs: number, { leftMs }: { readonly leftMs: numbe
       `Use --lifetime ${shortest} or longer`,
     );
   }
-  // Certificates end at whole seconds.
+  // Validity dates have a resolution of one second.
   if (lifetimeMs - leftMs < 1_000) return;
   throw refused(
     `the CA certificate expires in ${formatRoughDuration(leftMs)}`,
@@ -207,7 +207,7 @@ async function openAuthority({ cert, key }: KeyPair): Promise<{
   }
 }
 
-/** Only coordinators are connected to: what an agent's or a person's key can do ends at being a client. */
+/** Only coordinators act as TLS servers. */
 function usagesOf(role: TlsRole): readonly string[] {
   return role === "member"
     ? [ExtendedKeyUsage.serverAuth, ExtendedKeyUsage.clientAuth]

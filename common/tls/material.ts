@@ -2,13 +2,13 @@ import { constants, createPrivateKey } from "node:crypto";
 import { readFile } from "node:fs/promises";
 import type { TlsConfig } from "../config/model.js";
 import { ClusterduckError, messageOf } from "../errors.js";
-import { describeCertificate, isOwnMade, isSignedBy, parseCertificates } from "./certificate.js";
+import { describeCertificate, isSelfSigned, isSignedBy, parseCertificates } from "./certificate.js";
 import type { Certificate } from "./certificate.js";
 import type { TlsIdentity, TlsRole } from "./identity.js";
 import { describeIdentity } from "./identity.js";
 import { issueCommand } from "./words.js";
 
-/** Certificates and key that fit together. */
+/** A program's validated CA, certificate and key. */
 export type TlsMaterial = {
   /** PEM texts. */
   readonly ca: string;
@@ -19,62 +19,56 @@ export type TlsMaterial = {
   readonly identity: TlsIdentity;
 };
 
-/** With its own list a handshake costs OpenSSL 3.0 over twice as much. Later ones keep theirs, which may hold against quantum computers. */
+/** OpenSSL 3.0's default list more than doubles the cost of a handshake. Later defaults may be post-quantum. */
 export const KEY_EXCHANGES = process.versions.openssl.startsWith("3.0.")
   ? "X25519:P-256:P-384:P-521"
   : "auto";
 
-/** For Node's servers. All who connect can speak the newest version: there is no older one to be kind to. */
-export function contextOptions({ ca, cert, key }: TlsMaterial) {
+/** TLS 1.3 only, because all peers support it. */
+export function tlsContextOptions({ ca, cert, key }: TlsMaterial) {
   return { ca, cert, key, minVersion: "TLSv1.3", ecdhCurve: KEY_EXCHANGES } as const;
 }
 
-/**
- * For those who take connections. Nobody goes on from a session of before: TLS would not look at the certificate again,
- * which may have ended since.
- */
-export function serverOptions(material: TlsMaterial) {
-  return { ...contextOptions(material), secureOptions: constants.SSL_OP_NO_TICKET };
+/** Disables session resumption, which would skip checking a certificate that may have expired since. */
+export function tlsServerOptions(material: TlsMaterial) {
+  return { ...tlsContextOptions(material), secureOptions: constants.SSL_OP_NO_TICKET };
 }
 
-/** Who the certificate has to be for. */
-export type Expected = {
-  /** Left out: any; the other end judges. */
+/** The identity that the certificate must have. An omitted field accepts any value. */
+export type ExpectedIdentity = {
   readonly role?: TlsRole;
-  /** Left out: any name. */
   readonly name?: string;
 };
 
-/** A PEM text stands in the configuration itself, anything else is a file's name. */
-export function isInline(value: string): boolean {
+/** Whether a configuration value is PEM text instead of a file path. */
+export function isInlinePem(value: string): boolean {
   return value.includes("-----BEGIN ");
 }
 
-/** What messages call it: the file, or the key of the configuration. */
-export function nameOf(config: TlsConfig, part: keyof TlsConfig): string {
-  return isInline(config[part]) ? `tls.${part}` : `"${config[part]}"`;
+/** The name for messages: the file path, or the configuration key of inline PEM. */
+export function tlsFileLabel(config: TlsConfig, part: keyof TlsConfig): string {
+  return isInlinePem(config[part]) ? `tls.${part}` : `"${config[part]}"`;
 }
 
 /**
- * Reads the three files and checks that they fit each other and their holder. Dates are not judged here: who
- * has a certificate that ended goes on with what needs no peer, until it is renewed.
- * @throws ClusterduckError CONFIG_UNREADABLE, CONFIG_INVALID with the file's name and what would work.
+ * Reads the CA, certificate and key, and checks that they match. Expiry is not checked, so that a program with an
+ * expired certificate can still do its local work. @throws ClusterduckError CONFIG_UNREADABLE, CONFIG_INVALID
  */
-export async function readMaterial(config: TlsConfig, expected: Expected): Promise<TlsMaterial> {
-  // One after the other: of several that are missing the same is named each time.
+export async function readTlsMaterial(config: TlsConfig, expected: ExpectedIdentity): Promise<TlsMaterial> {
+  // Read in order, so that the error is the same each time if several files are missing.
   const ca = await readPart(config, "ca");
   const cert = await readPart(config, "cert");
   const key = await readPart(config, "key");
-  const authorities = parseCertificates(ca, nameOf(config, "ca"));
-  const [own, ...between] = parseCertificates(cert, nameOf(config, "cert"));
+  const authorities = parseCertificates(ca, tlsFileLabel(config, "ca"));
+  const [own, ...intermediates] = parseCertificates(cert, tlsFileLabel(config, "cert"));
   assertAuthorities(config, authorities);
-  assertKeyFits(config, own, key);
+  assertKeyMatches(config, own, key);
   const identity = identityFor(config, own, expected);
-  // An agent that has joined is known to the tier by a certificate that it made itself.
-  const needsAuthority = identity.role !== "agent" || !isOwnMade(own);
-  if (needsAuthority && !isSignedBy(own, authorities, between)) {
+  // An agent that joined with a token has a self-signed certificate.
+  const needsAuthority = identity.role !== "agent" || !isSelfSigned(own);
+  if (needsAuthority && !isSignedBy(own, authorities, intermediates)) {
     throw invalid(
-      `certificate ${nameOf(config, "cert")} is signed by "${own.issuer}", not by a CA in ${nameOf(config, "ca")}`,
+      `certificate ${tlsFileLabel(config, "cert")} is signed by "${own.issuer}", not by a CA in ${tlsFileLabel(config, "ca")}`,
       "Use files from the same CA; `duckctl tls show FILE` shows the issuer of a certificate",
     );
   }
@@ -83,7 +77,7 @@ export async function readMaterial(config: TlsConfig, expected: Expected): Promi
 
 async function readPart(config: TlsConfig, part: keyof TlsConfig): Promise<string> {
   const value = config[part];
-  if (isInline(value)) return value;
+  if (isInlinePem(value)) return value;
   try {
     return await readFile(value, "utf8");
   } catch (cause) {
@@ -108,32 +102,32 @@ function assertAuthorities(config: TlsConfig, authorities: readonly Certificate[
   const other = authorities.find((each) => !each.isAuthority);
   if (other === undefined) return;
   throw invalid(
-    `${nameOf(config, "ca")} contains the certificate of ${describeCertificate(other)}, which is not a CA`,
+    `${tlsFileLabel(config, "ca")} contains the certificate of ${describeCertificate(other)}, which is not a CA`,
     "Set tls.ca to the CA certificate (ca.crt)",
   );
 }
 
-function assertKeyFits(config: TlsConfig, own: Certificate, key: string): void {
-  let fits: boolean;
+function assertKeyMatches(config: TlsConfig, own: Certificate, key: string): void {
+  let isMatch: boolean;
   try {
-    fits = own.x509.checkPrivateKey(createPrivateKey(key));
+    isMatch = own.x509.checkPrivateKey(createPrivateKey(key));
   } catch (cause) {
     throw new ClusterduckError(
       "CONFIG_INVALID",
-      `Cannot use TLS: ${nameOf(config, "key")} is not an unencrypted PEM private key`,
+      `Cannot use TLS: ${tlsFileLabel(config, "key")} is not an unencrypted PEM private key`,
       { cause, hint: "Set tls.key to the .key file of the certificate" },
     );
   }
-  if (fits) return;
+  if (isMatch) return;
   throw invalid(
-    `key ${nameOf(config, "key")} does not match certificate ${nameOf(config, "cert")}`,
+    `key ${tlsFileLabel(config, "key")} does not match certificate ${tlsFileLabel(config, "cert")}`,
     "Use the .crt and .key files that have the same name",
   );
 }
 
-function identityFor(config: TlsConfig, own: Certificate, expected: Expected): TlsIdentity {
+function identityFor(config: TlsConfig, own: Certificate, expected: ExpectedIdentity): TlsIdentity {
   const { identity } = own;
-  const file = nameOf(config, "cert");
+  const file = tlsFileLabel(config, "cert");
   const role = expected.role ?? "client";
   if (identity === null) {
     throw invalid(

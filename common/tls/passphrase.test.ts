@@ -2,10 +2,17 @@ import assert from "node:assert/strict";
 import { randomBytes } from "node:crypto";
 import { test } from "node:test";
 import { fc } from "../../test/support/properties.js";
-import type { Handshake } from "./passphrase.js";
-import { Challenges, NONCE_BYTES, WrongProofs, isProof, passphraseKey, proofOf } from "./passphrase.js";
+import type { PassphraseHandshake } from "./passphrase.js";
+import {
+  Challenges,
+  NONCE_BYTES,
+  GuessLimiter,
+  verifyProof,
+  passphraseKey,
+  computeProof,
+} from "./passphrase.js";
 
-const handshake: Handshake = {
+const handshake: PassphraseHandshake = {
   joiner: { role: "member", name: "c2", cluster: "prod" },
   nonce: Buffer.alloc(NONCE_BYTES, 1),
   joinerNonce: Buffer.alloc(NONCE_BYTES, 2),
@@ -14,7 +21,7 @@ const handshake: Handshake = {
 };
 const key = Buffer.alloc(32, 7);
 
-test("one passphrase gives one key per tier, whichever way its letters are composed", async () => {
+test("the key depends on the installation, but not on the passphrase's Unicode normalization", async () => {
   const [one, again, other] = await Promise.all([
     passphraseKey("d\u00fcck passphrase of the tier", "prod"),
     passphraseKey("du\u0308ck passphrase of the tier", "prod"),
@@ -29,21 +36,24 @@ test("one passphrase gives one key per tier, whichever way its letters are compo
   });
 });
 
-test("each side takes the other's proof, and never its own back", () => {
-  const [joiner, coordinator] = [proofOf(key, "joiner", handshake), proofOf(key, "coordinator", handshake)];
+test("each side accepts the other's proof, but not its own", () => {
+  const [joiner, coordinator] = [
+    computeProof(key, "joiner", handshake),
+    computeProof(key, "coordinator", handshake),
+  ];
 
-  assert.ok(isProof(key, "joiner", handshake, joiner));
-  assert.ok(isProof(key, "coordinator", handshake, coordinator));
-  assert.ok(!isProof(key, "coordinator", handshake, joiner));
-  assert.ok(!isProof(Buffer.alloc(32, 8), "joiner", handshake, joiner));
-  assert.ok(!isProof(key, "joiner", handshake, joiner.subarray(1)));
-  assert.ok(!isProof(key, "joiner", handshake, Buffer.alloc(0)));
+  assert.ok(verifyProof(key, "joiner", handshake, joiner));
+  assert.ok(verifyProof(key, "coordinator", handshake, coordinator));
+  assert.ok(!verifyProof(key, "coordinator", handshake, joiner));
+  assert.ok(!verifyProof(Buffer.alloc(32, 8), "joiner", handshake, joiner));
+  assert.ok(!verifyProof(key, "joiner", handshake, joiner.subarray(1)));
+  assert.ok(!verifyProof(key, "joiner", handshake, Buffer.alloc(0)));
 });
 
-test("a proof holds for one handshake: these nonces, this joiner, this coordinator's certificate", () => {
-  const proof = proofOf(key, "joiner", handshake);
+test("a proof is valid only for its nonces, joiner, subject and coordinator certificate", () => {
+  const proof = computeProof(key, "joiner", handshake);
   const { joiner } = handshake;
-  const others: readonly Handshake[] = [
+  const others: readonly PassphraseHandshake[] = [
     { ...handshake, serverFingerprint: "cd".repeat(32) },
     { ...handshake, subject: "join as another" },
     { ...handshake, nonce: Buffer.alloc(NONCE_BYTES, 3) },
@@ -53,22 +63,22 @@ test("a proof holds for one handshake: these nonces, this joiner, this coordinat
     { ...handshake, joiner: { ...joiner, cluster: "test" } },
   ];
 
-  for (const other of others) assert.ok(!isProof(key, "joiner", other, proof), JSON.stringify(other));
+  for (const other of others) assert.ok(!verifyProof(key, "joiner", other, proof), JSON.stringify(other));
 });
 
-test("nonces of another length prove nothing, even when both sides agree on them", () => {
+test("nonces of the wrong length are refused, even if both sides agree on them", () => {
   const short = { ...handshake, joinerNonce: Buffer.alloc(0) };
 
-  assert.ok(!isProof(key, "joiner", short, proofOf(key, "joiner", short)));
+  assert.ok(!verifyProof(key, "joiner", short, computeProof(key, "joiner", short)));
 });
 
-test("no two handshakes have one proof, wherever their texts are cut", () => {
+test("handshakes whose fields concatenate to the same text have different proofs", () => {
   const text = fc.string({ maxLength: 6 });
   fc.assert(
     fc.property(text, text, text, text, (nameOne, printOne, nameTwo, printTwo) => {
       fc.pre(nameOne !== nameTwo || printOne !== printTwo);
       const of = (name: string, serverFingerprint: string) =>
-        proofOf(key, "joiner", {
+        computeProof(key, "joiner", {
           ...handshake,
           joiner: { ...handshake.joiner, name },
           serverFingerprint,
@@ -78,7 +88,7 @@ test("no two handshakes have one proof, wherever their texts are cut", () => {
   );
 });
 
-test("a challenge answers one proof, within its time", () => {
+test("a challenge can be used once, and only before it expires", () => {
   const challenges = new Challenges(randomBytes);
   const [spent, late, good] = [challenges.make(0), challenges.make(0), challenges.make(20_000)];
 
@@ -89,7 +99,7 @@ test("a challenge answers one proof, within its time", () => {
   assert.ok(!challenges.spend(Buffer.alloc(NONCE_BYTES), 31_000));
 });
 
-test("whoever asks for challenges without end fills no memory, and pushes out the oldest", () => {
+test("the oldest challenge is evicted when there are too many", () => {
   const challenges = new Challenges(randomBytes);
   const first = challenges.make(0);
   const others = Array.from({ length: 1_000 }, () => challenges.make(1));
@@ -98,16 +108,16 @@ test("whoever asks for challenges without end fills no memory, and pushes out th
   assert.ok(others.every((nonce) => challenges.spend(nonce, 2)));
 });
 
-test("five wrong proofs in a minute are enough for one source, and sixty for all", () => {
-  const wrong = new WrongProofs();
+test("wrong proofs are limited to five per source and sixty in total per minute", () => {
+  const limiter = new GuessLimiter();
   for (let at = 0; at < 5; at++) {
-    assert.equal(wrong.waitMs("c4", at * 1_000), 0);
-    wrong.add("c4", at * 1_000);
+    assert.equal(limiter.waitMs("c4", at * 1_000), 0);
+    limiter.add("c4", at * 1_000);
   }
 
-  assert.equal(wrong.waitMs("c4", 10_000), 50_000);
-  assert.equal(wrong.waitMs("c5", 10_000), 0);
-  assert.equal(wrong.waitMs("c4", 60_000), 0);
-  for (let at = 0; at < 60; at++) wrong.add(`someone else ${at}`, 70_000);
-  assert.equal(wrong.waitMs("c5", 70_001), 59_999);
+  assert.equal(limiter.waitMs("c4", 10_000), 50_000);
+  assert.equal(limiter.waitMs("c5", 10_000), 0);
+  assert.equal(limiter.waitMs("c4", 60_000), 0);
+  for (let at = 0; at < 60; at++) limiter.add(`someone else ${at}`, 70_000);
+  assert.equal(limiter.waitMs("c5", 70_001), 59_999);
 });

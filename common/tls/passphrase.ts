@@ -4,10 +4,9 @@ import { counted } from "../text/plural.js";
 import type { TlsIdentity } from "./identity.js";
 
 /*
- * The original's shared passphrase. Both sides prove that they know it by an HMAC over nonces of both, and over the
- * coordinator's certificate as each of them saw it: whoever stands between them shows another certificate, and what
- * it overhears or passes on fits nothing. It can still try passphrases against what it overheard, so the key is made
- * slowly, and short passphrases are refused.
+ * Challenge-response authentication with a shared passphrase. Each side sends an HMAC over both nonces and the
+ * coordinator's certificate as it saw it. A man in the middle presents another certificate, so it cannot relay or
+ * replay a proof. It can still guess offline, so the key is derived with scrypt and short passphrases are refused.
  */
 
 export const NONCE_BYTES = 32;
@@ -17,9 +16,8 @@ const SCRYPT = { N: 2 ** 15, r: 8, p: 1, maxmem: 64 * 1024 * 1024 } as const;
 export const PASSPHRASE_LENGTH_MIN = 16;
 
 /**
- * The key behind a passphrase: made once when a program starts. `cluster` sees to it that one passphrase gives two
- * tiers two keys.
- * @throws ClusterduckError CONFIG_INVALID for a passphrase that could be guessed.
+ * Derives the key, once at startup. `cluster` is the salt, so each installation gets a different key.
+ * @throws ClusterduckError CONFIG_INVALID if the passphrase is too short.
  */
 export async function passphraseKey(passphrase: string, cluster: string): Promise<Buffer> {
   if (passphrase.length < PASSPHRASE_LENGTH_MIN) {
@@ -43,21 +41,21 @@ export async function passphraseKey(passphrase: string, cluster: string): Promis
   });
 }
 
-/** What both sides know when they prove something. */
-export type Handshake = {
+/** The values that a proof covers. */
+export type PassphraseHandshake = {
   readonly joiner: TlsIdentity;
   readonly nonce: Uint8Array;
   readonly joinerNonce: Uint8Array;
-  /** SHA-256 of the coordinator's certificate, 64 hexadecimal digits: its own, or the one that it was seen with. */
+  /** The hex SHA-256 of the coordinator's certificate, as this side sees it. */
   readonly serverFingerprint: string;
-  /** What is asked for: nobody can make something else of it on the way. */
+  /** The request, so that it cannot be altered in transit. */
   readonly subject: string;
 };
 
-/** Who proves: without it one side could send back what it was sent. */
+/** Included in the HMAC to prevent reflection attacks. */
 export type Prover = "joiner" | "coordinator";
 
-export function proofOf(key: Uint8Array, prover: Prover, handshake: Handshake): Buffer {
+export function computeProof(key: Uint8Array, prover: Prover, handshake: PassphraseHandshake): Buffer {
   const { joiner, nonce, joinerNonce, serverFingerprint, subject } = handshake;
   const hmac = createHmac("sha256", key);
   const parts = [
@@ -73,7 +71,7 @@ export function proofOf(key: Uint8Array, prover: Prover, handshake: Handshake): 
   ];
   for (const part of parts) {
     const bytes = typeof part === "string" ? Buffer.from(part) : part;
-    // Lengths stand before, so that no two handshakes make one text.
+    // Length prefixes keep the encoding unambiguous.
     const length = Buffer.alloc(4);
     length.writeUInt32BE(bytes.length);
     hmac.update(length).update(bytes);
@@ -81,68 +79,73 @@ export function proofOf(key: Uint8Array, prover: Prover, handshake: Handshake): 
   return hmac.digest();
 }
 
-/** Whether the other side knows the passphrase. Takes as long for a proof that is nearly right. */
-export function isProof(key: Uint8Array, prover: Prover, handshake: Handshake, proof: Uint8Array): boolean {
-  const isFresh = handshake.nonce.length === NONCE_BYTES && handshake.joinerNonce.length === NONCE_BYTES;
-  const expected = proofOf(key, prover, handshake);
-  return isFresh && proof.length === expected.length && timingSafeEqual(expected, proof);
+/** Checks the other side's proof in constant time. */
+export function verifyProof(
+  key: Uint8Array,
+  prover: Prover,
+  handshake: PassphraseHandshake,
+  proof: Uint8Array,
+): boolean {
+  const hasFullNonces =
+    handshake.nonce.length === NONCE_BYTES && handshake.joinerNonce.length === NONCE_BYTES;
+  const expected = computeProof(key, prover, handshake);
+  return hasFullNonces && proof.length === expected.length && timingSafeEqual(expected, proof);
 }
 
-/** A challenge waits for its proof for so long, milliseconds. */
-const CHALLENGE_MS = 30_000;
-/** So many wait at most: whoever asks for more pushes out the oldest. */
+const CHALLENGE_TTL_MS = 30_000;
+/** Beyond this number, the oldest challenge is evicted. */
 const CHALLENGES_MAX = 1_000;
 
-/** The nonces that a coordinator has given out: each answers one proof, right or wrong. Time and chance are arguments. */
+/** The nonces that a coordinator has issued. Each can be used once, even if its proof is wrong. */
 export class Challenges {
   readonly #randomBytes: (count: number) => Uint8Array;
-  /** When each was made. In order of age. */
-  readonly #madeMs = new Map<string, number>();
+  /** Creation times by nonce, oldest first. */
+  readonly #createdAtMs = new Map<string, number>();
 
   constructor(randomBytes: (count: number) => Uint8Array) {
     this.#randomBytes = randomBytes;
   }
 
   make(nowMs: number): Uint8Array {
-    for (const [oldest, madeMs] of this.#madeMs) {
-      if (this.#madeMs.size < CHALLENGES_MAX && nowMs - madeMs <= CHALLENGE_MS) break;
-      this.#madeMs.delete(oldest);
+    for (const [oldest, createdAtMs] of this.#createdAtMs) {
+      if (this.#createdAtMs.size < CHALLENGES_MAX && nowMs - createdAtMs <= CHALLENGE_TTL_MS) break;
+      this.#createdAtMs.delete(oldest);
     }
     const nonce = this.#randomBytes(NONCE_BYTES);
-    this.#madeMs.set(Buffer.from(nonce).toString("hex"), nowMs);
+    this.#createdAtMs.set(Buffer.from(nonce).toString("hex"), nowMs);
     return nonce;
   }
 
-  /** Whether it is one of ours that waits still; it does so no more. */
+  /** Consumes a nonce, and returns whether it was outstanding and unexpired. */
   spend(nonce: Uint8Array, nowMs: number): boolean {
     const key = Buffer.from(nonce).toString("hex");
-    const madeMs = this.#madeMs.get(key);
-    this.#madeMs.delete(key);
-    return madeMs !== undefined && nowMs - madeMs <= CHALLENGE_MS;
+    const createdAtMs = this.#createdAtMs.get(key);
+    this.#createdAtMs.delete(key);
+    return createdAtMs !== undefined && nowMs - createdAtMs <= CHALLENGE_TTL_MS;
   }
 }
 
-/** Wrong proofs that one source, and all together, may give in a minute. */
-const WRONG_MAX = 5;
-const WRONG_MAX_TOGETHER = 60;
-const WRONG_FOR_MS = 60_000;
+/** Limits on wrong proofs within the window, per source and in total. */
+const FAILURES_PER_SOURCE_MAX = 5;
+const FAILURES_MAX = 60;
+const WINDOW_MS = 60_000;
 
-/** How often somebody was wrong lately. Bounded: no more than so many count. Time is an argument. */
-export class WrongProofs {
-  /** In order of age. */
-  #wrong: readonly { readonly source: string; readonly atMs: number }[] = [];
+/** Rate-limits passphrase guesses. */
+export class GuessLimiter {
+  /** Oldest first. */
+  #failures: readonly { readonly source: string; readonly atMs: number }[] = [];
 
-  /** How long `source` has to wait before it may try again, milliseconds; 0: not at all. */
+  /** How long `source` must wait before its next attempt. Zero if it may try now. */
   waitMs(source: string, nowMs: number): number {
-    const recent = this.#wrong.filter(({ atMs }) => nowMs - atMs < WRONG_FOR_MS);
-    this.#wrong = recent;
+    const recent = this.#failures.filter(({ atMs }) => nowMs - atMs < WINDOW_MS);
+    this.#failures = recent;
     const own = recent.filter((each) => each.source === source);
     const oldest =
-      own.length >= WRONG_MAX ? own[0] : recent.length >= WRONG_MAX_TOGETHER ? recent[0] : undefined;
-    return oldest === undefined ? 0 : oldest.atMs + WRONG_FOR_MS - nowMs;
+      own.length >= FAILURES_PER_SOURCE_MAX ? own[0] : recent.length >= FAILURES_MAX ? recent[0] : undefined;
+    return oldest === undefined ? 0 : oldest.atMs + WINDOW_MS - nowMs;
   }
 
   add(source: string, nowMs: number): void {
-    this.#wrong = [...this.#wrong, { source, atMs: nowMs }];
+    this.#failures = [...this.#failures, { source, atMs: nowMs }];
   }
 }

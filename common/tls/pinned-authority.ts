@@ -3,7 +3,7 @@ import { parseCertificates } from "./certificate.js";
 import type { Certificate } from "./certificate.js";
 
 /** Limit for a response from a server that is not verified yet. A CA certificate has about 1 kB. */
-export const STRANGERS_BYTES_MAX = 256 * 1024;
+export const UNVERIFIED_BYTES_MAX = 256 * 1024;
 
 /**
  * Picks the CA that a join token pins out of what an unverified server sent. The token may be sent only over a new

@@ -2,54 +2,45 @@ import { isDeepStrictEqual } from "node:util";
 import type { Clock } from "../async/clock.js";
 import type { TlsConfig } from "../config/model.js";
 import type { Logger } from "../logging/logger.js";
-import { isOwnMade } from "./certificate.js";
-import { isDue } from "./due.js";
-import type { Expected, TlsMaterial } from "./material.js";
-import { nameOf, readMaterial } from "./material.js";
-import { complaintOfTime, remaining } from "./words.js";
+import { isSelfSigned } from "./certificate.js";
+import { isRenewalDue } from "./due.js";
+import type { ExpectedIdentity, TlsMaterial } from "./material.js";
+import { tlsFileLabel, readTlsMaterial } from "./material.js";
+import { validityProblemOf, formatTimeLeft } from "./words.js";
 
-/** Where connections get their certificates: always the newest that were good. */
+/** Provides the latest valid TLS files, and reloads them when they change. */
 export interface TlsSource {
   readonly config: TlsConfig;
   readonly material: TlsMaterial;
-  /** Milliseconds since the Unix epoch: what judges validity. */
+  /** The time that certificates are validated against, in Unix milliseconds. */
   wallMs(): number;
-  /** Called after every change. The returned function ends it. */
+  /** The returned function unsubscribes. */
   onChange(listener: (material: TlsMaterial) => void): () => void;
-  /**
-   * Reads the files now. @returns Whether anything changed.
-   * @throws ClusterduckError as `readMaterial`; what was there before goes on then.
-   */
+  /** Reads the files now and returns whether they changed. Keeps the old ones if `readTlsMaterial` throws. */
   reload(): Promise<boolean>;
   close(): void;
 }
 
-/** For whoever uses the certificates, and leaves reading them to others. */
+/** Read-only access to a `TlsSource`. */
 export type TlsView = Omit<TlsSource, "reload" | "close">;
 
 export type TlsSourceOptions = {
   readonly config: TlsConfig;
-  readonly expected: Expected;
+  readonly expected: ExpectedIdentity;
   readonly clock: Clock;
   readonly logger: Logger;
 };
 
-/** How often the files are read again: soon enough for whoever has just replaced them. */
-const LOOK_EVERY_MS = 5_000;
-/** How often an end that comes near is told. */
-const WARN_EVERY_MS = 86_400_000;
+const POLL_INTERVAL_MS = 5_000;
+const EXPIRY_WARNING_INTERVAL_MS = 86_400_000;
 
-/**
- * Opens certificates and follows their files. A certificate and its key are two files, so they may not fit for a
- * moment while they are replaced: a change that cannot be used is told only when it still cannot at the next look.
- * @throws ClusterduckError as `readMaterial`.
- */
+/** Reads the TLS files and polls them for changes. @throws ClusterduckError like `readTlsMaterial`. */
 export async function openTlsSource(options: TlsSourceOptions): Promise<TlsSource> {
-  const material = await readMaterial(options.config, options.expected);
+  const material = await readTlsMaterial(options.config, options.expected);
   return new FileTlsSource(options, material);
 }
 
-/** Certificates for one short command: nothing is watched. */
+/** Reads the TLS files without polling, for short-lived commands. */
 export async function readTlsOnce(options: TlsSourceOptions): Promise<TlsSource> {
   const source = await openTlsSource(options);
   source.close();
@@ -63,16 +54,16 @@ class FileTlsSource implements TlsSource {
   #material: TlsMaterial;
   #cancelTimer: () => void = () => undefined;
   #isClosed = false;
-  /** The problem of the last look; told when the next one has it too. */
+  /** The last poll's error. Logged only if it repeats, because certificate and key mismatch while being replaced. */
   #problem = "";
-  #toldProblem = "";
+  #loggedProblem = "";
   #warnedMs = Number.NEGATIVE_INFINITY;
 
   constructor(options: TlsSourceOptions, material: TlsMaterial) {
     this.#options = options;
     this.config = options.config;
     this.#material = material;
-    this.#warn();
+    this.#warnOfExpiry();
     this.#schedule();
   }
 
@@ -90,18 +81,18 @@ class FileTlsSource implements TlsSource {
   }
 
   async reload(): Promise<boolean> {
-    const next = await readMaterial(this.config, this.#options.expected);
-    this.#problem = this.#toldProblem = "";
+    const next = await readTlsMaterial(this.config, this.#options.expected);
+    this.#problem = this.#loggedProblem = "";
     const { ca, cert, key } = this.#material;
     if (isDeepStrictEqual([ca, cert, key], [next.ca, next.cert, next.key])) return false;
     this.#material = next;
     this.#warnedMs = Number.NEGATIVE_INFINITY;
     this.#options.logger.info("tls.reloaded", {
-      certificate: nameOf(this.config, "cert"),
+      certificate: tlsFileLabel(this.config, "cert"),
       fingerprint: next.own.fingerprint,
       not_after: new Date(next.own.notAfterMs).toISOString(),
     });
-    this.#warn();
+    this.#warnOfExpiry();
     for (const listener of this.#listeners) listener(next);
     return true;
   }
@@ -112,18 +103,18 @@ class FileTlsSource implements TlsSource {
   }
 
   #schedule(): void {
-    this.#cancelTimer = this.#options.clock.after(LOOK_EVERY_MS, () => void this.#look());
+    this.#cancelTimer = this.#options.clock.after(POLL_INTERVAL_MS, () => void this.#poll());
   }
 
   /** Never rejects. */
-  async #look(): Promise<void> {
+  async #poll(): Promise<void> {
     try {
       await this.reload();
-      this.#warn();
+      this.#warnOfExpiry();
     } catch (error) {
       const problem = String(error);
-      if (problem === this.#problem && problem !== this.#toldProblem) {
-        this.#toldProblem = problem;
+      if (problem === this.#problem && problem !== this.#loggedProblem) {
+        this.#loggedProblem = problem;
         this.#options.logger.error("tls.reload_failed", { error });
       }
       this.#problem = problem;
@@ -131,29 +122,29 @@ class FileTlsSource implements TlsSource {
     if (!this.#isClosed) this.#schedule();
   }
 
-  /** Once a day while the end is near or past. */
-  #warn(): void {
+  /** Logs at most once a day that a certificate expires soon or is not valid. */
+  #warnOfExpiry(): void {
     const { clock, logger } = this.#options;
     const nowMs = clock.monotonicMs();
-    if (nowMs - this.#warnedMs < WARN_EVERY_MS) return;
+    if (nowMs - this.#warnedMs < EXPIRY_WARNING_INTERVAL_MS) return;
     const wallMs = clock.wallMs();
     const parts = [
       ["cert", this.#material.own] as const,
       ...this.#material.authorities.map((authority) => ["ca", authority] as const),
     ];
     for (const [part, certificate] of parts) {
-      const file = nameOf(this.config, part);
-      const complaint = complaintOfTime(certificate, wallMs);
-      if (complaint !== null) {
-        logger.error("tls.not_valid", { file, ...complaint });
-      } else if (isDue(certificate, wallMs)) {
+      const file = tlsFileLabel(this.config, part);
+      const problem = validityProblemOf(certificate, wallMs);
+      if (problem !== null) {
+        logger.error("tls.not_valid", { file, ...problem });
+      } else if (isRenewalDue(certificate, wallMs)) {
         const hint =
           part === "ca"
             ? "duckctl tls renew --authority"
-            : isOwnMade(certificate)
+            : isSelfSigned(certificate)
               ? "The agent renews it automatically when it can reach a coordinator"
               : "duckctl tls renew";
-        logger.warn("tls.ends_soon", { file, left: remaining(certificate, wallMs), hint });
+        logger.warn("tls.ends_soon", { file, left: formatTimeLeft(certificate, wallMs), hint });
       } else continue;
       this.#warnedMs = nowMs;
     }

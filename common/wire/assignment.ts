@@ -6,12 +6,12 @@ import type {
 } from "../../proto/gen/clusterduck/v1/agent_pb.js";
 import type { CheckConfig, CheckType, ClusterType } from "../config/model.js";
 import type { FencingPolicy, ScheduledNode } from "../model/assignment.js";
-import { fromDuration, fromName, fromNodeRef, fromUint64, invalid, toUint64 } from "./values.js";
+import { fromDuration, fromName, fromNodeRef, fromUint64, invalidMessage, toUint64 } from "./values.js";
 
 type NodeInit = MessageInitShape<typeof AssignedNodeSchema>;
 type Options = NonNullable<AssignedCheck["options"]>;
 
-export function encodeNode(scheduled: ScheduledNode): NodeInit {
+export function encodeScheduledNode(scheduled: ScheduledNode): NodeInit {
   return {
     node: scheduled.node,
     epoch: toUint64(scheduled.epoch),
@@ -19,7 +19,7 @@ export function encodeNode(scheduled: ScheduledNode): NodeInit {
     checks: scheduled.checks.map((check) => ({
       id: check.id,
       type: check.type,
-      // Read-only here, plain JSON there: the encoder changes nothing.
+      // The cast only drops `readonly`. The encoder does not modify the options.
       options: check.options as Options,
       everyMs: check.everyMs,
       failingEveryMs: check.failingEveryMs ?? 0,
@@ -34,12 +34,11 @@ export function encodeNode(scheduled: ScheduledNode): NodeInit {
 }
 
 /**
- * A node with its checks as they arrived. Types that only a newer program knows pass through: whoever
- * makes the check says that it cannot.
- * @throws ClusterduckError INVALID_ARGUMENT for what no coordinator of ours sends.
+ * Unknown check types from a newer coordinator pass through, and are reported when the check is created.
+ * @throws ClusterduckError INVALID_ARGUMENT for a malformed message.
  */
-export function decodeNode(wire: AssignedNode | undefined): ScheduledNode {
-  if (wire === undefined) throw invalid("a node is missing");
+export function decodeScheduledNode(wire: AssignedNode | undefined): ScheduledNode {
+  if (wire === undefined) throw invalidMessage("a node is missing");
   return {
     node: fromNodeRef(wire.node),
     epoch: fromUint64(wire.epoch, "a node's epoch"),
@@ -72,10 +71,10 @@ function decodeCheck(wire: AssignedCheck): CheckConfig {
 
 function fromPeriod(value: number, what: string): number {
   if (fromDuration(value, what) > 0) return value;
-  throw invalid(`${what} is 0 ms, expected more than 0`);
+  throw invalidMessage(`${what} is 0 ms, expected more than 0`);
 }
 
 function fromCount(value: number, what: string): number {
   if (value >= 1) return value;
-  throw invalid(`${what} is ${value}, expected at least 1`);
+  throw invalidMessage(`${what} is ${value}, expected at least 1`);
 }

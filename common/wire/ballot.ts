@@ -10,7 +10,7 @@ import type {
   BallotSchema,
 } from "../../proto/gen/clusterduck/v1/model_pb.js";
 import { outcomeFromWire, outcomeToWire, reasonFromWire } from "./observation.js";
-import { fromDuration, fromName, invalid } from "./values.js";
+import { fromDuration, fromName, invalidMessage } from "./values.js";
 
 const STATES: Readonly<Record<NodeState, WireState>> = {
   unknown: WireState.UNKNOWN,
@@ -36,9 +36,9 @@ export function ballotToWire(ballot: Ballot): MessageInitShape<typeof BallotSche
   };
 }
 
-/** @throws ClusterduckError INVALID_ARGUMENT for what no coordinator of ours sends. */
+/** @throws ClusterduckError INVALID_ARGUMENT for a malformed message. */
 export function ballotFromWire(wire: WireBallot | undefined): Ballot {
-  if (wire === undefined) throw invalid("a vote has no ballot");
+  if (wire === undefined) throw invalidMessage("a vote has no ballot");
   return {
     voter: fromName(wire.voter, "a voter"),
     verdict: nodeStateFromWire(wire.verdict),
@@ -50,7 +50,7 @@ export function ballotFromWire(wire: WireBallot | undefined): Ballot {
 function nodeStateFromWire(state: WireState): NodeState {
   const found = (Object.keys(STATES) as NodeState[]).find((each) => STATES[each] === state);
   if (found !== undefined) return found;
-  throw invalid(`a verdict is ${state}, expected 1 to 4`);
+  throw invalidMessage(`a verdict is ${state}, expected 1 to 4`);
 }
 
 function evidenceFromWire(wire: WireEvidence): BallotEvidence {

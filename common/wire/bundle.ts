@@ -2,9 +2,17 @@ import type { MessageInitShape } from "@bufbuild/protobuf";
 import type { Applied, AppliedSchema, Apply, ApplySchema } from "../../proto/gen/clusterduck/v1/agent_pb.js";
 import { PROXY_RULES, isProxyType } from "../config/proxy-rules.js";
 import type { ApplyOutcome, Bundle, RenderedFile } from "../model/delivery.js";
-import { fromText, fromTexts, fromDuration, fromName, fromUint64, invalid, toUint64 } from "./values.js";
+import {
+  fromText,
+  fromTexts,
+  fromDuration,
+  fromName,
+  fromUint64,
+  invalidMessage,
+  toUint64,
+} from "./values.js";
 
-/** What a proxy says of a file that it refuses may have several lines. */
+/** A proxy's validation error can have several lines. */
 export const ERROR_MAX_CHARS = 4_096;
 
 export function encodeBundle(bundle: Bundle): MessageInitShape<typeof ApplySchema> {
@@ -21,7 +29,7 @@ export function encodeBundle(bundle: Bundle): MessageInitShape<typeof ApplySchem
   };
 }
 
-/** Enough of a bundle to refuse it. */
+/** The fields needed to report that a bundle was refused. */
 export type BundleHeader = Pick<Bundle, "balancer" | "generation" | "fencing">;
 
 /** @throws ClusterduckError INVALID_ARGUMENT for a malformed message. */
@@ -37,15 +45,12 @@ export function decodeBundleHeader(wire: Apply): BundleHeader {
   };
 }
 
-/**
- * @throws ClusterduckError INVALID_ARGUMENT for a kind of proxy or of file that this program does not know,
- * and for text that is not UTF-8.
- */
+/** @throws ClusterduckError INVALID_ARGUMENT for an unknown proxy kind or file role, or invalid UTF-8. */
 export function decodeBundle(wire: Apply): Bundle {
   const { balancer, generation, fencing } = decodeBundleHeader(wire);
   if (!isProxyType(wire.kind)) {
     const known = Object.keys(PROXY_RULES).join(", ");
-    throw invalid(
+    throw invalidMessage(
       `the bundle for balancer "${balancer}" is of kind ${JSON.stringify(wire.kind)}, expected one of ${known}`,
     );
   }
@@ -56,7 +61,7 @@ export function decodeBundle(wire: Apply): Bundle {
     files: wire.files.map((file): RenderedFile => {
       const { role } = file;
       if (role !== "config" && role !== "servers") {
-        throw invalid(
+        throw invalidMessage(
           `a file of balancer "${balancer}" has the role ${JSON.stringify(role)}, expected config or servers`,
         );
       }
@@ -72,7 +77,7 @@ export function decodeBundle(wire: Apply): Bundle {
   };
 }
 
-export function encodeOutcome(outcome: ApplyOutcome): MessageInitShape<typeof AppliedSchema> {
+export function encodeApplyOutcome(outcome: ApplyOutcome): MessageInitShape<typeof AppliedSchema> {
   return {
     balancer: outcome.balancer,
     wantedGeneration: outcome.wantedGeneration,
@@ -87,8 +92,8 @@ export function encodeOutcome(outcome: ApplyOutcome): MessageInitShape<typeof Ap
   };
 }
 
-/** @throws ClusterduckError INVALID_ARGUMENT for what no agent of ours sends. */
-export function decodeOutcome(wire: Applied): ApplyOutcome {
+/** @throws ClusterduckError INVALID_ARGUMENT for a malformed message. */
+export function decodeApplyOutcome(wire: Applied): ApplyOutcome {
   const balancer = fromName(wire.balancer, "an outcome's balancer");
   return {
     balancer,
@@ -106,17 +111,17 @@ export function decodeOutcome(wire: Applied): ApplyOutcome {
   };
 }
 
-function decodeMethod(word: string, balancer: string): ApplyOutcome["method"] {
-  switch (word) {
+function decodeMethod(method: string, balancer: string): ApplyOutcome["method"] {
+  switch (method) {
     case "reload":
     case "runtime":
     case "unchanged":
     case "restored":
     case "refused":
-      return word;
+      return method;
     default:
-      throw invalid(
-        `the outcome of balancer "${balancer}" has the method ${JSON.stringify(word)}, expected reload, runtime, unchanged, restored or refused`,
+      throw invalidMessage(
+        `the outcome of balancer "${balancer}" has the method ${JSON.stringify(method)}, expected reload, runtime, unchanged, restored or refused`,
       );
   }
 }
@@ -125,6 +130,6 @@ function decodeText(content: Uint8Array, balancer: string): string {
   try {
     return new TextDecoder("utf-8", { fatal: true, ignoreBOM: true }).decode(content);
   } catch {
-    throw invalid(`a file of balancer "${balancer}" is not UTF-8`);
+    throw invalidMessage(`a file of balancer "${balancer}" is not UTF-8`);
   }
 }

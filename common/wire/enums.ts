@@ -4,15 +4,14 @@ import { ClusterduckError } from "../errors.js";
 type EnumDesc = Pick<DescEnum, "typeName" | "values" | "sharedPrefix">;
 
 /**
- * An enum's value as people and our own types write it: NODE_STATE_HEALTHY is "healthy", two words become
- * "timedOut". A value that a newer program made is its number.
+ * An enum value's camelCase name without its prefix: NODE_STATE_HEALTHY is "healthy". Unknown values give the number.
  */
 export function enumWord(desc: EnumDesc, value: number): string {
   const found = desc.values.find((candidate) => candidate.number === value);
   return found === undefined ? String(value) : wordOf(desc, found.name);
 }
 
-/** @throws ClusterduckError INVALID_ARGUMENT that names the value and what would work. */
+/** The inverse of `enumWord`. @throws ClusterduckError INVALID_ARGUMENT */
 export function enumFromWord(desc: EnumDesc, word: string): number {
   const found = desc.values.find((candidate) => wordOf(desc, candidate.name) === word);
   if (found !== undefined) return found.number;

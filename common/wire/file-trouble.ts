@@ -6,7 +6,7 @@ import type {
 import type { FileTrouble } from "../config/file-trouble.js";
 import { fromText, fromDuration } from "./values.js";
 
-/** Left out where there is none. `nowMs`: monotonic milliseconds, here and below. */
+/** Encodes a program's configuration file error, if any. `nowMs` is monotonic time, here and below. */
 export function encodeFileTrouble(
   trouble: FileTrouble | null,
   nowMs: number,
@@ -16,7 +16,6 @@ export function encodeFileTrouble(
   return { fileTrouble: { message, hint, ageMs: nowMs - sinceMs } };
 }
 
-/** Null: none was told. */
 export function decodeFileTrouble(wire: WireTrouble | undefined, nowMs: number): FileTrouble | null {
   if (wire === undefined) return null;
   const { message, hint, ageMs } = wire;

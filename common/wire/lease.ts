@@ -20,7 +20,7 @@ export function encodeLease({
   return { askedAtMs, durationMs: LEASE_MS, granted: [...granted], refused: [...refused] };
 }
 
-export function encodeReport(
+export function encodeFencingReport(
   node: NodeRef,
   { state, isResumable, liveness }: FencingReport,
 ): MessageInitShape<typeof GuardedNodeSchema> {

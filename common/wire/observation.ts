@@ -11,9 +11,16 @@ import type {
   CheckOutcome,
   CheckReason,
 } from "../model/observation.js";
-import { fromText, fromTexts, fromDuration, fromName, fromNodeRef, invalid, toUint32 } from "./values.js";
+import {
+  fromText,
+  fromTexts,
+  fromDuration,
+  fromName,
+  fromNodeRef,
+  invalidMessage,
+  toUint32,
+} from "./values.js";
 
-/** The raw error text is for people; more of it would only cost. */
 const DETAIL_MAX_CHARS = 512;
 const FACTS_MAX = 128;
 const WARNINGS_MAX = 32;
@@ -25,7 +32,7 @@ const TO_WIRE: Readonly<Record<CheckOutcome, WireOutcome>> = {
   inconclusive: WireOutcome.INCONCLUSIVE,
 };
 
-/** A record, so that the compiler finds the reason that is missing here. */
+/** A record, so that the compiler reports a missing reason. */
 const REASONS: Readonly<Record<CheckReason, true>> = {
   refused: true,
   timedOut: true,
@@ -53,30 +60,25 @@ const REASONS: Readonly<Record<CheckReason, true>> = {
   internal: true,
 };
 
-/** Our outcome as the enum of the wire; for `BallotEvidence` as well. */
 export function outcomeToWire(outcome: CheckOutcome): WireOutcome {
   return TO_WIRE[outcome];
 }
 
-/** @throws ClusterduckError INVALID_ARGUMENT for one that no program of ours sends. */
+/** @throws ClusterduckError INVALID_ARGUMENT for an unknown value. */
 export function outcomeFromWire(outcome: WireOutcome): CheckOutcome {
   const found = (Object.keys(TO_WIRE) as CheckOutcome[]).find((each) => TO_WIRE[each] === outcome);
   if (found !== undefined) return found;
-  throw invalid(`an outcome is ${outcome}, expected 1 to 4`);
+  throw invalidMessage(`an outcome is ${outcome}, expected 1 to 4`);
 }
 
-/** Null for none; one that only a newer program knows is `internal`. */
-export function reasonFromWire(word: string): CheckReason | null {
-  if (word === "") return null;
-  return isReason(word) ? word : "internal";
+/** Null for an empty reason. An unknown one, from a newer program, becomes `internal`. */
+export function reasonFromWire(reason: string): CheckReason | null {
+  if (reason === "") return null;
+  return isReason(reason) ? reason : "internal";
 }
 
-/**
- * A report about to be sent: its moment becomes an age, as hosts share no clock. Texts are cut to what the
- * wire allows.
- * @param nowMs the same monotonic clock as `takenAtMs`.
- */
-export function encodeReport(
+/** Sends the timestamp as an age, because hosts share no clock. `nowMs` is on the same clock as `takenAtMs`. */
+export function encodeObservationReport(
   report: ObservationReport,
   nowMs: number,
 ): MessageInitShape<typeof ObservationSchema> {
@@ -93,17 +95,14 @@ export function encodeReport(
     consecutive: toUint32(report.consecutive),
     refusals: toUint32(report.refusals),
     processExited: report.hasProcessExited,
-    attributes: cutFacts(observation.facts),
+    attributes: limitFacts(observation.facts),
     warnings: [...fromTexts(warningsOf(observation), WARNINGS_MAX)],
     isDoubt: report.isDoubt,
   };
 }
 
-/**
- * A report that has arrived; its age becomes a moment of our own monotonic clock.
- * @throws ClusterduckError INVALID_ARGUMENT for what no agent of ours sends.
- */
-export function decodeReport(wire: WireObservation, receivedAtMs: number): ObservationReport {
+/** Converts the age to local monotonic time. @throws ClusterduckError INVALID_ARGUMENT for a malformed message. */
+export function decodeObservationReport(wire: WireObservation, receivedAtMs: number): ObservationReport {
   return {
     node: fromNodeRef(wire.node),
     check: fromName(wire.check, "an observation's check"),
@@ -118,7 +117,7 @@ export function decodeReport(wire: WireObservation, receivedAtMs: number): Obser
 
 function decodeObservation(wire: WireObservation): Observation {
   const latencyMs = fromDuration(wire.latencyMs, "an observation's latency");
-  const facts = Object.keys(wire.attributes).length === 0 ? {} : { facts: cutFacts(wire.attributes) };
+  const facts = Object.keys(wire.attributes).length === 0 ? {} : { facts: limitFacts(wire.attributes) };
   const warnings = wire.warnings.length === 0 ? {} : { warnings: fromTexts(wire.warnings, WARNINGS_MAX) };
   switch (wire.outcome) {
     case WireOutcome.PASSED:
@@ -130,26 +129,26 @@ function decodeObservation(wire: WireObservation): Observation {
     case WireOutcome.INCONCLUSIVE:
       return { outcome: "inconclusive", ...decodeReason(wire), latencyMs, ...facts };
     default:
-      throw invalid(`an observation's outcome is ${wire.outcome}, expected 1 to 4`);
+      throw invalidMessage(`an observation's outcome is ${wire.outcome}, expected 1 to 4`);
   }
 }
 
-/** A newer program's reason is kept as text: its outcome counts all the same. */
+/** An unknown reason from a newer program moves into the detail, so that the outcome still counts. */
 function decodeReason(wire: WireObservation): { readonly reason: CheckReason; readonly detail: string } {
   const detail = fromText(wire.detail, DETAIL_MAX_CHARS);
   if (isReason(wire.reason)) return { reason: wire.reason, detail };
   return { reason: "internal", detail: fromText(`${wire.reason}: ${detail}`, DETAIL_MAX_CHARS) };
 }
 
-function isReason(word: string): word is CheckReason {
-  return Object.hasOwn(REASONS, word);
+function isReason(reason: string): reason is CheckReason {
+  return Object.hasOwn(REASONS, reason);
 }
 
 function warningsOf(observation: Observation): readonly string[] {
   return "warnings" in observation ? (observation.warnings ?? []) : [];
 }
 
-function cutFacts(facts: Facts | undefined): Record<string, string> {
+function limitFacts(facts: Facts | undefined): Record<string, string> {
   const entries = Object.entries(facts ?? {}).slice(0, FACTS_MAX);
   return Object.fromEntries(entries.map(([name, value]) => [fromText(name), fromText(value)]));
 }

@@ -14,7 +14,7 @@ import { NodeState, NodeStateSchema, OutcomeSchema } from "../../proto/gen/clust
 import { enumFromWord, enumWord } from "./enums.js";
 import { toPlain } from "./plain.js";
 
-test("toPlain() writes words, numbers, times and plain JSON, and leaves no field out", () => {
+test("toPlain() converts enums, integers, times and Structs, and includes every field", () => {
   const node = create(NodeSchema, {
     cluster: "web",
     state: NodeState.HEALTHY,
@@ -83,21 +83,21 @@ test("toPlain() writes an event as a CloudEvent, also within another message", (
   ]);
 });
 
-test("toPlain() tells an absent optional value from zero, and writes bytes in base64", () => {
+test("toPlain() distinguishes an absent optional value from zero, and writes bytes in base64", () => {
   assert.equal(toPlain(RunSchema, create(RunSchema))["exitCode"], null);
   assert.equal(toPlain(RunSchema, create(RunSchema, { exitCode: 0 }))["exitCode"], 0);
   const chunk = create(SaveSnapshotResponseSchema, { chunk: new Uint8Array([1, 2, 3]) });
   assert.deepEqual(toPlain(SaveSnapshotResponseSchema, chunk), { chunk: "AQID" });
 });
 
-test("toPlain() shows of a oneof only the member that is set", () => {
+test("toPlain() includes only the set member of a oneof", () => {
   const request = create(ConnectRequestSchema, { message: { case: "heartbeat", value: { sequence: 1n } } });
 
   assert.deepEqual(Object.keys(toPlain(ConnectRequestSchema, request)), ["heartbeat"]);
   assert.deepEqual(toPlain(ConnectRequestSchema, create(ConnectRequestSchema)), {});
 });
 
-test("enum words go both ways, and an unknown word is answered with those that would work", () => {
+test("enum names convert both ways, and the error for an unknown name lists the valid ones", () => {
   for (const { number } of NodeStateSchema.values) {
     assert.equal(enumFromWord(NodeStateSchema, enumWord(NodeStateSchema, number)), number);
   }

@@ -11,9 +11,9 @@ export type Plain = JsonValue;
 export type PlainObject = { [key: string]: Plain };
 
 /**
- * A message as plain data for output: field names in camelCase, enum values as words, 64-bit integers as
- * numbers (as text beyond 2^53), times in ISO 8601, bytes in base64. Every field is there: an absent
- * message, time or optional value is null. Of a `oneof` only the member that is set appears. Events are CloudEvents.
+ * Converts a message to JSON for output: camelCase fields, enum names, 64-bit integers as numbers (strings beyond
+ * 2^53), ISO 8601 times and base64 bytes. Absent fields are null, except for the unset members of a `oneof`, which are
+ * omitted. Events become CloudEvents.
  */
 export function toPlain<Desc extends DescMessage>(desc: Desc, message: MessageShape<Desc>): PlainObject {
   return plainMessage(desc, message);
@@ -70,7 +70,7 @@ function plainItem(field: DescField, value: unknown): Plain {
 
 function plainSubmessage(desc: DescMessage, value: unknown): Plain {
   if (desc.typeName === TimestampSchema.typeName) return plainTime(value as Timestamp);
-  // The runtime holds a Struct as plain JSON already.
+  // The protobuf runtime already represents a Struct as plain JSON.
   if (desc.typeName === StructSchema.typeName && !isMessage(value)) return value as PlainObject;
   return plainMessage(desc, value as Message);
 }
@@ -86,7 +86,7 @@ function plainScalar(value: unknown): Plain {
     return Number.isSafeInteger(number) ? number : value.toString();
   }
   if (value instanceof Uint8Array) return Buffer.from(value).toString("base64");
-  // JSON knows no infinity.
+  // JSON has no Infinity or NaN.
   if (typeof value === "number" && !Number.isFinite(value)) return null;
   return value as string | number | boolean;
 }

@@ -4,7 +4,7 @@ import { create } from "@bufbuild/protobuf";
 import { PoolOrdersSchema } from "../../proto/gen/clusterduck/v1/agent_pb.js";
 import { decodePoolOrders } from "./pool.js";
 
-test("no order leads an agent out of its servers' folder", () => {
+test("an order whose id or cluster would escape the servers' directory is refused", () => {
   for (const odd of [{ id: "/../../../etc/docker/daemon" }, { cluster: "../x" }, { id: "\0" }]) {
     const orders = create(PoolOrdersSchema, {
       servers: [{ id: "7", cluster: "cache", command: "redis", ...odd }],

@@ -6,13 +6,13 @@ import type {
   PoolWordsSchema,
 } from "../../proto/gen/clusterduck/v1/agent_pb.js";
 import type { PoolOrders, PoolServerReport } from "../model/pool.js";
-import { fromName, fromText, fromUint64, invalid, toUint64 } from "./values.js";
+import { fromName, fromText, fromUint64, invalidMessage, toUint64 } from "./values.js";
 
 export function encodePoolOrders({ index, servers }: PoolOrders): MessageInitShape<typeof PoolOrdersSchema> {
   return { index: toUint64(index), servers: servers.map((server) => ({ ...server })) };
 }
 
-/** @throws ClusterduckError INVALID_ARGUMENT for what no coordinator of ours sends. */
+/** @throws ClusterduckError INVALID_ARGUMENT for a malformed message. */
 export function decodePoolOrders({ index, servers }: WireOrders): PoolOrders {
   return {
     index: fromUint64(index, "the index of orders"),
@@ -26,20 +26,21 @@ export function decodePoolOrders({ index, servers }: WireOrders): PoolOrders {
   };
 }
 
-/** The agent names a server's files by it, often as root. */
+/** Prevents path traversal: the agent, often running as root, uses the value in file names. */
 function fromFileName(value: string, what: string): string {
-  if (value.includes("/") || value.includes("\0")) throw invalid(`${what} is not valid in a file name`);
+  if (value.includes("/") || value.includes("\0"))
+    throw invalidMessage(`${what} is not valid in a file name`);
   return fromName(value, what);
 }
 
-export function encodePoolWords(
-  words: ReadonlyMap<string, PoolServerReport>,
+export function encodePoolReports(
+  reports: ReadonlyMap<string, PoolServerReport>,
 ): MessageInitShape<typeof PoolWordsSchema> {
-  return { servers: [...words].map(([id, word]) => ({ id, ...word })) };
+  return { servers: [...reports].map(([id, report]) => ({ id, ...report })) };
 }
 
-/** Key: id. Undefined: the agent has heard no orders yet. @throws ClusterduckError INVALID_ARGUMENT */
-export function decodePoolWords(
+/** By server id. Undefined if the agent has received no orders yet. @throws ClusterduckError INVALID_ARGUMENT */
+export function decodePoolReports(
   wire: WireWords | undefined,
 ): ReadonlyMap<string, PoolServerReport> | undefined {
   if (wire === undefined) return undefined;

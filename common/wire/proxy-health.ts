@@ -7,7 +7,7 @@ import type {
 import type { ProxyHealth } from "../model/delivery.js";
 import { fromText, fromTexts, fromDuration, fromName, fromUint64, toUint64 } from "./values.js";
 
-/** @param nowMs Monotonic milliseconds: others get an age. */
+/** @param nowMs Monotonic time. Timestamps are sent as ages. */
 export function proxyHealthToWire(
   balancer: string,
   { problem, unanswered, silentSinceMs, connections, traffic, leaving }: ProxyHealth,
@@ -33,7 +33,7 @@ export function proxyHealthToWire(
   };
 }
 
-/** Key: balancer. `nowMs`: monotonic milliseconds. @throws ClusterduckError INVALID_ARGUMENT for what no agent of ours sends. */
+/** By load balancer name. `nowMs` is monotonic time. @throws ClusterduckError INVALID_ARGUMENT */
 export function proxyHealthsFromWire(
   wire: readonly WireHealth[],
   nowMs: number,
@@ -69,9 +69,9 @@ export function proxyHealthsFromWire(
   );
 }
 
-function mapValues<Value, Made>(
+function mapValues<Value, Result>(
   record: Readonly<Record<string, Value>>,
-  make: (value: Value) => Made,
-): Record<string, Made> {
-  return Object.fromEntries(Object.entries(record).map(([name, value]) => [name, make(value)]));
+  transform: (value: Value) => Result,
+): Record<string, Result> {
+  return Object.fromEntries(Object.entries(record).map(([name, value]) => [name, transform(value)]));
 }

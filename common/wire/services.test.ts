@@ -4,7 +4,7 @@ import { create, fromBinary, toBinary } from "@bufbuild/protobuf";
 import { ServicesSchema } from "../../proto/gen/clusterduck/v1/agent_pb.js";
 import { fc } from "../../test/support/properties.js";
 import type { ServiceNode, Services } from "../model/services.js";
-import { decodeServices, digestOf, encodeServices, saysSomething } from "./services.js";
+import { decodeServices, servicesDigest, encodeServices, hasServiceChanges } from "./services.js";
 
 const node = fc.record(
   {
@@ -23,18 +23,18 @@ const services = fc
   .dictionary(fc.constantFrom("web", "cache", "db"), fc.array(node))
   .map((clusters): Services => new Map(Object.entries(clusters).map(([name, all]) => [name, keyed(all)])));
 
-test("an agent that is told the changes knows what whoever tells them knows", () => {
+test("applying an encoded delta reproduces the sender's services", () => {
   fc.assert(
     fc.property(fc.option(services), services, (before, after) => {
       const message = encodeServices({ term: 2, index: 7 }, before, after);
       const wire = fromBinary(ServicesSchema, toBinary(ServicesSchema, create(ServicesSchema, message)));
 
-      const told = decodeServices(before ?? new Map([["gone", new Map()]]), wire);
+      const decoded = decodeServices(before ?? new Map([["gone", new Map()]]), wire);
 
-      assert.deepEqual(told, { position: { term: 2, index: 7 }, services: after });
-      assert.equal(digestOf(told.services), digestOf(after));
-      const isNews = before === null || digestOf(before) !== digestOf(after);
-      assert.equal(saysSomething(message), isNews);
+      assert.deepEqual(decoded, { position: { term: 2, index: 7 }, services: after });
+      assert.equal(servicesDigest(decoded.services), servicesDigest(after));
+      const isChanged = before === null || servicesDigest(before) !== servicesDigest(after);
+      assert.equal(hasServiceChanges(message), isChanged);
     }),
   );
 });

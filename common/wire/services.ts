@@ -14,16 +14,16 @@ type Message = MessageInitShape<typeof ServicesSchema>;
 
 const NO_NODES: ServiceNodes = new Map();
 
-/** What an agent must be told to know `after`. `before` null: it knows nothing. */
+/** Encodes the delta from `before` to `after`, or the full list if `before` is null. */
 export function encodeServices(position: FencingToken, before: Services | null, after: Services): Message {
   const known = before ?? new Map<string, ServiceNodes>();
   const changed = [...after].flatMap(([cluster, nodes]) => {
     const old = known.get(cluster);
     if (old === nodes) return [];
-    const news = [...nodes.values()].filter((node) => !isSame(old?.get(node.addr), node));
+    const updated = [...nodes.values()].filter((node) => !isSame(old?.get(node.addr), node));
     const removed = [...(old ?? NO_NODES).keys()].filter((addr) => !nodes.has(addr));
-    const isNews = old === undefined || news.length > 0 || removed.length > 0;
-    return isNews ? [{ cluster, nodes: news, removed }] : [];
+    const isChanged = old === undefined || updated.length > 0 || removed.length > 0;
+    return isChanged ? [{ cluster, nodes: updated, removed }] : [];
   });
   return {
     term: toUint64(position.term),
@@ -34,12 +34,11 @@ export function encodeServices(position: FencingToken, before: Services | null, 
   };
 }
 
-/** Whether a message has anything to say. */
-export function saysSomething({ isFull, changed, removed }: Message): boolean {
+export function hasServiceChanges({ isFull, changed, removed }: Message): boolean {
   return isFull === true || (changed?.length ?? 0) > 0 || (removed?.length ?? 0) > 0;
 }
 
-/** What is so after a message. @throws ClusterduckError INVALID_ARGUMENT */
+/** Applies a message to `before`. @throws ClusterduckError INVALID_ARGUMENT */
 export function decodeServices(
   before: Services,
   wire: WireServices,
@@ -56,8 +55,8 @@ export function decodeServices(
   };
 }
 
-/** Equal for what is equal, whoever told it in which order. */
-export function digestOf(services: Services): string {
+/** A hash that does not depend on the order of clusters and nodes. */
+export function servicesDigest(services: Services): string {
   const parts = [...services].map(([cluster, nodes]) => `${JSON.stringify(cluster)} ${digestOfNodes(nodes)}`);
   return hashOf(parts.sort().join("\n"));
 }

@@ -8,9 +8,9 @@ import type { CheckConfig, JsonObject } from "../config/model.js";
 import type { ScheduledNode } from "../model/assignment.js";
 import type { ApplyOutcome, Bundle } from "../model/delivery.js";
 import type { Observation, ObservationReport } from "../model/observation.js";
-import { decodeNode, encodeNode } from "./assignment.js";
-import { decodeBundle, decodeOutcome, encodeBundle, encodeOutcome } from "./bundle.js";
-import { decodeReport, encodeReport } from "./observation.js";
+import { decodeScheduledNode, encodeScheduledNode } from "./assignment.js";
+import { decodeBundle, decodeApplyOutcome, encodeBundle, encodeApplyOutcome } from "./bundle.js";
+import { decodeObservationReport, encodeObservationReport } from "./observation.js";
 import { proxyHealthsFromWire, proxyHealthToWire } from "./proxy-health.js";
 import { fc } from "../../test/support/properties.js";
 
@@ -65,23 +65,23 @@ const check: fc.Arbitrary<CheckConfig> = fc.record({
   rise: count,
 });
 
-test("a report survives the wire; its moment moves to the receiver's clock", () => {
+test("a report survives a round trip, with its timestamp converted to the receiver's clock", () => {
   fc.assert(
     fc.property(report.map(plain), fc.nat(100_000), (before, ageMs) => {
-      const init = encodeReport(before, before.takenAtMs + ageMs);
+      const init = encodeObservationReport(before, before.takenAtMs + ageMs);
 
       const wire = fromBinary(
         ObservationSchema,
         toBinary(ObservationSchema, create(ObservationSchema, init)),
       );
-      const after = decodeReport(wire, 5_000);
+      const after = decodeObservationReport(wire, 5_000);
 
       assert.deepEqual(after, { ...before, takenAtMs: 5_000 - ageMs });
     }),
   );
 });
 
-test("a scheduled node survives the wire with all options of its checks", () => {
+test("a scheduled node survives a round trip with all options of its checks", () => {
   const node: fc.Arbitrary<ScheduledNode> = fc.record({
     node: ref,
     epoch: index,
@@ -90,14 +90,14 @@ test("a scheduled node survives the wire with all options of its checks", () => 
   });
   fc.assert(
     fc.property(node.map(plain), (before) => {
-      const wire = toBinary(AssignedNodeSchema, create(AssignedNodeSchema, encodeNode(before)));
+      const wire = toBinary(AssignedNodeSchema, create(AssignedNodeSchema, encodeScheduledNode(before)));
 
-      assert.deepEqual(decodeNode(fromBinary(AssignedNodeSchema, wire)), before);
+      assert.deepEqual(decodeScheduledNode(fromBinary(AssignedNodeSchema, wire)), before);
     }),
   );
 });
 
-test("a bundle and its outcome survive the wire", () => {
+test("a bundle and its outcome survive a round trip", () => {
   const fencing = fc.record({ term: index, index });
   const bundle: fc.Arbitrary<Bundle> = fc.record({
     balancer: name,
@@ -127,15 +127,15 @@ test("a bundle and its outcome survive the wire", () => {
   fc.assert(
     fc.property(bundle.map(plain), outcome.map(plain), (bundleBefore, outcomeBefore) => {
       const apply = toBinary(ApplySchema, create(ApplySchema, encodeBundle(bundleBefore)));
-      const applied = toBinary(AppliedSchema, create(AppliedSchema, encodeOutcome(outcomeBefore)));
+      const applied = toBinary(AppliedSchema, create(AppliedSchema, encodeApplyOutcome(outcomeBefore)));
 
       assert.deepEqual(decodeBundle(fromBinary(ApplySchema, apply)), bundleBefore);
-      assert.deepEqual(decodeOutcome(fromBinary(AppliedSchema, applied)), outcomeBefore);
+      assert.deepEqual(decodeApplyOutcome(fromBinary(AppliedSchema, applied)), outcomeBefore);
     }),
   );
 });
 
-test("a long error text is cut to 512 characters", () => {
+test("a long error text is truncated to 512 characters", () => {
   const failed: ObservationReport = {
     node: { cluster: "web", addr: "h:1" },
     check: "http",
@@ -147,7 +147,7 @@ test("a long error text is cut to 512 characters", () => {
     takenAtMs: 0,
   };
 
-  assert.equal(encodeReport(failed, 0).detail?.length, 512);
+  assert.equal(encodeObservationReport(failed, 0).detail?.length, 512);
 });
 
 test("a reason that only a newer program knows still counts as a failure", () => {
@@ -159,7 +159,7 @@ test("a reason that only a newer program knows still counts as a failure", () =>
     detail: "spooky",
   });
 
-  const { observation } = decodeReport(wire, 0);
+  const { observation } = decodeObservationReport(wire, 0);
 
   assert.deepEqual(observation, {
     outcome: "failed",
@@ -169,9 +169,10 @@ test("a reason that only a newer program knows still counts as a failure", () =>
   });
 });
 
-test("what no program of ours sends is refused with the place and the value", () => {
+test("a malformed message is refused with the field and its value", () => {
   const good = { node: { cluster: "web", addr: "h:1" }, check: "http", outcome: 1 };
-  const decode = (change: object) => () => decodeReport(create(ObservationSchema, { ...good, ...change }), 0);
+  const decode = (change: object) => () =>
+    decodeObservationReport(create(ObservationSchema, { ...good, ...change }), 0);
 
   assert.throws(decode({ node: undefined }), { code: "INVALID_ARGUMENT", message: /node is missing/ });
   assert.throws(decode({ node: { cluster: "web", addr: "x".repeat(600) } }), /address has 600 characters/);
@@ -179,7 +180,10 @@ test("what no program of ours sends is refused with the place and the value", ()
   assert.throws(decode({ ageMs: -5 }), /age is -5/);
   assert.throws(decode({ latencyMs: Number.NaN }), /latency is NaN/);
   const assigned = { node: good.node, clusterType: "http", checks: [{ id: "a", type: "tcp", everyMs: 0 }] };
-  assert.throws(() => decodeNode(create(AssignedNodeSchema, assigned)), /every of check "a" is 0 ms/);
+  assert.throws(
+    () => decodeScheduledNode(create(AssignedNodeSchema, assigned)),
+    /every of check "a" is 0 ms/,
+  );
   const bundle = {
     balancer: "b",
     kind: "haproxy",
@@ -189,20 +193,20 @@ test("what no program of ours sends is refused with the place and the value", ()
   assert.throws(() => decodeBundle(create(ApplySchema, bundle)), /not UTF-8/);
 });
 
-/** fast-check's records have no prototype, ours have one, and deepEqual sees that. */
+/** fast-check's records have no prototype, which deepEqual would report as a difference. */
 function plain<T>(value: T): T {
   return structuredClone(value);
 }
 
-test("a proxy that counts beyond all measure, or no number at all, is still told of", () => {
+test("a proxy's huge, negative or NaN counters are clamped", () => {
   const counted = [2 ** 70, Number.NaN, Infinity, -1].map((requests) => {
     const health = { problem: "", unanswered: [], silentSinceMs: null, connections: 1 };
     const wire = create(
       ProxyHealthSchema,
       proxyHealthToWire("edge", { ...health, traffic: { requests, errors: 0 } }, 0),
     );
-    const heard = fromBinary(ProxyHealthSchema, toBinary(ProxyHealthSchema, wire));
-    return proxyHealthsFromWire([heard], 0).get("edge")?.traffic?.requests;
+    const received = fromBinary(ProxyHealthSchema, toBinary(ProxyHealthSchema, wire));
+    return proxyHealthsFromWire([received], 0).get("edge")?.traffic?.requests;
   });
 
   assert.deepEqual(counted, [Number.MAX_SAFE_INTEGER, 0, Number.MAX_SAFE_INTEGER, 0]);

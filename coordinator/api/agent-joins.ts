@@ -8,10 +8,10 @@ import type { CertificateSummary } from "../../common/grpc/tls-listener.js";
 import { createTokenCommand, verifyJoinToken } from "../../common/auth/join-token.js";
 import type { JoinToken } from "../../common/auth/join-token.js";
 import { isLoopbackHost } from "../../common/net/loopback.js";
-import { isOwnMade, parseCertificates, validityAt } from "../../common/tls/certificate.js";
+import { isSelfSigned, parseCertificates, validityAt } from "../../common/tls/certificate.js";
 import { identityUri, isTlsName } from "../../common/tls/identity.js";
 import type { TlsIdentity } from "../../common/tls/identity.js";
-import { OWN_LIFETIME_MS } from "../../common/tls/due.js";
+import { SELF_SIGNED_LIFETIME_MS } from "../../common/tls/due.js";
 import type { TlsSource } from "../../common/tls/source.js";
 import { AgentJoinService } from "../../proto/gen/clusterduck/v1/agent_pb.js";
 import type { Replica } from "../replica/replica.js";
@@ -193,13 +193,13 @@ function readOwnMade(
     throw invalid(`it has ${pem.length} characters, the limit is ${CERTIFICATE_CHARS_MAX}`);
   const [certificate, ...others] = parseCertificates(pem, "the agent's certificate");
   const { uris, hosts, isAuthority, notBeforeMs, notAfterMs, fingerprint } = certificate;
-  const isPlain = others.length === 0 && hosts.length === 0 && !isAuthority && isOwnMade(certificate);
+  const isPlain = others.length === 0 && hosts.length === 0 && !isAuthority && isSelfSigned(certificate);
   if (!isPlain || uris.length !== 1 || uris[0] !== identityUri(identity))
     throw invalid(`expected one self-signed certificate for ${identityUri(identity)}, without host names`);
   if (
     notBeforeMs > wallMs ||
     notAfterMs <= wallMs ||
-    notAfterMs > wallMs + OWN_LIFETIME_MS + CLOCKS_DIFFER_MS
+    notAfterMs > wallMs + SELF_SIGNED_LIFETIME_MS + CLOCKS_DIFFER_MS
   ) {
     const dates = [notBeforeMs, notAfterMs].map((ms) => new Date(ms).toISOString());
     throw invalid(

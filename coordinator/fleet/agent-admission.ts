@@ -10,7 +10,7 @@ import { describeIdentity } from "../../common/tls/identity.js";
 import type { TlsIdentity } from "../../common/tls/identity.js";
 import { issueCommand } from "../../common/tls/words.js";
 import { withAnySignal } from "../../common/async/any-signal.js";
-import { invalid } from "../../common/wire/values.js";
+import { invalidMessage } from "../../common/wire/values.js";
 import type { ConnectRequest } from "../../proto/gen/clusterduck/v1/agent_pb.js";
 import type { Replica } from "../replica/replica.js";
 import type { FleetAgent } from "./agent.js";
@@ -56,7 +56,7 @@ export class AgentAdmission {
   async admit(iterator: AsyncIterator<ConnectRequest>, context: CallContext): Promise<AgentHello> {
     const first = await this.#firstMessage(iterator, context);
     if (first.message.case !== "hello") {
-      throw invalid(`the first message is ${first.message.case ?? "empty"}, expected hello`);
+      throw invalidMessage(`the first message is ${first.message.case ?? "empty"}, expected hello`);
     }
     const hello = decodeHello(first.message.value);
     assertCertifiedId(hello, context.identity);
@@ -138,7 +138,7 @@ export class AgentAdmission {
         "TIMED_OUT",
         `The agent sent no hello within ${formatDuration(helloTimeoutMs)}`,
       );
-    if (first.done === true) throw invalid("the stream ended without a hello");
+    if (first.done === true) throw invalidMessage("the stream ended without a hello");
     return first.value;
   }
 }

@@ -4,12 +4,12 @@ import { Outbox } from "../../common/async/outbox.js";
 import type { ClusterduckError } from "../../common/errors.js";
 import type { Bundle } from "../../common/model/delivery.js";
 import type { ObservationReport } from "../../common/model/observation.js";
-import { encodeNode } from "../../common/wire/assignment.js";
+import { encodeScheduledNode } from "../../common/wire/assignment.js";
 import { encodeBundle } from "../../common/wire/bundle.js";
 import { encodeLease } from "../../common/wire/lease.js";
-import { decodeReport } from "../../common/wire/observation.js";
+import { decodeObservationReport } from "../../common/wire/observation.js";
 import type { LeaseResponse } from "../../common/model/lease.js";
-import { fromDuration, invalid, toUint64 } from "../../common/wire/values.js";
+import { fromDuration, invalidMessage, toUint64 } from "../../common/wire/values.js";
 import { encodeOrder } from "../../triggers/order.js";
 import type { RunOrder } from "../../triggers/order.js";
 import { sizeOf } from "../state/bounds.js";
@@ -59,7 +59,10 @@ export class AgentConnection {
   }));
   /** Key: node key. */
   readonly probes = this.#outbox.addKeyed((probe: { node: ScheduledNode; durationMs: number }) => ({
-    message: { case: "probe", value: { node: encodeNode(probe.node), durationMs: probe.durationMs } },
+    message: {
+      case: "probe",
+      value: { node: encodeScheduledNode(probe.node), durationMs: probe.durationMs },
+    },
   }));
   readonly sendAssignment = this.#outbox.addFlag(() => this.#sources.assignment());
   readonly sendMembers = this.#outbox.addFlag(() => this.#sources.members());
@@ -129,9 +132,9 @@ export class ObservationReader {
   read(batch: ObservationBatch, receivedAtMs: number): readonly ObservationReport[] {
     const reports = batch.repeats === undefined ? [] : this.#expandRepeats(batch.repeats, receivedAtMs);
     for (const wire of batch.observations) {
-      const report = decodeReport(wire, receivedAtMs);
+      const report = decodeObservationReport(wire, receivedAtMs);
       if (wire.number > OBSERVATION_NUMBERS_MAX)
-        throw invalid(
+        throw invalidMessage(
           `an observation has the number ${wire.number}, expected at most ${OBSERVATION_NUMBERS_MAX}`,
         );
       if (wire.number !== 0) this.#remember(wire.number, report);
@@ -143,7 +146,7 @@ export class ObservationReader {
   #remember(number: number, report: ObservationReport): void {
     this.#cacheChars += sizeOf(report) - sizeOf(this.#cache.get(number));
     if (this.#cacheChars > CACHE_MAX_CHARS)
-      throw invalid(`the agent's observations exceed ${CACHE_MAX_CHARS} characters`);
+      throw invalidMessage(`the agent's observations exceed ${CACHE_MAX_CHARS} characters`);
     this.#cache.set(number, report);
   }
 
@@ -153,15 +156,15 @@ export class ObservationReader {
   ): ObservationReport[] {
     const lengths = [numbers, latencyMs, ageMs, consecutive].map(({ length }) => length);
     if (new Set(lengths).size !== 1)
-      throw invalid(`the lists in repeats have ${lengths.join(", ")} entries, expected equal lengths`);
+      throw invalidMessage(`the lists in repeats have ${lengths.join(", ")} entries, expected equal lengths`);
     if (numbers.length > OBSERVATION_NUMBERS_MAX)
-      throw invalid(
+      throw invalidMessage(
         `one batch repeats ${numbers.length} observations, expected at most ${OBSERVATION_NUMBERS_MAX}`,
       );
     return numbers.map((number, index) => {
       const cached = this.#cache.get(number);
       if (cached === undefined)
-        throw invalid(`observation ${number} is repeated, but was never sent on this stream`);
+        throw invalidMessage(`observation ${number} is repeated, but was never sent on this stream`);
       const latency = fromDuration(latencyMs[index] as number, "a repeat's latency");
       const age = fromDuration(ageMs[index] as number, "a repeat's age");
       return {

@@ -5,7 +5,7 @@ import type { ApplyOutcome } from "../../common/model/delivery.js";
 import { nodeKey } from "../../common/model/node.js";
 import type { NodeAttributes, NodeRef } from "../../common/model/node.js";
 import { ERROR_MAX_CHARS } from "../../common/wire/bundle.js";
-import { fromText, fromName, fromNodeRef, fromUint64, invalid } from "../../common/wire/values.js";
+import { fromText, fromName, fromNodeRef, fromUint64, invalidMessage } from "../../common/wire/values.js";
 import type { Hello } from "../../proto/gen/clusterduck/v1/agent_pb.js";
 
 export type DeclaredNode = NodeRef & { readonly attributes: NodeAttributes };
@@ -51,7 +51,7 @@ const TEXT_MAX_CHARS = 512;
 /** @throws ClusterduckError INVALID_ARGUMENT, naming the field and its valid values. */
 export function decodeHello(wire: Hello): AgentHello {
   if (!AGENT_ID.test(wire.agentId)) {
-    throw invalid(
+    throw invalidMessage(
       `the agent's ID is ${JSON.stringify(wire.agentId.slice(0, 200))}, expected 1 to 128 letters, digits or any of . _ : @ -`,
     );
   }
@@ -128,10 +128,11 @@ function attributesOf(node: NodeRef, attributes: Readonly<Record<string, unknown
   try {
     return validateNodeAttributes(attributes);
   } catch (thrown) {
-    throw invalid(`node "${nodeKey(node)}": ${messageOf(thrown)}`);
+    throw invalidMessage(`node "${nodeKey(node)}": ${messageOf(thrown)}`);
   }
 }
 
 function assertAtMost(count: number, countMax: number, what: string): void {
-  if (count > countMax) throw invalid(`the agent's Hello has ${count} ${what}, expected at most ${countMax}`);
+  if (count > countMax)
+    throw invalidMessage(`the agent's Hello has ${count} ${what}, expected at most ${countMax}`);
 }

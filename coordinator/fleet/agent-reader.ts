@@ -3,9 +3,9 @@ import type { Clock } from "../../common/async/clock.js";
 import { ClusterduckError, messageOf } from "../../common/errors.js";
 import type { Logger } from "../../common/logging/logger.js";
 import { nodeKey } from "../../common/model/node.js";
-import { decodeOutcome } from "../../common/wire/bundle.js";
+import { decodeApplyOutcome } from "../../common/wire/bundle.js";
 import { decodeLeaseRequest } from "../../common/wire/lease.js";
-import { invalid } from "../../common/wire/values.js";
+import { invalidMessage } from "../../common/wire/values.js";
 import type { ConnectRequest } from "../../proto/gen/clusterduck/v1/agent_pb.js";
 import { decodeEnd } from "../../triggers/order.js";
 import type { AgentConnection } from "./agent-connection.js";
@@ -65,7 +65,7 @@ function handleMessage(agent: FleetAgent, { message }: ConnectRequest, options: 
       for (const listener of listeners) listener.onHeartbeat?.(id, agent.selfDoubt);
       return;
     case "applied": {
-      const outcome = decodeOutcome(message.value);
+      const outcome = decodeApplyOutcome(message.value);
       for (const listener of listeners) listener.onApplied?.(id, outcome);
       return;
     }
@@ -82,7 +82,7 @@ function handleMessage(agent: FleetAgent, { message }: ConnectRequest, options: 
       return;
     }
     case "hello":
-      throw invalid("a second hello on one stream");
+      throw invalidMessage("a second hello on one stream");
     default:
     // A newer agent may send message types that this version does not know.
   }

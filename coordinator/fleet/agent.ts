@@ -6,8 +6,8 @@ import type { NodeKey } from "../../common/model/node.js";
 import type { ProxyHealth } from "../../common/model/delivery.js";
 import type { ObservationReport } from "../../common/model/observation.js";
 import type { PoolServerReport } from "../../common/model/pool.js";
-import { encodeNode } from "../../common/wire/assignment.js";
-import { decodePoolWords } from "../../common/wire/pool.js";
+import { encodeScheduledNode } from "../../common/wire/assignment.js";
+import { decodePoolReports } from "../../common/wire/pool.js";
 import { proxyHealthsFromWire } from "../../common/wire/proxy-health.js";
 import { fromText, fromDuration, fromUint64, toUint64 } from "../../common/wire/values.js";
 import type { Heartbeat, ObservationBatch } from "../../proto/gen/clusterduck/v1/agent_pb.js";
@@ -132,7 +132,7 @@ export class FleetAgent {
     };
     this.fileTrouble = decodeFileTrouble(heartbeat.fileTrouble, this.lastHeardMs);
     this.proxyHealth = proxyHealthsFromWire(heartbeat.proxies, this.lastHeardMs);
-    this.poolServers = decodePoolWords(heartbeat.poolWords);
+    this.poolServers = decodePoolReports(heartbeat.poolWords);
     this.acknowledge();
   }
 
@@ -158,7 +158,7 @@ export class FleetAgent {
           revision: toUint64(this.#sentRevision),
           isFull,
           baseRevision: toUint64(baseRevision),
-          nodes: changed.map(encodeNode),
+          nodes: changed.map(encodeScheduledNode),
           removed: [...removed],
         },
       },

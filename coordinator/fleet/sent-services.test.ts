@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { ServiceNode, Services } from "../../common/model/services.js";
-import { digestOf } from "../../common/wire/services.js";
+import { servicesDigest } from "../../common/wire/services.js";
 import { SentServices } from "./sent-services.js";
 
 const WEB = nodes("10.0.0.1:80", "10.0.0.2:80");
@@ -11,7 +11,7 @@ const ALL: Services = new Map([
 ]);
 
 test("an agent receives the full lists once, then only changes, and nothing that it already has", () => {
-  const [fresh, returning] = [new SentServices("", {}), new SentServices(digestOf(ALL), {})];
+  const [fresh, returning] = [new SentServices("", {}), new SentServices(servicesDigest(ALL), {})];
 
   assert.deepEqual(nextUpdate(fresh, ALL), { isFull: true, changed: ["web", "shop"], removed: [] });
   assert.equal(nextUpdate(fresh, ALL), null);

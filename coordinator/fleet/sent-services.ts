@@ -1,7 +1,7 @@
 import { sharedResponse } from "../../common/grpc/encode-response.js";
 import type { FencingToken } from "../../common/model/delivery.js";
 import type { Services } from "../../common/model/services.js";
-import { digestOf, encodeServices, saysSomething } from "../../common/wire/services.js";
+import { servicesDigest, encodeServices, hasServiceChanges } from "../../common/wire/services.js";
 import { mayAccessCluster } from "./declaration-rules.js";
 import type { Declarer } from "./declaration-rules.js";
 import type { AgentResponse } from "./agent-connection.js";
@@ -33,7 +33,8 @@ export class SentServices {
     const services = this.#visible(all);
     // When a coordinator stops, thousands of agents reconnect that are already up to date.
     if (this.#lastSent === undefined)
-      this.#lastSent = this.#knownDigest !== "" && digestOf(services) === this.#knownDigest ? services : null;
+      this.#lastSent =
+        this.#knownDigest !== "" && servicesDigest(services) === this.#knownDigest ? services : null;
     const response = responseOf(position, this.#lastSent, services);
     this.#lastSent = services;
     return response;
@@ -58,7 +59,7 @@ function responseOf(position: FencingToken, before: Services | null, after: Serv
   const cached = byPrevious.get(before ?? NO_SERVICES);
   if (cached?.index === position.index) return cached.response;
   const value = encodeServices(position, before, after);
-  const response = saysSomething(value)
+  const response = hasServiceChanges(value)
     ? sharedResponse<AgentResponse>({ message: { case: "services", value } })
     : null;
   byPrevious.set(before ?? NO_SERVICES, { index: position.index, response });

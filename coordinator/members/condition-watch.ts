@@ -3,7 +3,7 @@ import { messageOf } from "../../common/errors.js";
 import type { Logger } from "../../common/logging/logger.js";
 import { describeCertificate } from "../../common/tls/certificate.js";
 import type { Certificate } from "../../common/tls/certificate.js";
-import { isDue } from "../../common/tls/due.js";
+import { isRenewalDue } from "../../common/tls/due.js";
 import type { TlsSource } from "../../common/tls/source.js";
 import type { ReplicatedLog } from "../log/replicated-log.js";
 import type { Replica } from "../replica/replica.js";
@@ -131,7 +131,7 @@ function endingOf(sight: Sight): readonly ConditionRecord[] {
     whose: describeCertificate(certificate),
   });
   const agents = sight.agents.filter(
-    ({ certificate }) => certificate !== undefined && isDue(certificate, wallMs),
+    ({ certificate }) => certificate !== undefined && isRenewalDue(certificate, wallMs),
   );
   const ofTier = [
     ...newest(authorities).map((each) => named(each, "")),
@@ -139,7 +139,7 @@ function endingOf(sight: Sight): readonly ConditionRecord[] {
     ...shown({ agents }).map((each) => ({ ...each, coordinator: "", whose: `agent "${each.agent}"` })),
   ];
   return [...(own === null ? [] : [named(own, id)]), ...(isLeader ? ofTier : [])]
-    .filter(({ certificate }) => isDue(certificate, wallMs))
+    .filter(({ certificate }) => isRenewalDue(certificate, wallMs))
     .map(({ certificate, whose, ...owner }) => ({
       kind: "ending",
       certificate: whose,

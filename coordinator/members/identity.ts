@@ -7,7 +7,7 @@ import { describeIdentity } from "../../common/tls/identity.js";
 import type { TlsIdentity } from "../../common/tls/identity.js";
 import { issueCommand } from "../../common/tls/words.js";
 import { VERSION } from "../../common/version.js";
-import { fromName, invalid } from "../../common/wire/values.js";
+import { fromName, invalidMessage } from "../../common/wire/values.js";
 import type {
   CoordinatorIdentity,
   CoordinatorIdentitySchema,
@@ -38,7 +38,7 @@ export function encodeMember(member: LivingMember): MessageInitShape<typeof Coor
 
 /** @throws ClusterduckError INVALID_ARGUMENT that names the field and what would work. */
 export function decodeMember(wire: CoordinatorIdentity | undefined): LivingMember {
-  if (wire === undefined) throw invalid("the coordinator's identity is missing");
+  if (wire === undefined) throw invalidMessage("the coordinator's identity is missing");
   const { id, raftAddress, agentAddress, httpAddress, version, networkIdentity, diskId, bootId } = wire;
   const { featureLevel, sentinelAddress } = wire;
   assertCoordinatorId(id, "coordinator ID");

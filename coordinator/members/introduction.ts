@@ -1,7 +1,7 @@
 import type { MessageInitShape } from "@bufbuild/protobuf";
 import type { CallContext, CallOptions } from "../../common/grpc/service.js";
 import { canonicalAddress } from "../../common/model/address.js";
-import { fromName, invalid } from "../../common/wire/values.js";
+import { fromName, invalidMessage } from "../../common/wire/values.js";
 import type {
   Founder as WireFounder,
   FoundingView as WireView,
@@ -45,7 +45,7 @@ export function introductions(
 ) => Promise<MessageInitShape<typeof IntroduceResponseSchema>> {
   const { view, onView, version, passphrase } = options;
   return async (request, context) => {
-    if (request.view === undefined) throw invalid("the coordinator's identity is missing");
+    if (request.view === undefined) throw invalidMessage("the coordinator's identity is missing");
     const told = decodeView(request.view);
     assertSpeaksForItself(told.self.id, context.identity);
     const confirmation = passphrase.admit(request.proof, callerOf(told), context);
@@ -78,7 +78,7 @@ export function encodeView(view: FoundingView, version: string): MessageInitShap
 
 /** @throws ClusterduckError INVALID_ARGUMENT */
 export function decodeView(wire: WireView): FoundingView {
-  if (wire.self === undefined) throw invalid("the coordinator's identity is missing");
+  if (wire.self === undefined) throw invalidMessage("the coordinator's identity is missing");
   return {
     self: decodeFounder(wire.self),
     expect: wire.expect,

@@ -10,13 +10,13 @@ import type { Logger } from "../../common/logging/logger.js";
 import { readSecretFile } from "../../common/system/secret-file.js";
 import {
   Challenges,
-  isProof,
+  verifyProof,
   NONCE_BYTES,
   passphraseKey,
-  proofOf,
-  WrongProofs,
+  computeProof,
+  GuessLimiter,
 } from "../../common/tls/passphrase.js";
-import type { Handshake } from "../../common/tls/passphrase.js";
+import type { PassphraseHandshake } from "../../common/tls/passphrase.js";
 import type { TlsSource } from "../../common/tls/source.js";
 import type {
   PassphraseConfirmation,
@@ -64,7 +64,7 @@ export class TierPassphrase {
   /** Null: no passphrase. */
   readonly #key: Buffer | null;
   readonly #challenges = new Challenges(randomBytes);
-  readonly #wrong = new WrongProofs();
+  readonly #wrong = new GuessLimiter();
   readonly #refusals: RefusalLog;
   /** A connection that was made before a certificate was renewed has seen the one from before. */
   readonly #ownFingerprints = new Set<string>();
@@ -132,18 +132,18 @@ export class TierPassphrase {
       const words = `Cannot verify the passphrase of coordinator "${caller.id}": the challenge has expired or was already used`;
       throw this.#refusal(caller, context, words, { hint: "Try again" });
     }
-    const handshake = (serverFingerprint: string): Handshake => ({
+    const handshake = (serverFingerprint: string): PassphraseHandshake => ({
       ...this.#handshake(caller, proof),
       serverFingerprint,
     });
     const fingerprint = [...this.#ownFingerprints].find((each) =>
-      isProof(key, "joiner", handshake(each), proof.proof),
+      verifyProof(key, "joiner", handshake(each), proof.proof),
     );
     if (fingerprint === undefined) {
       this.#wrong.add(source, nowMs);
       throw this.#wrongProof(proof, caller, context);
     }
-    return { proof: proofOf(key, "coordinator", handshake(fingerprint)) };
+    return { proof: computeProof(key, "coordinator", handshake(fingerprint)) };
   }
 
   /**
@@ -168,11 +168,11 @@ export class TierPassphrase {
       proof: {
         nonce,
         joinerNonce,
-        proof: proofOf(key, "joiner", handshake),
+        proof: computeProof(key, "joiner", handshake),
         seenFingerprint: serverFingerprint,
       },
       assertConfirmed: (confirmation) => {
-        if (isProof(key, "coordinator", handshake, confirmation?.proof ?? new Uint8Array())) return;
+        if (verifyProof(key, "coordinator", handshake, confirmation?.proof ?? new Uint8Array())) return;
         throw new ClusterduckError(
           "NOT_ADMITTED",
           `The coordinator at ${address} did not prove that it knows the passphrase: it is not a member, or the connection is intercepted`,
@@ -185,7 +185,7 @@ export class TierPassphrase {
   #handshake(
     { id, subject }: Caller,
     { nonce, joinerNonce }: Pick<PassphraseProof, "nonce" | "joinerNonce">,
-  ): Omit<Handshake, "serverFingerprint"> {
+  ): Omit<PassphraseHandshake, "serverFingerprint"> {
     const cluster = this.#options.tls?.material.identity.cluster ?? "";
     return { joiner: { role: "member", name: id, cluster }, nonce, joinerNonce, subject };
   }

@@ -4,7 +4,7 @@ import { ClusterduckError } from "../../common/errors.js";
 import type { ErrorCode } from "../../common/errors.js";
 import { createGrpcClient } from "../../common/grpc/client.js";
 import { isUnimplemented } from "../../common/grpc/status.js";
-import { STRANGERS_BYTES_MAX, pinnedAuthority } from "../../common/tls/pinned-authority.js";
+import { UNVERIFIED_BYTES_MAX, pinnedAuthority } from "../../common/tls/pinned-authority.js";
 import { VERSION } from "../../common/version.js";
 import { EnrollService } from "../../proto/gen/clusterduck/v1/enroll_pb.js";
 import { encodeMember } from "../members/identity.js";
@@ -54,7 +54,7 @@ export async function findContact(addresses: readonly string[], fingerprint: str
   for (const address of addresses) {
     const client = createGrpcClient(EnrollService, address, {
       authority: null,
-      messageBytesMax: STRANGERS_BYTES_MAX,
+      messageBytesMax: UNVERIFIED_BYTES_MAX,
     });
     try {
       const { authorities } = await client.call.getAuthorities({}, { timeoutMs: FIRST_CONTACT_TIMEOUT_MS });

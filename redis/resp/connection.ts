@@ -3,8 +3,8 @@ import { connect as connectTls, TLSSocket } from "node:tls";
 import { systemClock } from "../../common/async/clock.js";
 import type { Address } from "../../common/model/address.js";
 import { sharedReads } from "../../common/net/shared-reads.js";
-import type { TlsMaterial } from "../../common/tls/client-options.js";
-import { certificateEnd } from "../../common/tls/client-options.js";
+import type { ClientTlsOptions } from "../../common/tls/client-options.js";
+import { certificateExpiryMs } from "../../common/tls/client-options.js";
 import { ConnectionError, toConnectionError } from "./connection-error.js";
 import { encodeRequest } from "./encode-command.js";
 import { ReplyError, ReplyReader, type RedisReply } from "./reply-reader.js";
@@ -15,7 +15,7 @@ export type RedisEndpoint = {
   /** Tried in order, newest first, because the server may still have an older one. Empty skips AUTH. */
   readonly passwords: readonly string[];
   readonly database: number;
-  readonly tls: TlsMaterial | undefined;
+  readonly tls: ClientTlsOptions | undefined;
   /** Send only PING and the check's own commands, because Redis proxies disconnect on unknown ones. */
   readonly isBrief: boolean;
 };
@@ -164,7 +164,8 @@ export class RedisConnection {
       socket.once(tls === undefined ? "connect" : "secureConnect", () => {
         cancelDeadline();
         this.#isConnected = true;
-        if (socket instanceof TLSSocket) this.certificateEndMs = certificateEnd(socket.getPeerCertificate());
+        if (socket instanceof TLSSocket)
+          this.certificateEndMs = certificateExpiryMs(socket.getPeerCertificate());
         resolve();
       });
       socket.once("close", () => {

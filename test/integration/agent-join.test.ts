@@ -12,7 +12,7 @@ import type { TlsConfig } from "../../common/config/model.js";
 import { createGrpcClient } from "../../common/grpc/client.js";
 import type { ServiceClient } from "../../common/grpc/service.js";
 import { signJoinToken } from "../../common/auth/join-token.js";
-import { createOwnCertificate, issueCertificate, createAuthority } from "../../common/tls/issue.js";
+import { createSelfSigned, issueCertificate, createAuthority } from "../../common/tls/issue.js";
 import type { TlsIdentity } from "../../common/tls/identity.js";
 import { AgentJoinService } from "../../proto/gen/clusterduck/v1/agent_pb.js";
 import { atEnd } from "../support/at-end.js";
@@ -193,11 +193,11 @@ longTest(
     const anonymous = clientOf(t, tier, null);
     const agent = (name: string): TlsIdentity => ({ role: "agent", name, cluster: "test" });
     const requestJoin = async (agentId: string, identity: TlsIdentity, shown = token) => {
-      const { cert } = await createOwnCertificate(identity, { wallMs: Date.now() });
+      const { cert } = await createSelfSigned(identity, { wallMs: Date.now() });
       return anonymous.joinAgent({ token: shown, agentId, certificate: cert });
     };
 
-    const { cert: certificate } = await createOwnCertificate(agent("web-1"), { wallMs: Date.now() });
+    const { cert: certificate } = await createSelfSigned(agent("web-1"), { wallMs: Date.now() });
     await anonymous.joinAgent({ token, agentId: "web-1", certificate });
     await assert.rejects(requestJoin("web-1", agent("web-1")), { code: "NOT_ADMITTED", message: /already/ });
     await assert.rejects(requestJoin("db-1", agent("db-1")), {

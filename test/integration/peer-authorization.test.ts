@@ -11,7 +11,7 @@ import { createGrpcClient } from "../../common/grpc/client.js";
 import type { ObservationReport } from "../../common/model/observation.js";
 import { VERSION } from "../../common/version.js";
 import { Wakeup } from "../../common/async/wakeup.js";
-import { encodeReport } from "../../common/wire/observation.js";
+import { encodeObservationReport } from "../../common/wire/observation.js";
 import type { Position } from "../../coordinator/log/raft/entry.js";
 import type { Append } from "../../coordinator/log/raft/message.js";
 import { decodeEnvelope, encodeEnvelope } from "../../coordinator/log/transport/codec.js";
@@ -206,7 +206,7 @@ async function connectAgent(
         case: "observations",
         value: {
           sequence: BigInt(++sent),
-          observations: [{ ...encodeReport(report, performance.now()), number }],
+          observations: [{ ...encodeObservationReport(report, performance.now()), number }],
         },
       }),
     acknowledged: async () => {

@@ -14,7 +14,7 @@ import { connectGrpc } from "../../agent/stream/stream.js";
 import { identifyProcess } from "../../common/process/processes.js";
 import { parseAddress } from "../../common/model/address.js";
 import { STREAM_PROTOCOL } from "../../common/tls/client-hello.js";
-import { contextOptions } from "../../common/tls/material.js";
+import { tlsContextOptions } from "../../common/tls/material.js";
 import type { TlsSource } from "../../common/tls/source.js";
 import { atEnd } from "../support/at-end.js";
 import { succeed } from "../support/duckctl.js";
@@ -93,7 +93,7 @@ test("a worker buffers only a limited amount for a paused coordinator", async (t
   const source = await tls.open(await tls.issue("agent", "a1"), "agent");
   atEnd(t, () => source.close());
   const options = {
-    ...contextOptions(source.material),
+    ...tlsContextOptions(source.material),
     ALPNProtocols: ["h2", STREAM_PROTOCOL],
     rejectUnauthorized: false,
   };

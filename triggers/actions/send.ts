@@ -6,7 +6,7 @@ import type { TlsOption } from "../../common/config/checks/common-options.js";
 import { formatDuration } from "../../common/text/duration.js";
 import { messageOf } from "../../common/errors.js";
 import { OutputTail } from "../../common/process/output-tail.js";
-import { loadTls } from "../../common/tls/client-options.js";
+import { loadClientTls } from "../../common/tls/client-options.js";
 import type { Refusal } from "../notices/refusals.js";
 import { NOTHING_DONE, OUTPUT_TAIL_BYTES } from "./action.js";
 import type { ActionContext, ActionOutcome } from "./action.js";
@@ -97,7 +97,7 @@ export async function exchange(
 async function dispatcherFor({ url, tls }: Message): Promise<Dispatcher> {
   const { hostname, port, protocol } = new URL(url);
   const address = { kind: "tcp", host: hostname.replace(/^\[|\]$/g, ""), port: Number(port) || 443 } as const;
-  const material = protocol === "https:" ? await loadTls(tls ?? true, address) : undefined;
+  const material = protocol === "https:" ? await loadClientTls(tls ?? true, address) : undefined;
   return new EnvHttpProxyAgent({
     // Most proxies open tunnels for TLS alone.
     proxyTunnel: false,

@@ -5,7 +5,7 @@ import { hostname } from "node:os";
 import SMTPConnection from "nodemailer/lib/smtp-connection";
 import type { MailSettings } from "../../common/config/model.js";
 import { mailServerOf, mustProtectPassword } from "../../common/config/schema/mail.js";
-import { loadTls } from "../../common/tls/client-options.js";
+import { loadClientTls } from "../../common/tls/client-options.js";
 import type { MailMessage } from "./mail-message.js";
 
 /** Replies are stored in the run's record. One line has at most 512 bytes (RFC 5321, section 4.5.3.1.5). */
@@ -56,7 +56,7 @@ export class SmtpSession {
    */
   static async open(settings: MailSettings, mode: TlsMode, signal: AbortSignal): Promise<SmtpSession> {
     const { host, port, isImplicitTls } = mailServerOf(settings);
-    const tls = await loadTls(settings.tls ?? true, { kind: "tcp", host, port });
+    const tls = await loadClientTls(settings.tls ?? true, { kind: "tcp", host, port });
     // Our own socket, because EHLO may need its local address and a timeout must close it immediately.
     const socket = connect({ host, port, signal }).on("error", () => undefined);
     await once(socket, "connect");

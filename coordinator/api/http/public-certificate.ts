@@ -7,7 +7,7 @@ import type { Clock } from "../../../common/async/clock.js";
 import type { TlsConfig } from "../../../common/config/model.js";
 import { ClusterduckError, messageOf } from "../../../common/errors.js";
 import { readCertificate } from "../../../common/tls/certificate.js";
-import { serverOptions } from "../../../common/tls/material.js";
+import { tlsServerOptions } from "../../../common/tls/material.js";
 import type { TlsSource } from "../../../common/tls/source.js";
 
 /** Whoever renews certificates every few weeks need tell nobody. Milliseconds. */
@@ -61,7 +61,7 @@ async function read(
     // People with certificates of the tier may show them here, too.
     return {
       certificate,
-      context: createSecureContext({ ...serverOptions(tls.material), cert, key, minVersion: "TLSv1.2" }),
+      context: createSecureContext({ ...tlsServerOptions(tls.material), cert, key, minVersion: "TLSv1.2" }),
     };
   } catch (cause) {
     throw new ClusterduckError("CONFIG_INVALID", `Cannot use coordinator.http_tls: ${messageOf(cause)}`, {

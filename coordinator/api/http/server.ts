@@ -16,10 +16,10 @@ import { isLoopbackHost } from "../../../common/net/loopback.js";
 import { admitPipelined } from "../../../common/net/pipelining.js";
 import { readCertificate } from "../../../common/tls/certificate.js";
 import { assertMayListen } from "../../../common/tls/demand.js";
-import { serverOptions } from "../../../common/tls/material.js";
-import { endWithCertificate } from "../../../common/tls/peer-watch.js";
+import { tlsServerOptions } from "../../../common/tls/material.js";
+import { watchPeerCertificate } from "../../../common/tls/peer-watch.js";
 import type { TlsSource } from "../../../common/tls/source.js";
-import { complaintOfPeer } from "../../../common/tls/words.js";
+import { peerProblemOf } from "../../../common/tls/words.js";
 import type { Access } from "../access/access.js";
 import type { ControlContext } from "../context.js";
 import { addApi } from "./api.js";
@@ -93,7 +93,7 @@ export async function startHttpServer(listen: ListenConfig, parts: HttpParts): P
           serverFactory: (handler: RequestListener): HttpServerOfNode => {
             httpsServer = createServer({ ...httpsOptions(secure), ...sni }, handler);
             httpsServer.on("secureConnection", (socket) => {
-              if (socket.authorized) endWithCertificate(socket, secure, { onEnd: () => undefined });
+              if (socket.authorized) watchPeerCertificate(socket, secure, { onEnd: () => undefined });
             });
             return httpsServer;
           },
@@ -107,7 +107,9 @@ export async function startHttpServer(listen: ListenConfig, parts: HttpParts): P
   await server.register(async (scope) => addApi(scope, { ...parts, doorkeeper: doorkeeper(parts.access) }), {
     prefix: "/api/v1",
   });
-  const unsubscribe = secure?.onChange((material) => httpsServer?.setSecureContext(serverOptions(material)));
+  const unsubscribe = secure?.onChange((material) =>
+    httpsServer?.setSecureContext(tlsServerOptions(material)),
+  );
   try {
     const url = await server.listen({ host: listen.host, port: listen.port });
     return {
@@ -147,7 +149,7 @@ function answerInTurn(server: FastifyInstance): void {
 
 function httpsOptions(tls: TlsSource) {
   return {
-    ...serverOptions(tls.material),
+    ...tlsServerOptions(tls.material),
     requestCert: true,
     // Probes come without; metrics look at it themselves, and can say what is wrong.
     rejectUnauthorized: false,
@@ -199,7 +201,7 @@ function maySeeAll({ raw }: FastifyRequest, reply: FastifyReply, tls: TlsSource)
     void reply.code(403).type("text/plain").send(`${why}\n`);
     return false;
   }
-  const { message, hint } = complaintOfPeer(String(socket.authorizationError), certificate, {
+  const { message, hint } = peerProblemOf(String(socket.authorizationError), certificate, {
     wallMs: tls.wallMs(),
     expected: "client",
   });

@@ -1,7 +1,7 @@
 import { formatRoughDuration } from "../../../common/text/duration.js";
 import { describeCertificate, validityAt } from "../../../common/tls/certificate.js";
-import { isDue } from "../../../common/tls/due.js";
-import { RENEW } from "../../../common/tls/words.js";
+import { isRenewalDue } from "../../../common/tls/due.js";
+import { RENEW_COMMAND } from "../../../common/tls/words.js";
 import type { ControlContext, Problem } from "../context.js";
 
 /** Certificates that end soon, or have: whichever coordinator is asked tells of all. */
@@ -25,10 +25,10 @@ function ownProblems({ tls, coordinatorId }: ControlContext): Problem[] {
     return [{ severity: "error", subject, message, hint }];
   }
   return certificates
-    .filter((certificate) => isDue(certificate, wallMs))
+    .filter((certificate) => isRenewalDue(certificate, wallMs))
     .map((certificate) => {
       const { severity, message } = expiry(describeCertificate(certificate), certificate.notAfterMs, wallMs);
-      const hint = certificate.isAuthority ? `${RENEW} --authority` : RENEW;
+      const hint = certificate.isAuthority ? `${RENEW_COMMAND} --authority` : RENEW_COMMAND;
       if (severity === "warning") return { severity, subject, message, hint };
       // A clock that is ahead looks the same.
       return { severity, subject, message: `${message}; the coordinator's clock shows ${now}`, hint };
@@ -49,7 +49,7 @@ function othersProblems({ replica, coordinatorId, clock }: ControlContext): Prob
         hint:
           agent !== undefined && joinedAgents.has(agent)
             ? `The agent's log shows why the renewal failed. If the certificate has expired, join again: duckctl agents add ${agent}`
-            : RENEW,
+            : RENEW_COMMAND,
       },
     ];
   });

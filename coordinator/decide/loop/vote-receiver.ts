@@ -5,7 +5,7 @@ import type { Clock } from "../../../common/async/clock.js";
 import { ClusterduckError } from "../../../common/errors.js";
 import type { CallContext } from "../../../common/grpc/service.js";
 import type { Logger } from "../../../common/logging/logger.js";
-import { fromUint64, invalid } from "../../../common/wire/values.js";
+import { fromUint64, invalidMessage } from "../../../common/wire/values.js";
 import type {
   LocalProxy,
   ReportOpening,
@@ -104,7 +104,7 @@ export class VoteReceiver {
       for await (const { message } of requests) {
         if (session === null) {
           if (message.case !== "opening") {
-            throw invalid(`the first message is ${message.case ?? "empty"}, expected opening`);
+            throw invalidMessage(`the first message is ${message.case ?? "empty"}, expected opening`);
           }
           session = await this.#open(message.value, context);
           yield { message: { case: "welcome", value: { term: BigInt(session.term) } } };

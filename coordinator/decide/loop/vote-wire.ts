@@ -2,7 +2,7 @@ import type { MessageInitShape } from "@bufbuild/protobuf";
 import { timestampFromMs, timestampMs } from "@bufbuild/protobuf/wkt";
 import type { NodeRef } from "../../../common/model/node.js";
 import { ballotFromWire, ballotToWire } from "../../../common/wire/ballot.js";
-import { fromNodeRef, fromUint64, invalid, toUint64 } from "../../../common/wire/values.js";
+import { fromNodeRef, fromUint64, invalidMessage, toUint64 } from "../../../common/wire/values.js";
 import type {
   HealthVote,
   HealthVoteSchema,
@@ -35,7 +35,7 @@ export function encodeVote({ node, vote }: NodeVote): MessageInitShape<typeof He
 export function decodeVote(wire: HealthVote, voter: string): NodeVote {
   const ballot = ballotFromWire(wire.ballot);
   if (ballot.voter !== voter)
-    throw invalid(`coordinator "${voter}" sent a vote in the name of "${ballot.voter}"`);
+    throw invalidMessage(`coordinator "${voter}" sent a vote in the name of "${ballot.voter}"`);
   const vote = {
     epoch: fromUint64(wire.epoch, "a node's epoch"),
     policyRevision: fromUint64(wire.policyRevision, "a configuration's revision"),

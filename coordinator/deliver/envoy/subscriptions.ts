@@ -4,7 +4,7 @@ import type { JsonObject } from "../../../common/config/model.js";
 import { XDS_KINDS } from "../../../common/model/envoy-resources.js";
 import type { XdsKind } from "../../../common/model/envoy-resources.js";
 import { counted } from "../../../common/text/plural.js";
-import { invalid } from "../../../common/wire/values.js";
+import { invalidMessage } from "../../../common/wire/values.js";
 import type { XdsResource, XdsSnapshot } from "./snapshot.js";
 
 /**
@@ -115,7 +115,7 @@ export class XdsSubscriptions {
       0,
     );
     if (size > NAMES_SIZE_MAX)
-      throw invalid(
+      throw invalidMessage(
         `the stream requests ${counted(names.length, "resource name")}, which exceeds the size limit`,
       );
   }

@@ -5,7 +5,7 @@ import { createRelayServer } from "../../../common/grpc/server.js";
 import type { RelayServer } from "../../../common/grpc/server.js";
 import type { CertificateSummary } from "../../../common/grpc/tls-listener.js";
 import { forwardingLogger } from "../../../common/logging/logger.js";
-import { readMaterial } from "../../../common/tls/material.js";
+import { readTlsMaterial } from "../../../common/tls/material.js";
 import type { TlsMaterial } from "../../../common/tls/material.js";
 import { AgentService } from "../../../proto/gen/clusterduck/v1/agent_pb.js";
 import { HeartbeatFilter } from "./heartbeat-filter.js";
@@ -88,7 +88,7 @@ export class StreamRelay {
   }
 
   async #configure({ material: texts, names, messageBytesMax }: WorkerSettings): Promise<void> {
-    const material = await readMaterial(texts, {});
+    const material = await readTlsMaterial(texts, {});
     for (const listener of this.#tlsListeners) listener(material);
     if (this.#server !== null) return;
     const onChange = (listener: (material: TlsMaterial) => void) => {

@@ -6,7 +6,7 @@ import { test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 
 import { forwardingLogger } from "../../../common/logging/logger.js";
-import { readMaterial } from "../../../common/tls/material.js";
+import { readTlsMaterial } from "../../../common/tls/material.js";
 import { atEnd } from "../../../test/support/at-end.js";
 import { createTlsTier } from "../../../test/support/tls.js";
 import { until } from "../../../test/support/until.js";
@@ -19,7 +19,7 @@ test("a client that disconnects while queued for a busy worker does not block th
   let pid: number | null = null;
   let isLost = false;
   let fillPipe = (): void => undefined;
-  const material = await readMaterial(files, {});
+  const material = await readTlsMaterial(files, {});
   const worker = new StreamWorker({
     serve: async function* () {},
     vouchFor: () => false,

@@ -12,7 +12,7 @@ import { createGrpcClient } from "../../../common/grpc/client.js";
 import type { GrpcClient } from "../../../common/grpc/client.js";
 import { parseAddress } from "../../../common/model/address.js";
 import type { Address } from "../../../common/model/address.js";
-import { isInline } from "../../../common/tls/material.js";
+import { isInlinePem } from "../../../common/tls/material.js";
 import { Auth, KV, Lease, Maintenance, Watch } from "../../../proto/gen/etcd/etcd_pb.js";
 import { isEtcdError } from "./errors.js";
 
@@ -129,7 +129,7 @@ export class MemberConnection {
 /** Reads the files for every connection, so that renewed certificates take effect. */
 function connectTls(address: Address, tls: NonNullable<EtcdConfig["tls"]>, protocol: string): TLSSocket {
   const host = address.kind === "tcp" ? address.host : "localhost";
-  const read = (value: string): string => (isInline(value) ? value : readFileSync(value, "utf8"));
+  const read = (value: string): string => (isInlinePem(value) ? value : readFileSync(value, "utf8"));
   return connect({
     ...address,
     ...(tls.ca === null ? {} : { ca: read(tls.ca) }),

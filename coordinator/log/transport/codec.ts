@@ -2,7 +2,7 @@
 import { create, fromBinary, toBinary } from "@bufbuild/protobuf";
 import type { MessageInitShape } from "@bufbuild/protobuf";
 import { ClusterduckError } from "../../../common/errors.js";
-import { fromName, invalid, toUint64 } from "../../../common/wire/values.js";
+import { fromName, invalidMessage, toUint64 } from "../../../common/wire/values.js";
 import {
   EntryKind,
   MemberRole,
@@ -55,10 +55,10 @@ export function encodeEnvelope(envelope: Envelope): MessageInitShape<typeof Raft
 
 /** @throws ClusterduckError INVALID_ARGUMENT if the envelope is malformed. */
 export function decodeEnvelope(wire: RaftEnvelope | undefined): ReceivedEnvelope {
-  if (wire === undefined) throw invalid("a frame without an envelope");
+  if (wire === undefined) throw invalidMessage("a frame without an envelope");
   const from = fromName(wire.from, "the sender's ID");
   const to = fromName(wire.to, "the receiver's ID");
-  if (from === to) throw invalid(`"${from}" is both its sender and its receiver`);
+  if (from === to) throw invalidMessage(`"${from}" is both its sender and its receiver`);
   const unknownKinds: number[] = [];
   const messages: RaftMessage[] = [];
   for (const message of wire.messages) {

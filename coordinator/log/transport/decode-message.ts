@@ -1,4 +1,4 @@
-import { fromName, fromUint64, invalid } from "../../../common/wire/values.js";
+import { fromName, fromUint64, invalidMessage } from "../../../common/wire/values.js";
 import { EntryKind, MemberRole, ProposalRefusal } from "../../../proto/gen/clusterduck/v1/raft_pb.js";
 import type {
   Append as WireAppend,
@@ -38,7 +38,7 @@ const REFUSALS = {
 export function unknownKind({ body, $unknown = [] }: WireMessage): number | null {
   if (body.case !== undefined) return null;
   const [field] = $unknown;
-  if (field === undefined) throw invalid("the message has no type");
+  if (field === undefined) throw invalidMessage("the message has no type");
   return field.no;
 }
 
@@ -96,14 +96,14 @@ function decodeBody({ body }: WireMessage): MessageBody {
     case "proposeReply":
       return { kind, request: decodeRequest(body.value.request), outcome: decodeOutcome(body.value) };
     case undefined:
-      throw invalid("the message has no type");
+      throw invalidMessage("the message has no type");
   }
 }
 
 /** @throws ClusterduckError INVALID_ARGUMENT */
 export function decodeSnapshotMeta(wire: WireSnapshotMark): SnapshotMeta {
   const last = decodePosition(wire.last, "the last entry of a snapshot");
-  if (last.index === 0) throw invalid("the snapshot contains no entries");
+  if (last.index === 0) throw invalidMessage("the snapshot contains no entries");
   return { last, membership: decodeMembers(wire.members) };
 }
 
@@ -133,10 +133,10 @@ function decodeAppend(wire: WireAppend): Omit<Extract<MessageBody, { kind: "appe
 function decodeRun(run: WireEntryRun, termBefore: number): Pick<RaftEntry, "term" | "kind"> {
   const term = fromUint64(run.term, "an entry's term");
   if (term === 0 || term < termBefore) {
-    throw invalid(`an entry has term ${term}, expected at least ${Math.max(1, termBefore)}`);
+    throw invalidMessage(`an entry has term ${term}, expected at least ${Math.max(1, termBefore)}`);
   }
   const kind = ENTRY_KINDS[run.kind];
-  if (kind === undefined) throw invalid(`an entry is of kind ${run.kind}, expected 1 to 3`);
+  if (kind === undefined) throw invalidMessage(`an entry is of kind ${run.kind}, expected 1 to 3`);
   return { term, kind };
 }
 
@@ -155,7 +155,7 @@ function decodeAppendReply({ outcome }: WireAppendReply): Extract<MessageBody, {
       };
     }
     case undefined:
-      throw invalid("an append response neither accepts nor rejects the entries");
+      throw invalidMessage("an append response neither accepts nor rejects the entries");
   }
 }
 
@@ -166,21 +166,21 @@ function decodeOutcome({ outcome }: WireProposeReply): ForwardOutcome {
     case "refused": {
       const refusal = outcome.value;
       if (refusal === ProposalRefusal.UNSPECIFIED || !Object.hasOwn(REFUSALS, refusal)) {
-        throw invalid(`a proposal was refused for reason ${refusal}, expected 1 to 3`);
+        throw invalidMessage(`a proposal was refused for reason ${refusal}, expected 1 to 3`);
       }
       return { kind: "refused", reason: REFUSALS[refusal] };
     }
     case undefined:
-      throw invalid("a proposal response neither accepts nor rejects the proposal");
+      throw invalidMessage("a proposal response neither accepts nor rejects the proposal");
   }
 }
 
 function decodePosition(wire: WirePosition | undefined, what: string): Position {
-  if (wire === undefined) throw invalid(`${what} is missing`);
+  if (wire === undefined) throw invalidMessage(`${what} is missing`);
   const index = decodeIndex(wire.index, what);
   const term = fromUint64(wire.term, `the term of ${what}`);
   if ((index === 0) !== (term === 0)) {
-    throw invalid(`${what} has index ${index} and term ${term}, expected both or neither to be 0`);
+    throw invalidMessage(`${what} has index ${index} and term ${term}, expected both or neither to be 0`);
   }
   return { index, term };
 }
@@ -196,7 +196,7 @@ function decodeIndex(index: bigint, what: string): number {
 }
 
 function decodeRequest(wire: WireRequestId | undefined): RequestId {
-  if (wire === undefined) throw invalid("the request ID is missing");
+  if (wire === undefined) throw invalidMessage("the request ID is missing");
   return {
     client: fromName(wire.client, "a request's client"),
     sequence: fromUint64(wire.sequence, "a request's sequence number"),
@@ -207,8 +207,8 @@ function decodeMembers(wire: WireSnapshotMark["members"]): Membership {
   const ids = new Set<string>();
   const members = wire.map(({ id, role, address }): Member => {
     const known = ROLES[role];
-    if (known === undefined) throw invalid(`member "${id}" has role ${role}, expected 1 or 2`);
-    if (ids.has(id)) throw invalid(`member "${id}" is listed twice`);
+    if (known === undefined) throw invalidMessage(`member "${id}" has role ${role}, expected 1 or 2`);
+    if (ids.has(id)) throw invalidMessage(`member "${id}" is listed twice`);
     ids.add(id);
     return { id: fromName(id, "a member's ID"), role: known, address };
   });
@@ -219,7 +219,7 @@ function checkMembers(payload: Uint8Array): void {
   try {
     decodeMembership(payload);
   } catch (cause) {
-    throw invalid(`a membership entry is invalid (${cause instanceof Error ? cause.message : ""})`);
+    throw invalidMessage(`a membership entry is invalid (${cause instanceof Error ? cause.message : ""})`);
   }
 }
 

@@ -1,6 +1,6 @@
 import type { MessageInitShape } from "@bufbuild/protobuf";
 import type { CallContext } from "../../../common/grpc/service.js";
-import { invalid } from "../../../common/wire/values.js";
+import { invalidMessage } from "../../../common/wire/values.js";
 import type { ExchangeRequest, ExchangeResponseSchema } from "../../../proto/gen/clusterduck/v1/raft_pb.js";
 import type { RaftMessage } from "../raft/message.js";
 import { verifySender, refuseOutsider, refuseRemoved, memberRemovedError } from "./peer-auth.js";
@@ -110,7 +110,7 @@ export class InboundStream {
         const envelope = decodeEnvelope(next.value.envelope);
         verifySender(own, envelope, context.identity);
         if (envelope.from !== this.peer)
-          throw invalid(`a message from "${envelope.from}" arrived on the stream of "${this.peer}"`);
+          throw invalidMessage(`a message from "${envelope.from}" arrived on the stream of "${this.peer}"`);
         refuseRemoved(this.peer, roster);
         this.#dispatch(envelope);
       }

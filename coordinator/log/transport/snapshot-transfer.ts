@@ -6,7 +6,7 @@ import type { MessageInitShape } from "@bufbuild/protobuf";
 import type { Clock } from "../../../common/async/clock.js";
 import { ClusterduckError } from "../../../common/errors.js";
 import type { CallContext, CallOptions, ServiceClient } from "../../../common/grpc/service.js";
-import { fromUint64, invalid, toUint64 } from "../../../common/wire/values.js";
+import { fromUint64, invalidMessage, toUint64 } from "../../../common/wire/values.js";
 import type {
   InstallSnapshotRequest,
   InstallSnapshotRequestSchema,
@@ -133,12 +133,15 @@ class PartialSnapshot {
   /** Applies back pressure. @throws ClusterduckError INVALID_ARGUMENT, or the consumer's error. */
   async add({ offset, data, checksum }: SnapshotChunk): Promise<void> {
     const at = fromUint64(offset, "a chunk's offset");
-    if (at !== this.#received) throw invalid(`a chunk starts at byte ${at}, expected byte ${this.#received}`);
-    if (data.length === 0) throw invalid(`the chunk at byte ${at} is empty`);
+    if (at !== this.#received)
+      throw invalidMessage(`a chunk starts at byte ${at}, expected byte ${this.#received}`);
+    if (data.length === 0) throw invalidMessage(`the chunk at byte ${at} is empty`);
     if (at + data.length > this.opening.bytes) {
-      throw invalid(`the chunk at byte ${at} extends beyond the snapshot's ${this.opening.bytes} bytes`);
+      throw invalidMessage(
+        `the chunk at byte ${at} extends beyond the snapshot's ${this.opening.bytes} bytes`,
+      );
     }
-    if (crc32(data) !== checksum) throw invalid(`the chunk at byte ${at} has a wrong checksum`);
+    if (crc32(data) !== checksum) throw invalidMessage(`the chunk at byte ${at} has a wrong checksum`);
     this.#received += data.length;
     this.#checksum = crc32(data, this.#checksum);
     await Promise.race([this.#consumed, new Promise((resolve) => this.#data.write(data, resolve))]);
@@ -147,7 +150,7 @@ class PartialSnapshot {
   /** Resolves when the consumer has finished with the snapshot. Throws like `add`. */
   async finish(): Promise<void> {
     if (this.#checksum === this.opening.checksum) this.#data.end();
-    else this.#data.destroy(invalid("the snapshot has a wrong checksum"));
+    else this.#data.destroy(invalidMessage("the snapshot has a wrong checksum"));
     await this.#consumed;
   }
 
@@ -195,14 +198,15 @@ export class SnapshotReceiver {
     try {
       for await (const { message } of requests) {
         if (message.case === "opening") {
-          if (partial !== null) throw invalid("the snapshot transfer was opened twice");
+          if (partial !== null) throw invalidMessage("the snapshot transfer was opened twice");
           const opening = this.#open(message.value, context);
           const { from } = opening.message;
           stream = this.#replaceStream(from);
           partial = this.#partialOf(opening);
           yield { message: { case: "resumeOffset", value: BigInt(partial.received) } };
         } else if (message.case === "chunk") {
-          if (partial === null) throw invalid("a chunk arrived before the snapshot transfer was opened");
+          if (partial === null)
+            throw invalidMessage("a chunk arrived before the snapshot transfer was opened");
           if (stream?.signal.aborted === true) throw replacedError();
           await partial.add(message.value);
         }
@@ -225,10 +229,10 @@ export class SnapshotReceiver {
     const { own, roster } = this.#options;
     verifySender(own, wire, context.identity);
     refuseOutsider(from, wire.membershipProof, roster());
-    if (wire.mark === undefined) throw invalid("the snapshot has no log position");
+    if (wire.mark === undefined) throw invalidMessage("the snapshot has no log position");
     const bytes = fromUint64(wire.bytes, "a snapshot's size");
     if (bytes > SNAPSHOT_BYTES_MAX) {
-      throw invalid(`the snapshot has ${bytes} bytes, the limit is ${SNAPSHOT_BYTES_MAX}`);
+      throw invalidMessage(`the snapshot has ${bytes} bytes, the limit is ${SNAPSHOT_BYTES_MAX}`);
     }
     const mark = decodeSnapshotMeta(wire.mark);
     const term = decodeTerm(wire.term);

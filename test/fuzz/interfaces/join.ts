@@ -1,7 +1,7 @@
 /** Fuzzes agent joins and renewals with untrusted and corrupted certificates, in requests and TLS handshakes. */
 import { createSecureContext } from "node:tls";
 import { methodPath } from "../../../common/grpc/service.js";
-import { createOwnCertificate } from "../../../common/tls/issue.js";
+import { createSelfSigned } from "../../../common/tls/issue.js";
 import type { KeyPair } from "../../../common/tls/issue.js";
 import { AgentJoinService } from "../../../proto/gen/clusterduck/v1/agent_pb.js";
 import { succeed } from "../../support/duckctl.js";
@@ -22,7 +22,7 @@ export const openJoins: OpenInterface = async ({ tier, members }) => {
   const hosts = await Promise.all(
     ["j1", "j2", "a1"].map(async (name) => ({
       name,
-      ...(await createOwnCertificate({ role: "agent", name, cluster: "test" }, { wallMs: Date.now() })),
+      ...(await createSelfSigned({ role: "agent", name, cluster: "test" }, { wallMs: Date.now() })),
     })),
   );
   return {
