@@ -16,7 +16,7 @@ import { canonicalAddress } from "../../common/model/address.js";
 import type { NodeRef } from "../../common/model/node.js";
 import { sourceAddressFor } from "../../common/net/source-address.js";
 import { systemRandom } from "../../common/async/random.js";
-import { readPem, replaceFile } from "../../common/tls/folder.js";
+import { readPem, replaceFile } from "../../common/tls/files.js";
 import { requestAgentJoin, hasJoined } from "./join-client.js";
 import { withJoinSettings } from "./joined-config.js";
 import { joinedTlsFiles } from "./own-certificate.js";

@@ -2,7 +2,7 @@ import { join } from "node:path";
 import type { TlsConfig } from "../../common/config/model.js";
 import { parseCertificates } from "../../common/tls/certificate.js";
 import type { Certificate } from "../../common/tls/certificate.js";
-import { readPem, replaceFile } from "../../common/tls/folder.js";
+import { readPem, replaceFile } from "../../common/tls/files.js";
 import type { TlsIdentity } from "../../common/tls/identity.js";
 
 /**

@@ -7,7 +7,7 @@ import { formatAddress, parseAddress } from "../../common/model/address.js";
 import type { Address } from "../../common/model/address.js";
 import { findControlSocket } from "../../common/net/local-socket.js";
 import { isLoopbackHost } from "../../common/net/loopback.js";
-import { DEFAULT_TLS_FOLDER } from "../../common/tls/folder.js";
+import { DEFAULT_TLS_FOLDER } from "../../common/tls/files.js";
 import { contextOf, tlsOf } from "../client/connection.js";
 import { envoyBootstrap } from "./envoy-bootstrap.js";
 import type { GlobalOptions } from "../client/session.js";

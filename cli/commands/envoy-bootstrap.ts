@@ -2,7 +2,7 @@ import { isIP } from "node:net";
 
 import { parseAddress } from "../../common/model/address.js";
 import { COORDINATORS_CLUSTER } from "../../common/model/envoy-resources.js";
-import { leafFiles } from "../../common/tls/folder.js";
+import { leafFiles } from "../../common/tls/files.js";
 
 export type EnvoySettings = {
   readonly balancer: string;

@@ -2,7 +2,7 @@ import { hostname } from "node:os";
 import type { Command } from "commander";
 import { Argument, InvalidArgumentError, Option } from "commander";
 
-import { DEFAULT_TLS_FOLDER, listCertificates, readCertificateFile } from "../../common/tls/folder.js";
+import { DEFAULT_TLS_FOLDER, listCertificates, readCertificateFile } from "../../common/tls/files.js";
 import { TLS_ROLES, isTierName } from "../../common/tls/identity.js";
 import type { TlsRole } from "../../common/tls/identity.js";
 import { certificateDetails, printCertificates } from "../tls/certificate-listing.js";

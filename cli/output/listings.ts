@@ -7,7 +7,7 @@ import { formatAge, formatDuration, formatOutage } from "../../common/text/durat
 import { ABSTAIN_LEVEL } from "../../common/model/assignment.js";
 import { formatRole } from "../../common/display/role-text.js";
 import { formatBytes } from "../../common/text/format-bytes.js";
-import { formatTimeLeft } from "../../common/tls/words.js";
+import { formatTimeLeft } from "../../common/tls/problems.js";
 import { enumWord } from "../../common/wire/enums.js";
 import {
   AgentSchema,

@@ -1,9 +1,9 @@
 import { validityAt } from "../../common/tls/certificate.js";
 import type { Certificate } from "../../common/tls/certificate.js";
-import { isRenewalDue } from "../../common/tls/due.js";
-import { describeHolder } from "../../common/tls/folder.js";
-import type { CertificateFile } from "../../common/tls/folder.js";
-import { formatTimeLeft } from "../../common/tls/words.js";
+import { isRenewalDue } from "../../common/tls/renewal.js";
+import { describeHolder } from "../../common/tls/files.js";
+import type { CertificateFile } from "../../common/tls/files.js";
+import { formatTimeLeft } from "../../common/tls/problems.js";
 import type { CliIo } from "../io.js";
 import type { Format } from "../output/format.js";
 import { printData, tableWidth } from "../output/print.js";

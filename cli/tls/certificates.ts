@@ -1,6 +1,6 @@
 import { ClusterduckError } from "../../common/errors.js";
 import { parseCertificates } from "../../common/tls/certificate.js";
-import { isRenewalDue } from "../../common/tls/due.js";
+import { isRenewalDue } from "../../common/tls/renewal.js";
 import {
   authorityFiles,
   createKeyPairFiles,
@@ -11,8 +11,8 @@ import {
   readCertificateFile,
   replaceKeyPairFiles,
   withLoopback,
-} from "../../common/tls/folder.js";
-import type { CertificateFile, PairFiles } from "../../common/tls/folder.js";
+} from "../../common/tls/files.js";
+import type { CertificateFile, PairFiles } from "../../common/tls/files.js";
 import { describeIdentity } from "../../common/tls/identity.js";
 import type { TlsIdentity, TlsRole } from "../../common/tls/identity.js";
 import type { KeyPair } from "../../common/tls/issue.js";

@@ -4,7 +4,7 @@ import { CONFIG_DEFAULTS } from "../config/defaults.js";
 import { readFileConfig } from "../config/load.js";
 import type { FileConfig, TlsConfig } from "../config/model.js";
 import { ClusterduckError } from "../errors.js";
-import { createKeyPairFiles, defaultHosts, readAuthority, readPem } from "../tls/folder.js";
+import { createKeyPairFiles, defaultHosts, readAuthority, readPem } from "../tls/files.js";
 import { describeIdentity } from "../tls/identity.js";
 import type { TlsRole } from "../tls/identity.js";
 import { isInlinePem } from "../tls/material.js";

@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { promisify } from "node:util";
 import { ClusterduckError, messageOf } from "../errors.js";
 import { packageRoot } from "../package-root.js";
-import { replaceFile } from "../tls/folder.js";
+import { replaceFile } from "../tls/files.js";
 
 const TIMEOUT_MS = 120_000;
 

@@ -1,7 +1,7 @@
 import { ClusterduckError } from "../errors.js";
 import { describeIdentity } from "../tls/identity.js";
 import type { TlsIdentity, TlsRole } from "../tls/identity.js";
-import { issueCommand } from "../tls/words.js";
+import { issueCommand } from "../tls/problems.js";
 
 export type Authorisation = {
   /** The full name of the service that is called: `clusterduck.v1.AgentService`. */

@@ -4,7 +4,7 @@ import type { UntypedHandleCall } from "@grpc/grpc-js";
 import type { ListenConfig } from "../config/model.js";
 import { ClusterduckError, messageOf } from "../errors.js";
 import type { Logger } from "../logging/logger.js";
-import { assertMayListen } from "../tls/demand.js";
+import { assertMayListen } from "../tls/require-tls.js";
 import type { TlsSource } from "../tls/source.js";
 import type { Caller } from "../auth/roles.js";
 import { socketPathsFor } from "../net/local-socket.js";

@@ -9,7 +9,7 @@ import { describeIdentity } from "../tls/identity.js";
 import { tlsContextOptions, tlsFileLabel } from "../tls/material.js";
 import { watchPeerCertificate } from "../tls/peer-watch.js";
 import type { TlsSource } from "../tls/source.js";
-import { RENEW_COMMAND, validityProblemOf, issueCommand } from "../tls/words.js";
+import { RENEW_COMMAND, validityProblemOf, issueCommand } from "../tls/problems.js";
 import { TransportError } from "./transport-error.js";
 
 /**

@@ -15,7 +15,7 @@ import { offersStream, readClientHello } from "../tls/client-hello.js";
 import { tlsFileLabel, tlsServerOptions } from "../tls/material.js";
 import { watchPeerCertificate } from "../tls/peer-watch.js";
 import type { TlsView } from "../tls/source.js";
-import { peerProblemOf } from "../tls/words.js";
+import { peerProblemOf } from "../tls/problems.js";
 import { RefusalLog } from "./refusal-log.js";
 
 export type TlsListener = {

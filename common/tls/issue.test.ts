@@ -5,7 +5,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
 import { isSelfSigned, isSignedBy, parseCertificates, validityAt } from "./certificate.js";
-import { SELF_SIGNED_LIFETIME_MS } from "./due.js";
+import { SELF_SIGNED_LIFETIME_MS } from "./renewal.js";
 import type { TlsRole } from "./identity.js";
 import {
   AUTHORITY_LIFETIME_MS,

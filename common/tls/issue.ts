@@ -17,7 +17,7 @@ import {
 import type { Extension, JsonGeneralName, JsonName } from "@peculiar/x509";
 import { formatDuration, formatRoughDuration } from "../text/duration.js";
 import { ClusterduckError } from "../errors.js";
-import { SELF_SIGNED_LIFETIME_MS } from "./due.js";
+import { SELF_SIGNED_LIFETIME_MS } from "./renewal.js";
 import type { TlsIdentity, TlsRole } from "./identity.js";
 import { identityUri } from "./identity.js";
 

@@ -6,7 +6,7 @@ import { describeCertificate, isSelfSigned, isSignedBy, parseCertificates } from
 import type { Certificate } from "./certificate.js";
 import type { TlsIdentity, TlsRole } from "./identity.js";
 import { describeIdentity } from "./identity.js";
-import { issueCommand } from "./words.js";
+import { issueCommand } from "./problems.js";
 
 /** A program's validated CA, certificate and key. */
 export type TlsMaterial = {

@@ -3,10 +3,10 @@ import type { Clock } from "../async/clock.js";
 import type { TlsConfig } from "../config/model.js";
 import type { Logger } from "../logging/logger.js";
 import { isSelfSigned } from "./certificate.js";
-import { isRenewalDue } from "./due.js";
+import { isRenewalDue } from "./renewal.js";
 import type { ExpectedIdentity, TlsMaterial } from "./material.js";
 import { tlsFileLabel, readTlsMaterial } from "./material.js";
-import { validityProblemOf, formatTimeLeft } from "./words.js";
+import { validityProblemOf, formatTimeLeft } from "./problems.js";
 
 /** Provides the latest valid TLS files, and reloads them when they change. */
 export interface TlsSource {

@@ -11,7 +11,7 @@ import { isLoopbackHost } from "../../common/net/loopback.js";
 import { isSelfSigned, parseCertificates, validityAt } from "../../common/tls/certificate.js";
 import { identityUri, isTlsName } from "../../common/tls/identity.js";
 import type { TlsIdentity } from "../../common/tls/identity.js";
-import { SELF_SIGNED_LIFETIME_MS } from "../../common/tls/due.js";
+import { SELF_SIGNED_LIFETIME_MS } from "../../common/tls/renewal.js";
 import type { TlsSource } from "../../common/tls/source.js";
 import { AgentJoinService } from "../../proto/gen/clusterduck/v1/agent_pb.js";
 import type { Replica } from "../replica/replica.js";

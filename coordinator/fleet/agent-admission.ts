@@ -8,7 +8,7 @@ import type { CallContext } from "../../common/grpc/service.js";
 import type { Logger } from "../../common/logging/logger.js";
 import { describeIdentity } from "../../common/tls/identity.js";
 import type { TlsIdentity } from "../../common/tls/identity.js";
-import { issueCommand } from "../../common/tls/words.js";
+import { issueCommand } from "../../common/tls/problems.js";
 import { withAnySignal } from "../../common/async/any-signal.js";
 import { invalidMessage } from "../../common/wire/values.js";
 import type { ConnectRequest } from "../../proto/gen/clusterduck/v1/agent_pb.js";

@@ -3,7 +3,7 @@ import { messageOf } from "../../common/errors.js";
 import type { Logger } from "../../common/logging/logger.js";
 import { describeCertificate } from "../../common/tls/certificate.js";
 import type { Certificate } from "../../common/tls/certificate.js";
-import { isRenewalDue } from "../../common/tls/due.js";
+import { isRenewalDue } from "../../common/tls/renewal.js";
 import type { TlsSource } from "../../common/tls/source.js";
 import type { ReplicatedLog } from "../log/replicated-log.js";
 import type { Replica } from "../replica/replica.js";

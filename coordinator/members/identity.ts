@@ -5,7 +5,7 @@ import { canonicalAddress } from "../../common/model/address.js";
 import { networkIdentity } from "../../common/net/host-identity.js";
 import { describeIdentity } from "../../common/tls/identity.js";
 import type { TlsIdentity } from "../../common/tls/identity.js";
-import { issueCommand } from "../../common/tls/words.js";
+import { issueCommand } from "../../common/tls/problems.js";
 import { VERSION } from "../../common/version.js";
 import { fromName, invalidMessage } from "../../common/wire/values.js";
 import type {

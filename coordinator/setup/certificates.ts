@@ -1,4 +1,4 @@
-import { authorityFiles, withLoopback } from "../../common/tls/folder.js";
+import { authorityFiles, withLoopback } from "../../common/tls/files.js";
 import { issueCertificate } from "../../common/tls/issue.js";
 import type { KeyPair } from "../../common/tls/issue.js";
 import type { HostChanges } from "./host-changes.js";

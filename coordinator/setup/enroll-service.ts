@@ -6,7 +6,7 @@ import { bindService } from "../../common/grpc/service.js";
 import type { BoundService } from "../../common/grpc/service.js";
 import { verifyJoinToken } from "../../common/auth/join-token.js";
 import type { JoinToken } from "../../common/auth/join-token.js";
-import { readPem } from "../../common/tls/folder.js";
+import { readPem } from "../../common/tls/files.js";
 import type { TlsSource } from "../../common/tls/source.js";
 import { EnrollService } from "../../proto/gen/clusterduck/v1/enroll_pb.js";
 import { JoinRequestSchema } from "../../proto/gen/clusterduck/v1/tier_pb.js";

@@ -2,7 +2,7 @@ import { existsSync } from "node:fs";
 import { chmod, lchown, mkdir, open, rm, rmdir } from "node:fs/promises";
 import { dirname } from "node:path";
 import { ClusterduckError, messageOf } from "../../common/errors.js";
-import { readPem, replaceFile } from "../../common/tls/folder.js";
+import { readPem, replaceFile } from "../../common/tls/files.js";
 import type { ServiceUser } from "./service-user.js";
 
 type Permissions = {

@@ -7,7 +7,7 @@ import { editableYaml } from "../../common/config/yaml-document.js";
 import { ClusterduckError } from "../../common/errors.js";
 import { formatAddress } from "../../common/model/address.js";
 import { isLoopbackHost } from "../../common/net/loopback.js";
-import { authorityFiles, leafFiles } from "../../common/tls/folder.js";
+import { authorityFiles, leafFiles } from "../../common/tls/files.js";
 
 export type PlanOptions = {
   /** Left out: the system's directories. */

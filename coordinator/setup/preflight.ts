@@ -9,7 +9,7 @@ import { ClusterduckError, messageOf } from "../../common/errors.js";
 import { assertCanListen } from "../../common/grpc/server.js";
 import { packageRoot } from "../../common/package-root.js";
 import { parseCertificates } from "../../common/tls/certificate.js";
-import { readPem } from "../../common/tls/folder.js";
+import { readPem } from "../../common/tls/files.js";
 import { readTierFile } from "../members/tier-file.js";
 import type { TierFile } from "../members/tier-file.js";
 import type { HostPlan } from "./host-plan.js";

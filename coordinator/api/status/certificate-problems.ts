@@ -1,7 +1,7 @@
 import { formatRoughDuration } from "../../../common/text/duration.js";
 import { describeCertificate, validityAt } from "../../../common/tls/certificate.js";
-import { isRenewalDue } from "../../../common/tls/due.js";
-import { RENEW_COMMAND } from "../../../common/tls/words.js";
+import { isRenewalDue } from "../../../common/tls/renewal.js";
+import { RENEW_COMMAND } from "../../../common/tls/problems.js";
 import type { ControlContext, Problem } from "../context.js";
 
 /** Certificates that end soon, or have: whichever coordinator is asked tells of all. */

@@ -4,7 +4,7 @@ import { runAgent } from "../../../agent/main.js";
 import type { RunningAgentProgram } from "../../../agent/main.js";
 import type { AgentConfig } from "../../../common/config/model.js";
 import { ClusterduckError } from "../../../common/errors.js";
-import { issueCommand } from "../../../common/tls/words.js";
+import { issueCommand } from "../../../common/tls/problems.js";
 import { ownAddress } from "../../members/addresses.js";
 import { startCoordinator } from "../coordinator.js";
 import type { RunningCoordinator } from "../coordinator.js";
