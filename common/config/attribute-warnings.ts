@@ -27,15 +27,15 @@ function warningsOf(
 ): readonly string[] {
   const { name, type, mode } = balancer;
   const supportsTls = mode === "file" && protocolOf(balancer, clusterType) !== "tcp";
-  return Object.entries(PROXY_RULES[type].attributes).flatMap(([attribute, { over, words }]) => {
+  return Object.entries(PROXY_RULES[type].attributes).flatMap(([attribute, { above, warning }]) => {
     if (attribute === "ssl" && supportsTls) return [];
     const affected = nodes.filter(({ attributes }) => {
       const value = attributeOf(attributes, attribute) ?? false;
-      return over === undefined ? value !== false : Number(value) > over;
+      return above === undefined ? value !== false : Number(value) > above;
     });
     const [first] = affected;
     if (first === undefined) return [];
     const more = affected.length === 1 ? "" : ` and ${affected.length - 1} more`;
-    return [`load balancer ${name}: attribute "${attribute}" of ${first.addr}${more}: ${words}`];
+    return [`load balancer ${name}: attribute "${attribute}" of ${first.addr}${more}: ${warning}`];
   });
 }

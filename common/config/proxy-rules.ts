@@ -20,7 +20,7 @@ export type ProxyRules = {
     Partial<Record<"check" | "agent_check" | "slow_start" | "stats_socket", string>>
   >;
   /** The warning for each node attribute that it cannot apply. With `above`, only larger values get it. */
-  readonly attributes: Readonly<Record<string, { readonly over?: number; readonly words: string }>>;
+  readonly attributes: Readonly<Record<string, { readonly above?: number; readonly warning: string }>>;
   /** Returns why an extra directive is invalid for this proxy, or null if it is acceptable. */
   readonly directiveProblem: (line: string) => string | null;
 };
@@ -38,7 +38,7 @@ export const PROXY_RULES: Readonly<Record<ProxyType, ProxyRules>> = {
       ...["static-rr", "first", "hash", "rdp-cookie", "sticky"],
     ],
     unsupportedKeys: {},
-    attributes: { weight: { over: 256, words: "reduced to 256, the maximum in HAProxy" } },
+    attributes: { weight: { above: 256, warning: "reduced to 256, the maximum in HAProxy" } },
     directiveProblem: (line) =>
       /;\s*$/.test(line) ? `is nginx syntax: HAProxy directives do not end with ";"` : null,
   },
@@ -58,15 +58,15 @@ export const PROXY_RULES: Readonly<Record<ProxyType, ProxyRules>> = {
     },
     attributes: {
       maxconn: {
-        words:
+        warning:
           'ignored, because nginx has no request queue; "max_conns" sets a limit, but excess requests get status 502',
       },
-      route: { words: "ignored, because it requires nginx Plus" },
-      slow_start: { words: "ignored, because it requires nginx Plus" },
-      service: { words: "ignored, because it requires nginx 1.27.3 and a resolver" },
-      resolve: { words: "ignored, because it requires nginx 1.27.3 and a resolver" },
+      route: { warning: "ignored, because it requires nginx Plus" },
+      slow_start: { warning: "ignored, because it requires nginx Plus" },
+      service: { warning: "ignored, because it requires nginx 1.27.3 and a resolver" },
+      resolve: { warning: "ignored, because it requires nginx 1.27.3 and a resolver" },
       ssl: {
-        words: `ignored, because nginx supports it only for HTTP and gRPC frontends with mode: file; use "proxy_pass https://…" or "proxy_ssl on;" in your own nginx directives`,
+        warning: `ignored, because nginx supports it only for HTTP and gRPC frontends with mode: file; use "proxy_pass https://…" or "proxy_ssl on;" in your own nginx directives`,
       },
     },
     directiveProblem: (line) => {
@@ -87,7 +87,7 @@ export const PROXY_RULES: Readonly<Record<ProxyType, ProxyRules>> = {
     attributes: Object.fromEntries(
       ["cookie", "send-proxy", "send-proxy-v2", "minconn", "source"].map((name) => [
         name,
-        { words: "ignored, because Envoy does not support it" },
+        { warning: "ignored, because Envoy does not support it" },
       ]),
     ),
     directiveProblem: (line) =>

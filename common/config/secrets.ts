@@ -29,7 +29,7 @@ const COMMENT_SECRET =
 export function maskSecrets(text: string, key: string): string {
   const masked = secretsIn(parseYaml(text)).map((secret) => {
     const [start, end] = rangeOf(secret.node);
-    return { start, end, word: maskOf(secret, key) };
+    return { start, end, mask: maskOf(secret, key) };
   });
   return applyReplacements(text, [...masked, ...secretComments(text)]);
 }
@@ -63,7 +63,7 @@ export function unmaskSecrets(text: string, texts: readonly string[], key: strin
       );
     }
     const [start, end] = rangeOf(node);
-    found.push({ start, end, word: secret.type === "string" ? JSON.stringify(secret.text) : secret.text });
+    found.push({ start, end, mask: secret.type === "string" ? JSON.stringify(secret.text) : secret.text });
   });
   return applyReplacements(text, found);
 }
@@ -146,7 +146,7 @@ function isSecretScalar(text: string, path: readonly PathSegment[]): boolean {
   return !isPath && text !== "" && !VARIABLE_ONLY.test(text);
 }
 
-type Replacement = { readonly start: number; readonly end: number; readonly word: string };
+type Replacement = { readonly start: number; readonly end: number; readonly mask: string };
 
 /** Secrets that were commented out must be hidden too. */
 function secretComments(text: string): readonly Replacement[] {
@@ -156,7 +156,7 @@ function secretComments(text: string): readonly Replacement[] {
       found.push({
         start: offset,
         end: offset + source.length,
-        word: source.replace(COMMENT_SECRET, "$1(secret)"),
+        mask: source.replace(COMMENT_SECRET, "$1(secret)"),
       });
   }
   return found;
@@ -165,7 +165,7 @@ function secretComments(text: string): readonly Replacement[] {
 function applyReplacements(text: string, replacements: readonly Replacement[]): string {
   let result = "";
   let copiedUpTo = 0;
-  for (const { start, end, word: mask } of [...replacements].sort((a, b) => a.start - b.start)) {
+  for (const { start, end, mask } of [...replacements].sort((a, b) => a.start - b.start)) {
     // A comment in the header of a block scalar is replaced with the scalar.
     if (start < copiedUpTo) continue;
     // A block scalar's range includes its final line break, which must be kept.

@@ -41,7 +41,7 @@ export function serverLine(
   for (const name in attributes) {
     // Whether `ssl` applies depends on the frontend, which reports it.
     const lacked = name !== "ssl" && Object.hasOwn(LACKED, name) ? LACKED[name] : undefined;
-    if (lacked !== undefined && attributes[name] !== false) warn(`attribute "${name}" ${lacked.words}`);
+    if (lacked !== undefined && attributes[name] !== false) warn(`attribute "${name}" ${lacked.warning}`);
   }
 
   const parts = [`server ${formatAddress(address)}`];

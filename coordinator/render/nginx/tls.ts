@@ -35,7 +35,7 @@ export function upstreamTlsOf(
   const options = frontendOf(view.balancer, name)?.options;
   // In TCP mode, clients may speak TLS with the nodes themselves, and a second layer would break that.
   if (options === undefined || protocol === "tcp" || view.hasLegacySettings) {
-    warn(`attribute "ssl" is ${PROXY_RULES.nginx.attributes["ssl"]?.words}`);
+    warn(`attribute "ssl" is ${PROXY_RULES.nginx.attributes["ssl"]?.warning}`);
     return null;
   }
   if (mayContain(options, /_pass\s+(https|grpcs):/)) {
