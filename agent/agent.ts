@@ -11,7 +11,7 @@ import { withLocalAddresses } from "./address-history.js";
 import type { AddressHistory } from "./address-history.js";
 import { isSameAssignment, mergeAssignments } from "./stream/assignments.js";
 import { reloadActionFor } from "./config-change.js";
-import { Coordinators } from "./stream/coordinators.js";
+import { CoordinatorStreams } from "./stream/coordinators.js";
 import { KnownServices } from "./discovery/known-services.js";
 import type { StoredServices } from "./discovery/known-services.js";
 import { Fencers } from "./fencing/fencers.js";
@@ -41,7 +41,7 @@ export class Agent {
   readonly #startedMs: number;
   readonly #saver: StateSaver;
   readonly #schedule: Schedule;
-  readonly #coordinators: Coordinators;
+  readonly #coordinators: CoordinatorStreams;
   readonly #primaries: PrimariesCache;
   readonly #proxies: LocalProxies;
   readonly #fencers: Fencers;
@@ -81,7 +81,7 @@ export class Agent {
       state: () => ({
         clusterId: this.#clusterId,
         nodes: this.#nodes,
-        coordinators: this.#coordinators.named(),
+        coordinators: this.#coordinators.discovered(),
         fencing: Object.fromEntries(this.#fencers.memories),
         primaries: this.#primaries.stored,
         addresses: this.#addresses,
@@ -120,14 +120,14 @@ export class Agent {
       stateDir: config.stateDir,
       config: () => this.#config,
       isRegistered: (cluster, addr) => this.#findNode(nodeKey({ cluster, addr })) !== null,
-      onWord: () => broadcast((session) => session.beatNow()),
+      onReportChange: () => broadcast((session) => session.beatNow()),
     });
     this.#schedule = options.createSchedule((reports) => this.#coordinators.report(reports));
     const handlers = this.#streamHandlers();
-    this.#coordinators = new Coordinators({
+    this.#coordinators = new CoordinatorStreams({
       logger,
       onRemoved: () => this.#assign(),
-      onNamed: () => this.#saver.saveState(),
+      onDiscovered: () => this.#saver.saveState(),
       createStream: (address) =>
         new CoordinatorStream({ address, connect, clock, random, logger: logger.child("stream"), handlers }),
     });
@@ -227,7 +227,7 @@ export class Agent {
           selfDoubt: this.#schedule.selfDoubt(),
           fileTrouble: this.#options.fileTrouble?.() ?? null,
           proxies: this.#proxies.health,
-          poolWords: this.#pool.words(),
+          poolWords: this.#pool.reports(),
         };
       },
       latest: () => this.#schedule.latest(),
@@ -241,7 +241,7 @@ export class Agent {
       onServices: (services) => {
         if (this.services.update(services)) this.#saver.saveServices();
       },
-      onPoolOrders: (orders) => this.#pool.take(orders),
+      onPoolOrders: (orders) => this.#pool.applyOrders(orders),
       onAssignment: () => this.#assign(),
       onProbe: (node, durationMs) => this.#schedule.probe(node, durationMs),
       onBundle: (message) => dispatcher.receive(message),

@@ -11,7 +11,7 @@ const NODE = fakeNode("10.0.0.1:80", {
 const PASSED: Observation = { outcome: "passed", latencyMs: 1 };
 const REFUSED: Observation = { outcome: "failed", reason: "refused", detail: "", latencyMs: 1 };
 const TIMED_OUT: Observation = { outcome: "failed", reason: "timedOut", detail: "", latencyMs: 1 };
-const SURE = { level: 0, cause: "", loopDelayP99Ms: 0, cpuPressure: 0 };
+const NOT_OVERLOADED = { level: 0, cause: "", loopDelayP99Ms: 0, cpuPressure: 0 };
 
 function report(check: string, observation: Observation, more: Partial<ObservationReport> = {}) {
   const { node } = NODE;
@@ -19,46 +19,49 @@ function report(check: string, observation: Observation, more: Partial<Observati
   return { node, check, observation, ...counters, ...more };
 }
 
-function wordOf(reports: readonly ObservationReport[], more: Partial<LocalVerdictInput> = {}): string {
-  const word = localVerdictOf({
+function verdictOf(reports: readonly ObservationReport[], more: Partial<LocalVerdictInput> = {}): string {
+  const verdict = localVerdictOf({
     node: NODE,
     reports,
     hasLeader: false,
-    selfDoubt: SURE,
+    selfDoubt: NOT_OVERLOADED,
     nowMs: 10_000,
     ...more,
   });
-  return word.kind === "down" ? `down: ${word.reason}` : word.kind;
+  return verdict.kind === "down" ? `down: ${verdict.reason}` : verdict.kind;
 }
 
-test("without a tier one failing check takes a node out, and all must pass to bring it back", () => {
+test("without a leader, one failing check marks a node down, and all checks must pass to mark it up", () => {
   const passed = report("tcp", PASSED);
 
-  assert.equal(wordOf([passed, report("http", REFUSED)]), "down: http: refused");
-  assert.equal(wordOf([passed, report("http", REFUSED, { consecutive: 2 })]), "hold");
-  assert.equal(wordOf([passed, report("http", PASSED, { consecutive: 1 })]), "hold");
-  assert.equal(wordOf([passed, report("http", PASSED, { consecutive: 2 })]), "up");
-  assert.equal(wordOf([passed]), "hold");
+  assert.equal(verdictOf([passed, report("http", REFUSED)]), "down: http: refused");
+  assert.equal(verdictOf([passed, report("http", REFUSED, { consecutive: 2 })]), "hold");
+  assert.equal(verdictOf([passed, report("http", PASSED, { consecutive: 1 })]), "hold");
+  assert.equal(verdictOf([passed, report("http", PASSED, { consecutive: 2 })]), "up");
+  assert.equal(verdictOf([passed]), "hold");
 });
 
-test("while a tier decides only an exited process speaks against it", () => {
-  const tier = { hasLeader: true };
+test("with a leader, only an exited process marks a node down", () => {
+  const withLeader = { hasLeader: true };
 
-  assert.equal(wordOf([report("tcp", REFUSED), report("http", REFUSED)], tier), "up");
-  assert.equal(wordOf([report("tcp", REFUSED, { hasProcessExited: true })], tier), "down: process exited");
-  // A node that has moved on to another agent must not stay down by this one's last word.
-  assert.equal(wordOf([], { ...tier, node: null }), "up");
+  assert.equal(verdictOf([report("tcp", REFUSED), report("http", REFUSED)], withLeader), "up");
+  assert.equal(
+    verdictOf([report("tcp", REFUSED, { hasProcessExited: true })], withLeader),
+    "down: process exited",
+  );
+  // A node that was reassigned to another agent must not stay down because of this agent's last verdict.
+  assert.equal(verdictOf([], { ...withLeader, node: null }), "up");
 });
 
-test("what is old, not asked for, or heard by a deaf observer changes nothing", () => {
+test("stale reports, unassigned nodes and timeouts of an overloaded observer leave the state unchanged", () => {
   const refused = [report("tcp", REFUSED), report("http", REFUSED)];
-  const silent = [report("tcp", TIMED_OUT), report("http", TIMED_OUT)];
-  const deaf = { selfDoubt: { ...SURE, level: 4 } };
+  const timedOut = [report("tcp", TIMED_OUT), report("http", TIMED_OUT)];
+  const overloaded = { selfDoubt: { ...NOT_OVERLOADED, level: 4 } };
 
-  assert.equal(wordOf(refused, { nowMs: 16_000 }), "hold");
-  assert.equal(wordOf(refused, { node: null }), "hold");
-  assert.equal(wordOf(refused, { node: { ...NODE, checks: [] } }), "hold");
-  assert.equal(wordOf(silent, deaf), "hold");
-  assert.equal(wordOf(silent), "down: tcp: timedOut");
-  assert.equal(wordOf(refused, deaf), "down: tcp: refused");
+  assert.equal(verdictOf(refused, { nowMs: 16_000 }), "hold");
+  assert.equal(verdictOf(refused, { node: null }), "hold");
+  assert.equal(verdictOf(refused, { node: { ...NODE, checks: [] } }), "hold");
+  assert.equal(verdictOf(timedOut, overloaded), "hold");
+  assert.equal(verdictOf(timedOut), "down: tcp: timedOut");
+  assert.equal(verdictOf(refused, overloaded), "down: tcp: refused");
 });

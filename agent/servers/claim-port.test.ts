@@ -7,7 +7,7 @@ import { freePorts } from "../../test/support/free-port.js";
 import { claimPort } from "./claim-port.js";
 import { ServerNotes } from "./server-notes.js";
 
-test("two servers never get one port, nor that of somebody else", async (t) => {
+test("a port that is claimed or in use is never claimed again", async (t) => {
   const notes = new ServerNotes(await temporaryFolder(t));
   notes.makeFolder();
   const [port = 0] = await freePorts(1);

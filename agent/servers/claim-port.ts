@@ -6,8 +6,8 @@ import { ClusterduckError } from "../../common/errors.js";
 import type { ServerNotes } from "./server-notes.js";
 
 /**
- * Takes a port of a range on which nobody listens, and which no other server of ours has.
- * @throws ClusterduckError LISTEN_FAILED when there is none.
+ * Claims a port that no process listens on and no other supervised server has claimed.
+ * @throws ClusterduckError LISTEN_FAILED if the range has no such port.
  */
 export async function claimPort(
   notes: ServerNotes,
@@ -27,7 +27,7 @@ export async function claimPort(
   });
 }
 
-/** Asked for on all addresses: a server that listens on one of them has the port, too. */
+/** Binds to all addresses, so that a listener on any one of them counts as a conflict. */
 async function isFree(port: number): Promise<boolean> {
   const server = createServer();
   try {

@@ -14,13 +14,13 @@ export type HostServersOptions = {
   readonly stateDir: string;
   readonly clock: Clock;
   readonly logger: Logger;
-  /** Other servers than before are nodes of their clusters. */
+  /** Called when the set of servers to declare as nodes has changed. */
   readonly onChange: () => void;
-  /** Whether each of those runs, after every look. */
+  /** Called after each poll with the process state of each declared server. */
   readonly onReports: (reports: readonly ObservationReport[]) => void;
 };
 
-const RUNS: Observation = { outcome: "passed", latencyMs: 0 };
+const RUNNING: Observation = { outcome: "passed", latencyMs: 0 };
 const EXITED: Observation = {
   outcome: "failed",
   reason: "closed",
@@ -28,18 +28,18 @@ const EXITED: Observation = {
   latencyMs: 0,
 };
 
-/** The servers that `duck-agent run` keeps alive on this host, as the agent declares them. */
+/** Watches the notes of the supervised servers on this host, so that the agent can declare them as nodes. */
 export class HostServers {
   readonly #options: HostServersOptions;
   readonly #notes: ServerNotes;
   #serving: readonly ServerNote[];
-  /** Key: the server's name. */
+  /** By server name. */
   #reports: ReadonlyMap<string, ObservationReport> = new Map();
 
   constructor(options: HostServersOptions) {
     this.#options = options;
     this.#notes = new ServerNotes(options.stateDir);
-    this.#serving = this.#nowServing();
+    this.#serving = this.#readServing();
   }
 
   nodes(): AgentConfig["nodes"] {
@@ -53,36 +53,36 @@ export class HostServers {
   }
 
   all(): readonly ServerNote[] {
-    return this.#notes.all().filter(isKept);
+    return this.#notes.all().filter(isLive);
   }
 
   async run(signal: AbortSignal): Promise<void> {
     const { clock, logger } = this.#options;
     try {
       this.#notes.makeFolder();
-      const watcher = watch(this.#notes.dir, { signal }, () => this.#look());
+      const watcher = watch(this.#notes.dir, { signal }, () => this.#poll());
       watcher.on("error", () => undefined);
     } catch (thrown) {
-      // Notes are then found a little later.
+      // Polling still finds the notes, a little later.
       logger.warn("servers.not_watched", { reason: messageOf(thrown) });
     }
     while (!signal.aborted) {
-      this.#look();
-      // No change of a file tells that a server has ended whose keeper is gone, or stands still.
+      this.#poll();
+      // Polling is needed too: no file changes when a server exits while its supervisor is dead or hangs.
       await clock.sleep(PROCESS_CHECK.everyMs, signal);
     }
   }
 
-  #nowServing(): readonly ServerNote[] {
+  #readServing(): readonly ServerNote[] {
     return this.all().filter(({ phase }) => phase === "serving" || phase === "restarting");
   }
 
-  #look(): void {
-    const serving = this.#nowServing();
-    const places = (notes: readonly ServerNote[]) => notes.map(({ cluster, addr }) => [cluster, addr]);
-    const isNews = !isDeepStrictEqual(places(serving), places(this.#serving));
+  #poll(): void {
+    const serving = this.#readServing();
+    const nodesOf = (notes: readonly ServerNote[]) => notes.map(({ cluster, addr }) => [cluster, addr]);
+    const hasChanged = !isDeepStrictEqual(nodesOf(serving), nodesOf(this.#serving));
     this.#serving = serving;
-    if (isNews) this.#options.onChange();
+    if (hasChanged) this.#options.onChange();
     this.#reports = new Map(serving.map((note) => [note.name, this.#reportOn(note)]));
     if (serving.length > 0) this.#options.onReports([...this.#reports.values()]);
   }
@@ -93,7 +93,7 @@ export class HostServers {
     return {
       node: { cluster, addr },
       check: PROCESS_CHECK.id,
-      observation: hasProcessExited ? EXITED : RUNS,
+      observation: hasProcessExited ? EXITED : RUNNING,
       consecutive: before?.hasProcessExited === hasProcessExited ? before.consecutive + 1 : 1,
       refusals: 0,
       hasProcessExited,
@@ -103,7 +103,7 @@ export class HostServers {
   }
 }
 
-/** Somebody will start it again, or it runs on though its keeper was killed. What the tier wants, the agent keeps. */
-function isKept({ keeper, server, order }: ServerNote): boolean {
+/** Whether the server runs or will be restarted. The agent itself supervises pool servers. */
+function isLive({ keeper, server, order }: ServerNote): boolean {
   return order !== undefined || isRunning(keeper) || (server !== null && isRunning(server));
 }

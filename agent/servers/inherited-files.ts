@@ -7,7 +7,6 @@ import { openFileOf } from "../../common/process/processes.js";
 const MARKER_FD = 41;
 
 export type InheritedFiles = {
-  /** For `spawn`. */
   readonly stdio: ("ignore" | "inherit" | number)[];
   readonly close: () => void;
 };

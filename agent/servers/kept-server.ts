@@ -21,53 +21,51 @@ import { lookUpUser } from "../../common/system/users.js";
 import { claimPort } from "./claim-port.js";
 import { openInheritedFiles } from "./inherited-files.js";
 import { canConnect, drainServer, portOf } from "./server-connections.js";
-import type { Timeout } from "./server-connections.js";
+import type { NamedTimeout } from "./server-connections.js";
 import { serverCommand } from "./server-command.js";
 import type { ServerNote, ServerNotes } from "./server-notes.js";
 import { MARKER_VARIABLE, ServerProcesses } from "./server-processes.js";
 import { stopServer } from "./server-stop.js";
 
-export type KeptServerOptions = {
-  /** Claimed by the caller. */
+export type SupervisedServerOptions = {
+  /** The caller must have claimed this name. */
   readonly name: string;
   readonly cluster: string;
-  /** The tier wants it for a pool, of this agent. */
+  /** Set for a pool server: the coordinators' order, and the agent that received it. */
   readonly pooled?: { readonly order: PoolOrder; readonly agentId: string };
-  /** Left out: always. */
+  /** Whether the server may be started or restarted. Default: always. */
   readonly mayStart?: () => boolean;
-  /** Where others reach it. */
+  /** The address that clients connect to. */
   readonly host: string;
   readonly command: Pick<AgentCommandConfig, "command" | "cwd" | "env" | "user">;
   readonly ports: PortRange;
   /** Read at each stop, so that a reloaded configuration applies to running servers. */
-  readonly timeouts: () => { readonly drain: Timeout; readonly stop: Timeout };
+  readonly timeouts: () => { readonly drain: NamedTimeout; readonly stop: NamedTimeout };
   /** Stops waiting for a server that is shutting down. The next duck-agent process finishes the stop. */
   readonly abandon?: AbortSignal;
   readonly notes: ServerNotes;
-  /** Where its output goes. */
   readonly output: "inherit" | "ignore";
-  /** Whether it is still a node of its cluster. */
+  /** Whether the server is still a node of its cluster. */
   readonly isRegistered: (addr: string) => Promise<boolean>;
   readonly clock: Clock;
   readonly logger: Logger;
-  /** It answers, for the first time or again. */
+  /** Called when the server accepts connections, after each start or adoption. */
   readonly onServing?: (addr: string) => void;
 };
 
-/** How often a server is looked at: whether it answers yet, still runs, or has ended. Milliseconds. */
-const LOOK_EVERY_MS = 100;
+const POLL_MS = 100;
 /** Five early exits in a row point to a fault of the server itself, so only then does the delay grow. */
 const RESTARTS = { firstMs: 500, maxMs: 30_000, stableAfterMs: 2_000, fastRestarts: 5 };
 
 /** `killed`: the stop timeout expired. `abandoned`: the server is still shutting down. */
-export type StopResult = "stopped" | "killed" | "abandoned";
+export type ServerStopResult = "stopped" | "killed" | "abandoned";
 
 /**
- * One server that runs until it is stopped: it has a session of its own, so that it outlives whoever keeps it, and is
- * found again by its note.
+ * Supervises one server: starts it, restarts it after an exit, and stops it. The server runs in its own session, so it
+ * outlives the supervisor, and the next supervisor adopts it through its note.
  */
-export class KeptServer {
-  readonly #options: KeptServerOptions;
+export class SupervisedServer {
+  readonly #options: SupervisedServerOptions;
   readonly #claim: PidFile | null;
   #note: ServerNote;
   /** Null if the main process is not our child, so that its exit code is unknown. */
@@ -77,7 +75,7 @@ export class KeptServer {
   /** Whether the server has ever accepted a connection, or may have before we adopted it. */
   #hasServed: boolean;
 
-  private constructor(options: KeptServerOptions, note: ServerNote, claim: PidFile | null) {
+  private constructor(options: SupervisedServerOptions, note: ServerNote, claim: PidFile | null) {
     this.#options = options;
     this.#note = note;
     this.#claim = claim;
@@ -86,8 +84,8 @@ export class KeptServer {
     if (note.signalled !== undefined) this.#processes?.resume();
   }
 
-  /** Finds the server of this name that still runs, or a port for a new one. @throws ClusterduckError LISTEN_FAILED, DISK_FAILED */
-  static async open(options: KeptServerOptions): Promise<KeptServer> {
+  /** Adopts the running server of this name, or claims a port for a new one. Throws LISTEN_FAILED or DISK_FAILED. */
+  static async open(options: SupervisedServerOptions): Promise<SupervisedServer> {
     const { name, cluster, pooled, host, notes } = options;
     const keeper = identifyProcess(process.pid);
     if (keeper === null) throw new Error("cannot find the current process in the process table");
@@ -95,14 +93,14 @@ export class KeptServer {
     if (known !== null && known.cluster === cluster && known.server !== null && isRunning(known.server)) {
       options.logger.info("server.found", { server: name, addr: known.addr, pid: known.server.pid });
       const claim = notes.claim(`port-${portOf(known.addr)}`);
-      return new KeptServer(options, { ...known, ...pooled, keeper, phase: "starting" }, claim);
+      return new SupervisedServer(options, { ...known, ...pooled, keeper, phase: "starting" }, claim);
     }
-    // Its cluster knows it by its old address, where that is still free.
+    // Prefer the previous port, because the cluster knows the server by that address.
     const { port, claim } = await claimPort(notes, options.ports, known === null ? null : portOf(known.addr));
     const addr = formatAddress({ kind: "tcp", host, port });
     const phase = known?.addr === addr && known.cluster === cluster ? afterExit(known.phase) : "starting";
     const note = { name, cluster, addr, keeper, server: null, phase };
-    return new KeptServer(options, { ...note, ...pooled }, claim);
+    return new SupervisedServer(options, { ...note, ...pooled }, claim);
   }
 
   get addr(): string {
@@ -110,8 +108,8 @@ export class KeptServer {
   }
 
   /**
-   * Keeps it alive until `signal` aborts, when it runs on, or until it has ended and may not start again.
-   * @throws ClusterduckError COMMAND_FAILED when its program cannot be started, or a new pool server keeps exiting.
+   * Returns when `signal` aborts, leaving the server running, or when the server exits and may not restart.
+   * @throws ClusterduckError COMMAND_FAILED if the program cannot start, or a new pool server keeps exiting.
    */
   async run(signal: AbortSignal): Promise<void> {
     const { clock, logger, name, pooled, mayStart = () => true } = this.#options;
@@ -121,11 +119,11 @@ export class KeptServer {
       const processes = this.#processes ?? (await this.#start());
       const cause = await this.#watch(processes, signal);
       if (cause === null) return "stop";
-      this.#write({ phase: afterExit(this.#note.phase) });
+      this.#updateNote({ phase: afterExit(this.#note.phase) });
       const { crashes, uptimeMs, delayMs } = supervisor.recordCrash({ wasReady: this.#hasServed });
       const { pid } = processes.main;
       logger.warn("server.exited", { server: name, pid, cause, livedMs: uptimeMs, againMs: delayMs });
-      // Its other processes may still hold the port, or data to save.
+      // The server's other processes may still hold the port, or have data to save.
       if ((await this.#terminate(processes)) === "abandoned") return "stop";
       // The coordinators can then try another host before the pool's start timeout.
       if (pooled !== undefined && !this.#hasServed && crashes >= RESTARTS.fastRestarts)
@@ -138,12 +136,12 @@ export class KeptServer {
   }
 
   /** Deregisters the server, drains it unless `hurry` aborts, and stops all of its processes. */
-  async stop(hurry: AbortSignal): Promise<StopResult> {
+  async stop(hurry: AbortSignal): Promise<ServerStopResult> {
     const { logger, name, notes } = this.#options;
     const processes = this.#processes;
-    let result: StopResult = "stopped";
+    let result: ServerStopResult = "stopped";
     if (processes !== null) {
-      this.#write({ phase: "leaving" });
+      this.#updateNote({ phase: "leaving" });
       if (processes.isRunning() && this.#note.signalled === undefined) {
         const { addr } = this;
         await drainServer({ ...this.#options, addr, timeout: this.#options.timeouts().drain }, hurry);
@@ -157,7 +155,7 @@ export class KeptServer {
     return result;
   }
 
-  /** It runs on without us. */
+  /** Releases the claim on the port without stopping the server. */
   release(): void {
     this.#claim?.remove();
   }
@@ -170,22 +168,26 @@ export class KeptServer {
     const dir = cwd ?? notes.dataDir(name);
     const identity = user === null ? null : await lookUpUser(user);
     mkdirSync(dir, { recursive: true, mode: 0o750 });
-    // Another user cannot pass through the agent's own folder: it begins in this one, and needs no way there.
-    const isEnclosed = cwd === null && identity !== null;
-    if (isEnclosed) chownSync(dir, identity.uid, identity.gid);
+    // Another user cannot traverse the state directory, so the server gets its data directory as ".".
+    const needsRelativeDir = cwd === null && identity !== null;
+    if (needsRelativeDir) chownSync(dir, identity.uid, identity.gid);
     const port = portOf(this.addr);
     const marker = randomUUID();
-    // Should we be killed before we know its pid, it is found by this note and its folder.
-    this.#write({ server: null, marker });
-    const [file = "", ...words] = serverCommand(command.command, { host, port, dir: isEnclosed ? "." : dir });
+    // If this process is killed before it records the PID, the note and the data directory identify the server.
+    this.#updateNote({ server: null, marker });
+    const [file = "", ...args] = serverCommand(command.command, {
+      host,
+      port,
+      dir: needsRelativeDir ? "." : dir,
+    });
     // The environment of `duck-agent run` is meant for its server. The agent's is not, and may hold a join token.
     const inherited = pooled === undefined ? process.env : inheritedEnvironment();
     const files = openInheritedFiles(notes.dir, marker, output);
     let child: ChildProcess;
     try {
-      child = spawn(file, words, {
+      child = spawn(file, args, {
         env: { ...withoutServiceManager(inherited), PORT: String(port), ...env, [MARKER_VARIABLE]: marker },
-        // A session of its own: Ctrl-C in our terminal is not meant for it, and it outlives us.
+        // A separate session: the server must not get our terminal's Ctrl-C, and must outlive this process.
         detached: true,
         stdio: files.stdio,
         cwd: dir,
@@ -197,17 +199,16 @@ export class KeptServer {
     const { pid = -1 } = child;
     // The child may be a zombie already. Its start time is still needed to recognize a daemon that it forked.
     const server = identifyProcess(pid) ?? { pid, start: readProcess(pid)?.start ?? "", boot: "" };
-    // At once: whoever comes after us must find it.
-    if (pid > 0) this.#write({ server });
+    // Recorded immediately, so that the next supervisor finds the server.
+    if (pid > 0) this.#updateNote({ server });
     try {
       await once(child, "spawn");
     } catch (thrown) {
       throw new ClusterduckError("COMMAND_FAILED", `Cannot start server "${name}": ${messageOf(thrown)}`, {
         cause: thrown,
-        hint: `The command was: ${[file, ...words].join(" ")}`,
+        hint: `The command was: ${[file, ...args].join(" ")}`,
       });
     }
-    // It keeps nobody from ending.
     child.unref();
     this.#child = child;
     this.#processes = this.#track(server, undefined);
@@ -218,7 +219,7 @@ export class KeptServer {
     return new ServerProcesses({ main, listener, port: portOf(this.addr), marker: this.#note.marker });
   }
 
-  /** Registers the server when it accepts connections, and waits for it to exit. @returns The cause; null if `signal` aborted. */
+  /** Registers the server once it listens, and waits for its exit. Returns the cause, or null on abort. */
   async #watch(processes: ServerProcesses, signal: AbortSignal): Promise<string | null> {
     let isReady = false;
     for (;;) {
@@ -227,11 +228,11 @@ export class KeptServer {
         const { cause, mayHaveForked } = await this.#mainExit();
         const daemon = mayHaveForked ? await this.#findDaemon(processes, isReady) : undefined;
         if (daemon === undefined) return signal.aborted ? null : cause;
-        this.#follow(processes, daemon);
+        this.#adoptDaemon(processes, daemon);
       }
       if (signal.aborted) return null;
       if (!isReady && (await canConnect(this.addr))) isReady = await this.#register(processes);
-      await this.#options.clock.sleep(LOOK_EVERY_MS, signal);
+      await this.#options.clock.sleep(POLL_MS, signal);
     }
   }
 
@@ -244,10 +245,10 @@ export class KeptServer {
     if (listener !== undefined && this.#child === null) {
       // A launcher can leave several programs. Only now is it known which of them is the server.
       const lineage = [listener, ...ancestorsOf(listener.pid)];
-      if (!lineage.some(({ pid }) => pid === processes.main.pid)) this.#follow(processes, listener);
+      if (!lineage.some(({ pid }) => pid === processes.main.pid)) this.#adoptDaemon(processes, listener);
     }
     this.#hasServed = true;
-    this.#write({ phase: "serving", listener: processes.listener, signalled: undefined });
+    this.#updateNote({ phase: "serving", listener: processes.listener, signalled: undefined });
     logger.info("server.serving", { server: name, addr: this.addr, pid: processes.main.pid });
     onServing?.(this.addr);
     return true;
@@ -271,14 +272,14 @@ export class KeptServer {
     return this.#child === null ? undefined : (await processes.portOwners())[0];
   }
 
-  #follow(processes: ServerProcesses, daemon: ProcessId): void {
+  #adoptDaemon(processes: ServerProcesses, daemon: ProcessId): void {
     this.#child = null;
     processes.main = idOf(daemon);
-    this.#write({ server: processes.main });
+    this.#updateNote({ server: processes.main });
     this.#options.logger.info("server.daemonized", { server: this.#options.name, pid: daemon.pid });
   }
 
-  async #terminate(processes: ServerProcesses): Promise<StopResult> {
+  async #terminate(processes: ServerProcesses): Promise<ServerStopResult> {
     const { clock, logger, name, abandon, timeouts } = this.#options;
     const { ms, setting } = timeouts().stop;
     const killed = await stopServer(processes, {
@@ -286,11 +287,11 @@ export class KeptServer {
       deadlineMs: clock.monotonicMs() + ms,
       abandon,
       signalled: this.#note.signalled,
-      onSignalled: (signalled) => this.#write({ signalled: signalled.map(idOf) }),
+      onSignalled: (signalled) => this.#updateNote({ signalled: signalled.map(idOf) }),
     });
     if (abandon?.aborted === true) return "abandoned";
     this.#processes = null;
-    this.#write({ server: null, listener: undefined, signalled: undefined });
+    this.#updateNote({ server: null, listener: undefined, signalled: undefined });
     if (killed.length === 0) return "stopped";
     logger.error("server.killed", {
       server: name,
@@ -302,12 +303,12 @@ export class KeptServer {
     return "killed";
   }
 
-  #write(change: Partial<ServerNote>): void {
+  #updateNote(change: Partial<ServerNote>): void {
     this.#note = { ...this.#note, ...change };
     try {
       this.#options.notes.write(this.#note);
     } catch (thrown) {
-      // A full disk: the server goes on all the same.
+      // A full disk must not stop the server.
       this.#options.logger.error("server.note_failed", { server: this.#note.name, error: thrown });
     }
   }

@@ -18,10 +18,10 @@ import { until } from "../../test/support/until.js";
 import { PoolServers } from "./pool-servers.js";
 import { ServerNotes } from "./server-notes.js";
 
-/** Nobody's clients are waited for. */
+/** Shortens every sleep to 1 ms, so that no test waits for a drain. */
 const clock: Clock = { ...systemClock, sleep: (_, signal) => systemClock.sleep(1, signal) };
 
-test("a server whose agent was killed before it had noted it is found by the next one, and stopped when it is not wanted", async (t) => {
+test("the next agent adopts a server whose PID was never recorded, and stops it if it has no order", async (t) => {
   const stateDir = await temporaryFolder(t);
   const notes = new ServerNotes(stateDir);
   const cwd = notes.dataDir("cache-pool-7");
@@ -41,18 +41,18 @@ test("a server whose agent was killed before it had noted it is found by the nex
     logger: silentLogger,
     config: () => ({ commands: {}, coordinators: ["127.0.0.1:1"] }) as unknown as AgentConfig,
     isRegistered: () => false,
-    onWord: () => undefined,
+    onReportChange: () => undefined,
   });
   pool.start();
   assert.equal(notes.read("cache-pool-7")?.server?.pid, server.pid);
-  pool.take({ index: 8, servers: [] });
+  pool.applyOrders({ index: 8, servers: [] });
 
   assert.deepEqual(await ended, [null, "SIGTERM"]);
   await pool.close();
   assert.deepEqual(notes.all(), []);
 });
 
-test("an agent whose host was renamed does not start, rather than stop the servers that it ran", async (t) => {
+test("an agent with a changed ID refuses to start instead of stopping the previous ID's servers", async (t) => {
   const { stateDir, pool, poolOf } = await startOne(t, { command: ["sleep", "60"] });
   const { pid } = await until(() => new ServerNotes(stateDir).all()[0]?.server ?? null, "it runs");
   atEnd(t, () => process.kill(pid, "SIGKILL"));
@@ -82,7 +82,7 @@ test("a server of another user can write into its folder", { skip: process.getui
 test("a new pool server that keeps exiting is reported with its exit code", async (t) => {
   const { pool } = await startOne(t, { command: ["sh", "-c", "exit 3"] });
 
-  const error = await until(() => pool.words()?.get("7")?.error || null, "the start has failed");
+  const error = await until(() => pool.reports()?.get("7")?.error || null, "the start has failed");
 
   assert.match(error, /exited 5 times without listening on .*; last cause: exit code 3/);
 });
@@ -98,7 +98,7 @@ test("the next agent finishes a slow stop without signalling the server again", 
     "it serves",
   );
   atEnd(t, () => signalGroups([wrapper.pid], "SIGKILL"));
-  pool.take({ index: 8, servers: [] });
+  pool.applyOrders({ index: 8, servers: [] });
   await until(() => logOf(cwd) === "SIGTERM\n", "it is saving");
 
   await pool.close();
@@ -111,24 +111,24 @@ test("the next agent finishes a slow stop without signalling the server again", 
   assert.equal(identifyProcess(wrapper.pid), null);
 });
 
-/** Agent "old", which was told to run one server by this command; `poolOf` makes another agent with the same folder. */
-async function startOne(t: TestContext, wish: Partial<AgentCommandConfig>) {
+/** Agent "old" with an order for one server. `poolOf` creates another agent with the same state directory. */
+async function startOne(t: TestContext, overrides: Partial<AgentCommandConfig>) {
   const [stateDir, port] = [await temporaryFolder(t), await freePort()];
-  const serve = { cwd: null, env: {}, user: null, ports: { first: port, last: port }, ...wish };
+  const serve = { cwd: null, env: {}, user: null, ports: { first: port, last: port }, ...overrides };
   const poolOf = (id: string): PoolServers => {
-    const made = new PoolServers({
+    const created = new PoolServers({
       stateDir,
       clock,
       logger: silentLogger,
       config: () => ({ id, commands: { serve }, coordinators: ["127.0.0.1:1"] }) as unknown as AgentConfig,
       isRegistered: () => false,
-      onWord: () => undefined,
+      onReportChange: () => undefined,
     });
-    atEnd(t, () => made.close());
-    return made;
+    atEnd(t, () => created.close());
+    return created;
   };
   const pool = poolOf("old");
   const order = { id: "7", cluster: "cache", command: "serve", isSpare: false, isReplaced: false };
-  pool.take({ index: 7, servers: [order] });
+  pool.applyOrders({ index: 7, servers: [order] });
   return { stateDir, pool, poolOf };
 }

@@ -8,158 +8,158 @@ import type { Logger } from "../../common/logging/logger.js";
 import type { PoolOrder, PoolOrders, PoolServerReport } from "../../common/model/pool.js";
 import { withAnySignal } from "../../common/async/any-signal.js";
 import { sourceAddressFor } from "../../common/net/source-address.js";
-import { KeptServer } from "./kept-server.js";
+import { SupervisedServer } from "./kept-server.js";
 import { ServerNotes } from "./server-notes.js";
 import type { ServerNote } from "./server-notes.js";
 
 export type PoolServersOptions = {
   readonly stateDir: string;
-  /** As it is now. */
   readonly config: () => AgentConfig;
   readonly isRegistered: (cluster: string, addr: string) => boolean;
-  /** The coordinators are to hear of a server soon. */
-  readonly onWord: () => void;
+  /** Called when `reports()` may have changed, so that the coordinators get it soon. */
+  readonly onReportChange: () => void;
   readonly clock: Clock;
   readonly logger: Logger;
 };
 
-/** How long the agent's own shutdown waits for servers that are stopping. Milliseconds. */
+/** How long the agent's own shutdown waits for servers that are stopping. */
 const CLOSE_WAIT_MS = 3_000;
 
-type Kept = {
+type PoolEntry = {
   order: PoolOrder;
   readonly stopping: AbortController;
-  word: PoolServerReport;
+  report: PoolServerReport;
   running: Promise<void>;
 };
 
 /**
- * The servers that this agent runs because clusters need more nodes. They outlive the agent: the next one finds them by
- * their notes, and starts what has died meanwhile when it hears that it is still wanted.
+ * Runs the pool servers that the coordinators order. The servers outlive the agent: the next agent adopts them through
+ * their notes, and restarts dead ones once the coordinators confirm the order.
  */
 export class PoolServers {
   readonly #options: PoolServersOptions;
   readonly #notes: ServerNotes;
   readonly #closing = new AbortController();
   readonly #abandon = new AbortController();
-  /** Key: id. */
-  readonly #kept = new Map<string, Kept>();
-  /** Position of the newest orders. */
+  /** By order ID. */
+  readonly #entries = new Map<string, PoolEntry>();
+  /** The log index of the newest orders. */
   #index: number;
-  #hasHeard = false;
+  #hasOrders = false;
 
   constructor(options: PoolServersOptions) {
     this.#options = options;
     this.#notes = new ServerNotes(options.stateDir);
-    // A coordinator that lags behind may not know yet what runs here.
+    // A lagging coordinator may not know about the servers here yet, so its orders must be ignored.
     this.#index = Math.max(0, ...this.#notes.all().map(({ order }) => Number(order?.id ?? 0)));
   }
 
   /**
-   * Finds the servers that an earlier agent has left.
-   * @throws ClusterduckError CONFLICT where that one had another id: nobody wants them of this one, which would stop them all.
+   * Adopts the servers that the previous agent left running.
+   * @throws ClusterduckError CONFLICT if that agent had another ID: this one gets no orders for them and would stop
+   * them.
    */
   start(): void {
     for (const note of this.#notes.all()) {
       if (note.order === undefined) continue;
       const server = note.server ?? sessionLeaderIn(resolve(this.#notes.dataDir(note.name)));
       if (server === null || !isRunning(server)) continue;
-      assertOwn(note, this.#options.config().id);
+      assertSameAgent(note, this.#options.config().id);
       if (note.server === null) this.#notes.write({ ...note, server });
-      this.#keep(note.order, note.phase === "leaving");
+      this.#supervise(note.order, note.phase === "leaving");
     }
   }
 
-  take(orders: PoolOrders): void {
+  applyOrders(orders: PoolOrders): void {
     if (orders.index < this.#index) return;
     this.#index = orders.index;
-    this.#hasHeard = true;
+    this.#hasOrders = true;
     const wanted = new Map(orders.servers.map((order) => [order.id, order]));
-    for (const [id, kept] of this.#kept) {
+    for (const [id, entry] of this.#entries) {
       const order = wanted.get(id);
-      if (order !== undefined) kept.order = order;
-      else if (kept.word.error === "") kept.stopping.abort();
-      else this.#kept.delete(id);
+      if (order !== undefined) entry.order = order;
+      else if (entry.report.error === "") entry.stopping.abort();
+      else this.#entries.delete(id);
     }
     for (const order of wanted.values())
-      if (!order.isReplaced && !this.#kept.has(order.id)) this.#keep(order);
+      if (!order.isReplaced && !this.#entries.has(order.id)) this.#supervise(order);
     for (const { name, order } of this.#notes.all())
-      if (order !== undefined && !this.#kept.has(order.id)) this.#forget(name);
-    this.#options.onWord();
+      if (order !== undefined && !this.#entries.has(order.id)) this.#forget(name);
+    this.#options.onReportChange();
   }
 
-  /** Null: nobody has said yet what is wanted. */
-  words(): ReadonlyMap<string, PoolServerReport> | null {
-    return this.#hasHeard ? new Map([...this.#kept].map(([id, { word }]) => [id, word])) : null;
+  /** By order ID. Null until a coordinator has sent orders. */
+  reports(): ReadonlyMap<string, PoolServerReport> | null {
+    return this.#hasOrders ? new Map([...this.#entries].map(([id, { report }]) => [id, report])) : null;
   }
 
   /** The servers keep running. One that is draining gets SIGTERM now, and the next agent finishes a slow stop. */
   async close(): Promise<void> {
     this.#closing.abort();
     const cancel = this.#options.clock.after(CLOSE_WAIT_MS, () => this.#abandon.abort());
-    await Promise.all([...this.#kept.values()].map(({ running }) => running));
+    await Promise.all([...this.#entries.values()].map(({ running }) => running));
     cancel();
   }
 
-  #keep(order: PoolOrder, isLeaving = false): void {
-    const kept: Kept = {
+  #supervise(order: PoolOrder, isLeaving = false): void {
+    const entry: PoolEntry = {
       order,
       stopping: new AbortController(),
-      word: { addr: "", error: "" },
+      report: { addr: "", error: "" },
       running: Promise.resolve(),
     };
-    if (isLeaving) kept.stopping.abort();
-    this.#kept.set(order.id, kept);
-    kept.running = this.#run(kept);
+    if (isLeaving) entry.stopping.abort();
+    this.#entries.set(order.id, entry);
+    entry.running = this.#run(entry);
   }
 
   /** Never rejects. */
-  async #run(kept: Kept): Promise<void> {
-    const { logger, onWord } = this.#options;
-    const { order, stopping } = kept;
+  async #run(entry: PoolEntry): Promise<void> {
+    const { logger, onReportChange } = this.#options;
+    const { order, stopping } = entry;
     const closing = this.#closing.signal;
     try {
-      const server = await this.#open(kept);
+      const server = await this.#open(entry);
       try {
-        await withAnySignal([stopping.signal, closing], (over) => server.run(over));
+        await withAnySignal([stopping.signal, closing], (signal) => server.run(signal));
         if (closing.aborted && !stopping.signal.aborted) return;
         if ((await server.stop(closing)) === "abandoned") return;
       } finally {
         server.release();
       }
     } catch (thrown) {
-      kept.word = { addr: "", error: messageOf(thrown) };
+      entry.report = { addr: "", error: messageOf(thrown) };
       logger.warn("server.failed", { server: nameOf(order), error: thrown });
     }
-    if (kept.word.error === "" || stopping.signal.aborted) this.#kept.delete(order.id);
+    if (entry.report.error === "" || stopping.signal.aborted) this.#entries.delete(order.id);
     this.#forget(nameOf(order));
-    onWord();
+    onReportChange();
   }
 
-  async #open(kept: Kept): Promise<KeptServer> {
-    const { config, clock, logger, isRegistered, onWord } = this.#options;
-    const { order } = kept;
+  async #open(entry: PoolEntry): Promise<SupervisedServer> {
+    const { config, clock, logger, isRegistered, onReportChange } = this.#options;
+    const { order } = entry;
     const name = nameOf(order);
     const { id, commands, coordinators } = config();
     const known = this.#notes.read(name)?.server ?? null;
-    // What runs is kept, whatever the file says by now.
-    const isThere = known !== null && isRunning(known);
+    // A running server stays supervised even if its command was removed from the configuration.
+    const isServerRunning = known !== null && isRunning(known);
     const command = Object.hasOwn(commands, order.command) ? commands[order.command] : undefined;
     const ports = command?.ports ?? null;
-    if (ports === null && !isThere)
+    if (ports === null && !isServerRunning)
       throw new ClusterduckError(
         "NOT_FOUND",
         `agent.commands on this host has no command "${order.command}" with "ports"`,
       );
     this.#notes.makeFolder();
-    return KeptServer.open({
+    return SupervisedServer.open({
       name,
       cluster: order.cluster,
       notes: this.#notes,
       clock,
       logger,
       pooled: { order, agentId: id },
-      mayStart: () => !kept.order.isReplaced,
+      mayStart: () => !entry.order.isReplaced,
       command: command ?? { command: [order.command], cwd: null, env: {}, user: null },
       ports: ports ?? { first: 1, last: 0 },
       timeouts: () => {
@@ -172,11 +172,11 @@ export class PoolServers {
       },
       abandon: this.#abandon.signal,
       output: "ignore",
-      host: isThere ? "" : await sourceAddressFor(coordinators[0] ?? ""),
+      host: isServerRunning ? "" : await sourceAddressFor(coordinators[0] ?? ""),
       isRegistered: async (addr) => isRegistered(order.cluster, addr),
       onServing: (addr) => {
-        kept.word = { addr, error: "" };
-        onWord();
+        entry.report = { addr, error: "" };
+        onReportChange();
       },
     });
   }
@@ -189,7 +189,7 @@ export class PoolServers {
   }
 }
 
-function assertOwn({ agentId, addr, cluster }: ServerNote, id: string): void {
+function assertSameAgent({ agentId, addr, cluster }: ServerNote, id: string): void {
   if (agentId === undefined || agentId === id) return;
   throw new ClusterduckError(
     "CONFLICT",

@@ -13,8 +13,8 @@ import { ClusterduckError, messageOf } from "../../common/errors.js";
 import type { Logger } from "../../common/logging/logger.js";
 import { readStatus } from "../status.js";
 import { sourceAddressFor } from "../../common/net/source-address.js";
-import { KeptServer } from "./kept-server.js";
-import type { StopResult } from "./kept-server.js";
+import { SupervisedServer } from "./kept-server.js";
+import type { ServerStopResult } from "./kept-server.js";
 import { ServerNotes } from "./server-notes.js";
 
 /** Options of `duck-agent run -- COMMAND`. */
@@ -29,7 +29,7 @@ type RunServerOptions = {
 };
 
 export type RunServerRequest = {
-  /** The agent's, which has the server join its cluster. */
+  /** The configuration file of the agent that registers the server. */
   readonly file: string;
   readonly options: RunServerOptions;
   readonly logger: Logger;
@@ -38,27 +38,27 @@ export type RunServerRequest = {
 const DEFAULT_PORTS: PortRange = { first: 7_000, last: 7_099 };
 const NAMES_MAX = 1_000;
 const TIMEOUT_RANGE = { minMs: 0, maxMs: 86_400_000 };
-/** Added to the drain and stop timeouts in the time that systemd is asked to wait. Milliseconds. */
+/** Added to the drain and stop timeouts when systemd is told how long the stop may take. */
 const STOP_MARGIN_MS = 15_000;
-/** By then a server that answers is a node, if it can be one. Milliseconds. */
+/** A listening server should be registered within this time. Otherwise a warning is logged. */
 const JOINS_WITHIN_MS = 10_000;
 
 /**
- * `duck-agent run -- COMMAND`: a server that is a node of its cluster as long as it runs. Stays in the foreground, as
- * whoever supervises it expects, until SIGTERM or SIGINT; a second one cuts the farewell short.
- * @throws ClusterduckError when the server cannot be started, or had to be killed.
+ * `duck-agent run -- COMMAND`: supervises a server, which is a node of its cluster while it runs. Stays in the
+ * foreground, as service managers expect, until SIGTERM or SIGINT. A second signal skips the drain.
+ * @throws ClusterduckError if the server cannot be started, or had to be killed.
  */
-export async function runServer(words: readonly string[], request: RunServerRequest): Promise<void> {
+export async function runServer(argv: readonly string[], request: RunServerRequest): Promise<void> {
   const { options, logger } = request;
   const config = readFileConfig(request.file);
   const { stateDir } = config.agent;
-  const command = commandOf(words, config.agent);
+  const command = commandOf(argv, config.agent);
   const configured = { ...CONFIG_DEFAULTS.server, ...command };
   const drainMs = readTimeout("--drain", options.drain) ?? configured.drainMs;
   const stopTimeoutMs = readTimeout("--stop-timeout", options.stopTimeout) ?? configured.stopTimeoutMs;
   const settingOf = (flag: string, key: string): string =>
-    Object.hasOwn(config.agent.commands, words[0] ?? "")
-      ? `${flag} or agent.commands.${words[0]}.${key}`
+    Object.hasOwn(config.agent.commands, argv[0] ?? "")
+      ? `${flag} or agent.commands.${argv[0]}.${key}`
       : flag;
   const timeouts = {
     drain: { ms: drainMs, setting: settingOf("--drain", "drain") },
@@ -67,10 +67,10 @@ export async function runServer(words: readonly string[], request: RunServerRequ
   const cluster = options.cluster ?? onlyCluster(config);
   const notes = new ServerNotes(stateDir);
   notes.makeFolder();
-  const { name, claim } = claimName(notes, {
+  const { name, claim } = claimServerName(notes, {
     cluster,
-    wish: options.name ?? basename(words[0] ?? ""),
-    mayCount: options.name === undefined,
+    baseName: options.name ?? basename(argv[0] ?? ""),
+    mayAddSuffix: options.name === undefined,
   });
   warnIfInit(logger);
   const stopping = new AbortController();
@@ -82,18 +82,18 @@ export async function runServer(words: readonly string[], request: RunServerRequ
   };
   const stopListening = handleSignals({
     onStop: stop,
-    // Its terminal is gone.
+    // SIGHUP means that the terminal has closed.
     onReload: stop,
     exit: () => hurry.abort(),
   });
-  let stopLooking = (): void => undefined;
-  const lookWhetherJoined = async (addr: string): Promise<void> => {
+  let cancelJoinCheck = (): void => undefined;
+  const warnUnlessJoined = async (addr: string): Promise<void> => {
     if (await isRegistered(stateDir, addr)) return;
     const hint = `Check that an agent is running with ${request.file}, and that the cluster exists in the coordinators' configuration`;
     logger.warn("server.not_joined", { addr, cluster, hint });
   };
   try {
-    const server = await KeptServer.open({
+    const server = await SupervisedServer.open({
       name,
       cluster,
       notes,
@@ -107,15 +107,15 @@ export async function runServer(words: readonly string[], request: RunServerRequ
       isRegistered: (addr) => isRegistered(stateDir, addr),
       onServing: (addr) => {
         void manager.ready(`${addr} is running for cluster ${cluster}`);
-        stopLooking();
-        stopLooking = systemClock.after(JOINS_WITHIN_MS, () => void lookWhetherJoined(addr));
+        cancelJoinCheck();
+        cancelJoinCheck = systemClock.after(JOINS_WITHIN_MS, () => void warnUnlessJoined(addr));
       },
     });
-    let result: StopResult;
+    let result: ServerStopResult;
     try {
       await server.run(stopping.signal);
     } finally {
-      stopLooking();
+      cancelJoinCheck();
       result = await server.stop(hurry.signal);
     }
     if (result === "killed")
@@ -131,12 +131,12 @@ export async function runServer(words: readonly string[], request: RunServerRequ
   }
 }
 
-/** One of the agent's own commands by its name, or these words themselves. */
-function commandOf(words: readonly string[], agent: AgentConfig): Omit<AgentCommandConfig, "timeoutMs"> {
-  const [first = "", ...rest] = words;
+/** Expands the name of an entry in `agent.commands`. Any other command is used as given. */
+function commandOf(argv: readonly string[], agent: AgentConfig): Omit<AgentCommandConfig, "timeoutMs"> {
+  const [first = "", ...rest] = argv;
   const named = Object.hasOwn(agent.commands, first) ? agent.commands[first] : undefined;
   if (named !== undefined) return { ...named, command: [...named.command, ...rest] };
-  return { command: words, cwd: null, env: {}, user: null, ports: null };
+  return { command: argv, cwd: null, env: {}, user: null, ports: null };
 }
 
 function onlyCluster({ replicated }: FileConfig): string {
@@ -147,29 +147,29 @@ function onlyCluster({ replicated }: FileConfig): string {
   throw new ClusterduckError("INVALID_ARGUMENT", `Specify the server's cluster with --cluster NAME${known}`);
 }
 
-/** The same name finds the same server again. Where nobody has chosen it, a second server gets a number behind it. */
-export function claimName(
+/** A server is adopted by its name. Unless the user chose the name, a second server gets a numeric suffix. */
+export function claimServerName(
   notes: ServerNotes,
   {
     cluster,
-    wish,
-    mayCount,
-  }: { readonly cluster: string; readonly wish: string; readonly mayCount: boolean },
+    baseName,
+    mayAddSuffix,
+  }: { readonly cluster: string; readonly baseName: string; readonly mayAddSuffix: boolean },
 ): { readonly name: string; readonly claim: PidFile } {
-  if (!/^[A-Za-z0-9_][A-Za-z0-9_.-]{0,99}$/.test(wish))
+  if (!/^[A-Za-z0-9_][A-Za-z0-9_.-]{0,99}$/.test(baseName))
     throw new ClusterduckError(
       "INVALID_ARGUMENT",
-      `${JSON.stringify(wish)} is not a valid server name; set --name using letters, digits, _ . and -`,
+      `${JSON.stringify(baseName)} is not a valid server name; set --name using letters, digits, _ . and -`,
     );
-  for (let number = 1; number <= (mayCount ? NAMES_MAX : 1); number++) {
-    const name = number === 1 ? wish : `${wish}-${number}`;
+  for (let number = 1; number <= (mayAddSuffix ? NAMES_MAX : 1); number++) {
+    const name = number === 1 ? baseName : `${baseName}-${number}`;
     const known = notes.read(name);
-    // Its keeper may have been killed: with its note, it would leave its cluster and never be found again.
+    // Skip a running server of another cluster: overwriting its note would deregister and orphan it.
     if (known?.server != null && known.cluster !== cluster && isRunning(known.server)) continue;
     const claim = notes.claim(name);
     if (claim !== null) return { name, claim };
   }
-  throw new ClusterduckError("ALREADY_RUNNING", `Server "${wish}" is already running on this host`, {
+  throw new ClusterduckError("ALREADY_RUNNING", `Server "${baseName}" is already running on this host`, {
     hint: "Use another --name, or stop that server; duck-agent status shows its cluster and address",
   });
 }
@@ -191,7 +191,7 @@ function readPorts(text: string): PortRange {
   );
 }
 
-/** As far as the agent knows; without one, nobody can say, and nobody is waited for. */
+/** False if the agent is unreachable, so that a drain does not wait for deregistration. */
 async function isRegistered(stateDir: string, addr: string): Promise<boolean> {
   try {
     const { servers } = await readStatus(stateDir);

@@ -2,12 +2,12 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { serverCommand } from "./server-command.js";
 
-const PLACE = { host: "10.0.0.7", port: 7_003, dir: "/state/servers/cache.data" };
+const VALUES = { host: "10.0.0.7", port: 7_003, dir: "/state/servers/cache.data" };
 
-test("a server is told its port, its host and its folder wherever its command names them", () => {
-  const words = serverCommand(["serve", "--listen={host}:{port}", "--data", "{dir}/a", "{other}"], PLACE);
+test("the port, host and directory placeholders are replaced in every argument", () => {
+  const argv = serverCommand(["serve", "--listen={host}:{port}", "--data", "{dir}/a", "{other}"], VALUES);
 
-  assert.deepEqual(words, [
+  assert.deepEqual(argv, [
     "serve",
     "--listen=10.0.0.7:7003",
     "--data",
@@ -16,9 +16,9 @@ test("a server is told its port, its host and its folder wherever its command na
   ]);
 });
 
-test("`redis` needs no configuration, and what is said behind it has the last word", () => {
-  const words = serverCommand(["redis", "--maxmemory", "1gb"], PLACE);
+test("`redis` is a built-in command, and the user's arguments come last", () => {
+  const argv = serverCommand(["redis", "--maxmemory", "1gb"], VALUES);
 
-  assert.deepEqual(words.slice(0, 5), ["redis-server", "--port", "7003", "--bind", "10.0.0.7"]);
-  assert.deepEqual(words.slice(-2), ["--maxmemory", "1gb"]);
+  assert.deepEqual(argv.slice(0, 5), ["redis-server", "--port", "7003", "--bind", "10.0.0.7"]);
+  assert.deepEqual(argv.slice(-2), ["--maxmemory", "1gb"]);
 });

@@ -1,24 +1,24 @@
-/** What is known of a server only when it starts. */
-export type ServerPlace = {
+/** The values of the placeholders in a server's command. */
+export type ServerPlaceholders = {
   readonly host: string;
   readonly port: number;
-  /** Where it runs; it stays between two starts. */
+  /** The working directory. It persists across restarts. */
   readonly dir: string;
 };
 
-/** Servers that need no configuration, by the first word of a command. What follows that word has the last say. */
-const KNOWN_SERVERS: Readonly<Record<string, readonly string[]>> = {
+/** Built-in commands, by their first word. The user's arguments are appended, so they override these. */
+const BUILT_IN_COMMANDS: Readonly<Record<string, readonly string[]>> = {
   redis: [
     ...["redis-server", "--port", "{port}", "--bind", "{host}", "--daemonize", "no"],
     ...["--dir", ".", "--dbfilename", "dump-{port}.rdb"],
   ],
 };
 
-/** The words to start a server with: `{port}`, `{host}` and `{dir}` are filled in wherever they stand. */
-export function serverCommand(words: readonly string[], place: ServerPlace): readonly string[] {
-  const [first = "", ...rest] = words;
-  const known = Object.hasOwn(KNOWN_SERVERS, first) ? KNOWN_SERVERS[first] : undefined;
-  return [...(known ?? [first]), ...rest].map((word) =>
-    word.replaceAll(/\{(port|host|dir)\}/g, (_, name: keyof ServerPlace) => String(place[name])),
+/** Builds a server's command line, replacing `{port}`, `{host}` and `{dir}` in every argument. */
+export function serverCommand(argv: readonly string[], values: ServerPlaceholders): readonly string[] {
+  const [first = "", ...rest] = argv;
+  const builtIn = Object.hasOwn(BUILT_IN_COMMANDS, first) ? BUILT_IN_COMMANDS[first] : undefined;
+  return [...(builtIn ?? [first]), ...rest].map((arg) =>
+    arg.replaceAll(/\{(port|host|dir)\}/g, (_, name: keyof ServerPlaceholders) => String(values[name])),
   );
 }

@@ -8,12 +8,12 @@ import { parseAddress } from "../../common/model/address.js";
 import { withAnySignal } from "../../common/async/any-signal.js";
 
 /** A timeout, with the flag or configuration key that changes it. */
-export type Timeout = { readonly ms: number; readonly setting: string };
+export type NamedTimeout = { readonly ms: number; readonly setting: string };
 
-type Drain = {
+type DrainOptions = {
   readonly name: string;
   readonly addr: string;
-  readonly timeout: Timeout;
+  readonly timeout: NamedTimeout;
   readonly isRegistered: (addr: string) => Promise<boolean>;
   readonly clock: Clock;
   readonly logger: Logger;
@@ -21,18 +21,18 @@ type Drain = {
 
 const POLL_MS = 100;
 const CONNECT_TIMEOUT_MS = 1_000;
-/** Load balancers have removed a deregistered node after this time. Milliseconds. */
+/** The time that load balancers need to remove a deregistered node. */
 const PROXIES_UPDATED_MS = 1_000;
 
 /** Waits until the server is deregistered and has no clients, the timeout expires, or `hurry` aborts. */
-export async function drainServer(drain: Drain, hurry: AbortSignal): Promise<void> {
+export async function drainServer(drain: DrainOptions, hurry: AbortSignal): Promise<void> {
   const { name, addr, timeout, isRegistered, clock, logger } = drain;
   const expired = new AbortController();
   const cancel = clock.after(timeout.ms, () => expired.abort());
-  await withAnySignal([hurry, expired.signal], async (over) => {
-    while (!over.aborted && (await isRegistered(addr))) await clock.sleep(POLL_MS, over);
-    await clock.sleep(PROXIES_UPDATED_MS, over);
-    while (!over.aborted && (await connectionsTo(addr)) > 0) await clock.sleep(POLL_MS, over);
+  await withAnySignal([hurry, expired.signal], async (signal) => {
+    while (!signal.aborted && (await isRegistered(addr))) await clock.sleep(POLL_MS, signal);
+    await clock.sleep(PROXIES_UPDATED_MS, signal);
+    while (!signal.aborted && (await connectionsTo(addr)) > 0) await clock.sleep(POLL_MS, signal);
   });
   cancel();
   const connections = expired.signal.aborted ? await connectionsTo(addr) : 0;
@@ -55,9 +55,9 @@ export function canConnect(addr: string): Promise<boolean> {
   if (address.kind === "unix") return Promise.resolve(false);
   return new Promise((resolve) => {
     const socket = connect({ host: address.host, port: address.port, timeout: CONNECT_TIMEOUT_MS });
-    const end = (isThere: boolean): void => {
+    const end = (isConnected: boolean): void => {
       socket.destroy();
-      resolve(isThere);
+      resolve(isConnected);
     };
     socket.once("connect", () => end(true));
     socket.once("timeout", () => end(false));

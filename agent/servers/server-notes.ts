@@ -8,15 +8,15 @@ import type { ProcessId } from "../../common/process/processes.js";
 import { ClusterduckError } from "../../common/errors.js";
 import type { PoolOrder } from "../../common/model/pool.js";
 
-/** A server that somebody keeps alive on this host. The agent has it join its cluster by this note, whoever wrote it. */
+/** The record on disk of a supervised server. The agent declares the server as a node from it. */
 export type ServerNote = {
   /** Unique on this host. */
   readonly name: string;
   readonly cluster: string;
   readonly addr: string;
-  /** Starts it again when it ends. */
+  /** The supervisor process, which restarts the server. */
   readonly keeper: ProcessId;
-  /** Null: between two starts. */
+  /** Null between two starts. */
   readonly server: ProcessId | null;
   /** The process that owned the port when the server became ready. It differs from `server` behind a wrapper. */
   readonly listener?: ProcessId | undefined;
@@ -24,16 +24,16 @@ export type ServerNote = {
   readonly marker?: string;
   /** The processes that got SIGTERM in a stop that has not finished. */
   readonly signalled?: readonly ProcessId[] | undefined;
-  /** It is a node of its cluster while it serves, and while it restarts: it has exited, and not answered since. */
+  /** The server is a node while `serving` or `restarting` (it has exited and does not listen again yet). */
   readonly phase: "starting" | "serving" | "restarting" | "leaving";
-  /** The tier wants it for a pool; left out: somebody has started it by hand. */
+  /** Set for a pool server. Absent if `duck-agent run` started the server. */
   readonly order?: PoolOrder;
-  /** Whom that order was given. */
+  /** The agent that received `order`. */
   readonly agentId?: string;
 };
 
-const LEFT = ".left";
-const LEFT_FOR_MS = 86_400_000;
+const RETIRED_SUFFIX = ".left";
+const RETENTION_MS = 86_400_000;
 
 export class ServerNotes {
   readonly dir: string;
@@ -42,22 +42,20 @@ export class ServerNotes {
     this.dir = join(stateDir, "servers");
   }
 
-  /** @throws Error of the disk. */
   makeFolder(): void {
     mkdirSync(this.dir, { recursive: true, mode: 0o750 });
   }
 
-  /** Null: somebody else has it. It is ours until this process ends, or until it is removed. @throws ClusterduckError DISK_FAILED */
-  claim(what: string): PidFile | null {
+  /** Locks a name until the lock is removed or this process exits. Null if it is taken. Throws DISK_FAILED. */
+  claim(name: string): PidFile | null {
     try {
-      return claimPidFile(join(this.dir, `${what}.pid`), "duck-agent run");
+      return claimPidFile(join(this.dir, `${name}.pid`), "duck-agent run");
     } catch (thrown) {
       if (thrown instanceof ClusterduckError && thrown.code === "ALREADY_RUNNING") return null;
       throw thrown;
     }
   }
 
-  /** @throws Error of the disk. */
   write(note: ServerNote): void {
     writeProcessRecord(this.#pathOf(note.name), note);
   }
@@ -81,23 +79,23 @@ export class ServerNotes {
     return notes.flatMap((name) => this.read(name.slice(0, -".json".length)) ?? []);
   }
 
-  /** Where a server runs that was given no other folder. */
+  /** The default working directory of a server. */
   dataDir(name: string): string {
     return join(this.dir, `${name}.data`);
   }
 
   /**
-   * Of a server that will never run again. What it has left on the disk goes a day later: it may be the last copy.
-   * `nowMs`: Unix milliseconds.
+   * Removes the note of a server that will never run again. Its data may be the last copy, so it is renamed, and a
+   * later call deletes it after a day. `nowMs` is Unix time.
    */
   async forget(name: string, nowMs: number): Promise<void> {
     this.remove(name);
-    await rename(this.dataDir(name), join(this.dir, `${name}${LEFT}`)).catch(() => undefined);
+    await rename(this.dataDir(name), join(this.dir, `${name}${RETIRED_SUFFIX}`)).catch(() => undefined);
     for (const each of await readdir(this.dir)) {
-      if (!each.endsWith(LEFT)) continue;
+      if (!each.endsWith(RETIRED_SUFFIX)) continue;
       const path = join(this.dir, each);
-      // Renaming has changed this time, and nobody does so later.
-      if (nowMs - (await stat(path)).ctimeMs > LEFT_FOR_MS) await rm(path, { recursive: true, force: true });
+      // The rename set ctime, and nothing changes it afterwards.
+      if (nowMs - (await stat(path)).ctimeMs > RETENTION_MS) await rm(path, { recursive: true, force: true });
     }
   }
 

@@ -14,7 +14,7 @@ const SHELL = /^(sh|ash|bash|busybox|dash|ksh|zsh)\b/;
 /** These catch SIGTERM only if their script does. Node.js, Go and Java always catch it. */
 const INTERPRETER = /^(python|perl)/;
 const POLL_MS = 50;
-/** A script may signal its server and exit immediately. The server has this long to close its port. Milliseconds. */
+/** A script may signal its server and exit immediately. The server has this long to close its port. */
 const AFTER_SCRIPT_MS = 1_000;
 
 export type ServerStop = ExitWait & {
@@ -23,7 +23,7 @@ export type ServerStop = ExitWait & {
   readonly onSignalled: (processes: readonly ProcessId[]) => void;
 };
 
-/** @returns The processes that got SIGKILL. */
+/** Returns the processes that got SIGKILL. */
 export async function stopServer(
   server: ServerProcesses,
   request: ServerStop,

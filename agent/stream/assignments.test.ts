@@ -27,7 +27,7 @@ function held(revision: number, ...addrs: string[]): HeldAssignment {
   return made;
 }
 
-test("a full assignment replaces, a difference adds and removes", () => {
+test("a full assignment replaces all nodes, and a delta adds and removes nodes", () => {
   const first = held(5, "a:1", "b:1");
 
   const second = apply(first, {
@@ -41,11 +41,11 @@ test("a full assignment replaces, a difference adds and removes", () => {
   assert.equal(second?.revision, 6);
 });
 
-test("a difference to another revision is not applied", () => {
+test("a delta against another revision is not applied", () => {
   assert.equal(apply(held(5, "a:1"), { revision: 8n, baseRevision: 7n, nodes: [node("b:1")] }), null);
 });
 
-test("of several coordinators the newest word about a node counts, and those that are away have none", () => {
+test("the newest revision of a node wins, and disconnected coordinators are ignored", () => {
   const merged = mergeAssignments([
     { isConnected: true, held: held(7, "a:1", "b:1") },
     { isConnected: true, held: held(9, "a:1") },
@@ -61,7 +61,7 @@ test("of several coordinators the newest word about a node counts, and those tha
   );
 });
 
-test("without any coordinator the last words stand, and without any word there is no answer", () => {
+test("the last assignments apply while all coordinators are disconnected, and no assignment merges to null", () => {
   assert.equal(mergeAssignments([{ isConnected: false, held: held(3, "a:1") }])?.length, 1);
   assert.equal(mergeAssignments([{ isConnected: true, held: NO_ASSIGNMENT }]), null);
   assert.deepEqual(mergeAssignments([{ isConnected: true, held: held(4) }]), []);

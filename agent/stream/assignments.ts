@@ -5,18 +5,14 @@ import { nodeKey } from "../../common/model/node.js";
 import { decodeScheduledNode } from "../../common/wire/assignment.js";
 import { fromNodeRef, fromUint64 } from "../../common/wire/values.js";
 
-/** What one coordinator wants checked. Revision 0: it has not said yet. */
+/** The nodes that one coordinator has assigned to this agent. Revision 0 means none received yet. */
 export type HeldAssignment = {
   readonly revision: number;
   readonly nodes: ReadonlyMap<NodeKey, ScheduledNode>;
 };
 export const NO_ASSIGNMENT: HeldAssignment = { revision: 0, nodes: new Map() };
 
-/**
- * Applies a message to what is held. Null for a difference to a revision that is not held: then the stream
- * must begin anew.
- * @throws ClusterduckError INVALID_ARGUMENT
- */
+/** Returns null for a delta against another revision: the stream must reconnect. Throws INVALID_ARGUMENT. */
 export function applyAssignment(held: HeldAssignment, wire: Assignment): HeldAssignment | null {
   const revision = fromUint64(wire.revision, "the assignment's revision");
   const base = fromUint64(wire.baseRevision, "the assignment's base revision");
@@ -30,17 +26,19 @@ export function applyAssignment(held: HeldAssignment, wire: Assignment): HeldAss
   return { revision, nodes };
 }
 
-export type CoordinatorWork = { readonly isConnected: boolean; readonly held: HeldAssignment };
+export type CoordinatorAssignment = { readonly isConnected: boolean; readonly held: HeldAssignment };
 
 /**
- * What to check, over all coordinators: every node that one of them wants; where they differ about a node
- * the newest revision counts. A coordinator that is away has no say while another one is there, else what
- * it wanted last would be checked for ever. Null: nobody has said anything yet.
+ * The union of all coordinators' assignments; for each node the newest revision wins. Disconnected coordinators count
+ * only if no connected one has sent an assignment, or their nodes would be checked forever. Null if no coordinator has
+ * sent one.
  */
-export function mergeAssignments(work: readonly CoordinatorWork[]): readonly ScheduledNode[] | null {
-  const told = work.filter(({ held }) => held.revision > 0);
-  const connected = told.filter(({ isConnected }) => isConnected);
-  const counted = connected.length > 0 ? connected : told;
+export function mergeAssignments(
+  assignments: readonly CoordinatorAssignment[],
+): readonly ScheduledNode[] | null {
+  const received = assignments.filter(({ held }) => held.revision > 0);
+  const connected = received.filter(({ isConnected }) => isConnected);
+  const counted = connected.length > 0 ? connected : received;
   if (counted.length === 0) return null;
   const byRevision = [...counted].sort((one, other) => one.held.revision - other.held.revision);
   return [...new Map(byRevision.flatMap(({ held }) => [...held.nodes])).values()];

@@ -15,46 +15,46 @@ type Repeats = {
   readonly consecutive: number[];
 };
 
-/** What one check said last in full on this stream. */
-type Said = {
-  /** Its name in repeats. */
+/** The last report of one check that was sent in full on this stream. */
+type CheckSlot = {
+  /** Identifies the check in repeats. */
   readonly number: number;
   report: ObservationReport | null;
-  /** The batch after which it may be repeated: the repeats of a batch are read before its observations. */
+  /** The batch with that report. Only later batches may repeat it: the receiver reads repeats first. */
   sequence: number;
-  /** When it last said anything. Monotonic milliseconds. */
+  /** When the check last reported. Monotonic milliseconds. */
   atMs: number;
 };
 
-/** A check that is silent for so long gives its number to another: nodes come and go while a stream stays. */
-const KEPT_MS = 600_000;
+/** An idle check's number is reused after this time, because a stream outlives many nodes. */
+const SLOT_IDLE_MS = 600_000;
 
 /**
- * Writes the batches of one stream. A check that sees what it saw before, as nearly all do nearly always, costs
- * sixteen bytes and no text: its number on this stream and what is new, which is the times.
+ * Encodes the observation batches of one stream. Most results equal the check's previous one, and are sent as a 16-byte
+ * repeat: the check's number on this stream, the latency, the age and the streak length.
  */
 export class BatchEncoder {
-  /** Key: node and check. Who spoke last stands last. */
-  readonly #said = new Map<string, Said>();
+  /** By node and check, least recently used first. */
+  readonly #slots = new Map<string, CheckSlot>();
   readonly #freeNumbers: number[] = [];
 
   /** @param nowMs the moment of sending, on the same monotonic clock as the reports. */
   encode(batch: Batch, dropped: number, nowMs: number): ObservationBatch {
     const observations: (ReturnType<typeof encodeObservationReport> & { readonly number: number })[] = [];
     const repeats: Repeats = { numbers: [], latencyMs: [], ageMs: [], consecutive: [] };
-    this.#forgetSilent(nowMs);
+    this.#evictIdle(nowMs);
     for (const report of batch.reports) {
-      const said = this.#saidBy(report, nowMs);
-      if (said.sequence < batch.sequence && said.report !== null && isRepeat(said.report, report)) {
-        push(repeats, said.number, report, nowMs);
+      const slot = this.#slotFor(report, nowMs);
+      if (slot.sequence < batch.sequence && slot.report !== null && isRepeat(slot.report, report)) {
+        addRepeat(repeats, slot.number, report, nowMs);
         continue;
       }
-      said.sequence = batch.sequence;
-      // A doubt is told once, and what was seen before it stays what was seen last.
-      if (!report.isDoubt) said.report = report;
+      slot.sequence = batch.sequence;
+      // A doubt report is sent once and does not replace the report that repeats refer to.
+      if (!report.isDoubt) slot.report = report;
       observations.push({
         ...encodeObservationReport(report, nowMs),
-        number: report.isDoubt ? 0 : said.number,
+        number: report.isDoubt ? 0 : slot.number,
       });
     }
     return create(ObservationBatchSchema, {
@@ -65,37 +65,37 @@ export class BatchEncoder {
     });
   }
 
-  #saidBy({ node, check }: ObservationReport, nowMs: number): Said {
+  #slotFor({ node, check }: ObservationReport, nowMs: number): CheckSlot {
     const key = `${nodeKey(node)}#${check}`;
-    const known = this.#said.get(key);
-    const said = known ?? { number: this.#nextNumber(), report: null, sequence: 0, atMs: nowMs };
-    said.atMs = nowMs;
-    this.#said.delete(key);
-    this.#said.set(key, said);
-    return said;
+    const known = this.#slots.get(key);
+    const slot = known ?? { number: this.#nextNumber(), report: null, sequence: 0, atMs: nowMs };
+    slot.atMs = nowMs;
+    this.#slots.delete(key);
+    this.#slots.set(key, slot);
+    return slot;
   }
 
   #nextNumber(): number {
-    return this.#freeNumbers.pop() ?? this.#said.size + 1;
+    return this.#freeNumbers.pop() ?? this.#slots.size + 1;
   }
 
-  #forgetSilent(nowMs: number): void {
-    for (const [key, { atMs, number }] of this.#said) {
-      if (nowMs - atMs < KEPT_MS) return;
-      this.#said.delete(key);
+  #evictIdle(nowMs: number): void {
+    for (const [key, { atMs, number }] of this.#slots) {
+      if (nowMs - atMs < SLOT_IDLE_MS) return;
+      this.#slots.delete(key);
       this.#freeNumbers.push(number);
     }
   }
 }
 
-function push(repeats: Repeats, number: number, report: ObservationReport, nowMs: number): void {
+function addRepeat(repeats: Repeats, number: number, report: ObservationReport, nowMs: number): void {
   repeats.numbers.push(number);
   repeats.latencyMs.push(report.observation.latencyMs);
   repeats.ageMs.push(Math.max(0, nowMs - report.takenAtMs));
   repeats.consecutive.push(toUint32(report.consecutive));
 }
 
-/** Whether two reports of one check differ in nothing but their times and their place in the row. */
+/** Whether two reports of one check differ only in their times and streak length. */
 function isRepeat(before: ObservationReport, report: ObservationReport): boolean {
   return (
     before.isDoubt === report.isDoubt &&
@@ -105,20 +105,20 @@ function isRepeat(before: ObservationReport, report: ObservationReport): boolean
   );
 }
 
-function isSameObservation(before: Observation, seen: Observation): boolean {
+function isSameObservation(before: Observation, current: Observation): boolean {
   return (
-    before.outcome === seen.outcome &&
-    isSameComplaint(before, seen) &&
-    isSameFacts(before.facts, seen.facts) &&
-    // Warnings tell of what changes: they are said in full.
+    before.outcome === current.outcome &&
+    isSameReason(before, current) &&
+    isSameFacts(before.facts, current.facts) &&
+    // Warnings carry changing values, so they are always sent in full.
     !hasWarnings(before) &&
-    !hasWarnings(seen)
+    !hasWarnings(current)
   );
 }
 
-function isSameComplaint(before: Observation, seen: Observation): boolean {
-  if (before.outcome === "passed" || seen.outcome === "passed") return true;
-  return before.reason === seen.reason && before.detail === seen.detail;
+function isSameReason(before: Observation, current: Observation): boolean {
+  if (before.outcome === "passed" || current.outcome === "passed") return true;
+  return before.reason === current.reason && before.detail === current.detail;
 }
 
 function hasWarnings(observation: Observation): boolean {

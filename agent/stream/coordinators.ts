@@ -4,38 +4,38 @@ import type { Logger } from "../../common/logging/logger.js";
 import type { ObservationReport } from "../../common/model/observation.js";
 import type { CoordinatorStream } from "./stream.js";
 
-export type CoordinatorsOptions = {
+export type CoordinatorStreamsOptions = {
   readonly createStream: (address: string) => CoordinatorStream;
-  /** Somebody went: what it wanted checked may no longer count. */
+  /** Called when a stream is removed, because its coordinator's assignment stops counting. */
   readonly onRemoved: () => void;
-  /** Those that coordinators name are others than before. */
-  readonly onNamed: () => void;
+  /** Called when the result of `discovered()` has changed. */
+  readonly onDiscovered: () => void;
   readonly logger: Logger;
 };
 
 /** The first results of a streak decide a failure or a recovery. Later ones can wait to be batched. */
 const URGENT_STREAK_MAX = 10;
 
-type Entry = {
+type StreamEntry = {
   readonly stream: CoordinatorStream;
-  /** Named by this agent's configuration; the others were named by a coordinator. */
+  /** True if the address is in `agent.coordinators`, false if a coordinator reported it. */
   isConfigured: boolean;
   readonly stopping: AbortController;
   running: Promise<void>;
 };
 
 /**
- * The streams of an agent: to every coordinator that its configuration names, and to those that they name in
- * turn, so that one address suffices to find the tier.
+ * Keeps a stream to every configured coordinator and to every member that those report, so that one configured address
+ * is enough to discover all coordinators.
  */
-export class Coordinators {
-  readonly #options: CoordinatorsOptions;
-  /** Key: address. */
-  readonly #entries = new Map<string, Entry>();
-  /** The agent's, once it runs. */
+export class CoordinatorStreams {
+  readonly #options: CoordinatorStreamsOptions;
+  /** By address. */
+  readonly #entries = new Map<string, StreamEntry>();
+  /** Null until `run` is called. */
   #signal: AbortSignal | null = null;
 
-  constructor(options: CoordinatorsOptions) {
+  constructor(options: CoordinatorStreamsOptions) {
     this.#options = options;
   }
 
@@ -54,17 +54,17 @@ export class Coordinators {
     for (const stream of this.streams()) stream.introduceAgain();
   }
 
-  /** The addresses that coordinators have named, beyond those of the configuration. */
-  named(): readonly string[] {
+  /** The addresses learned from coordinators, without the configured ones. */
+  discovered(): readonly string[] {
     return [...this.#entries].flatMap(([address, { isConfigured }]) => (isConfigured ? [] : [address]));
   }
 
-  /** Those named before the last stop: tried again, until a coordinator says that they are no members. */
+  /** Restores addresses discovered before a restart. They are retried until a member list omits them. */
   remember(addresses: readonly string[]): void {
     for (const address of addresses) if (!this.#entries.has(address)) this.#add(address, false);
   }
 
-  /** The addresses of the configuration, from now on. */
+  /** Replaces the configured addresses. */
   configure(addresses: readonly string[]): void {
     for (const [address, entry] of this.#entries) {
       if (entry.isConfigured && !addresses.includes(address))
@@ -77,7 +77,6 @@ export class Coordinators {
     }
   }
 
-  /** Runs all streams until `signal` aborts. */
   async run(signal: AbortSignal): Promise<void> {
     this.#signal = signal;
     for (const entry of this.#entries.values()) this.#start(entry);
@@ -88,13 +87,13 @@ export class Coordinators {
     await Promise.all([...this.#entries.values()].map(({ running }) => running));
   }
 
-  /** A coordinator tells who else there is. Its stream knows by now who answered at `address`. */
+  /** Reconciles the streams with a member list. The stream at `address` already knows its coordinator's ID. */
   onWelcome(address: string, welcome: Pick<Welcome, "coordinatorId" | "members">): void {
-    const before = this.named();
-    this.#dropDoubles(address, welcome.coordinatorId);
-    const named = new Set(welcome.members.map(({ agentAddress }) => agentAddress));
+    const before = this.discovered();
+    this.#dropDuplicates(address, welcome.coordinatorId);
+    const memberAddresses = new Set(welcome.members.map(({ agentAddress }) => agentAddress));
     for (const [other, { isConfigured, stream }] of this.#entries) {
-      if (!isConfigured && !stream.isConnected && !named.has(other))
+      if (!isConfigured && !stream.isConnected && !memberAddresses.has(other))
         this.#remove(other, "removed from the coordinators' member list");
     }
     for (const { id, agentAddress } of welcome.members) {
@@ -102,20 +101,20 @@ export class Coordinators {
         id === welcome.coordinatorId || this.streams().some((each) => each.coordinatorId === id);
       if (!isKnown && agentAddress !== "" && !this.#entries.has(agentAddress)) this.#add(agentAddress, false);
     }
-    if (!isDeepStrictEqual(this.named(), before)) this.#options.onNamed();
+    if (!isDeepStrictEqual(this.discovered(), before)) this.#options.onDiscovered();
   }
 
-  /** One coordinator under two addresses would end one stream for the other for ever. The configured address stays. */
-  #dropDoubles(address: string, coordinatorId: string): void {
+  /** Two streams to one coordinator would displace each other forever. A configured address is preferred. */
+  #dropDuplicates(address: string, coordinatorId: string): void {
     const isConfigured = this.#entries.get(address)?.isConfigured === true;
     for (const [other, entry] of this.#entries) {
       if (other === address || entry.stream.coordinatorId !== coordinatorId) continue;
-      const double = isConfigured && !entry.isConfigured ? other : address;
+      const duplicate = isConfigured && !entry.isConfigured ? other : address;
       this.#remove(
-        double,
-        `duplicate address: coordinator "${coordinatorId}" is also connected at ${double === other ? address : other}`,
+        duplicate,
+        `duplicate address: coordinator "${coordinatorId}" is also connected at ${duplicate === other ? address : other}`,
       );
-      if (double === address) return;
+      if (duplicate === address) return;
     }
   }
 
@@ -135,7 +134,7 @@ export class Coordinators {
     this.#options.onRemoved();
   }
 
-  #start(entry: Entry): void {
+  #start(entry: StreamEntry): void {
     if (this.#signal === null) return;
     entry.running = entry.stream.run(AbortSignal.any([this.#signal, entry.stopping.signal]));
   }

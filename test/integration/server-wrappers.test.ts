@@ -5,7 +5,7 @@ import { existsSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import type { TestContext } from "node:test";
-import { KeptServer } from "../../agent/servers/kept-server.js";
+import { SupervisedServer } from "../../agent/servers/kept-server.js";
 import { canConnect } from "../../agent/servers/server-connections.js";
 import { ServerNotes } from "../../agent/servers/server-notes.js";
 import { systemClock } from "../../common/async/clock.js";
@@ -278,7 +278,7 @@ async function supervise(t: TestContext, script: string, stopMs = 60_000, stateD
   const [folder, port] = [await serverFolder(t), await freePort()];
   const notes = new ServerNotes(stateDir ?? folder);
   notes.makeFolder();
-  const server = await KeptServer.open({
+  const server = await SupervisedServer.open({
     name: "web",
     cluster: "web",
     host: "127.0.0.1",
