@@ -8,7 +8,7 @@ import type { Logger } from "../../common/logging/logger.js";
 import type { PoolOrder, PoolOrders, PoolServerReport } from "../../common/model/pool.js";
 import { withAnySignal } from "../../common/async/any-signal.js";
 import { sourceAddressFor } from "../../common/net/source-address.js";
-import { SupervisedServer } from "./kept-server.js";
+import { SupervisedServer } from "./supervised-server.js";
 import { ServerNotes } from "./server-notes.js";
 import type { ServerNote } from "./server-notes.js";
 

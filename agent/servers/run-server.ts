@@ -13,8 +13,8 @@ import { ClusterduckError, messageOf } from "../../common/errors.js";
 import type { Logger } from "../../common/logging/logger.js";
 import { readStatus } from "../status.js";
 import { sourceAddressFor } from "../../common/net/source-address.js";
-import { SupervisedServer } from "./kept-server.js";
-import type { ServerStopResult } from "./kept-server.js";
+import { SupervisedServer } from "./supervised-server.js";
+import type { ServerStopResult } from "./supervised-server.js";
 import { ServerNotes } from "./server-notes.js";
 
 /** Options of `duck-agent run -- COMMAND`. */

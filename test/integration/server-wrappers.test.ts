@@ -5,7 +5,7 @@ import { existsSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import type { TestContext } from "node:test";
-import { SupervisedServer } from "../../agent/servers/kept-server.js";
+import { SupervisedServer } from "../../agent/servers/supervised-server.js";
 import { canConnect } from "../../agent/servers/server-connections.js";
 import { ServerNotes } from "../../agent/servers/server-notes.js";
 import { systemClock } from "../../common/async/clock.js";
