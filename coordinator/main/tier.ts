@@ -47,7 +47,7 @@ export type TierOptions = {
   readonly decisions: Pick<DecisionLoop, "memberVotes" | "ownVote">;
   /** This coordinator's own view of the proxies. */
   readonly ledger: () => readonly BalancerSyncStatus[];
-  readonly envoys: Pick<EnvoyService, "connected" | "hearOthers">;
+  readonly envoys: Pick<EnvoyService, "connected" | "setRemoteEnvoys">;
   readonly watch: TierWatch;
   readonly clients: MemberClients;
   /** The local control service, which does not forward to the leader. */
@@ -103,7 +103,7 @@ export function startTier(options: TierOptions): TierServices {
     logger,
   });
   watch.hearReports((member) => receiver.reportOf(member));
-  options.envoys.hearOthers(() => {
+  options.envoys.setRemoteEnvoys(() => {
     const reported = receiver.envoys();
     const expected = watch.members().filter((member) => member.state !== "missing" && member.id !== id);
     return expected.every((member) => reported.has(member.id)) ? [...reported.values()].flat() : null;

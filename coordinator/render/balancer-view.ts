@@ -144,7 +144,7 @@ function networksOf({ members, agents }: StateView): ReadonlySet<string | undefi
 }
 
 /** The address that a proxy connects to: the IP address that the checks resolved, if it is known. */
-export function reachOf({ ip }: NodeSlice, address: Address): Address {
+export function resolvedAddressOf({ ip }: NodeSlice, address: Address): Address {
   return ip === undefined || address.kind === "unix" ? address : { ...address, host: ip };
 }
 

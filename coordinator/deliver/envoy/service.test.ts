@@ -28,7 +28,7 @@ test("an Envoy that died with its coordinator is unreachable, but one connected 
   await record("elsewhere", "g1", "");
   envoys.want("edge", () => bundleFixture("g1", { kind: "envoy" }));
   let others: readonly string[] | null = null;
-  envoys.hearOthers(() => others);
+  envoys.setRemoteEnvoys(() => others);
 
   await clock.advance(60_000);
   assert.deepEqual(states(), ["elsewhere converged", "gone converged"], "not all have told");
@@ -42,7 +42,7 @@ test("an Envoy that died with its coordinator is unreachable, but one connected 
 
 test("an Envoy that has been silent for an hour is dropped from the status", async (t) => {
   const { clock, envoys, record, states } = startOnLeader(t);
-  envoys.hearOthers(() => null);
+  envoys.setRemoteEnvoys(() => null);
   await record("gone", "g2", NOT_CONNECTED);
   await record("elsewhere", "g2", "");
   await record("refusing", "g2", "Envoy refuses its listeners: the port is in use");

@@ -126,7 +126,7 @@ export class EnvoyService {
   }
 
   /** Sets the source from which the leader learns which Envoys the other coordinators serve. */
-  hearOthers(source: () => readonly string[] | null): void {
+  setRemoteEnvoys(source: () => readonly string[] | null): void {
     this.#remoteEnvoys = source;
   }
 

@@ -5,7 +5,7 @@ import type { Address } from "../../../common/model/address.js";
 import { attributeOf } from "../../../common/config/attribute-warnings.js";
 import { PROXY_RULES } from "../../../common/config/proxy-rules.js";
 import { booleanOf, integerOf } from "../attribute-values.js";
-import { reachOf } from "../balancer-view.js";
+import { resolvedAddressOf } from "../balancer-view.js";
 import type { ClusterSlice, NodeSlice } from "../balancer-view.js";
 import { renderNodes } from "../render-nodes.js";
 import type { RenderNotes } from "../render-nodes.js";
@@ -111,7 +111,7 @@ function renderNode(
   warn: Warn,
 ): RenderedNode | null {
   const { addr, attributes } = node;
-  const target = reachOf(node, address);
+  const target = resolvedAddressOf(node, address);
   const hasName = isHostName(target);
   if (address.kind === "tcp" && address.host.includes("%")) {
     warn("Envoy does not support IPv6 zones, so the node is omitted; use an address without %");

@@ -4,7 +4,7 @@ import { formatAddress, publicHost } from "../../../common/model/address.js";
 import type { Address } from "../../../common/model/address.js";
 import type { BalancerConfig } from "../../../common/config/model.js";
 import type { Protocol } from "../../../common/config/protocol.js";
-import { reachOf } from "../balancer-view.js";
+import { resolvedAddressOf } from "../balancer-view.js";
 import type { NodeSlice } from "../balancer-view.js";
 import { nodeKey } from "../../../common/model/node.js";
 import { integerOf } from "../attribute-values.js";
@@ -73,7 +73,7 @@ export function serverName(address: Address): string {
 
 /** A node with `resolvers` keeps its host name, so that HAProxy resolves it. */
 function targetOf(node: NodeSlice, address: Address): Address {
-  return "resolvers" in node.attributes ? address : reachOf(node, address);
+  return "resolvers" in node.attributes ? address : resolvedAddressOf(node, address);
 }
 
 function serverAddress(address: Address): string {

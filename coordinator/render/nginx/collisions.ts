@@ -1,4 +1,4 @@
-/** Keeps the names in a whole nginx file from colliding with each other and with the user's. */
+/** Prevents generated names in an nginx main file from colliding with each other or with the user's. */
 import type { BalancerConfig } from "../../../common/config/model.js";
 import { directivesOf, isCatchAll, serverNamesOf } from "../../../common/config/nginx-directives.js";
 import { uniqueNames } from "../unique-names.js";
@@ -39,13 +39,15 @@ export function arrangeBlocks(balancer: BalancerConfig, { upstreams, frontends }
 const GENERATED_NAME = /\$duck_\w+|(?<=\s)@\w+/g;
 
 /** Renames our variables and named locations where the user's lines define the same ones. */
-export function withoutUserNames(lines: readonly string[], balancer: BalancerConfig): readonly string[] {
+export function avoidUserNames(lines: readonly string[], balancer: BalancerConfig): readonly string[] {
   const userLines = userLinesOf(balancer);
   const defined = new Set(directivesOf(userLines).flatMap(definedBy));
   if (defined.size === 0) return lines;
-  const theirs = new Set(userLines.map((line) => line.trim()));
+  const userLineSet = new Set(userLines.map((line) => line.trim()));
   const freeName = (name: string): string => (defined.has(name) ? freeName(`${name}_`) : name);
-  return lines.map((line) => (theirs.has(line.trim()) ? line : line.replaceAll(GENERATED_NAME, freeName)));
+  return lines.map((line) =>
+    userLineSet.has(line.trim()) ? line : line.replaceAll(GENERATED_NAME, freeName),
+  );
 }
 
 /** The variable or named location that a directive defines. Only variable names ignore case. */

@@ -1,7 +1,10 @@
-/** Our lines that the user's do not replace: nginx refuses most directives that stand twice. */
-export function beside(theirs: readonly string[], ours: readonly string[]): readonly string[] {
-  const taken = new Set(theirs.map(directiveOf));
-  return ours.filter((line) => !taken.has(directiveOf(line)));
+/** Returns the `defaults` that the user's lines do not set, because nginx rejects most duplicate directives. */
+export function unlessOverridden(
+  userLines: readonly string[],
+  defaults: readonly string[],
+): readonly string[] {
+  const taken = new Set(userLines.map(directiveOf));
+  return defaults.filter((line) => !taken.has(directiveOf(line)));
 }
 
 /**
@@ -14,13 +17,13 @@ export function mayContain(userLines: readonly string[], directive: RegExp): boo
   );
 }
 
-/** A header that is set, or a variable that is mapped, is one of many. */
+/** The key for finding duplicates. Header directives may repeat, so theirs includes the header's name. */
 function directiveOf(line: string): string {
   const [directive = "", name = ""] = line.trim().split(/[\s;]+/, 2);
-  return isHeader(line) ? `${directive} ${name.toLowerCase()}` : directive;
+  return isHeaderDirective(line) ? `${directive} ${name.toLowerCase()}` : directive;
 }
 
-export function isHeader(line: string): boolean {
+export function isHeaderDirective(line: string): boolean {
   return /^\s*(proxy|grpc)_set_header\s/.test(line);
 }
 

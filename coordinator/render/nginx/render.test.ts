@@ -39,7 +39,7 @@ test("only nodes that new traffic may go to are routable", () => {
   assert.deepEqual([...rendering.routable], ["web/10.0.0.1:80"]);
 });
 
-test("an attribute that nginx would refuse is left out and named", () => {
+test("an attribute that nginx would reject is omitted with a warning", () => {
   const attributes = {
     weight: 1.5,
     max_conns: "many",
@@ -63,7 +63,7 @@ test("an attribute that nginx would refuse is left out and named", () => {
   );
 });
 
-test("what nginx cannot do with a cluster is a warning or refused in words", () => {
+test("cluster settings that nginx does not support produce a warning or an error", () => {
   const nodes = [nodeSlice("10.0.0.1:80", { attributes: { backup: true } }), nodeSlice("10.0.0.2:80")];
   const redis = clusterSlice([nodeSlice("10.0.0.1:6379")], { name: "cache", type: "redis" });
   const warned = renderNginx(viewOf(nginxConfig({ algorithm: "uri" }), [clusterSlice(nodes), redis]));

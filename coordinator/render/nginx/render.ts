@@ -6,9 +6,9 @@ import { frontendOf } from "../balancer-view.js";
 import type { BalancerView } from "../balancer-view.js";
 import { renderErrorsOf } from "../problems.js";
 import type { Rendering } from "../rendering.js";
-import { arrangeBlocks, serverNameSettings, withoutUserNames, withSocketOptionsOnce } from "./collisions.js";
+import { arrangeBlocks, serverNameSettings, avoidUserNames, withSocketOptionsOnce } from "./collisions.js";
 import { withLegacyComments } from "./comments.js";
-import { beside, indented, isHeader } from "./lines.js";
+import { unlessOverridden, indented, isHeaderDirective } from "./lines.js";
 import { frontendsOf, mapsOf, serverBlocks } from "./server-blocks.js";
 import type { Frontend } from "./server-blocks.js";
 import { upstreamBlock, upstreamOf } from "./upstream.js";
@@ -16,24 +16,24 @@ import type { Upstream } from "./upstream.js";
 import { withZones } from "./zone.js";
 
 /**
- * Renders a balancer's nginx configuration: sorted, so that equal state gives equal bytes. Every node is listed, also
- * those that get no traffic: an upstream without servers is refused, and the whole file with it.
+ * Renders an nginx configuration, sorted so that the same state gives the same bytes. Nodes out of rotation are listed
+ * too, because nginx rejects a file with an empty upstream.
  */
 export function renderNginx(view: BalancerView): Rendering {
   const { balancer, clusters } = view;
-  const found = { routable: new Set<string>(), warnings: [] as string[] };
-  const upstreams = clusters.map((cluster) => upstreamOf(view, cluster, found));
-  const { frontends, problems } = frontendsOf(view, upstreams, found.warnings);
-  const all = [...renderErrorsOf(view), ...problems, ...problemsOfNames(balancer, upstreams)];
-  if (all.length > 0) return { kind: "refused", balancer: balancer.name, problems: all };
+  const notes = { routable: new Set<string>(), warnings: [] as string[] };
+  const upstreams = clusters.map((cluster) => upstreamOf(view, cluster, notes));
+  const { frontends, problems } = frontendsOf(view, upstreams, notes.warnings);
+  const errors = [...renderErrorsOf(view), ...problems, ...upstreamErrors(balancer, upstreams)];
+  if (errors.length > 0) return { kind: "refused", balancer: balancer.name, problems: errors };
 
   const current = assemble(view, upstreams, frontends);
   const file = view.hasLegacyComments ? { ...current, text: withLegacyComments(current.text) } : current;
   const generation = generationOf(file.text);
-  return { kind: "rendered", balancer: balancer.name, generation, files: [file], ...found };
+  return { kind: "rendered", balancer: balancer.name, generation, files: [file], ...notes };
 }
 
-function problemsOfNames({ mode }: BalancerConfig, upstreams: readonly Upstream[]): readonly string[] {
+function upstreamErrors({ mode }: BalancerConfig, upstreams: readonly Upstream[]): readonly string[] {
   const problems = upstreams
     .filter(({ name }) => name.includes(":"))
     .map(
@@ -59,17 +59,17 @@ function assemble(
     case "marker":
       return { role: "servers", text: upstreams.map(markerBlock).join("") };
     case "include": {
-      const place = upstreams.some(({ protocol }) => protocol === "tcp") ? "stream" : "http";
-      return config([
-        `# Upstreams of clusterduck's balancer "${balancer.name}", for an "include" within ${place} { … }.`,
-        EDITS,
+      const context = upstreams.some(({ protocol }) => protocol === "tcp") ? "stream" : "http";
+      return toConfigFile([
+        `# Upstreams of clusterduck's balancer "${balancer.name}", for an "include" within ${context} { … }.`,
+        DO_NOT_EDIT,
         ...withZones(view, upstreams).flatMap((upstream) => ["", ...upstreamBlock(upstream, balancer)]),
       ]);
     }
     case "file":
-      return config([
+      return toConfigFile([
         `# nginx configuration of clusterduck's balancer "${balancer.name}".`,
-        EDITS,
+        DO_NOT_EDIT,
         ...mainLines(balancer, upstreams),
         ...proxyBlocks(view, upstreams, frontends),
       ]);
@@ -89,12 +89,12 @@ function proxyBlocks(
     : arrangeBlocks(balancer, { upstreams, frontends });
   const zoned = withZones(view, arranged.upstreams);
   const lines = (["http", "stream"] as const).flatMap((kind) => block(kind, view, zoned, arranged.frontends));
-  return hasLegacySettings ? lines : withSocketOptionsOnce(withoutUserNames(lines, balancer));
+  return hasLegacySettings ? lines : withSocketOptionsOnce(avoidUserNames(lines, balancer));
 }
 
-const EDITS = "# Edits are overwritten: change clusterduck's configuration instead.";
+const DO_NOT_EDIT = "# Edits are overwritten: change clusterduck's configuration instead.";
 
-function config(lines: readonly string[]): RenderedFile {
+function toConfigFile(lines: readonly string[]): RenderedFile {
   return { role: "config", text: [...lines, ""].join("\n") };
 }
 
@@ -102,31 +102,31 @@ function markerBlock({ name, servers }: Upstream): string {
   return [`#<servers ${name}>`, ...servers, "#</servers>", ""].join("\n");
 }
 
-/** Where Debian, Alpine and Fedora say which modules to load. A pattern that matches nothing is no mistake. */
-const MODULES = ["/etc/nginx/modules-enabled", "/etc/nginx/modules", "/usr/share/nginx/modules"];
+/** Where Debian, Alpine and Fedora list the modules to load. nginx accepts a pattern that matches nothing. */
+const MODULE_FOLDERS = ["/etc/nginx/modules-enabled", "/etc/nginx/modules", "/usr/share/nginx/modules"];
 
 function mainLines(balancer: BalancerConfig, upstreams: readonly Upstream[]): readonly string[] {
   const { globalOptions } = balancer;
   const hasTcp = upstreams.some(({ protocol }) => protocol === "tcp");
-  // Sessions that began before a reload stay with their node until their worker ends: a demoted Redis must not keep them.
-  // Redis clients do not disconnect by themselves, so waiting for them only prolongs a failover.
+  // Old workers keep their sessions after a reload, even to a demoted Redis primary. Redis clients never disconnect on
+  // their own, so waiting for them only prolongs a failover.
   const isOnlyRedis = upstreams.every(({ name }) => frontendOf(balancer, name)?.role !== undefined);
-  const patience = hasTcp ? (isOnlyRedis ? "100ms" : "1s") : "10s";
+  const shutdownTimeout = hasTcp ? (isOnlyRedis ? "100ms" : "1s") : "10s";
   return [
-    ...(hasTcp ? MODULES.map((folder) => `include ${folder}/*.conf;`) : []),
-    ...beside(globalOptions, [
+    ...(hasTcp ? MODULE_FOLDERS.map((folder) => `include ${folder}/*.conf;`) : []),
+    ...unlessOverridden(globalOptions, [
       "worker_processes auto;",
       "worker_rlimit_nofile 16384;",
-      `worker_shutdown_timeout ${patience};`,
+      `worker_shutdown_timeout ${shutdownTimeout};`,
       "error_log stderr;",
     ]),
     ...globalOptions,
-    ...beside(globalOptions, ["events { worker_connections 4096; }"]),
+    ...unlessOverridden(globalOptions, ["events { worker_connections 4096; }"]),
   ];
 }
 
-/** As HAProxy does: bodies of any size pass as they come, and a connection that cannot be made is tried elsewhere. */
-const HTTP: readonly string[] = [
+/** Matches HAProxy: bodies of any size are streamed, and a failed connection is retried on another server. */
+const HTTP_DEFAULTS: readonly string[] = [
   "access_log off;",
   "client_max_body_size 0;",
   "underscores_in_headers on;",
@@ -145,8 +145,8 @@ const HTTP_MAPS: readonly string[] = [
   'map $duck_upgrade $duck_connection { default upgrade; "" ""; }',
   "map $request_method $duck_once { default 1; GET 0; HEAD 0; POST 0; PATCH 0; LOCK 0; }",
 ];
-/** An idle Redis connection is in use: its pool's owner expects it to be there. */
-const STREAM: readonly string[] = ["proxy_connect_timeout 5s;", "proxy_timeout 1h;"];
+/** The timeout is long because connection pools expect their idle Redis connections to stay open. */
+const STREAM_DEFAULTS: readonly string[] = ["proxy_connect_timeout 5s;", "proxy_timeout 1h;"];
 
 function block(
   kind: "http" | "stream",
@@ -154,24 +154,24 @@ function block(
   upstreams: readonly Upstream[],
   frontends: readonly Frontend[],
 ): readonly string[] {
-  const isHere = ({ protocol }: Upstream): boolean => (protocol === "tcp") === (kind === "stream");
-  const mine = upstreams.filter(isHere);
-  if (mine.length === 0) return [];
-  const theirs = kind === "http" ? balancer.defaultsOptions : [];
+  const isInBlock = ({ protocol }: Upstream): boolean => (protocol === "tcp") === (kind === "stream");
+  const included = upstreams.filter(isInBlock);
+  if (included.length === 0) return [];
+  const userDefaults = kind === "http" ? balancer.defaultsOptions : [];
   const maps = kind === "http" ? [...HTTP_MAPS, ...mapsOf(frontends)] : [];
-  const userLines = theirs.filter((line) => !isHeader(line));
+  const userLines = userDefaults.filter((line) => !isHeaderDirective(line));
   return [
     "",
     `${kind} {`,
     ...indented([
-      ...beside(theirs, kind === "http" ? HTTP : STREAM),
-      ...(kind === "http" && !hasLegacySettings ? serverNameSettings(frontends, theirs) : []),
+      ...unlessOverridden(userDefaults, kind === "http" ? HTTP_DEFAULTS : STREAM_DEFAULTS),
+      ...(kind === "http" && !hasLegacySettings ? serverNameSettings(frontends, userDefaults) : []),
       // nginx refuses map_hash_bucket_size and map_hash_max_size after the first map.
       ...(hasLegacySettings ? [...maps, ...userLines] : [...userLines, ...maps]),
-      ...mine.flatMap((upstream) => ["", ...upstreamBlock(upstream, balancer)]),
+      ...included.flatMap((upstream) => ["", ...upstreamBlock(upstream, balancer)]),
       ...frontends
-        .filter(({ upstream }) => isHere(upstream))
-        .flatMap((frontend) => ["", ...serverBlocks(frontend, frontends, theirs)]),
+        .filter(({ upstream }) => isInBlock(upstream))
+        .flatMap((frontend) => ["", ...serverBlocks(frontend, frontends, userDefaults)]),
     ]),
     "}",
   ];

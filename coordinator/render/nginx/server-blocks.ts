@@ -1,28 +1,25 @@
 import { parseBind } from "../../../common/config/bind.js";
 import type { Bind, BindAddress } from "../../../common/config/bind.js";
-import { beside, indented } from "./lines.js";
-import { FORWARDING_MAPS, passing } from "./passing.js";
-import type { Passing } from "./passing.js";
+import { unlessOverridden, indented } from "./lines.js";
+import { FORWARDING_MAPS, proxyPassLines } from "./passing.js";
+import type { ProxyPassContext } from "./passing.js";
 import { upstreamTlsOf } from "./tls.js";
 import type { Upstream } from "./upstream.js";
 import { frontendOf } from "../balancer-view.js";
 import type { BalancerView } from "../balancer-view.js";
 
-/*
- * The `server` blocks of a whole file: where nginx listens for a cluster, and how it passes on what comes. HAProxy's
- * behaviour is the measure, so that a configuration means the same with either.
- */
+/* The `server` blocks of an nginx main file. They mimic HAProxy, so that settings mean the same for both. */
 
-export type Frontend = Passing & { readonly binds: readonly Bind[] };
+export type Frontend = ProxyPassContext & { readonly binds: readonly Bind[] };
 
-/** What a frontend's `bind` says; those that nginx cannot have are problems, in words. */
+/** Builds the frontend of each upstream, and returns an error for each `bind` that nginx does not support. */
 export function frontendsOf(
   view: BalancerView,
   upstreams: readonly Upstream[],
   warnings: string[],
 ): { readonly frontends: readonly Frontend[]; readonly problems: readonly string[] } {
   const { balancer, hasLegacySettings = false } = view;
-  const found: Frontend[] = [];
+  const frontends: Frontend[] = [];
   const problems: string[] = [];
   for (const upstream of upstreams) {
     const tls = upstreamTlsOf(view, upstream, warnings);
@@ -30,13 +27,13 @@ export function frontendsOf(
     if (config === undefined) continue;
     const binds: Bind[] = [];
     for (const text of config.bind) {
-      const reading = parseBind(text);
-      if (reading.kind === "read") binds.push(reading.bind);
-      else problems.push(`bind ${JSON.stringify(text)} of frontend "${upstream.name}" ${reading.problem}`);
+      const parsed = parseBind(text);
+      if (parsed.kind === "read") binds.push(parsed.bind);
+      else problems.push(`bind ${JSON.stringify(text)} of frontend "${upstream.name}" ${parsed.problem}`);
     }
-    found.push({ upstream, binds, options: config.options, tls, hasLegacySettings });
+    frontends.push({ upstream, binds, options: config.options, tls, hasLegacySettings });
   }
-  return { frontends: found, problems };
+  return { frontends, problems };
 }
 
 /** The variables that the `server` blocks use, for the `http` block. */
@@ -47,7 +44,7 @@ export function mapsOf(frontends: readonly Frontend[]): readonly string[] {
   return current.length === 0 ? [] : [...FORWARDING_MAPS, ...current.flatMap(({ tls }) => tls?.map ?? [])];
 }
 
-/** The blocks of one frontend: nginx has one certificate per block, and what needs none joins the first. */
+/** One `server` block per certificate, as nginx requires. Binds without TLS go into the first block. */
 export function serverBlocks(
   frontend: Frontend,
   all: readonly Frontend[],
@@ -67,8 +64,8 @@ export function serverBlocks(
       "server {",
       ...indented([
         ...listen,
-        ...beside(options, [...tls, ...clientAddress(binds, upstream)]),
-        ...passing(frontend, defaults),
+        ...unlessOverridden(options, [...tls, ...realIpLines(binds, upstream)]),
+        ...proxyPassLines(frontend, defaults),
       ]),
       "}",
     ];
@@ -77,30 +74,34 @@ export function serverBlocks(
 
 function listenLines(bind: Bind, { protocol }: Upstream, all: readonly Frontend[]): readonly string[] {
   const hasHttp2 = protocol === "grpc" || (protocol === "http" && bind.hasHttp2);
-  const words = [
+  const flags = [
     ...(bind.tls === null ? [] : ["ssl"]),
     ...(hasHttp2 ? ["http2"] : []),
     ...(bind.isBehindProxy ? ["proxy_protocol"] : []),
   ];
-  return bind.endpoints.map((place) => `${["listen", ...placeWords(place, all), ...words].join(" ")};`);
+  return bind.endpoints.map(
+    (address) => `${["listen", ...addressArguments(address, all), ...flags].join(" ")};`,
+  );
 }
 
-function placeWords(place: BindAddress, all: readonly Frontend[]): readonly string[] {
-  if (place.kind === "unix") return [`unix:${place.path}`];
-  if (!place.host.includes(":")) return [`${place.host}:${place.port}`];
-  const where = `[${place.host}]:${place.port}`;
-  // `::` is every address to HAProxy, unless somebody has those of IPv4 already.
-  const isAll = place.host === "::" && !place.isIpv6Only && !isTakenForIpv4(place.port, all);
-  return isAll ? [where, "ipv6only=off"] : [where];
+function addressArguments(address: BindAddress, all: readonly Frontend[]): readonly string[] {
+  if (address.kind === "unix") return [`unix:${address.path}`];
+  if (!address.host.includes(":")) return [`${address.host}:${address.port}`];
+  const where = `[${address.host}]:${address.port}`;
+  // In HAProxy `::` also accepts IPv4. Do the same, unless another bind has this port for IPv4.
+  const isDualStack = address.host === "::" && !address.isIpv6Only && !isTakenForIpv4(address.port, all);
+  return isDualStack ? [where, "ipv6only=off"] : [where];
 }
 
 function isTakenForIpv4(port: number, all: readonly Frontend[]): boolean {
-  const places = all.flatMap(({ binds }) => binds.flatMap((bind) => bind.endpoints));
-  return places.some((place) => place.kind === "tcp" && place.port === port && !place.host.includes(":"));
+  const addresses = all.flatMap(({ binds }) => binds.flatMap((bind) => bind.endpoints));
+  return addresses.some(
+    (address) => address.kind === "tcp" && address.port === port && !address.host.includes(":"),
+  );
 }
 
-/** The PROXY protocol tells the client's address, which counts from then on. */
-function clientAddress(binds: readonly Bind[], { protocol }: Upstream): readonly string[] {
+/** Uses the address from the PROXY protocol header as the client's address. */
+function realIpLines(binds: readonly Bind[], { protocol }: Upstream): readonly string[] {
   if (!binds.some((bind) => bind.isBehindProxy)) return [];
   const trusted = ["set_real_ip_from 0.0.0.0/0;", "set_real_ip_from ::/0;", "set_real_ip_from unix:;"];
   return protocol === "tcp" ? trusted : [...trusted, "real_ip_header proxy_protocol;"];

@@ -3,7 +3,7 @@ import { PROXY_RULES } from "../../../common/config/proxy-rules.js";
 import { formatAddress, parseAddress } from "../../../common/model/address.js";
 import type { Address } from "../../../common/model/address.js";
 import { counted } from "../../../common/text/plural.js";
-import { frontendOf, reachOf } from "../balancer-view.js";
+import { frontendOf, resolvedAddressOf } from "../balancer-view.js";
 import type { BalancerView, ClusterSlice, NodeSlice } from "../balancer-view.js";
 import { nodeTlsOf } from "../node-tls.js";
 import type { NodeTls } from "../node-tls.js";
@@ -17,12 +17,12 @@ export type UpstreamTls = {
   readonly map: readonly string[];
 };
 
-type TlsNode = { readonly addr: string; readonly reach: Address; readonly tls: NodeTls | null };
+type TlsNode = { readonly addr: string; readonly target: Address; readonly tls: NodeTls | null };
 
 /** Characters that need no quoting in a directive. */
 const PLAIN_WORD = /^[\w.@+/:*-]+$/;
 
-/** Null: nginx connects in plain text, or as the user's own lines say. */
+/** Null if nginx connects in plain text, or if the user's own lines configure TLS. */
 export function upstreamTlsOf(
   view: BalancerView,
   { name, protocol }: Upstream,
@@ -103,9 +103,9 @@ function tlsNodeOf(
     return [];
   }
   const tls = nodeTlsOf(node.attributes, address, cluster.checkedTls);
-  const words = [tls?.caFile, tls?.certificate];
-  if (words.every((word) => word == null || PLAIN_WORD.test(word)))
-    return [{ addr: node.addr, reach: reachOf(node, address), tls }];
+  const paths = [tls?.caFile, tls?.certificate];
+  if (paths.every((path) => path == null || PLAIN_WORD.test(path)))
+    return [{ addr: node.addr, target: resolvedAddressOf(node, address), tls }];
   warn(
     `TLS attributes of ${node.addr} are ignored: "ca_file" and "crt" may contain only letters, digits and _ . @ + / : * -`,
   );
@@ -129,11 +129,11 @@ function nameMapOf(nodes: readonly TlsNode[], variable: string): readonly string
   const named = nodes.filter((node) => nameOf(node) !== null);
   if (new Set(named.map(nameOf)).size < 2) return [];
   const entries = named.flatMap((node) => {
-    const server = formatAddress(node.reach).replaceAll(/[^\w:/-]/g, "\\$&");
+    const server = formatAddress(node.target).replaceAll(/[^\w:/-]/g, "\\$&");
     return `  "~(^| )${server}$" ${nameOf(node)};`;
   });
   // nginx looks up a name that the checks have not resolved, so its address matches no entry.
-  const unresolved = named.find(({ reach, tls }) => reach.kind === "tcp" && reach.host === tls?.host);
+  const unresolved = named.find(({ target, tls }) => target.kind === "tcp" && target.host === tls?.host);
   const fallback = unresolved === undefined ? [] : [`  default ${nameOf(unresolved)};`];
   return [`map $upstream_addr ${variable} {`, "  volatile;", ...entries, ...fallback, "}"];
 }

@@ -4,63 +4,63 @@ import type { BalancerConfig } from "../../../common/config/model.js";
 import { protocolOf } from "../../../common/config/protocol.js";
 import type { Protocol } from "../../../common/config/protocol.js";
 import { integerOf } from "../attribute-values.js";
-import { reachOf } from "../balancer-view.js";
+import { resolvedAddressOf } from "../balancer-view.js";
 import type { BalancerView, ClusterSlice, NodeSlice } from "../balancer-view.js";
 import { renderNodes } from "../render-nodes.js";
 import type { RenderNotes } from "../render-nodes.js";
-import { isBackup, serverLine } from "./server-line.js";
-import { beside, indented } from "./lines.js";
+import { isBackup, nginxServerLine } from "./server-line.js";
+import { unlessOverridden, indented } from "./lines.js";
 
-/** A cluster as nginx has it. */
+/** A cluster as an nginx `upstream` block. */
 export type Upstream = {
   readonly name: string;
   readonly protocol: Protocol;
-  /** Directive of the algorithm; null: in turns. */
+  /** The load balancing directive. Null for round robin. */
   readonly method: string | null;
   readonly servers: readonly string[];
   /** Directive that `withZones` adds once all names are final. */
   readonly zone?: string;
 };
 
-/** nginx refuses an upstream without servers, and the whole file with it; nobody listens here, and nobody is asked. */
-const NOBODY = "server 127.0.0.1:1 down; # no nodes";
+/** A placeholder that gets no traffic, because nginx rejects a file with an empty upstream. */
+const PLACEHOLDER_SERVER = "server 127.0.0.1:1 down; # no nodes";
 
-export function upstreamOf(view: BalancerView, cluster: ClusterSlice, found: RenderNotes): Upstream {
+export function upstreamOf(view: BalancerView, cluster: ClusterSlice, notes: RenderNotes): Upstream {
   const { balancer, hasLegacySettings = false } = view;
   const protocol = protocolOf(balancer, cluster.type);
   const method = methodOf(balancer.algorithm, protocol);
   if (method === undefined)
-    found.warnings.push(
+    notes.warnings.push(
       `cluster "${cluster.name}": algorithm ${balancer.algorithm} requires HTTP; using round robin instead`,
     );
-  // nginx refuses backups beside these, and where it has nothing else.
-  const mayBackUp = !/^(hash|random)/.test(method ?? "") && !cluster.nodes.every(isBackup);
-  const next = cluster.nodes.find((node) => isBackup(node) && node.place === "in")?.addr ?? null;
-  const backups = { mayBe: mayBackUp, next };
+  // nginx rejects `backup` with these methods, and in an upstream that has only backups.
+  const allowsBackups = !/^(hash|random)/.test(method ?? "") && !cluster.nodes.every(isBackup);
+  const active = cluster.nodes.find((node) => isBackup(node) && node.place === "in")?.addr ?? null;
+  const backups = { isAllowed: allowsBackups, active };
   const isRing = [method ?? "", ...balancer.backendOptions].some((line) => /\sconsistent\s*;/.test(line));
   const divisor = isRing && !hasLegacySettings ? weightDivisorOf(cluster.nodes) : 1;
   const servers = renderNodes(
     cluster,
     {
       balancer,
-      variant: `${mayBackUp} ${next} ${divisor} ${hasLegacySettings}`,
+      variant: `${allowsBackups} ${active} ${divisor} ${hasLegacySettings}`,
       make: (node, address, warn) => {
-        const reach = reachOf(node, address);
-        if (reach.kind === "unix" || !reach.host.includes("%")) {
-          const line = serverLine(withWeightDivided(node, divisor), reach, backups, warn);
+        const target = resolvedAddressOf(node, address);
+        if (target.kind === "unix" || !target.host.includes("%")) {
+          const line = nginxServerLine(withWeightDivided(node, divisor), target, backups, warn);
           return hasLegacySettings ? line : withShortComment(line);
         }
         warn("nginx does not support IPv6 zones, so the node is omitted; use an address without %");
         return null;
       },
     },
-    found,
+    notes,
   );
   return {
     name: cluster.name,
     protocol,
     method: method ?? null,
-    servers: servers.length === 0 ? [NOBODY] : servers,
+    servers: servers.length === 0 ? [PLACEHOLDER_SERVER] : servers,
   };
 }
 
@@ -80,7 +80,7 @@ function withWeightDivided(node: NodeSlice, divisor: number): NodeSlice {
   return { ...node, attributes: { ...node.attributes, weight: Math.ceil(weight / divisor) } };
 }
 
-/** 1 for a value that `serverLine` ignores. */
+/** Returns 1 for a value that `nginxServerLine` ignores. */
 function weightOf({ attributes }: NodeSlice): number {
   const weight = integerOf(attributes["weight"] ?? 1) ?? 1;
   return weight >= 0 && weight <= WEIGHT_MAX ? weight : 1;
@@ -93,7 +93,7 @@ function withShortComment(line: string): string {
   return Buffer.from(line).toString("utf8", 0, LINE_BYTES_MAX);
 }
 
-/** Undefined where the algorithm looks into requests and there are none. */
+/** Null for round robin. Undefined if the algorithm hashes part of an HTTP request but the protocol is TCP. */
 function methodOf(text: string, protocol: Protocol): string | null | undefined {
   const algorithm = parseAlgorithm(text) ?? { kind: "roundrobin" };
   switch (algorithm.kind) {
@@ -124,16 +124,16 @@ function variableOf(key: HashKey): string {
 
 export function upstreamBlock(upstream: Upstream, { backendOptions }: BalancerConfig): readonly string[] {
   const { name, protocol, method, zone, servers } = upstream;
-  // Shorter than the five seconds after which many servers close an idle connection, with a request under way to it.
-  const kept = protocol === "tcp" ? [] : ["keepalive 32;", "keepalive_timeout 4s;"];
-  // nginx wants a method before the servers, and what keeps connections after it.
+  // Many servers close idle connections after 5 s. Closing first avoids a race with a new request.
+  const keepalive = protocol === "tcp" ? [] : ["keepalive 32;", "keepalive_timeout 4s;"];
+  // nginx needs the method before the servers, and `keepalive` after the method.
   return [
     `upstream ${name} {`,
     ...indented([
-      ...beside(backendOptions, [zone ?? [], method ?? []].flat()),
+      ...unlessOverridden(backendOptions, [zone ?? [], method ?? []].flat()),
       ...backendOptions,
       ...servers,
-      ...beside(backendOptions, kept),
+      ...unlessOverridden(backendOptions, keepalive),
     ]),
     "}",
   ];

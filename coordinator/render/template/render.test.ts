@@ -20,7 +20,7 @@ function textOf(template: string): string {
   return rendering.files[0]?.text ?? "";
 }
 
-test("a text sees clusters, their nodes, and who gets traffic", () => {
+test("a template can read clusters, their nodes and the nodes in rotation", () => {
   const each =
     "{% for node in cluster.nodes %}{{ node.host }} {{ node.port }} {{ node.place }}\n{% endfor %}";
 
@@ -31,7 +31,7 @@ test("a text sees clusters, their nodes, and who gets traffic", () => {
   assert.equal(textOf(weights), "3 1 1 ");
 });
 
-test("what a text asks for and there is not, and what a node would smuggle in, refuse the rendering", () => {
+test("undefined variables, disabled filters and control characters make rendering fail", () => {
   const refused = (template: string): string => {
     const rendering = render(template);
     assert.equal(rendering.kind, "refused", template);
@@ -47,7 +47,7 @@ test("what a text asks for and there is not, and what a node would smuggle in, r
   assert.match(refused("{{ cluster.constructor }}"), /undefined variable/);
 });
 
-test("several texts are one generation, and each that is wrong is named", () => {
+test("several templates share one generation, and each failing template is named", () => {
   const first = render({ b: "{{ cluster.name }}", a: "{{ cluster.nodes.size }}" });
   const other = render({ b: "{{ cluster.name }}", a: "other" });
   const refused = render({ a: "{{ nobody }}", b: "fine", c: "{% for %}" });
@@ -64,7 +64,7 @@ test("several texts are one generation, and each that is wrong is named", () => 
   );
 });
 
-test("a text that would never end is given up soon", () => {
+test("a runaway template is aborted", () => {
   const loop = "{% for a in (1..100000) %}{% for b in (1..100000) %}{{ a }}{% endfor %}{% endfor %}";
 
   assert.equal(render(loop).kind, "refused");

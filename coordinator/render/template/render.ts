@@ -7,38 +7,38 @@ import { combinedText } from "../../../common/model/file-texts.js";
 import { generationOf } from "../../../common/model/generation.js";
 import { nodeKey } from "../../../common/model/node.js";
 import type { RenderedFile } from "../../../appliers/applier.js";
-import { reachOf } from "../balancer-view.js";
+import { resolvedAddressOf } from "../balancer-view.js";
 import type { BalancerView, ClusterSlice, NodeSlice } from "../balancer-view.js";
 import { renderErrorsOf } from "../problems.js";
 import type { Rendering } from "../rendering.js";
 import { hasControlCharacter } from "../text.js";
 
-/** A template that never ends must not stop who decides. Milliseconds, and about bytes. */
+/** Limits for a runaway template, which would block the coordinator. The memory limit is roughly in bytes. */
 const RENDER_MS_MAX = 500;
 const MEMORY_MAX = 64 * 1024 * 1024;
 
 const liquid = new Liquid({
   ownPropertyOnly: true,
   strictVariables: true,
-  // But `default:` and `{% if %}` are for what may not be there.
+  // Allows undefined variables in `default:` and `{% if %}`.
   lenientIf: true,
   strictFilters: true,
-  // It could read files of the coordinator's host.
+  // Disables `include`, which could read files on the coordinator's host.
   templates: {},
-  // Only dates would need it, and to ask the system for one takes 40 ms of every start.
+  // Only dates use the locale, and detecting it would add 40 ms to every start.
   locale: "en-US",
   renderLimit: RENDER_MS_MAX,
   parseLimit: 1_000_000,
   memoryLimit: MEMORY_MAX,
   outputEscape: (value: string | number | boolean | object | null) => {
     const text = typeof value === "object" ? JSON.stringify(value) : String(value);
-    // An attribute with a newline in it could add a line of its own to the file.
+    // An attribute with a newline could inject a line into the file.
     if (hasControlCharacter(text)) throw new Error(`${JSON.stringify(text)} contains a control character`);
     return text;
   },
 });
-// `raw` is the way around the escape above; the others give another text at another time or place.
-const REFUSED = [
+// `raw` bypasses the check above. The other filters are not deterministic.
+const DISABLED_FILTERS = [
   "raw",
   "sample",
   "date",
@@ -47,31 +47,31 @@ const REFUSED = [
   "date_to_string",
   "date_to_long_string",
 ];
-for (const filter of REFUSED) liquid.unregisterFilter(filter);
+for (const filter of DISABLED_FILTERS) liquid.unregisterFilter(filter);
 
-/** Renders a user's own text: `cluster` is the first, `clusters` all by name. */
+/** Renders the user's Liquid templates. They see the first cluster as `cluster`, and all by name as `clusters`. */
 export function renderTemplate(view: BalancerView): Rendering {
   const { balancer, clusters } = view;
   const { name } = balancer;
   const problems = [...renderErrorsOf(view)];
   if (problems.length > 0) return { kind: "refused", balancer: name, problems };
   const warnings: string[] = [];
-  const values = clusters.map((cluster) => valueOf(cluster, warnings));
+  const values = clusters.map((cluster) => clusterValue(cluster, warnings));
   const scope = {
     balancer: name,
     cluster: values[0],
     clusters: Object.fromEntries(values.map((each) => [each.name, each])),
   };
   const { template } = balancer;
-  const isOne = typeof template === "string";
+  const isSingleFile = typeof template === "string";
   const files: RenderedFile[] = [];
-  for (const [file, source] of isOne ? [["", template] as const] : Object.entries(template)) {
+  for (const [file, source] of isSingleFile ? [["", template] as const] : Object.entries(template)) {
     try {
-      const text = String(liquid.renderSync(parsed(source), scope));
-      files.push({ role: "config", ...(isOne ? {} : { name: file }), text });
+      const text = String(liquid.renderSync(parseCached(source), scope));
+      files.push({ role: "config", ...(isSingleFile ? {} : { name: file }), text });
     } catch (thrown) {
       const problem = thrown instanceof LiquidError ? thrown.message : messageOf(thrown);
-      problems.push(`error in template${isOne ? "" : ` "${file}"`}: ${problem}`);
+      problems.push(`error in template${isSingleFile ? "" : ` "${file}"`}: ${problem}`);
     }
   }
   if (problems.length > 0) return { kind: "refused", balancer: name, problems };
@@ -84,18 +84,17 @@ export function renderTemplate(view: BalancerView): Rendering {
   return { kind: "rendered", balancer: name, generation, files, routable, warnings };
 }
 
-const PARSED_MAX = 100;
-const known = new Map<string, Template[]>();
+const PARSE_CACHE_MAX = 100;
+const parseCache = new Map<string, Template[]>();
 
-/** Whoever changes is a node, and seldom the text. */
-function parsed(text: string): Template[] {
-  const templates = known.get(text) ?? liquid.parse(text);
-  if (known.size >= PARSED_MAX) known.clear();
-  known.set(text, templates);
+function parseCached(text: string): Template[] {
+  const templates = parseCache.get(text) ?? liquid.parse(text);
+  if (parseCache.size >= PARSE_CACHE_MAX) parseCache.clear();
+  parseCache.set(text, templates);
   return templates;
 }
 
-function valueOf({ name, type, nodes }: ClusterSlice, warnings: string[]) {
+function clusterValue({ name, type, nodes }: ClusterSlice, warnings: string[]) {
   const all = nodes.flatMap((node) => {
     try {
       return [nodeValue(node)];
@@ -110,10 +109,10 @@ function valueOf({ name, type, nodes }: ClusterSlice, warnings: string[]) {
 function nodeValue(node: NodeSlice) {
   const { addr, attributes, place } = node;
   const address = parseAddress(addr);
-  const reach = reachOf(node, address);
+  const target = resolvedAddressOf(node, address);
   const where =
     address.kind === "tcp"
-      ? { host: address.host, port: address.port, ip: reach.kind === "tcp" ? reach.host : "" }
+      ? { host: address.host, port: address.port, ip: target.kind === "tcp" ? target.host : "" }
       : { host: "", port: 0, ip: "", path: address.path };
   return { addr, ...where, attributes, place, active: place === "in" };
 }
