@@ -1,8 +1,8 @@
 import { parseBind } from "../../../common/config/bind.js";
 import type { Bind, BindAddress } from "../../../common/config/bind.js";
 import { unlessOverridden, indented } from "./lines.js";
-import { FORWARDING_MAPS, proxyPassLines } from "./passing.js";
-import type { ProxyPassContext } from "./passing.js";
+import { FORWARDING_MAPS, proxyPassLines } from "./proxy-pass.js";
+import type { ProxyPassContext } from "./proxy-pass.js";
 import { upstreamTlsOf } from "./tls.js";
 import type { Upstream } from "./upstream.js";
 import { frontendOf } from "../balancer-view.js";
