@@ -20,7 +20,7 @@ import { primariesSource } from "../sentinel/primaries-source.js";
 import { RedisClusters } from "../sentinel/redis-clusters.js";
 import { AgentRunDispatcher } from "../triggers/agent-runs.js";
 import { AlertResender } from "../triggers/alert-resender.js";
-import { ownershipOfRun } from "../triggers/run-owners.js";
+import { ownerOfRun } from "../triggers/run-owners.js";
 import { startTriggerRunner } from "../triggers/runner.js";
 import type { TriggerRunner } from "../triggers/runner.js";
 import type { Closers } from "./closers.js";
@@ -218,11 +218,11 @@ function startTriggers(
     ...(membership === null
       ? {}
       : {
-          placeOf: (run) => {
+          ownershipOf: (run) => {
             const nowMs = clock.monotonicMs();
             const presenceOf = (other: string) => tier()?.presenceOf(other);
             const leadingMs = watch.leadershipMs();
-            return ownershipOfRun(run, { ownId: id, isLeader: isLeader(), presenceOf, leadingMs, nowMs });
+            return ownerOfRun(run, { ownId: id, isLeader: isLeader(), presenceOf, leadingMs, nowMs });
           },
         }),
     clock,

@@ -8,7 +8,7 @@ import type { TlsSource } from "../../common/tls/source.js";
 import type { ReplicatedLog } from "../log/replicated-log.js";
 import type { Replica } from "../replica/replica.js";
 import type { Command } from "../state/commands.js";
-import { conditionKey, isConditionRecorded } from "../state/tier/conditions.js";
+import { conditionKey, isReported } from "../state/tier/conditions.js";
 import { allows } from "../state/features.js";
 import type { ConditionRecord, StateView } from "../state/model.js";
 import type { MemberHealth } from "./tier-health.js";
@@ -101,7 +101,7 @@ export function conditionNews(
   sight: Sight,
 ): Command | null {
   const there = [...missingOf(sight).filter((each) => isMember(members, each)), ...endingOf(sight)];
-  const begun = there.find((each) => !isConditionRecorded(conditions.get(conditionKey(each)), each));
+  const begun = there.find((each) => !isReported(conditions.get(conditionKey(each)), each));
   if (begun !== undefined) return { type: "noteCondition", condition: begun, isOver: false };
   const keys = new Set(there.map(conditionKey));
   const over = [...conditions].find(([key, condition]) => !keys.has(key) && isOver(condition, sight));

@@ -10,13 +10,10 @@ export const MAX_FORMER_CONFIGS_SIZE = 8 * 1024 * 1024;
 export const MAX_DECISIONS = 2_000;
 /** How many decisions `explain` shows for a node. */
 export const MAX_DECISIONS_PER_NODE = 10;
-/** Counts finished failovers only. */
-export const MAX_FAILOVERS = 200;
+export const MAX_FINISHED_FAILOVERS = 200;
 /** Per failover. Later steps are dropped. */
 export const MAX_FAILOVER_STEPS = 40;
-/** Counts resolved incidents only. */
-export const MAX_INCIDENTS = 200;
-/** Notifications recorded per incident. */
+export const MAX_CLOSED_INCIDENTS = 200;
 export const MAX_INCIDENT_NOTIFICATIONS = 40;
 /** Pending and started runs do not count, and are always kept. */
 export const MAX_FINISHED_RUNS_PER_CLUSTER = 1_000;
@@ -39,19 +36,13 @@ export const MAX_AUDIT = 10_000;
 /** Audit log records of rejected requests. They have their own limit so that they cannot evict changes. */
 export const MAX_REFUSALS = 2_000;
 
-/**
- * Default size limit of a list, in characters of JSON. A count alone is not enough: one record can describe a thousand
- * nodes that failed together.
- */
+/** In characters of JSON. A count alone is not enough, because one record can describe a thousand nodes. */
 export const MAX_LIST_SIZE = 16 * 1024 * 1024;
 
 /** Caches the total size of the first `count` items of each list. It is not part of the replicated state. */
 const listSizes = new WeakMap<readonly unknown[], { readonly count: number; readonly size: number }>();
 
-/**
- * Drops the oldest items until the list is within `count` and `maxSize`, but always keeps the newest item. Returns the
- * newest dropped item, if any.
- */
+/** Drops the oldest items beyond `count` or `maxSize`, but never the newest. Returns the last item dropped. */
 export function keepLast<T>(list: T[], count: number, maxSize = MAX_LIST_SIZE): T | undefined {
   const cached = listSizes.get(list) ?? { count: 0, size: 0 };
   let size = cached.size;
@@ -98,13 +89,13 @@ function quotaOf(counts: readonly number[], capacity: number): number {
 }
 
 /** Returns whether another record fits. If the map is full, first evicts its oldest evictable record. */
-export function ensureCapacity<T>(
+export function tryReserve<T>(
   records: Map<string, T>,
   max: number,
-  isEvictable: (record: T) => boolean,
+  canEvict: (record: T) => boolean,
 ): boolean {
   if (records.size < max) return true;
-  for (const [id, record] of records) if (isEvictable(record)) return records.delete(id);
+  for (const [id, record] of records) if (canEvict(record)) return records.delete(id);
   return false;
 }
 

@@ -11,7 +11,6 @@ import type { State } from "./state.js";
 export type ClusterChange = {
   /** For each node that the entry touched, by address: whether it was in rotation before. */
   readonly wasActive: Map<string, boolean>;
-  /** How many healthy spares the cluster lacked before the entry. */
   readonly sparesMissingBefore: number;
   readonly added: string[];
   readonly removed: string[];

@@ -6,7 +6,7 @@ import type { Command } from "./commands.js";
 import { ACCEPTED, ApplyContext } from "./context.js";
 import { pruneDecisions } from "./nodes/decisions.js";
 import { assertLevelSupported } from "./features.js";
-import { triggerPlacements, reconcileHostRuns } from "./triggers/host-runs.js";
+import { placementsOf, reconcileHostRuns } from "./triggers/host-runs.js";
 import type { CommandResult, EventRecord, StateView } from "./model.js";
 import { NodeRecords } from "./nodes/node-records.js";
 import { resultOfDuplicate, rememberRequest } from "./requests.js";
@@ -72,7 +72,7 @@ export class StateMachine {
     const configured = state.config.value.clusters;
     // Thousands of agents may connect together, so only this agent's trigger hosts are compared.
     const agentId = command.type === "agentFound" ? command.agent.id : undefined;
-    const placements = updates.runHosts ? triggerPlacements(state, agentId) : null;
+    const placements = updates.runHosts ? placementsOf(state, agentId) : null;
     const result = apply(context, command);
     // Pruning needs no timer, because the state grows only when entries are applied.
     if (isNewHour) {
@@ -90,10 +90,7 @@ export class StateMachine {
   }
 }
 
-/**
- * A snapshot of the state at the time of this call. Entries may be applied between its chunks, and every iteration
- * yields the same bytes.
- */
+/** A snapshot of the state as of this call, even if entries are applied meanwhile. It can be read repeatedly. */
 export function captureSnapshot(state: StateView): Iterable<Uint8Array> {
   const copy = copyOf(state);
   return { [Symbol.iterator]: () => encodeState(copy) };

@@ -124,7 +124,6 @@ export type LeaderRecord = {
   readonly isOutageTold: boolean;
 };
 
-/** Whether a command was accepted. It is identical on every coordinator. */
 export type CommandResult =
   | { readonly isAccepted: true }
   | {
@@ -138,7 +137,6 @@ export type RequestRecord = {
   /** The index and timestamp of the request's log entry. */
   readonly index: number;
   readonly atMs: number;
-  /** The command's type. */
   readonly type: string;
   readonly result: CommandResult;
   /** The resulting node, without attributes. Only for an accepted `addNode` or `setOverlay`. */
@@ -157,14 +155,12 @@ export type ConfigRecord = {
   readonly source: "file" | "api" | "none";
   /** The hash of the last configuration applied from a file, to detect whether the file has changed. */
   readonly fileHash: string;
-  /** The source text of `value`. */
   readonly yaml: string;
   readonly value: ReplicatedConfig;
   /** Absent in older records. */
   readonly origin?: ConfigOrigin;
 };
 
-/** Who applied a configuration, when and why. */
 export type ConfigOrigin = {
   readonly atMs: number;
   readonly by: string;
@@ -225,11 +221,9 @@ export type AgentRecord = {
   readonly networkIdentity?: string;
   /** The Redis servers that this agent fences unless it holds their lease. Absent if there are none. */
   readonly guards?: readonly NodeKey[];
-  /** Absent unless the agent's host is drained. */
   readonly drain?: HostDrain;
 };
 
-/** A host that is drained for maintenance. */
 export type HostDrain = {
   readonly sinceMs: number;
   readonly by: string;
@@ -264,7 +258,6 @@ export type EventRecord = {
   readonly data: Readonly<Record<string, unknown>>;
 };
 
-/** The host that must execute a run. */
 export type RunHost = { readonly kind: "coordinator" | "agent"; readonly id: string };
 
 /** One execution of a trigger, for one event or for several merged ones. */
@@ -349,7 +342,6 @@ export type RolloutRecord = {
   readonly reason: string;
   /** In the other phases, the proxies that were rolled back individually, each with its reason. */
   readonly returned: Readonly<Record<string, string>>;
-  /** The time of the latest step. */
   readonly atMs: number;
 };
 
@@ -367,7 +359,6 @@ export type FailoverRecord = {
   readonly to: string;
   readonly by: string;
   readonly beganAtMs: number;
-  /** Null while the change is in progress. */
   readonly end: FailoverEnd | null;
   /** In order. Absent in older records, and until the leader records them. */
   readonly steps?: readonly FailoverStep[];
@@ -422,10 +413,7 @@ export type ReplicaEvidence = {
   readonly runId: string;
   /** When the replica was last in sync. Null if it is in sync now. */
   readonly behindSinceMs: number | null;
-  /**
-   * Why automatic failover must not promote it; null if it may. `syncing`: it may be overwritten, but has not caught
-   * up.
-   */
+  /** Why automatic failover must not promote it, or null. `syncing`: it may be overwritten but has not caught up. */
   readonly exclusion: "syncing" | "lagging" | "disconnected" | "restarted" | null;
   /** While `syncing`: the replication ID of the dataset that the sync may overwrite. */
   readonly releasedId?: string;
@@ -444,9 +432,7 @@ export type FailoverEnd = {
   readonly note: string;
   /** How long writes were unavailable. Null if unknown. */
   readonly pauseMs: number | null;
-  /**
-   * The `run_id` of the promoted process. After a restart it may lack data that its replicas have. Absent if unknown.
-   */
+  /** The `run_id` of the promoted process, if known. After a restart it may lack data that its replicas have. */
   readonly run?: string;
   /** The change was abandoned, and its target was certainly not promoted. */
   readonly isUntouched?: true;
@@ -461,15 +447,12 @@ export type IncidentRecord = {
   readonly clusters: readonly [AffectedCluster, ...AffectedCluster[]];
   /** Since when all its clusters have been healthy. Null while one is not. */
   readonly wellSinceMs: number | null;
-  /** Null while the incident is open. */
   readonly closedAtMs: number | null;
   /** By cluster, the severity (0 to 3) at the last notification. It is lowered when the cluster partly recovers. */
   readonly told: Readonly<Record<string, number>>;
   /** By cluster, the failed nodes that the last message counted and named. Absent in older records. */
   readonly reported?: Readonly<Record<string, { readonly lost: number; readonly addrs: readonly string[] }>>;
-  /**
-   * Set while the incident is worse than last notified. `isNobodyLeft`: a cluster has no healthy node or no primary.
-   */
+  /** Set while it is worse than last notified. `isNobodyLeft`: a cluster has no healthy node or no primary. */
   readonly worse: { readonly sinceMs: number; readonly isNobodyLeft: boolean } | null;
   /** The notifications so far, each with the triggers that it fired. Oldest first. */
   readonly news: readonly {
@@ -515,7 +498,6 @@ export type MemberRecord = {
   /** The highest feature level that it supports. Absent in older records, which means 0. */
   readonly featureLevel?: number;
   readonly sinceMs: number;
-  /** Null while it is a member. */
   readonly removedAtMs: number | null;
 };
 

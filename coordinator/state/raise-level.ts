@@ -9,15 +9,12 @@ import { quoteList } from "./state.js";
 
 type RaiseFeatureLevelCommand = {
   readonly type: "raiseFeatureLevel";
-  /** A level that all members support. */
   readonly level: number;
   /** The version of the coordinator that proposes the command. */
   readonly version: string;
 };
 
-/**
- * Raises the feature level, and never lowers it. Checks the members again, because the proposer's view may be stale.
- */
+/** Never lowers the level. Checks the members again, because the proposer's view may be stale. */
 export function applyFeatureLevel(
   context: ApplyContext,
   { level, version }: RaiseFeatureLevelCommand,

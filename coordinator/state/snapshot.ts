@@ -65,7 +65,7 @@ export class StateDecoder {
   readonly #text = new TextDecoder("utf-8", { fatal: true });
   /** The address lists that runs refer to by number. */
   readonly #addrLists: (readonly string[])[] = [];
-  readonly #partialLine: Uint8Array[] = [];
+  readonly #partial: Uint8Array[] = [];
   #state: State | null = null;
   #count = 0;
   #isComplete = false;
@@ -74,12 +74,10 @@ export class StateDecoder {
     let at = 0;
     for (let end = chunk.indexOf(NEWLINE); end !== -1; end = chunk.indexOf(NEWLINE, at)) {
       const rest = chunk.subarray(at, end);
-      this.#readLine(
-        this.#partialLine.length === 0 ? rest : Buffer.concat([...this.#partialLine.splice(0), rest]),
-      );
+      this.#readLine(this.#partial.length === 0 ? rest : Buffer.concat([...this.#partial.splice(0), rest]));
       at = end + 1;
     }
-    if (at < chunk.length) this.#partialLine.push(chunk.subarray(at));
+    if (at < chunk.length) this.#partial.push(chunk.subarray(at));
   }
 
   end(): State {
@@ -100,7 +98,7 @@ export class StateDecoder {
   #readRecord(state: State, record: readonly [string, ...unknown[]]): void {
     this.#isComplete = record[0] === "end" && record[1] === this.#count;
     if (record[0] === "end") return;
-    restoreRecord(state, record, this.#addrLists);
+    loadRecord(state, record, this.#addrLists);
     this.#count++;
   }
 }
@@ -149,10 +147,7 @@ type StoredRun = Omit<RunRecord, "event"> & {
   };
 };
 
-/**
- * Writes each shared address list once, before the first run that uses it. A mass failure creates thousands of runs,
- * and each lists all nodes of its cluster.
- */
+/** Writes each shared address list only once: a mass failure creates thousands of runs that list all nodes. */
 function* runRecords(state: State): Generator<readonly unknown[]> {
   const numbers = new Map<readonly string[], number>();
   for (const [id, run] of state.runs) {
@@ -191,7 +186,7 @@ function* records(state: State): Generator<readonly unknown[]> {
   for (const name of LISTS) for (const value of state[name]) yield [name, value];
 }
 
-function restoreRecord(
+function loadRecord(
   state: State,
   record: readonly [string, ...unknown[]],
   lists: (readonly string[])[],

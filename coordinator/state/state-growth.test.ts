@@ -12,7 +12,13 @@ import { clusterOf, nodeOf, triggerOf } from "../../test/support/cluster-config.
 import { haproxyConfig } from "../../test/support/haproxy-views.js";
 import { snapshotOf } from "../../test/support/snapshots.js";
 import { nodeChores } from "../decide/housekeeping.js";
-import { MAX_AUDIT, MAX_DECISIONS, MAX_FAILOVERS, MAX_FORMER_CONFIGS, MAX_INCIDENTS } from "./bounds.js";
+import {
+  MAX_AUDIT,
+  MAX_DECISIONS,
+  MAX_FINISHED_FAILOVERS,
+  MAX_FORMER_CONFIGS,
+  MAX_CLOSED_INCIDENTS,
+} from "./bounds.js";
 import { encodeCommand } from "./codec.js";
 import type { Command } from "./commands.js";
 import { NOT_CONNECTED } from "./proxies/deliveries.js";
@@ -81,8 +87,8 @@ class Fleet {
     }
     for (let at = 0; at < MAX_DECISIONS; at++) this.#change(at % 2 === 0 ? "healthy" : "down");
     for (let at = 0; at < MAX_AUDIT / 100; at++) this.#recordAccess(150);
-    for (let at = 0; at < MAX_FAILOVERS; at++) this.#failOver();
-    for (let at = 0; at < MAX_INCIDENTS; at++) this.#causeIncident();
+    for (let at = 0; at < MAX_FINISHED_FAILOVERS; at++) this.#failOver();
+    for (let at = 0; at < MAX_CLOSED_INCIDENTS; at++) this.#causeIncident();
     this.#runTriggers();
   }
 

@@ -1,4 +1,3 @@
-/** The writable state, and common queries over it. */
 import type { ClusterConfig } from "../../common/config/model.js";
 import type { NodeState } from "../../common/model/node.js";
 import { countNodes } from "../../common/display/node-counts.js";
@@ -55,7 +54,6 @@ export function emptyState(): State {
   };
 }
 
-/** Undefined for a cluster that is not configured. */
 export function clusterConfig(state: Pick<StateView, "config">, name: string): ClusterConfig | undefined {
   const { clusters } = state.config.value;
   return Object.hasOwn(clusters, name) ? clusters[name] : undefined;
@@ -112,10 +110,7 @@ export function activeAddrs(state: Pick<StateView, "nodes">, cluster: string): r
   return allAddrs(state, cluster).filter((addr) => !inactive.has(addr));
 }
 
-/**
- * How many spares a cluster lacks of its `min_spare_nodes`. A spare without a verdict counts as available, to avoid a
- * false alarm at the first start.
- */
+/** The shortfall from `min_spare_nodes`. Unchecked spares count as available, to avoid a false alarm at startup. */
 export function sparesMissing(state: Pick<StateView, "nodes" | "config">, cluster: string): number {
   const wanted = clusterConfig(state, cluster)?.minSpareNodes ?? 0;
   if (wanted === 0) return 0;

@@ -17,10 +17,7 @@ export type AdmittedRuns<Run> = {
   readonly retryInMs: number | null;
 };
 
-/**
- * Selects the ready runs that fit the limits, oldest first. Commands and requests have separate limits, so hung
- * commands and unresponsive receivers do not block each other.
- */
+/** Selects the ready runs that fit, oldest first. Separate limits keep commands and requests independent. */
 export function admitRuns<Run>(
   ready: readonly Run[],
   {

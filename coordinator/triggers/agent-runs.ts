@@ -9,7 +9,7 @@ import type { Replica } from "../replica/replica.js";
 import type { AgentSession, Fleet } from "../fleet/fleet.js";
 import { mayAccessCluster } from "../fleet/declaration-rules.js";
 import type { RunRecord } from "../state/model.js";
-import { runHostName, openRuns, runSlotOf } from "../state/triggers/run-records.js";
+import { runHostName, openRuns, slotOf } from "../state/triggers/run-records.js";
 import { eventJson, eventVariables } from "./environment.js";
 import { finishCommandOf, triggerOf } from "./run-attempts.js";
 
@@ -74,7 +74,7 @@ export class AgentRunDispatcher {
     const busy = new Set<string>();
     for (const run of openRuns(replica.state.runs)) {
       if (run.host?.kind !== "agent" || (run.outcome !== "pending" && run.outcome !== "started")) continue;
-      const slot = runSlotOf(run);
+      const slot = slotOf(run);
       if (busy.has(slot)) continue;
       busy.add(slot);
       if (this.#proposing.has(run.id)) continue;
@@ -135,7 +135,7 @@ export class AgentRunDispatcher {
     if (!isLeader()) return;
     const slot = `${start.trigger} ${runHostName({ kind: "agent", id: agentId })}`;
     const run = [...openRuns(replica.state.runs)].find(
-      (each) => each.outcome === "started" && runSlotOf(each) === slot,
+      (each) => each.outcome === "started" && slotOf(each) === slot,
     );
     if (run === undefined || this.#proposing.has(run.id)) return;
     if (compareStarts(startOf(run), start) === 0) void this.#finish(run, outcome);
@@ -198,7 +198,7 @@ function dispatchError(
 function startOf(run: RunRecord): RunStart {
   const { cluster, trigger } = run;
   return {
-    trigger: runSlotOf({ cluster, trigger }),
+    trigger: slotOf({ cluster, trigger }),
     atMs: Math.trunc(run.startedAtMs ?? 0),
     index: run.startIndex ?? 0,
   };

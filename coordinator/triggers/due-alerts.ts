@@ -4,7 +4,7 @@ import { ALERT_VALID_MS, alertOf, certificateAlert, incidentAlert } from "../../
 import type { Alert } from "../../triggers/notices/alerts.js";
 import { noticeOf } from "../../triggers/notices/notice.js";
 import { allows } from "../state/features.js";
-import { currentIncidentReport, incidentClusterOf, incidentTriggers } from "../state/triggers/incidents.js";
+import { currentIncidentReport, homeClusterOf, incidentTriggers } from "../state/triggers/incidents.js";
 import type { StateView } from "../state/model.js";
 import { eventAddrsOf } from "../state/triggers/new-run.js";
 import { eventJson } from "./environment.js";
@@ -31,7 +31,7 @@ function* incidentAlerts(state: StateView, nowMs: number): Iterable<DueAlert> {
     const { closedAtMs, news, clusters } = incident;
     if (closedAtMs !== null && closedAtMs + RESOLVED_RESEND_MS <= nowMs) continue;
     if (news.every(({ phase }) => phase === "over")) continue;
-    const cluster = incidentClusterOf(state, incident);
+    const cluster = homeClusterOf(state, incident);
     for (const { id: trigger, escalateAfterMs, actions } of incidentTriggers(state, cluster)) {
       if (escalateAfterMs !== undefined && !news.some(({ triggers }) => triggers.includes(trigger))) continue;
       for (const action of actions.filter(isAlertmanager)) {

@@ -23,9 +23,7 @@ export function environmentOf(
   return { ...pickVariables(processEnv, passed), ...eventVariables(run, headline), ...trigger.env, ...env };
 }
 
-/**
- * The variables that describe the event. Values are sanitized, so that no event can prevent a command from starting.
- */
+/** The event's variables. Values are sanitized, so that no event can prevent a command from starting. */
 export function eventVariables(run: RunRecord, headline = ""): Record<string, string> {
   const { event } = run;
   const variables: Readonly<Record<string, string>> = {

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { ownershipOfRun } from "./run-owners.js";
+import { ownerOfRun } from "./run-owners.js";
 import type { OwnersView } from "./run-owners.js";
 
 const LEADER: OwnersView = {
@@ -22,33 +22,30 @@ const withPresence = (isConnected: boolean, sinceMs: number, leadingMs = 200_000
 
 test("a run belongs to the coordinator that started it, even after a restart or as a follower", () => {
   for (const isLeader of [true, false]) {
-    assert.equal(ownershipOfRun(runStartedBy("coordinator:c1#b1"), { ...LEADER, isLeader }), "here");
+    assert.equal(ownerOfRun(runStartedBy("coordinator:c1#b1"), { ...LEADER, isLeader }), "here");
   }
-  assert.equal(ownershipOfRun(runStartedBy("coordinator:c2#b1"), withPresence(true, 0)), "elsewhere");
-  assert.equal(
-    ownershipOfRun(runStartedBy("coordinator:c2#b1"), { ...LEADER, isLeader: false }),
-    "elsewhere",
-  );
+  assert.equal(ownerOfRun(runStartedBy("coordinator:c2#b1"), withPresence(true, 0)), "elsewhere");
+  assert.equal(ownerOfRun(runStartedBy("coordinator:c2#b1"), { ...LEADER, isLeader: false }), "elsewhere");
 });
 
 test("a run whose coordinator is disconnected is lost once its time limit has passed", () => {
   const run = runStartedBy("coordinator:c2#b1");
 
-  assert.equal(ownershipOfRun(run, withPresence(false, 260_000)), "elsewhere", "it went 40 s ago");
-  assert.equal(ownershipOfRun(run, withPresence(false, 250_000)), "lost", "it went 50 s ago");
+  assert.equal(ownerOfRun(run, withPresence(false, 260_000)), "elsewhere", "it went 40 s ago");
+  assert.equal(ownerOfRun(run, withPresence(false, 250_000)), "lost", "it went 50 s ago");
 });
 
 test("a new leader counts a coordinator's absence only from its own election", () => {
   const run = runStartedBy("coordinator:c2#b1");
 
-  assert.equal(ownershipOfRun(run, { ...LEADER, leadingMs: 40_000 }), "elsewhere");
-  assert.equal(ownershipOfRun(run, withPresence(false, 0, 40_000)), "elsewhere");
-  assert.equal(ownershipOfRun(run, { ...LEADER, leadingMs: 50_000 }), "lost");
+  assert.equal(ownerOfRun(run, { ...LEADER, leadingMs: 40_000 }), "elsewhere");
+  assert.equal(ownerOfRun(run, withPresence(false, 0, 40_000)), "elsewhere");
+  assert.equal(ownerOfRun(run, { ...LEADER, leadingMs: 50_000 }), "lost");
 });
 
 test("a run that a standalone coordinator started belongs to the leader", () => {
   for (const run of [runStartedBy("leader"), {}]) {
-    assert.equal(ownershipOfRun(run, LEADER), "here");
-    assert.equal(ownershipOfRun(run, { ...LEADER, isLeader: false }), "elsewhere");
+    assert.equal(ownerOfRun(run, LEADER), "here");
+    assert.equal(ownerOfRun(run, { ...LEADER, isLeader: false }), "elsewhere");
   }
 });

@@ -25,10 +25,7 @@ export function coordinatorOf(owner = ""): string | undefined {
  * the command keeps running on its host and the outcome is saved there. The run is lost only when that coordinator has
  * been absent for the run's time limit, so that no later run or retry overlaps with it. Pure.
  */
-export function ownershipOfRun(
-  run: Pick<RunRecord, "startedBy" | "limitMs">,
-  view: OwnersView,
-): RunOwnership {
+export function ownerOfRun(run: Pick<RunRecord, "startedBy" | "limitMs">, view: OwnersView): RunOwnership {
   const ownerId = coordinatorOf(run.startedBy);
   if (ownerId === view.ownId) return "here";
   if (!view.isLeader) return "elsewhere";

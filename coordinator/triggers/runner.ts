@@ -53,7 +53,7 @@ export type TriggerRunnerOptions = {
   /** Identifies this coordinator process. Runs are started under this name. */
   readonly owner: string;
   /** Who finishes a started run that is not executing here. The default, for a standalone coordinator, is "here". */
-  readonly placeOf?: (run: RunRecord) => RunOwnership;
+  readonly ownershipOf?: (run: RunRecord) => RunOwnership;
   /** The directory for the state files of runs in progress on this host. */
   readonly dir: string;
   /** Defaults to real processes on this host. */
@@ -101,7 +101,7 @@ export function startTriggerRunner(options: TriggerRunnerOptions): TriggerRunner
       nowMs: clock.wallMs(),
       isLeader: options.isLeader(),
       ownId: coordinatorOf(options.owner),
-      ownershipOf: options.placeOf ?? (() => "here"),
+      ownershipOf: options.ownershipOf ?? (() => "here"),
       mayBeOvertaken: (run) => isPartlyDeliveredMail(run, triggerOf(replica, run)),
     });
     for (const run of inherited) track(run, () => recover(run));
@@ -151,14 +151,10 @@ export function startTriggerRunner(options: TriggerRunnerOptions): TriggerRunner
     if (result.isAccepted) await perform(replica.state.runs.get(run.id) ?? run, proposedAtMs, order);
   };
 
-  /** `confirmedAtMs` is the monotonic time at which this process last knew that it owns the run. */
-  const perform = async (
-    run: RunRecord,
-    confirmedAtMs: number,
-    order: Order | null = null,
-  ): Promise<void> => {
+  /** `ownedAtMs` is the monotonic time at which this process last knew that it owns the run. */
+  const perform = async (run: RunRecord, ownedAtMs: number, order: Order | null = null): Promise<void> => {
     // After a stall, the leader may have declared the run lost, so confirm ownership first.
-    for (let atMs = confirmedAtMs; clock.monotonicMs() - atMs > SLACK_MS / 2;) {
+    for (let atMs = ownedAtMs; clock.monotonicMs() - atMs > SLACK_MS / 2;) {
       atMs = clock.monotonicMs();
       await replica.readBarrier();
       if (!isCurrentAttempt(replica, run)) return;

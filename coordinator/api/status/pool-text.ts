@@ -4,12 +4,7 @@ import { counted } from "../../../common/text/plural.js";
 import { formatUtcTime } from "../../../common/text/time-format.js";
 import { allows } from "../../state/features.js";
 import type { PoolServerRecord } from "../../state/model.js";
-import {
-  eligiblePoolAgents,
-  failedServersOf,
-  poolServersOf,
-  poolCapacityOf,
-} from "../../state/nodes/pool-servers.js";
+import { poolAgents, failedServersOf, poolServersOf, poolCapacity } from "../../state/nodes/pool-servers.js";
 import { quoteList, sparesMissing } from "../../state/state.js";
 import type { ControlContext, Problem } from "../context.js";
 
@@ -40,7 +35,7 @@ export function poolProblems(context: ControlContext): readonly Problem[] {
     const subject = `cluster ${name}`;
     const hint = `duckctl explain ${name}`;
     if (pool !== undefined) {
-      const { have, spare, wanted, servers } = poolCapacityOf(state, cluster);
+      const { have, spare, wanted, servers } = poolCapacity(state, cluster);
       const starting = servers.filter(({ server }) => server.phase === "starting").length;
       if (have - starting >= wanted) return [];
       const severity = have - spare < minActiveNodes ? "error" : "warning";
@@ -64,7 +59,7 @@ function obstacle(
   if (!allows(replica.state, "pools"))
     return "no servers are started until all coordinators are upgraded to support pools";
   const servers = poolServersOf(replica.state, cluster);
-  const able = eligiblePoolAgents(replica.state, fleet.sessions(), cluster);
+  const able = poolAgents(replica.state, fleet.sessions(), cluster);
   if (able.length === 0)
     return `no agent can start a server. An agent must be connected, not drained, allowed to add nodes to this cluster, and have a command "${start}" with ports in its configuration file`;
   const countOn = (id: string): number => servers.filter(({ agentId }) => agentId === id).length;

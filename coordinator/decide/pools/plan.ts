@@ -12,12 +12,7 @@ import { counted } from "../../../common/text/plural.js";
 import { allows } from "../../state/features.js";
 import type { Command } from "../../state/commands.js";
 import type { NodeRecord, PoolServerRecord, StateView } from "../../state/model.js";
-import {
-  eligiblePoolAgents,
-  failedServersOf,
-  poolServersOf,
-  poolCapacityOf,
-} from "../../state/nodes/pool-servers.js";
+import { poolAgents, failedServersOf, poolServersOf, poolCapacity } from "../../state/nodes/pool-servers.js";
 import { clusterConfig, clusterNodes } from "../../state/state.js";
 import type { Chore } from "../housekeeping.js";
 
@@ -136,7 +131,7 @@ function balance(cluster: ClusterConfig, pool: Pool, world: World): readonly Cho
   const { name, minActiveNodes, minSpareNodes } = cluster;
   const nodes = clusterNodes(state, name);
   const all = poolServersOf(state, name);
-  const { servers, have, spare, wanted } = poolCapacityOf(state, cluster);
+  const { servers, have, spare, wanted } = poolCapacity(state, cluster);
   const reason = `the pool has ${have} of ${counted(wanted, "required node")}`;
   if (have < wanted) {
     const isSpare = have - spare >= minActiveNodes;
@@ -191,7 +186,7 @@ function chooseAgent(cluster: string, pool: Pool, world: World): string | null {
   const zoneOf = new Map(agents.map(({ id, zone }) => [id, zone]));
   const countOn = (id: string, list: readonly PoolServerRecord[]): number =>
     list.filter(({ agentId }) => agentId === id).length;
-  const ranked = eligiblePoolAgents(state, agents, cluster)
+  const ranked = poolAgents(state, agents, cluster)
     .filter(({ id }) => countOn(id, servers) < pool.maxPerAgent && countOn(id, starting) < STARTING_MAX)
     .map(({ id, zone }) => ({
       id,

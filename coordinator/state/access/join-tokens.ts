@@ -1,6 +1,6 @@
 /** Commands that create, revoke and redeem join tokens. */
 import { counted } from "../../../common/text/plural.js";
-import { ensureCapacity } from "../bounds.js";
+import { tryReserve } from "../bounds.js";
 import { ACCEPTED, refused } from "../context.js";
 import type { ApplyContext } from "../context.js";
 import { allows } from "../features.js";
@@ -11,7 +11,6 @@ const KEPT_MS = 7 * 86_400_000;
 const TOKENS_MAX = 1_000;
 const HINT = "create a new one with duckctl tokens create ID";
 
-/** Describes who may join with a token, for messages. */
 export function describeJoiner({
   coordinatorId,
   agents,
@@ -29,7 +28,6 @@ export function setJoinSecret(context: ApplyContext, { secret }: SetJoinSecretCo
   return ACCEPTED;
 }
 
-/** The entry's author is recorded as the token's creator. */
 type AddJoinTokenCommand = {
   readonly type: "addJoinToken";
   readonly token: Pick<JoinTokenRecord, "id" | "coordinatorId" | "expiresAtMs" | "agents">;
@@ -41,7 +39,7 @@ export function addJoinToken(context: ApplyContext, { token }: AddJoinTokenComma
     if (expiresAtMs + KEPT_MS <= atMs) state.joinTokens.delete(id);
   const isEvictable = ({ end, expiresAtMs: untilMs }: JoinTokenRecord): boolean =>
     allows(state, "madeRoom") && (end !== null || untilMs <= atMs);
-  if (!ensureCapacity(state.joinTokens, TOKENS_MAX, isEvictable))
+  if (!tryReserve(state.joinTokens, TOKENS_MAX, isEvictable))
     return refused(
       "CONFLICT",
       `The limit of ${TOKENS_MAX} join tokens is reached: revoke some, or wait until they expire`,

@@ -1,5 +1,5 @@
 /** Commands that create and revoke access tokens, and revoke web UI sessions. */
-import { ensureCapacity } from "../bounds.js";
+import { tryReserve } from "../bounds.js";
 import { ACCEPTED, refused } from "../context.js";
 import type { ApplyContext } from "../context.js";
 import { allows } from "../features.js";
@@ -7,12 +7,10 @@ import type { AccessTokenRecord, CommandResult } from "../model.js";
 
 /** How long an expired token stays listed. */
 const KEPT_MS = 30 * 86_400_000;
-/** The maximum lifetime of a web UI session. */
 export const SESSION_MAX_MS = 30 * 86_400_000;
 const TOKENS_MAX = 1_000;
 const REVOKED_SESSIONS_MAX = 10_000;
 
-/** The entry's author is recorded as the token's creator. */
 type AddAccessTokenCommand = {
   readonly type: "addAccessToken";
   readonly token: Omit<AccessTokenRecord, "by" | "madeAtMs" | "revokedAtMs">;
@@ -25,7 +23,7 @@ export function addAccessToken(context: ApplyContext, { token }: AddAccessTokenC
     if (expiresAtMs + KEPT_MS <= atMs) accessTokens.delete(id);
   const isEvictable = ({ expiresAtMs, revokedAtMs }: AccessTokenRecord): boolean =>
     allows(state, "madeRoom") && (revokedAtMs !== null || expiresAtMs <= atMs);
-  if (!ensureCapacity(accessTokens, TOKENS_MAX, isEvictable))
+  if (!tryReserve(accessTokens, TOKENS_MAX, isEvictable))
     return refused(
       "CONFLICT",
       `The limit of ${TOKENS_MAX} access tokens is reached: revoke some, or wait until they expire`,

@@ -76,13 +76,12 @@ function canServe(state: DrainState, node: NodeRecord): boolean {
   return isHealthy(node) && (node.overlay === null || isSpare);
 }
 
-/** Takes the nodes on an agent's host out of rotation for maintenance. */
 type DrainAgentCommand = {
   readonly type: "drainAgent";
   readonly agentId: string;
   readonly nodes: readonly NodeRef[];
   readonly reason: string;
-  /** Unix milliseconds. Null: until an operator undrains the host. */
+  /** Unix milliseconds. Null if the drain lasts until an operator ends it. */
   readonly untilMs: number | null;
   /** Also drain the last nodes of a cluster. */
   readonly isForced: boolean;
@@ -123,7 +122,7 @@ type NoteHandOverCommand = {
   readonly type: "noteHandOver";
   readonly agentId: string;
   readonly node: NodeRef;
-  /** What prevents the switchover from this primary. Empty: it succeeded. */
+  /** What prevents the switchover from this primary. Empty if it succeeded. */
   readonly problem: string;
 };
 

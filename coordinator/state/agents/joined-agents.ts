@@ -12,7 +12,7 @@ import type { AgentCertificate, CommandResult, JoinTokenRecord, StateView } from
 const HINT = "create a new join token with duckctl agents add";
 
 /** The minimum time between renewals, so that an agent cannot flood the log. */
-const RENEWAL_INTERVAL_MIN_MS = 86_400_000;
+const RENEWAL_GAP_MS = 86_400_000;
 
 /** Registers the self-signed certificate that identifies an agent. */
 export type CertifyAgent = {
@@ -55,9 +55,7 @@ export function refusalToCertify(
   if ("certificate" in shown) {
     if (!hasFingerprint(existing, shown.certificate))
       return `The certificate of agent "${agentId}" is not registered with the coordinators: ${HINT}`;
-    const isTooSoon = existing.some(
-      ({ endsAtMs }) => certificate.endsAtMs < endsAtMs + RENEWAL_INTERVAL_MIN_MS,
-    );
+    const isTooSoon = existing.some(({ endsAtMs }) => certificate.endsAtMs < endsAtMs + RENEWAL_GAP_MS);
     return isTooSoon ? `Agent "${agentId}" has already renewed its certificate in the last 24 hours` : null;
   }
   return (

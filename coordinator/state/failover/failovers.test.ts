@@ -3,7 +3,7 @@ import { test } from "node:test";
 
 import { parseConfigText } from "../../../common/config/load.js";
 import { restoreMachine, snapshotOf } from "../../../test/support/snapshots.js";
-import { MAX_FAILOVERS, MAX_FAILOVER_STEPS } from "../bounds.js";
+import { MAX_FINISHED_FAILOVERS, MAX_FAILOVER_STEPS } from "../bounds.js";
 import { configLossesOf } from "../config/apply-config.js";
 import { encodeCommand } from "../codec.js";
 import type { Command } from "../commands.js";
@@ -33,13 +33,13 @@ test("steps and data loss can be added to a failover after it has ended, up to a
 test("the record of the current primary survives any number of aborted failovers", () => {
   const { machine, apply } = cacheOf("a:1", "b:1");
 
-  for (let at = 0; at < 2 * MAX_FAILOVERS; at++) {
+  for (let at = 0; at < 2 * MAX_FINISHED_FAILOVERS; at++) {
     apply({ type: "beginFailover", cluster: "cache", from: null, to: at === 0 ? "a:1" : "b:1" });
     apply({ type: "endFailover", id: String(machine.view.index), isDone: at === 0, note: "", pauseMs: null });
   }
 
   assert.equal(primaryRecord(machine.view, "cache")?.to, "a:1");
-  assert.equal(machine.view.failovers.size, MAX_FAILOVERS + 2);
+  assert.equal(machine.view.failovers.size, MAX_FINISHED_FAILOVERS + 2);
 });
 
 test("only the committed primary gets traffic, and a new primary gets none until one is committed", () => {

@@ -1,6 +1,6 @@
 /** Commands that record the start, the progress and the end of a change of the primary. */
 import { nodeKey } from "../../../common/model/node.js";
-import { MAX_FAILOVERS, MAX_FAILOVER_STEPS } from "../bounds.js";
+import { MAX_FINISHED_FAILOVERS, MAX_FAILOVER_STEPS } from "../bounds.js";
 import { ACCEPTED, refused } from "../context.js";
 import type { ApplyContext } from "../context.js";
 import { reportBegin, reportEnd, reportLoss } from "./failover-events.js";
@@ -82,7 +82,7 @@ function trimHistory(state: ApplyContext["state"]): void {
     for (const { id, cluster, end } of finished)
       if (end?.isDone === true && clusterConfig(state, cluster) !== undefined) currentIds.set(cluster, id);
   const history = finished.filter(({ id, cluster }) => currentIds.get(cluster) !== id);
-  for (const { id } of history.slice(0, -MAX_FAILOVERS)) state.failovers.delete(id);
+  for (const { id } of history.slice(0, -MAX_FINISHED_FAILOVERS)) state.failovers.delete(id);
 }
 
 type EndFailoverCommand = Omit<FailoverEnd, "atMs"> & {

@@ -42,7 +42,6 @@ const REUSE_AT = 750;
 /** The longest suppression, in half-lives. */
 const HALF_LIVES_MAX = 4;
 
-/** Whether the node must still stay out of rotation. */
 export function isDamped(damping: Damping, nowMs: number): boolean {
   const hasExpired = nowMs - damping.atMs >= HALF_LIVES_MAX * DAMPING_HALF_LIFE_MS;
   return damping.penalty >= SUPPRESS_AT && !hasExpired && decayedPenalty(damping, nowMs) > REUSE_AT;
@@ -56,10 +55,7 @@ export function returnAtMs({ penalty, atMs }: Damping): number {
 
 const SEVERITY: Readonly<Record<NodeState, number>> = { healthy: 0, unknown: 0, degraded: 1, down: 2 };
 
-/**
- * The penalty after a transition from the last known state `held` to `to`. Only a change for the worse counts: a node
- * that goes from down to degraded is recovering.
- */
+/** Only a change for the worse from the last known state `held` is penalized: down to degraded is a recovery. */
 export function dampingAfter(damping: Damping, held: NodeState, to: NodeState, atMs: number): Damping {
   if ((to !== "down" && to !== "degraded") || SEVERITY[to] <= SEVERITY[held]) return damping;
   const penalty = Math.min(DAMPING_MAX, decayedPenalty(damping, atMs) + DAMPING_PENALTY[to]);

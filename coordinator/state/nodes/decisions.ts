@@ -18,10 +18,7 @@ type DecisionCommand = {
   readonly term?: number;
 };
 
-/**
- * Applies the transitions whose node still has the epoch and state that were voted on. Stale transitions are skipped
- * and not recorded.
- */
+/** Applies and records only the transitions whose node still has the epoch and state that were voted on. */
 export function applyDecision(context: ApplyContext, command: DecisionCommand): CommandResult {
   const { index, term, atMs } = context;
   if (command.term !== undefined && command.term !== term) {

@@ -52,17 +52,13 @@ export function passesWithoutChecks(cluster: ClusterConfig): boolean {
   return cluster.checks.length === 0 && cluster.passWithoutChecks;
 }
 
-/** The override that a node's configuration entry specifies. */
 export function configuredOverlay(node: NodeConfig): Overlay | null {
   if (node.isDisabled) return { kind: "disabled", reason: "disabled in the configuration", untilMs: null };
   if (node.isSpare) return { kind: "spare", reason: "spare in the configuration", untilMs: null };
   return null;
 }
 
-/**
- * Separates `disabled` and `spare` from the other attributes, as the configuration parser does. They become the node's
- * initial override.
- */
+/** Like the configuration parser, turns the attributes `disabled` and `spare` into an initial override. */
 export function splitAttributes(
   given: NodeAttributes,
   where: string,

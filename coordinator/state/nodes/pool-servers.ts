@@ -29,7 +29,7 @@ export function failedServersOf(
  * The agents that can start a server for the cluster now. Any agent can claim to have the command, and would then
  * receive the cluster's traffic and passwords. So it must also be authorized to add nodes to the cluster.
  */
-export function eligiblePoolAgents<
+export function poolAgents<
   Agent extends {
     readonly id: string;
     readonly isConnected: boolean;
@@ -64,7 +64,7 @@ export type PoolCapacity = {
   readonly wanted: number;
 };
 
-export function poolCapacityOf(
+export function poolCapacity(
   state: Pick<StateView, "poolServers" | "nodes">,
   { name, minActiveNodes, minSpareNodes }: ClusterConfig,
 ): PoolCapacity {
@@ -114,14 +114,14 @@ export function startPoolServer(context: ApplyContext, command: StartServerComma
   const { cluster, agentId, isSpare, reason, besides } = command;
   if (clusterConfig(state, cluster) === undefined)
     return refused("NOT_FOUND", `Cannot start a server: cluster "${cluster}" not found`);
-  const existing = poolServersOf(state, cluster).map(({ id }) => id);
-  if (existing.join() !== besides.join())
+  const record = poolServersOf(state, cluster).map(({ id }) => id);
+  if (record.join() !== besides.join())
     return refused("CONFLICT", `The pool of cluster "${cluster}" has changed in the meantime`);
   const id = String(index);
   const what = { id, cluster, agentId, isSpare, command: command.command };
   const server = { ...what, addr: "", error: "", phase: "starting", sinceMs: atMs } as const;
   state.poolServers.set(id, server);
-  emitPoolEvent(context, server, `Agent "${agentId}" is starting server ${command.command}: ${reason}`);
+  emit(context, server, `Agent "${agentId}" is starting server ${command.command}: ${reason}`);
   return ACCEPTED;
 }
 
@@ -129,11 +129,11 @@ export function startPoolServer(context: ApplyContext, command: StartServerComma
 type NoteServerCommand = { readonly type: "noteServer"; readonly id: string; readonly addr: string };
 
 export function noteServer(context: ApplyContext, { id, addr }: NoteServerCommand): CommandResult {
-  const existing = context.state.poolServers.get(id);
-  if (existing === undefined || !isWanted(existing)) return notWanted(id);
-  const server = { ...existing, addr, phase: "serving", sinceMs: context.atMs } as const;
+  const record = context.state.poolServers.get(id);
+  if (record === undefined || !isWanted(record)) return notWanted(id);
+  const server = { ...record, addr, phase: "serving", sinceMs: context.atMs } as const;
   context.state.poolServers.set(id, server);
-  emitPoolEvent(context, server, `Server ${existing.command} is running at ${addr}`);
+  emit(context, server, `Server ${record.command} is running at ${addr}`);
   return ACCEPTED;
 }
 
@@ -141,11 +141,11 @@ export function noteServer(context: ApplyContext, { id, addr }: NoteServerComman
 type MissServerCommand = { readonly type: "missServer"; readonly id: string; readonly reason: string };
 
 export function missServer(context: ApplyContext, { id, reason }: MissServerCommand): CommandResult {
-  const existing = context.state.poolServers.get(id);
-  if (existing?.phase !== "serving") return notWanted(id);
-  const server = { ...existing, phase: "missing", sinceMs: context.atMs } as const;
+  const record = context.state.poolServers.get(id);
+  if (record?.phase !== "serving") return notWanted(id);
+  const server = { ...record, phase: "missing", sinceMs: context.atMs } as const;
   context.state.poolServers.set(id, server);
-  emitPoolEvent(context, server, `Server ${existing.command} at ${existing.addr} is missing: ${reason}`);
+  emit(context, server, `Server ${record.command} at ${record.addr} is missing: ${reason}`);
   return ACCEPTED;
 }
 
@@ -161,16 +161,12 @@ export function stopPoolServer(
   context: ApplyContext,
   { id, reason, isFailure }: StopServerCommand,
 ): CommandResult {
-  const existing = context.state.poolServers.get(id);
-  if (existing === undefined || !isWanted(existing)) return notWanted(id);
+  const record = context.state.poolServers.get(id);
+  if (record === undefined || !isWanted(record)) return notWanted(id);
   const error = isFailure ? reason : "";
-  const server = { ...existing, phase: "stopping", error, sinceMs: context.atMs } as const;
+  const server = { ...record, phase: "stopping", error, sinceMs: context.atMs } as const;
   context.state.poolServers.set(id, server);
-  emitPoolEvent(
-    context,
-    server,
-    `Agent "${existing.agentId}" was asked to stop server ${existing.command}: ${reason}`,
-  );
+  emit(context, server, `Agent "${record.agentId}" was asked to stop server ${record.command}: ${reason}`);
   return ACCEPTED;
 }
 
@@ -189,34 +185,27 @@ type EndServerCommand = { readonly type: "endServer"; readonly id: string; reado
 /** A failed server stays in the state, to delay the next start. A second `endServer` removes it. */
 export function endServer(context: ApplyContext, { id, error }: EndServerCommand): CommandResult {
   const { poolServers } = context.state;
-  const existing = poolServers.get(id);
-  if (existing === undefined) return refused("CONFLICT", `Server ${id} has already stopped`);
-  if (existing.phase === "failed") {
+  const record = poolServers.get(id);
+  if (record === undefined) return refused("CONFLICT", `Server ${id} has already stopped`);
+  if (record.phase === "failed") {
     poolServers.delete(id);
     return ACCEPTED;
   }
-  const why = error === "" ? existing.error : error;
+  const why = error === "" ? record.error : error;
   poolServers.delete(id);
   if (why !== "") {
-    const failed = failedServersOf(context.state, existing.cluster);
+    const failed = failedServersOf(context.state, record.cluster);
     for (const oldest of failed.slice(0, Math.max(0, failed.length + 1 - MAX_FAILED)))
       poolServers.delete(oldest.id);
-    poolServers.set(id, { ...existing, phase: "failed", error: why, sinceMs: context.atMs });
+    poolServers.set(id, { ...record, phase: "failed", error: why, sinceMs: context.atMs });
   }
-  const who = `Agent "${existing.agentId}"`;
-  if (why === "")
-    emitPoolEvent(context, existing, `${who} no longer runs server ${existing.command}`, "stopped");
-  else
-    emitPoolEvent(
-      context,
-      existing,
-      `${who} could not keep server ${existing.command} running: ${why}`,
-      "failed",
-    );
+  const who = `Agent "${record.agentId}"`;
+  if (why === "") emit(context, record, `${who} no longer runs server ${record.command}`, "stopped");
+  else emit(context, record, `${who} could not keep server ${record.command} running: ${why}`, "failed");
   return ACCEPTED;
 }
 
-function emitPoolEvent(
+function emit(
   context: ApplyContext,
   { id, cluster, agentId, addr, phase }: PoolServerRecord,
   message: string,

@@ -10,7 +10,6 @@ import { heldStateOf } from "../state.js";
 const PACE_MS = 2_000;
 /** The share of a cluster that may be removed in one burst. */
 const BURST_SHARE = 0.1;
-/** How many times slower nodes are removed in a failing zone. */
 const BAD_ZONE_SLOWDOWN = 10;
 
 export class RemovalBudget {

@@ -31,7 +31,6 @@ export function clustersToRotate(state: RotationState, atMs: number): readonly s
   return [...waiting].filter((cluster) => dueRotations(state, cluster, atMs).length > 0).sort();
 }
 
-/** Updated records for the nodes whose rotation must change at `atMs`. */
 export function dueRotations(state: RotationState, name: string, atMs: number): readonly NodeRecord[] {
   const cluster = clusterConfig(state, name);
   if (cluster === undefined) return [];
@@ -40,10 +39,8 @@ export function dueRotations(state: RotationState, name: string, atMs: number): 
   const inputs: RotationInputs = {
     cluster,
     isInPanic: state.panics.has(name),
-    leader:
-      cluster.failover === "auto" && allows(state, "formation") ? committedPrimary(state, name) : undefined,
-    undamped:
-      cluster.failover === "auto" && allows(state, "undampedPrimary") ? committedPrimary(state, name) : null,
+    primary: cluster.failover === "auto" && allows(state, "formation") ? primaryOf(state, name) : undefined,
+    undamped: cluster.failover === "auto" && allows(state, "undampedPrimary") ? primaryOf(state, name) : null,
     hasReplicas: nodes.some(({ role }) => role === "replica"),
     takeBudget: (node) => {
       budget ??= new RemovalBudget(state, protectedNodes(nodes), cluster.policy.removalBudget, atMs);
@@ -52,10 +49,7 @@ export function dueRotations(state: RotationState, name: string, atMs: number): 
     atMs,
   };
   // Down nodes go before degraded ones, because the removal budget may not cover both.
-  const inOrder = [
-    ...nodes.filter(isUnhealthy).sort(worstFirst),
-    ...nodes.filter((node) => !isUnhealthy(node)),
-  ];
+  const inOrder = [...nodes.filter(isFailing).sort(worstFirst), ...nodes.filter((node) => !isFailing(node))];
   const due: NodeRecord[] = [];
   for (const node of inOrder) {
     const { place, rule } = placeOf(node, inputs);
@@ -87,7 +81,7 @@ type RotationInputs = {
   readonly cluster: ClusterConfig;
   readonly isInPanic: boolean;
   /** The committed primary. Null if there is none yet, and undefined without automatic failover. */
-  readonly leader: NodeRecord | null | undefined;
+  readonly primary: NodeRecord | null | undefined;
   /** The committed primary. No other node can take its traffic, so damping it would only prolong an outage. */
   readonly undamped: NodeRecord | null;
   readonly hasReplicas: boolean;
@@ -111,13 +105,13 @@ function placeOf(node: NodeRecord, inputs: RotationInputs): Place {
  * Whether the node claims to be a primary but is not the committed one, so writes to it would be lost. A node that is
  * already in rotation stays there while there is no working committed primary.
  */
-function isRivalPrimary(node: NodeRecord, { leader: primary }: RotationInputs): boolean {
+function isRivalPrimary(node: NodeRecord, { primary }: RotationInputs): boolean {
   if (primary === undefined || !isPrimary(node) || node.addr === primary?.addr) return false;
   const hasWorkingPrimary = primary !== null && isPrimary(primary) && heldStateOf(primary) !== "down";
   return hasWorkingPrimary || node.rotation.place !== "in";
 }
 
-function committedPrimary(state: RotationState, cluster: string): NodeRecord | null {
+function primaryOf(state: RotationState, cluster: string): NodeRecord | null {
   const addr = primaryRecord(state, cluster)?.to;
   return addr === undefined ? null : (state.nodes.get(nodeKey({ cluster, addr })) ?? null);
 }
@@ -154,7 +148,7 @@ function isPrimary({ role }: NodeRecord): boolean {
   return role === "primary";
 }
 
-function isUnhealthy({ state }: NodeRecord): boolean {
+function isFailing({ state }: NodeRecord): boolean {
   return state === "down" || state === "degraded";
 }
 

@@ -40,12 +40,12 @@ export function beginRollouts(context: ApplyContext, former: ReplicatedConfig["b
   for (const name of state.rollouts.keys()) if (!Object.hasOwn(balancers, name)) state.rollouts.delete(name);
   for (const next of Object.values(balancers)) {
     const { name } = next;
-    const existing = state.rollouts.get(name);
+    const current = state.rollouts.get(name);
     const last = Object.hasOwn(former, name) ? former[name] : undefined;
     const isChanged = last !== undefined && settingsText(state, last) !== settingsText(state, next);
     // Only settled settings become the rollback target.
     const before =
-      isChanged && (existing === undefined || existing.phase === "settled") ? last : existing?.before;
+      isChanged && (current === undefined || current.phase === "settled") ? last : current?.before;
     if (before === undefined) continue;
     if (!canRollBack(state, next, before)) state.rollouts.delete(name);
     else if (isChanged) {
@@ -64,7 +64,6 @@ type MoveRolloutCommand = {
   readonly step: RolloutStep;
 };
 
-/** The next stage in the rollout of a load balancer's changed settings. */
 export type RolloutStep =
   | { readonly kind: "canary"; readonly proxy: string }
   | { readonly kind: "everywhere" }
@@ -78,28 +77,28 @@ export function moveRollout(
   { balancer, revision, step }: MoveRolloutCommand,
 ): CommandResult {
   const { state, atMs } = context;
-  const existing = state.rollouts.get(balancer);
-  if (existing?.revision !== revision) {
+  const current = state.rollouts.get(balancer);
+  if (current?.revision !== revision) {
     const message = `The settings of load balancer "${balancer}" have changed since revision ${revision}`;
     return refused("CONFLICT", message);
   }
-  state.rollouts.set(balancer, { ...afterStep(existing, step), atMs });
-  const message = describeStep(existing, step);
+  state.rollouts.set(balancer, { ...afterStep(current, step), atMs });
+  const message = describeStep(current, step);
   if (message !== null) context.emit({ type: "rollout", message, data: { balancer, revision, ...step } });
   return ACCEPTED;
 }
 
-function afterStep(existing: RolloutRecord, step: RolloutStep): RolloutRecord {
+function afterStep(current: RolloutRecord, step: RolloutStep): RolloutRecord {
   switch (step.kind) {
     case "canary":
-      return { ...existing, phase: "canary", canary: step.proxy };
+      return { ...current, phase: "canary", canary: step.proxy };
     case "everywhere":
     case "settled":
-      return { ...existing, phase: step.kind, canary: "", reason: "", returned: {} };
+      return { ...current, phase: step.kind, canary: "", reason: "", returned: {} };
     case "returned":
       return step.proxy === null
-        ? { ...existing, phase: "returned", canary: "", reason: step.reason, returned: {} }
-        : { ...existing, returned: { ...existing.returned, [step.proxy]: step.reason } };
+        ? { ...current, phase: "returned", canary: "", reason: step.reason, returned: {} }
+        : { ...current, returned: { ...current.returned, [step.proxy]: step.reason } };
   }
 }
 

@@ -23,11 +23,11 @@ export function noteCondition(
 ): CommandResult {
   const { conditions } = context.state;
   const key = conditionKey(condition);
-  const existing = conditions.get(key);
-  if (isOver ? existing === undefined : isConditionRecorded(existing, condition)) return ACCEPTED;
+  const stored = conditions.get(key);
+  if (isOver ? stored === undefined : isReported(stored, condition)) return ACCEPTED;
   if (isOver) conditions.delete(key);
   else conditions.set(key, condition);
-  emitConditionEvent(context, isOver ? (existing ?? condition) : condition, isOver);
+  emitConditionEvent(context, isOver ? (stored ?? condition) : condition, isOver);
   return ACCEPTED;
 }
 
@@ -44,12 +44,9 @@ export function nodeCertificateKey(cluster: string, endsAtMs: number): string {
 }
 
 /** A replacement certificate that also expires soon counts as a new condition. */
-export function isConditionRecorded(
-  existing: ConditionRecord | undefined,
-  condition: ConditionRecord,
-): boolean {
-  if (existing?.kind !== "ending" || condition.kind !== "ending") return existing !== undefined;
-  return existing.endsAtMs === condition.endsAtMs;
+export function isReported(stored: ConditionRecord | undefined, condition: ConditionRecord): boolean {
+  if (stored?.kind !== "ending" || condition.kind !== "ending") return stored !== undefined;
+  return stored.endsAtMs === condition.endsAtMs;
 }
 
 /** Drops the conditions of a removed coordinator, without an event. */
@@ -58,7 +55,6 @@ export function forgetConditionsOf({ conditions }: State, coordinator: string): 
     if (condition.coordinator === coordinator) conditions.delete(key);
 }
 
-/** Drops the certificate condition of a removed agent, without an event. */
 export function forgetCertificateOf({ conditions }: State, agent: string): void {
   for (const [key, condition] of conditions)
     if (condition.kind === "ending" && condition.agent === agent) conditions.delete(key);

@@ -7,7 +7,6 @@ import { redeemJoinToken, tokenRefusal } from "../access/join-tokens.js";
 import type { CommandResult, JoinTokenRecord, MemberRecord } from "../model.js";
 import { quoteList } from "../state.js";
 
-/** A coordinator joins, or updates its record. */
 type SetMemberCommand = {
   readonly type: "setMember";
   readonly member: Omit<MemberRecord, "sinceMs" | "removedAtMs">;
@@ -17,10 +16,7 @@ type SetMemberCommand = {
   readonly token?: Pick<JoinTokenRecord, "id">;
 };
 
-/**
- * Rejects a known ID with a new data directory. That coordinator has lost its Raft votes and could vote twice, which
- * could elect two leaders in one term.
- */
+/** A coordinator with a new data directory has lost its Raft votes. It is rejected, as it could vote twice. */
 export function setMember(
   context: ApplyContext,
   { member, token, isLeader }: SetMemberCommand,

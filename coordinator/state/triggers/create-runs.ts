@@ -26,10 +26,7 @@ export type Firing =
       readonly failover?: FailoverReport;
     };
 
-/**
- * A trigger on both `active` and `nodes` gets one run if an entry caused both. A trigger on `state` or `primary` gets
- * one run per node.
- */
+/** Creates one run per trigger for `active` and `nodes` together, and one per node for `state` or `primary`. */
 export function createRuns(context: ApplyContext, firings: readonly Firing[]): void {
   const newId = runIds(context);
   const clusters = [...new Set(firings.map((firing) => firing.cluster))];

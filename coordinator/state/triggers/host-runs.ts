@@ -3,7 +3,7 @@ import type { ApplyContext } from "../context.js";
 import { allows, currentMembers } from "../features.js";
 import type { AgentRecord, RunHost, RunRecord, StateView, TriggerEventData } from "../model.js";
 import { eventAddrsOf, newRun, runIds } from "./new-run.js";
-import { runHostName, newestRuns, runSlotOf } from "./run-records.js";
+import { runHostName, newestRuns, slotOf } from "./run-records.js";
 import { failRun } from "./runs.js";
 import { clusterConfig, clusterNodes, isAssessed } from "../state.js";
 
@@ -31,7 +31,6 @@ function hasLabels(
   return Object.entries(wanted).every(([key, value]) => Object.hasOwn(labels, key) && labels[key] === value);
 }
 
-/** Creates a run for each event on each host. */
 export function createHostRuns(
   context: ApplyContext,
   wanted: {
@@ -61,7 +60,7 @@ export function createHostRuns(
         state.runs.set(superseded.id, { ...superseded, event, eventIndex });
         continue;
       }
-      const last = state.runs.newest.get(runSlotOf({ cluster: event.cluster, trigger: id, host }));
+      const last = state.runs.newest.get(slotOf({ cluster: event.cluster, trigger: id, host }));
       const earliestMs = last === undefined ? 0 : (last.startedAtMs ?? last.notBeforeMs) + throttleMs;
       // The earlier run has already failed once, and a retry would deliver a stale event.
       if (superseded !== undefined) failRun(context, superseded, superseded.error);
@@ -82,26 +81,23 @@ type Placement = {
 };
 type Placements = ReadonlyMap<string, Placement>;
 
-/**
- * Every pair of a trigger and one of its hosts.
- * @param agentId Ignore all agents but this one.
- */
-export function triggerPlacements(state: StateView, agentId?: string): Placements {
+/** Every pair of a trigger and one of its hosts. With `agentId`, all other agents are ignored. */
+export function placementsOf(state: StateView, agentId?: string): Placements {
   if (agentId !== undefined) {
     const agent = state.agents.get(agentId);
-    return triggerPlacements({ ...state, agents: new Map(agent === undefined ? [] : [[agentId, agent]]) });
+    return placementsOf({ ...state, agents: new Map(agent === undefined ? [] : [[agentId, agent]]) });
   }
-  const placements = new Map<string, Placement>();
+  const current = new Map<string, Placement>();
   for (const { name: cluster, triggers } of Object.values(state.config.value.clusters)) {
     for (const trigger of triggers) {
       for (const host of hostsOf(state, trigger) ?? []) {
         const canRun =
           trigger.runOn?.kind !== "agents" || hasCommands(state.agents.get(host.id), trigger.runOn);
-        placements.set(runSlotOf({ cluster, trigger: trigger.id, host }), { cluster, trigger, host, canRun });
+        current.set(slotOf({ cluster, trigger: trigger.id, host }), { cluster, trigger, host, canRun });
       }
     }
   }
-  return placements;
+  return current;
 }
 
 function hasCommands(
@@ -111,17 +107,12 @@ function hasCommands(
   return commands.every(({ name }) => agent?.commands?.includes(name) === true);
 }
 
-/**
- * The newest run of each trigger on each of its current hosts. Former hosts are excluded, because no later run could
- * clear a failure there.
- */
+/** The newest run of each trigger on each current host. A failure on a former host could never be cleared. */
 export function currentRuns(state: StateView): readonly RunRecord[] {
-  const placements = triggerPlacements(state);
-  const multiHost = new Set(
-    [...placements.values()].map(({ cluster, trigger }) => `${cluster}/${trigger.id}`),
-  );
+  const current = placementsOf(state);
+  const multiHost = new Set([...current.values()].map(({ cluster, trigger }) => `${cluster}/${trigger.id}`));
   return [...newestRuns(state.runs)].filter((run) =>
-    run.host === undefined ? !multiHost.has(runSlotOf(run)) : placements.has(runSlotOf(run)),
+    run.host === undefined ? !multiHost.has(slotOf(run)) : current.has(slotOf(run)),
   );
 }
 
@@ -137,12 +128,12 @@ function isRemoved({ agents, members }: StateView, { kind, id }: RunHost): boole
  */
 export function reconcileHostRuns(context: ApplyContext, before: Placements, agentId?: string): void {
   const { state, index, atMs } = context;
-  const after = triggerPlacements(state, agentId);
+  const after = placementsOf(state, agentId);
   for (const run of [...state.runs.open.values()]) {
     if (run.host === undefined) continue;
     const isOrphaned =
       run.outcome === "pending"
-        ? !after.has(runSlotOf(run)) && !triggerPlacements(state, run.host.id).has(runSlotOf(run))
+        ? !after.has(slotOf(run)) && !placementsOf(state, run.host.id).has(slotOf(run))
         : run.outcome === "started" && isRemoved(state, run.host);
     if (isOrphaned) failRun(context, run, `The trigger no longer runs on ${runHostName(run.host)}`);
   }

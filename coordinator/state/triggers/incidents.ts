@@ -6,7 +6,7 @@ import { CONFIG_DEFAULTS } from "../../../common/config/defaults.js";
 import type { IncidentTimes, TriggerConfig } from "../../../common/config/model.js";
 import type { AffectedCluster, IncidentReport, IncidentPhase } from "../../../common/model/incident.js";
 import { incidentText } from "../../../common/display/incident-text.js";
-import { MAX_INCIDENTS, MAX_INCIDENT_NOTIFICATIONS } from "../bounds.js";
+import { MAX_CLOSED_INCIDENTS, MAX_INCIDENT_NOTIFICATIONS } from "../bounds.js";
 import { ACCEPTED, refused } from "../context.js";
 import type { ApplyContext } from "../context.js";
 import { allows } from "../features.js";
@@ -40,7 +40,7 @@ export function updateIncidents(context: ApplyContext): void {
   );
   if (touched.size === 0 && changed.length === 0) return;
   const healthOf: HealthOf = (name) =>
-    summarizeHealth(state, name, clusterConfig(state, name) === undefined ? [] : clusterNodes(state, name));
+    clusterHealth(state, name, clusterConfig(state, name) === undefined ? [] : clusterNodes(state, name));
   for (const incident of changed) {
     advance(context, incident, healthOf);
     for (const { name } of incident.clusters) touched.delete(name);
@@ -55,7 +55,6 @@ export function clustersOfDueIncidents(state: IncidentState, nowMs: number): rea
   );
 }
 
-/** The entry's author acknowledges the incident. */
 type AcknowledgeIncidentCommand = {
   readonly type: "acknowledgeIncident";
   readonly id: string;
@@ -72,16 +71,14 @@ export function acknowledgeIncident(
   if (incident === undefined) return refused("NOT_FOUND", `Incident ${id} not found`);
   if (incident.closedAtMs !== null) return refused("CONFLICT", `Incident ${id} is already resolved`);
   // The current state becomes the baseline for updates, because the operator has seen it.
-  const now = incident.clusters.map(({ name }) => summarizeHealth(state, name, clusterNodes(state, name)));
+  const now = incident.clusters.map(({ name }) => clusterHealth(state, name, clusterNodes(state, name)));
   notify(context, { ...incident, acknowledged: { by, atMs, untilMs } }, "acknowledged", now);
   return ACCEPTED;
 }
 
 /** The clusters of an incident that are affected now. Its record holds each one at its worst instead. */
 export function affectedClusters(state: StateView, { clusters }: IncidentRecord): readonly AffectedCluster[] {
-  return clusters
-    .map(({ name }) => summarizeHealth(state, name, clusterNodes(state, name)))
-    .filter(isAffected);
+  return clusters.map(({ name }) => clusterHealth(state, name, clusterNodes(state, name))).filter(isAffected);
 }
 
 /** What a message about the incident would contain now. */
@@ -124,7 +121,7 @@ function openOrJoin(context: ApplyContext, name: string, healthOf: HealthOf): vo
   };
   advance(context, incident, healthOf);
   const closed = [...state.incidents.values()].filter(({ closedAtMs }) => closedAtMs !== null);
-  for (const oldest of closed.slice(0, Math.max(0, closed.length - MAX_INCIDENTS)))
+  for (const oldest of closed.slice(0, Math.max(0, closed.length - MAX_CLOSED_INCIDENTS)))
     state.incidents.delete(oldest.id);
 }
 
@@ -138,9 +135,9 @@ function advance(
   const { state, atMs } = context;
   const now = before.clusters.map(({ name }) => healthOf(name));
   const isHealthy = !now.some(isAffected);
-  const notifiedSeverity = ({ name }: AffectedCluster): number => before.told[name] ?? 0;
+  const baselineOf = ({ name }: AffectedCluster): number => before.told[name] ?? 0;
   const worse = now
-    .filter((each) => severityOf(each) > notifiedSeverity(each) || hasUnreportedFailures(before, each))
+    .filter((each) => severityOf(each) > baselineOf(each) || hasUnreportedFailures(before, each))
     .map(severityOf);
   const [first = before.clusters[0], ...others] = before.clusters.map((worst, at) => worseOf(worst, now[at]));
   // A switchover briefly degrades the replicas. A node that goes down soon after must not inherit that start time.
@@ -166,9 +163,7 @@ function advance(
     // A partial recovery lowers the baseline, so a relapse is reported. A full one does not, so flapping is not.
     told: isHealthy
       ? before.told
-      : Object.fromEntries(
-          now.map((each) => [each.name, Math.min(notifiedSeverity(each), severityOf(each))]),
-        ),
+      : Object.fromEntries(now.map((each) => [each.name, Math.min(baselineOf(each), severityOf(each))])),
     ...(before.reported === undefined || isHealthy ? {} : { reported: afterRecovery(before, now) }),
   };
   state.incidents.set(incident.id, incident);
@@ -284,9 +279,7 @@ function notify(
   const incident = isFirst ? { ...before, firstReportedMs: atMs } : before;
   const { id } = incident;
   const news = reportOf(state, incident, phase, now);
-  const triggers = triggersOf(state, incident).filter((trigger) =>
-    shouldNotify(trigger, phase, incident, atMs),
-  );
+  const triggers = triggersOf(state, incident).filter((trigger) => receives(trigger, phase, incident, atMs));
   const resetsBaseline = phase === "opened" || phase === "worse" || phase === "acknowledged";
   const notified: IncidentRecord = {
     ...incident,
@@ -294,13 +287,10 @@ function notify(
       ? { worse: null, told: Object.fromEntries(now.map((each) => [each.name, severityOf(each)])) }
       : {}),
     ...(resetsBaseline && allows(state, "incidentUpdates") ? { reported: reportedOf(now) } : {}),
-    news: [
-      ...trimNotifications(incident.news),
-      { phase, atMs, triggers: triggers.map((trigger) => trigger.id) },
-    ],
+    news: [...trimHistory(incident.news), { phase, atMs, triggers: triggers.map((trigger) => trigger.id) }],
   };
   state.incidents.set(id, notified);
-  const cluster = incidentClusterOf(state, incident);
+  const cluster = homeClusterOf(state, incident);
   // One event per cluster, because a reader may be authorized for only some of them.
   for (const each of news.clusters) {
     const message = incidentText({ ...news, clusters: [each] }, atMs).text;
@@ -333,13 +323,13 @@ function reportOf(
 }
 
 /** Evicts only updates and acknowledgements. The other records determine which triggers get the resolution. */
-function trimNotifications(news: IncidentRecord["news"]): IncidentRecord["news"] {
+function trimHistory(news: IncidentRecord["news"]): IncidentRecord["news"] {
   if (news.length < MAX_INCIDENT_NOTIFICATIONS) return news;
   const evictAt = news.findIndex(({ phase }) => phase === "worse" || phase === "acknowledged");
   return news.toSpliced(evictAt, 1);
 }
 
-function shouldNotify(
+function receives(
   trigger: TriggerConfig,
   phase: IncidentPhase,
   incident: IncidentRecord,
@@ -352,16 +342,13 @@ function shouldNotify(
 }
 
 /** The cluster whose triggers and timers apply to the incident: the first one that is still configured. */
-export function incidentClusterOf(
-  { config }: Pick<StateView, "config">,
-  { clusters }: IncidentRecord,
-): string {
+export function homeClusterOf({ config }: Pick<StateView, "config">, { clusters }: IncidentRecord): string {
   const home = clusters.find(({ name }) => clusterConfig({ config }, name) !== undefined) ?? clusters[0];
   return home.name;
 }
 
 function triggersOf(state: Pick<StateView, "config">, incident: IncidentRecord): readonly TriggerConfig[] {
-  return incidentTriggers(state, incidentClusterOf(state, incident));
+  return incidentTriggers(state, homeClusterOf(state, incident));
 }
 
 export function incidentTriggers(
@@ -372,7 +359,7 @@ export function incidentTriggers(
 }
 
 function timesOf(state: Pick<StateView, "config">, incident: IncidentRecord): IncidentTimes {
-  return clusterConfig(state, incidentClusterOf(state, incident))?.incidents ?? CONFIG_DEFAULTS.incidents;
+  return clusterConfig(state, homeClusterOf(state, incident))?.incidents ?? CONFIG_DEFAULTS.incidents;
 }
 
 /** A key that is equal for clusters with the same incident triggers and timers. */
@@ -381,7 +368,7 @@ function audienceOf(state: Pick<StateView, "config">, cluster: string): string {
   return stableJson([times, incidentTriggers(state, cluster)]);
 }
 
-function summarizeHealth(
+function clusterHealth(
   state: Pick<StateView, "featureLevel">,
   name: string,
   all: readonly NodeRecord[],

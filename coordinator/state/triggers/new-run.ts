@@ -1,4 +1,3 @@
-/** Helpers for creating run records. */
 import type { ApplyContext } from "../context.js";
 import type { RunRecord, StateView, TriggerEventData } from "../model.js";
 import { activeAddrs, allAddrs } from "../state.js";

@@ -26,7 +26,7 @@ export class RunRecords extends Map<string, RunRecord> {
     return this.#open;
   }
 
-  /** The newest run of each trigger on each host. Key: `runSlotOf()`. */
+  /** The newest run of each trigger on each host. Key: `slotOf()`. */
   get newest(): ReadonlyMap<string, RunRecord> {
     return this.#newest;
   }
@@ -40,29 +40,28 @@ export class RunRecords extends Map<string, RunRecord> {
    * running totals, because it is called for every finished run, thousands of times during a log replay.
    */
   dropOldest(cluster: string, count: number, maxSize: number): void {
-    const indexed = this.#byCluster.get(cluster);
-    if (indexed === undefined) return;
-    for (const run of indexed.runs.values()) {
-      if (indexed.finishedCount <= 1 || (indexed.finishedCount <= count && indexed.finishedSize <= maxSize))
-        return;
+    const group = this.#byCluster.get(cluster);
+    if (group === undefined) return;
+    for (const run of group.runs.values()) {
+      if (group.finishedCount <= 1 || (group.finishedCount <= count && group.finishedSize <= maxSize)) return;
       if (isFinished(run)) this.delete(run.id);
     }
   }
 
   override set(id: string, run: RunRecord): this {
-    const slot = runSlotOf(run);
+    const slot = slotOf(run);
     if (!this.has(id) || this.#newest.get(slot)?.id === id) this.#newest.set(slot, run);
     if (isFinished(run)) this.#open.delete(id);
     else this.#open.set(id, run);
-    const indexed = this.#byCluster.get(run.cluster) ?? {
+    const group = this.#byCluster.get(run.cluster) ?? {
       runs: new Map(),
       finishedCount: 0,
       finishedSize: 0,
     };
-    this.#byCluster.set(run.cluster, indexed);
-    count(indexed, this.get(id), -1);
-    count(indexed, run, 1);
-    indexed.runs.set(id, run);
+    this.#byCluster.set(run.cluster, group);
+    count(group, this.get(id), -1);
+    count(group, run, 1);
+    group.runs.set(id, run);
     return super.set(id, run);
   }
 
@@ -74,9 +73,9 @@ export class RunRecords extends Map<string, RunRecord> {
     if (ofCluster !== undefined) count(ofCluster, run, -1);
     ofCluster?.runs.delete(id);
     if (ofCluster?.runs.size === 0) this.#byCluster.delete(run.cluster);
-    const slot = runSlotOf(run);
+    const slot = slotOf(run);
     if (this.#newest.get(slot)?.id === id) {
-      const before = this.ofCluster(run.cluster).findLast((each) => runSlotOf(each) === slot);
+      const before = this.ofCluster(run.cluster).findLast((each) => slotOf(each) === slot);
       if (before === undefined) this.#newest.delete(slot);
       else this.#newest.set(slot, before);
     }
@@ -88,18 +87,14 @@ function isFinished({ outcome }: RunRecord): boolean {
   return outcome !== "pending" && outcome !== "started";
 }
 
-function count(indexed: ClusterRuns, run: RunRecord | undefined, sign: 1 | -1): void {
+function count(group: ClusterRuns, run: RunRecord | undefined, sign: 1 | -1): void {
   if (run === undefined || !isFinished(run)) return;
-  indexed.finishedCount += sign;
-  indexed.finishedSize += sign * sizeOfRecord(run);
+  group.finishedCount += sign;
+  group.finishedSize += sign * sizeOfRecord(run);
 }
 
 /** A key that identifies a trigger and, if it has one, the host that it runs on. */
-export function runSlotOf({
-  cluster,
-  trigger,
-  host,
-}: Pick<RunRecord, "cluster" | "trigger" | "host">): string {
+export function slotOf({ cluster, trigger, host }: Pick<RunRecord, "cluster" | "trigger" | "host">): string {
   return host === undefined ? `${cluster}/${trigger}` : `${cluster}/${trigger} ${runHostName(host)}`;
 }
 

@@ -7,7 +7,7 @@ import { encodeCommand } from "../../../coordinator/state/codec.js";
 import type { Command } from "../../../coordinator/state/commands.js";
 import { FEATURE_LEVEL } from "../../../coordinator/state/features.js";
 import { AgentRunDispatcher } from "../../../coordinator/triggers/agent-runs.js";
-import { ownershipOfRun } from "../../../coordinator/triggers/run-owners.js";
+import { ownerOfRun } from "../../../coordinator/triggers/run-owners.js";
 import { startTriggerRunner } from "../../../coordinator/triggers/runner.js";
 import { clusterOf, triggerOf } from "../../support/cluster-config.js";
 import { pick } from "../failover/fault-timing.js";
@@ -177,8 +177,8 @@ class TriggerWorld {
       env: {},
       dir: "",
       owner: `coordinator:${id}#${++this.#processCount}`,
-      placeOf: (each) =>
-        ownershipOfRun(each, {
+      ownershipOf: (each) =>
+        ownerOfRun(each, {
           ownId: id,
           isLeader: isLeader(),
           presenceOf,
