@@ -44,16 +44,15 @@ function compare(before: Side, after: Side, path: readonly PathSegment[], change
     return;
   }
   if (isDeepStrictEqual(before.shown, after.shown)) return;
-  const pathText = formatPath(path);
+  const name = formatPath(path);
   const show = (side: Side): JsonValue => describeWithoutSecrets(side.shown ?? side.complete ?? null, path);
   const [oldValue, newValue] = [show(before), show(after)];
-  if (before.complete === undefined)
-    changes.push({ kind: "add", path: pathText, before: null, after: newValue });
+  if (before.complete === undefined) changes.push({ kind: "add", path: name, before: null, after: newValue });
   else if (after.complete === undefined)
-    changes.push({ kind: "remove", path: pathText, before: oldValue, after: null });
+    changes.push({ kind: "remove", path: name, before: oldValue, after: null });
   else {
     const shown = isDeepStrictEqual(oldValue, newValue) ? "(changed, not shown)" : newValue;
-    changes.push({ kind: "change", path: pathText, before: oldValue, after: shown });
+    changes.push({ kind: "change", path: name, before: oldValue, after: shown });
   }
 }
 

@@ -69,8 +69,7 @@ export function readDaemonSections(path: string, env: Environment = process.env)
 }
 
 /**
- * Parses and validates a configuration text. `fileName` is used in messages and, if it is absolute, to resolve relative
- * paths.
+ * Parses and validates a text. `fileName` appears in messages and, if absolute, anchors relative paths.
  * @throws ConfigError that lists all problems
  */
 export function parseConfigText(text: string, fileName: string, env: Environment = process.env): FileConfig {

@@ -12,13 +12,7 @@ export type Preprocessed = {
 };
 
 /** Common misspellings of section names. They are never treated as top-level clusters. */
-const MISSPELT_SECTIONS: ReadonlySet<string> = new Set([
-  "cluster",
-  "balancer",
-  "transport",
-  "coordinators",
-  "agents",
-]);
+const TYPOS: ReadonlySet<string> = new Set(["cluster", "balancer", "transport", "coordinators", "agents"]);
 
 /**
  * Converts parsed YAML to the layout that the schema expects. Drops keys without a value, and `x-` keys that only hold
@@ -27,29 +21,24 @@ const MISSPELT_SECTIONS: ReadonlySet<string> = new Set([
  */
 export function preprocess(data: JsonObject, anchorKeys: ReadonlySet<string>): Preprocessed {
   const sections: Record<string, JsonValue> = {};
-  const topLevelClusters: Record<string, JsonValue> = {};
+  const topLevel: Record<string, JsonValue> = {};
   const isInUse = anchorKeys.size === 0 ? () => true : realClusterTest(data, anchorKeys);
   for (const [key, value] of Object.entries(data)) {
-    if (isTopLevelCluster(key, value) && (!anchorKeys.has(key) || isInUse(key)))
-      topLevelClusters[key] = value;
+    if (isTopLevelCluster(key, value) && (!anchorKeys.has(key) || isInUse(key))) topLevel[key] = value;
     else if (yamlValue(value) !== null && !isExtensionKey(key)) sections[key] = withoutEmpty(value, [key]);
   }
-  const nestedClusters = sections["clusters"] ?? {};
+  const nested = sections["clusters"] ?? {};
   // A name defined in both places stays at the top level, where the schema reports it as an unknown key.
-  const clashes = Object.keys(topLevelClusters).filter(
-    (key) => isObject(nestedClusters) && Object.hasOwn(nestedClusters, key),
-  );
+  const clashes = Object.keys(topLevel).filter((key) => isObject(nested) && Object.hasOwn(nested, key));
   const moved = new Set(
-    Object.keys(topLevelClusters).filter(
-      (key) => !isObject(nestedClusters) || !Object.hasOwn(nestedClusters, key),
-    ),
+    Object.keys(topLevel).filter((key) => !isObject(nested) || !Object.hasOwn(nested, key)),
   );
-  for (const key of clashes) sections[key] = topLevelClusters[key] ?? null;
-  if (moved.size > 0 && isObject(nestedClusters)) {
+  for (const key of clashes) sections[key] = topLevel[key] ?? null;
+  if (moved.size > 0 && isObject(nested)) {
     const clusters = Object.fromEntries(
-      [...moved].map((key) => [key, withoutEmpty(topLevelClusters[key] ?? null, ["clusters", key])]),
+      [...moved].map((key) => [key, withoutEmpty(topLevel[key] ?? null, ["clusters", key])]),
     );
-    sections["clusters"] = { ...nestedClusters, ...clusters };
+    sections["clusters"] = { ...nested, ...clusters };
   }
   return {
     data: sections,
@@ -72,12 +61,12 @@ function realClusterTest(data: JsonObject, anchorKeys: ReadonlySet<string>): (ke
     isObject(value) ? value[key] : undefined;
   const valuesOf = (value: JsonValue | undefined): JsonValue[] =>
     typeof value === "object" && value !== null ? Object.values(value) : [];
-  const topLevelClusters = Object.entries(data).filter(
+  const topLevel = Object.entries(data).filter(
     ([key, value]) => !anchorKeys.has(key) && isTopLevelCluster(key, value),
   );
-  const clusters = [...valuesOf(data["clusters"]), ...topLevelClusters.map(([, value]) => value)];
+  const clusters = [...valuesOf(data["clusters"]), ...topLevel.map(([, value]) => value)];
   const balancers = [data, ...clusters].flatMap((owner) => valuesOf(childOf(owner, "balancers")));
-  const referencedNames = new Set([
+  const usedNames = new Set([
     ...balancers.flatMap((balancer) => childOf(balancer, "clusters")),
     ...valuesOf(childOf(data["agent"], "nodes")).map((node) => childOf(node, "cluster")),
   ]);
@@ -85,7 +74,7 @@ function realClusterTest(data: JsonObject, anchorKeys: ReadonlySet<string>): (ke
   return (key) => {
     const nodes = childOf(data[key], "nodes");
     return (
-      referencedNames.has(key) ||
+      usedNames.has(key) ||
       (Array.isArray(nodes) && nodes.length > 0 && !nodeLists.has(JSON.stringify(nodes)))
     );
   };
@@ -94,12 +83,12 @@ function realClusterTest(data: JsonObject, anchorKeys: ReadonlySet<string>): (ke
 function isTopLevelCluster(key: string, value: JsonValue): boolean {
   // Files that predate the section may have a cluster named "notifications".
   const isSection = TOP_LEVEL_KEYS.includes(key) && key !== "notifications";
-  if (isSection || MISSPELT_SECTIONS.has(key) || !isObject(value)) return false;
+  if (isSection || TYPOS.has(key) || !isObject(value)) return false;
   return parseClusterType(value["type"]) !== null;
 }
 
 /** The keys of these mappings are user-chosen names, so an empty value is an error, not an omitted setting. */
-const NAME_KEYED_SECTIONS: ReadonlySet<string> = new Set([
+const NAME_KEYED: ReadonlySet<string> = new Set([
   "clusters",
   "balancers",
   "notifications",
@@ -119,8 +108,7 @@ function withoutEmpty(value: JsonValue, path: readonly PathSegment[]): JsonValue
     return (value as readonly JsonValue[]).map((item, index) => withoutEmpty(item, [...path, index]));
   // A health check may legitimately expect a null value.
   if (!isObject(value) || path.includes("health_checks")) return value;
-  const isNameKeyed =
-    NAME_KEYED_SECTIONS.has(String(path.at(-1))) && !NAME_KEYED_SECTIONS.has(String(path.at(-2)));
+  const isNameKeyed = NAME_KEYED.has(String(path.at(-1))) && !NAME_KEYED.has(String(path.at(-2)));
   const kept = Object.entries(value).filter(([, item]) => isNameKeyed || yamlValue(item) !== null);
   return Object.fromEntries(kept.map(([key, item]) => [key, withoutEmpty(item, [...path, key])]));
 }
