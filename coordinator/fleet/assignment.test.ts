@@ -28,7 +28,7 @@ function summarizePlan({ state }: Pick<ManualState, "state">, agents: readonly P
   for (const agent of agents) assignmentPlan.setAgent(agent.id, agent);
   const nodes = [...state.nodes];
   return {
-    beside: new Map(
+    localAgents: new Map(
       nodes
         .map(([key, node]) => [key, assignmentPlan.localAgentOf(node)] as const)
         .filter(([, id]) => id !== null),
@@ -53,12 +53,12 @@ test("an agent is local to the nodes that it declared and to those on its addres
   state.add(["10.0.0.1:80", "10.0.0.2:80", "[2001:db8::1]:80", "A2.example:80", "10.0.0.3:80"]);
   state.add(["10.0.0.9:80"], "a1");
 
-  const { beside, work } = summarizePlan(state, [
+  const { localAgents, work } = summarizePlan(state, [
     plannedAgent("a1", { addresses: ["10.0.0.1", "2001:0db8:0:0:0:0:0:1"] }),
     plannedAgent("a2", { host: "a2.Example", addresses: ["10.0.0.2", "10.0.0.9"] }),
   ]);
 
-  assert.deepEqual(Object.fromEntries(beside), {
+  assert.deepEqual(Object.fromEntries(localAgents), {
     "web/10.0.0.1:80": "a1",
     "web/10.0.0.2:80": "a2",
     "web/[2001:db8::1]:80": "a1",
@@ -76,9 +76,9 @@ test("loopback and unix addresses belong to the agent in the coordinator's own n
   const alone = summarizePlan(state, [elsewhere]);
   const together = summarizePlan(state, [elsewhere, plannedAgent("a2", { networkIdentity: "net-here" })]);
 
-  assert.equal(alone.beside.size, 0);
-  assert.deepEqual(new Set(together.beside.values()), new Set(["a2"]));
-  assert.equal(together.beside.size, 4);
+  assert.equal(alone.localAgents.size, 0);
+  assert.deepEqual(new Set(together.localAgents.values()), new Set(["a2"]));
+  assert.equal(together.localAgents.size, 4);
 });
 
 test("among several agents the connected one with the lowest ID is chosen, regardless of arrival order", () => {
@@ -91,9 +91,9 @@ test("among several agents the connected one with the lowest ID is chosen, regar
     plannedAgent("a", { ...at, isConnected: false }),
   ];
 
-  assert.equal(summarizePlan(state, agents).beside.get("web/10.0.0.1:80"), "b");
-  assert.equal(summarizePlan(state, [...agents].reverse()).beside.get("web/10.0.0.1:80"), "b");
-  assert.equal(summarizePlan(state, agents.slice(2)).beside.get("web/10.0.0.1:80"), "a");
+  assert.equal(summarizePlan(state, agents).localAgents.get("web/10.0.0.1:80"), "b");
+  assert.equal(summarizePlan(state, [...agents].reverse()).localAgents.get("web/10.0.0.1:80"), "b");
+  assert.equal(summarizePlan(state, agents.slice(2)).localAgents.get("web/10.0.0.1:80"), "a");
 });
 
 test("nodes of a cluster without checks are not assigned to their local agent", () => {
@@ -101,9 +101,9 @@ test("nodes of a cluster without checks are not assigned to their local agent", 
   state.checks = [];
   state.add(["10.0.0.1:80"]);
 
-  const { beside, work } = summarizePlan(state, [plannedAgent("a", { addresses: ["10.0.0.1"] })]);
+  const { localAgents, work } = summarizePlan(state, [plannedAgent("a", { addresses: ["10.0.0.1"] })]);
 
-  assert.equal(beside.size, 1);
+  assert.equal(localAgents.size, 1);
   assert.equal(work.size, 0);
 });
 
@@ -156,9 +156,9 @@ test("a loopback address belongs to its declaring agent's network, and a configu
     "web/127.0.0.1:80": "net-here",
     "web/127.0.0.1:90": "net-a1",
   });
-  assert.equal(together.beside.get("web/127.0.0.1:80"), "here");
+  assert.equal(together.localAgents.get("web/127.0.0.1:80"), "here");
   assert.equal(apart.networks.get("web/127.0.0.1:80"), null);
-  assert.equal(apart.beside.has("web/127.0.0.1:80"), false);
+  assert.equal(apart.localAgents.has("web/127.0.0.1:80"), false);
   assert.equal(apart.networks.get("web/127.0.0.1:90"), "net-a1");
 });
 

@@ -11,7 +11,7 @@ import { EnvoyService } from "../deliver/envoy/service.js";
 import { ServiceCatalog } from "../discovery/service-catalog.js";
 import { backupsIn } from "../failover/backups.js";
 import { FailoverManager } from "../failover/failover-manager.js";
-import { ownerOf } from "../members/identity.js";
+import { runOwnerOf } from "../members/identity.js";
 import type { OwnIdentity } from "../members/identity.js";
 import { FleetServer } from "../fleet/agent-streams.js";
 import { Declarations } from "../fleet/declarations.js";
@@ -139,7 +139,7 @@ export function startControlLoops(parts: ControlLoopOptions, closers: Closers): 
     fleet,
     clock,
     headline: parts.headline,
-    owner: ownerOf(parts.identity.self()),
+    owner: runOwnerOf(parts.identity.self()),
     isLeader: () => log.leadership().isLeader,
     logger: logger.child("triggers"),
   });
@@ -214,7 +214,7 @@ function startTriggers(
   const triggers = startTriggerRunner({
     replica,
     isLeader,
-    owner: ownerOf(identity.self()),
+    owner: runOwnerOf(identity.self()),
     ...(membership === null
       ? {}
       : {

@@ -8,7 +8,7 @@ import type { CertificateSummary } from "../../common/grpc/tls-listener.js";
 import type { BoundService } from "../../common/grpc/service.js";
 import { localAddresses } from "../../common/net/host-identity.js";
 import { VERSION } from "../../common/version.js";
-import { advertisedAddress, pageAddress } from "../members/addresses.js";
+import { advertisedAddress, webUiAddress } from "../members/addresses.js";
 import { isLoopbackHost } from "../../common/net/loopback.js";
 import { agentJoins, isJoinedAgent } from "../api/agent-joins.js";
 import { createAccess, tokenReader } from "../api/access/access.js";
@@ -167,7 +167,7 @@ export async function startServers(parts: ServerOptions, closers: Closers): Prom
   if (http !== null) closers.add(() => http.close());
   if (http !== null && config.http !== null) {
     const { address, publicName } = http;
-    identity.httpAddress = pageAddress({
+    identity.httpAddress = webUiAddress({
       listen: config.http,
       port: Number(/(?<=:)\d+$/.exec(address)?.[0]),
       publicName,

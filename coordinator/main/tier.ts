@@ -13,7 +13,7 @@ import type { DecisionLoop } from "../decide/loop/decision-loop.js";
 import type { ReplicatedLog } from "../log/replicated-log.js";
 import { MAX_FRAME_BYTES } from "../log/transport/codec.js";
 import type { Replica } from "../replica/replica.js";
-import { answerJoin } from "../members/answer-join.js";
+import { handleJoin } from "../members/answer-join.js";
 import { answerForwarded } from "../api/rpc/forward-to-leader.js";
 import type { Founder, FoundingView } from "../members/founding.js";
 import { founderOf } from "../members/identity.js";
@@ -21,9 +21,9 @@ import type { EnvoyService } from "../deliver/envoy/service.js";
 import { identifyProcess } from "../../common/process/processes.js";
 import type { BalancerSyncStatus } from "../deliver/sync-status.js";
 import { localProxiesToWire } from "../deliver/local-proxies.js";
-import type { LivingMember } from "../members/identity.js";
-import { Chronicle } from "../members/chronicle.js";
-import { introductions } from "../members/introduction.js";
+import type { RunningMember } from "../members/identity.js";
+import { LeaderHistory } from "../members/chronicle.js";
+import { introduceHandler } from "../members/introduction.js";
 import { MemberKeeper } from "../members/member-keeper.js";
 import type { MemberClients } from "../members/member-clients.js";
 import { VoteReceiver } from "../decide/loop/vote-receiver.js";
@@ -36,7 +36,7 @@ import type { EnrollOptions } from "../setup/enroll-service.js";
 import type { ToldProxies } from "../decide/loop/vote-receiver.js";
 
 export type TierOptions = {
-  readonly self: () => LivingMember;
+  readonly self: () => RunningMember;
   readonly clusterId: string;
   /** See `TierFile.incarnation`. */
   readonly incarnation: string;
@@ -121,20 +121,20 @@ export function startTier(options: TierOptions): TierServices {
     clock,
     logger,
   });
-  const chronicle = new Chronicle({ id, log, replica, watch, clock, logger });
+  const chronicle = new LeaderHistory({ id, log, replica, watch, clock, logger });
   const service = bindService(
     TierService,
     {
       report: (requests, context) => receiver.serve(requests, context),
       forwardCall: answerForwarded(control, log),
-      introduce: introductions({
+      introduce: introduceHandler({
         view: () => viewOf(options),
         onView: () => undefined,
         version: self().version,
         passphrase,
       }),
       challenge: async () => passphrase.challenge(),
-      join: (request, context) => answerJoin({ ...options, keeper }, request, context),
+      join: (request, context) => handleJoin({ ...options, keeper }, request, context),
     },
     ["member"],
   );

@@ -3,33 +3,32 @@ import type { ListenConfig } from "../../common/config/model.js";
 
 const WILDCARDS: ReadonlySet<string> = new Set(["0.0.0.0", "::"]);
 
-/** Where others reach a coordinator. `hostAddresses`: those of this host beyond loopback, the best first. */
+/** The address at which others reach a coordinator. `hostAddresses`: this host's non-loopback addresses, best first. */
 export function advertisedAddress(options: {
   readonly listen: ListenConfig;
-  /** The one that port 0 became. */
+  /** The actual port, which differs from `listen.port` if that is 0. */
   readonly port: number;
-  /** What the configuration says; null: nothing. */
+  /** The configured address, if any. */
   readonly advertise: string | null;
   readonly hostAddresses: readonly string[];
 }): string {
   const { listen, port, advertise, hostAddresses } = options;
   if (advertise !== null) return advertise;
   if (!WILDCARDS.has(listen.host)) return hostPort(listen.host, port);
-  // `::` takes both families, so the more usual one is told.
-  const found = hostAddresses.find((address) => isIP(address) === 4) ?? hostAddresses[0];
-  return found === undefined || (listen.host === "0.0.0.0" && isIP(found) !== 4)
-    ? ownAddress(listen, port)
-    : hostPort(found, port);
+  // `::` accepts both families, so prefer the more common IPv4.
+  const best = hostAddresses.find((address) => isIP(address) === 4) ?? hostAddresses[0];
+  return best === undefined || (listen.host === "0.0.0.0" && isIP(best) !== 4)
+    ? sameHostAddress(listen, port)
+    : hostPort(best, port);
 }
 
-/** Where people open the page: by the name that browsers trust, else where others reach this host. */
-export function pageAddress(options: {
+/** The web UI's address: the name in its certificate, or else the host at which agents reach the coordinator. */
+export function webUiAddress(options: {
   readonly listen: ListenConfig;
-  /** The one that port 0 became. */
+  /** The actual port, which differs from `listen.port` if that is 0. */
   readonly port: number;
-  /** Of the page's own certificate; null: it has none. */
+  /** Null if the web UI has no certificate of its own. */
   readonly publicName: string | null;
-  /** Where agents reach the coordinator. */
   readonly agentAddress: string;
 }): string {
   const { listen, port, publicName, agentAddress } = options;
@@ -38,8 +37,8 @@ export function pageAddress(options: {
   return agentAddress.replace(/:\d+$/, `:${port}`);
 }
 
-/** Where a program on the same host reaches it. */
-export function ownAddress({ host }: ListenConfig, port: number): string {
+/** The address at which a program on the same host reaches this listener. */
+export function sameHostAddress({ host }: ListenConfig, port: number): string {
   return hostPort(host === "0.0.0.0" ? "127.0.0.1" : host === "::" ? "::1" : host, port);
 }
 

@@ -9,8 +9,8 @@ import { addsItself } from "../log/etcd/members.js";
 import type { ReplicatedLog } from "../log/replicated-log.js";
 import type { Replica } from "../replica/replica.js";
 import type { Founder } from "./founding.js";
-import { assertSpeaksForItself, decodeMember, founderOf } from "./identity.js";
-import type { LivingMember } from "./identity.js";
+import { assertCertifiedAs, decodeMember, founderOf } from "./identity.js";
+import type { RunningMember } from "./identity.js";
 import { joinSubject } from "./join-tier.js";
 import { caFingerprintOf, verifyJoinToken } from "../../common/auth/join-token.js";
 import type { JoinToken } from "../../common/auth/join-token.js";
@@ -22,10 +22,10 @@ import { tierSecret } from "./tier-secret.js";
 import type { TierWatch } from "./tier-watch.js";
 import { leaderCalls, withLeader } from "./with-leader.js";
 
-export type AnswerJoinOptions = {
-  readonly self: () => LivingMember;
+export type JoinHandlerOptions = {
+  readonly self: () => RunningMember;
   readonly clusterId: string;
-  /** As `TierFile.incarnation`. */
+  /** See `TierFile.incarnation`. */
   readonly incarnation: string;
   readonly log: ReplicatedLog;
   readonly replica: Replica;
@@ -38,15 +38,15 @@ export type AnswerJoinOptions = {
   readonly logger: Logger;
 };
 
-/** A new coordinator may have to wait for a leader and for a change of the members that is under way. */
-const JOIN_PATIENCE_MS = 10_000;
+/** A join may have to wait for an election, and for a membership change in progress. */
+const LEADER_WAIT_MS = 10_000;
 
 /**
- * Answers a coordinator that wants to join, on whichever member it asks: the leader lets it in.
+ * Handles a coordinator's join request on any member. A follower forwards it to the leader.
  * @throws ClusterduckError NOT_ADMITTED, PERMISSION_DENIED, CONFLICT, INVALID_ARGUMENT, UNREACHABLE
  */
-export async function answerJoin(
-  options: AnswerJoinOptions,
+export async function handleJoin(
+  options: JoinHandlerOptions,
   request: JoinRequest,
   context: CallContext,
 ): Promise<MessageInitShape<typeof JoinResponseSchema>> {
@@ -55,7 +55,7 @@ export async function answerJoin(
   const member = decodeMember(request.member);
   const subject = joinSubject(member, request.token);
   const caller = request.isForwarded ? request.forwardedBy : member.id;
-  assertSpeaksForItself(caller, context.identity);
+  assertCertifiedAs(caller, context.identity);
   if (request.isForwarded && !log.status().members.some((each) => each.id === caller)) {
     throw new ClusterduckError(
       "PERMISSION_DENIED",
@@ -63,46 +63,46 @@ export async function answerJoin(
     );
   }
   const confirmation = passphrase.admit(request.proof, { id: caller, subject }, context);
-  const answer = await withLeader(leaderCalls(options), {
-    local: () => letIn(options, member, request.token),
+  const response = await withLeader(leaderCalls(options), {
+    local: () => addLearner(options, member, request.token),
     remote: async (leader, signal) => {
       if (request.isForwarded)
         throw new ClusterduckError("NOT_LEADER", `Coordinator "${id}" is not the leader`);
-      const where = log.leadership().leaderId ?? "the leader";
-      const proved = await passphrase.prove(leader, where, { id, subject }, { signal });
-      const { $typeName: _, proof: _proof, ...passedOn } = request;
-      const answer = await leader.join(
+      const leaderName = log.leadership().leaderId ?? "the leader";
+      const proved = await passphrase.prove(leader, leaderName, { id, subject }, { signal });
+      const { $typeName: _, proof: _proof, ...forwarded } = request;
+      const response = await leader.join(
         {
-          ...passedOn,
+          ...forwarded,
           isForwarded: true,
           forwardedBy: id,
           ...(proved.proof === undefined ? {} : { proof: proved.proof }),
         },
         { signal },
       );
-      proved.assertConfirmed(answer.confirmation);
-      const { clusterId, incarnation, members, membershipKey } = answer;
+      proved.assertConfirmed(response.confirmation);
+      const { clusterId, incarnation, members, membershipKey } = response;
       return { clusterId, incarnation, members, membershipKey };
     },
-    // Who has joined already is let in again with the same answer.
+    // Joining is idempotent.
     isRepeatable: true,
     isChange: false,
-    patienceMs: request.isForwarded ? 0 : JOIN_PATIENCE_MS,
+    patienceMs: request.isForwarded ? 0 : LEADER_WAIT_MS,
     signal: context.signal,
   });
-  return { ...answer, ...(confirmation === undefined ? {} : { confirmation }) };
+  return { ...response, ...(confirmation === undefined ? {} : { confirmation }) };
 }
 
-/** Makes a new coordinator a learner. @throws ClusterduckError NOT_ADMITTED, CONFLICT, INVALID_ARGUMENT */
-async function letIn(
-  options: AnswerJoinOptions,
-  member: LivingMember,
+/** Runs on the leader. @throws ClusterduckError NOT_ADMITTED, CONFLICT, INVALID_ARGUMENT */
+async function addLearner(
+  options: JoinHandlerOptions,
+  member: RunningMember,
   tokenText: string,
 ): Promise<{ clusterId: string; incarnation: string; members: Founder[]; membershipKey: Uint8Array }> {
   const { replica, log, keeper, logger, clusterId, incarnation } = options;
-  // Before anything is recorded of it: an id that was taken in vain is never given again.
+  // With etcd, members add themselves. Refuse before recording, because a recorded ID can never be reused.
   if (log.status().storeSilentMs !== undefined) throw addsItself(member.id);
-  const token = tokenText === "" ? null : tokenFor(options, member, tokenText);
+  const token = tokenText === "" ? null : verifiedTokenFor(options, member, tokenText);
   if (token === null && !options.passphrase.isSet) {
     throw new ClusterduckError(
       "NOT_ADMITTED",
@@ -116,11 +116,11 @@ async function letIn(
   const isMember = (): boolean => log.status().members.some((each) => each.id === member.id);
   if (!isMember()) {
     try {
-      // Of several that join at the same time each waits here for its turn.
+      // Concurrent joins are serialized here.
       await log.changeMembership({ kind: "add", id: member.id, address: member.raftAddress });
       logger.info("tier.member_added", { coordinator: member.id, address: member.raftAddress });
     } catch (thrown) {
-      // It asked twice, and the other question was the first to be answered.
+      // A duplicate of this request may have added the member first.
       if (!isConflict(thrown) || !isMember()) throw thrown;
     }
   }
@@ -139,9 +139,9 @@ function isConflict(thrown: unknown): boolean {
 }
 
 /** @throws ClusterduckError NOT_ADMITTED, INVALID_ARGUMENT */
-function tokenFor(
-  { replica, clock, tls }: AnswerJoinOptions,
-  member: Pick<LivingMember, "id">,
+function verifiedTokenFor(
+  { replica, clock, tls }: JoinHandlerOptions,
+  member: Pick<RunningMember, "id">,
   text: string,
 ): JoinToken {
   const token = verifyJoinToken(text, replica.state.joinSecret, clock.wallMs());

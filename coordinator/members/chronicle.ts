@@ -9,7 +9,7 @@ import { allows } from "../state/features.js";
 import { isOutage } from "../state/tier/leaders.js";
 import type { TierWatch } from "./tier-watch.js";
 
-export type ChronicleOptions = {
+export type LeaderHistoryOptions = {
   readonly id: string;
   readonly log: Pick<ReplicatedLog, "leadership" | "status">;
   readonly replica: Replica;
@@ -18,36 +18,35 @@ export type ChronicleOptions = {
   readonly logger: Logger;
 };
 
-const LOOK_EVERY_MS = 500;
-/** One that leads for less is gone before anybody reads of it. Milliseconds. */
+const POLL_MS = 500;
+/** A shorter leadership is not recorded. */
 const SETTLED_MS = 1_000;
-/** Where leaders come and go, only one that lasts is worth an event: more than so many lately. */
-const LEADERS_MAX = 5;
-const LATELY_MS = 600_000;
-const LASTING_MS = 60_000;
+/** With this many leader changes in the window, only a much longer leadership is recorded. */
+const FLAPPING_LEADERS = 5;
+const FLAPPING_WINDOW_MS = 600_000;
+const SETTLED_WHEN_FLAPPING_MS = 60_000;
 
-/** A time without a leader, as one sees it who is there. Unix milliseconds. */
+/** A period without a leader, as this coordinator observed it. Times are Unix milliseconds. */
 type Outage = {
   readonly fromMs: number;
   readonly missing: Map<string, { fromMs: number; untilMs: number | null }>;
 };
 
 /**
- * Has the log remember what befalls the tier itself: who leads, and when no majority was there. It can be written only
- * once somebody leads again: by the new leader, and by those who saw what was before.
+ * Records leader changes and losses of quorum in the log. Writing needs a leader, so both are recorded afterwards: the
+ * change by the new leader, and the outage by the coordinators that observed it.
  */
-export class Chronicle {
-  readonly #options: ChronicleOptions;
+export class LeaderHistory {
+  readonly #options: LeaderHistoryOptions;
   #cancel: () => void = () => undefined;
   #isClosed = false;
   #outage: Outage | null = null;
-  /** The leader before the present one, or the last one. */
-  #before: string | null = null;
+  #previousLeaderId: string | null = null;
   #leaderId: string | null = null;
-  /** Why that one leads no more, as this one saw it when it took over itself. */
+  /** Why the previous leader stopped leading. Set only if this coordinator took over. */
   #reason = "";
 
-  constructor(options: ChronicleOptions) {
+  constructor(options: LeaderHistoryOptions) {
     this.#options = options;
     this.#schedule();
   }
@@ -59,28 +58,28 @@ export class Chronicle {
 
   #schedule(): void {
     if (this.#isClosed) return;
-    this.#cancel = this.#options.clock.after(LOOK_EVERY_MS, () => {
-      this.#follow();
-      void this.#tell().finally(() => this.#schedule());
+    this.#cancel = this.#options.clock.after(POLL_MS, () => {
+      this.#trackLeader();
+      void this.#record().finally(() => this.#schedule());
     });
   }
 
-  #follow(): void {
+  #trackLeader(): void {
     const { log, id } = this.#options;
     const { leaderId } = log.leadership();
-    if (leaderId === null) this.#noteMissing();
+    if (leaderId === null) this.#trackOutage();
     else if (leaderId !== this.#leaderId) {
-      this.#before = this.#leaderId;
+      this.#previousLeaderId = this.#leaderId;
       this.#leaderId = leaderId;
-      this.#reason = leaderId === id ? this.#whyNoMore(this.#before) : "";
+      this.#reason = leaderId === id ? this.#reasonForChange(this.#previousLeaderId) : "";
     }
   }
 
-  #noteMissing(): void {
+  #trackOutage(): void {
     const { watch, clock } = this.#options;
     const nowMs = clock.wallMs();
     const fromMs = watch.knownAtMs();
-    // Whoever has begun since cannot tell when it was lost.
+    // A coordinator that started during the outage does not know when it began.
     if (fromMs === null) return;
     this.#outage ??= { fromMs, missing: new Map() };
     const { missing } = this.#outage;
@@ -92,9 +91,9 @@ export class Chronicle {
     }
   }
 
-  #whyNoMore(before: string | null): string {
+  #reasonForChange(previousId: string | null): string {
     const { log, clock } = this.#options;
-    const peer = log.status().members.find(({ id }) => id === before);
+    const peer = log.status().members.find(({ id }) => id === previousId);
     if (peer === undefined) return "";
     if (peer.hasHandedOver === true) return "the previous leader transferred leadership";
     if (peer.awayMs === undefined) return "";
@@ -103,9 +102,9 @@ export class Chronicle {
   }
 
   /** Never rejects. */
-  async #tell(): Promise<void> {
+  async #record(): Promise<void> {
     const { replica, logger } = this.#options;
-    const command = this.#news();
+    const command = this.#nextCommand();
     if (command === null) return;
     try {
       await replica.propose(command, `coordinator:${this.#options.id}`);
@@ -114,22 +113,22 @@ export class Chronicle {
     }
   }
 
-  #news(): Command | null {
+  #nextCommand(): Command | null {
     const { id, log, replica, watch, clock } = this.#options;
     const { leaderId, term, isLeader } = log.leadership();
     const { state } = replica;
     if (leaderId === null || !allows(state, "leaderEvents")) return null;
     if (state.leader?.term !== term) {
       const ledMs = watch.leadershipMs();
-      if (!isLeader || ledMs < this.#patienceMs()) return null;
+      if (!isLeader || ledMs < this.#minLeadershipMs()) return null;
       const sinceMs = Math.round(clock.wallMs() - ledMs);
-      const reason = state.leader?.id === this.#before ? this.#reason : "";
+      const reason = state.leader?.id === this.#previousLeaderId ? this.#reason : "";
       return { type: "noteLeader", leaderId: id, term, sinceMs, reason };
     }
     const outage = this.#outage;
     this.#outage = null;
-    const isWorthIt = outage !== null && outage.missing.size > 0 && isOutage(state, outage.fromMs);
-    return isWorthIt ? this.#outageCommand(outage, term) : null;
+    const isReportable = outage !== null && outage.missing.size > 0 && isOutage(state, outage.fromMs);
+    return isReportable ? this.#outageCommand(outage, term) : null;
   }
 
   #outageCommand({ fromMs, missing }: Outage, term: number): Command {
@@ -144,10 +143,10 @@ export class Chronicle {
     return { type: "noteOutage", term, fromMs, missing: absences };
   }
 
-  #patienceMs(): number {
+  #minLeadershipMs(): number {
     const { replica, clock } = this.#options;
-    const sinceMs = clock.wallMs() - LATELY_MS;
-    const lately = replica.state.events.filter(({ type, atMs }) => type === "leader" && atMs > sinceMs);
-    return lately.length < LEADERS_MAX ? SETTLED_MS : LASTING_MS;
+    const sinceMs = clock.wallMs() - FLAPPING_WINDOW_MS;
+    const recent = replica.state.events.filter(({ type, atMs }) => type === "leader" && atMs > sinceMs);
+    return recent.length < FLAPPING_LEADERS ? SETTLED_MS : SETTLED_WHEN_FLAPPING_MS;
   }
 }

@@ -4,13 +4,13 @@ import { test } from "node:test";
 import type { Certificate } from "../../common/tls/certificate.js";
 import { conditionKey } from "../state/tier/conditions.js";
 import type { ConditionRecord, MemberRecord } from "../state/model.js";
-import { conditionNews } from "./condition-watch.js";
-import type { KnownAgent, Sight } from "./condition-watch.js";
+import { nextConditionCommand } from "./condition-watch.js";
+import type { AgentCertificateInfo, ConditionInputs } from "./condition-watch.js";
 import type { MemberHealth } from "./tier-health.js";
 
 const DAY_MS = 86_400_000;
 const NOW_MS = 1_000 * DAY_MS;
-const SIGHT: Sight = {
+const INPUTS: ConditionInputs = {
   id: "c1",
   isLeader: true,
   members: [],
@@ -30,63 +30,67 @@ function certificate(commonName: string, endsInDays: number): Certificate {
   return { identity: null, commonName, notBeforeMs, notAfterMs } as unknown as Certificate;
 }
 
-/** What is told until there is no more news, and how the log knows it then. */
-function tell(sight: Partial<Sight>, known: readonly ConditionRecord[] = []) {
+/** Applies commands until the log is up to date. Returns what was reported, and the recorded conditions. */
+function reconcile(inputs: Partial<ConditionInputs>, known: readonly ConditionRecord[] = []) {
   const conditions = new Map(known.map((each) => [conditionKey(each), each]));
   const members = new Map(
     ["c1", "c2"].map((id) => [id, { id, removedAtMs: null } as unknown as MemberRecord]),
   );
   const told: string[] = [];
   for (let round = 0; round < 10; round++) {
-    const news = conditionNews({ conditions, members }, { ...SIGHT, ...sight });
-    if (news?.type !== "noteCondition") return { told, known: [...conditions.values()] };
-    const key = conditionKey(news.condition);
-    told.push(`${news.isOver ? "over" : "begun"}: ${key}`);
-    if (news.isOver) conditions.delete(key);
-    else conditions.set(key, news.condition);
+    const command = nextConditionCommand({ conditions, members }, { ...INPUTS, ...inputs });
+    if (command?.type !== "noteCondition") return { told, known: [...conditions.values()] };
+    const key = conditionKey(command.condition);
+    told.push(`${command.isOver ? "over" : "begun"}: ${key}`);
+    if (command.isOver) conditions.delete(key);
+    else conditions.set(key, command.condition);
   }
   return assert.fail(`there is always more to tell: ${told.join(", ")}`);
 }
 
-test("the leader tells of a member that is gone for ten seconds, and when it answers again", () => {
-  assert.deepEqual(tell({ members: [health("c2", "missing", 9_000)] }).told, []);
-  assert.deepEqual(tell({ isLeader: false, members: [health("c2", "missing", 60_000)] }).told, []);
+test("the leader records a member that is missing for ten seconds, and its return", () => {
+  assert.deepEqual(reconcile({ members: [health("c2", "missing", 9_000)] }).told, []);
+  assert.deepEqual(reconcile({ isLeader: false, members: [health("c2", "missing", 60_000)] }).told, []);
 
-  const gone = tell({ members: [health("c2", "missing", 10_000)] });
+  const gone = reconcile({ members: [health("c2", "missing", 10_000)] });
   assert.deepEqual(gone.told, ["begun: coordinator c2"]);
-  assert.deepEqual(tell({ members: [health("c2", "missing", 1_000)] }, gone.known).told, []);
-  assert.deepEqual(tell({ members: [health("c2", "unknown", 0)] }, gone.known).told, []);
-  assert.deepEqual(tell({ members: [health("c2", "answers", 0)] }, gone.known).told, [
+  assert.deepEqual(reconcile({ members: [health("c2", "missing", 1_000)] }, gone.known).told, []);
+  assert.deepEqual(reconcile({ members: [health("c2", "unknown", 0)] }, gone.known).told, []);
+  assert.deepEqual(reconcile({ members: [health("c2", "answers", 0)] }, gone.known).told, [
     "over: coordinator c2",
   ]);
 });
 
-test("nobody tells of one that is no member any more", () => {
-  assert.deepEqual(tell({ members: [health("c9", "missing", 60_000)] }).told, []);
+test("a missing coordinator that is not a member is not recorded", () => {
+  assert.deepEqual(reconcile({ members: [health("c9", "missing", 60_000)] }).told, []);
 });
 
-test("the leader tells of an agent's certificate, and that it is renewed only when the agent shows another one", () => {
+test("the leader records an agent's expiring certificate, and resolves it only when the agent presents a new one", () => {
   const agent = (endsInDays: number, isConnected = true) =>
-    ({ id: "a1", isConnected, certificate: certificate("a1", endsInDays) }) satisfies KnownAgent;
+    ({ id: "a1", isConnected, certificate: certificate("a1", endsInDays) }) satisfies AgentCertificateInfo;
 
-  const ending = tell({ agents: [agent(5)] });
+  const ending = reconcile({ agents: [agent(5)] });
 
   assert.deepEqual(ending.told, ['begun: certificate agent "a1"']);
-  assert.deepEqual(tell({ isLeader: false, agents: [agent(5)] }).told, []);
-  for (const away of [[], [agent(5, false)]]) assert.deepEqual(tell({ agents: away }, ending.known).told, []);
-  assert.deepEqual(tell({ agents: [agent(365)] }, ending.known).told, ['over: certificate agent "a1"']);
+  assert.deepEqual(reconcile({ isLeader: false, agents: [agent(5)] }).told, []);
+  for (const away of [[], [agent(5, false)]])
+    assert.deepEqual(reconcile({ agents: away }, ending.known).told, []);
+  assert.deepEqual(reconcile({ agents: [agent(365)] }, ending.known).told, ['over: certificate agent "a1"']);
 });
 
-test("each tells of its own certificate, and the leader of the authority's", () => {
+test("each coordinator records its own expiring certificate, and the leader records the CA's", () => {
   const [own, authority] = [certificate("c1", 5), certificate("CA", 5)];
 
-  const follower = tell({ isLeader: false, own, authorities: [authority] });
-  const leader = tell({ own, authorities: [authority] });
+  const follower = reconcile({ isLeader: false, own, authorities: [authority] });
+  const leader = reconcile({ own, authorities: [authority] });
 
   assert.deepEqual(follower.told, ['begun: certificate "c1"']);
   assert.deepEqual(leader.told, ['begun: certificate "c1"', 'begun: certificate "CA"']);
   const renewed = { own: certificate("c1", 365), authorities: [authority, certificate("CA", 3_650)] };
-  assert.deepEqual(tell({ ...renewed, isLeader: false }, leader.known).told, ['over: certificate "c1"']);
-  assert.deepEqual(tell(renewed, leader.known).told, ['over: certificate "c1"', 'over: certificate "CA"']);
-  assert.deepEqual(tell({ id: "c2", isLeader: false }, leader.known).told, []);
+  assert.deepEqual(reconcile({ ...renewed, isLeader: false }, leader.known).told, ['over: certificate "c1"']);
+  assert.deepEqual(reconcile(renewed, leader.known).told, [
+    'over: certificate "c1"',
+    'over: certificate "CA"',
+  ]);
+  assert.deepEqual(reconcile({ id: "c2", isLeader: false }, leader.known).told, []);
 });

@@ -14,11 +14,10 @@ import type { ConditionRecord, StateView } from "../state/model.js";
 import type { MemberHealth } from "./tier-health.js";
 import type { TierWatch } from "./tier-watch.js";
 
-/** As far as its certificate goes. */
-export type KnownAgent = {
+export type AgentCertificateInfo = {
   readonly id: string;
   readonly isConnected: boolean;
-  /** That it is connected with; left out: it shows none. */
+  /** The certificate of the agent's connection. Absent without TLS. */
   readonly certificate?: Pick<Certificate, "notBeforeMs" | "notAfterMs">;
 };
 
@@ -27,7 +26,7 @@ export type ConditionWatchOptions = {
   readonly log: Pick<ReplicatedLog, "leadership">;
   readonly replica: Pick<Replica, "state" | "propose">;
   readonly watch: Pick<TierWatch, "members">;
-  readonly agents: () => readonly KnownAgent[];
+  readonly agents: () => readonly AgentCertificateInfo[];
   readonly tls: Pick<TlsSource, "material"> | null;
   /** Finds the expiring and renewed certificates of nodes. */
   readonly nodeCertificates: {
@@ -38,35 +37,35 @@ export type ConditionWatchOptions = {
   readonly logger: Logger;
 };
 
-const LOOK_EVERY_MS = 1_000;
-/** Whoever is restarted, perhaps as another version, is back sooner. Milliseconds. */
-const GONE_MS = 10_000;
+const POLL_MS = 1_000;
+/** A restart or an upgrade takes less time than this. */
+const MISSING_MIN_MS = 10_000;
 
-/** What this coordinator sees of what it answers for. */
-export type Sight = {
+/** This coordinator's current view of the members and certificates. */
+export type ConditionInputs = {
   readonly id: string;
   readonly isLeader: boolean;
   readonly members: readonly MemberHealth[];
   readonly own: Certificate | null;
   readonly authorities: readonly Certificate[];
-  readonly agents: readonly KnownAgent[];
+  readonly agents: readonly AgentCertificateInfo[];
   /** Unix milliseconds. */
   readonly wallMs: number;
 };
 
 /**
- * Has the log remember what only its members can see: that one of them is missing, and certificates that end soon. Each
- * tells of its own certificate; the leader of the rest, also of its agents. Returns what ends it.
+ * Records missing members and expiring certificates in the log. Each coordinator reports its own certificate, and the
+ * leader reports everything else. Returns a function that stops the watch.
  */
 export function watchConditions(options: ConditionWatchOptions): () => void {
   const { id, log, replica, watch, agents, tls, nodeCertificates, clock, logger } = options;
   let isClosed = false;
   let cancel: () => void = () => undefined;
-  const look = async (): Promise<void> => {
+  const check = async (): Promise<void> => {
     const { leaderId, isLeader } = log.leadership();
     if (!isLeader) nodeCertificates.reset();
     if (leaderId === null || !allows(replica.state, "conditions")) return;
-    const command = conditionNews(replica.state, {
+    const command = nextConditionCommand(replica.state, {
       id,
       isLeader,
       members: watch.members(),
@@ -82,8 +81,8 @@ export function watchConditions(options: ConditionWatchOptions): () => void {
   };
   const schedule = (): void => {
     if (isClosed) return;
-    cancel = clock.after(LOOK_EVERY_MS, () => {
-      look()
+    cancel = clock.after(POLL_MS, () => {
+      check()
         .catch((thrown: unknown) => logger.debug("condition.not_told", { message: messageOf(thrown) }))
         .finally(schedule);
     });
@@ -95,26 +94,31 @@ export function watchConditions(options: ConditionWatchOptions): () => void {
   };
 }
 
-/** The first thing that the log does not know; null: it knows all. */
-export function conditionNews(
+/** The command for the first condition that has begun or ended unrecorded. Null if the log is up to date. */
+export function nextConditionCommand(
   { conditions, members }: Pick<StateView, "conditions" | "members">,
-  sight: Sight,
+  inputs: ConditionInputs,
 ): Command | null {
-  const there = [...missingOf(sight).filter((each) => isMember(members, each)), ...endingOf(sight)];
-  const begun = there.find((each) => !isReported(conditions.get(conditionKey(each)), each));
-  if (begun !== undefined) return { type: "noteCondition", condition: begun, isOver: false };
-  const keys = new Set(there.map(conditionKey));
-  const over = [...conditions].find(([key, condition]) => !keys.has(key) && isOver(condition, sight));
-  return over === undefined ? null : { type: "noteCondition", condition: over[1], isOver: true };
+  const current = [
+    ...missingMembersOf(inputs).filter((each) => isMember(members, each)),
+    ...expiringCertificatesOf(inputs),
+  ];
+  const unrecorded = current.find((each) => !isReported(conditions.get(conditionKey(each)), each));
+  if (unrecorded !== undefined) return { type: "noteCondition", condition: unrecorded, isOver: false };
+  const keys = new Set(current.map(conditionKey));
+  const resolved = [...conditions].find(
+    ([key, condition]) => !keys.has(key) && mayResolve(condition, inputs),
+  );
+  return resolved === undefined ? null : { type: "noteCondition", condition: resolved[1], isOver: true };
 }
 
 function isMember(members: StateView["members"], { coordinator }: ConditionRecord): boolean {
   return members.get(coordinator)?.removedAtMs === null;
 }
 
-function missingOf({ isLeader, members, wallMs }: Sight): readonly ConditionRecord[] {
+function missingMembersOf({ isLeader, members, wallMs }: ConditionInputs): readonly ConditionRecord[] {
   return members
-    .filter(({ state, silentMs }) => isLeader && state === "missing" && (silentMs ?? 0) >= GONE_MS)
+    .filter(({ state, silentMs }) => isLeader && state === "missing" && (silentMs ?? 0) >= MISSING_MIN_MS)
     .map(({ id: coordinator, silentMs, trouble }) => ({
       kind: "missing",
       coordinator,
@@ -123,22 +127,26 @@ function missingOf({ isLeader, members, wallMs }: Sight): readonly ConditionReco
     }));
 }
 
-function endingOf(sight: Sight): readonly ConditionRecord[] {
-  const { id, isLeader, own, authorities, wallMs } = sight;
+function expiringCertificatesOf(inputs: ConditionInputs): readonly ConditionRecord[] {
+  const { id, isLeader, own, authorities, wallMs } = inputs;
   const named = (certificate: Certificate, coordinator: string) => ({
     certificate,
     coordinator,
     whose: describeCertificate(certificate),
   });
-  const agents = sight.agents.filter(
+  const agents = inputs.agents.filter(
     ({ certificate }) => certificate !== undefined && isRenewalDue(certificate, wallMs),
   );
-  const ofTier = [
-    ...newest(authorities).map((each) => named(each, "")),
+  const shared = [
+    ...newestByName(authorities).map((each) => named(each, "")),
     // `whose` is stored as the key of the condition, so all versions must spell it the same way.
-    ...shown({ agents }).map((each) => ({ ...each, coordinator: "", whose: `agent "${each.agent}"` })),
+    ...connectedCertificates({ agents }).map((each) => ({
+      ...each,
+      coordinator: "",
+      whose: `agent "${each.agent}"`,
+    })),
   ];
-  return [...(own === null ? [] : [named(own, id)]), ...(isLeader ? ofTier : [])]
+  return [...(own === null ? [] : [named(own, id)]), ...(isLeader ? shared : [])]
     .filter(({ certificate }) => isRenewalDue(certificate, wallMs))
     .map(({ certificate, whose, ...owner }) => ({
       kind: "ending",
@@ -148,15 +156,14 @@ function endingOf(sight: Sight): readonly ConditionRecord[] {
     }));
 }
 
-/** By the agents that are connected now. */
-function shown({ agents }: Pick<Sight, "agents">) {
+function connectedCertificates({ agents }: Pick<ConditionInputs, "agents">) {
   return agents.flatMap(({ id: agent, isConnected, certificate }) =>
     isConnected && certificate !== undefined ? [{ agent, certificate }] : [],
   );
 }
 
-/** While an authority is replaced both stand in the file, often under one name. */
-function newest(authorities: readonly Certificate[]): readonly Certificate[] {
+/** During a CA rotation the file has both certificates, often with the same name. */
+function newestByName(authorities: readonly Certificate[]): readonly Certificate[] {
   const byName = new Map<string, Certificate>();
   for (const each of authorities) {
     const known = byName.get(describeCertificate(each));
@@ -166,12 +173,15 @@ function newest(authorities: readonly Certificate[]): readonly Certificate[] {
   return [...byName.values()];
 }
 
-/** Of what is not seen any more: whether this coordinator is the one to say so. */
-function isOver(condition: ConditionRecord, { id, isLeader, members, agents }: Sight): boolean {
+/** Whether this coordinator may declare a recorded condition resolved, given that it does not observe it. */
+function mayResolve(condition: ConditionRecord, { id, isLeader, members, agents }: ConditionInputs): boolean {
   const { kind, coordinator } = condition;
   if (kind === "nodeCertificate") return false;
   if (kind === "ending" && condition.agent !== undefined)
-    return isLeader && shown({ agents: agents.filter((each) => each.id === condition.agent) }).length > 0;
+    return (
+      isLeader &&
+      connectedCertificates({ agents: agents.filter((each) => each.id === condition.agent) }).length > 0
+    );
   if (kind === "ending") return coordinator === "" ? isLeader : coordinator === id;
   return isLeader && members.find((member) => member.id === coordinator)?.state === "answers";
 }

@@ -8,14 +8,14 @@ import { introduceTo } from "./introduction.js";
 import { MemberClients } from "./member-clients.js";
 import type { TierPassphrase } from "./tier-passphrase.js";
 
-const ASK_TIMEOUT_MS = 2_000;
-/** After a refusal, milliseconds: fewer wrong passphrases in a minute than make the other one deaf to all. */
-const REFUSED_MS = 15_000;
-/** What says that nobody is there, rather than that somebody refuses. */
-const AWAY: ReadonlySet<ErrorCode> = new Set(["UNREACHABLE", "TIMED_OUT", "STOPPING"]);
+const REQUEST_TIMEOUT_MS = 2_000;
+/** Long enough that a wrong passphrase does not trigger the peer's lockout. */
+const REFUSAL_BACKOFF_MS = 15_000;
+/** The errors that mean that the peer is unreachable, as opposed to refusing. */
+const UNREACHABLE_CODES: ReadonlySet<ErrorCode> = new Set(["UNREACHABLE", "TIMED_OUT", "STOPPING"]);
 
-export type FellowFoundersOptions = {
-  /** The others, or some of them: each tells whom it knows. */
+export type BootstrapPeersOptions = {
+  /** The addresses of some or all other founders. The rest are discovered through them. */
   readonly bootstrap: readonly string[];
   readonly tls: TlsSource | null;
   readonly passphrase: TierPassphrase;
@@ -26,88 +26,86 @@ export type FellowFoundersOptions = {
 };
 
 /**
- * What the other founders were last heard to say. Only who answers counts as there: whoever falls silent is
- * forgotten, and whoever refuses is told of, and not asked again at once.
+ * Exchanges views with the other founders during bootstrap and keeps the latest of each. A peer that stops responding
+ * is forgotten. A peer that refuses is reported, and retried after a backoff.
  */
-export class FellowFounders {
-  readonly #options: FellowFoundersOptions;
+export class BootstrapPeers {
+  readonly #options: BootstrapPeersOptions;
   readonly #self: Founder;
   readonly #clients: MemberClients;
   /** Key: address. */
-  readonly #heard = new Map<string, FoundingView>();
-  /** Key: address. Who is there, and refuses this one or is refused by it. */
-  readonly #refusals = new Map<string, { readonly words: string; readonly untilMs: number }>();
+  readonly #views = new Map<string, FoundingView>();
+  /** Peers that refuse this coordinator or that it refuses. Key: address. */
+  readonly #refusals = new Map<string, { readonly reason: string; readonly untilMs: number }>();
 
-  constructor(options: FellowFoundersOptions, self: Founder) {
+  constructor(options: BootstrapPeersOptions, self: Founder) {
     this.#options = options;
     this.#self = self;
     this.#clients = new MemberClients(() => null, options.tls);
   }
 
-  /** The newest view of each, but for this one's own, which may come back to it by another address. */
+  /** Excludes this coordinator's own view, which it may have received through another of its addresses. */
   get views(): readonly FoundingView[] {
-    return [...this.#heard.values()].filter(({ self }) => self.diskId !== this.#self.diskId);
+    return [...this.#views.values()].filter(({ self }) => self.diskId !== this.#self.diskId);
   }
 
-  /** Undefined while it is silent. */
+  /** Undefined while that peer does not respond. */
   viewAt(address: string): FoundingView | undefined {
-    return this.#heard.get(address);
+    return this.#views.get(address);
   }
 
-  /** Those of the bootstrap list that neither answer nor refuse. */
+  /** The bootstrap addresses that neither respond nor refuse. */
   get silent(): readonly string[] {
     return this.#options.bootstrap.filter(
-      (place) => place !== this.#self.address && !this.#heard.has(place) && !this.#refusals.has(place),
+      (peer) => peer !== this.#self.address && !this.#views.has(peer) && !this.#refusals.has(peer),
     );
   }
 
-  /** By address: why, in words. */
   get refusals(): readonly (readonly [address: string, words: string])[] {
-    return [...this.#refusals].map(([address, { words }]) => [address, words] as const);
+    return [...this.#refusals].map(([address, { reason }]) => [address, reason] as const);
   }
 
-  hear(view: FoundingView): void {
-    this.#heard.set(view.self.address, view);
+  recordView(view: FoundingView): void {
+    this.#views.set(view.self.address, view);
   }
 
-  /** Tells `own` to everybody it knows of, at the same time, and hears them. Never rejects. */
-  async ask(own: FoundingView): Promise<void> {
+  /** Sends `own` to all known peers concurrently, and records their views. Never rejects. */
+  async exchangeViews(own: FoundingView): Promise<void> {
     const { bootstrap, clock } = this.#options;
-    const hearsay = [...this.#heard.values()].flatMap(({ self, known }) => [self, ...known]);
+    const mentioned = [...this.#views.values()].flatMap(({ self, known }) => [self, ...known]);
     const promised = own.promised ?? [];
-    const places = new Set([...bootstrap, ...[...hearsay, ...promised].map(({ address }) => address)]);
-    places.delete(this.#self.address);
+    const peers = new Set([...bootstrap, ...[...mentioned, ...promised].map(({ address }) => address)]);
+    peers.delete(this.#self.address);
     const nowMs = clock.monotonicMs();
-    const isAskedNow = (place: string): boolean => (this.#refusals.get(place)?.untilMs ?? nowMs) <= nowMs;
-    await Promise.all([...places].filter(isAskedNow).map((place) => this.#askAt(place, own)));
+    const isDue = (peer: string): boolean => (this.#refusals.get(peer)?.untilMs ?? nowMs) <= nowMs;
+    await Promise.all([...peers].filter(isDue).map((peer) => this.#exchangeWith(peer, own)));
   }
 
   close(): void {
     this.#clients.close();
   }
 
-  async #askAt(place: string, own: FoundingView): Promise<void> {
+  async #exchangeWith(peer: string, own: FoundingView): Promise<void> {
     const { version, passphrase, signal, logger } = this.#options;
-    const call = { signal, timeoutMs: ASK_TIMEOUT_MS };
+    const call = { signal, timeoutMs: REQUEST_TIMEOUT_MS };
     try {
-      const view = await introduceTo(this.#clients.at(place), place, own, { version, passphrase, call });
-      if (view !== null) this.hear(view);
-      this.#refusals.delete(place);
+      const view = await introduceTo(this.#clients.at(peer), peer, own, { version, passphrase, call });
+      if (view !== null) this.recordView(view);
+      this.#refusals.delete(peer);
     } catch (thrown) {
-      // What it said before no longer says that it is there.
-      this.#heard.delete(place);
-      this.#note(place, thrown);
-      logger.debug("tier.founder_away", { address: place, message: messageOf(thrown) });
+      // Its earlier view must not count as proof that it is running.
+      this.#views.delete(peer);
+      this.#recordFailure(peer, thrown);
+      logger.debug("tier.founder_away", { address: peer, message: messageOf(thrown) });
     }
   }
 
-  /** Somebody may be there and will have nothing to do with this one. */
-  #note(place: string, thrown: unknown): void {
-    if (!(thrown instanceof ClusterduckError) || AWAY.has(thrown.code)) {
-      this.#refusals.delete(place);
+  #recordFailure(peer: string, thrown: unknown): void {
+    if (!(thrown instanceof ClusterduckError) || UNREACHABLE_CODES.has(thrown.code)) {
+      this.#refusals.delete(peer);
       return;
     }
-    const untilMs = this.#options.clock.monotonicMs() + REFUSED_MS;
-    this.#refusals.set(place, { words: `${thrown.message}. ${thrown.hint ?? ""}`.trim(), untilMs });
+    const untilMs = this.#options.clock.monotonicMs() + REFUSAL_BACKOFF_MS;
+    this.#refusals.set(peer, { reason: `${thrown.message}. ${thrown.hint ?? ""}`.trim(), untilMs });
   }
 }

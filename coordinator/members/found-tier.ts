@@ -2,76 +2,75 @@ import type { ListenConfig } from "../../common/config/model.js";
 import { ClusterduckError } from "../../common/errors.js";
 import { createGrpcServer } from "../../common/grpc/server.js";
 import type { BoundService } from "../../common/grpc/service.js";
-import { FellowFounders } from "./fellow-founders.js";
-import type { FellowFoundersOptions } from "./fellow-founders.js";
-import { nextStep } from "./founding.js";
-import type { Founder, FoundingStep, FoundingView } from "./founding.js";
-import { introductions } from "./introduction.js";
+import { BootstrapPeers } from "./fellow-founders.js";
+import type { BootstrapPeersOptions } from "./fellow-founders.js";
+import { nextBootstrapStep } from "./founding.js";
+import type { Founder, BootstrapStep, FoundingView } from "./founding.js";
+import { introduceHandler } from "./introduction.js";
 import { writeTierFile } from "./tier-file.js";
 import type { TierFile } from "./tier-file.js";
 import { tierlessService } from "./no-tier-yet.js";
 
-export type FoundTierOptions = FellowFoundersOptions & {
+export type BootstrapTierOptions = BootstrapPeersOptions & {
   readonly directory: string;
   readonly file: TierFile;
-  /** Where the others reach this coordinator. */
+  /** This coordinator's advertised Raft address. */
   readonly address: string;
   readonly listen: ListenConfig;
   readonly expect: number;
-  /** Joins the tier that is there already, at one of these addresses; null: that is refused. */
+  /** Joins an existing tier at one of these addresses. Null if joining is not allowed. */
   readonly join: ((addresses: readonly string[]) => Promise<TierFile>) | null;
-  /** Stay until all founders know; not needed where this process goes on as a member. */
-  readonly isStaying: boolean;
-  /** Who is waited for, when that changes. */
-  readonly onProgress: (words: string) => void;
+  /** Keep serving until all founders have finished. Not needed if this process goes on to run as a member. */
+  readonly shouldLinger: boolean;
+  /** Called with a description of what bootstrap is waiting for, whenever that changes. */
+  readonly onProgress: (message: string) => void;
 };
 
-const ASK_EVERY_MS = 300;
-/** How long a founder stays for the others to learn that it has promised, milliseconds. */
-const STAY_MAX_MS = 60_000;
-/** Questions in a row without an answer after which a founder counts as gone. */
-const SILENCES_MAX = 10;
+const POLL_MS = 300;
+const LINGER_MAX_MS = 60_000;
+/** Consecutive requests without a response after which a founder counts as gone. */
+const FAILURES_MAX = 10;
 
 /**
- * Finds the other founders, agrees with them, and makes this directory a member of the tier.
- * @throws ClusterduckError CONFLICT with the remedy when that cannot be; STOPPING; LISTEN_FAILED; DISK_FAILED.
+ * Finds the other founders, agrees on the member list with them, and writes it to the tier file.
+ * @throws ClusterduckError CONFLICT, STOPPING, LISTEN_FAILED, DISK_FAILED.
  */
-export async function foundTier(options: FoundTierOptions): Promise<TierFile> {
-  const founding = new Founding(options);
+export async function bootstrapTier(options: BootstrapTierOptions): Promise<TierFile> {
+  const bootstrap = new Bootstrap(options);
   const server = await createGrpcServer({
     listen: options.listen,
     logger: options.logger,
-    services: [founding.service],
+    services: [bootstrap.service],
     tls: options.tls,
     hasSocket: true,
   });
   try {
-    return await founding.run();
+    return await bootstrap.run();
   } finally {
-    founding.close();
+    bootstrap.close();
     await server.close(0);
   }
 }
 
-class Founding {
+class Bootstrap {
   readonly service: BoundService;
-  readonly #options: FoundTierOptions;
+  readonly #options: BootstrapTierOptions;
   readonly #self: Founder;
-  readonly #others: FellowFounders;
+  readonly #peers: BootstrapPeers;
   #file: TierFile;
   #progress = "";
 
-  constructor(options: FoundTierOptions) {
+  constructor(options: BootstrapTierOptions) {
     const { address, file, passphrase, version } = options;
     const { coordinatorId: id, diskId } = file;
     this.#options = options;
     this.#file = file;
     this.#self = { id, address, diskId };
-    this.#others = new FellowFounders(options, this.#self);
+    this.#peers = new BootstrapPeers(options, this.#self);
     this.service = tierlessService(id, {
-      introduce: introductions({
+      introduce: introduceHandler({
         view: () => this.#view(),
-        onView: (view) => this.#others.hear(view),
+        onView: (view) => this.#peers.recordView(view),
         version,
         passphrase,
       }),
@@ -82,12 +81,12 @@ class Founding {
   async run(): Promise<TierFile> {
     const { clock, signal } = this.#options;
     while (!signal.aborted) {
-      await this.#others.ask(this.#view());
-      const step = nextStep(this.#view(), this.#others.views);
+      await this.#peers.exchangeViews(this.#view());
+      const step = nextBootstrapStep(this.#view(), this.#peers.views);
       switch (step.kind) {
         case "wait":
-          this.#tell(step.missing);
-          await clock.sleep(ASK_EVERY_MS, signal);
+          this.#reportProgress(step.missing);
+          await clock.sleep(POLL_MS, signal);
           break;
         case "promise":
           await this.#save({ ...this.#file, promised: step.founders });
@@ -95,7 +94,7 @@ class Founding {
         case "found": {
           const { clusterId, founders } = step;
           await this.#save({ ...this.#file, clusterId, founders });
-          await this.#stay();
+          await this.#linger();
           return this.#file;
         }
         case "meet": {
@@ -111,12 +110,12 @@ class Founding {
   }
 
   close(): void {
-    this.#others.close();
+    this.#peers.close();
   }
 
   #view(): FoundingView {
     const { promised, clusterId, founders } = this.#file;
-    const known = this.#others.views.map(({ self }) => self);
+    const known = this.#peers.views.map(({ self }) => self);
     return { self: this.#self, expect: this.#options.expect, known, promised, clusterId, members: founders };
   }
 
@@ -125,51 +124,51 @@ class Founding {
     this.#file = file;
   }
 
-  #tell(missing: number): void {
-    const words =
+  #reportProgress(missing: number): void {
+    const message =
       missing === 0
         ? "all coordinators found; waiting for each to confirm the member list"
-        : `waiting for ${missing} more of ${this.#options.expect} coordinators; ${this.#whoIsHere()}`;
-    if (words === this.#progress) return;
-    this.#progress = words;
-    this.#options.onProgress(words);
+        : `waiting for ${missing} more of ${this.#options.expect} coordinators; ${this.#describePeers()}`;
+    if (message === this.#progress) return;
+    this.#progress = message;
+    this.#options.onProgress(message);
   }
 
-  #whoIsHere(): string {
-    const { views, silent, refusals } = this.#others;
-    const here = [this.#self, ...views.map(({ self }) => self)].map(({ id }) => id).sort();
+  #describePeers(): string {
+    const { views, silent, refusals } = this.#peers;
+    const present = [this.#self, ...views.map(({ self }) => self)].map(({ id }) => id).sort();
     return [
-      `found: ${here.join(", ")}`,
+      `found: ${present.join(", ")}`,
       ...(silent.length === 0 ? [] : [`no response from ${silent.join(", ")}`]),
       ...refusals.map(([address, why]) => `${address}: ${why}`),
     ].join("; ");
   }
 
   /**
-   * The others found the tier only once they have heard this one's promise. Who does not answer any more has
-   * either founded it too and gone, or finds it later, from a member that runs.
+   * The others can finish only after they have received this founder's promise. A peer that stops responding has either
+   * finished and exited, or will finish later with the help of a running member.
    */
-  async #stay(): Promise<void> {
-    const { isStaying, clock, signal } = this.#options;
-    if (!isStaying) return;
-    const untilMs = clock.monotonicMs() + STAY_MAX_MS;
+  async #linger(): Promise<void> {
+    const { shouldLinger, clock, signal } = this.#options;
+    if (!shouldLinger) return;
+    const untilMs = clock.monotonicMs() + LINGER_MAX_MS;
     const others = this.#file.founders.filter(({ id }) => id !== this.#self.id);
-    const silences = new Map<string, number>();
+    const failures = new Map<string, number>();
     const isDone = ({ id, address }: Founder): boolean => {
-      const view = this.#others.viewAt(address);
-      const silence = view === undefined ? (silences.get(id) ?? 0) + 1 : 0;
-      silences.set(id, silence);
-      return silence >= SILENCES_MAX || (view !== undefined && view.clusterId !== "");
+      const view = this.#peers.viewAt(address);
+      const failureCount = view === undefined ? (failures.get(id) ?? 0) + 1 : 0;
+      failures.set(id, failureCount);
+      return failureCount >= FAILURES_MAX || (view !== undefined && view.clusterId !== "");
     };
     const done = new Set<string>();
     while (!signal.aborted && clock.monotonicMs() < untilMs && done.size < others.length) {
-      await this.#others.ask(this.#view());
+      await this.#peers.exchangeViews(this.#view());
       for (const other of others) if (isDone(other)) done.add(other.id);
-      if (done.size < others.length) await clock.sleep(ASK_EVERY_MS, signal);
+      if (done.size < others.length) await clock.sleep(POLL_MS, signal);
     }
   }
 }
 
-function refusalOf({ problem, remedy }: Extract<FoundingStep, { kind: "refuse" }>): ClusterduckError {
+function refusalOf({ problem, remedy }: Extract<BootstrapStep, { kind: "refuse" }>): ClusterduckError {
   return new ClusterduckError("CONFLICT", problem, { hint: remedy });
 }

@@ -1,57 +1,57 @@
 /**
- * How coordinators that find each other agree on one tier, and never on two. Each promises one list of founders,
- * durably, and founds it once every founder on it has promised the same. Two lists with a founder in common
- * can therefore not both be founded. Pure.
+ * The bootstrap protocol, by which the first coordinators (founders) agree on exactly one tier. Each durably promises
+ * one list of founders, and creates the tier once all on that list have promised the same. So two lists that share a
+ * founder cannot both become a tier. Pure.
  */
 import { createHash } from "node:crypto";
 import { counted } from "../../common/text/plural.js";
 
 export type Founder = {
   readonly id: string;
-  /** Where the others reach it. */
+  /** The advertised Raft address. */
   readonly address: string;
-  /** Of its data directory. */
+  /** See `TierFile.diskId`. */
   readonly diskId: string;
 };
 
-/** What one coordinator says of itself and of what it has heard. */
+/** One coordinator's bootstrap state, as it sends it to its peers. */
 export type FoundingView = {
   readonly self: Founder;
-  /** How many are to found the tier. */
+  /** The expected number of founders. */
   readonly expect: number;
   readonly known: readonly Founder[];
-  /** Null: none yet. */
+  /** Null if it has not promised a list yet. */
   readonly promised: readonly Founder[] | null;
-  /** Empty before it belongs to a tier. */
+  /** Empty until it belongs to a tier. */
   readonly clusterId: string;
-  /** Members of that tier, and those that were. */
+  /** Current and former members of that tier. */
   readonly members: readonly Founder[];
 };
 
-export type FoundingStep =
-  /** `missing`: how many more have to be found; 0: their promises are waited for. */
+export type BootstrapStep =
+  /** `missing` founders are still to be found. If it is 0, the wait is for their promises. */
   | { readonly kind: "wait"; readonly known: readonly Founder[]; readonly missing: number }
-  /** To be made durable, and then told. */
+  /** The caller must store the promise durably before sending it. */
   | { readonly kind: "promise"; readonly founders: readonly Founder[] }
   | { readonly kind: "found"; readonly clusterId: string; readonly founders: readonly Founder[] }
-  /** There is a tier already, which it has not promised anything against. */
+  /** A tier already exists, and this coordinator has promised no other, so it may join. */
   | {
       readonly kind: "meet";
       readonly clusterId: string;
       readonly addresses: readonly string[];
-      readonly refusal: Extract<FoundingStep, { kind: "refuse" }>;
+      readonly refusal: Extract<BootstrapStep, { kind: "refuse" }>;
     }
-  /** It cannot become anything by itself. */
+  /** An operator must intervene. */
   | { readonly kind: "refuse"; readonly problem: string; readonly remedy: string };
 
-/** `heard`: the newest view of every other coordinator that was reached, by address. */
-export function nextStep(own: FoundingView, heard: readonly FoundingView[]): FoundingStep {
-  const problem = tierProblem(own, heard) ?? listProblem(own, heard);
+/** `peers`: the latest view of each other coordinator that responded. */
+export function nextBootstrapStep(own: FoundingView, peers: readonly FoundingView[]): BootstrapStep {
+  const problem = existingTierStep(own, peers) ?? listProblem(own, peers);
   if (problem !== null) return problem;
-  const known = unionOf(own, heard);
-  if (own.promised !== null) return afterPromise(own, own.promised, heard, known);
-  // Only who was heard itself can be counted on; hearsay tells where to ask.
-  const present = unique([own.self, ...heard.map(({ self }) => self)]);
+  const known = unionOf(own, peers);
+  if (own.promised !== null) return afterPromise(own, own.promised, peers, known);
+  // Only peers that responded count. Those that they mention are merely contacted next.
+  const present = uniqueByDisk([own.self, ...peers.map(({ self }) => self)]);
   if (present.length < own.expect) return { kind: "wait", known, missing: own.expect - present.length };
   if (present.length > own.expect) {
     return refuse(
@@ -62,7 +62,7 @@ export function nextStep(own: FoundingView, heard: readonly FoundingView[]): Fou
   return { kind: "promise", founders: sorted(present) };
 }
 
-/** The same for all who found the same list. */
+/** Deterministic, so all founders derive the same ID. */
 export function clusterIdOf(founders: readonly Founder[]): string {
   return createHash("sha256").update(listText(founders)).digest("hex").slice(0, 26);
 }
@@ -70,37 +70,41 @@ export function clusterIdOf(founders: readonly Founder[]): string {
 function afterPromise(
   own: FoundingView,
   promised: readonly Founder[],
-  heard: readonly FoundingView[],
+  peers: readonly FoundingView[],
   known: readonly Founder[],
-): FoundingStep {
+): BootstrapStep {
   const others = promised.filter(({ id }) => id !== own.self.id);
   for (const { id, diskId } of others) {
-    const view = heard.find(({ self }) => self.id === id);
+    const view = peers.find(({ self }) => self.id === id);
     if (view === undefined || view.promised === null) {
-      if (view !== undefined && view.self.diskId !== diskId) return broken(id);
+      if (view !== undefined && view.self.diskId !== diskId) return brokenPromise(id);
       return { kind: "wait", known, missing: 0 };
     }
-    if (listText(view.promised) !== listText(promised)) return broken(id);
+    if (listText(view.promised) !== listText(promised)) return brokenPromise(id);
   }
   return { kind: "found", clusterId: clusterIdOf(promised), founders: sorted(promised) };
 }
 
-function broken(id: string): FoundingStep {
+function brokenPromise(id: string): BootstrapStep {
   return refuse(
     `Cannot bootstrap: coordinator "${id}" confirmed a different member list, or lost its data directory during bootstrap`,
     "No data was stored yet. Stop these coordinators, remove their data directories, and bootstrap again",
   );
 }
 
-/** Somebody belongs to a tier already. */
-function tierProblem(own: FoundingView, heard: readonly FoundingView[]): FoundingStep | null {
-  const founded = heard.find(({ clusterId }) => clusterId !== "");
+/** The step to take if a peer already belongs to a tier. Null if none does. */
+function existingTierStep(own: FoundingView, peers: readonly FoundingView[]): BootstrapStep | null {
+  const founded = peers.find(({ clusterId }) => clusterId !== "");
   if (founded === undefined) return null;
   const { clusterId, members, self } = founded;
-  const place = members.find(({ id }) => id === own.self.id);
-  if (place?.diskId === own.self.diskId && own.promised !== null && clusterIdOf(own.promised) === clusterId)
+  const ownRecord = members.find(({ id }) => id === own.self.id);
+  if (
+    ownRecord?.diskId === own.self.diskId &&
+    own.promised !== null &&
+    clusterIdOf(own.promised) === clusterId
+  )
     return { kind: "found", clusterId, founders: own.promised };
-  if (place !== undefined && place.diskId !== own.self.diskId) {
+  if (ownRecord !== undefined && ownRecord.diskId !== own.self.diskId) {
     return refuse(
       `Coordinator "${own.self.id}" was a member of coordinator tier ${clusterId} and has lost its data directory, including its election votes. It cannot rejoin under the same ID`,
       `Run duckctl coordinators remove ${own.self.id}. Then give this coordinator a new coordinator.id and add it: duckctl coordinators add NEW_ID`,
@@ -115,8 +119,8 @@ function tierProblem(own: FoundingView, heard: readonly FoundingView[]): Foundin
   return { kind: "meet", clusterId, addresses, refusal };
 }
 
-function listProblem(own: FoundingView, heard: readonly FoundingView[]): FoundingStep | null {
-  for (const { self, expect } of heard) {
+function listProblem(own: FoundingView, peers: readonly FoundingView[]): BootstrapStep | null {
+  for (const { self, expect } of peers) {
     if (self.id === own.self.id && self.diskId !== own.self.diskId) {
       return refuse(
         `Two coordinators have the ID "${self.id}": at ${own.self.address} and at ${self.address}`,
@@ -133,12 +137,13 @@ function listProblem(own: FoundingView, heard: readonly FoundingView[]): Foundin
   return null;
 }
 
-function unionOf(own: FoundingView, heard: readonly FoundingView[]): readonly Founder[] {
-  return sorted(unique([own.self, ...own.known, ...heard.flatMap(({ self, known }) => [self, ...known])]));
+function unionOf(own: FoundingView, peers: readonly FoundingView[]): readonly Founder[] {
+  return sorted(
+    uniqueByDisk([own.self, ...own.known, ...peers.flatMap(({ self, known }) => [self, ...known])]),
+  );
 }
 
-/** The first of each disk. */
-function unique(founders: readonly Founder[]): readonly Founder[] {
+function uniqueByDisk(founders: readonly Founder[]): readonly Founder[] {
   const byDisk = new Map<string, Founder>();
   for (const founder of founders) if (!byDisk.has(founder.diskId)) byDisk.set(founder.diskId, founder);
   return [...byDisk.values()];
@@ -158,6 +163,6 @@ function names(founders: readonly Founder[]): string {
     .join(", ");
 }
 
-function refuse(problem: string, remedy: string): Extract<FoundingStep, { kind: "refuse" }> {
+function refuse(problem: string, remedy: string): Extract<BootstrapStep, { kind: "refuse" }> {
   return { kind: "refuse", problem, remedy };
 }

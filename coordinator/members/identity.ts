@@ -17,13 +17,12 @@ import type { Command } from "../state/commands.js";
 import { FEATURE_LEVEL } from "../state/features.js";
 import type { Founder } from "./founding.js";
 
-/** What a coordinator tells the others of itself, and what is committed of it. */
+/** A coordinator's description of itself, as committed to the log. */
 export type TierMember = Extract<Command, { type: "setMember" }>["member"];
 
-/** A coordinator in one of its lives. */
-export type LivingMember = TierMember & { readonly bootId: string };
+/** One process of a coordinator. `bootId` changes at every start. */
+export type RunningMember = TierMember & { readonly bootId: string };
 
-/** A member as a founder, and whoever looks for a tier, knows it. */
 export function founderOf({
   id,
   raftAddress,
@@ -32,12 +31,12 @@ export function founderOf({
   return { id, address: raftAddress, diskId };
 }
 
-export function encodeMember(member: LivingMember): MessageInitShape<typeof CoordinatorIdentitySchema> {
+export function encodeMember(member: RunningMember): MessageInitShape<typeof CoordinatorIdentitySchema> {
   return { ...member };
 }
 
-/** @throws ClusterduckError INVALID_ARGUMENT that names the field and what would work. */
-export function decodeMember(wire: CoordinatorIdentity | undefined): LivingMember {
+/** @throws ClusterduckError INVALID_ARGUMENT, naming the field and its valid values. */
+export function decodeMember(wire: CoordinatorIdentity | undefined): RunningMember {
   if (wire === undefined) throw invalidMessage("the coordinator's identity is missing");
   const { id, raftAddress, agentAddress, httpAddress, version, networkIdentity, diskId, bootId } = wire;
   const { featureLevel, sentinelAddress } = wire;
@@ -56,19 +55,19 @@ export function decodeMember(wire: CoordinatorIdentity | undefined): LivingMembe
   };
 }
 
-/** The owner that runs are begun under: one life of one coordinator. */
-export function ownerOf({ id, bootId }: Pick<LivingMember, "id" | "bootId">): string {
+/** The owner recorded for trigger runs. It identifies one process of one coordinator. */
+export function runOwnerOf({ id, bootId }: Pick<RunningMember, "id" | "bootId">): string {
   return `coordinator:${id}#${bootId}`;
 }
 
-/** What a coordinator tells of itself. Its addresses are empty until it serves there. */
+/** This coordinator's identity. Each address is empty until its server listens. */
 export class OwnIdentity {
   agentAddress = "";
   httpAddress = "";
   sentinelAddress = "";
-  readonly #fixed: Omit<LivingMember, "agentAddress" | "httpAddress">;
+  readonly #fixed: Omit<RunningMember, "agentAddress" | "httpAddress">;
 
-  constructor({ id, raftAddress, diskId }: Pick<LivingMember, "id" | "raftAddress" | "diskId">) {
+  constructor({ id, raftAddress, diskId }: Pick<RunningMember, "id" | "raftAddress" | "diskId">) {
     this.#fixed = {
       id,
       raftAddress,
@@ -80,17 +79,16 @@ export class OwnIdentity {
     };
   }
 
-  /** As it is now. */
-  self(): LivingMember {
+  self(): RunningMember {
     const { agentAddress, httpAddress, sentinelAddress } = this;
-    const places = { agentAddress, httpAddress, ...(sentinelAddress === "" ? {} : { sentinelAddress }) };
-    return { ...this.#fixed, ...places };
+    const addresses = { agentAddress, httpAddress, ...(sentinelAddress === "" ? {} : { sentinelAddress }) };
+    return { ...this.#fixed, ...addresses };
   }
 }
 
 const COORDINATOR_ID = /^[A-Za-z0-9][A-Za-z0-9._:@-]{0,127}$/;
 
-/** @param what "coordinator id". @throws ClusterduckError INVALID_ARGUMENT that says what would work. */
+/** @param what The value's name in the error message. @throws ClusterduckError INVALID_ARGUMENT */
 export function assertCoordinatorId(id: string, what: string): void {
   if (COORDINATOR_ID.test(id)) return;
   throw new ClusterduckError(
@@ -100,10 +98,10 @@ export function assertCoordinatorId(id: string, what: string): void {
 }
 
 /**
- * A coordinator speaks for nobody else: its certificate says its name. Null: there is no TLS.
+ * Prevents impersonation: `id` must be the name in the caller's certificate. `identity` is null without TLS.
  * @throws ClusterduckError PERMISSION_DENIED
  */
-export function assertSpeaksForItself(id: string, identity: TlsIdentity | null): void {
+export function assertCertifiedAs(id: string, identity: TlsIdentity | null): void {
   if (identity === null || identity.name === id) return;
   throw new ClusterduckError(
     "PERMISSION_DENIED",
@@ -115,7 +113,7 @@ export function assertSpeaksForItself(id: string, identity: TlsIdentity | null):
 }
 
 /**
- * A certificate outlives its holder's membership: only who is a member may pass calls on. Null: there is no TLS.
+ * Only current members may forward calls, and a certificate outlives membership. `identity` is null without TLS.
  * @throws ClusterduckError PERMISSION_DENIED
  */
 export function assertIsMember(log: Pick<ReplicatedLog, "status">, identity: TlsIdentity | null): void {

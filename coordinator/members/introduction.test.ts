@@ -9,16 +9,16 @@ const viewOf = (address: string): FoundingView => {
   const self = { id: "c1", address, diskId: "d1" };
   return { self, expect: 3, known: [self], promised: [self], clusterId: "", members: [] };
 };
-const told = (address: string): FoundingView =>
+const roundTrip = (address: string): FoundingView =>
   decodeView(create(FoundingViewSchema, encodeView(viewOf(address), "1")));
 
-test("an address of a founder has one spelling, however it was written", () => {
-  assert.deepEqual(told("[0:0:0::1]:9910"), viewOf("[::1]:9910"));
-  assert.deepEqual(told("Host-A:9910"), viewOf("host-a:9910"));
+test("a founder's address is normalized", () => {
+  assert.deepEqual(roundTrip("[0:0:0::1]:9910"), viewOf("[::1]:9910"));
+  assert.deepEqual(roundTrip("Host-A:9910"), viewOf("host-a:9910"));
 });
 
-test("a founder whose address is none is refused, with what an address looks like", () => {
-  assert.throws(() => told("c1.example"), {
+test("an invalid founder address is refused with the expected format", () => {
+  assert.throws(() => roundTrip("c1.example"), {
     code: "INVALID_ARGUMENT",
     message: /Invalid address "c1.example": expected host:port/,
   });

@@ -10,21 +10,18 @@ import type {
   IntroduceResponseSchema,
 } from "../../proto/gen/clusterduck/v1/tier_pb.js";
 import type { Founder, FoundingView } from "./founding.js";
-import { assertSpeaksForItself } from "./identity.js";
+import { assertCertifiedAs } from "./identity.js";
 import type { TierCalls } from "./member-clients.js";
 import type { Caller, TierPassphrase } from "./tier-passphrase.js";
 
-type Introducing = { readonly version: string; readonly passphrase: TierPassphrase };
+type IntroductionOptions = { readonly version: string; readonly passphrase: TierPassphrase };
 
-/**
- * Tells the coordinator at an address who this one is. Resolves with who that one is; null: it does not say.
- * @throws ClusterduckError
- */
+/** Sends this coordinator's bootstrap view to a peer. Returns the peer's, or null. @throws ClusterduckError */
 export async function introduceTo(
   calls: TierCalls,
   address: string,
   own: FoundingView,
-  { version, passphrase, call }: Introducing & { readonly call: CallOptions },
+  { version, passphrase, call }: IntroductionOptions & { readonly call: CallOptions },
 ): Promise<FoundingView | null> {
   const { proof, assertConfirmed } = await passphrase.prove(calls, address, callerOf(own), call);
   const request = { view: encodeView(own, version), ...(proof === undefined ? {} : { proof }) };
@@ -33,9 +30,9 @@ export async function introduceTo(
   return view === undefined ? null : decodeView(view);
 }
 
-/** The other end, at a coordinator that has not joined or founded anything yet, or that has. */
-export function introductions(
-  options: Introducing & {
+/** The server side of `introduceTo`, used both during bootstrap and by members of a running tier. */
+export function introduceHandler(
+  options: IntroductionOptions & {
     readonly view: () => FoundingView;
     readonly onView: (view: FoundingView) => void;
   },
@@ -46,10 +43,10 @@ export function introductions(
   const { view, onView, version, passphrase } = options;
   return async (request, context) => {
     if (request.view === undefined) throw invalidMessage("the coordinator's identity is missing");
-    const told = decodeView(request.view);
-    assertSpeaksForItself(told.self.id, context.identity);
-    const confirmation = passphrase.admit(request.proof, callerOf(told), context);
-    onView(told);
+    const peerView = decodeView(request.view);
+    assertCertifiedAs(peerView.self.id, context.identity);
+    const confirmation = passphrase.admit(request.proof, callerOf(peerView), context);
+    onView(peerView);
     return {
       view: encodeView(view(), version),
       ...(confirmation === undefined ? {} : { confirmation }),
@@ -57,7 +54,7 @@ export function introductions(
   };
 }
 
-/** Who introduces itself, and what its proof of the passphrase covers. */
+/** The sender of a view, and the fields that its passphrase proof covers. */
 function callerOf({ self, expect, promised, clusterId }: FoundingView): Caller {
   const list = [self, ...(promised ?? [])].map(({ id, address, diskId }) => [id, address, diskId]);
   return { id: self.id, subject: JSON.stringify(["introduce", expect, clusterId, ...list]) };
@@ -92,7 +89,7 @@ export function decodeView(wire: WireView): FoundingView {
 function decodeFounder({ id, address, diskId }: WireFounder): Founder {
   return {
     id: fromName(id, "a coordinator's ID"),
-    // One spelling, as what was heard is kept by address, and an address that is none must get into no log.
+    // Views are keyed by address, and an invalid address must never reach the log.
     address: canonicalAddress(fromName(address, "a coordinator's address")),
     diskId: fromName(diskId, "a coordinator's disk ID"),
   };

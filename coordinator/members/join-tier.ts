@@ -7,7 +7,7 @@ import type { JoinResponse } from "../../proto/gen/clusterduck/v1/tier_pb.js";
 import { FEATURE_LEVEL } from "../state/features.js";
 import type { Founder } from "./founding.js";
 import { encodeMember } from "./identity.js";
-import type { LivingMember } from "./identity.js";
+import type { RunningMember } from "./identity.js";
 import { caFingerprintOf, decodeJoinToken } from "../../common/auth/join-token.js";
 import { MemberClients } from "./member-clients.js";
 import { writeTierFile } from "./tier-file.js";
@@ -47,7 +47,7 @@ export async function joinDurably(
 export function newcomer(
   file: TierFile,
   { address, version }: Pick<JoinOptions, "address" | "version">,
-): LivingMember {
+): RunningMember {
   return {
     id: file.coordinatorId,
     raftAddress: address,
@@ -77,7 +77,7 @@ export function joinedFile(
 }
 
 /** What a proof of the passphrase covers of a join. */
-export function joinSubject({ id, raftAddress, diskId }: LivingMember, token: string): string {
+export function joinSubject({ id, raftAddress, diskId }: RunningMember, token: string): string {
   return JSON.stringify(["join", id, raftAddress, diskId, token]);
 }
 
@@ -86,7 +86,7 @@ type AskOptions = {
   readonly addresses: readonly string[];
   /** Null: the passphrase alone is to let it in. */
   readonly token: string | null;
-  readonly member: LivingMember;
+  readonly member: RunningMember;
   readonly tls: TlsSource | null;
   readonly passphrase: TierPassphrase;
   readonly signal: AbortSignal;
@@ -139,7 +139,7 @@ async function askToJoin(options: AskOptions): Promise<JoinResponse> {
 }
 
 /** What a token itself says against this coordinator: no need to ask anybody. */
-function assertFits(token: string, member: LivingMember, tls: TlsSource | null): void {
+function assertFits(token: string, member: RunningMember, tls: TlsSource | null): void {
   const { coordinatorId, authority } = decodeJoinToken(token);
   if (coordinatorId === "") {
     throw new ClusterduckError("INVALID_ARGUMENT", "The join token is for agents, not for a coordinator", {

@@ -8,14 +8,14 @@ import type { Replica } from "../replica/replica.js";
 import type { MemberStatus, ReplicatedLog } from "../log/replicated-log.js";
 import { assertAccepted } from "../state/context.js";
 import type { MemberRecord } from "../state/model.js";
-import type { LivingMember, TierMember } from "./identity.js";
+import type { RunningMember, TierMember } from "./identity.js";
 import { removeMember } from "./remove-member.js";
 import type { MemberHealth } from "./tier-health.js";
 import { tierSecret } from "./tier-secret.js";
 import type { TierWatch } from "./tier-watch.js";
 
 type MemberKeeperOptions = {
-  readonly self: () => LivingMember;
+  readonly self: () => RunningMember;
   /** Of the tier; a new one's leader gives it to the state. */
   readonly clusterId: string;
   readonly replica: Replica;

@@ -8,7 +8,7 @@ import type { Logger } from "../../common/logging/logger.js";
 import type { TlsSource } from "../../common/tls/source.js";
 import { RaftService } from "../../proto/gen/clusterduck/v1/raft_pb.js";
 import { TierService } from "../../proto/gen/clusterduck/v1/tier_pb.js";
-import { assertSpeaksForItself } from "./identity.js";
+import { assertCertifiedAs } from "./identity.js";
 
 /** Members try every second at least to reach those that are away. Milliseconds. */
 const LISTEN_MS = 2_500;
@@ -35,7 +35,7 @@ export async function assertUnknown(options: {
       exchange: async function* (requests, { identity }) {
         for await (const { envelope } of requests) {
           if (envelope === undefined) break;
-          assertSpeaksForItself(envelope.from, identity);
+          assertCertifiedAs(envelope.from, identity);
           if (envelope.to === id && envelope.clusterId !== "" && envelope.from !== id) {
             heard.push(envelope);
             called.abort();

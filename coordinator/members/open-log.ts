@@ -15,7 +15,7 @@ import { createGrpcTransport } from "../log/transport/grpc-transport.js";
 import type { GrpcTransport } from "../log/transport/grpc-transport.js";
 import { hasSegments, openInEtcd } from "./open-in-etcd.js";
 import { assertUnknown } from "./no-tier-yet.js";
-import { foundTier } from "./found-tier.js";
+import { bootstrapTier } from "./found-tier.js";
 import { joinDurably } from "./join-tier.js";
 import type { TierPassphrase } from "./tier-passphrase.js";
 import { clusterIdOf } from "./founding.js";
@@ -187,7 +187,7 @@ async function become(
     return alone;
   }
   onWaiting();
-  const founded = await foundTier({
+  const founded = await bootstrapTier({
     directory: dataDir,
     file,
     address,
@@ -195,7 +195,7 @@ async function become(
     bootstrap: others,
     expect: others.length + 1,
     join: passphrase.isSet ? (addresses) => joinTier(options, { file, address, addresses }) : null,
-    isStaying: false,
+    shouldLinger: false,
     tls: options.tls,
     passphrase,
     version: options.version,

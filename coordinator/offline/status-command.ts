@@ -8,7 +8,7 @@ import { counted } from "../../common/text/plural.js";
 import { readTlsOnce } from "../../common/tls/source.js";
 import { toPlain } from "../../common/wire/plain.js";
 import { ControlService, GetStatusResponseSchema } from "../../proto/gen/clusterduck/v1/control_pb.js";
-import { ownAddress } from "../members/addresses.js";
+import { sameHostAddress } from "../members/addresses.js";
 
 const TIMEOUT_MS = 5_000;
 
@@ -19,7 +19,7 @@ export function addStatusCommand({ program, io, exit, withCommonFlags }: DaemonC
     .option("--json", "print the full status as JSON")
     .action(async (flags: CommonFlags & { json?: true }) => {
       const { grpc, tls: tlsConfig, id } = readFileConfig(flags.config).coordinator;
-      const address = ownAddress(grpc, grpc.port);
+      const address = sameHostAddress(grpc, grpc.port);
       const tls =
         tlsConfig === null
           ? null

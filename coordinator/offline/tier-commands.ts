@@ -29,7 +29,7 @@ import {
   readSurvivors,
 } from "./recover-quorum.js";
 import type { Survivor } from "./recover-quorum.js";
-import { foundTier } from "../members/found-tier.js";
+import { bootstrapTier } from "../members/found-tier.js";
 import { raftAddressOf } from "../members/open-log.js";
 import { joinDurably } from "../members/join-tier.js";
 import { assertTierFileNotLost, newTierFile, readTierFile } from "../members/tier-file.js";
@@ -61,7 +61,7 @@ export function addTierCommands(context: DaemonCommands): void {
         return;
       }
       const bootstrap = config.raft.bootstrap.filter((place) => place !== address);
-      const founded = await foundTier({
+      const founded = await bootstrapTier({
         directory: config.dataDir,
         file,
         address,
@@ -70,7 +70,7 @@ export function addTierCommands(context: DaemonCommands): void {
         expect: flags.expect ?? bootstrap.length + 1,
         // Founding is what was asked for.
         join: null,
-        isStaying: true,
+        shouldLinger: true,
         tls,
         passphrase,
         version: VERSION,

@@ -2,13 +2,13 @@ import { parseAddress } from "../../common/model/address.js";
 import { reachableFrom } from "../../sentinel/records.js";
 import type { SentinelPeer, SentinelTier } from "../../sentinel/records.js";
 import type { ReplicatedLog } from "../log/replicated-log.js";
-import type { LivingMember } from "../members/identity.js";
+import type { RunningMember } from "../members/identity.js";
 import { quorumOf } from "../members/tier-health.js";
 import type { TierWatch } from "../members/tier-watch.js";
 import type { StateView } from "../state/model.js";
 
 /** The coordinators that serve the Sentinel protocol. */
-export function sentinelsOf(state: Pick<StateView, "members">, self: LivingMember): readonly SentinelPeer[] {
+export function sentinelsOf(state: Pick<StateView, "members">, self: RunningMember): readonly SentinelPeer[] {
   const others = [...state.members.values()].filter(
     ({ id, removedAtMs }) => id !== self.id && removedAtMs === null,
   );
@@ -25,7 +25,7 @@ export function sentinelTierOf({
   log,
   watch,
 }: {
-  readonly self: LivingMember;
+  readonly self: RunningMember;
   readonly state: Pick<StateView, "members">;
   readonly log: Pick<ReplicatedLog, "leadership">;
   readonly watch: Pick<TierWatch, "members">;

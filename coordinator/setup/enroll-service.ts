@@ -13,13 +13,13 @@ import { JoinRequestSchema } from "../../proto/gen/clusterduck/v1/tier_pb.js";
 import type { Allowances } from "../api/access/allowances.js";
 import type { AuditNotes } from "../api/access/audit-notes.js";
 import { byOf } from "../api/access/guard.js";
-import { answerJoin } from "../members/answer-join.js";
-import type { AnswerJoinOptions } from "../members/answer-join.js";
+import { handleJoin } from "../members/answer-join.js";
+import type { JoinHandlerOptions } from "../members/answer-join.js";
 import { decodeMember } from "../members/identity.js";
-import type { LivingMember } from "../members/identity.js";
+import type { RunningMember } from "../members/identity.js";
 import type { StateView } from "../state/model.js";
 
-export type EnrollOptions = AnswerJoinOptions & {
+export type EnrollOptions = JoinHandlerOptions & {
   readonly tls: TlsSource;
   /** Path of the CA's private key. */
   readonly caKey: string;
@@ -53,7 +53,7 @@ export function enrollService(options: EnrollOptions): BoundService {
           // Read first: a missing key must not cost the token.
           const authorityKey = await readAuthorityKey(options);
           const join = create(JoinRequestSchema, { member: request.member, token: request.token });
-          const joined = await answerJoin(options, join, { ...context, identity: null });
+          const joined = await handleJoin(options, join, { ...context, identity: null });
           const by = byOf({ name: `coordinator "${member.id}"`, from });
           notes.add({
             by,
@@ -86,7 +86,7 @@ export function enrollService(options: EnrollOptions): BoundService {
 }
 
 /** The checks that an ordinary join leaves to the caller's certificate, or does not need. */
-function assertMayEnroll(state: Pick<StateView, "members">, token: JoinToken, member: LivingMember): void {
+function assertMayEnroll(state: Pick<StateView, "members">, token: JoinToken, member: RunningMember): void {
   const hint = "Create a token for a new coordinator: duckctl coordinators add NEW_ID";
   if (token.coordinatorId === "")
     throw new ClusterduckError("NOT_ADMITTED", "The join token is for agents, not for a coordinator", {

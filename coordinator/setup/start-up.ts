@@ -15,7 +15,7 @@ import { silentLogger } from "../../common/logging/logger.js";
 import { packageRoot } from "../../common/package-root.js";
 import { readTlsOnce } from "../../common/tls/source.js";
 import { ControlService } from "../../proto/gen/clusterduck/v1/control_pb.js";
-import { ownAddress } from "../members/addresses.js";
+import { sameHostAddress } from "../members/addresses.js";
 import { publicAddress, tlsFiles } from "./host-plan.js";
 import type { HostPlan } from "./host-plan.js";
 
@@ -41,7 +41,7 @@ export async function startService(plan: HostPlan, { io, launch }: DaemonCommand
 export async function connectAsAdmin(plan: HostPlan): Promise<GrpcClient<typeof ControlService>> {
   const config = tlsFiles(plan, "client");
   const tls = await readTlsOnce({ config, expected: {}, clock: systemClock, logger: silentLogger });
-  return createGrpcClient(ControlService, ownAddress(plan.listen.grpc, plan.listen.grpc.port), { tls });
+  return createGrpcClient(ControlService, sameHostAddress(plan.listen.grpc, plan.listen.grpc.port), { tls });
 }
 
 /** @returns The number of voters. @throws ClusterduckError TIMED_OUT */

@@ -13,8 +13,8 @@ import type {
   ReportResponseSchema,
 } from "../../../proto/gen/clusterduck/v1/tier_pb.js";
 import type { ReplicatedLog } from "../../log/replicated-log.js";
-import { assertSpeaksForItself, decodeMember } from "../../members/identity.js";
-import type { LivingMember } from "../../members/identity.js";
+import { assertCertifiedAs, decodeMember } from "../../members/identity.js";
+import type { RunningMember } from "../../members/identity.js";
 import type { StateView } from "../../state/model.js";
 import type { MemberVotes } from "./decision-loop.js";
 import type { SelfReport } from "../../members/tier-health.js";
@@ -26,7 +26,7 @@ type VoteReceiverOptions = {
   readonly state: Pick<StateView, "clusterId" | "members">;
   readonly votes: MemberVotes;
   /** Commits what a member tells of itself. @throws ClusterduckError CONFLICT when it may not be one. */
-  readonly admit: (member: LivingMember) => Promise<void>;
+  readonly admit: (member: RunningMember) => Promise<void>;
   readonly clock: Clock;
   readonly logger: Logger;
 };
@@ -98,7 +98,7 @@ export class VoteReceiver {
 
   async *serve(requests: AsyncIterable<ReportRequest>, context: CallContext): AsyncGenerator<Response> {
     const { votes, logger } = this.#options;
-    let session: { readonly member: LivingMember; readonly stream: symbol; readonly term: number } | null =
+    let session: { readonly member: RunningMember; readonly stream: symbol; readonly term: number } | null =
       null;
     try {
       for await (const { message } of requests) {
@@ -152,10 +152,10 @@ export class VoteReceiver {
   async #open(
     opening: ReportOpening,
     context: CallContext,
-  ): Promise<{ member: LivingMember; stream: symbol; term: number }> {
+  ): Promise<{ member: RunningMember; stream: symbol; term: number }> {
     const { id, log, state, votes, clock, logger, admit } = this.#options;
     const member = decodeMember(opening.member);
-    assertSpeaksForItself(member.id, context.identity);
+    assertCertifiedAs(member.id, context.identity);
     const term = fromUint64(opening.term, "a term");
     if (opening.clusterId !== "" && opening.clusterId !== state.clusterId) {
       throw new ClusterduckError(
@@ -187,7 +187,7 @@ export class VoteReceiver {
   }
 
   #assertCurrent(session: {
-    readonly member: LivingMember;
+    readonly member: RunningMember;
     readonly stream: symbol;
     readonly term: number;
   }): void {

@@ -11,7 +11,7 @@ import { toUint64 } from "../../../common/wire/values.js";
 import type { LocalProxySchema, ReportRequestSchema } from "../../../proto/gen/clusterduck/v1/tier_pb.js";
 import type { Leadership, ReplicatedLog } from "../../log/replicated-log.js";
 import { encodeMember } from "../../members/identity.js";
-import type { LivingMember } from "../../members/identity.js";
+import type { RunningMember } from "../../members/identity.js";
 import type { MemberClients } from "../../members/member-clients.js";
 import type { StateView } from "../../state/model.js";
 import type { MemberVote } from "../world.js";
@@ -20,7 +20,7 @@ import { encodeReport, encodeVote } from "./vote-wire.js";
 import type { NodeVote } from "./vote-wire.js";
 
 type VoteSenderOptions = {
-  readonly self: () => LivingMember;
+  readonly self: () => RunningMember;
   readonly log: Pick<ReplicatedLog, "leadership" | "onLeadership">;
   readonly state: Pick<StateView, "clusterId" | "nodes">;
   readonly clients: Pick<MemberClients, "to">;

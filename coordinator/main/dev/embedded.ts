@@ -5,7 +5,7 @@ import type { RunningAgentProgram } from "../../../agent/main.js";
 import type { AgentConfig } from "../../../common/config/model.js";
 import { ClusterduckError } from "../../../common/errors.js";
 import { issueCommand } from "../../../common/tls/problems.js";
-import { ownAddress } from "../../members/addresses.js";
+import { sameHostAddress } from "../../members/addresses.js";
 import { startCoordinator } from "../coordinator.js";
 import type { RunningCoordinator } from "../coordinator.js";
 import type { CoordinatorOptions } from "../options.js";
@@ -34,7 +34,7 @@ export async function startEmbedded(options: CoordinatorOptions): Promise<Runnin
   const started = agentStartSettings(options.file.config.agent);
   const configOf = (file: ConfigFile): AgentConfig => ({
     ...file.config.agent,
-    coordinators: [ownAddress(listen, Number(coordinator.grpcAddress.split(":").at(-1)))],
+    coordinators: [sameHostAddress(listen, Number(coordinator.grpcAddress.split(":").at(-1)))],
     // Settings that need a restart keep their values, so that they do not block the rest of a reload.
     ...started,
   });

@@ -17,22 +17,22 @@ type Environment = Readonly<Record<string, string | undefined>>;
 
 export type Example = {
   readonly file: ConfigFile;
-  /** The variables that its configuration is written with. */
+  /** The variables that the configuration refers to. */
   readonly env: Environment;
   readonly ports: ExamplePorts;
   readonly web: readonly ExampleService[];
-  /** None without redis-server. */
+  /** Empty if redis-server is not installed. */
   readonly redis: readonly ExampleService[];
   readonly hasProxy: boolean;
   readonly stop: () => Promise<void>;
 };
 
 export type ExamplePorts = {
-  /** HAProxy's, in front of the web servers and of Redis. */
+  /** HAProxy's frontends. */
   readonly front: { readonly web: number; readonly redis: number };
   readonly web: readonly number[];
   readonly redis: readonly number[];
-  /** The coordinator's. */
+  /** The coordinator's ports. */
   readonly grpc: number;
   readonly http: number;
 };
@@ -42,13 +42,13 @@ type Programs = { readonly redis: string | null; readonly haproxy: string | null
 /** The Redis cluster in examples/first-run/clusterduck.yaml. */
 export const REDIS_CLUSTER = "my_redis_cluster";
 
-/** Services get this long to end by themselves, milliseconds. */
+/** Time between SIGTERM and SIGKILL. */
 const STOP_GRACE_MS = 2_000;
 
 /**
- * Starts the services of examples/first-run and reads its configuration with the ports they got. Without
- * Redis or HAProxy on this host the example is smaller.
- * @throws ClusterduckError COMMAND_FAILED, DISK_FAILED; nothing is left running then.
+ * Starts the demo's servers (examples/first-run) and parses its configuration with their ports. Redis and HAProxy are
+ * left out if they are not installed.
+ * @throws ClusterduckError COMMAND_FAILED, DISK_FAILED, after stopping what it started.
  */
 export async function startExample(root: string, env: Environment): Promise<Example> {
   const source = join(root, "examples", "first-run");
@@ -92,7 +92,7 @@ export async function startExample(root: string, env: Environment): Promise<Exam
   }
 }
 
-/** In the clone, or with the user's own state where the package belongs to somebody else, as to dpkg. */
+/** A folder in the checkout, or in the user's state directory if the installation is read-only. */
 function exampleFolder(root: string, env: Environment): string {
   const folder =
     !isSea() && isWritable(root) ? join(root, ".clusterduck", "first-run") : userStateDir("first-run", env);
@@ -107,21 +107,17 @@ function exampleFolder(root: string, env: Environment): string {
   return folder;
 }
 
-/** A socket's path has 97 bytes with HAProxy, and the names in the folder need some of them. */
+/** HAProxy limits a socket's path to 97 bytes, and the names inside the folder need some of them. */
 const SOCKET_FOLDER_BYTES_MAX = 70;
 
-/**
- * A new folder for sockets: short wherever the clone lies, and with a name by chance that nobody else can have taken
- * before, nor enter.
- * @throws ClusterduckError DISK_FAILED
- */
+/** Creates a private folder with a short, random path for sockets. @throws ClusterduckError DISK_FAILED */
 export function socketFolder(env: Environment): string {
   let cause: unknown = null;
-  // The first belongs to somebody else after `su`, which keeps the variable.
-  for (const place of [env["XDG_RUNTIME_DIR"] ?? "", tmpdir(), "/tmp"]) {
-    if (!isAbsolute(place) || Buffer.byteLength(place) > SOCKET_FOLDER_BYTES_MAX) continue;
+  // After `su`, XDG_RUNTIME_DIR may still name another user's directory.
+  for (const parent of [env["XDG_RUNTIME_DIR"] ?? "", tmpdir(), "/tmp"]) {
+    if (!isAbsolute(parent) || Buffer.byteLength(parent) > SOCKET_FOLDER_BYTES_MAX) continue;
     try {
-      return mkdtempSync(join(place, "clusterduck-"));
+      return mkdtempSync(join(parent, "clusterduck-"));
     } catch (thrown) {
       cause = thrown;
     }
@@ -151,7 +147,7 @@ async function choosePorts(
     if (guard === null) continue;
     guard.unref();
     const chosen: number[] = [];
-    // One after the other: two that are asked for at once may be given the same free port.
+    // Sequentially, because concurrent requests may get the same free port.
     for (const wanted of preferred.services) {
       let port = await freePortNear(wanted + shift);
       while (chosen.includes(port)) port = await freePortNear(0);
@@ -183,7 +179,7 @@ function variablesOf({ front, web, redis, grpc, http }: ExamplePorts): Environme
   };
 }
 
-/** The example's text without what this host cannot run. */
+/** The configuration without the parts whose programs are not installed. */
 function configText(text: string, { redis, haproxy }: Programs): string {
   if (redis !== null && haproxy !== null) return text;
   const document = parseDocument(text);

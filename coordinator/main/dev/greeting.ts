@@ -8,21 +8,20 @@ import { REDIS_CLUSTER } from "./example.js";
 import type { Example } from "./example.js";
 import type { ExampleService } from "./example-services.js";
 
-export type GreetingWords = {
-  /** How duckctl is called from where the reader is. */
+export type GreetingOptions = {
+  /** The command that runs duckctl in the user's directory. */
   readonly duckctl: string;
-  /** Null: the coordinator listens where duckctl looks by itself. */
+  /** Null if the coordinator listens at duckctl's default address. */
   readonly server: string | null;
-  /** The command that brings what is missing, for whoever reads this. */
+  /** Returns the command that installs these packages. */
   readonly install: (packages: readonly string[]) => string;
 };
 
-type Shown = Pick<Example, "ports" | "web" | "redis" | "hasProxy">;
+type Demo = Pick<Example, "ports" | "web" | "redis" | "hasProxy">;
 
 type DemoState = {
-  /** Nodes that are still without a state. */
-  readonly unseen: readonly NodeRef[];
-  /** Null: the demo runs without Redis. */
+  readonly undecided: readonly NodeRef[];
+  /** Null if the demo runs without Redis. */
   readonly redis: RedisReadiness | null;
 };
 
@@ -30,11 +29,11 @@ type Row = readonly [string, string];
 type Exercise = { readonly title: string; readonly steps: readonly Row[] };
 
 /** The text that `npm start` prints: what is running, and what to try. */
-export function greeting(example: Shown, state: DemoState, words: GreetingWords): string {
+export function greeting(example: Demo, state: DemoState, words: GreetingOptions): string {
   const { duckctl, server } = words;
   const primary = example.redis.find((service) => addressOf(service) === state.redis?.primary);
   const exercises = [
-    inspect(duckctl),
+    inspectExercise(duckctl),
     ...example.web.slice(0, 1).map((victim) => killWebServer(victim, example, duckctl)),
     ...(primary === undefined ? [] : [killPrimary(primary, example, duckctl)]),
   ];
@@ -53,7 +52,7 @@ export function greeting(example: Shown, state: DemoState, words: GreetingWords)
   return `\n${text.join("\n\n")}\n`;
 }
 
-function services({ ports, web, redis, hasProxy }: Shown, primary: ExampleService | undefined): Row[] {
+function services({ ports, web, redis, hasProxy }: Demo, primary: ExampleService | undefined): Row[] {
   const rows: Row[] = [["Web UI", `http://127.0.0.1:${ports.http}/`]];
   const webFront = hasProxy ? `http://127.0.0.1:${ports.front.web} → HAProxy → ` : "";
   rows.push(["HTTP", webFront + web.map(addressOf).join(", ")]);
@@ -66,11 +65,11 @@ function services({ ports, web, redis, hasProxy }: Shown, primary: ExampleServic
 }
 
 function warnings(
-  { redis, hasProxy }: Shown,
+  { redis, hasProxy }: Demo,
   state: DemoState,
-  { duckctl, install }: GreetingWords,
+  { duckctl, install }: GreetingOptions,
 ): string[] {
-  const lines = state.unseen.map(
+  const lines = state.undecided.map(
     (node) => `${nodeKey(node)} has no state yet. To see why: ${duckctl} explain ${node.addr}`,
   );
   if (state.redis?.isReady === false)
@@ -84,7 +83,7 @@ function warnings(
   return lines;
 }
 
-function inspect(duckctl: string): Exercise {
+function inspectExercise(duckctl: string): Exercise {
   return {
     title: "See the current state",
     steps: [
@@ -94,7 +93,7 @@ function inspect(duckctl: string): Exercise {
   };
 }
 
-function killWebServer(victim: ExampleService, { hasProxy, ports }: Shown, duckctl: string): Exercise {
+function killWebServer(victim: ExampleService, { hasProxy, ports }: Demo, duckctl: string): Exercise {
   const request: Row = [`curl http://127.0.0.1:${ports.front.web}/`, "the other server responds"];
   // The single executable contains Node, and the host may have no other.
   const node = isSea() ? victim.command[0] : "node";
@@ -109,7 +108,7 @@ function killWebServer(victim: ExampleService, { hasProxy, ports }: Shown, duckc
   };
 }
 
-function killPrimary(primary: ExampleService, { hasProxy, ports }: Shown, duckctl: string): Exercise {
+function killPrimary(primary: ExampleService, { hasProxy, ports }: Demo, duckctl: string): Exercise {
   const write: Row = [`redis-cli -p ${ports.front.redis} SET hello world`, "the new primary accepts writes"];
   return {
     title: "Kill the Redis primary",

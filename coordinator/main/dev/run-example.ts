@@ -22,8 +22,8 @@ export async function runExample(
   const example = await startExample(root, process.env);
   const { grpc, http } = example.ports;
   process.stdout.write(`Starting the demo. The web UI will be at http://127.0.0.1:${http}/\n`);
-  const words = {
-    // npx finds the programs of the folder that it is called in.
+  const commands = {
+    // npx finds duckctl only in the checkout.
     duckctl: relative(root, process.cwd()) === "" ? "npx duckctl" : "duckctl",
     server: grpc === CONFIG_DEFAULTS.coordinator.grpc.port ? null : `127.0.0.1:${grpc}`,
     install: installCommand,
@@ -37,14 +37,16 @@ export async function runExample(
       logger,
       start: startEmbedded,
       hasAgent: true,
-      // What it asks people to try works from the first moment on.
+      // Wait until the exercises in the greeting will work.
       onStarted: (coordinator) => {
         Promise.all([
           coordinator.firstStates(READY_MS),
           example.redis.length === 0 ? null : waitForFailoverReadiness(coordinator.grpcAddress, READY_MS),
         ])
-          .then(([unseen, redis]) => process.stdout.write(greeting(example, { unseen, redis }, words)))
-          // It stops before it was ready.
+          .then(([undecided, redis]) =>
+            process.stdout.write(greeting(example, { undecided, redis }, commands)),
+          )
+          // The demo was stopped before it was ready.
           .catch(() => undefined);
       },
     });
