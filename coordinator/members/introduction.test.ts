@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { create } from "@bufbuild/protobuf";
 import { FoundingViewSchema } from "../../proto/gen/clusterduck/v1/tier_pb.js";
-import type { FoundingView } from "./founding.js";
+import type { FoundingView } from "./bootstrap-protocol.js";
 import { decodeView, encodeView } from "./introduction.js";
 
 const viewOf = (address: string): FoundingView => {

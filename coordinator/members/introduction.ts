@@ -9,7 +9,7 @@ import type {
   IntroduceRequest,
   IntroduceResponseSchema,
 } from "../../proto/gen/clusterduck/v1/tier_pb.js";
-import type { Founder, FoundingView } from "./founding.js";
+import type { Founder, FoundingView } from "./bootstrap-protocol.js";
 import { assertCertifiedAs } from "./identity.js";
 import type { TierCalls } from "./member-clients.js";
 import type { Caller, TierPassphrase } from "./tier-passphrase.js";

@@ -5,7 +5,7 @@ import { networkIdentity } from "../../common/net/host-identity.js";
 import type { TlsSource } from "../../common/tls/source.js";
 import type { JoinResponse } from "../../proto/gen/clusterduck/v1/tier_pb.js";
 import { FEATURE_LEVEL } from "../state/features.js";
-import type { Founder } from "./founding.js";
+import type { Founder } from "./bootstrap-protocol.js";
 import { encodeMember } from "./identity.js";
 import type { RunningMember } from "./identity.js";
 import { caFingerprintOf, decodeJoinToken } from "../../common/auth/join-token.js";

@@ -15,10 +15,10 @@ import { createGrpcTransport } from "../log/transport/grpc-transport.js";
 import type { GrpcTransport } from "../log/transport/grpc-transport.js";
 import { hasSegments, openInEtcd } from "./open-in-etcd.js";
 import { assertUnknown } from "./no-tier-yet.js";
-import { bootstrapTier } from "./found-tier.js";
+import { bootstrapTier } from "./bootstrap-tier.js";
 import { joinDurably } from "./join-tier.js";
 import type { TierPassphrase } from "./tier-passphrase.js";
-import { clusterIdOf } from "./founding.js";
+import { clusterIdOf } from "./bootstrap-protocol.js";
 import {
   assertTierFileNotLost,
   newIncarnation,

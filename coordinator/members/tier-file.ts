@@ -6,7 +6,7 @@ import { ClusterduckError, messageOf } from "../../common/errors.js";
 import { realDisk } from "../log/storage/disk.js";
 import { newestMembers, readDirectory, readMembersOf } from "../log/storage/read-directory.js";
 import { quoteList } from "../state/state.js";
-import type { Founder } from "./founding.js";
+import type { Founder } from "./bootstrap-protocol.js";
 
 /** What a data directory knows of the tier it belongs to, beside the log. */
 export type TierFile = {

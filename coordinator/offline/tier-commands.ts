@@ -29,7 +29,7 @@ import {
   readSurvivors,
 } from "./recover-quorum.js";
 import type { Survivor } from "./recover-quorum.js";
-import { bootstrapTier } from "../members/found-tier.js";
+import { bootstrapTier } from "../members/bootstrap-tier.js";
 import { raftAddressOf } from "../members/open-log.js";
 import { joinDurably } from "../members/join-tier.js";
 import { assertTierFileNotLost, newTierFile, readTierFile } from "../members/tier-file.js";

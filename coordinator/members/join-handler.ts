@@ -8,7 +8,7 @@ import type { JoinRequest, JoinResponseSchema } from "../../proto/gen/clusterduc
 import { addsItself } from "../log/etcd/members.js";
 import type { ReplicatedLog } from "../log/replicated-log.js";
 import type { Replica } from "../replica/replica.js";
-import type { Founder } from "./founding.js";
+import type { Founder } from "./bootstrap-protocol.js";
 import { assertCertifiedAs, decodeMember, founderOf } from "./identity.js";
 import type { RunningMember } from "./identity.js";
 import { joinSubject } from "./join-tier.js";

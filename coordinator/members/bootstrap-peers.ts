@@ -3,7 +3,7 @@ import { ClusterduckError, messageOf } from "../../common/errors.js";
 import type { ErrorCode } from "../../common/errors.js";
 import type { Logger } from "../../common/logging/logger.js";
 import type { TlsSource } from "../../common/tls/source.js";
-import type { Founder, FoundingView } from "./founding.js";
+import type { Founder, FoundingView } from "./bootstrap-protocol.js";
 import { introduceTo } from "./introduction.js";
 import { MemberClients } from "./member-clients.js";
 import type { TierPassphrase } from "./tier-passphrase.js";

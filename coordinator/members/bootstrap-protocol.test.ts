@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { fc } from "../../test/support/properties.js";
-import { clusterIdOf, nextBootstrapStep } from "./founding.js";
-import type { Founder, BootstrapStep, FoundingView } from "./founding.js";
+import { clusterIdOf, nextBootstrapStep } from "./bootstrap-protocol.js";
+import type { Founder, BootstrapStep, FoundingView } from "./bootstrap-protocol.js";
 
 const founder = (id: string, diskId = `disk-${id}`): Founder => ({ id, address: `${id}:9910`, diskId });
 const view = (id: string, changes: Partial<FoundingView> = {}): FoundingView => ({
