@@ -89,13 +89,13 @@ export class Agent {
     });
     this.#proxies = new LocalProxies(config.proxies, {
       ...options,
-      onOutcome: (outcome) => broadcast((session) => session.applied(outcome)),
+      onOutcome: (outcome) => broadcast((session) => session.sendApplyOutcome(outcome)),
     });
     this.#fencers = new Fencers({
       clock,
       random,
       logger: logger.child("guard"),
-      requestLeases: () => broadcast((session) => session.askLease()),
+      requestLeases: () => broadcast((session) => session.requestLease()),
       memories: new Map(Object.entries(state.fencing)),
       onMemoryChange: () => this.#saver.saveState(),
     });
@@ -112,7 +112,7 @@ export class Agent {
       env: process.env,
       dir: join(config.stateDir, "runs"),
       commands: () => this.#config.commands,
-      onEnded: (end) => broadcast((session) => session.runEnded(end)),
+      onEnded: (end) => broadcast((session) => session.sendRunEnd(end)),
     });
     this.#pool = new PoolServers({
       clock,
@@ -120,7 +120,7 @@ export class Agent {
       stateDir: config.stateDir,
       config: () => this.#config,
       isRegistered: (cluster, addr) => this.#findNode(nodeKey({ cluster, addr })) !== null,
-      onReportChange: () => broadcast((session) => session.beatNow()),
+      onReportChange: () => broadcast((session) => session.sendHeartbeatNow()),
     });
     this.#schedule = options.createSchedule((reports) => this.#coordinators.report(reports));
     const handlers = this.#streamHandlers();
@@ -200,7 +200,7 @@ export class Agent {
     return localVerdictOf({
       node: this.#findNode(key),
       reports: this.#schedule.latest().filter(({ node }) => nodeKey(node) === key),
-      hasLeader: this.#coordinators.streams().some((stream) => stream.isDeciding),
+      hasLeader: this.#coordinators.streams().some((stream) => stream.hasLeader),
       selfDoubt: this.#schedule.selfDoubt(),
       nowMs: this.#options.clock.monotonicMs(),
     });

@@ -6,7 +6,7 @@ import type { AgentConfig } from "../common/config/model.js";
 import type { Logger } from "../common/logging/logger.js";
 import type { ObservationReport } from "../common/model/observation.js";
 import type { Random } from "../common/async/random.js";
-import type { Connect } from "./stream/stream.js";
+import type { ConnectStream } from "./stream/stream.js";
 
 /** The dependencies of an agent. `main.ts` supplies the real ones; a test can supply its own. */
 export type AgentDependencies = {
@@ -18,7 +18,7 @@ export type AgentDependencies = {
   readonly signal: AbortSignal;
   readonly createSchedule: (onReports: (reports: readonly ObservationReport[]) => void) => Schedule;
   readonly createApplier: ApplierFactory;
-  readonly connect: Connect;
+  readonly connect: ConnectStream;
   /** The current problem with the configuration file. Default: none. */
   readonly fileTrouble?: () => FileTrouble | null;
   /** Called once, when the agent starts to check and to connect. */

@@ -17,7 +17,7 @@ type StreamState = {
   readonly coordinatorId: string;
   readonly isConnected: boolean;
   /** Whether the coordinator knows a leader. */
-  readonly isDeciding: boolean;
+  readonly hasLeader: boolean;
 };
 
 /** The Redis clusters as the coordinators last reported them. The view stays valid while no coordinator is reachable. */
@@ -56,7 +56,7 @@ export class PrimariesCache {
     const { sentinels, quorum } = this.#stored;
     const connected = streams.filter(({ isConnected }) => isConnected).length;
     // A leader implies a quorum, even if this agent reaches fewer coordinators.
-    const usable = streams.some(({ isDeciding }) => isDeciding) ? Math.max(connected, quorum) : 0;
+    const usable = streams.some(({ hasLeader }) => hasLeader) ? Math.max(connected, quorum) : 0;
     const others = reachableFrom(self.networkIdentity, sentinels).map((sentinel) => ({
       ...sentinel,
       downMs: this.#downMs(sentinel.id, streams),

@@ -10,11 +10,11 @@ import { messageOf } from "../common/errors.js";
 import { pickVariables } from "../common/system/inherited-environment.js";
 import type { Logger } from "../common/logging/logger.js";
 import { shellQuote } from "../common/text/shell-quote.js";
-import { ALWAYS_PASSED, NOTHING_DONE } from "../triggers/actions/action.js";
+import { ALWAYS_PASSED, EMPTY_OUTCOME } from "../triggers/actions/action.js";
 import type { ActionOutcome } from "../triggers/actions/action.js";
 import { RunKeeper } from "../triggers/keeper.js";
-import type { Attempt } from "../triggers/run-notes.js";
-import { compareStarts, toldVariables } from "../triggers/order.js";
+import type { RunAttempt } from "../triggers/run-notes.js";
+import { compareStarts, allowedVariablesOf } from "../triggers/order.js";
 import type { RunEnd, RunOrder, RunStart } from "../triggers/order.js";
 import { syncStateDirectory } from "./state-store.js";
 
@@ -128,7 +128,7 @@ export class TriggerRuns {
       if (latest !== undefined && compareStarts(start, latest.start) === 0) {
         const inherited = await this.#keeper.inherited(attemptOf(start), this.#closing.signal);
         if (inherited.kind === "ended") return inherited.outcome;
-        if (inherited.kind === "stillRunning") return NOTHING_DONE;
+        if (inherited.kind === "stillRunning") return EMPTY_OUTCOME;
         // The previous agent died before the command started, unless a host crash lost the run's note.
         if (latest.boot !== this.#boot)
           return failed("The host restarted while the command was running; its result is unknown");
@@ -152,7 +152,7 @@ export class TriggerRuns {
         failed(`agent.commands on this host has no command "${unknown}" (available: ${known})`),
       );
     }
-    const baseEnv = { ...pickVariables(this.#options.env, ALWAYS_PASSED), ...toldVariables(env) };
+    const baseEnv = { ...pickVariables(this.#options.env, ALWAYS_PASSED), ...allowedVariablesOf(env) };
     const actions = names.flatMap((name) => {
       const command = commands[name];
       return command === undefined
@@ -194,7 +194,7 @@ function durableTextIn(dir: string): DurableText {
 }
 
 /** Converts a run to the form that coordinators use, because both use `RunKeeper`. */
-function attemptOf({ trigger, atMs, index }: RunStart): Attempt {
+function attemptOf({ trigger, atMs, index }: RunStart): RunAttempt {
   const id = createHash("sha256").update(trigger).digest("hex").slice(0, 32);
   return { id, attempts: index, createdAtMs: atMs, startedAtMs: atMs };
 }
@@ -206,5 +206,5 @@ function shellActionOf({ command, cwd, user, timeoutMs }: AgentCommandConfig): S
 }
 
 function failed(error: string): ActionOutcome {
-  return { ...NOTHING_DONE, isSuccess: false, error };
+  return { ...EMPTY_OUTCOME, isSuccess: false, error };
 }

@@ -2,7 +2,7 @@ import type { ActionConfig, AgentCommand } from "../common/config/model.js";
 import { hasSecrets } from "../common/config/secrets.js";
 import { originOf } from "./actions/without-secrets.js";
 
-/** What an action does, on one line, for whoever may see the cluster. */
+/** Describes an action in one line, without secrets, for any user who may view the cluster. */
 export function describeAction(action: ActionConfig): string {
   switch (action.type) {
     case "shell":
@@ -20,7 +20,7 @@ export function describeCommand({ name }: AgentCommand): string {
   return `command: ${name}`;
 }
 
-/** It sends something and runs nothing: that costs little, and may say of itself that it is a test. */
-export function isMessage({ type }: ActionConfig): boolean {
+/** Whether the action only sends a message. Such an action is cheap and can be marked as a test. */
+export function isMessageAction({ type }: ActionConfig): boolean {
   return type === "webhook" || type === "notify";
 }

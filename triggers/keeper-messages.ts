@@ -2,28 +2,28 @@ import type { ActionConfig } from "../common/config/model.js";
 import type { RunNote } from "./run-notes.js";
 import type { ActionContext, ActionOutcome } from "./actions/action.js";
 
-/** What the coordinator and its keeper say to each other. Both are of one build, so nothing is checked. */
+/** IPC between a daemon and its keeper. Not validated. Keep it compatible: an upgrade can mix versions. */
 export type ToKeeper =
-  | { readonly kind: "run"; readonly run: KeptRun }
-  /** End the command of this run now. */
+  | { readonly kind: "run"; readonly run: KeeperRun }
+  /** Stops the run's command immediately. */
   | { readonly kind: "stop"; readonly path: string };
 
 export type FromKeeper = { readonly kind: "ended"; readonly path: string; readonly outcome: ActionOutcome };
 
-export type KeptRun = {
-  /** Where its note lies; its name between the two. */
+export type KeeperRun = {
+  /** The path of the run's note. It also identifies the run in messages. */
   readonly path: string;
   readonly note: RunNote;
-  /** One after the other until one fails. */
-  readonly actions: readonly KeptAction[];
-  /** Of this run and no other, whatever its attempt: letters, digits, `_` and `-`. */
+  /** Run in order until one fails. */
+  readonly actions: readonly KeeperAction[];
+  /** Unique to the run, and the same for all its attempts. Letters, digits, `_` and `-`. */
   readonly key: string;
-  /** For the standard input of every command. */
+  /** The standard input of every command. */
   readonly input: string;
   readonly recipients?: ActionContext["recipients"];
 };
 
-export type KeptAction = {
+export type KeeperAction = {
   readonly action: ActionConfig;
   readonly env: Readonly<Record<string, string>>;
 };

@@ -7,7 +7,7 @@ import { test } from "node:test";
 import type { ShellAction } from "../common/config/model.js";
 import { silentLogger } from "../common/logging/logger.js";
 import { VirtualClock } from "../test/support/virtual-clock.js";
-import { RunKeeper, SLACK_MS } from "./keeper.js";
+import { RunKeeper, KEEPER_SLACK_MS } from "./keeper.js";
 
 test("the keeper ends a run within its limit, even if the timeout of an action has not expired", async (t) => {
   const dir = await mkdtemp(join(tmpdir(), "duck-keeper-"));
@@ -26,7 +26,7 @@ test("the keeper ends a run within its limit, even if the timeout of an action h
     retries: 0,
   };
 
-  const order = await keeper.prepare(run, (2 / 3) * SLACK_MS + 100);
+  const order = await keeper.prepare(run, (2 / 3) * KEEPER_SLACK_MS + 100);
   const { signal } = new AbortController();
   const outcome = await keeper.run(run, {
     order,

@@ -11,20 +11,20 @@ import type {
 import { OUTPUT_TAIL_BYTES } from "./actions/action.js";
 import type { ActionOutcome } from "./actions/action.js";
 
-/* What the leader and an agent say to each other about a trigger's run on the agent's host. */
+/* The messages between the leader and an agent about a trigger run on the agent's host. */
 
-/** Tells a run from all others of its trigger there. */
+/** Identifies a run among the runs of its trigger on that host. */
 export type RunStart = {
-  /** Cluster and trigger. */
+  /** The names of the cluster and the trigger. */
   readonly trigger: string;
-  /** Of the log entry that began it, Unix milliseconds. */
+  /** The time of the log entry that started the run. Unix milliseconds. */
   readonly atMs: number;
   readonly index: number;
 };
 
 export type RunOrder = {
   readonly start: RunStart;
-  /** By their names in the agent's own configuration, in order. */
+  /** Names from the agent's `agent.commands`, in the order to run them. */
   readonly commands: readonly string[];
   readonly env: Readonly<Record<string, string>>;
   readonly input: string;
@@ -32,11 +32,8 @@ export type RunOrder = {
 
 export type RunEnd = { readonly start: RunStart; readonly outcome: ActionOutcome };
 
-/**
- * What of an order's environment an agent passes on. Any other name could make its commands do something else: think of
- * LD_PRELOAD.
- */
-const TOLD = [
+/** The variables that an agent accepts from an order. Others, such as LD_PRELOAD, could hijack its commands. */
+const ALLOWED_VARIABLES = [
   "CLUSTER",
   "EVENT",
   "EVENT_INDEX",
@@ -57,18 +54,18 @@ const TOLD = [
   "nodes_count",
 ] as const;
 
-export function toldVariables(env: Readonly<Record<string, string>>): Record<string, string> {
+export function allowedVariablesOf(env: Readonly<Record<string, string>>): Record<string, string> {
   return Object.fromEntries(
-    TOLD.flatMap((name) => (env[name] === undefined ? [] : [[name, env[name]] as const])),
+    ALLOWED_VARIABLES.flatMap((name) => (env[name] === undefined ? [] : [[name, env[name]] as const])),
   );
 }
 
-/** Negative when `one` began before `other`. A log that was lost numbers its entries anew, so time comes first. */
+/** Negative if `one` started first. Time takes precedence, because indexes restart after the log is lost. */
 export function compareStarts(one: RunStart, other: RunStart): number {
   return one.atMs - other.atMs || one.index - other.index;
 }
 
-export function encodeOrder({
+export function encodeRunOrder({
   start,
   commands,
   env,
@@ -77,12 +74,12 @@ export function encodeOrder({
   return { start: encodeStart(start), commands: [...commands], environment: { ...env }, input };
 }
 
-/** @throws ClusterduckError INVALID_ARGUMENT for what no coordinator of ours sends. */
-export function decodeOrder({ start, commands, environment, input }: WireOrder): RunOrder {
+/** @throws ClusterduckError INVALID_ARGUMENT for a malformed message. */
+export function decodeRunOrder({ start, commands, environment, input }: WireOrder): RunOrder {
   return { start: decodeStart(start), commands, env: environment, input };
 }
 
-export function encodeEnd({ start, outcome }: RunEnd): MessageInitShape<typeof RunEndedSchema> {
+export function encodeRunEnd({ start, outcome }: RunEnd): MessageInitShape<typeof RunEndedSchema> {
   const { isSuccess, exitCode, signal, outputTail, error, position } = outcome;
   return {
     start: encodeStart(start),
@@ -95,16 +92,16 @@ export function encodeEnd({ start, outcome }: RunEnd): MessageInitShape<typeof R
   };
 }
 
-/** @throws ClusterduckError INVALID_ARGUMENT for what no agent of ours sends. */
-export function decodeEnd({ start, exitCode, signal, position, ...said }: RunEnded): RunEnd {
+/** @throws ClusterduckError INVALID_ARGUMENT for a malformed message. */
+export function decodeRunEnd({ start, exitCode, signal, position, ...wire }: RunEnded): RunEnd {
   return {
     start: decodeStart(start),
     outcome: {
-      isSuccess: said.isSuccess,
+      isSuccess: wire.isSuccess,
       exitCode: exitCode ?? null,
       signal: signal === "" ? null : fromText(signal),
-      outputTail: said.outputTail.slice(-OUTPUT_TAIL_BYTES),
-      error: fromText(said.error),
+      outputTail: wire.outputTail.slice(-OUTPUT_TAIL_BYTES),
+      error: fromText(wire.error),
       ...(position === undefined ? {} : { position }),
     },
   };

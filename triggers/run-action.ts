@@ -3,10 +3,7 @@ import type { ActionContext, ActionOutcome } from "./actions/action.js";
 import { runModuleAction } from "./actions/module.js";
 import { runShell } from "./actions/shell.js";
 
-/**
- * Does what a trigger says, within the action's time limit. Each type has a file in actions/. What takes a while to load
- * is loaded when it is first needed: a command does not wait for it.
- */
+/** Runs one action within its timeout. Slow imports are lazy, so that they do not delay a shell command. */
 export async function runAction(action: ActionConfig, context: ActionContext): Promise<ActionOutcome> {
   switch (action.type) {
     case "shell":

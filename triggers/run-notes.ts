@@ -6,35 +6,35 @@ import { identifyProcess, isRunning } from "../common/process/processes.js";
 import type { ProcessId } from "../common/process/processes.js";
 import type { ActionOutcome } from "./actions/action.js";
 
-/** Of a run: its record says more. */
-export type Attempt = {
+/** The fields of a run's record that identify one attempt. */
+export type RunAttempt = {
   readonly id: string;
-  /** Its number, from 1. */
+  /** The number of this attempt, from 1. */
   readonly attempts: number;
   readonly createdAtMs: number;
   readonly startedAtMs: number | null;
 };
 
-/** What this host knows of one attempt of one run while its outcome is not committed. */
+/** This host's record on disk of one attempt of a run. It exists until the outcome is committed. */
 export type RunNote = {
   readonly runId: string;
   readonly attempt: number;
-  /** Tells it from a run of the same name before the log was lost. */
+  /** Distinguishes the run from one with the same ID from before the log was lost. */
   readonly createdAtMs: number;
-  /** After this long, milliseconds, even a keeper that hangs has no claim on it any more. */
+  /** After this time the run counts as ended, even if its keeper hangs. */
   readonly limitMs: number;
   readonly keeper: ProcessId;
-  /** The process group of its command; null before the first one. */
+  /** The process group of the current command. Null before the first one. */
   readonly group: ProcessId | null;
-  /** Null while it is under way. */
+  /** Null while the run is in flight. */
   readonly outcome: ActionOutcome | null;
 };
 
 const MODE = 0o600;
 
 /**
- * A note is an order until its keeper takes it: by another name, which only one can give it. So a run whose order is
- * withdrawn has not begun and never will.
+ * Stores run notes. A note starts as an order file. The keeper claims it and a later daemon withdraws it, each by an
+ * atomic rename, so only one succeeds: a withdrawn run has not started and never will.
  */
 export class RunNotes {
   readonly #dir: string;
@@ -43,46 +43,45 @@ export class RunNotes {
     this.#dir = dir;
   }
 
-  pathOf(run: Attempt): string {
+  pathOf(run: RunAttempt): string {
     return join(this.#dir, `${run.id}-${run.attempts}.json`);
   }
 
-  /** @throws Error of the disk. */
-  async order(path: string, note: RunNote): Promise<void> {
-    const write = (): Promise<void> => writeFile(orderOf(path), lineOf(note), { mode: MODE });
+  async writeOrder(path: string, note: RunNote): Promise<void> {
+    const write = (): Promise<void> => writeFile(orderPathOf(path), lineOf(note), { mode: MODE });
     await write().catch(async () => {
       await mkdir(this.#dir, { recursive: true, mode: 0o750 });
       await write();
     });
   }
 
-  /** True: it has not begun, and nobody who was told to will begin it. */
-  withdraw(run: Attempt): boolean {
+  /** Returns true if the run has not started and no keeper can start it. */
+  withdraw(run: RunAttempt): boolean {
     const path = this.pathOf(run);
-    // Under a third name it says so also to the next one, should we end before there is a new order.
-    succeeds(() => renameSync(orderOf(path), withdrawnOf(path)));
-    const withdrawn = this.find(run) === null ? readRunNote(withdrawnOf(path)) : null;
-    // What a host that went down says of its last moment may be older than that.
-    return withdrawn !== null && isAbout(withdrawn, run) && withdrawn.keeper.boot === bootNow();
+    // Renamed, not deleted, so that the next daemon gets the same result if this one dies before a new order.
+    succeeds(() => renameSync(orderPathOf(path), withdrawnPathOf(path)));
+    const withdrawn = this.find(run) === null ? readRunNote(withdrawnPathOf(path)) : null;
+    // After a host crash the files may be stale, so only a note from this boot counts.
+    return withdrawn !== null && matchesAttempt(withdrawn, run) && withdrawn.keeper.boot === currentBootId();
   }
 
-  /** The note about this very attempt; null when there is none. */
-  find(run: Attempt): RunNote | null {
+  /** The note of exactly this attempt, or null. */
+  find(run: RunAttempt): RunNote | null {
     const note = readRunNote(this.pathOf(run));
-    return note !== null && isAbout(note, run) ? note : null;
+    return note !== null && matchesAttempt(note, run) ? note : null;
   }
 
-  async remove(run: Attempt): Promise<void> {
+  async remove(run: RunAttempt): Promise<void> {
     const path = this.pathOf(run);
     const remove = (each: string): Promise<void> => unlink(each).catch(() => undefined);
-    await Promise.all([path, orderOf(path), withdrawnOf(path)].filter(existsSync).map(remove));
+    await Promise.all([path, orderPathOf(path), withdrawnPathOf(path)].filter(existsSync).map(remove));
   }
 
   /**
-   * Removes what concerns none of these runs: their outcomes were committed just before a coordinator died.
-   * A draft of a note that its keeper is about to put in place begins with the note's own name.
+   * Removes the notes of all other runs, whose outcomes were committed just before a coordinator died. It matches by
+   * prefix, because a run's other files start with the name of its note.
    */
-  keepOnly(runs: readonly Attempt[]): void {
+  keepOnly(runs: readonly RunAttempt[]): void {
     if (!existsSync(this.#dir)) return;
     const kept = runs.map((run) => this.pathOf(run));
     for (const name of readdirSync(this.#dir)) {
@@ -92,29 +91,26 @@ export class RunNotes {
   }
 }
 
-/** For the keeper, before it begins. False: it must not, for somebody has withdrawn the order; there may be one for another keeper. */
-export function takeOrder(path: string): boolean {
-  const order = orderOf(path);
+/** Claims an order for this keeper. False if it was withdrawn or is for another keeper: the run must not start. */
+export function claimOrder(path: string): boolean {
+  const order = orderPathOf(path);
   return readRunNote(order)?.keeper.pid === process.pid && succeeds(() => renameSync(order, path));
 }
 
-/** Null: not there, or of a host that lost its power: nothing of it runs any more. */
+/** The last valid line of a note. Null if the file is missing, or was corrupted by a power failure. */
 export function readRunNote(path: string): RunNote | null {
   for (const line of linesOf(path).reverse()) {
     try {
       return JSON.parse(line) as RunNote;
     } catch {
-      // Whoever wrote it was killed at that.
+      // A partial line: the writer was killed.
     }
   }
   return null;
 }
 
-/**
- * Says more about a run: the last line counts. A file in the place of another one would cost some times more, as file systems
- * then write to the disk at once. @throws Error of the disk.
- */
-export function addToRunNote(path: string, note: RunNote): void {
+/** Appends a new version of the note. Replacing the file would force a disk write and be several times slower. */
+export function appendRunNote(path: string, note: RunNote): void {
   appendFileSync(path, lineOf(note), { mode: MODE });
 }
 
@@ -130,11 +126,11 @@ function linesOf(path: string): string[] {
   }
 }
 
-function orderOf(path: string): string {
+function orderPathOf(path: string): string {
   return `${path}.order`;
 }
 
-function withdrawnOf(path: string): string {
+function withdrawnPathOf(path: string): string {
   return `${path}.withdrawn`;
 }
 
@@ -147,23 +143,23 @@ function succeeds(change: () => void): boolean {
   }
 }
 
-function isAbout(note: RunNote, run: Attempt): boolean {
-  // Of an earlier version.
+function matchesAttempt(note: RunNote, run: RunAttempt): boolean {
+  // Only notes of older versions have `startedAtMs`.
   const { startedAtMs } = note as { readonly startedAtMs?: number | null };
   const isOfThisLog =
     startedAtMs === undefined ? note.createdAtMs === run.createdAtMs : startedAtMs === run.startedAtMs;
   return note.runId === run.id && note.attempt === run.attempts && isOfThisLog;
 }
 
-/** Ends what a keeper that is gone has left behind; without mercy, as nobody is there to wait for it. */
-export function endGroup({ group }: RunNote): void {
+/** Kills the process group that a dead keeper left. It uses SIGKILL, because no process waits for a graceful exit. */
+export function killRunGroup({ group }: RunNote): void {
   if (group === null) return;
   const now = identifyProcess(group.pid);
-  // Its leader may have ended before the rest. While the group lasts nobody else gets its number.
-  const isOurs = now === null ? group.boot === bootNow() : isRunning(group);
+  // The group leader may have exited first. The group's ID is not reused while the group exists.
+  const isOurs = now === null ? group.boot === currentBootId() : isRunning(group);
   if (isOurs) signalGroups([group.pid], "SIGKILL");
 }
 
-function bootNow(): string {
+function currentBootId(): string {
   return identifyProcess(process.pid)?.boot ?? "";
 }

@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { create } from "@bufbuild/protobuf";
 import type { MessageInitShape } from "@bufbuild/protobuf";
 import { AssignmentSchema } from "../../proto/gen/clusterduck/v1/agent_pb.js";
-import type { HeldAssignment } from "./assignments.js";
+import type { ReceivedAssignment } from "./assignments.js";
 import { NO_ASSIGNMENT, applyAssignment, mergeAssignments } from "./assignments.js";
 
 const node = (addr: string, epoch = 1n) => ({
@@ -13,11 +13,14 @@ const node = (addr: string, epoch = 1n) => ({
   checks: [],
 });
 
-function apply(held: HeldAssignment, init: MessageInitShape<typeof AssignmentSchema>): HeldAssignment | null {
+function apply(
+  held: ReceivedAssignment,
+  init: MessageInitShape<typeof AssignmentSchema>,
+): ReceivedAssignment | null {
   return applyAssignment(held, create(AssignmentSchema, init));
 }
 
-function held(revision: number, ...addrs: string[]): HeldAssignment {
+function held(revision: number, ...addrs: string[]): ReceivedAssignment {
   const made = apply(NO_ASSIGNMENT, {
     revision: BigInt(revision),
     isFull: true,

@@ -6,18 +6,18 @@ import { decodeScheduledNode } from "../../common/wire/assignment.js";
 import { fromNodeRef, fromUint64 } from "../../common/wire/values.js";
 
 /** The nodes that one coordinator has assigned to this agent. Revision 0 means none received yet. */
-export type HeldAssignment = {
+export type ReceivedAssignment = {
   readonly revision: number;
   readonly nodes: ReadonlyMap<NodeKey, ScheduledNode>;
 };
-export const NO_ASSIGNMENT: HeldAssignment = { revision: 0, nodes: new Map() };
+export const NO_ASSIGNMENT: ReceivedAssignment = { revision: 0, nodes: new Map() };
 
 /** Returns null for a delta against another revision: the stream must reconnect. Throws INVALID_ARGUMENT. */
-export function applyAssignment(held: HeldAssignment, wire: Assignment): HeldAssignment | null {
+export function applyAssignment(assignment: ReceivedAssignment, wire: Assignment): ReceivedAssignment | null {
   const revision = fromUint64(wire.revision, "the assignment's revision");
   const base = fromUint64(wire.baseRevision, "the assignment's base revision");
-  if (!wire.isFull && base !== held.revision) return null;
-  const nodes = new Map(wire.isFull ? [] : held.nodes);
+  if (!wire.isFull && base !== assignment.revision) return null;
+  const nodes = new Map(wire.isFull ? [] : assignment.nodes);
   for (const removed of wire.removed) nodes.delete(nodeKey(fromNodeRef(removed)));
   for (const added of wire.nodes) {
     const node = decodeScheduledNode(added);
@@ -26,7 +26,7 @@ export function applyAssignment(held: HeldAssignment, wire: Assignment): HeldAss
   return { revision, nodes };
 }
 
-export type CoordinatorAssignment = { readonly isConnected: boolean; readonly held: HeldAssignment };
+export type CoordinatorAssignment = { readonly isConnected: boolean; readonly held: ReceivedAssignment };
 
 /**
  * The union of all coordinators' assignments; for each node the newest revision wins. Disconnected coordinators count
@@ -36,12 +36,12 @@ export type CoordinatorAssignment = { readonly isConnected: boolean; readonly he
 export function mergeAssignments(
   assignments: readonly CoordinatorAssignment[],
 ): readonly ScheduledNode[] | null {
-  const received = assignments.filter(({ held }) => held.revision > 0);
+  const received = assignments.filter(({ held: assignment }) => assignment.revision > 0);
   const connected = received.filter(({ isConnected }) => isConnected);
   const counted = connected.length > 0 ? connected : received;
   if (counted.length === 0) return null;
   const byRevision = [...counted].sort((one, other) => one.held.revision - other.held.revision);
-  return [...new Map(byRevision.flatMap(({ held }) => [...held.nodes])).values()];
+  return [...new Map(byRevision.flatMap(({ held: assignment }) => [...assignment.nodes])).values()];
 }
 
 /** Compares by identity: an incremental assignment keeps the objects of unchanged nodes. */

@@ -51,7 +51,7 @@ export class CoordinatorStreams {
 
   /** Sends every coordinator a new hello, on a new stream that replaces the current one. */
   resendHello(): void {
-    for (const stream of this.streams()) stream.introduceAgain();
+    for (const stream of this.streams()) stream.resendHello();
   }
 
   /** The addresses learned from coordinators, without the configured ones. */

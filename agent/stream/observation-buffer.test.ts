@@ -18,7 +18,7 @@ function report(addr: string, consecutive: number, more: Partial<ObservationRepo
   };
 }
 
-test("what is not acknowledged is sent again with the same numbers after a rewind", () => {
+test("unacknowledged batches are resent with the same sequence numbers after a rewind", () => {
   const buffer = new ObservationBuffer({ batchReportsMax: 2 });
   buffer.add([1, 2, 3, 4, 5].map((count) => report("a:1", count)));
   const first = [buffer.next(), buffer.next()];
@@ -36,7 +36,7 @@ test("what is not acknowledged is sent again with the same numbers after a rewin
   assert.equal(buffer.next(), null);
 });
 
-test("a coordinator that acknowledges nothing gets half of the buffer, and no more until it does", () => {
+test("at most half of the buffer is in flight until the coordinator acknowledges", () => {
   const buffer = new ObservationBuffer({ reportsMax: 10, batchReportsMax: 1 });
   buffer.add([1, 2, 3, 4, 5, 6, 7, 8].map((count) => report("a:1", count)));
   const sent = [1, 2, 3, 4, 5, 6].map(() => buffer.next()?.sequence);
@@ -47,7 +47,7 @@ test("a coordinator that acknowledges nothing gets half of the buffer, and no mo
   assert.equal(buffer.next()?.sequence, 6);
 });
 
-test("a full buffer keeps the newest report of each check, drops doubts and counts what it gave up", () => {
+test("a full buffer keeps the newest report of each check, drops doubt reports and counts dropped batches", () => {
   const buffer = new ObservationBuffer({ reportsMax: 4, batchReportsMax: 1 });
   buffer.add([report("a:1", 1)]);
   buffer.next();
@@ -61,7 +61,7 @@ test("a full buffer keeps the newest report of each check, drops doubts and coun
   assert.deepEqual(buffer.next(), { sequence: 3, reports: [report("b:1", 2)] });
 });
 
-test("a snapshot leaves out the checks of which something newer waits", () => {
+test("a snapshot skips checks that have a buffered report", () => {
   const buffer = new ObservationBuffer();
   buffer.add([report("a:1", 7)]);
 
@@ -70,7 +70,7 @@ test("a snapshot leaves out the checks of which something newer waits", () => {
   assert.deepEqual(buffer.next()?.reports, [report("a:1", 7), report("b:1", 3)]);
 });
 
-test("a batch stays small when its texts are large", () => {
+test("large reports are split into small batches", () => {
   const buffer = new ObservationBuffer({ batchCharsMax: 2_000 });
   const facts = { info: "x".repeat(1_500) };
   buffer.add(
@@ -85,7 +85,7 @@ test("a batch stays small when its texts are large", () => {
   );
 });
 
-test("however streams break, a coordinator that dedupes by number sees every report once and in order", () => {
+test("a coordinator that deduplicates by sequence number sees every report once and in order, despite reconnects", () => {
   const step = fc.oneof(
     fc.record({ kind: fc.constant("add" as const), count: fc.integer({ min: 1, max: 5 }) }),
     fc.constant({ kind: "send" as const }),

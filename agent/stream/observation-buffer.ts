@@ -1,16 +1,16 @@
 import { nodeKey } from "../../common/model/node.js";
 import type { Observation, ObservationReport } from "../../common/model/observation.js";
 
-/** Reports on their way to one coordinator, in the order they were made. */
+/** Reports for one coordinator, oldest first. */
 export type Batch = {
   readonly sequence: number;
   readonly reports: readonly ObservationReport[];
 };
 
 export type BufferOptions = {
-  /** Reports kept for a coordinator that is away or slow. Beyond it only the newest of each check stay. */
+  /** Reports buffered for a disconnected or slow coordinator. Beyond this, only each check's newest is kept. */
   readonly reportsMax: number;
-  /** Reports in one batch, and roughly its size in characters: far below the 4 MiB that a coordinator takes. */
+  /** Limits of one batch, in reports and approximate characters. Far below a coordinator's limit of 4 MiB. */
   readonly batchReportsMax: number;
   readonly batchCharsMax: number;
 };
@@ -21,17 +21,17 @@ export const BUFFER_DEFAULTS: BufferOptions = {
 };
 
 /**
- * What one coordinator has not acknowledged yet. A batch keeps its number and its reports until it is
- * acknowledged, so that it can be sent again and be recognised. Pure: no clock, no stream.
+ * Buffers the reports that one coordinator has not acknowledged. A batch keeps its sequence number until it is
+ * acknowledged, so the coordinator can deduplicate a resent one. Pure: no clock, no I/O.
  */
 export class ObservationBuffer {
   readonly #options: BufferOptions;
-  /** Batches with a number, oldest first; the first `#sent` of them went out on this stream. */
+  /** Unacknowledged batches, oldest first. The first `#sent` of them were sent on the current stream. */
   #batches: Batch[] = [];
   #sent = 0;
   #waiting: ObservationReport[] = [];
   #count = 0;
-  #countAfterThinning = 0;
+  #countAfterCompaction = 0;
   #nextSequence = 1;
   #dropped = 0;
 
@@ -39,17 +39,16 @@ export class ObservationBuffer {
     this.#options = { ...BUFFER_DEFAULTS, ...options };
   }
 
-  /** Reports that are kept. */
   get size(): number {
     return this.#count;
   }
 
-  /** Batches that were given up because the buffer was full. */
+  /** The number of batches dropped because the buffer was full. */
   get dropped(): number {
     return this.#dropped;
   }
 
-  /** Number of the first batch that still has to be sent. */
+  /** The sequence number of the first unacknowledged batch. */
   get firstSequence(): number {
     return this.#batches[0]?.sequence ?? this.#nextSequence;
   }
@@ -57,22 +56,22 @@ export class ObservationBuffer {
   add(reports: readonly ObservationReport[]): void {
     for (const report of reports) this.#waiting.push(report);
     this.#count += reports.length;
-    // Twice what thinning left: else, with many checks, every report would thin again.
-    if (this.#count > Math.max(this.#options.reportsMax, 2 * this.#countAfterThinning)) this.#thin();
+    // The factor 2 keeps an agent with many checks from compacting at every report.
+    if (this.#count > Math.max(this.#options.reportsMax, 2 * this.#countAfterCompaction)) this.#compact();
   }
 
-  /** How things stand, for a coordinator that knows nothing: checks with a newer report in the buffer are left out. */
+  /** Adds the current state for a coordinator that has none. Skips checks that have a buffered report. */
   addSnapshot(latest: readonly ObservationReport[]): void {
     const known = new Set(this.#all().map(checkKey));
     this.add(latest.filter((report) => !known.has(checkKey(report))));
   }
 
-  /** The next batch to send; null: nothing to send, or so much unacknowledged that the coordinator has to catch up. */
+  /** The next batch to send. Null if there is none, or if too many reports are in flight (back pressure). */
   next(): Batch | null {
-    const again = this.#batches[this.#sent];
-    if (again !== undefined) {
+    const unsent = this.#batches[this.#sent];
+    if (unsent !== undefined) {
       this.#sent += 1;
-      return again;
+      return unsent;
     }
     const inFlight = this.#count - this.#waiting.length;
     if (this.#waiting.length === 0 || inFlight >= this.#options.reportsMax / 2) return null;
@@ -83,16 +82,16 @@ export class ObservationBuffer {
     return batch;
   }
 
-  /** The coordinator has all batches up to `sequence`. */
+  /** Discards all batches up to and including `sequence`. */
   acknowledge(sequence: number): void {
-    const open = this.#batches.filter((batch) => batch.sequence > sequence);
-    const closed = this.#batches.slice(0, this.#batches.length - open.length);
-    this.#count -= closed.reduce((sum, { reports }) => sum + reports.length, 0);
-    this.#sent = Math.max(0, this.#sent - closed.length);
-    this.#batches = open;
+    const unacknowledged = this.#batches.filter((batch) => batch.sequence > sequence);
+    const acknowledged = this.#batches.slice(0, this.#batches.length - unacknowledged.length);
+    this.#count -= acknowledged.reduce((sum, { reports }) => sum + reports.length, 0);
+    this.#sent = Math.max(0, this.#sent - acknowledged.length);
+    this.#batches = unacknowledged;
   }
 
-  /** A new stream: what was not acknowledged goes out again. */
+  /** Call for a new stream, so that unacknowledged batches are sent again. */
   rewind(): void {
     this.#sent = 0;
   }
@@ -101,18 +100,18 @@ export class ObservationBuffer {
     let chars = 0;
     let count = 0;
     for (const report of this.#waiting) {
-      chars += weight(report.observation);
+      chars += estimateSize(report.observation);
       if (count > 0 && (count >= this.#options.batchReportsMax || chars > this.#options.batchCharsMax)) break;
       count += 1;
     }
     return this.#waiting.splice(0, count);
   }
 
-  /** Keeps the newest report of each check in its place: the coordinator wants the state, not its history. */
-  #thin(): void {
+  /** Keeps only the newest report of each check, in order: the coordinator needs the state, not its history. */
+  #compact(): void {
     const seen = new Set<string>();
     const isNewest = (report: ObservationReport): boolean => {
-      // An overdue reply is news only while it is fresh.
+      // A doubt report (an overdue reply) is useful only while it is fresh.
       if (report.isDoubt || seen.has(checkKey(report))) return false;
       seen.add(checkKey(report));
       return true;
@@ -127,7 +126,7 @@ export class ObservationBuffer {
     this.#dropped += batches.length - kept.length;
     this.#batches = kept;
     this.#count = this.#all().length;
-    this.#countAfterThinning = this.#count;
+    this.#countAfterCompaction = this.#count;
   }
 
   #all(): readonly ObservationReport[] {
@@ -146,8 +145,8 @@ function checkKey(report: ObservationReport): string {
   return `${nodeKey(report.node)}#${report.check}`;
 }
 
-/** Roughly what a report weighs on the wire, in characters. */
-function weight(observation: Observation): number {
+/** The approximate encoded size of a report, in characters. */
+function estimateSize(observation: Observation): number {
   const detail = "detail" in observation ? observation.detail.length : 0;
   let facts = 0;
   for (const name in observation.facts) facts += name.length + (observation.facts[name]?.length ?? 0);

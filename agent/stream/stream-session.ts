@@ -19,26 +19,26 @@ import { encodeApplyOutcome } from "../../common/wire/bundle.js";
 import { encodePoolReports } from "../../common/wire/pool.js";
 import { proxyHealthToWire } from "../../common/wire/proxy-health.js";
 import { toUint32, toUint64 } from "../../common/wire/values.js";
-import { encodeEnd } from "../../triggers/order.js";
+import { encodeRunEnd } from "../../triggers/order.js";
 import type { RunEnd } from "../../triggers/order.js";
 import { BatchEncoder } from "./batch-encoder.js";
 import type { ObservationBuffer } from "./observation-buffer.js";
 
-export type Request = MessageInitShape<typeof ConnectRequestSchema>;
+export type AgentRequest = MessageInitShape<typeof ConnectRequestSchema>;
 
-/** How long news that changes nothing may wait for company: it halves the messages that a coordinator reads. */
-const COLLECT_MS = 200;
+/** How long non-urgent reports wait to be batched. This halves the messages that a coordinator reads. */
+const BATCH_DELAY_MS = 200;
 /** Longer than a coordinator lets agents wait for admission. */
 const WELCOME_TIMEOUT_MS = 30_000;
-/** Heartbeats without a word from the coordinator before it counts as gone; at least so many milliseconds. */
+/** The coordinator counts as lost after this many silent heartbeat intervals, but at least `SILENCE_MIN_MS`. */
 const HEARTBEATS_MISSED = 3;
 const SILENCE_MIN_MS = 3_000;
-/** How long a stopping agent lets the coordinator end the stream: one that is cut off counts as broken there. */
+/** How long a stopping agent waits for the coordinator to close the stream. An abort would look like a failure. */
 const STOP_GRACE_MS = 2_500;
-/** How long a stream that another one takes over is kept open: its end would look like the agent's. */
-const TAKE_OVER_MS = 10_000;
+/** How long a superseded stream stays open. Closing it earlier would look like the agent stopping. */
+const SUPERSEDED_GRACE_MS = 10_000;
 
-export type SessionOptions = {
+export type StreamSessionOptions = {
   readonly hello: MessageInitShape<typeof HelloSchema>;
   readonly buffer: ObservationBuffer;
   readonly heartbeat: () => {
@@ -46,40 +46,39 @@ export type SessionOptions = {
     readonly checks: number;
     readonly latenessP99Ms: number;
     readonly fileTrouble: FileTrouble | null;
-    /** Key: balancer. */
+    /** By load balancer. */
     readonly proxies: ReadonlyMap<string, ProxyHealth>;
-    /** Null: no coordinator has said yet which servers are wanted here. */
+    /** Null until a coordinator has sent pool orders. */
     readonly poolWords: ReadonlyMap<string, PoolServerReport> | null;
   };
-  /** Made when it is sent, for a lease begins then; null: there is nothing to ask for. */
+  /** Called at send time, because the lease counts from then. Returns null if no lease is needed. */
   readonly leaseRequest: () => MessageInitShape<typeof LeaseRequestSchema> | null;
   readonly clock: Clock;
-  /** The agent stops. */
+  /** Aborts when the agent stops. */
   readonly signal: AbortSignal;
 };
 
 /** One connection attempt to a coordinator: sends the agent's messages and detects a silent coordinator. */
 export class StreamSession {
-  readonly #options: SessionOptions;
+  readonly #options: StreamSessionOptions;
   readonly #controller = new AbortController();
   readonly #encoder = new BatchEncoder();
-  /** Cuts the stream. */
+  /** Aborts to cancel the stream. */
   readonly signal: AbortSignal;
-  /** Ends the sending: the stream is cut, or the agent stops. */
+  /** Aborts when the stream is cancelled or the agent stops. */
   readonly #sending = new AbortController();
   isWelcomed = false;
   endedBy: ClusterduckError | null = null;
   #heartbeats = 0;
-  /** Ticks with the heartbeat. */
   readonly #time: RunningTime;
-  /** By `#time`. */
-  #lastHeardMs: number;
+  /** When the last message arrived, measured by `#time`. */
+  #lastReceivedMs: number;
   #cancelTimer: () => void;
   #cancelFlush: (() => void) | null = null;
 
   /** Paused until the first acknowledgement. Its lanes follow, highest priority first. */
-  readonly #outbox = new Outbox<Request>({ isPaused: true });
-  readonly askLease = this.#outbox.addFlag(() => {
+  readonly #outbox = new Outbox<AgentRequest>({ isPaused: true });
+  readonly requestLease = this.#outbox.addFlag(() => {
     const value = this.#options.leaseRequest();
     return value === null ? null : { message: { case: "leaseRequest", value } };
   });
@@ -87,12 +86,12 @@ export class StreamSession {
     message: { case: "applied", value: encodeApplyOutcome(outcome) },
   }));
   readonly #runEnds = this.#outbox.addKeyed((end: RunEnd) => ({
-    message: { case: "runEnded", value: encodeEnd(end) },
+    message: { case: "runEnded", value: encodeRunEnd(end) },
   }));
   readonly #sendHeartbeat = this.#outbox.addFlag(() => this.#heartbeat());
   readonly #sendObservations = this.#outbox.addLane(() => this.#observations());
 
-  constructor(options: SessionOptions) {
+  constructor(options: StreamSessionOptions) {
     const { clock } = options;
     this.#options = options;
     this.signal = this.#controller.signal;
@@ -100,7 +99,7 @@ export class StreamSession {
     if (options.signal.aborted) this.#sending.abort();
     options.signal.addEventListener("abort", this.#onStop, { once: true });
     this.#time = new RunningTime(clock, Infinity);
-    this.#lastHeardMs = this.#time.nowMs();
+    this.#lastReceivedMs = this.#time.nowMs();
     this.#cancelTimer = clock.deadline(WELCOME_TIMEOUT_MS, () =>
       this.#fail(
         `The coordinator did not complete the handshake within ${formatDuration(WELCOME_TIMEOUT_MS)}`,
@@ -108,59 +107,56 @@ export class StreamSession {
     );
   }
 
-  /** What the stream sends: the hello, then, once the coordinator has said how far it is, all the rest. */
-  requests(): AsyncGenerator<Request> {
-    const hello = (): Request => ({ message: { case: "hello", value: this.#options.hello } });
+  /** The outgoing messages: first the hello, then everything else after the first acknowledgement. */
+  requests(): AsyncGenerator<AgentRequest> {
+    const hello = (): AgentRequest => ({ message: { case: "hello", value: this.#options.hello } });
     return this.#outbox.messages(this.#sending.signal, hello);
   }
 
-  heard(): void {
-    this.#lastHeardMs = this.#time.nowMs();
+  onMessage(): void {
+    this.#lastReceivedMs = this.#time.nowMs();
   }
 
-  welcomed(heartbeatIntervalMs: number): void {
+  onWelcome(heartbeatIntervalMs: number): void {
     this.isWelcomed = true;
     this.#cancelTimer();
-    this.#beat(Math.max(10, heartbeatIntervalMs));
+    this.#runHeartbeat(Math.max(10, heartbeatIntervalMs));
   }
 
-  /** The first one of a stream says what the coordinator still knows of this boot; 0: nothing. */
-  acknowledged(sequence: number, latest: () => readonly ObservationReport[]): void {
+  /** A stream's first acknowledgement shows what the coordinator has from this agent process. 0 means nothing. */
+  onAcknowledgement(sequence: number, latest: () => readonly ObservationReport[]): void {
     const { buffer } = this.#options;
-    const isForgotten = this.#outbox.isPaused && (sequence === 0 || sequence < buffer.firstSequence - 1);
+    const needsSnapshot = this.#outbox.isPaused && (sequence === 0 || sequence < buffer.firstSequence - 1);
     buffer.acknowledge(sequence);
-    if (isForgotten) buffer.addSnapshot(latest());
+    if (needsSnapshot) buffer.addSnapshot(latest());
     this.#outbox.isPaused = false;
   }
 
-  observationsWait(isUrgent: boolean): void {
+  scheduleFlush(isUrgent: boolean): void {
     if (isUrgent) this.#flush();
-    else this.#cancelFlush ??= this.#options.clock.after(COLLECT_MS, () => this.#flush());
+    else this.#cancelFlush ??= this.#options.clock.after(BATCH_DELAY_MS, () => this.#flush());
   }
 
-  /** For a change in the heartbeat's content that cannot wait for the next interval. */
-  beatNow(): void {
+  /** Sends a change in the heartbeat's content that cannot wait for the next interval. */
+  sendHeartbeatNow(): void {
     if (this.isWelcomed) this.#sendHeartbeat();
   }
 
-  applied(outcome: ApplyOutcome): void {
+  sendApplyOutcome(outcome: ApplyOutcome): void {
     this.#outcomes.set(outcome.balancer, outcome);
   }
 
-  /** Should it not arrive, the leader asks again on the next stream. */
-  runEnded(end: RunEnd): void {
+  /** If this message is lost, the leader repeats the order on the next stream. */
+  sendRunEnd(end: RunEnd): void {
     this.#runEnds.set(end.start.trigger, end);
   }
 
-  /**
-   * Another stream takes over: nothing more is sent on this one, and the coordinator ends it when the other is
-   * there. Returns the outcomes that have not been sent.
-   */
+  /** Stops sending because a new stream replaces this one; the coordinator then closes it. Returns unsent outcomes. */
   supersede(): readonly ApplyOutcome[] {
     this.#outbox.isPaused = true;
     this.#cancelFlush?.();
     this.#cancelTimer();
-    this.#cancelTimer = this.#options.clock.after(TAKE_OVER_MS, () => this.#controller.abort());
+    this.#cancelTimer = this.#options.clock.after(SUPERSEDED_GRACE_MS, () => this.#controller.abort());
     return [...this.#outcomes.unsent.values()];
   }
 
@@ -171,7 +167,7 @@ export class StreamSession {
     this.#controller.abort();
   }
 
-  /** The end of our messages tells the coordinator that we stop and did not break; it answers by ending the stream. */
+  /** A half-close tells the coordinator that this is a graceful stop. It responds by closing the stream. */
   readonly #onStop = (): void => {
     this.#sending.abort();
     this.#cancelTimer();
@@ -189,22 +185,22 @@ export class StreamSession {
     this.#controller.abort(this.endedBy);
   }
 
-  /** Sends heartbeats and listens for the coordinator's receipts, which are its own. */
-  #beat(intervalMs: number): void {
+  /** Sends heartbeats, and fails the session if the coordinator's acknowledgements stop. */
+  #runHeartbeat(intervalMs: number): void {
     const { clock } = this.#options;
     this.#time.tick(intervalMs);
     this.#sendHeartbeat();
     this.#cancelTimer = clock.after(intervalMs, () => {
-      const silentMs = this.#time.nowMs() - this.#lastHeardMs;
+      const silentMs = this.#time.nowMs() - this.#lastReceivedMs;
       if (silentMs > Math.max(SILENCE_MIN_MS, HEARTBEATS_MISSED * intervalMs)) {
         this.#fail(`No message from the coordinator for ${Math.round(silentMs)} ms`);
       } else {
-        this.#beat(intervalMs);
+        this.#runHeartbeat(intervalMs);
       }
     });
   }
 
-  #heartbeat(): Request {
+  #heartbeat(): AgentRequest {
     const { selfDoubt, checks, latenessP99Ms, fileTrouble, proxies, poolWords } = this.#options.heartbeat();
     const nowMs = this.#options.clock.monotonicMs();
     this.#heartbeats += 1;
@@ -227,8 +223,8 @@ export class StreamSession {
     };
   }
 
-  /** Encoded now, so that ages are those of the moment of sending. */
-  #observations(): Request | null {
+  /** Encoded at send time, so that the ages of the reports are accurate. */
+  #observations(): AgentRequest | null {
     const { clock, buffer } = this.#options;
     const batch = buffer.next();
     if (batch === null) return null;

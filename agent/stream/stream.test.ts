@@ -6,7 +6,7 @@ import { VirtualClock } from "../../test/support/virtual-clock.js";
 import { CoordinatorStream } from "./stream.js";
 import type { StreamHandlers } from "./stream.js";
 
-test("a coordinator that was away for long and then says no once is asked again within seconds", async () => {
+test("after a long outage, a single refusal is retried within seconds", async () => {
   const clock = new VirtualClock();
   const stopping = new AbortController();
   const attemptsMs: number[] = [];
@@ -28,7 +28,7 @@ test("a coordinator that was away for long and then says no once is asked again 
       onAssignment: () => undefined,
     } as unknown as StreamHandlers,
     clock,
-    // The longest waits that there can be.
+    // Selects the longest backoff.
     random: () => 1,
     logger: silentLogger,
   });

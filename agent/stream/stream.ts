@@ -27,27 +27,24 @@ import type { Services } from "../../common/model/services.js";
 import { decodeServices, servicesDigest } from "../../common/wire/services.js";
 import { decodePrimaries } from "../../sentinel/wire.js";
 import type { PrimariesSnapshot } from "../../sentinel/wire.js";
-import { decodeOrder } from "../../triggers/order.js";
+import { decodeRunOrder } from "../../triggers/order.js";
 import type { RunOrder } from "../../triggers/order.js";
-import type { HeldAssignment } from "./assignments.js";
+import type { ReceivedAssignment } from "./assignments.js";
 import { NO_ASSIGNMENT, applyAssignment } from "./assignments.js";
 import type { HelloFields } from "../identity.js";
 import { ObservationBuffer } from "./observation-buffer.js";
 import { StreamSession } from "./stream-session.js";
-import type { Request, SessionOptions } from "./stream-session.js";
+import type { AgentRequest, StreamSessionOptions } from "./stream-session.js";
 
-/** Opens the stream to one coordinator; a test may bring its own. */
-export type Connect = (
+/** Opens the stream to one coordinator. Tests substitute their own. */
+export type ConnectStream = (
   address: string,
-  requests: AsyncIterable<Request>,
+  requests: AsyncIterable<AgentRequest>,
   signal: AbortSignal,
 ) => AsyncIterable<ConnectResponse>;
 
-/**
- * One connection per attempt: when the stream ends, nothing of it stays behind, and the next attempt shows the
- * certificate that is the newest then. Null: without TLS.
- */
-export function connectGrpc(tls: TlsSource | null): Connect {
+/** Opens a new connection per attempt, so that each uses the current certificate. `tls` is null for plaintext. */
+export function connectGrpc(tls: TlsSource | null): ConnectStream {
   return async function* (address, requests, signal) {
     const client = createGrpcClient(AgentService, address, {
       ...STREAM_LIMITS,
@@ -65,36 +62,37 @@ export function connectGrpc(tls: TlsSource | null): Connect {
 export const STREAM_LIMITS = {
   /** An assignment of 10,000 nodes has about 5 MB. */
   messageBytesMax: 64 * 1024 * 1024,
-  /** Thousands queue at a coordinator that has started. If they left before their turn, it would shake hands only with those who are gone. */
+  /**
+   * Thousands of agents queue at a restarted coordinator. With a short timeout, all would give up before their turn.
+   */
   handshakeMs: 20_000,
 };
 
 export type StreamHandlers = {
-  /** Who this agent is now; the stream adds what concerns it alone. */
   readonly hello: () => HelloFields;
-  /** @throws ClusterduckError when this coordinator is not one of ours. */
+  /** @throws ClusterduckError if the coordinator belongs to another installation. */
   readonly onWelcome: (address: string, welcome: Welcome) => void;
-  /** A coordinator tells who else there is now. */
-  readonly onMembers: (address: string, told: Pick<Welcome, "coordinatorId" | "members">) => void;
-  readonly onPrimaries: (told: PrimariesSnapshot) => void;
+  /** Called when the coordinator reports a new member list. */
+  readonly onMembers: (address: string, update: Pick<Welcome, "coordinatorId" | "members">) => void;
+  readonly onPrimaries: (update: PrimariesSnapshot) => void;
   readonly onPoolOrders: (orders: PoolOrders) => void;
-  /** What is known from before of where new traffic may go; null: nothing. */
+  /** The cached services, or null if there are none. */
   readonly services: () => Services | null;
-  readonly onServices: (told: ReturnType<typeof decodeServices>) => void;
-  /** The work, or whether this coordinator is there, has changed. */
+  readonly onServices: (update: ReturnType<typeof decodeServices>) => void;
+  /** Called when the assignment has changed or the stream has ended. */
   readonly onAssignment: () => void;
   readonly onProbe: (node: ScheduledNode, durationMs: number) => void;
   readonly onBundle: (message: Apply) => void;
   readonly latest: () => readonly ObservationReport[];
-  readonly heartbeat: SessionOptions["heartbeat"];
-  readonly leaseRequest: SessionOptions["leaseRequest"];
+  readonly heartbeat: StreamSessionOptions["heartbeat"];
+  readonly leaseRequest: StreamSessionOptions["leaseRequest"];
   readonly onLease: (lease: Lease) => void;
   readonly onRun: (order: RunOrder) => void;
 };
 
 export type StreamOptions = {
   readonly address: string;
-  readonly connect: Connect;
+  readonly connect: ConnectStream;
   readonly handlers: StreamHandlers;
   readonly clock: Clock;
   readonly random: Random;
@@ -113,31 +111,31 @@ export type StreamStatus = {
   readonly dropped: number;
 };
 
-/** Sessions shorter than this count as failures: a coordinator that accepts and drops us must not be hammered. */
+/** A shorter session counts as a failure, so that a coordinator that accepts and drops streams gets backoff. */
 const STABLE_AFTER_MS = 5_000;
 /** Full jitter, so that a thousand agents do not reconnect at the same moment. */
-export const RECONNECT = { firstMs: 200, maxMs: 10_000, jitter: [0, 1] } as const;
+export const RECONNECT_BACKOFF = { firstMs: 200, maxMs: 10_000, jitter: [0, 1] } as const;
 /** A coordinator that refused this agent will probably refuse it again. */
-const REFUSED = { ...RECONNECT, firstMs: 5_000, maxMs: 60_000 };
+const REFUSED_BACKOFF = { ...RECONNECT_BACKOFF, firstMs: 5_000, maxMs: 60_000 };
 
-type Ended = { readonly error: ClusterduckError; readonly wasWelcomed: boolean };
+type SessionEnd = { readonly error: ClusterduckError; readonly wasWelcomed: boolean };
 
-/** The stream to one coordinator, for ever: what is not acknowledged survives every reconnect. */
+/** Keeps a stream to one coordinator open. Unacknowledged reports survive reconnects. */
 export class CoordinatorStream {
   readonly #options: StreamOptions;
   readonly #buffer = new ObservationBuffer();
   #session: StreamSession | null = null;
   #coordinatorId = "";
-  /** It said so last. */
+  /** From the coordinator's last acknowledgement. */
   #isLeaderless = false;
   #error = "";
   #isRefused = false;
-  /** Outcomes that the stream before this one was to send. */
+  /** Outcomes that the superseded session did not send. */
   #unsent: readonly ApplyOutcome[] = [];
-  /** Ends the wait for the next attempt, or for the end of the stream that another one takes over. */
-  #again = new AbortController();
-  held: HeldAssignment = NO_ASSIGNMENT;
-  /** As this coordinator knows that this agent knows them: what it tells next are changes to these. */
+  /** Aborted to reconnect immediately: it ends the backoff, or supersedes the current session. */
+  #reconnect = new AbortController();
+  held: ReceivedAssignment = NO_ASSIGNMENT;
+  /** The services that the coordinator assumes this agent has. Its next message is a delta against them. */
   #services: Services = NO_SERVICES;
 
   constructor(options: StreamOptions) {
@@ -149,19 +147,17 @@ export class CoordinatorStream {
     return this.#session;
   }
 
-  /** Welcomed, and told what to check. */
   get isConnected(): boolean {
     return this.#session?.isWelcomed === true;
   }
 
-  /** There, and not without a leader. */
-  get isDeciding(): boolean {
+  get hasLeader(): boolean {
     return this.isConnected && !this.#isLeaderless;
   }
 
   report(reports: readonly ObservationReport[], isUrgent: boolean): void {
     this.#buffer.add(reports);
-    this.#session?.observationsWait(isUrgent);
+    this.#session?.scheduleFlush(isUrgent);
   }
 
   /** Empty before the first welcome. */
@@ -169,12 +165,9 @@ export class CoordinatorStream {
     return this.#coordinatorId;
   }
 
-  /**
-   * Says hello anew, because what it says has changed: on a second stream that takes over from the first, so
-   * that nobody takes the agent for lost in between.
-   */
-  introduceAgain(): void {
-    this.#again.abort();
+  /** Sends a new hello on a second stream that supersedes the first, so the agent is never reported as lost. */
+  resendHello(): void {
+    this.#reconnect.abort();
   }
 
   status(): StreamStatus {
@@ -190,30 +183,34 @@ export class CoordinatorStream {
     };
   }
 
-  /** Connects, and again after every end, until `signal` aborts. Never throws for what the coordinator does. */
+  /** Reconnects with backoff until `signal` aborts. Never throws because of the coordinator's behaviour. */
   async run(signal: AbortSignal): Promise<void> {
     const { clock, random } = this.#options;
     let failures = 0;
     while (!signal.aborted) {
       const startedMs = clock.monotonicMs();
-      this.#again = new AbortController();
-      const ended = await this.#runOnce(signal, this.#again.signal);
+      this.#reconnect = new AbortController();
+      const ended = await this.#runOnce(signal, this.#reconnect.signal);
       if (signal.aborted) return;
       if (ended === null) continue;
       const lastedMs = clock.monotonicMs() - startedMs;
       const wasRefused = this.#isRefused;
       this.#isRefused = isRefusal(ended.error);
-      // A coordinator that was away for long may say no in the moment in which it starts: that is the first no, not the tenth.
-      const isAnotherTrouble = wasRefused !== this.#isRefused;
-      const isFirst = isAnotherTrouble || (ended.wasWelcomed && lastedMs >= STABLE_AFTER_MS);
+      // The backoff restarts when the kind of failure changes: a starting coordinator may refuse once.
+      const hasKindChanged = wasRefused !== this.#isRefused;
+      const isFirst = hasKindChanged || (ended.wasWelcomed && lastedMs >= STABLE_AFTER_MS);
       failures = isFirst ? 1 : failures + 1;
-      const restMs = jitteredBackoffMs(this.#isRefused ? REFUSED : RECONNECT, failures, random);
-      await withAnySignal([signal, this.#again.signal], (either) => clock.sleep(restMs, either));
+      const delayMs = jitteredBackoffMs(
+        this.#isRefused ? REFUSED_BACKOFF : RECONNECT_BACKOFF,
+        failures,
+        random,
+      );
+      await withAnySignal([signal, this.#reconnect.signal], (either) => clock.sleep(delayMs, either));
     }
   }
 
-  /** Null: another stream is to take over. */
-  async #runOnce(signal: AbortSignal, again: AbortSignal): Promise<Ended | null> {
+  /** Returns null if a new stream is to supersede this one. */
+  async #runOnce(signal: AbortSignal, reconnect: AbortSignal): Promise<SessionEnd | null> {
     const { handlers, clock } = this.#options;
     this.#buffer.rewind();
     const services = handlers.services();
@@ -232,29 +229,29 @@ export class CoordinatorStream {
       signal,
     });
     this.#session = session;
-    for (const outcome of this.#unsent) session.applied(outcome);
+    for (const outcome of this.#unsent) session.sendApplyOutcome(outcome);
     this.#unsent = [];
     const reading = this.#read(session, signal);
-    const ended = await Promise.race([reading, aborted(again)]);
+    const ended = await Promise.race([reading, aborted(reconnect)]);
     if (ended === null) this.#unsent = session.supersede();
     return ended;
   }
 
   /** Never rejects. */
-  async #read(session: StreamSession, signal: AbortSignal): Promise<Ended> {
+  async #read(session: StreamSession, signal: AbortSignal): Promise<SessionEnd> {
     const { address, connect, handlers, logger } = this.#options;
     try {
       for await (const response of connect(address, session.requests(), session.signal)) {
-        session.heard();
-        // Of a stream that another one takes over only the end is awaited.
-        if (session === this.#session) this.#take(session, response);
+        session.onMessage();
+        // A superseded stream is only read to its end.
+        if (session === this.#session) this.#handleResponse(session, response);
       }
       throw new ClusterduckError("UNREACHABLE", `The coordinator at ${address} closed the connection`);
     } catch (thrown) {
       const error = this.#endedBy(session, thrown);
       const wasWelcomed = session.isWelcomed;
       if (session !== this.#session) return { error, wasWelcomed };
-      // The same trouble again and again is one event.
+      // A repeated error is logged once.
       if (!signal.aborted && (wasWelcomed || this.#error !== error.message)) {
         logger.warn("stream.ended", { coordinator: address, wasWelcomed, error });
       }
@@ -269,7 +266,7 @@ export class CoordinatorStream {
     }
   }
 
-  #take(session: StreamSession, { message }: ConnectResponse): void {
+  #handleResponse(session: StreamSession, { message }: ConnectResponse): void {
     const { handlers, address, logger } = this.#options;
     switch (message.case) {
       case "welcome": {
@@ -277,7 +274,7 @@ export class CoordinatorStream {
         const intervalMs = fromDuration(message.value.heartbeatIntervalMs, "the heartbeat interval");
         this.#coordinatorId = message.value.coordinatorId;
         this.#error = "";
-        session.welcomed(intervalMs);
+        session.onWelcome(intervalMs);
         logger.info("stream.connected", { coordinator: address, id: message.value.coordinatorId });
         return;
       }
@@ -291,14 +288,14 @@ export class CoordinatorStream {
         handlers.onPoolOrders(decodePoolOrders(message.value));
         return;
       case "services": {
-        const told = decodeServices(this.#services, message.value);
-        this.#services = told.services;
-        handlers.onServices(told);
+        const update = decodeServices(this.#services, message.value);
+        this.#services = update.services;
+        handlers.onServices(update);
         return;
       }
       case "acknowledgement":
         this.#isLeaderless = message.value.isLeaderless;
-        session.acknowledged(
+        session.onAcknowledgement(
           fromUint64(message.value.sequence, "the acknowledged sequence number"),
           handlers.latest,
         );
@@ -319,10 +316,10 @@ export class CoordinatorStream {
         handlers.onLease(message.value);
         return;
       case "run":
-        handlers.onRun(decodeOrder(message.value));
+        handlers.onRun(decodeRunOrder(message.value));
         return;
       default:
-        // A newer coordinator may have more to say than we understand.
+        // Ignore messages that only a newer coordinator knows.
         return;
     }
   }
@@ -331,7 +328,7 @@ export class CoordinatorStream {
     const held = applyAssignment(this.held, assignment);
     if (held === null) {
       const problem = `The check assignment from ${this.#options.address} is based on revision ${assignment.baseRevision}, but this agent has revision ${this.held.revision}`;
-      // The next hello says "none", and is answered with all of it.
+      // The next hello reports revision 0, and the coordinator responds with the full assignment.
       this.held = NO_ASSIGNMENT;
       throw new ClusterduckError("UNREACHABLE", problem);
     }
@@ -357,7 +354,7 @@ function aborted(signal: AbortSignal): Promise<null> {
   });
 }
 
-/** Whether trying again soon can help. */
+/** Whether the coordinator rejected the agent, so that a quick retry would not help. */
 function isRefusal(error: ClusterduckError): boolean {
   switch (error.code) {
     case "VERSION_UNSUPPORTED":

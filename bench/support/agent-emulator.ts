@@ -5,7 +5,7 @@
 import { connect as connectTls, createSecureContext } from "node:tls";
 
 import { CoordinatorStream, STREAM_LIMITS } from "../../agent/stream/stream.js";
-import type { Connect, StreamHandlers } from "../../agent/stream/stream.js";
+import type { ConnectStream, StreamHandlers } from "../../agent/stream/stream.js";
 import { systemClock } from "../../common/async/clock.js";
 import { createGrpcClient } from "../../common/grpc/client.js";
 import { silentLogger } from "../../common/logging/logger.js";
@@ -79,7 +79,7 @@ function sendReports(stream: CoordinatorStream, nodes: readonly NodeRef[], conse
   if (nodes.length > 0) stream.report(passedReportsOf(nodes, systemClock.monotonicMs(), consecutive), true);
 }
 
-function connectAs({ tls, host }: FleetAgent, service: typeof AgentService): Connect {
+function connectAs({ tls, host }: FleetAgent, service: typeof AgentService): ConnectStream {
   const secureContext = createSecureContext({ ...tls, ca: [], ecdhCurve: KEY_EXCHANGES });
   const options = {
     secureContext,

@@ -9,9 +9,9 @@ import type { Socket } from "node:net";
 import { Duplex } from "node:stream";
 import { create, toBinary } from "@bufbuild/protobuf";
 
-import { RECONNECT } from "../../agent/stream/stream.js";
+import { RECONNECT_BACKOFF } from "../../agent/stream/stream.js";
 import { BatchEncoder } from "../../agent/stream/batch-encoder.js";
-import type { Request } from "../../agent/stream/stream-session.js";
+import type { AgentRequest } from "../../agent/stream/stream-session.js";
 import { jitteredBackoffMs } from "../../common/async/backoff.js";
 import { callerWithoutToken } from "../../common/grpc/caller.js";
 import type { RawCall } from "../../common/grpc/serve-call.js";
@@ -47,7 +47,7 @@ export function simulateAgents(
         const consecutiveFailures = ids.delete(agent.id) ? 1 : failures + 1;
         setTimeout(
           () => connectAgent(agent, consecutiveFailures),
-          jitteredBackoffMs(RECONNECT, consecutiveFailures, Math.random),
+          jitteredBackoffMs(RECONNECT_BACKOFF, consecutiveFailures, Math.random),
         ).unref();
       });
     };
@@ -119,6 +119,6 @@ function startSending({ nodes, everyMs, heartbeatMs }: SimulatedAgent, stream: D
   report();
 }
 
-function encode(request: Request): Uint8Array {
+function encode(request: AgentRequest): Uint8Array {
   return toBinary(ConnectRequestSchema, create(ConnectRequestSchema, request));
 }

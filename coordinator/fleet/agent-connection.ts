@@ -10,7 +10,7 @@ import { encodeLease } from "../../common/wire/lease.js";
 import { decodeObservationReport } from "../../common/wire/observation.js";
 import type { LeaseResponse } from "../../common/model/lease.js";
 import { fromDuration, invalidMessage, toUint64 } from "../../common/wire/values.js";
-import { encodeOrder } from "../../triggers/order.js";
+import { encodeRunOrder } from "../../triggers/order.js";
 import type { RunOrder } from "../../triggers/order.js";
 import { sizeOf } from "../state/bounds.js";
 import type {
@@ -55,7 +55,7 @@ export class AgentConnection {
   }));
   /** Key: trigger. */
   readonly runs = this.#outbox.addKeyed((order: RunOrder) => ({
-    message: { case: "run", value: encodeOrder(order) },
+    message: { case: "run", value: encodeRunOrder(order) },
   }));
   /** Key: node key. */
   readonly probes = this.#outbox.addKeyed((probe: { node: ScheduledNode; durationMs: number }) => ({

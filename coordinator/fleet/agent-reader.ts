@@ -7,7 +7,7 @@ import { decodeApplyOutcome } from "../../common/wire/bundle.js";
 import { decodeLeaseRequest } from "../../common/wire/lease.js";
 import { invalidMessage } from "../../common/wire/values.js";
 import type { ConnectRequest } from "../../proto/gen/clusterduck/v1/agent_pb.js";
-import { decodeEnd } from "../../triggers/order.js";
+import { decodeRunEnd } from "../../triggers/order.js";
 import type { AgentConnection } from "./agent-connection.js";
 import type { FleetAgent } from "./agent.js";
 import type { AssignmentPlan } from "./assignment.js";
@@ -77,7 +77,7 @@ function handleMessage(agent: FleetAgent, { message }: ConnectRequest, options: 
       return;
     }
     case "runEnded": {
-      const end = decodeEnd(message.value);
+      const end = decodeRunEnd(message.value);
       for (const listener of listeners) listener.onRunEnded?.(id, end);
       return;
     }

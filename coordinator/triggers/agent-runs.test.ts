@@ -7,7 +7,7 @@ import { silentLogger } from "../../common/logging/logger.js";
 import { clusterOf, triggerOf } from "../../test/support/cluster-config.js";
 import { machineReplica } from "../../test/support/machine-replica.js";
 import { until } from "../../test/support/until.js";
-import { NOTHING_DONE } from "../../triggers/actions/action.js";
+import { EMPTY_OUTCOME } from "../../triggers/actions/action.js";
 import type { RunOrder } from "../../triggers/order.js";
 import type { AgentSession, FleetListener } from "../fleet/fleet.js";
 import { FEATURE_LEVEL } from "../state/features.js";
@@ -28,9 +28,9 @@ test("a run is sent once per stream and per leader, until the agent reports its 
   bench.runs.wake();
   const [first, ...again] = orders;
   assert.ok(first !== undefined);
-  bench.listener.onRunEnded?.("a2", { start: first.start, outcome: NOTHING_DONE });
+  bench.listener.onRunEnded?.("a2", { start: first.start, outcome: EMPTY_OUTCOME });
   const before = bench.outcomes();
-  bench.listener.onRunEnded?.("a1", { start: first.start, outcome: NOTHING_DONE });
+  bench.listener.onRunEnded?.("a1", { start: first.start, outcome: EMPTY_OUTCOME });
   await until(() => bench.outcomes()[0] === "succeeded", "the record");
   bench.listener.onStream?.("a1");
 

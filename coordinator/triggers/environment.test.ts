@@ -7,7 +7,7 @@ import type { IncidentReport } from "../../common/model/incident.js";
 import type { RunRecord } from "../state/model.js";
 import { environmentOf, eventJson, eventVariables } from "./environment.js";
 import { runShell } from "../../triggers/actions/shell.js";
-import { toldVariables } from "../../triggers/order.js";
+import { allowedVariablesOf } from "../../triggers/order.js";
 
 const ACTION: ShellAction = {
   type: "shell",
@@ -105,7 +105,7 @@ test("an agent passes on all event variables that a command on a coordinator get
   const variables = eventVariables({ ...RUN, event: { ...RUN.event, node, incident } }, "Calm.");
 
   assert.deepEqual([variables["NODE"], variables["INCIDENT"]], ["a", "7"]);
-  assert.deepEqual(toldVariables({ ...variables, LD_PRELOAD: "x" }), variables);
+  assert.deepEqual(allowedVariablesOf({ ...variables, LD_PRELOAD: "x" }), variables);
 });
 
 test("a command starts despite oversized values and control characters, and gets the whole event on standard input", async () => {

@@ -8,16 +8,16 @@ import type { Replica } from "../replica/replica.js";
 import type { RunRecord } from "../state/model.js";
 import { openRuns } from "../state/triggers/run-records.js";
 import { environmentOf, eventJson } from "./environment.js";
-import { isMessage } from "../../triggers/describe-action.js";
-import { limitOf, RunKeeper, SLACK_MS } from "../../triggers/keeper.js";
-import type { Order } from "../../triggers/keeper.js";
+import { isMessageAction } from "../../triggers/describe-action.js";
+import { runLimitMs, RunKeeper, KEEPER_SLACK_MS } from "../../triggers/keeper.js";
+import type { PreparedRun } from "../../triggers/keeper.js";
 import { admitRuns } from "./admission.js";
 import type { RunCost } from "./admission.js";
 import { nextRuns } from "./queue.js";
 import type { RunOwnership } from "./queue.js";
 import { actionsOf, finishCommandOf, isPartlyDeliveredMail, triggerOf } from "./run-attempts.js";
 import { coordinatorOf } from "./run-owners.js";
-import { NOTHING_DONE } from "../../triggers/actions/action.js";
+import { EMPTY_OUTCOME } from "../../triggers/actions/action.js";
 import type { ActionOutcome } from "../../triggers/actions/action.js";
 
 /** The delay before another attempt to commit a run's start or result. */
@@ -27,13 +27,13 @@ const RECORD_MAX_MS = 3_000;
 const TRANSIENT_ERRORS: readonly ErrorCode[] = ["NOT_LEADER", "UNREACHABLE", "OVERLOADED", "DISK_FULL"];
 
 const UNKNOWN_OUTCOME: ActionOutcome = {
-  ...NOTHING_DONE,
+  ...EMPTY_OUTCOME,
   isSuccess: false,
   error:
     "The outcome is unknown: the coordinator that started the run stopped before it could record the result",
 };
 const LOST_OUTCOME: ActionOutcome = {
-  ...NOTHING_DONE,
+  ...EMPTY_OUTCOME,
   isSuccess: false,
   error: "The outcome is unknown: the coordinator that started the run did not report a result in time",
 };
@@ -142,7 +142,7 @@ export function startTriggerRunner(options: TriggerRunnerOptions): TriggerRunner
   };
 
   const execute = async (run: RunRecord): Promise<void> => {
-    const limitMs = limitOf(actionsOf(run, triggerOf(replica, run)));
+    const limitMs = runLimitMs(actionsOf(run, triggerOf(replica, run)));
     await cleanedUp;
     const order = await keeper.prepare({ ...run, attempts: run.attempts + 1 }, limitMs);
     const proposedAtMs = clock.monotonicMs();
@@ -152,9 +152,13 @@ export function startTriggerRunner(options: TriggerRunnerOptions): TriggerRunner
   };
 
   /** `ownedAtMs` is the monotonic time at which this process last knew that it owns the run. */
-  const perform = async (run: RunRecord, ownedAtMs: number, order: Order | null = null): Promise<void> => {
+  const perform = async (
+    run: RunRecord,
+    ownedAtMs: number,
+    order: PreparedRun | null = null,
+  ): Promise<void> => {
     // After a stall, the leader may have declared the run lost, so confirm ownership first.
-    for (let atMs = ownedAtMs; clock.monotonicMs() - atMs > SLACK_MS / 2;) {
+    for (let atMs = ownedAtMs; clock.monotonicMs() - atMs > KEEPER_SLACK_MS / 2;) {
       atMs = clock.monotonicMs();
       await replica.readBarrier();
       if (!isCurrentAttempt(replica, run)) return;
@@ -174,15 +178,15 @@ export function startTriggerRunner(options: TriggerRunnerOptions): TriggerRunner
   const runActions = async (
     run: RunRecord,
     trigger: TriggerConfig | undefined,
-    order: Order | null,
+    order: PreparedRun | null,
   ): Promise<ActionOutcome> => {
     if (trigger === undefined) {
       const error = `Trigger "${run.trigger}" was removed from the configuration`;
-      return { ...NOTHING_DONE, isSuccess: false, error };
+      return { ...EMPTY_OUTCOME, isSuccess: false, error };
     }
     const actions = actionsOf(run, trigger).map((action) => ({
       action,
-      env: isMessage(action)
+      env: isMessageAction(action)
         ? {}
         : environmentOf(run, trigger, action, options.env, options.headline?.(run.event.index)),
     }));
@@ -250,5 +254,5 @@ function isCurrentAttempt({ state }: Replica, { id, attempts }: RunRecord): bool
 }
 
 function costOfTrigger(trigger: TriggerConfig | undefined): RunCost {
-  return trigger?.actions.every(isMessage) === true ? "request" : "command";
+  return trigger?.actions.every(isMessageAction) === true ? "request" : "command";
 }

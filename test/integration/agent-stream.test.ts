@@ -12,7 +12,7 @@ import { AgentService, ConnectRequestSchema } from "../../proto/gen/clusterduck/
 import type { ConnectResponse, HelloSchema } from "../../proto/gen/clusterduck/v1/agent_pb.js";
 import type { MessageInitShape } from "@bufbuild/protobuf";
 import { readStatus } from "../../agent/status.js";
-import type { Request } from "../../agent/stream/stream-session.js";
+import type { AgentRequest } from "../../agent/stream/stream-session.js";
 import type { AgentProxyConfig } from "../../common/config/model.js";
 import { createGrpcClient } from "../../common/grpc/client.js";
 import type { ApplyOutcome, Bundle } from "../../common/model/delivery.js";
@@ -341,7 +341,7 @@ test("an invalid message ends its stream with an explanation and does not affect
   await until(() => schedule.assigned.length === 1, "the good agent works");
   const good = hello("b1");
 
-  const cases: readonly (readonly [Request[], RegExp])[] = [
+  const cases: readonly (readonly [AgentRequest[], RegExp])[] = [
     [[{ message: { case: "heartbeat", value: {} } }], /first message is heartbeat, expected hello/],
     [[{ message: { case: undefined } }], /first message is empty, expected hello/],
     [[], /sent no hello within 300ms/],
@@ -431,7 +431,7 @@ function heapBytes(): number {
   return process.memoryUsage().heapUsed;
 }
 
-function hello(agentId: string, more: MessageInitShape<typeof HelloSchema> = {}): Request {
+function hello(agentId: string, more: MessageInitShape<typeof HelloSchema> = {}): AgentRequest {
   const value = { agentId, bootId: "boot", host: "h", version: "1.0.0", networkIdentity: "here", ...more };
   return create(ConnectRequestSchema, {
     message: { case: "hello", value: value as MessageInitShape<typeof HelloSchema> },
@@ -441,7 +441,7 @@ function hello(agentId: string, more: MessageInitShape<typeof HelloSchema> = {})
 /** Sends the messages, then reads until the server ends the stream or `isEnough` returns true. */
 async function exchange(
   address: string,
-  messages: readonly Request[],
+  messages: readonly AgentRequest[],
   isEnough: (response: ConnectResponse) => boolean = () => false,
 ): Promise<void> {
   const client = createGrpcClient(AgentService, address);
@@ -455,7 +455,7 @@ async function exchange(
 }
 
 /** Yields the messages, then keeps the stream open without sending more. */
-async function* sendThenIdle(messages: readonly Request[]): AsyncGenerator<Request> {
+async function* sendThenIdle(messages: readonly AgentRequest[]): AsyncGenerator<AgentRequest> {
   yield* messages;
   await once(new EventTarget(), "never");
 }

@@ -10,7 +10,7 @@ import type { TestContext } from "node:test";
 
 import { ObservationBuffer } from "../../agent/stream/observation-buffer.js";
 import { StreamSession } from "../../agent/stream/stream-session.js";
-import type { SessionOptions } from "../../agent/stream/stream-session.js";
+import type { StreamSessionOptions } from "../../agent/stream/stream-session.js";
 import { queryEnvoy } from "../../appliers/envoy/admin.js";
 import { queryHaproxy } from "../../appliers/haproxy/cli.js";
 import { runCheckOnce } from "../../checks/schedule/run-once.js";
@@ -180,8 +180,8 @@ test("a stall does not use up the timeout that duckctl shares between the attemp
 test("an agent gives up on a silent coordinator, also when each of its own heartbeats is late", async () => {
   const clock = new VirtualClock();
   const options = { clock, signal: new AbortController().signal, buffer: new ObservationBuffer() };
-  const session = new StreamSession(options as unknown as SessionOptions);
-  session.welcomed(1_000);
+  const session = new StreamSession(options as unknown as StreamSessionOptions);
+  session.onWelcome(1_000);
   const beatLate = async (): Promise<void> => {
     clock.stall(HOUR_MS);
     await clock.advance(0);

@@ -1,6 +1,6 @@
 /** Connects a real agent to a real FleetServer on loopback, with a fake state and a fake check schedule. */
 import type { TestContext } from "node:test";
-import type { Connect } from "../../agent/stream/stream.js";
+import type { ConnectStream } from "../../agent/stream/stream.js";
 import { connectGrpc } from "../../agent/stream/stream.js";
 import { runAgentWith } from "../../agent/run-agent.js";
 import type { RunningAgent } from "../../agent/dependencies.js";
@@ -283,7 +283,7 @@ export async function startAgent(
     readonly coordinators: readonly string[];
     readonly config?: Partial<AgentConfig>;
     readonly createApplier?: ApplierFactory;
-    readonly connect?: Connect;
+    readonly connect?: ConnectStream;
     readonly clock?: Clock;
     readonly observeEveryMs?: number;
   },

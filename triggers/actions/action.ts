@@ -1,10 +1,10 @@
 import type { Clock } from "../../common/async/clock.js";
 import type { RecipientResult } from "../../common/model/recipient.js";
 
-/** How much of a run's output is kept in its record, bytes. */
+/** How much of a run's output is kept in its record. */
 export const OUTPUT_TAIL_BYTES = 4_096;
 
-/** Variables of our own that each command gets, to find its programs, whatever `inherit_env` says. */
+/** The daemon's variables that every command gets, regardless of `inherit_env`. */
 export const ALWAYS_PASSED = ["PATH", "HOME", "LANG", "TZ", "TMPDIR"] as const;
 
 export type ActionOutcome = {
@@ -12,11 +12,11 @@ export type ActionOutcome = {
   readonly exitCode: number | null;
   readonly signal: string | null;
   readonly outputTail: string;
-  /** Empty when all went well. */
+  /** Empty on success. */
   readonly error: string;
-  /** Which of a run's actions failed, from 0; left out: nobody can say. */
+  /** The index of the action that failed. Absent if unknown. */
   readonly position?: number;
-  /** After a failure: how long another attempt waits at least, milliseconds; null: it would fail alike, so there is none. */
+  /** After a failure, the minimum delay before a retry. Null if the failure is permanent. */
   readonly retryAfterMs?: number | null;
   /** The action failed for only some recipients, so the following actions still run. */
   readonly isPartial?: boolean;
@@ -24,8 +24,8 @@ export type ActionOutcome = {
   readonly recipients?: readonly RecipientResult[];
 };
 
-/** Before the first command: what an action without any would say. */
-export const NOTHING_DONE: ActionOutcome = {
+/** The outcome of running no commands. */
+export const EMPTY_OUTCOME: ActionOutcome = {
   isSuccess: true,
   exitCode: null,
   signal: null,
@@ -34,7 +34,7 @@ export const NOTHING_DONE: ActionOutcome = {
 };
 
 export type ActionContext = {
-  /** The same for all attempts to do this action for this event, and for nothing else: letters, digits, `_` and `-`. */
+  /** An idempotency key: the same for all attempts of this action for this event. Letters, digits, `_` and `-`. */
   readonly key: string;
   readonly env: Readonly<Record<string, string>>;
   /** The event as one line of JSON. */
@@ -42,8 +42,8 @@ export type ActionContext = {
   /** Mail recipients that earlier attempts of this run have settled. */
   readonly recipients?: readonly RecipientResult[] | undefined;
   readonly clock: Clock;
-  /** Ends what is under way. */
+  /** Cancels the action. */
   readonly signal: AbortSignal;
-  /** Told each command's process group when it begins. */
+  /** Called with each command's process group when it starts. */
   readonly onStarted?: (pid: number) => void;
 };

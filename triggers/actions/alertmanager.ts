@@ -12,8 +12,8 @@ const ALERTS_PER_REQUEST = 64;
 const REASON_MAX = 200;
 
 /**
- * Posts alerts to one Alertmanager. The first request has no alerts: its response tells us Alertmanager's time.
- * @throws ClusterduckError for a secret file that cannot be used.
+ * Posts alerts to one Alertmanager. An empty first request reads Alertmanager's clock from the response.
+ * @throws ClusterduckError if a secret file is unusable.
  */
 export async function postAlerts(
   action: AlertmanagerAction,

@@ -8,10 +8,10 @@ import type { ModuleAction } from "../../common/config/model.js";
 import { temporaryFolder } from "../../test/support/at-end.js";
 import { runModuleAction } from "./module.js";
 
-/** Long enough for a Node to start on a busy machine. */
-const PATIENCE_MS = 30_000;
+/** Long enough for Node.js to start on a busy machine. */
+const TIMEOUT_MS = 30_000;
 
-async function run(t: TestContext, text: string, wish: Partial<ModuleAction> = {}) {
+async function run(t: TestContext, text: string, overrides: Partial<ModuleAction> = {}) {
   const path = join(await temporaryFolder(t, "duck-module-"), "tell.mjs");
   await writeFile(path, text);
   return runModuleAction(
@@ -22,10 +22,10 @@ async function run(t: TestContext, text: string, wish: Partial<ModuleAction> = {
       cwd: null,
       env: {},
       inheritEnv: false,
-      timeoutMs: PATIENCE_MS,
+      timeoutMs: TIMEOUT_MS,
       user: null,
       retries: 0,
-      ...wish,
+      ...overrides,
     },
     {
       key: "run_1",
@@ -39,7 +39,7 @@ async function run(t: TestContext, text: string, wish: Partial<ModuleAction> = {
 const action = (body: string, more = ""): string =>
   `export const apiVersion = 1;\nexport const action = { async run(event, { options, signal }) { ${body} }, ${more} };`;
 
-test("a module gets the event, its options as it reads them, and the action's environment", async (t) => {
+test("a module gets the event, its parsed options, and the action's environment", async (t) => {
   const outcome = await run(
     t,
     action(
@@ -58,8 +58,8 @@ test("a module gets the event, its options as it reads them, and the action's en
   });
 });
 
-test("whatever a module does wrong ends as its own run's failure, in words", async (t) => {
-  const wrongs: readonly (readonly [text: string, error: RegExp])[] = [
+test("any fault in a module fails only its own run, with a readable error", async (t) => {
+  const faults: readonly (readonly [text: string, error: RegExp])[] = [
     [action('throw new Error("no such room")'), /tell\.mjs" failed: no such room$/],
     [action('await Promise.reject("a word")'), /failed: a word$/],
     [action('setTimeout(() => { throw new Error("later") }); await new Promise(() => 0)'), /failed: later$/],
@@ -80,27 +80,27 @@ test("whatever a module does wrong ends as its own run's failure, in words", asy
     ["this is no JavaScript", /failed: Unexpected identifier/],
   ];
 
-  const outcomes = await Promise.all(wrongs.map(([text]) => run(t, text)));
+  const outcomes = await Promise.all(faults.map(([text]) => run(t, text)));
 
-  for (const [index, [text, error]] of wrongs.entries()) {
+  for (const [index, [text, error]] of faults.entries()) {
     assert.equal(outcomes[index]?.isSuccess, false, text);
     assert.match(outcomes[index]?.error ?? "", error, text);
   }
 });
 
-test("a module that hangs or floods is ended", async (t) => {
+test("a module that hangs or floods its output is stopped", async (t) => {
   const bodies = ["for (;;);", 'for (;;) console.log("x".repeat(1000));', "await new Promise(() => 0)"];
   const outcomes = await Promise.all(bodies.map((body) => run(t, action(body), { timeoutMs: 2_000 })));
 
   for (const { isSuccess, error, outputTail } of outcomes) {
     assert.equal(isSuccess, false);
-    // One that floods may have filled its memory before.
+    // A flooding module may reach the memory limit first.
     assert.match(error, /(it did not finish within the timeout|it exceeded the memory limit of 128 MiB)$/);
     assert.ok(outputTail.length < 5_000);
   }
 });
 
-test("the folder of an npm package is a module too", async (t) => {
+test("the directory of an npm package can be used as a module", async (t) => {
   const folder = await temporaryFolder(t, "duck-package-");
   await mkdir(join(folder, "lib"));
   await writeFile(

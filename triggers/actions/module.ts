@@ -2,10 +2,10 @@ import type { JsonValue, ModuleAction } from "../../common/config/model.js";
 import { messageOf } from "../../common/errors.js";
 import { callModule } from "../../common/extension/run-module.js";
 import { lookUpUser } from "../../common/system/users.js";
-import { NOTHING_DONE, OUTPUT_TAIL_BYTES } from "./action.js";
+import { EMPTY_OUTCOME, OUTPUT_TAIL_BYTES } from "./action.js";
 import type { ActionContext, ActionOutcome } from "./action.js";
 
-/** Has a JavaScript module of the user's act on the event: its `action`. */
+/** Runs the `action` export of a user's JavaScript module on the event. */
 export async function runModuleAction(action: ModuleAction, context: ActionContext): Promise<ActionOutcome> {
   try {
     const identity = action.user === null ? {} : await lookUpUser(action.user);
@@ -36,6 +36,6 @@ export async function runModuleAction(action: ModuleAction, context: ActionConte
       error: isSuccess ? "" : `Module ${JSON.stringify(action.path)} failed: ${answer.error}`,
     };
   } catch (thrown) {
-    return { ...NOTHING_DONE, isSuccess: false, error: messageOf(thrown) };
+    return { ...EMPTY_OUTCOME, isSuccess: false, error: messageOf(thrown) };
   }
 }

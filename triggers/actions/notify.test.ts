@@ -21,7 +21,7 @@ import { runNotify } from "./notify.js";
 const SINCE_MS = Date.UTC(2026, 0, 1, 3, 7);
 const COMMON = { type: "notify", timeoutMs: 10_000, retries: 0 } as const;
 
-test("Slack gets text that it does not take for anything else, and a way to act", async (t) => {
+test("Slack gets escaped text and the command to acknowledge the incident", async (t) => {
   const { url, received } = await receiver(t, 200);
 
   const outcome = await run({ ...COMMON, via: "slack", url: `${url}/services/T1/secret` }, "opened");
@@ -53,7 +53,7 @@ test("Teams gets a card", async (t) => {
   assert.equal(attachments[0].content.body[0]?.text, "web: resolved after 4 min 12 s");
 });
 
-test("PagerDuty is told of one incident from its beginning to its end, with a key from a file", async (t) => {
+test("PagerDuty gets all phases of an incident under one dedup key, with a routing key from a file", async (t) => {
   const { url, received } = await receiver(t, 202);
   const file = join(await temporaryFolder(t), "key");
   writeFileSync(file, "R0UT1NG\n");
@@ -70,7 +70,7 @@ test("PagerDuty is told of one incident from its beginning to its end, with a ke
   assert.equal(new Set(events.map((event) => event["dedup_key"])).size, 1);
 });
 
-test("any URL gets the event and the words for it", async (t) => {
+test("a generic URL gets the event and its title", async (t) => {
   const { url, received } = await receiver(t, 200);
 
   await run({ ...COMMON, via: "url", url }, "opened");
@@ -79,22 +79,25 @@ test("any URL gets the event and the words for it", async (t) => {
   assert.deepEqual([body.title, body.type, body.incident.id], ["web: 1 of 3 nodes down", "incident", "41"]);
 });
 
-test("what a receiver repeats of a secret, and where it is, stands in no record", async (t) => {
+test("an outcome contains neither a secret URL path nor a secret that the receiver echoes", async (t) => {
   const { url } = await receiver(t, 404);
   const port = await freePort();
 
   const refused = await run({ ...COMMON, via: "slack", url: `${url}/services/T1/hunter2secret` }, "opened");
-  const away = await run({ ...COMMON, via: "url", url: `http://127.0.0.1:${port}/hunter2secret` }, "opened");
-  const nowhere = await run({ ...COMMON, via: "url", url_file: "/nowhere/url" }, "opened");
+  const unreachable = await run(
+    { ...COMMON, via: "url", url: `http://127.0.0.1:${port}/hunter2secret` },
+    "opened",
+  );
+  const missingFile = await run({ ...COMMON, via: "url", url_file: "/nowhere/url" }, "opened");
 
   assert.match(refused.error, /^http:\/\/127\.0\.0\.1:\d+ returned 404 Not Found$/);
-  assert.match(away.error, /^Cannot reach http:\/\/127\.0\.0\.1:\d+: .*ECONNREFUSED/);
-  assert.match(nowhere.error, /^Cannot read url_file "\/nowhere\/url": no such file/);
+  assert.match(unreachable.error, /^Cannot reach http:\/\/127\.0\.0\.1:\d+: .*ECONNREFUSED/);
+  assert.match(missingFile.error, /^Cannot read url_file "\/nowhere\/url": no such file/);
   assert.match(refused.outputTail, /^404 Not Found\nno \(secret\)\n/);
-  assert.doesNotMatch(JSON.stringify([refused, away]), /hunter2/);
+  assert.doesNotMatch(JSON.stringify([refused, unreachable]), /hunter2/);
 });
 
-test("a receiver that does not answer is left at the time limit", async (t) => {
+test("a request to an unresponsive receiver times out", async (t) => {
   const { url } = await receiver(t, null);
 
   const { error } = await run({ ...COMMON, via: "url", url, timeoutMs: 200 }, "opened");
@@ -121,17 +124,17 @@ test("a mail reaches its server, after a login", async (t) => {
   assert.match(refused.error, /^Cannot send mail through 127\.0\.0\.1:\d+: Invalid login/);
   assert.deepEqual([isSuccess, error, mails.length], [true, "", 3]);
   const ids = mails.map((each) => /^Message-ID: (<run_42-0_1_0\..*>)\r$/m.exec(each)?.[1]);
-  assert.ok(ids[0] !== undefined && ids[0] === ids[1], "another attempt is known for the same mail");
+  assert.ok(ids[0] !== undefined && ids[0] === ids[1], "a retry has the same Message-ID");
   assert.ok(
     ids[2] !== undefined && ids[2] !== ids[0],
-    "newer news are another mail, though the run is the same",
+    "a later phase of the same run has another Message-ID",
   );
   assert.match(mails[0] ?? "", /^Subject: web: 1 of 3 nodes down\r$/m);
   assert.match(mails[0] ?? "", /^To: ops@example\.com\r$/m);
   assert.match(mails[0] ?? "", /10\.0\.0\.1:80 in web is down \(<refused>\)/);
 });
 
-test("a mail that is given up leaves no connection open", async (t) => {
+test("a mail that times out leaves no connection open", async (t) => {
   let isClosed = false;
   const silent = createMailServer((socket) =>
     socket
@@ -210,7 +213,7 @@ function deliver(action: NotifyAction, event: object) {
 
 type Received = { readonly path: string; readonly body: unknown };
 
-/** @param status Null: it never answers. */
+/** @param status Null for a receiver that never responds. */
 async function receiver(t: TestContext, status: number | null) {
   const received: Received[] = [];
   const server = createServer((request, response) => {

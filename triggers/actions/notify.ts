@@ -5,14 +5,14 @@ import { bodiesFor } from "../notices/bodies.js";
 import { sendMail } from "../notices/mail.js";
 import { noticeOf } from "../notices/notice.js";
 import type { Notice } from "../notices/notice.js";
-import { NOTHING_DONE } from "./action.js";
+import { EMPTY_OUTCOME } from "./action.js";
 import type { ActionContext, ActionOutcome } from "./action.js";
 import { postAlerts } from "./alertmanager.js";
 import { requestTo, secretOf } from "./receiver.js";
 import type { HttpReceiver } from "./receiver.js";
 import { send } from "./send.js";
 
-/** Tells people of an event, once. The run's record says in which words, and never by which secret. */
+/** Sends one notification about an event. The outcome includes the text, but never a secret. */
 export async function runNotify(action: NotifyAction, context: ActionContext): Promise<ActionOutcome> {
   const notice = noticeOf(context.input);
   try {
@@ -22,7 +22,7 @@ export async function runNotify(action: NotifyAction, context: ActionContext): P
         : await post(action, notice, context);
     return { ...outcome, outputTail: `${outcome.outputTail}\n${notice.text}`.trimStart() };
   } catch (thrown) {
-    return { ...NOTHING_DONE, isSuccess: false, outputTail: notice.text, error: messageOf(thrown) };
+    return { ...EMPTY_OUTCOME, isSuccess: false, outputTail: notice.text, error: messageOf(thrown) };
   }
 }
 
@@ -31,7 +31,7 @@ async function post(action: HttpReceiver, notice: Notice, context: ActionContext
     return postAlerts(action, [alertOf(notice, action.labels, context.clock.wallMs())], context);
   const secret = await secretOf(action);
   const request = await requestTo(action, secret);
-  let outcome = NOTHING_DONE;
+  let outcome = EMPTY_OUTCOME;
   for (const body of bodiesFor(action.via, secret, notice, context.input)) {
     outcome = await send({ ...request, body: JSON.stringify(body) }, context);
     if (!outcome.isSuccess) break;

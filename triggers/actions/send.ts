@@ -8,7 +8,7 @@ import { messageOf } from "../../common/errors.js";
 import { OutputTail } from "../../common/process/output-tail.js";
 import { loadClientTls } from "../../common/tls/client-options.js";
 import type { Refusal } from "../notices/refusals.js";
-import { NOTHING_DONE, OUTPUT_TAIL_BYTES } from "./action.js";
+import { EMPTY_OUTCOME, OUTPUT_TAIL_BYTES } from "./action.js";
 import type { ActionContext, ActionOutcome } from "./action.js";
 import { decoded, originOf, withoutSecrets } from "./without-secrets.js";
 import type { Sent } from "./without-secrets.js";
@@ -86,7 +86,7 @@ export async function exchange(
       : end.signal.aborted
         ? `${to} did not respond within the timeout of ${formatDuration(message.timeoutMs)}`
         : `Cannot reach ${to}: ${withoutSecrets(messageOf(thrown), message)}`;
-    return { outcome: { ...NOTHING_DONE, isSuccess: false, error }, response: null };
+    return { outcome: { ...EMPTY_OUTCOME, isSuccess: false, error }, response: null };
   } finally {
     cancel();
     void dispatcher?.destroy().catch(() => undefined);
@@ -145,7 +145,7 @@ function outcomeOf(
   const statusLine = `${status} ${STATUS_CODES[status] ?? ""}`.trim();
   const outputTail = `${statusLine}\n${text}`.trimEnd();
   const failure = (code: number, detail: string): ActionOutcome => ({
-    ...NOTHING_DONE,
+    ...EMPTY_OUTCOME,
     isSuccess: false,
     outputTail,
     error: `${to} returned ${statusLine}${detail}`,
@@ -154,7 +154,7 @@ function outcomeOf(
   if (status >= 400) return failure(status, "");
   if (status >= 300) return failure(status, "; redirects are not followed, so set url to the new location");
   return refusal === null
-    ? { ...NOTHING_DONE, outputTail }
+    ? { ...EMPTY_OUTCOME, outputTail }
     : failure(refusal.status, `, but ${refusal.reason}`);
 }
 

@@ -3,7 +3,7 @@ import { mailServerOf } from "../../common/config/schema/mail.js";
 import { formatDuration } from "../../common/text/duration.js";
 import { formatAddress } from "../../common/model/address.js";
 import type { RecipientResult } from "../../common/model/recipient.js";
-import { NOTHING_DONE } from "../actions/action.js";
+import { EMPTY_OUTCOME } from "../actions/action.js";
 import type { ActionContext, ActionOutcome } from "../actions/action.js";
 import { describeFailure, isPermanent, printable } from "./mail-errors.js";
 import { composeMail } from "./mail-message.js";
@@ -63,7 +63,7 @@ export async function sendMail(
   } catch (thrown) {
     const cause = (stop.signal.aborted ? stop.signal.reason : thrown) as SmtpError;
     const error = `Cannot send mail through ${serverOf(action)}: ${describeFailure(cause, action, password)}`;
-    return { ...NOTHING_DONE, isSuccess: false, error };
+    return { ...EMPTY_OUTCOME, isSuccess: false, error };
   } finally {
     cancelTimeout();
     signal.removeEventListener("abort", onShutdown);
@@ -91,7 +91,7 @@ function outcomeOf(
     refusal === null ? [] : [{ address, reason: refusal }],
   );
   const failures = [...refused, ...deferred];
-  if (failures.length === 0) return NOTHING_DONE;
+  if (failures.length === 0) return EMPTY_OUTCOME;
   const byReason = [...new Set(failures.map(({ reason }) => reason))].map((reason) => {
     const addresses = failures.filter((each) => each.reason === reason).map(({ address }) => address);
     return `to ${addresses.join(", ")}: ${reason}`;
@@ -101,7 +101,7 @@ function outcomeOf(
   const details = byReason.join("; ").slice(0, ERROR_MAX_CHARACTERS);
   const summary = accepted === 0 ? "" : `. The server accepted it for ${accepted} of ${total} recipients`;
   return {
-    ...NOTHING_DONE,
+    ...EMPTY_OUTCOME,
     isSuccess: false,
     isPartial: accepted > 0,
     error: `Cannot send mail through ${serverOf(settings)} ${details}${summary}`,

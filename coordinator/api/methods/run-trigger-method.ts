@@ -4,7 +4,7 @@ import { ulid } from "ulid";
 import type { ActionConfig, JsonObject, TriggerConfig } from "../../../common/config/model.js";
 import { ClusterduckError } from "../../../common/errors.js";
 import type { TriggerActionSchema } from "../../../proto/gen/clusterduck/v1/control_pb.js";
-import { describeAction, describeCommand, isMessage } from "../../../triggers/describe-action.js";
+import { describeAction, describeCommand, isMessageAction } from "../../../triggers/describe-action.js";
 import { hostsOf } from "../../state/triggers/host-runs.js";
 import { previewCommand } from "../../state/machine.js";
 import type { RunRecord, StateView } from "../../state/model.js";
@@ -43,7 +43,7 @@ export function runTriggerMethod(context: ControlContext): ControlHandlers["runT
       const headline = headlineOf(situationOf(context, problemsOf(context)));
       const planned = actions.map((action) => ({
         does: describeAction(action),
-        env: isMessage(action) ? {} : shownEnvironment(run, { env }, action, headline),
+        env: isMessageAction(action) ? {} : shownEnvironment(run, { env }, action, headline),
       }));
       const onAgents = commands.map((does) => ({ does, env: eventVariables(run, headline) }));
       return { actions: [...planned, ...onAgents], event: eventJson(run) };
@@ -80,7 +80,7 @@ async function testAction(
   { context, signal }: { readonly context: ControlContext; readonly signal: AbortSignal },
 ): Promise<MessageInitShape<typeof TriggerActionSchema>> {
   const does = describeAction(action);
-  if (!isMessage(action)) return skipped(does);
+  if (!isMessageAction(action)) return skipped(does);
   const { runAction } = await import("../../../triggers/run-action.js");
   const timeoutMs = Math.min(action.timeoutMs, TEST_MAX_MS);
   const { isSuccess, outputTail, error } = await runAction(

@@ -1,13 +1,13 @@
 import type { Clock } from "../../../common/async/clock.js";
 import type { Random } from "../../../common/async/random.js";
 import type { RunKeeping } from "../../../coordinator/triggers/runner.js";
-import { NOTHING_DONE } from "../../../triggers/actions/action.js";
+import { EMPTY_OUTCOME } from "../../../triggers/actions/action.js";
 import type { ActionOutcome } from "../../../triggers/actions/action.js";
-import type { Attempt } from "../../../triggers/run-notes.js";
+import type { RunAttempt } from "../../../triggers/run-notes.js";
 import type { SimulatedProcess } from "../failover/process.js";
 
-const SUCCEEDED: ActionOutcome = { ...NOTHING_DONE, exitCode: 0 };
-const WITHDRAWN: ActionOutcome = { ...NOTHING_DONE, isSuccess: false, error: "its order was withdrawn" };
+const SUCCEEDED: ActionOutcome = { ...EMPTY_OUTCOME, exitCode: 0 };
+const WITHDRAWN: ActionOutcome = { ...EMPTY_OUTCOME, isSuccess: false, error: "its order was withdrawn" };
 const POLL_INTERVAL_MS = 200;
 /** The longest duration of a command. Most are much shorter. */
 const COMMAND_MAX_MS = 4_000;
@@ -34,7 +34,7 @@ export class SimulatedHost {
   /** The interface to the supervisor for one daemon process. */
   keeping(process: SimulatedProcess): RunKeeping & { readonly leave: () => void } {
     const [orders, records] = [this.#orders, this.#records];
-    const order = async (run: Attempt): Promise<void> => {
+    const order = async (run: RunAttempt): Promise<void> => {
       await process.sleep(this.#random() * 5);
       orders.set(nameOf(run), { run: run.id });
     };
@@ -97,6 +97,6 @@ export class SimulatedHost {
   }
 }
 
-function nameOf({ id, attempts }: Attempt): string {
+function nameOf({ id, attempts }: RunAttempt): string {
   return `${id}-${attempts}`;
 }
