@@ -18,7 +18,7 @@ import type { Declarations } from "../fleet/declarations.js";
 import type { Fleet } from "../fleet/fleet.js";
 import type { ReplicatedLog } from "../log/replicated-log.js";
 import type { MemberHealth } from "../members/tier-health.js";
-import type { NoLeaderWords } from "../members/tier-watch.js";
+import type { NoLeaderReport } from "../members/tier-watch.js";
 import type { Replica } from "../replica/replica.js";
 import type { Readiness } from "../readiness/readiness.js";
 import type { JoinTokenRecord } from "../state/model.js";
@@ -75,7 +75,7 @@ export interface TierControl {
   members(): readonly MemberHealth[];
   /** Those that are missing, in words; empty: none that this coordinator knows of. */
   missingWords(): string;
-  noLeaderWords(): NoLeaderWords;
+  noLeaderWords(): NoLeaderReport;
   /** As `TierWatch.knownAtMs`. */
   knownAtMs(): number | null;
   /** The same request is answered with the same token. @throws ClusterduckError NOT_LEADER, CONFLICT for an id that is or was a member's. */

@@ -11,7 +11,7 @@ import { readSkipped } from "../replica/skipped-entries.js";
 import type { ReplicatedLog } from "../log/replicated-log.js";
 import { openLog } from "../members/open-log.js";
 import type { OpenedLog } from "../members/open-log.js";
-import { rollOf } from "../members/roll.js";
+import { memberRosterOf } from "../members/roll.js";
 import { TierPassphrase } from "../members/tier-passphrase.js";
 import { TierWatch } from "../members/tier-watch.js";
 import type { Closers } from "./closers.js";
@@ -88,7 +88,7 @@ export async function openState(options: CoordinatorOptions, closers: Closers): 
     onFailure: options.onFailure,
   });
   closers.add(() => replica.close());
-  membership?.transport?.restrictTo(rollOf({ log, state: replica.state, file: membership.file }));
+  membership?.transport?.restrictTo(memberRosterOf({ log, state: replica.state, file: membership.file }));
   const watch = new TierWatch({ id: config.id, log, commits, space, clock, logger: logger.child("tier") });
   closers.add(() => watch.close());
   const decisionClock = leaderClock(steady, () => replica.state.atMs);

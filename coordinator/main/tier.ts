@@ -24,7 +24,7 @@ import { localProxiesToWire } from "../deliver/local-proxies.js";
 import type { RunningMember } from "../members/identity.js";
 import { LeaderHistory } from "../members/leader-history.js";
 import { introduceHandler } from "../members/introduction.js";
-import { MemberKeeper } from "../members/member-keeper.js";
+import { MembershipReconciler } from "../members/member-keeper.js";
 import type { MemberClients } from "../members/member-clients.js";
 import { VoteReceiver } from "../decide/loop/vote-receiver.js";
 import type { Presence } from "../decide/loop/vote-receiver.js";
@@ -89,7 +89,7 @@ export function startTier(options: TierOptions): TierServices {
   const { self, log, replica, decisions, watch, clients, control, passphrase, clock, logger } = options;
   const { id } = self();
   const boot = identifyProcess(process.pid)?.boot ?? "";
-  const keeper = new MemberKeeper({ ...options, log });
+  const keeper = new MembershipReconciler({ ...options, log });
   const receiver = new VoteReceiver({
     id,
     log,
@@ -97,12 +97,12 @@ export function startTier(options: TierOptions): TierServices {
     votes: decisions.memberVotes,
     admit: async (member) => {
       await keeper.record(member);
-      await keeper.place(member);
+      await keeper.updateAddress(member);
     },
     clock,
     logger,
   });
-  watch.hearReports((member) => receiver.reportOf(member));
+  watch.setReportSource((member) => receiver.reportOf(member));
   options.envoys.setRemoteEnvoys(() => {
     const reported = receiver.envoys();
     const expected = watch.members().filter((member) => member.state !== "missing" && member.id !== id);

@@ -9,7 +9,7 @@ import type { Founder, BootstrapStep, FoundingView } from "./bootstrap-protocol.
 import { introduceHandler } from "./introduction.js";
 import { writeTierFile } from "./tier-file.js";
 import type { TierFile } from "./tier-file.js";
-import { tierlessService } from "./no-tier-yet.js";
+import { bootstrapTierService } from "./no-tier-yet.js";
 
 export type BootstrapTierOptions = BootstrapPeersOptions & {
   readonly directory: string;
@@ -67,7 +67,7 @@ class Bootstrap {
     this.#file = file;
     this.#self = { id, address, diskId };
     this.#peers = new BootstrapPeers(options, this.#self);
-    this.service = tierlessService(id, {
+    this.service = bootstrapTierService(id, {
       introduce: introduceHandler({
         view: () => this.#view(),
         onView: (view) => this.#peers.recordView(view),

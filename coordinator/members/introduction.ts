@@ -12,7 +12,7 @@ import type {
 import type { Founder, FoundingView } from "./bootstrap-protocol.js";
 import { assertCertifiedAs } from "./identity.js";
 import type { TierCalls } from "./member-clients.js";
-import type { Caller, TierPassphrase } from "./tier-passphrase.js";
+import type { PassphraseCaller, TierPassphrase } from "./tier-passphrase.js";
 
 type IntroductionOptions = { readonly version: string; readonly passphrase: TierPassphrase };
 
@@ -55,7 +55,7 @@ export function introduceHandler(
 }
 
 /** The sender of a view, and the fields that its passphrase proof covers. */
-function callerOf({ self, expect, promised, clusterId }: FoundingView): Caller {
+function callerOf({ self, expect, promised, clusterId }: FoundingView): PassphraseCaller {
   const list = [self, ...(promised ?? [])].map(({ id, address, diskId }) => [id, address, diskId]);
   return { id: self.id, subject: JSON.stringify(["introduce", expect, clusterId, ...list]) };
 }

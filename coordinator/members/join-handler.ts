@@ -14,11 +14,11 @@ import type { RunningMember } from "./identity.js";
 import { joinSubject } from "./join-tier.js";
 import { caFingerprintOf, verifyJoinToken } from "../../common/auth/join-token.js";
 import type { JoinToken } from "../../common/auth/join-token.js";
-import type { MemberKeeper } from "./member-keeper.js";
+import type { MembershipReconciler } from "./member-keeper.js";
 import type { MemberClients } from "./member-clients.js";
 import { membershipKeyOf } from "./roll.js";
 import type { TierPassphrase } from "./tier-passphrase.js";
-import { tierSecret } from "./tier-secret.js";
+import { ensureTierSecret } from "./tier-secret.js";
 import type { TierWatch } from "./tier-watch.js";
 import { leaderCalls, withLeader } from "./with-leader.js";
 
@@ -29,7 +29,7 @@ export type JoinHandlerOptions = {
   readonly incarnation: string;
   readonly log: ReplicatedLog;
   readonly replica: Replica;
-  readonly keeper: MemberKeeper;
+  readonly keeper: MembershipReconciler;
   readonly watch: TierWatch;
   readonly clients: MemberClients;
   readonly tls: TlsSource | null;
@@ -125,7 +125,7 @@ async function addLearner(
     }
   }
   const { state } = replica;
-  await tierSecret(replica, options.self().id);
+  await ensureTierSecret(replica, options.self().id);
   return {
     clusterId: state.clusterId || clusterId,
     incarnation,

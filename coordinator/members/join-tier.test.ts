@@ -16,17 +16,17 @@ import { newTierFile } from "./tier-file.js";
 import type { TierPassphrase } from "./tier-passphrase.js";
 
 const listen = { host: "127.0.0.1", port: 0 };
-const NOBODY = "127.0.0.1:1";
+const CLOSED_PORT = "127.0.0.1:1";
 
-test("a member that knows no leader runs: it is told why nobody leads, not that another is to be named", async (t) => {
+test("the error of a member without a leader is passed on with its hint", async (t) => {
   const refusal = new ClusterduckError("UNREACHABLE", "No leader in term 3: c2 has not answered", {
     hint: "Start those that are missing",
   });
-  const address = await memberThat(t, async () => {
+  const address = await startMember(t, async () => {
     throw refusal;
   });
 
-  await assert.rejects(join(t, [NOBODY, address]), (thrown: ClusterduckError) => {
+  await assert.rejects(join(t, [CLOSED_PORT, address]), (thrown: ClusterduckError) => {
     const { code, message, hint } = thrown;
     assert.equal(code, "UNREACHABLE");
     assert.match(
@@ -38,17 +38,17 @@ test("a member that knows no leader runs: it is told why nobody leads, not that 
   });
 });
 
-test("one that waits for an election is no reason not to ask the next, and nobody at all is told as such", async (t) => {
-  const waiting = await memberThat(t, async () => {
+test("a member that waits for an election is skipped, and the hint names the Raft address if none responds", async (t) => {
+  const waiting = await startMember(t, async () => {
     throw new ClusterduckError("NOT_LEADER", "No leader in term 3: an election is in progress");
   });
-  const good = await memberThat(t, async () => ({ clusterId: "k1", incarnation: "", members: [] }));
+  const good = await startMember(t, async () => ({ clusterId: "k1", incarnation: "", members: [] }));
 
   assert.equal((await join(t, [waiting, good])).joined.clusterId, "k1");
-  await assert.rejects(join(t, [NOBODY]), { hint: /^Use the Raft address of a running coordinator/ });
+  await assert.rejects(join(t, [CLOSED_PORT]), { hint: /^Use the Raft address of a running coordinator/ });
 });
 
-test("another port of a coordinator is told as such, with the one that is meant", async (t) => {
+test("joining at a coordinator's gRPC or HTTP port fails with a hint to use the Raft port", async (t) => {
   const hint = /^Use a coordinator's Raft address, usually port 9910/;
   const service = bindService(RaftService, {} as ServiceHandlers<typeof RaftService>);
   const grpc = await createGrpcServer({ listen, logger: silentLogger, services: [service], tls: null });
@@ -70,8 +70,8 @@ test("another port of a coordinator is told as such, with the one that is meant"
 
 type Join = ServiceHandlers<typeof TierService>["join"];
 
-async function memberThat(t: TestContext, answer: Join): Promise<string> {
-  const handlers = { join: answer } as ServiceHandlers<typeof TierService>;
+async function startMember(t: TestContext, handler: Join): Promise<string> {
+  const handlers = { join: handler } as ServiceHandlers<typeof TierService>;
   const services = [bindService(TierService, handlers)];
   const server = await createGrpcServer({ listen, logger: silentLogger, services, tls: null });
   atEnd(t, () => server.close(0));

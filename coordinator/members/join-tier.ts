@@ -14,37 +14,37 @@ import { writeTierFile } from "./tier-file.js";
 import type { TierFile } from "./tier-file.js";
 import type { TierPassphrase } from "./tier-passphrase.js";
 
-/** Longer than the patience of the one that is asked, milliseconds. */
+/** Must be longer than the time that the contacted member waits for a leader. */
 const JOIN_TIMEOUT_MS = 30_000;
-/** Nobody is there, or one that knows no leader: another member may. */
-const MAY_BE_BETTER_ELSEWHERE: ReadonlySet<ErrorCode> = new Set(["UNREACHABLE", "TIMED_OUT", "NOT_LEADER"]);
+/** The member is unreachable or knows no leader, so another member may succeed. */
+const TRY_NEXT_CODES: ReadonlySet<ErrorCode> = new Set(["UNREACHABLE", "TIMED_OUT", "NOT_LEADER"]);
 
-export type JoinOptions = Omit<AskOptions, "member"> & {
+export type JoinOptions = Omit<JoinRequestOptions, "member"> & {
   readonly directory: string;
   readonly file: TierFile;
-  /** Where the others reach this coordinator. */
+  /** This coordinator's advertised Raft address. */
   readonly address: string;
   readonly version: string;
 };
 
 /**
- * Makes this directory that of a member of a tier.
- * @throws ClusterduckError UNREACHABLE, DISK_FAILED, or with the tier's reason and remedy.
+ * Joins an existing tier and records that in the data directory.
+ * @throws ClusterduckError UNREACHABLE, DISK_FAILED, or the tier's refusal.
  */
 export async function joinDurably(
   options: JoinOptions,
 ): Promise<{ readonly joined: TierFile; readonly members: readonly Founder[] }> {
   const { directory, file, address, version } = options;
-  // First of all durable: whoever is let in must come back with the same name for its disk.
+  // Store the disk ID first: once admitted, the coordinator must always present the same one.
   await writeTierFile(directory, file);
-  const answer = await askToJoin({ ...options, member: newcomer(file, { address, version }) });
-  const joined = joinedFile(file, answer);
+  const response = await requestJoin({ ...options, member: joiningMemberOf(file, { address, version }) });
+  const joined = joinedFile(file, response);
   await writeTierFile(directory, joined);
-  return { joined, members: answer.members };
+  return { joined, members: response.members };
 }
 
 /** What a coordinator reports about itself before it has started. */
-export function newcomer(
+export function joiningMemberOf(
   file: TierFile,
   { address, version }: Pick<JoinOptions, "address" | "version">,
 ): RunningMember {
@@ -76,15 +76,15 @@ export function joinedFile(
   };
 }
 
-/** What a proof of the passphrase covers of a join. */
+/** The fields of a join request that the passphrase proof covers. */
 export function joinSubject({ id, raftAddress, diskId }: RunningMember, token: string): string {
   return JSON.stringify(["join", id, raftAddress, diskId, token]);
 }
 
-type AskOptions = {
+type JoinRequestOptions = {
   /** Raft addresses of members; one suffices. */
   readonly addresses: readonly string[];
-  /** Null: the passphrase alone is to let it in. */
+  /** Null to join with the passphrase alone. */
   readonly token: string | null;
   readonly member: RunningMember;
   readonly tls: TlsSource | null;
@@ -92,13 +92,10 @@ type AskOptions = {
   readonly signal: AbortSignal;
 };
 
-/**
- * Asks a tier to let this coordinator in.
- * @throws ClusterduckError UNREACHABLE, or with the tier's reason and remedy.
- */
-async function askToJoin(options: AskOptions): Promise<JoinResponse> {
+/** Tries the addresses in order. @throws ClusterduckError UNREACHABLE, or the tier's refusal. */
+async function requestJoin(options: JoinRequestOptions): Promise<JoinResponse> {
   const { addresses, token, member, tls, passphrase, signal } = options;
-  if (token !== null) assertFits(token, member, tls);
+  if (token !== null) assertTokenMatches(token, member, tls);
   const clients = new MemberClients(() => null, tls);
   const problems: string[] = [];
   let hint = "Use the Raft address of a running coordinator from duckctl coordinators list -o wide";
@@ -114,7 +111,7 @@ async function askToJoin(options: AskOptions): Promise<JoinResponse> {
           { id: member.id, subject },
           call,
         );
-        const answer = await calls.join(
+        const response = await calls.join(
           {
             member: encodeMember(member),
             token: token ?? "",
@@ -122,13 +119,12 @@ async function askToJoin(options: AskOptions): Promise<JoinResponse> {
           },
           call,
         );
-        assertConfirmed(answer.confirmation);
-        return answer;
+        assertConfirmed(response.confirmation);
+        return response;
       } catch (thrown) {
-        if (!(thrown instanceof ClusterduckError) || !MAY_BE_BETTER_ELSEWHERE.has(thrown.code)) throw thrown;
-        // It runs, so naming another one is not what helps.
-        const runs = isServerError(thrown);
-        problems.push(runs ? `${address} responded: ${thrown.message}` : thrown.message);
+        if (!(thrown instanceof ClusterduckError) || !TRY_NEXT_CODES.has(thrown.code)) throw thrown;
+        const isRunning = isServerError(thrown);
+        problems.push(isRunning ? `${address} responded: ${thrown.message}` : thrown.message);
         hint = thrown.hint ?? hint;
       }
     }
@@ -138,8 +134,8 @@ async function askToJoin(options: AskOptions): Promise<JoinResponse> {
   throw new ClusterduckError("UNREACHABLE", `Cannot join: ${problems.join("; ")}`, { hint });
 }
 
-/** What a token itself says against this coordinator: no need to ask anybody. */
-function assertFits(token: string, member: RunningMember, tls: TlsSource | null): void {
+/** Rejects a token for another coordinator or CA without contacting the tier. */
+function assertTokenMatches(token: string, member: RunningMember, tls: TlsSource | null): void {
   const { coordinatorId, authority } = decodeJoinToken(token);
   if (coordinatorId === "") {
     throw new ClusterduckError("INVALID_ARGUMENT", "The join token is for agents, not for a coordinator", {

@@ -8,20 +8,20 @@ import { TierService } from "../../proto/gen/clusterduck/v1/tier_pb.js";
 export type TierCalls = ServiceClient<typeof TierService> &
   Pick<GrpcClient<typeof TierService>, "serverFingerprint">;
 
-/** Ways to the other coordinators: one connection to each, made when it is first needed. */
+/** gRPC clients for the other coordinators: one connection each, opened on first use. */
 export class MemberClients {
   readonly #addressOf: (id: string) => string | null;
   readonly #tls: TlsSource | null;
-  /** Key: address, with the id of who is to be there where that is known. */
+  /** Key: the address, prefixed with the expected member ID if there is one. */
   readonly #clients = new Map<string, { readonly calls: TierCalls; readonly close: () => void }>();
 
-  /** `addressOf` tells where a member is reached by the others; null: not known. */
+  /** `addressOf` returns a member's Raft address, or null if it is unknown. */
   constructor(addressOf: (id: string) => string | null, tls: TlsSource | null) {
     this.#addressOf = addressOf;
     this.#tls = tls;
   }
 
-  /** @throws ClusterduckError UNREACHABLE when nobody knows where it is. */
+  /** @throws ClusterduckError UNREACHABLE if the member's address is unknown. */
   to(id: string): TierCalls {
     const address = this.#addressOf(id);
     if (address === null)
@@ -29,7 +29,7 @@ export class MemberClients {
     return this.#client(address, id);
   }
 
-  /** Whoever it is that answers there. */
+  /** Unlike `to`, accepts any coordinator at that address. */
   at(address: string): TierCalls {
     return this.#client(address, null);
   }

@@ -11,59 +11,58 @@ import type { MemberRecord } from "../state/model.js";
 import type { RunningMember, TierMember } from "./identity.js";
 import { removeMember } from "./remove-member.js";
 import type { MemberHealth } from "./tier-health.js";
-import { tierSecret } from "./tier-secret.js";
+import { ensureTierSecret } from "./tier-secret.js";
 import type { TierWatch } from "./tier-watch.js";
 
-type MemberKeeperOptions = {
+type MembershipReconcilerOptions = {
   readonly self: () => RunningMember;
-  /** Of the tier; a new one's leader gives it to the state. */
+  /** The first leader of a new tier commits this ID to the state. */
   readonly clusterId: string;
   readonly replica: Replica;
   readonly log: Pick<ReplicatedLog, "leadership" | "onLeadership" | "status" | "changeMembership">;
   readonly watch: Pick<TierWatch, "members">;
-  /** A voter that was silent for so long goes once another has taken its place, milliseconds; null: never. */
+  /** A voter that is silent for this long is removed once it has a replacement. Null if never. */
   readonly replaceDeadAfterMs: number | null;
   readonly clock: Clock;
   readonly logger: Logger;
 };
 
-const LOOK_EVERY_MS = 500;
-/** A learner that has caught up must have done so for this many looks. */
-const LOOKS_BEFORE_PROMOTION = 2;
-/** Heard this lately, milliseconds. */
-const PRESENT_MS = 2_000;
+const RECONCILE_EVERY_MS = 500;
+/** A learner must stay caught up for this many consecutive rounds. */
+const ROUNDS_BEFORE_PROMOTION = 2;
+const LEARNER_SILENCE_MAX_MS = 2_000;
 /**
- * A coordinator that the state knows and the log does not is on its way in, or its removal was interrupted;
- * or the tier began again without it. After this long it is the latter. Milliseconds.
+ * An orphan is in the replicated state but not among the log's members. It may be joining. After this time, its removal
+ * must have been interrupted or the tier recovered without it, so it is removed.
  */
-const STRAY_MS = 60_000;
+const ORPHAN_TIMEOUT_MS = 60_000;
 
-/** The leader's care for the members: names the tier, records what they tell, lets learners vote. */
-export class MemberKeeper {
-  readonly #options: MemberKeeperOptions;
+/** Runs on the leader: initializes the tier, records members, promotes learners and removes replaced voters. */
+export class MembershipReconciler {
+  readonly #options: MembershipReconcilerOptions;
   readonly #unsubscribe: () => void;
-  readonly #caughtUp = new Map<string, number>();
-  readonly #strayed = new Map<string, number>();
+  readonly #caughtUpRounds = new Map<string, number>();
+  readonly #orphanedSinceMs = new Map<string, number>();
   #cancel: () => void = () => undefined;
   #isBusy = false;
   #isClosed = false;
-  /** The same trouble again and again is one event. */
-  #trouble = "";
+  /** Avoids logging the same error repeatedly. */
+  #lastError = "";
 
-  constructor(options: MemberKeeperOptions) {
+  constructor(options: MembershipReconcilerOptions) {
     this.#options = options;
-    this.#unsubscribe = options.log.onLeadership(() => void this.#look());
+    this.#unsubscribe = options.log.onLeadership(() => void this.#tick());
     this.#schedule();
-    void this.#look();
+    void this.#tick();
   }
 
-  /** Commits what a member tells of itself. @throws ClusterduckError CONFLICT when it may not be one. */
+  /** Commits a member's description of itself. @throws ClusterduckError CONFLICT if it may not be a member. */
   async record(member: TierMember, token?: { readonly id: string }): Promise<void> {
     const { id, raftAddress, agentAddress, httpAddress, version, networkIdentity, diskId } = member;
     const { featureLevel = 0, sentinelAddress } = member;
-    const places = { id, raftAddress, agentAddress, httpAddress };
-    const told = {
-      ...places,
+    const addresses = { id, raftAddress, agentAddress, httpAddress };
+    const reported = {
+      ...addresses,
       ...(sentinelAddress === undefined ? {} : { sentinelAddress }),
       version,
       networkIdentity,
@@ -72,11 +71,11 @@ export class MemberKeeper {
     };
     const { replica } = this.#options;
     const known = replica.state.members.get(id);
-    if (token === undefined && known !== undefined && isSame(known, told)) return;
+    if (token === undefined && known !== undefined && isSame(known, reported)) return;
     const isLeader = id === this.#options.self().id && this.#options.log.leadership().isLeader;
     const command = {
       type: "setMember",
-      member: told,
+      member: reported,
       ...(isLeader ? { isLeader } : {}),
       ...(token === undefined ? {} : { token }),
     } as const;
@@ -84,8 +83,8 @@ export class MemberKeeper {
     assertAccepted(result);
   }
 
-  /** The log, too, has to know where a member is reached. @throws as `ReplicatedLog.changeMembership`. */
-  async place({ id, raftAddress }: Pick<TierMember, "id" | "raftAddress">): Promise<void> {
+  /** Updates a member's Raft address in the log. @throws the same as `ReplicatedLog.changeMembership`. */
+  async updateAddress({ id, raftAddress }: Pick<TierMember, "id" | "raftAddress">): Promise<void> {
     const { log } = this.#options;
     const member = log.status().members.find((each) => each.id === id);
     if (member !== undefined && member.address !== raftAddress)
@@ -101,66 +100,68 @@ export class MemberKeeper {
   #schedule(): void {
     if (this.#isClosed) return;
     this.#cancel();
-    this.#cancel = this.#options.clock.after(LOOK_EVERY_MS, () => {
+    this.#cancel = this.#options.clock.after(RECONCILE_EVERY_MS, () => {
       this.#schedule();
-      void this.#look();
+      void this.#tick();
     });
   }
 
   /** Never rejects. */
-  async #look(): Promise<void> {
+  async #tick(): Promise<void> {
     const { log, logger } = this.#options;
     if (this.#isBusy || this.#isClosed || !log.leadership().isLeader) return;
     this.#isBusy = true;
     try {
-      await this.#keep();
-      this.#trouble = "";
+      await this.#reconcile();
+      this.#lastError = "";
     } catch (thrown) {
-      const trouble = messageOf(thrown);
-      if (trouble !== this.#trouble && !this.#isClosed)
-        logger.warn("tier.members_not_kept", { message: trouble });
-      this.#trouble = trouble;
+      const message = messageOf(thrown);
+      if (message !== this.#lastError && !this.#isClosed) logger.warn("tier.members_not_kept", { message });
+      this.#lastError = message;
     } finally {
       this.#isBusy = false;
     }
   }
 
-  async #keep(): Promise<void> {
+  async #reconcile(): Promise<void> {
     const { replica, clusterId, self, log } = this.#options;
     if (replica.state.clusterId === "") await replica.propose({ type: "initialise", clusterId }, "leader");
-    // Members prove with it that they are some.
-    await tierSecret(replica, self().id);
+    // Membership proofs are derived from this secret.
+    await ensureTierSecret(replica, self().id);
     await this.record(self());
-    await this.place(self());
+    await this.updateAddress(self());
     const { members, commitIndex } = log.status();
-    // Whom the state does not know may be of any version.
+    // A member that is not recorded yet may run any version.
     if (members.every(({ id }) => replica.state.members.has(id)))
       await raiseFeatureLevel(replica, this.#options.self().version, this.#options.logger);
     for (const member of members) {
-      if (member.role === "learner" && this.#mayVote(member, commitIndex)) await this.#promote(member.id);
+      if (member.role === "learner" && this.#isReadyToVote(member, commitIndex))
+        await this.#promote(member.id);
     }
     await this.#replaceDead();
-    for (const id of this.#straysOf(members))
+    for (const id of this.#expiredOrphans(members))
       await replica.propose({ type: "removeMember", memberId: id }, "leader");
   }
 
-  #mayVote(member: MemberStatus, commitIndex: number): boolean {
+  #isReadyToVote(member: MemberStatus, commitIndex: number): boolean {
     const lag = commitIndex - (member.matchIndex ?? 0);
-    const isThere = member.silentMs !== null && member.silentMs < PRESENT_MS;
-    const looks =
-      isThere && lag <= RAFT_DEFAULTS.maxPromotionLag ? (this.#caughtUp.get(member.id) ?? 0) + 1 : 0;
-    this.#caughtUp.set(member.id, looks);
-    return looks >= LOOKS_BEFORE_PROMOTION;
+    const isResponding = member.silentMs !== null && member.silentMs < LEARNER_SILENCE_MAX_MS;
+    const rounds =
+      isResponding && lag <= RAFT_DEFAULTS.maxPromotionLag
+        ? (this.#caughtUpRounds.get(member.id) ?? 0) + 1
+        : 0;
+    this.#caughtUpRounds.set(member.id, rounds);
+    return rounds >= ROUNDS_BEFORE_PROMOTION;
   }
 
   async #promote(id: string): Promise<void> {
     const { log, logger } = this.#options;
     await log.changeMembership({ kind: "promote", id });
-    this.#caughtUp.delete(id);
+    this.#caughtUpRounds.delete(id);
     logger.info("tier.member_promoted", { coordinator: id });
   }
 
-  /** One at a time: the next look sees what the removal has made of the tier. */
+  /** Removes one at a time, so that the next round sees the new number of voters. */
   async #replaceDead(): Promise<void> {
     const { log, watch, replica, replaceDeadAfterMs, logger } = this.#options;
     if (replaceDeadAfterMs === null) return;
@@ -170,34 +171,32 @@ export class MemberKeeper {
     logger.warn("tier.dead_member_removed", { coordinator: id, silent_for_ms: replaceDeadAfterMs });
   }
 
-  #straysOf(members: readonly MemberStatus[]): readonly string[] {
+  #expiredOrphans(members: readonly MemberStatus[]): readonly string[] {
     const { replica, clock } = this.#options;
     const nowMs = clock.monotonicMs();
-    const strays = [...replica.state.members.values()].filter(
+    const orphans = [...replica.state.members.values()].filter(
       ({ id, removedAtMs }) => removedAtMs === null && !members.some((each) => each.id === id),
     );
-    for (const id of this.#strayed.keys())
-      if (!strays.some((each) => each.id === id)) this.#strayed.delete(id);
-    return strays.flatMap(({ id }) => {
-      const sinceMs = this.#strayed.get(id) ?? nowMs;
-      this.#strayed.set(id, sinceMs);
-      return nowMs - sinceMs >= STRAY_MS ? [id] : [];
+    for (const id of this.#orphanedSinceMs.keys())
+      if (!orphans.some((each) => each.id === id)) this.#orphanedSinceMs.delete(id);
+    return orphans.flatMap(({ id }) => {
+      const sinceMs = this.#orphanedSinceMs.get(id) ?? nowMs;
+      this.#orphanedSinceMs.set(id, sinceMs);
+      return nowMs - sinceMs >= ORPHAN_TIMEOUT_MS ? [id] : [];
     });
   }
 }
 
-function isSame({ sinceMs: _since, removedAtMs, ...known }: MemberRecord, told: TierMember): boolean {
-  return removedAtMs === null && isDeepStrictEqual({ featureLevel: 0, ...known }, { ...told });
+function isSame({ sinceMs: _since, removedAtMs, ...known }: MemberRecord, reported: TierMember): boolean {
+  return removedAtMs === null && isDeepStrictEqual({ featureLevel: 0, ...known }, { ...reported });
 }
 
 /**
- * The dead voter that may go because another has taken its place; null: none.
- * With an even number of voters the last one adds nothing: four bear one failure, as three do. So a dead one among
- * an even number has been replaced, and leaving it there makes the next failure the one too many; a dead one among
- * an odd number stays, for it may come back.
- * Source for what an even number is worth: Ongaro, "Consensus: Bridging Theory and Practice" (2014), section 4.1.
- * @param members as the leader sees them.
- * @param deadAfterMs silence after which one counts as dead.
+ * Returns the dead voter that has been replaced and can be removed, or null. Four voters tolerate no more failures than
+ * three. So a dead voter in an even number has a replacement, and keeping it would make the next failure lose the
+ * quorum. A dead voter in an odd number stays, because it may return.
+ * Source: Ongaro, "Consensus: Bridging Theory and Practice" (2014), section 4.1.
+ * @param members As the leader sees them.
  */
 export function replacedMember(members: readonly MemberHealth[], deadAfterMs: number): string | null {
   const voters = members.filter(({ role }) => role === "voter");

@@ -11,7 +11,7 @@ import { RaftService } from "../../proto/gen/clusterduck/v1/raft_pb.js";
 import { freePort } from "../../test/support/free-port.js";
 import { createTlsTier } from "../../test/support/tls.js";
 import type { TestTlsTier } from "../../test/support/tls.js";
-import { assertUnknown } from "./no-tier-yet.js";
+import { assertNotFormerMember } from "./no-tier-yet.js";
 
 type Envelope = { readonly clusterId: string; readonly from: string; readonly to: string };
 
@@ -21,10 +21,10 @@ before(async () => {
 });
 after(() => tier.remove());
 
-test("a member that knows this one by its name keeps it from beginning a tier of its own", async (t) => {
-  const { beginning, callAs } = await listenAs(t, "c1");
+test("a coordinator does not create a new tier if a member of an existing one contacts it by its ID", async (t) => {
+  const { beginning: check, callAs } = await listenAs(t, "c1");
 
-  const refused = assert.rejects(beginning, {
+  const refused = assert.rejects(check, {
     code: "CONFLICT",
     message: /"c1" was a member of coordinator tier T \(according to "c2"\)/,
   });
@@ -33,14 +33,14 @@ test("a member that knows this one by its name keeps it from beginning a tier of
   await refused;
 });
 
-test("who calls under a name that its certificate does not bear is not believed", async (t) => {
-  const { beginning, callAs, clock } = await listenAs(t, "c1");
+test("a caller whose ID does not match its certificate is ignored", async (t) => {
+  const { beginning: check, callAs, clock } = await listenAs(t, "c1");
 
   const answer = await callAs({ certificate: "c3", from: "c2" });
   await clock.advance(10_000);
 
   assert.match(answer, /The certificate was issued to member "c3", but the coordinator's ID is "c2"/);
-  await beginning;
+  await check;
 });
 
 async function listenAs(t: TestContext, id: string) {
@@ -48,7 +48,7 @@ async function listenAs(t: TestContext, id: string) {
   const clock = new VirtualClock();
   const port = await freePort();
   const stop = new AbortController();
-  const beginning = assertUnknown({
+  const check = assertNotFormerMember({
     id,
     listen: { host: "127.0.0.1", port },
     tls,
@@ -58,17 +58,17 @@ async function listenAs(t: TestContext, id: string) {
   });
   t.after(async () => {
     stop.abort();
-    await beginning.catch(() => undefined);
+    await check.catch(() => undefined);
     tls.close();
   });
-  /** Resolves with what the caller is told. */
+  /** Resolves with the error that the caller receives. */
   const callAs = async ({ certificate, from }: { readonly certificate: string; readonly from: string }) => {
     const own = await tier.open(await tier.issue("member", certificate), "member");
     const client = createGrpcClient(RaftService, `127.0.0.1:${port}`, { tls: own });
     try {
       for (;;) {
-        const problem = await answerTo(client, { clusterId: "T", from, to: id });
-        // It does not listen yet.
+        const problem = await errorOf(client, { clusterId: "T", from, to: id });
+        // Retry until the server listens.
         if (!isUnsent(problem)) return String(problem);
         await systemClock.sleep(10);
       }
@@ -77,10 +77,10 @@ async function listenAs(t: TestContext, id: string) {
       own.close();
     }
   };
-  return { beginning, callAs, clock };
+  return { beginning: check, callAs, clock };
 }
 
-async function answerTo(client: GrpcClient<typeof RaftService>, envelope: Envelope): Promise<unknown> {
+async function errorOf(client: GrpcClient<typeof RaftService>, envelope: Envelope): Promise<unknown> {
   try {
     for await (const _answer of client.call.exchange(frames(envelope))) break;
     return null;

@@ -10,15 +10,15 @@ import { RaftService } from "../../proto/gen/clusterduck/v1/raft_pb.js";
 import { TierService } from "../../proto/gen/clusterduck/v1/tier_pb.js";
 import { assertCertifiedAs } from "./identity.js";
 
-/** Members try every second at least to reach those that are away. Milliseconds. */
+/** Members retry an unreachable peer at least once per second. */
 const LISTEN_MS = 2_500;
 
 /**
- * A coordinator that is about to begin a tier of its own may be one that lost its data directory, and nothing on
- * its disk says so. But the others of its tier keep calling it by its name: it listens for them first.
- * @throws ClusterduckError CONFLICT with the remedy when they do; LISTEN_FAILED.
+ * A coordinator with an empty data directory may be a member that lost it. Its former peers would still send it Raft
+ * messages, so it listens for those before it creates a new tier.
+ * @throws ClusterduckError CONFLICT if one arrives; LISTEN_FAILED.
  */
-export async function assertUnknown(options: {
+export async function assertNotFormerMember(options: {
   readonly id: string;
   readonly listen: ListenConfig;
   readonly tls: TlsSource | null;
@@ -28,7 +28,7 @@ export async function assertUnknown(options: {
 }): Promise<void> {
   const { id, listen, tls, clock, logger, signal } = options;
   const called = new AbortController();
-  const heard: { from: string; clusterId: string }[] = [];
+  const callers: { from: string; clusterId: string }[] = [];
   const service = bindService(
     RaftService,
     {
@@ -37,15 +37,15 @@ export async function assertUnknown(options: {
           if (envelope === undefined) break;
           assertCertifiedAs(envelope.from, identity);
           if (envelope.to === id && envelope.clusterId !== "" && envelope.from !== id) {
-            heard.push(envelope);
+            callers.push(envelope);
             called.abort();
           }
           break;
         }
-        throw belongsToNoTier(id);
+        throw notReadyError(id);
       },
       installSnapshot: async function* () {
-        throw belongsToNoTier(id);
+        throw notReadyError(id);
       },
     },
     ["member"],
@@ -53,7 +53,7 @@ export async function assertUnknown(options: {
   const server = await createGrpcServer({
     listen,
     logger: logger.child("raft"),
-    services: [service, tierlessService(id)],
+    services: [service, bootstrapTierService(id)],
     tls,
     hasSocket: true,
   });
@@ -62,12 +62,12 @@ export async function assertUnknown(options: {
   } finally {
     await server.close(0);
   }
-  const [caller] = heard;
-  if (caller !== undefined) throw wiped(id, caller);
+  const [caller] = callers;
+  if (caller !== undefined) throw dataLostError(id, caller);
   if (signal.aborted) throw new ClusterduckError("STOPPING", "Stopped before bootstrap finished");
 }
 
-function wiped(
+function dataLostError(
   id: string,
   { from, clusterId }: { readonly from: string; readonly clusterId: string },
 ): ClusterduckError {
@@ -80,12 +80,12 @@ function wiped(
   );
 }
 
-type Answered = Partial<Pick<ServiceHandlers<typeof TierService>, "introduce" | "challenge">>;
+type BootstrapHandlers = Partial<Pick<ServiceHandlers<typeof TierService>, "introduce" | "challenge">>;
 
-/** What the others of a tier to come are told: whoever wants something of this coordinator asks again in a moment. */
-export function tierlessService(id: string, answered: Answered = {}): BoundService {
+/** The tier service before bootstrap has finished. All calls except `overrides` fail with a retryable error. */
+export function bootstrapTierService(id: string, overrides: BootstrapHandlers = {}): BoundService {
   const notYet = async (): Promise<never> => {
-    throw belongsToNoTier(id);
+    throw notReadyError(id);
   };
   const handlers = {
     introduce: notYet,
@@ -95,12 +95,12 @@ export function tierlessService(id: string, answered: Answered = {}): BoundServi
     report: async function* () {
       await notYet();
     },
-    ...answered,
+    ...overrides,
   };
   return bindService(TierService, handlers, ["member"]);
 }
 
-function belongsToNoTier(id: string): ClusterduckError {
+function notReadyError(id: string): ClusterduckError {
   return new ClusterduckError(
     "UNREACHABLE",
     `Coordinator "${id}" has not finished bootstrapping or joining yet`,

@@ -13,12 +13,12 @@ import type { TierFile } from "./tier-file.js";
 type OpenInEtcdOptions = {
   readonly config: CoordinatorConfig;
   readonly etcd: EtcdConfig;
-  /** Where the others reach this one. */
+  /** This coordinator's advertised Raft address. */
   readonly address: string;
   readonly clock: Clock;
   readonly logger: Logger;
   readonly signal: AbortSignal;
-  /** etcd does not answer, and is waited for. */
+  /** Called when etcd does not respond and the coordinator starts waiting for it. */
   readonly onWaiting: () => void;
 };
 
@@ -27,15 +27,18 @@ type MemberInEtcd = {
   readonly tier: { readonly file: TierFile; readonly address: string; readonly transport: null };
 };
 
-/** etcd counts lives in seconds, and several signs belong into each. Milliseconds. */
-const LIFE_MIN_MS = 2_000;
+/** etcd counts lease TTLs in whole seconds, and each TTL must fit several keepalives. */
+const LEASE_MIN_MS = 2_000;
 
 /**
- * Makes a coordinator a member of the tier whose state is in an etcd. The first one makes the tier.
- * @param known what its data directory says; null: it is new.
- * @throws ClusterduckError LOG_LOCKED, CONFLICT with the remedy, and as `openEtcdLog`.
+ * Opens the log in etcd and registers this coordinator as a member. The first coordinator creates the tier.
+ * @param tierFile Null for a new data directory.
+ * @throws ClusterduckError LOG_LOCKED, CONFLICT, or an error of `openEtcdLog`.
  */
-export async function openInEtcd(options: OpenInEtcdOptions, known: TierFile | null): Promise<MemberInEtcd> {
+export async function openInEtcd(
+  options: OpenInEtcdOptions,
+  tierFile: TierFile | null,
+): Promise<MemberInEtcd> {
   const { config, etcd, address, clock, logger, signal, onWaiting } = options;
   const { dataDir, id, raft } = config;
   const { openEtcdLog } = await import("../log/etcd/open-etcd-log.js");
@@ -51,22 +54,22 @@ export async function openInEtcd(options: OpenInEtcdOptions, known: TierFile | n
       clock,
       signal,
       onWaiting,
-      diskId: known?.diskId ?? null,
+      diskId: tierFile?.diskId ?? null,
       host: networkIdentity(),
-      lifeMs: Math.max(LIFE_MIN_MS, 2 * raft.electionMs),
+      lifeMs: Math.max(LEASE_MIN_MS, 2 * raft.electionMs),
       logger: logger.child("log"),
-      assertFits: (found) => {
-        if (found === null && hasOldLog) throw notMoved(id, dataDir);
-        if (found === null && known?.isInEtcd === true) throw stateGone(id, known, etcd);
-        if (found !== null && known !== null && !["", found].includes(known.clusterId))
-          throw ofAnotherTier(id, known, found, etcd);
+      assertFits: (storedId) => {
+        if (storedId === null && hasOldLog) throw notMigratedError(id, dataDir);
+        if (storedId === null && tierFile?.isInEtcd === true) throw stateMissingError(id, tierFile, etcd);
+        if (storedId !== null && tierFile !== null && !["", storedId].includes(tierFile.clusterId))
+          throw otherTierError(id, tierFile, storedId, etcd);
       },
       onClosed: () => lock.release(),
     });
     opened = log;
     const movedTo = hasOldLog ? await moveAside(realDisk, dataDir, clock.wallMs()) : null;
     if (movedTo !== null) logger.info("log.moved_aside", { directory: movedTo });
-    const file = { ...(known ?? newTierFile(id)), diskId, clusterId, hasLog: false, isInEtcd: true };
+    const file = { ...(tierFile ?? newTierFile(id)), diskId, clusterId, hasLog: false, isInEtcd: true };
     await writeTierFile(dataDir, file);
     return { log, tier: { file, address, transport: null } };
   } catch (thrown) {
@@ -80,7 +83,7 @@ export async function hasSegments(directory: string): Promise<boolean> {
   return (await realDisk.list(directory)).some((file) => parseSegmentFile(file) !== null);
 }
 
-function notMoved(id: string, directory: string): ClusterduckError {
+function notMigratedError(id: string, directory: string): ClusterduckError {
   return new ClusterduckError(
     "CONFLICT",
     `Cannot start coordinator "${id}": etcd has no clusterduck state yet, and the existing state is in "${directory}"`,
@@ -90,20 +93,25 @@ function notMoved(id: string, directory: string): ClusterduckError {
   );
 }
 
-function stateGone(id: string, known: TierFile, etcd: EtcdConfig): ClusterduckError {
+function stateMissingError(id: string, tierFile: TierFile, etcd: EtcdConfig): ClusterduckError {
   return new ClusterduckError(
     "CONFLICT",
-    `Cannot start coordinator "${id}": the state of coordinator tier ${known.clusterId} is missing from etcd at ${etcd.prefix}`,
+    `Cannot start coordinator "${id}": the state of coordinator tier ${tierFile.clusterId} is missing from etcd at ${etcd.prefix}`,
     {
       hint: "Check endpoints and prefix in coordinator.store.etcd, or restore a snapshot: duck-coordinator snapshot restore FILE. To start empty instead, use an empty coordinator.data_dir",
     },
   );
 }
 
-function ofAnotherTier(id: string, known: TierFile, clusterId: string, etcd: EtcdConfig): ClusterduckError {
+function otherTierError(
+  id: string,
+  tierFile: TierFile,
+  clusterId: string,
+  etcd: EtcdConfig,
+): ClusterduckError {
   return new ClusterduckError(
     "CONFLICT",
-    `Cannot start coordinator "${id}": its data directory belongs to coordinator tier ${known.clusterId}, but etcd holds ${clusterId} at ${etcd.prefix}`,
+    `Cannot start coordinator "${id}": its data directory belongs to coordinator tier ${tierFile.clusterId}, but etcd holds ${clusterId} at ${etcd.prefix}`,
     { hint: "Check endpoints and prefix in coordinator.store.etcd, or use another coordinator.data_dir" },
   );
 }

@@ -14,7 +14,7 @@ import { assertNoUnfinishedRestore } from "../log/storage/restore-snapshot.js";
 import { createGrpcTransport } from "../log/transport/grpc-transport.js";
 import type { GrpcTransport } from "../log/transport/grpc-transport.js";
 import { hasSegments, openInEtcd } from "./open-in-etcd.js";
-import { assertUnknown } from "./no-tier-yet.js";
+import { assertNotFormerMember } from "./no-tier-yet.js";
 import { bootstrapTier } from "./bootstrap-tier.js";
 import { joinDurably } from "./join-tier.js";
 import type { TierPassphrase } from "./tier-passphrase.js";
@@ -37,54 +37,53 @@ export type OpenLogOptions = {
   readonly random: Random;
   readonly logger: Logger;
   readonly signal: AbortSignal;
-  /** The other founders are waited for: nothing works until they come. */
+  /** Called when the coordinator starts waiting for the other founders or for etcd. */
   readonly onWaiting: () => void;
 };
 
 export type OpenedLog = {
   readonly log: ReplicatedLog;
-  /** Null: the coordinator stands alone, as its configuration says. */
+  /** Null for a standalone coordinator. */
   readonly tier: {
     readonly file: TierFile;
-    /** Where the others reach this one. */
+    /** This coordinator's advertised Raft address. */
     readonly address: string;
-    /** Null: the log is elsewhere, and the members have none to replicate. */
+    /** Null with etcd, where the members replicate nothing themselves. */
     readonly transport: GrpcTransport | null;
   } | null;
 };
 
 /**
- * Opens the log of a coordinator as its configuration and its data directory want it: alone, or as a member
- * of a tier, which may have to be founded first.
- * @throws ClusterduckError CONFIG_INVALID, CONFLICT with the remedy, STOPPING, and as the logs.
+ * Opens a coordinator's log: standalone, in etcd, or as a Raft member, which may first bootstrap or join a tier.
+ * @throws ClusterduckError CONFIG_INVALID, CONFLICT, STOPPING, or an error of the log.
  */
 export async function openLog(options: OpenLogOptions): Promise<OpenedLog> {
   const { config, clock, logger } = options;
   const { dataDir, id, raft } = config;
   await assertNoUnfinishedRestore(realDisk, dataDir);
-  const known = await readTierFile(dataDir);
-  if (known !== null && known.coordinatorId !== id) {
+  const stored = await readTierFile(dataDir);
+  if (stored !== null && stored.coordinatorId !== id) {
     throw new ClusterduckError(
       "CONFIG_INVALID",
-      `Cannot start coordinator "${id}": "${dataDir}" belongs to coordinator "${known.coordinatorId}"`,
+      `Cannot start coordinator "${id}": "${dataDir}" belongs to coordinator "${stored.coordinatorId}"`,
       {
-        hint: `Set coordinator.id to "${known.coordinatorId}", or coordinator.data_dir to another directory`,
+        hint: `Set coordinator.id to "${stored.coordinatorId}", or coordinator.data_dir to another directory`,
       },
     );
   }
   if (config.store !== null)
-    return openInEtcd({ ...options, etcd: config.store, address: raftAddressOf(config) }, known);
-  if (known?.isInEtcd === true) throw stateInEtcd(id);
-  const isFit = known !== null || (await assertTierFileNotLost(id, dataDir));
+    return openInEtcd({ ...options, etcd: config.store, address: raftAddressOf(config) }, stored);
+  if (stored?.isInEtcd === true) throw stateInEtcd(id);
+  const isUsable = stored !== null || (await assertTierFileNotLost(id, dataDir));
   if (!raft.isEnabled) {
-    if (known !== null && known.clusterId !== "") throw transportMissing(id, known);
+    if (stored !== null && stored.clusterId !== "") throw transportMissing(id, stored);
     const log = await openSingleMemberLog({ dir: dataDir, memberId: id, clock, logger: logger.child("log") });
     return { log, tier: null };
   }
-  return openMember(options, known ?? newTierFile(id), { isOnDisk: known !== null, isFit });
+  return openMember(options, stored ?? newTierFile(id), { isOnDisk: stored !== null, isFit: isUsable });
 }
 
-/** Where the other coordinators reach this one. @throws ClusterduckError CONFIG_INVALID without a port of its own. */
+/** This coordinator's advertised Raft address. @throws ClusterduckError CONFIG_INVALID if the port is 0. */
 export function raftAddressOf({ raft, id }: CoordinatorConfig): string {
   if (raft.address.port === 0) {
     throw new ClusterduckError(
@@ -103,21 +102,21 @@ export function raftAddressOf({ raft, id }: CoordinatorConfig): string {
 
 async function openMember(
   options: OpenLogOptions,
-  known: TierFile,
-  { isOnDisk, isFit }: { readonly isOnDisk: boolean; readonly isFit: boolean },
+  stored: TierFile,
+  { isOnDisk, isFit: isUsable }: { readonly isOnDisk: boolean; readonly isFit: boolean },
 ): Promise<OpenedLog> {
   const { config, tls, clock, random, logger } = options;
   const { dataDir, id, raft } = config;
   const address = raftAddressOf(config);
   const hasLog = await hasSegments(dataDir);
-  if (known.hasLog && !hasLog) throw logLost(id, known, dataDir);
-  // A coordinator that stood alone becomes the first of its tier, whose name is in its log.
-  const stoodAlone = known.clusterId === "" && hasLog;
-  const file = stoodAlone
-    ? await asFirst(dataDir, known, isFit)
-    : known.clusterId === ""
-      ? await become(options, { file: known, isOnDisk, address })
-      : known;
+  if (stored.hasLog && !hasLog) throw logLost(id, stored, dataDir);
+  // A standalone coordinator becomes the first member of its tier. The cluster ID is in its log.
+  const wasStandalone = stored.clusterId === "" && hasLog;
+  const file = wasStandalone
+    ? await convertStandalone(dataDir, stored, isUsable)
+    : stored.clusterId === ""
+      ? await bootstrapOrJoin(options, { file: stored, isOnDisk, address })
+      : stored;
   const transport = createGrpcTransport({
     memberId: id,
     clusterId: file.clusterId,
@@ -128,7 +127,7 @@ async function openMember(
     random,
     logger: logger.child("raft"),
   });
-  const founding = file.founders.map((founder) => ({
+  const initialMembers = file.founders.map((founder) => ({
     id: founder.id,
     role: "voter" as const,
     address: founder.address,
@@ -138,8 +137,8 @@ async function openMember(
     memberId: id,
     clusterId: file.clusterId,
     address,
-    founding: founding.length === 0 ? null : founding,
-    onStored: () => noteLog(dataDir, file),
+    founding: initialMembers.length === 0 ? null : initialMembers,
+    onStored: () => recordHasLog(dataDir, file),
     timing: { heartbeatMs: raft.heartbeatMs, electionMs: raft.electionMs },
     transport,
     clock,
@@ -149,25 +148,22 @@ async function openMember(
   return { log, tier: { file: { ...file, hasLog: true }, address, transport } };
 }
 
-/**
- * A log that no tier's name stands beside may be that of a snapshot, restored where a member of a tier had been: what
- * it becomes is new, and members of that tier have no part in it.
- */
-async function asFirst(directory: string, known: TierFile, isFit: boolean): Promise<TierFile> {
-  // A log that is damaged, or of another coordinator, is not going to be opened.
-  if (known.incarnation !== "" || !isFit) return known;
-  const file = { ...known, incarnation: newIncarnation() };
+/** Starts a new incarnation. The log may be a snapshot restored over a former member, whose peers must be kept out. */
+async function convertStandalone(directory: string, stored: TierFile, isUsable: boolean): Promise<TierFile> {
+  // A log that is damaged or belongs to another coordinator will fail to open anyway.
+  if (stored.incarnation !== "" || !isUsable) return stored;
+  const file = { ...stored, incarnation: newIncarnation() };
   await writeTierFile(directory, file);
   return file;
 }
 
-/** Once it may have promised anything, it must not come back without its log. */
-async function noteLog(directory: string, file: TierFile): Promise<void> {
+/** From now on the coordinator may have voted, so it must not restart without its log. */
+async function recordHasLog(directory: string, file: TierFile): Promise<void> {
   if (!file.hasLog) await writeTierFile(directory, { ...file, hasLog: true });
 }
 
-/** Founds a tier with those that the configuration names, or of one; or joins theirs, if the passphrase lets it in. */
-async function become(
+/** Bootstraps a tier, alone or with the configured peers. If they already have one, joins it with the passphrase. */
+async function bootstrapOrJoin(
   options: OpenLogOptions,
   {
     file,
@@ -177,10 +173,10 @@ async function become(
 ): Promise<TierFile> {
   const { config, logger, onWaiting, passphrase, signal } = options;
   const { dataDir, raft, id } = config;
-  const others = raft.bootstrap.filter((place) => place !== address);
+  const others = raft.bootstrap.filter((peer) => peer !== address);
   if (others.length === 0 && file.promised === null) {
     if (isOnDisk) throw joinUnfinished(id, dataDir);
-    await assertUnknown({ ...options, listen: raft.address, id });
+    await assertNotFormerMember({ ...options, listen: raft.address, id });
     const founders = [{ id, address, diskId: file.diskId }];
     const alone = { ...file, promised: founders, founders, clusterId: clusterIdOf(founders) };
     await writeTierFile(dataDir, alone);
@@ -202,7 +198,7 @@ async function become(
     clock: options.clock,
     logger: logger.child("tier"),
     signal,
-    onProgress: (words) => logger.info("tier.waiting", { message: words }),
+    onProgress: (message) => logger.info("tier.waiting", { message }),
   });
   if (founded.founders.length === 0) return founded;
   logger.info("tier.founded", {
@@ -212,15 +208,15 @@ async function become(
   return founded;
 }
 
-/** Whoever knows the passphrase joins by being started, with any member's address. */
+/** With the passphrase, a coordinator needs no join token. */
 async function joinTier(
   options: OpenLogOptions,
-  place: { readonly file: TierFile; readonly address: string; readonly addresses: readonly string[] },
+  peer: { readonly file: TierFile; readonly address: string; readonly addresses: readonly string[] },
 ): Promise<TierFile> {
   const { config, logger } = options;
   const { joined, members } = await joinDurably({
     ...options,
-    ...place,
+    ...peer,
     directory: config.dataDir,
     token: null,
   });

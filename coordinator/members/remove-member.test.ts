@@ -4,7 +4,7 @@ import { VirtualClock } from "../../test/support/virtual-clock.js";
 import { machineReplica } from "../../test/support/machine-replica.js";
 import { removeMember } from "./remove-member.js";
 
-test("a founder that died before it said anything of itself is remembered as removed", async () => {
+test("a founder that died before it reported its identity is recorded as removed", async () => {
   const replica = machineReplica(new VirtualClock());
   const changes: unknown[] = [];
   const member = {

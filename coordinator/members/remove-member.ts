@@ -2,30 +2,29 @@ import type { Replica } from "../replica/replica.js";
 import type { ReplicatedLog } from "../log/replicated-log.js";
 import { assertAccepted } from "../state/context.js";
 
-type Tier = {
+type LogAndState = {
   readonly log: Pick<ReplicatedLog, "status" | "changeMembership">;
   readonly replica: Pick<Replica, "state" | "propose">;
 };
 
 /**
- * Takes a member out of the log, and then out of the state, which keeps its id: so it is told should it come back, and
- * nobody else gets that id. For the leader.
- * @param told who asks, and the id of the request.
+ * On the leader, removes a member from the log and then marks it as removed in the state. The record stays, so that the
+ * member is refused if it returns and its ID is never reused.
  */
 export async function removeMember(
-  { log, replica }: Tier,
+  { log, replica }: LogAndState,
   id: string,
-  ...told: readonly [by: string, requestId?: string]
+  ...origin: readonly [by: string, requestId?: string]
 ): Promise<void> {
   const raftAddress = log.status().members.find((each) => each.id === id)?.address ?? "";
   await log.changeMembership({ kind: "remove", id });
-  // A founder that died before it said anything of itself has no record that could be kept.
+  // A founder that died before it reported its identity has no record to mark yet.
   if (!replica.state.members.has(id)) {
     const { level: featureLevel, version } = replica.state.featureLevel;
-    const unsaid = { agentAddress: "", httpAddress: "", networkIdentity: "", diskId: "" };
-    const member = { id, raftAddress, version, featureLevel, ...unsaid };
+    const unknownFields = { agentAddress: "", httpAddress: "", networkIdentity: "", diskId: "" };
+    const member = { id, raftAddress, version, featureLevel, ...unknownFields };
     await replica.propose({ type: "setMember", member }, "leader");
   }
-  const { result } = await replica.propose({ type: "removeMember", memberId: id }, ...told);
+  const { result } = await replica.propose({ type: "removeMember", memberId: id }, ...origin);
   assertAccepted(result);
 }

@@ -4,7 +4,7 @@ import type { ReplicatedLog } from "../log/replicated-log.js";
 import type { MemberRoster } from "../log/transport/peer-auth.js";
 import type { TierFile } from "./tier-file.js";
 
-/** What members prove their membership with, made of what only the tier's state holds. */
+/** The key for membership proofs, derived from a secret that exists only in the replicated state. */
 export function membershipKeyOf(tierSecret: string): Uint8Array {
   return tierSecret === ""
     ? new Uint8Array()
@@ -12,10 +12,10 @@ export function membershipKeyOf(tierSecret: string): Uint8Array {
 }
 
 /**
- * Whom a member hears. One that was away, or has only just joined, knows nobody who joined meanwhile, and one of those
- * may lead: that one proves it. A proof is of use to the coordinator only whose certificate has the name in it.
+ * Decides from which coordinators the Raft transport accepts messages. A member that was down or has just joined may
+ * not know the current leader, which then proves its membership. A proof is bound to the name in a certificate.
  */
-export function rollOf({
+export function memberRosterOf({
   log,
   state,
   file,
@@ -28,7 +28,7 @@ export function rollOf({
     isMember: (id) => {
       const { members } = log.status();
       if (members.some((each) => each.id === id) || state.members.get(id)?.removedAtMs === null) return true;
-      // Its log is empty yet. One that older versions let in was told nobody's name, and has to believe who comes.
+      // The log is still empty. A member admitted by an older version got no member list, so it accepts any caller.
       return members.length === 0 && (file.introducedTo.length === 0 || file.introducedTo.includes(id));
     },
     isRemoved: (id) => (state.members.get(id)?.removedAtMs ?? null) !== null,

@@ -19,7 +19,7 @@ import {
   writeTierFile,
 } from "./tier-file.js";
 
-test("a file that was written before there were incarnations is of the first one", async (t) => {
+test("a file without an incarnation belongs to the first incarnation", async (t) => {
   const directory = await temporaryFolder(t, "duck-tier-");
   const file = { ...newTierFile("c1"), clusterId: "k1", hasLog: true };
   await writeTierFile(directory, file);
@@ -32,7 +32,7 @@ test("a file that was written before there were incarnations is of the first one
   assert.deepEqual(await readTierFile(directory), file);
 });
 
-test("a new incarnation changes nothing else, and makes no file where there is none", async (t) => {
+test("beginIncarnation changes only the incarnation, and does not create a missing file", async (t) => {
   const directory = await temporaryFolder(t, "duck-tier-");
   await beginIncarnation(directory);
   assert.equal(await readTierFile(directory), null);
@@ -46,9 +46,9 @@ test("a new incarnation changes nothing else, and makes no file where there is n
   assert.deepEqual({ ...rest, incarnation: "" }, file);
 });
 
-const outside = { clock: systemClock, logger: silentLogger };
+const environment = { clock: systemClock, logger: silentLogger };
 
-/** A directory with c1's log, which names these members; without any, it waits to be told. */
+/** A directory with c1's log, which lists these members. With none, c1 is waiting for the member list. */
 async function withLog(
   t: TestContext,
   ids: readonly string[],
@@ -56,7 +56,13 @@ async function withLog(
 ): Promise<string> {
   const { hasSnapshot, clusterId = "k1" } = change;
   const directory = await temporaryFolder(t, "duck-lost-");
-  const storage = await LogStorage.open({ directory, memberId: "c1", clusterId, disk: realDisk, ...outside });
+  const storage = await LogStorage.open({
+    directory,
+    memberId: "c1",
+    clusterId,
+    disk: realDisk,
+    ...environment,
+  });
   if (ids.length > 0) {
     const members = ids.map((id) => ({ id, role: "voter" as const, address: `${id}:1` }));
     const entry = foundingEntry(members);
@@ -70,7 +76,7 @@ async function withLog(
   return directory;
 }
 
-test("a member whose tier.json is missing is refused, with the file, what it is for, the others and what helps", async (t) => {
+test("a member whose tier.json is missing is refused, and the error names the file, the other members and the remedies", async (t) => {
   const directory = await withLog(t, ["c1", "c2", "c3"]);
 
   await assert.rejects(assertTierFileNotLost("c1", directory), ({ code, message, hint }: Failure) => {
@@ -82,7 +88,7 @@ test("a member whose tier.json is missing is refused, with the file, what it is 
   });
 });
 
-test("so is one whose log is a snapshot, and one that waits to be told who the members are", async (t) => {
+test("a member without tier.json is also refused if its log is compacted or has no member list yet", async (t) => {
   const compacted = await withLog(t, ["c1", "c2"], { hasSnapshot: true });
   const waiting = await withLog(t, []);
 
@@ -92,18 +98,18 @@ test("so is one whose log is a snapshot, and one that waits to be told who the m
   });
 });
 
-test("nobody else is left after recover-quorum, which needs no tier.json either", async (t) => {
+test("after recover-quorum the only member may start without tier.json", async (t) => {
   const directory = await withLog(t, ["c1", "c2"]);
 
-  await beginAgain({ directory, coordinatorId: "c1", clusterId: "" }, { address: "c1:1", ...outside });
+  await beginAgain({ directory, coordinatorId: "c1", clusterId: "" }, { address: "c1:1", ...environment });
 
   assert.equal(await assertTierFileNotLost("c1", directory), true);
 });
 
-test("an empty directory and the log of a coordinator that stands alone are as they should be", async (t) => {
+test("an empty directory and a standalone coordinator's log need no tier.json", async (t) => {
   const empty = await temporaryFolder(t, "duck-empty-");
   const alone = await temporaryFolder(t, "duck-alone-");
-  const log = await openSingleMemberLog({ dir: alone, memberId: "c1", ...outside });
+  const log = await openSingleMemberLog({ dir: alone, memberId: "c1", ...environment });
   await log.close();
 
   assert.equal(await assertTierFileNotLost("c1", empty), true);
@@ -111,7 +117,7 @@ test("an empty directory and the log of a coordinator that stands alone are as t
   assert.equal(await assertTierFileNotLost("c1", alone), true);
 });
 
-test("what is wrong with a damaged log, or with another coordinator's, is left to whoever opens it", async (t) => {
+test("a damaged log or another coordinator's log is reported as unusable without an error", async (t) => {
   const damaged = await withLog(t, ["c1", "c2"]);
   const [segment = ""] = (await readdir(damaged)).filter((name) => name.endsWith(".wal"));
   await truncate(join(damaged, segment), 3);

@@ -8,29 +8,26 @@ import { newestMembers, readDirectory, readMembersOf } from "../log/storage/read
 import { quoteList } from "../state/state.js";
 import type { Founder } from "./bootstrap-protocol.js";
 
-/** What a data directory knows of the tier it belongs to, beside the log. */
+/** The content of `tier.json`, which records the tier that a data directory belongs to. */
 export type TierFile = {
   readonly coordinatorId: string;
-  /** Made once for this directory: whoever has another one has lost this one's promises. */
+  /** A random ID of this directory. A member that presents another one has lost its votes and promises. */
   readonly diskId: string;
-  /** The list that this coordinator has promised to found a tier with, and no other; null: none. */
+  /** The only list of founders with which this coordinator may bootstrap. Null if it has promised none. */
   readonly promised: readonly Founder[] | null;
-  /** Empty before it belongs to a tier. */
+  /** Empty until the coordinator belongs to a tier. */
   readonly clusterId: string;
-  /**
-   * Which beginning of the tier it belongs to: a new one is made where a quorum is given up or a snapshot restored,
-   * so that those who go on as they were take no part in it. Empty: the first.
-   */
+  /** Changes at quorum recovery or a snapshot restore, to keep the old members out. Empty for the first. */
   readonly incarnation: string;
-  /** Those it founded the tier with; empty for one that joined. */
+  /** Empty for a coordinator that joined later. */
   readonly founders: readonly Founder[];
-  /** Members at the time when it joined, by id: until it has a log, they are those it knows. */
+  /** The IDs of the members when this coordinator joined. It accepts these until it has a log. */
   readonly introducedTo: readonly string[];
-  /** What it was given then to prove that it is one of them, and to know others by; base64url. Empty: nothing. */
+  /** The key for membership proofs that it received on joining, as base64url. Empty if there is none. */
   readonly membershipKey: string;
-  /** It has had a log, and may have promised something: none means that the log was lost. */
+  /** The coordinator has had a log and may have voted. If the log is missing now, it was lost. */
   readonly hasLog: boolean;
-  /** What the tier knows is in an etcd: a log here is of the time before that. */
+  /** The state is in etcd. Any log in this directory predates the migration. */
   readonly isInEtcd: boolean;
 };
 
@@ -58,9 +55,8 @@ export function newIncarnation(): string {
 }
 
 /**
- * From now on the others of the tier refuse this directory's coordinator, as it does them. Nothing to do where the
- * directory has no file: whoever opens a log without one, and is the only member by it, begins anew in any case.
- * Durable when it resolves.
+ * Durably starts a new incarnation, so that this coordinator and its former peers refuse each other. Does nothing
+ * without a tier file, because opening a single-member log without one starts a new incarnation anyway.
  * @throws ClusterduckError DISK_FAILED, LOG_CORRUPT, VERSION_UNSUPPORTED.
  */
 export async function beginIncarnation(directory: string): Promise<void> {
@@ -69,24 +65,23 @@ export async function beginIncarnation(directory: string): Promise<void> {
 }
 
 /**
- * As `beginIncarnation`, for a directory that goes on with the tier of a snapshot, whichever it belonged to before.
- * @param clusterId of the snapshot; empty: the state in it tells.
- * @throws ClusterduckError as `beginIncarnation`.
+ * Like `beginIncarnation`, but also moves the directory to the tier of a restored snapshot.
+ * @param clusterId The snapshot's. If empty, it is later taken from the restored state.
  */
-export async function beginTierOf(clusterId: string, directory: string): Promise<void> {
+export async function adoptSnapshotTier(clusterId: string, directory: string): Promise<void> {
   const file = await readTierFile(directory);
   if (file === null) return;
-  const beginning = {
+  const reset = {
     clusterId,
     incarnation: newIncarnation(),
     founders: [],
     promised: null,
     isInEtcd: false,
   };
-  await writeTierFile(directory, { ...file, ...beginning });
+  await writeTierFile(directory, { ...file, ...reset });
 }
 
-/** Null: there is none. @throws ClusterduckError LOG_CORRUPT, VERSION_UNSUPPORTED, DISK_FAILED. */
+/** Null if the file does not exist. @throws ClusterduckError LOG_CORRUPT, VERSION_UNSUPPORTED, DISK_FAILED. */
 export async function readTierFile(directory: string): Promise<TierFile | null> {
   const path = join(directory, TIER_FILE);
   let text: string;
@@ -127,22 +122,22 @@ function parse(text: string, path: string): TierFile {
     new ClusterduckError("LOG_CORRUPT", `Cannot read "${path}": ${problem}`, {
       hint: "If the other coordinators are healthy, remove this one and add a new one: see docs/how-to/high-availability.md",
     });
-  let read: Partial<TierFile> & { readonly format?: unknown; readonly version?: unknown };
+  let json: Partial<TierFile> & { readonly format?: unknown; readonly version?: unknown };
   try {
-    read = JSON.parse(text) as typeof read;
+    json = JSON.parse(text) as typeof json;
   } catch (thrown) {
     throw fail(messageOf(thrown));
   }
-  if (read.format !== FORMAT) throw fail(`its format is ${JSON.stringify(read.format)}, not "${FORMAT}"`);
-  if (read.version !== VERSION) {
+  if (json.format !== FORMAT) throw fail(`its format is ${JSON.stringify(json.format)}, not "${FORMAT}"`);
+  if (json.version !== VERSION) {
     throw new ClusterduckError(
       "VERSION_UNSUPPORTED",
-      `Cannot read "${path}": it has format version ${JSON.stringify(read.version)}, and this program supports version ${VERSION}`,
+      `Cannot read "${path}": it has format version ${JSON.stringify(json.version)}, and this program supports version ${VERSION}`,
       { hint: "A newer version of clusterduck wrote it. Upgrade this coordinator" },
     );
   }
-  const { coordinatorId, diskId, promised, clusterId, incarnation, founders, hasLog } = read;
-  const { introducedTo = [], membershipKey = "", isInEtcd = false } = read;
+  const { coordinatorId, diskId, promised, clusterId, incarnation, founders, hasLog } = json;
+  const { introducedTo = [], membershipKey = "", isInEtcd = false } = json;
   if (typeof coordinatorId !== "string" || typeof diskId !== "string" || diskId === "")
     throw fail("coordinatorId or diskId is missing");
   return {
@@ -160,36 +155,35 @@ function parse(text: string, path: string): TierFile {
 }
 
 /**
- * What a log says of the tier that its coordinator is of, where no `tier.json` stands beside it:
- * "alone": there is nobody else, as for one that stood alone, or that a snapshot was restored for;
- * "member": there are others, by the log, or it waits to be told who they are;
- * "unfit": the log is damaged, or another coordinator's, which whoever opens it tells better.
+ * What a log without a `tier.json` shows. "alone": no other members (standalone, or restored from a snapshot).
+ * "member": it lists other members, or waits for the member list. "unfit": it is damaged or belongs to another
+ * coordinator, which opening it will report in detail.
  */
-type Standing =
+type LogMembership =
   | { readonly kind: "alone" | "unfit" }
   | { readonly kind: "member"; readonly clusterId: string; readonly others: readonly string[] };
 
 /**
- * A member without its `tier.json` would begin a new incarnation by itself, which those it belongs to refuse, so it
- * does not start. For a directory that has no such file.
- * @returns whether the log can be opened as this coordinator's, as far as it was looked at.
- * @throws ClusterduckError LOG_CORRUPT with the remedies; DISK_FAILED, VERSION_UNSUPPORTED.
+ * Call this if there is no `tier.json`. It refuses to start a member of a tier, which would otherwise begin a new
+ * incarnation that its peers reject.
+ * @returns Whether the log appears intact and belongs to this coordinator.
+ * @throws ClusterduckError LOG_CORRUPT, DISK_FAILED, VERSION_UNSUPPORTED.
  */
 export async function assertTierFileNotLost(id: string, directory: string): Promise<boolean> {
-  const standing = await standingIn(id, directory);
-  if (standing.kind === "member") throw tierFileLost(id, directory, standing);
-  return standing.kind === "alone";
+  const membership = await readLogMembership(id, directory);
+  if (membership.kind === "member") throw tierFileLost(id, directory, membership);
+  return membership.kind === "alone";
 }
 
-async function standingIn(id: string, directory: string): Promise<Standing> {
+async function readLogMembership(id: string, directory: string): Promise<LogMembership> {
   const content = await readDirectory(realDisk, directory);
   const { replay, snapshots } = content;
   if (replay.identity === null && replay.damage === null) return { kind: "alone" };
   if (replay.damage !== null || replay.identity?.memberId !== id) return { kind: "unfit" };
   // The snapshot is read only where no entry after it names the members.
-  const named = newestMembers([], replay.entries);
+  const fromEntries = newestMembers([], replay.entries);
   const members =
-    named.length > 0 || snapshots.length === 0 ? named : await readMembersOf(directory, content);
+    fromEntries.length > 0 || snapshots.length === 0 ? fromEntries : await readMembersOf(directory, content);
   if (members === null) return { kind: "unfit" };
   const { clusterId } = replay.identity;
   const others = members.filter((member) => member.id !== id).map((member) => member.id);
@@ -200,7 +194,7 @@ async function standingIn(id: string, directory: string): Promise<Standing> {
 function tierFileLost(
   id: string,
   directory: string,
-  { clusterId, others }: Extract<Standing, { kind: "member" }>,
+  { clusterId, others }: Extract<LogMembership, { kind: "member" }>,
 ): ClusterduckError {
   const path = join(directory, TIER_FILE);
   const tier = clusterId === "" ? "a coordinator tier" : `coordinator tier ${clusterId}`;

@@ -1,4 +1,4 @@
-/** Who of the tier answers, and what that means, in words. Pure: times are arguments. */
+/** Computes the health of the members and the quorum, and describes it for operators. Pure. */
 import { majorityOf } from "../../common/model/majority.js";
 import { counted } from "../../common/text/plural.js";
 import { formatUtcTime } from "../../common/text/time-format.js";
@@ -18,16 +18,16 @@ export type MemberHealth = SelfReport & {
   readonly address: string;
   readonly isSelf: boolean;
   /**
-   * `unknown`: this coordinator does not hear from it, because another one leads; or it has just been asked, as nobody
-   * leads any more, and has yet to answer.
+   * `unknown`: this coordinator is a follower and has no contact with the member, or the leader was just lost and the
+   * member has not responded yet.
    */
   readonly state: "answers" | "missing" | "unknown";
-  /** For how long nothing was heard, milliseconds; null where that is not known. */
+  /** How long the member has been silent while messages were expected. Null if unknown. */
   readonly silentMs: number | null;
-  /** For how long it was not heard, whoever led meanwhile, milliseconds; null: never since the start, or not known. */
+  /** Time since the last message, regardless of leader changes. Null if there was none, or if unknown. */
   readonly unheardMs: number | null;
   readonly matchIndex: number | null;
-  /** As `MemberStatus.problem`. */
+  /** See `MemberStatus.problem`. */
   readonly problem?: MemberProblem;
 };
 
@@ -35,15 +35,15 @@ export type TierView = {
   readonly selfId: string;
   readonly leadership: Leadership;
   readonly peers: readonly MemberStatus[];
-  /** Since when nobody leads, or this coordinator does, milliseconds; before that it did not hear from all. */
+  /** How long this coordinator has been the leader, or without one. Only then does it contact all members. */
   readonly sinceMs: number;
   readonly reportOf?: (id: string) => SelfReport;
 };
 
-/** Silence that counts as missing: several heartbeats and an election. Milliseconds. */
+/** Long enough for several heartbeats and an election. */
 export const MISSING_AFTER_MS = 3_000;
 
-export function healthOf(view: TierView): readonly MemberHealth[] {
+export function memberHealthOf(view: TierView): readonly MemberHealth[] {
   return view.peers.map((peer) => {
     const isSelf = peer.id === view.selfId;
     const silentMs = isSelf ? 0 : silenceOf(peer, view);
@@ -55,10 +55,7 @@ export function healthOf(view: TierView): readonly MemberHealth[] {
   });
 }
 
-/**
- * That somebody is there is said only of whoever has spoken. Without a leader everybody is asked at once: an answer
- * from before that says nothing, and one that runs does not take long.
- */
+/** After the loss of a leader, all members are contacted immediately, and only a response since then counts. */
 function stateOf(
   peer: MemberStatus,
   silentMs: number | null,
@@ -69,39 +66,38 @@ function stateOf(
   return leadership.leaderId === null && silentMs >= sinceMs ? "unknown" : "answers";
 }
 
-/** What was last heard before everybody spoke to everybody says nothing; that a connection ended does. */
+/** Silence counts only from when messages were expected, but a closed connection always counts. */
 function silenceOf(peer: MemberStatus, { leadership, sinceMs }: TierView): number | null {
   const { isLeader, leaderId } = leadership;
-  // A connection to one that stands still ends some time after it fell silent.
+  // The connection to a stalled member closes some time after it fell silent.
   const awayMs = peer.awayMs ?? 0;
   if (isLeader || leaderId === null) return Math.max(awayMs, Math.min(peer.silentMs ?? Infinity, sinceMs));
   return peer.id === leaderId ? Math.max(awayMs, peer.silentMs ?? 0) : null;
 }
 
-export type QuorumView = {
+export type QuorumStatus = {
   readonly voters: number;
   readonly answering: number;
-  /** Certain not to answer; of the others some may not have been asked, or have yet to answer. */
+  /** Known to be unavailable. Voters in the state `unknown` count neither here nor in `answering`. */
   readonly missing: number;
   readonly needed: number;
 };
 
-export function quorumOf(members: readonly MemberHealth[]): QuorumView {
+export function quorumStatusOf(members: readonly MemberHealth[]): QuorumStatus {
   const voters = members.filter(({ role }) => role === "voter");
   return {
     voters: voters.length,
-    answering: voters.filter((voter) => voter.state === "answers" && !isHeldUp(voter)).length,
-    missing: voters.filter((voter) => voter.state === "missing" || isHeldUp(voter)).length,
+    answering: voters.filter((voter) => voter.state === "answers" && !isImpaired(voter)).length,
+    missing: voters.filter((voter) => voter.state === "missing" || isImpaired(voter)).length,
     needed: majorityOf(voters.length),
   };
 }
 
-/** Whether its log does not answer for a reason that it tells itself. */
-export function isHeldUp({ state, isSelf, trouble }: MemberHealth): boolean {
+/** Whether the member is running but reports a fault that keeps its log from responding. */
+export function isImpaired({ state, isSelf, trouble }: MemberHealth): boolean {
   return trouble !== undefined && (isSelf || state === "missing");
 }
 
-/** Whether it cannot use the etcd that keeps the tier's state. */
 function lacksEtcd({ trouble }: MemberHealth): boolean {
   return trouble?.kind === "etcd-away";
 }
@@ -114,7 +110,7 @@ export function describeMissing(members: readonly MemberHealth[], nowMs: number)
   );
 }
 
-const TROUBLE_WORDS: ReadonlyMap<string, string> = new Map([
+const TROUBLE_LABELS: ReadonlyMap<string, string> = new Map([
   ["disk-full", "disk full"],
   ["disk-slow", "disk slow or stalled"],
   ["etcd-away", "cannot use etcd"],
@@ -128,38 +124,39 @@ function describeSilent(members: readonly MemberHealth[], nowMs: number): string
       const name = `${id}${address === "" ? "" : ` (${address})`}`;
       return trouble === undefined
         ? `${name} has been unreachable since ${since}`
-        : `${name} is running but has been unavailable since ${since} (${TROUBLE_WORDS.get(trouble.kind) ?? trouble.kind})`;
+        : `${name} is running but has been unavailable since ${since} (${TROUBLE_LABELS.get(trouble.kind) ?? trouble.kind})`;
     })
     .join(", ");
 }
 
-/** Without a leader nobody hears from those whose disks are full: each knows only of its own. */
-const LOOK_AT_EACH = "If one of them is running, it reports its own problem: duckctl --server ADDRESS status";
+/** Without a leader, reports such as "disk full" are not collected. Each coordinator knows only its own. */
+const CHECK_EACH_HINT =
+  "If one of them is running, it reports its own problem: duckctl --server ADDRESS status";
 
 /**
- * Whether so many are certain to be away that the others cannot elect anybody: waiting does not help. Those that a
- * member does not hear may hear each other, and go on without it.
+ * Whether so many voters are missing that the rest cannot elect a leader. This is only the local view: the missing ones
+ * may reach each other and continue without this coordinator.
  */
-export function isMajorityAway(members: readonly MemberHealth[]): boolean {
-  const { voters, missing, needed } = quorumOf(members);
+export function isMajorityMissing(members: readonly MemberHealth[]): boolean {
+  const { voters, missing, needed } = quorumStatusOf(members);
   return voters - missing < needed;
 }
 
-/** What it means for now that this coordinator knows no leader. */
+/** Describes the effect of this coordinator having no leader. */
 export function describeConsequence(members: readonly MemberHealth[], selfId: string): string {
-  const { answering, needed } = quorumOf(members);
+  const { answering, needed } = quorumStatusOf(members);
   if (answering >= needed)
     return "Until a leader is elected, no decisions are made and load balancers keep their configuration";
-  const whom = members.some(lacksEtcd) ? "use etcd" : "reach each other";
-  return `Without a leader, ${selfId} makes no decisions and accepts no changes, and load balancers keep their configuration. If the other coordinators can ${whom}, they continue without ${selfId}`;
+  const condition = members.some(lacksEtcd) ? "use etcd" : "reach each other";
+  return `Without a leader, ${selfId} makes no decisions and accepts no changes, and load balancers keep their configuration. If the other coordinators can ${condition}, they continue without ${selfId}`;
 }
 
-/** Why nobody leads, and what is to be done. `nowMs`: Unix milliseconds. */
+/** Explains why there is no leader and what to do. `nowMs`: Unix milliseconds. */
 export function describeNoLeader(
   members: readonly MemberHealth[],
   { term, selfId, nowMs }: { readonly term: number; readonly selfId: string; readonly nowMs: number },
 ): { readonly message: string; readonly hint: string } {
-  const { voters, answering, needed } = quorumOf(members);
+  const { voters, answering, needed } = quorumStatusOf(members);
   if (members.length === 0) {
     return {
       message: `Coordinator "${selfId}" is waiting for the leader to add it as a member`,
@@ -167,9 +164,9 @@ export function describeNoLeader(
     };
   }
   const refusing = members.filter(({ problem }) => problem !== undefined);
-  const willing = members.filter((member) => !refusing.includes(member));
+  const accepting = members.filter((member) => !refusing.includes(member));
   const problem = refusing[0]?.problem;
-  if (problem !== undefined && quorumOf(willing).answering < needed) {
+  if (problem !== undefined && quorumStatusOf(accepting).answering < needed) {
     const { message, hint } = problem;
     const names = refusing.map(({ id }) => id).join(", ");
     return { message: `No leader in term ${term}: no quorum without ${names}. ${message}`, hint };
@@ -188,7 +185,7 @@ export function describeNoLeader(
     return {
       message: `No leader in term ${term}: coordinator "${selfId}" cannot take part in elections. ${own.message}${more}`,
       hint:
-        others === "" ? own.hint : `${own.hint}. Also check the unreachable coordinators. ${LOOK_AT_EACH}`,
+        others === "" ? own.hint : `${own.hint}. Also check the unreachable coordinators. ${CHECK_EACH_HINT}`,
     };
   }
   const silent = describeSilent(
@@ -204,8 +201,8 @@ export function describeNoLeader(
   }
   return {
     message: `No leader in term ${term}: ${silent}; ${reachable}, a quorum needs ${needed}`,
-    hint: isMajorityAway(members)
-      ? `Start the unreachable coordinators. ${LOOK_AT_EACH}. Only if their data is permanently lost: duck-coordinator recover-quorum`
+    hint: isMajorityMissing(members)
+      ? `Start the unreachable coordinators. ${CHECK_EACH_HINT}. Only if their data is permanently lost: duck-coordinator recover-quorum`
       : "Try again in a moment: coordinators that are running should respond soon",
   };
 }

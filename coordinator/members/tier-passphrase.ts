@@ -27,7 +27,6 @@ import type {
 import type { TierCalls } from "./member-clients.js";
 
 type TierPassphraseOptions = {
-  /** Null: there is none. */
   readonly passphrase: SecretConfig | null;
   readonly tls: TlsSource | null;
   readonly clock: Clock;
@@ -37,36 +36,34 @@ type TierPassphraseOptions = {
 type ProofInit = MessageInitShape<typeof PassphraseProofSchema>;
 type ConfirmationInit = MessageInitShape<typeof PassphraseConfirmationSchema>;
 
-/** One call's proof, and what its answer has to bring. */
-type Proved = {
+/** The proof for one call, and the check of its response. */
+type PreparedProof = {
   readonly proof: ProofInit | undefined;
-  /** @throws ClusterduckError NOT_ADMITTED unless the coordinator knows the passphrase too. */
+  /** @throws ClusterduckError NOT_ADMITTED unless the server proved that it knows the passphrase too. */
   readonly assertConfirmed: (confirmation: PassphraseConfirmation | undefined) => void;
 };
 
-/** Who wants to come in, and what for. */
-export type Caller = {
-  /** The coordinator's id. */
+export type PassphraseCaller = {
+  /** The calling coordinator's ID. */
   readonly id: string;
-  /** The call with what it says, in one text that both sides make. */
+  /** The request as a canonical text, which both sides compute and the proof covers. */
   readonly subject: string;
 };
 
 const HINT = "Give all coordinators the same passphrase: transports: [{type: raft, passphrase_file: PATH}]";
 
 /**
- * What all coordinators of a tier know, and both ends of a join or of the founding prove to each other without
- * telling it. Over TLS a proof holds for one certificate of the coordinator that is called, so that whoever
- * stands between two coordinators, even with a certificate of the tier, can pass nothing on.
+ * Mutual challenge-response authentication with the tier's shared passphrase, for bootstrap and joins. Over TLS a proof
+ * is bound to the server's certificate, so a man in the middle cannot relay it, even with a valid certificate.
  */
 export class TierPassphrase {
   readonly #options: TierPassphraseOptions;
-  /** Null: no passphrase. */
+  /** Null if there is no passphrase. */
   readonly #key: Buffer | null;
   readonly #challenges = new Challenges(randomBytes);
-  readonly #wrong = new GuessLimiter();
+  readonly #wrongProofs = new GuessLimiter();
   readonly #refusals: RefusalLog;
-  /** A connection that was made before a certificate was renewed has seen the one from before. */
+  /** Includes earlier certificates, because a connection may predate a renewal. */
   readonly #ownFingerprints = new Set<string>();
 
   private constructor(options: TierPassphraseOptions, key: Buffer | null) {
@@ -78,7 +75,7 @@ export class TierPassphrase {
     tls?.onChange((material) => this.#ownFingerprints.add(material.own.fingerprint));
   }
 
-  /** @throws ClusterduckError CONFIG_UNREADABLE, CONFIG_INVALID with the file's name and what would work. */
+  /** @throws ClusterduckError CONFIG_UNREADABLE, CONFIG_INVALID */
   static async open(options: TierPassphraseOptions): Promise<TierPassphrase> {
     const { passphrase, tls } = options;
     if (passphrase === null) return new TierPassphrase(options, null);
@@ -91,27 +88,27 @@ export class TierPassphrase {
     return this.#key !== null;
   }
 
-  /** For whoever is about to prove something; without a passphrase it is empty. */
+  /** A single-use nonce for the caller's proof. Empty if there is no passphrase. */
   challenge(): { nonce: Uint8Array } {
     if (this.#key === null) return { nonce: new Uint8Array() };
     return { nonce: this.#challenges.make(this.#options.clock.monotonicMs()) };
   }
 
   /**
-   * Lets a caller in that knows the passphrase; without one, everybody.
-   * @returns What proves to the caller that this coordinator knows it too.
+   * Verifies a caller's proof. Without a passphrase, every caller is admitted.
+   * @returns This coordinator's own proof, for the response.
    * @throws ClusterduckError NOT_ADMITTED; OVERLOADED after too many wrong proofs.
    */
   admit(
     proof: PassphraseProof | undefined,
-    caller: Caller,
+    caller: PassphraseCaller,
     context: Pick<CallContext, "caller" | "identity">,
   ): ConfirmationInit | undefined {
     const key = this.#key;
     if (key === null) return undefined;
     const source = sourceOf(context);
     const nowMs = this.#options.clock.monotonicMs();
-    const waitMs = this.#wrong.waitMs(source, nowMs);
+    const waitMs = this.#wrongProofs.waitMs(source, nowMs);
     if (waitMs > 0) {
       const wait = formatDuration(Math.ceil(waitMs / 1_000) * 1_000);
       throw this.#refusal(
@@ -129,8 +126,8 @@ export class TierPassphrase {
       );
     }
     if (!this.#challenges.spend(proof.nonce, nowMs)) {
-      const words = `Cannot verify the passphrase of coordinator "${caller.id}": the challenge has expired or was already used`;
-      throw this.#refusal(caller, context, words, { hint: "Try again" });
+      const message = `Cannot verify the passphrase of coordinator "${caller.id}": the challenge has expired or was already used`;
+      throw this.#refusal(caller, context, message, { hint: "Try again" });
     }
     const handshake = (serverFingerprint: string): PassphraseHandshake => ({
       ...this.#handshake(caller, proof),
@@ -140,17 +137,22 @@ export class TierPassphrase {
       verifyProof(key, "joiner", handshake(each), proof.proof),
     );
     if (fingerprint === undefined) {
-      this.#wrong.add(source, nowMs);
+      this.#wrongProofs.add(source, nowMs);
       throw this.#wrongProof(proof, caller, context);
     }
     return { proof: computeProof(key, "coordinator", handshake(fingerprint)) };
   }
 
   /**
-   * Proves to another coordinator that this one knows the passphrase; without one, nothing.
-   * @throws ClusterduckError NOT_ADMITTED where the other one has none; and as the call.
+   * Fetches a challenge and computes the proof for one call. Does nothing without a passphrase.
+   * @throws ClusterduckError NOT_ADMITTED if the server has no passphrase, or the call's error.
    */
-  async prove(calls: TierCalls, address: string, caller: Caller, options: CallOptions): Promise<Proved> {
+  async prove(
+    calls: TierCalls,
+    address: string,
+    caller: PassphraseCaller,
+    options: CallOptions,
+  ): Promise<PreparedProof> {
     const key = this.#key;
     if (key === null) return { proof: undefined, assertConfirmed: () => undefined };
     const { nonce } = await calls.challenge({}, options);
@@ -183,7 +185,7 @@ export class TierPassphrase {
   }
 
   #handshake(
-    { id, subject }: Caller,
+    { id, subject }: PassphraseCaller,
     { nonce, joinerNonce }: Pick<PassphraseProof, "nonce" | "joinerNonce">,
   ): Omit<PassphraseHandshake, "serverFingerprint"> {
     const cluster = this.#options.tls?.material.identity.cluster ?? "";
@@ -192,21 +194,21 @@ export class TierPassphrase {
 
   #wrongProof(
     { seenFingerprint }: PassphraseProof,
-    caller: Caller,
+    caller: PassphraseCaller,
     context: Pick<CallContext, "caller" | "identity">,
   ): ClusterduckError {
     if (this.#ownFingerprints.has(seenFingerprint)) {
       return this.#refusal(caller, context, `Coordinator "${caller.id}" has the wrong passphrase`);
     }
     const [own = ""] = this.#ownFingerprints;
-    const words = `Coordinator "${caller.id}" saw a certificate (SHA-256 ${briefly(seenFingerprint)}) that is not this coordinator's (${briefly(own)}): the connection is intercepted`;
-    return this.#refusal(caller, context, words, {
+    const message = `Coordinator "${caller.id}" saw a certificate (SHA-256 ${abbreviate(seenFingerprint)}) that is not this coordinator's (${abbreviate(own)}): the connection is intercepted`;
+    return this.#refusal(caller, context, message, {
       hint: "Check what listens at the address that it connected to. TLS must terminate at the coordinator, not at a proxy",
     });
   }
 
   #refusal(
-    caller: Caller,
+    caller: PassphraseCaller,
     { caller: from }: Pick<CallContext, "caller">,
     message: string,
     options: { readonly hint: string; readonly code?: "OVERLOADED" } = { hint: HINT },
@@ -221,11 +223,11 @@ export class TierPassphrase {
   }
 }
 
-/** What wrong proofs are counted by: the certificate, or without TLS the host, as ports change. */
+/** The key for counting wrong proofs: the certificate's name, or without TLS the host (ports change). */
 function sourceOf({ caller, identity }: Pick<CallContext, "caller" | "identity">): string {
   return identity === null ? caller.replace(/:\d+$/, "") : `coordinator "${identity.name}"`;
 }
 
-function briefly(fingerprint: string): string {
+function abbreviate(fingerprint: string): string {
   return fingerprint === "" ? "none" : `${fingerprint.slice(0, 16)}…`;
 }

@@ -6,11 +6,11 @@ import { VirtualClock } from "../../test/support/virtual-clock.js";
 import type { MemberTrouble, MemberStatus } from "../log/replicated-log.js";
 import { TierWatch } from "./tier-watch.js";
 
-test("the leader tells a member's full disk once, though its words change, and that it is missing only when it stops reporting", async () => {
+test("the leader logs a member's full disk once, and logs it as missing only when it stops reporting", async () => {
   const clock = new VirtualClock();
-  const told: string[] = [];
-  const tell = (event: string): void => void told.push(event);
-  const logger = { debug: tell, info: tell, warn: tell, error: tell } as unknown as Logger;
+  const events: string[] = [];
+  const record = (event: string): void => void events.push(event);
+  const logger = { debug: record, info: record, warn: record, error: record } as unknown as Logger;
   const peer = (id: string, silentMs: number): MemberStatus => ({
     id,
     role: "voter",
@@ -35,7 +35,7 @@ test("the leader tells a member's full disk once, though its words change, and t
     clock,
     logger,
   });
-  watch.hearReports((id) => (id === "c2" && trouble !== null ? { trouble } : {}));
+  watch.setReportSource((id) => (id === "c2" && trouble !== null ? { trouble } : {}));
   await clock.advance(10_000);
 
   silentMs = 60_000;
@@ -48,17 +48,17 @@ test("the leader tells a member's full disk once, though its words change, and t
     };
     await clock.advance(1_000);
   }
-  assert.deepEqual(told, ["tier.member_problem"]);
+  assert.deepEqual(events, ["tier.member_problem"]);
   trouble = null;
   await clock.advance(2_000);
   silentMs = 0;
   await clock.advance(2_000);
 
-  assert.deepEqual(told, ["tier.member_problem", "tier.member_missing", "tier.member_back"]);
+  assert.deepEqual(events, ["tier.member_problem", "tier.member_missing", "tier.member_back"]);
   watch.close();
 });
 
-test("what a process hears just after it stood still is as old as that, and what it hears later is new", async () => {
+test("a message read just after a stall counts as old as the stall, and a later one as fresh", async () => {
   const { clock, watch, hear } = follower();
   const ageMs = (): number => clock.wallMs() - (watch.knownAtMs() ?? 0);
   await clock.advance(5_000);
@@ -67,7 +67,7 @@ test("what a process hears just after it stood still is as old as that, and what
 
   clock.stall(6_000);
   hear();
-  const atOnce = ageMs();
+  const afterStall = ageMs();
   await clock.advance(100);
   hear();
   const waiting = ageMs();
@@ -75,11 +75,11 @@ test("what a process hears just after it stood still is as old as that, and what
   const silent = ageMs();
   hear();
 
-  assert.deepEqual([before, atOnce, waiting, silent, ageMs()], [0, 6_000, 6_100, 7_100, 0]);
+  assert.deepEqual([before, afterStall, waiting, silent, ageMs()], [0, 6_000, 6_100, 7_100, 0]);
   watch.close();
 });
 
-/** c1, which follows c2. */
+/** The watch of c1, a follower of c2. */
 function follower() {
   const clock = new VirtualClock();
   let heardAtMs = clock.monotonicMs();
@@ -104,7 +104,7 @@ function follower() {
   return { clock, watch, hear: () => void (heardAtMs = clock.monotonicMs()) };
 }
 
-test("with a store that all share, others that are away keep nobody from leading, nor from knowing what is new", async () => {
+test("with etcd, missing members affect neither elections nor the freshness of the state", async () => {
   const clock = new VirtualClock();
   const member = { role: "voter", address: "", matchIndex: null } as const;
   let leaderId: string | null = "c1";

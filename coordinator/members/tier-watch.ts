@@ -9,11 +9,11 @@ import {
   describeConsequence,
   describeMissing,
   describeNoLeader,
-  healthOf,
-  isHeldUp,
-  isMajorityAway,
+  memberHealthOf,
+  isImpaired,
+  isMajorityMissing,
   MISSING_AFTER_MS,
-  quorumOf,
+  quorumStatusOf,
 } from "./tier-health.js";
 import type { MemberHealth, SelfReport } from "./tier-health.js";
 
@@ -21,60 +21,58 @@ export type TierWatchOptions = {
   readonly id: string;
   readonly log: Pick<ReplicatedLog, "leadership" | "onLeadership" | "status">;
   readonly commits?: Pick<CommitWatch, "trouble">;
-  /** Null: the log is not on this host's disk. */
+  /** Null if the log is not on this host's disk. */
   readonly space?: Pick<FreeSpaceWatch, "warning"> | null;
   readonly clock: Clock;
   readonly logger: Logger;
 };
 
-export type NoLeaderWords = {
+export type NoLeaderReport = {
   readonly message: string;
   readonly hint: string;
-  /** What that means until it has ended. */
   readonly consequence: string;
 };
 
-const LOOK_EVERY_MS = 500;
-/** A look that is so late means that this process stood still. Milliseconds. */
-const STOOD_STILL_MS = 2 * LOOK_EVERY_MS;
-/** For so long afterwards it may still be reading what others had sent meanwhile. Milliseconds. */
+const POLL_MS = 500;
+/** A gap this long between two polls means that this process was stalled. */
+const STALL_MIN_MS = 2 * POLL_MS;
+/** For this long after a stall, the process may still be reading messages that were queued during it. */
 const CATCHING_UP_MS = 500;
-/** Coordinators that are restarted together are back after this time, and a call had better wait. Milliseconds. */
-const RESTART_MS = 1_000;
+/** Coordinators that restart together are back within this time, so calls should wait for them. */
+const RESTART_GRACE_MS = 1_000;
 
-/** Keeps an eye on the other coordinators: who is missing since when, and whether anybody leads. */
+/** Tracks which coordinators are missing and whether there is a leader, and logs changes. */
 export class TierWatch {
   readonly #options: TierWatchOptions;
   readonly #unsubscribe: () => void;
   #cancel: () => void;
-  /** Monotonic milliseconds at which the present leadership, or the lack of it, began. */
+  /** Monotonic time at which the current leadership, or leaderless period, began. */
   #sinceMs: number;
   #leaderId: string | null;
-  /** Monotonic milliseconds at which a leader with a majority was last known; null: not yet, or one is known now. */
-  #touchedAtMs: number | null = null;
-  /** Monotonic milliseconds. */
-  #lookedAtMs: number;
-  /** The last time that this process stood still: what it heard until `untilMs` may be as old as `sinceMs`. */
-  #still = { sinceMs: 0, untilMs: 0 };
-  #isLossTold = false;
-  /** Whether it was told, by member. */
+  /** Monotonic time of the last contact with the previous leader. Null if there was none. */
+  #lastContactMs: number | null = null;
+  #polledAtMs: number;
+  /** The last stall of this process. Messages read before `untilMs` may be as old as `sinceMs`. */
+  #lastStall = { sinceMs: 0, untilMs: 0 };
+  #isLossLogged = false;
+  /** Whether each missing member was logged. Key: member ID. */
   #missing: ReadonlyMap<string, boolean> = new Map();
-  /** By member and what is wrong, what was seen at the look before, and whether it was told. */
+  /** The problems seen at the previous poll, and whether each was logged. */
   #problems: ReadonlyMap<string, boolean> = new Map();
-  #heardReport: (id: string) => SelfReport = () => ({});
+  #reportSource: (id: string) => SelfReport = () => ({});
 
   constructor(options: TierWatchOptions) {
     this.#options = options;
     this.#sinceMs = options.clock.monotonicMs();
-    this.#lookedAtMs = this.#sinceMs;
+    this.#polledAtMs = this.#sinceMs;
     this.#leaderId = options.log.leadership().leaderId;
-    this.#unsubscribe = options.log.onLeadership(() => this.#follow());
-    this.#cancel = options.clock.after(LOOK_EVERY_MS, () => this.#look());
+    this.#unsubscribe = options.log.onLeadership(() => this.#onLeadership());
+    this.#cancel = options.clock.after(POLL_MS, () => this.#poll());
   }
 
   /** Sets the source of the other coordinators' reports. Only the leader receives them. */
-  hearReports(heard: (id: string) => SelfReport): void {
-    this.#heardReport = heard;
+  setReportSource(source: (id: string) => SelfReport): void {
+    this.#reportSource = source;
   }
 
   /** What this coordinator reports about itself. A fault that the log has identified comes before a stalled commit. */
@@ -91,61 +89,61 @@ export class TierWatch {
     const [leadership, { members: peers, storeSilentMs }] = [log.leadership(), log.status()];
     const reportOf = (member: string): SelfReport => {
       if (member === id) return this.ownReport();
-      return leadership.isLeader ? this.#heardReport(member) : {};
+      return leadership.isLeader ? this.#reportSource(member) : {};
     };
-    const all = healthOf({ selfId: id, leadership, peers, sinceMs: this.leadershipMs(), reportOf });
+    const all = memberHealthOf({ selfId: id, leadership, peers, sinceMs: this.leadershipMs(), reportOf });
     if (storeSilentMs === undefined || leadership.leaderId !== null) return all;
-    // They know of each other by the store alone, and where nobody leads it is the store that fails.
+    // Members see each other only through etcd, and having no leader means that etcd is failing.
     return all.map((each) =>
       each.isSelf ? each : { ...each, state: "unknown", silentMs: null, unheardMs: null },
     );
   }
 
-  /** For how long the present leader leads, or nobody does, milliseconds. */
+  /** How long the current leadership, or leaderless period, has lasted. */
   leadershipMs(): number {
     return this.#options.clock.monotonicMs() - this.#sinceMs;
   }
 
-  /** Those that are missing, in words; empty: none that this coordinator knows of. */
+  /** Empty if no member is known to be missing. */
   missingWords(): string {
     return describeMissing(this.members(), this.#options.clock.wallMs());
   }
 
-  noLeaderWords(): NoLeaderWords {
+  noLeaderWords(): NoLeaderReport {
     const { id, log, clock } = this.#options;
     const { term } = log.leadership();
     const members = this.#electors();
-    const words = describeNoLeader(members, { term, selfId: id, nowMs: clock.wallMs() });
-    return { ...words, consequence: describeConsequence(members, id) };
+    const explanation = describeNoLeader(members, { term, selfId: id, nowMs: clock.wallMs() });
+    return { ...explanation, consequence: describeConsequence(members, id) };
   }
 
-  /** Whether nobody leads and it is in vain to wait for somebody who does: a majority is away, and not just now. */
+  /** Whether waiting for a leader is pointless: a majority is missing, and for longer than a restart takes. */
   isLeaderInVain(): boolean {
-    const isOver = this.#leaderId === null && this.leadershipMs() >= RESTART_MS;
-    return isOver && isMajorityAway(this.#electors());
+    const isPastGrace = this.#leaderId === null && this.leadershipMs() >= RESTART_GRACE_MS;
+    return isPastGrace && isMajorityMissing(this.#electors());
   }
 
   /**
-   * When this coordinator was last in touch with a leader that had a majority, Unix milliseconds: what it knows is as
-   * old as that. Null: not since its start.
+   * Unix time of the last contact with a leader that had a quorum, which bounds how stale the state is. Null if there
+   * was none since the start.
    */
   knownAtMs(): number | null {
     const { clock } = this.#options;
-    const agoMs = this.#leaderId === null ? this.#lostTouch() : this.#touchMs();
+    const agoMs = this.#leaderId === null ? this.#lostContactAgeMs() : this.#contactAgeMs();
     return agoMs === null ? null : Math.round(clock.wallMs() - agoMs);
   }
 
   noLeader(): ClusterduckError {
     const { message, hint } = this.noLeaderWords();
-    const { answering, needed } = quorumOf(this.#electors());
-    // With a majority there, asking again helps by itself.
+    const { answering, needed } = quorumStatusOf(this.#electors());
+    // With a quorum reachable, a retry will succeed after the election.
     return new ClusterduckError(answering >= needed ? "NOT_LEADER" : "UNREACHABLE", message, { hint });
   }
 
-  /** Those that matter for whether somebody leads. */
+  /** The members that an election depends on. With etcd, only this coordinator. */
   #electors(): readonly MemberHealth[] {
-    const isShared = this.#options.log.status().storeSilentMs !== undefined;
-    return this.members().filter(({ isSelf }) => isSelf || !isShared);
+    const usesEtcd = this.#options.log.status().storeSilentMs !== undefined;
+    return this.members().filter(({ isSelf }) => isSelf || !usesEtcd);
   }
 
   close(): void {
@@ -153,61 +151,63 @@ export class TierWatch {
     this.#cancel();
   }
 
-  #follow(): void {
+  #onLeadership(): void {
     const { leaderId, term, isLeader } = this.#options.log.leadership();
     if (leaderId === this.#leaderId) return;
     const nowMs = this.#options.clock.monotonicMs();
-    if (this.#leaderId !== null) this.#touchedAtMs = nowMs - this.#touchMs();
+    if (this.#leaderId !== null) this.#lastContactMs = nowMs - this.#contactAgeMs();
     this.#leaderId = leaderId;
     this.#sinceMs = nowMs;
     if (leaderId === null) return;
-    this.#isLossTold = false;
+    this.#isLossLogged = false;
     this.#options.logger.info("tier.leader", { leader: leaderId, term, is_self: isLeader });
   }
 
-  /** Milliseconds since the leader that is known was heard; of a leader itself, since it heard a majority. */
-  #touchMs(): number {
+  /** Time since the last message from the leader or, on the leader, from a majority. */
+  #contactAgeMs(): number {
     const { id, log } = this.#options;
     const { members, storeSilentMs } = log.status();
-    if (storeSilentMs !== undefined) return this.#sinceSent(storeSilentMs);
+    if (storeSilentMs !== undefined) return this.#adjustForStall(storeSilentMs);
     const silences = members
       .filter(({ role }) => role === "voter")
       .map((peer) => (peer.id === id ? 0 : (peer.silentMs ?? Infinity)))
       .sort((left, right) => left - right);
     const ofLeader = members.find((peer) => peer.id === this.#leaderId)?.silentMs ?? 0;
-    if (this.#leaderId !== id) return this.#sinceSent(ofLeader);
-    // Whoever decides alone misses nothing.
+    if (this.#leaderId !== id) return this.#adjustForStall(ofLeader);
+    // A single voter is always up to date.
     if (silences.length <= 1) return 0;
     const ofMajority = silences[majorityOf(silences.length) - 1] ?? 0;
-    return Math.min(this.#sinceSent(ofMajority), this.leadershipMs());
+    return Math.min(this.#adjustForStall(ofMajority), this.leadershipMs());
   }
 
-  /** What was heard just after this process stood still had been waiting for it. */
-  #sinceSent(silentMs: number): number {
+  /** A message read just after a stall may have been queued throughout it, so it counts as that old. */
+  #adjustForStall(silentMs: number): number {
     const nowMs = this.#options.clock.monotonicMs();
-    const isStillNow = nowMs - this.#lookedAtMs > STOOD_STILL_MS;
-    const { sinceMs, untilMs } = isStillNow ? { sinceMs: this.#lookedAtMs, untilMs: Infinity } : this.#still;
+    const isStalled = nowMs - this.#polledAtMs > STALL_MIN_MS;
+    const { sinceMs, untilMs } = isStalled
+      ? { sinceMs: this.#polledAtMs, untilMs: Infinity }
+      : this.#lastStall;
     return nowMs - silentMs < untilMs ? Math.max(silentMs, nowMs - sinceMs) : silentMs;
   }
 
-  #lostTouch(): number | null {
-    return this.#touchedAtMs === null ? null : this.#options.clock.monotonicMs() - this.#touchedAtMs;
+  #lostContactAgeMs(): number | null {
+    return this.#lastContactMs === null ? null : this.#options.clock.monotonicMs() - this.#lastContactMs;
   }
 
-  #look(): void {
+  #poll(): void {
     const { clock, logger } = this.#options;
-    this.#cancel = clock.after(LOOK_EVERY_MS, () => this.#look());
+    this.#cancel = clock.after(POLL_MS, () => this.#poll());
     const nowMs = clock.monotonicMs();
-    if (nowMs - this.#lookedAtMs > STOOD_STILL_MS)
-      this.#still = { sinceMs: this.#lookedAtMs, untilMs: nowMs + CATCHING_UP_MS };
-    this.#lookedAtMs = nowMs;
+    if (nowMs - this.#polledAtMs > STALL_MIN_MS)
+      this.#lastStall = { sinceMs: this.#polledAtMs, untilMs: nowMs + CATCHING_UP_MS };
+    this.#polledAtMs = nowMs;
     const members = this.members();
-    this.#tellMissing(members);
-    this.#tellProblems(members);
+    this.#logMissing(members);
+    this.#logProblems(members);
     const isLost = this.#leaderId === null && this.leadershipMs() > MISSING_AFTER_MS;
-    if (!isLost || this.#isLossTold) return;
-    this.#isLossTold = true;
-    const { answering, voters, needed } = quorumOf(members);
+    if (!isLost || this.#isLossLogged) return;
+    this.#isLossLogged = true;
+    const { answering, voters, needed } = quorumStatusOf(members);
     const { message, hint, consequence } = this.noLeaderWords();
     logger.error("tier.no_leader", {
       message: `${message}. ${consequence}`,
@@ -218,21 +218,21 @@ export class TierWatch {
     });
   }
 
-  /** Once each, as long as it lasts; not before a second look, for one message alone may be an old one. */
-  #tellProblems(members: readonly MemberHealth[]): void {
+  /** Logs each problem once, at the second poll that sees it, because a single report may be stale. */
+  #logProblems(members: readonly MemberHealth[]): void {
     const { logger } = this.#options;
     const seen = new Map<string, boolean>();
     for (const { id, problem, trouble, warning } of members) {
-      // A trouble's words count bytes and seconds: it is another one when it began at another time.
-      for (const [key, found] of [
+      // A trouble's message has changing numbers, so its start time identifies it.
+      for (const [key, issue] of [
         [`${id} ${problem?.message ?? ""}`, problem],
         [`${id} ${trouble?.kind ?? ""} ${trouble?.sinceMs ?? ""}`, trouble],
         [`${id} warning ${warning?.sinceMs ?? ""}`, warning],
       ] as const) {
-        if (found === undefined) continue;
+        if (issue === undefined) continue;
         const before = this.#problems.get(key);
         if (before === false) {
-          const { message, hint } = found;
+          const { message, hint } = issue;
           logger.warn("tier.member_problem", { coordinator: id, message, hint });
         }
         seen.set(key, before !== undefined);
@@ -241,24 +241,24 @@ export class TierWatch {
     this.#problems = seen;
   }
 
-  #tellMissing(members: readonly MemberHealth[]): void {
+  #logMissing(members: readonly MemberHealth[]): void {
     const { logger, clock } = this.#options;
     const missing = new Map<string, boolean>();
     for (const member of members) {
       const { id, address, state } = member;
-      const isTold = this.#missing.get(id);
+      const isLogged = this.#missing.get(id);
       const silentMs = member.silentMs ?? 0;
-      // One that is restarted is away for a moment.
+      // A restart causes a short absence, which is not logged.
       const isLong = state === "missing" && silentMs >= MISSING_AFTER_MS;
-      // Whoever this coordinator does not hear from any more is not back for that.
-      if (state !== "answers" && !isLong && isTold !== undefined) missing.set(id, isTold);
-      if (state === "answers" && isTold !== undefined) logger.info("tier.member_back", { coordinator: id });
+      // A member whose state became unknown is not back yet.
+      if (state !== "answers" && !isLong && isLogged !== undefined) missing.set(id, isLogged);
+      if (state === "answers" && isLogged !== undefined) logger.info("tier.member_back", { coordinator: id });
       if (!isLong) continue;
-      // One that is there says itself what is wrong; should it fall silent altogether, that is told then.
-      const isNew = isTold !== true && !isHeldUp(member);
+      // An impaired member reports its own problem. It is logged as missing only if it stops reporting.
+      const isNew = isLogged !== true && !isImpaired(member);
       const since = new Date(clock.wallMs() - silentMs).toISOString();
       if (isNew) logger.warn("tier.member_missing", { coordinator: id, address, since });
-      missing.set(id, isNew || isTold === true);
+      missing.set(id, isNew || isLogged === true);
     }
     this.#missing = missing;
   }

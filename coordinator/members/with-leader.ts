@@ -10,13 +10,13 @@ export type LeaderCallOptions = {
   readonly log: Pick<ReplicatedLog, "leadership" | "onLeadership">;
   readonly clients: Pick<MemberClients, "to">;
   readonly clock: Clock;
-  /** What is known when nobody leads. */
+  /** The error to throw when there is no leader. */
   readonly noLeader: () => ClusterduckError;
-  /** Whether nobody leads, and waiting for a leader does not help. */
+  /** Whether there is no leader and waiting for one is pointless. */
   readonly isLeaderInVain: () => boolean;
 };
 
-/** For calls that one coordinator makes at the leader, whoever that is. */
+/** Builds the options for `withLeader`. */
 export function leaderCalls({
   log,
   clients,
@@ -35,36 +35,36 @@ export function leaderCalls({
 }
 
 export type LeaderCall<Result> = {
-  /** Here, while this coordinator leads. */
+  /** Runs if this coordinator is the leader. */
   readonly local: () => Promise<Result>;
   readonly remote: (leader: TierCalls, signal: AbortSignal) => Promise<Result>;
-  /** May be done again when nobody knows whether it was done. */
+  /** The call is idempotent, so it may be retried after an unknown outcome. */
   readonly isRepeatable: boolean;
-  /** It changes something: should nobody know in the end whether it was done, that is said. */
+  /** The call changes state, so an attempt with an unknown outcome is reported as such. */
   readonly isChange: boolean;
   /**
-   * Called before an answer or a refusal is passed on. `wasLost`: an earlier attempt ended without one, and may still
-   * be under way. When it fails, the outcome is unknown.
+   * Called before a result or a final error is returned. `wasLost`: an earlier attempt got no response and may still be
+   * in flight. If this function fails, the outcome is unknown.
    */
-  readonly conclude?: (end: End<Result>, wasLost: boolean) => Promise<void>;
-  /** How long to wait for a leader, milliseconds. */
+  readonly conclude?: (outcome: LeaderCallOutcome<Result>, wasLost: boolean) => Promise<void>;
+  /** How long to wait for a leader. */
   readonly patienceMs: number;
   readonly signal: AbortSignal;
 };
 
-export type End<Result> = { readonly answer: Result } | { readonly thrown: unknown };
+export type LeaderCallOutcome<Result> = { readonly answer: Result } | { readonly thrown: unknown };
 
-/** How long people and programs wait for a leader: an election takes a second or two. Milliseconds. */
-export const ELECTION_PATIENCE_MS = 4_000;
-const LOOK_AGAIN_MS = 100;
-/** A leader that has handed over still answers what it was asked before; one that stands still does not. Milliseconds. */
-const FAREWELL_MS = 1_000;
+/** How long a client's request waits for a leader. An election takes a second or two. */
+export const ELECTION_WAIT_MS = 4_000;
+const RETRY_MS = 100;
+/** After a leadership transfer, the former leader still responds to calls in flight. A stalled one does not. */
+const FORMER_LEADER_GRACE_MS = 1_000;
 
 /**
- * Does something where the leader is, and follows leadership while it moves: a refusal with NOT_LEADER, or a
- * connection that could not be made, means that nothing has happened.
- * @throws ClusterduckError NOT_LEADER or UNREACHABLE without a leader, OUTCOME_UNKNOWN when one went away in the
- *   middle of a change; and whatever the call throws.
+ * Runs a call on the leader, locally or remotely, and retries when leadership moves. NOT_LEADER or a failure to connect
+ * means that the call had no effect.
+ * @throws ClusterduckError NOT_LEADER or UNREACHABLE without a leader; OUTCOME_UNKNOWN if the leader was lost during a
+ * change; or the call's own error.
  */
 export async function withLeader<Result>(
   options: LeaderCallOptions,
@@ -72,36 +72,37 @@ export async function withLeader<Result>(
 ): Promise<Result> {
   const { log, clock } = options;
   const deadlineMs = clock.monotonicMs() + call.patienceMs;
-  /** What an attempt ended with that may have changed something. */
-  let unknown: { readonly thrown: unknown; readonly leaderId: string } | null = null;
+  /** The error of the last attempt that may have changed something. */
+  let uncertain: { readonly thrown: unknown; readonly leaderId: string } | null = null;
   for (;;) {
     const leadership = log.leadership();
     const leaderId = leadership.leaderId ?? "";
-    const end = await attempt(options, leadership, call);
-    if (end !== null && ("answer" in end || !mayTryAgain(end.thrown, call))) {
-      await conclude(call, end, unknown !== null, leaderId);
-      if ("answer" in end) return end.answer;
-      throw wordsFor(end.thrown, leaderId);
+    const outcome = await attempt(options, leadership, call);
+    if (outcome !== null && ("answer" in outcome || !mayTryAgain(outcome.thrown, call))) {
+      await conclude(call, outcome, uncertain !== null, leaderId);
+      if ("answer" in outcome) return outcome.answer;
+      throw toCallerError(outcome.thrown, leaderId);
     }
-    if (end !== null && "thrown" in end && call.isChange && !isUndone(end.thrown))
-      unknown = { thrown: end.thrown, leaderId };
+    if (outcome !== null && "thrown" in outcome && call.isChange && !hadNoEffect(outcome.thrown))
+      uncertain = { thrown: outcome.thrown, leaderId };
     const isOver = call.signal.aborted || clock.monotonicMs() >= deadlineMs || options.isLeaderInVain();
-    if (isOver) throw unknown === null ? options.noLeader() : wordsFor(unknown.thrown, unknown.leaderId);
+    if (isOver)
+      throw uncertain === null ? options.noLeader() : toCallerError(uncertain.thrown, uncertain.leaderId);
     await nextLeadership(options, call.signal);
   }
 }
 
-/** Null: nobody leads. */
+/** Null if there is no leader. */
 async function attempt<Result>(
   options: LeaderCallOptions,
   { leaderId, isLeader }: Leadership,
   call: LeaderCall<Result>,
-): Promise<End<Result> | null> {
+): Promise<LeaderCallOutcome<Result> | null> {
   if (leaderId === null) return null;
-  const ask = (signal: AbortSignal): Promise<Result> =>
+  const invoke = (signal: AbortSignal): Promise<Result> =>
     isLeader ? call.local() : call.remote(options.clients.to(leaderId), signal);
   try {
-    return { answer: await whileItLeads(options, leaderId, call.signal, ask) };
+    return { answer: await whileLeader(options, leaderId, call.signal, invoke) };
   } catch (thrown) {
     return { thrown };
   }
@@ -109,26 +110,26 @@ async function attempt<Result>(
 
 async function conclude<Result>(
   call: LeaderCall<Result>,
-  end: End<Result>,
+  outcome: LeaderCallOutcome<Result>,
   wasLost: boolean,
   leaderId: string,
 ): Promise<void> {
   try {
-    await call.conclude?.(end, wasLost);
+    await call.conclude?.(outcome, wasLost);
   } catch (thrown) {
-    throw wordsFor(new ClusterduckError("UNREACHABLE", messageOf(thrown), { cause: thrown }), leaderId);
+    throw toCallerError(new ClusterduckError("UNREACHABLE", messageOf(thrown), { cause: thrown }), leaderId);
   }
 }
 
 /**
- * Ends the call soon after its leader leads no more, be it this one: a leader that has lost its majority would wait
- * for one. What it has begun may still happen.
+ * Abandons the call soon after its leader loses leadership, even a local call, which would otherwise wait for a quorum
+ * forever. The change may still take effect.
  */
-async function whileItLeads<Result>(
+async function whileLeader<Result>(
   { log, clock }: LeaderCallOptions,
   leaderId: string,
   signal: AbortSignal,
-  ask: (signal: AbortSignal) => Promise<Result>,
+  invoke: (signal: AbortSignal) => Promise<Result>,
 ): Promise<Result> {
   const superseded = new AbortController();
   const isOver = new Promise<never>((_resolve, reject) =>
@@ -138,18 +139,18 @@ async function whileItLeads<Result>(
     superseded.abort(
       new ClusterduckError("STOPPING", `Coordinator "${leaderId}" lost leadership before it responded`),
     );
-  const stay = (): void => undefined;
-  let cancel = stay;
+  const noTimer = (): void => undefined;
+  let cancel = noTimer;
   const unsubscribe = log.onLeadership((now) => {
     if (now.leaderId === leaderId) {
       cancel();
-      cancel = stay;
-    } else if (cancel === stay) {
-      cancel = clock.deadline(FAREWELL_MS, giveUp);
+      cancel = noTimer;
+    } else if (cancel === noTimer) {
+      cancel = clock.deadline(FORMER_LEADER_GRACE_MS, giveUp);
     }
   });
   try {
-    return await Promise.race([ask(AbortSignal.any([signal, superseded.signal])), isOver]);
+    return await Promise.race([invoke(AbortSignal.any([signal, superseded.signal])), isOver]);
   } finally {
     unsubscribe();
     cancel();
@@ -158,15 +159,16 @@ async function whileItLeads<Result>(
 
 function mayTryAgain(thrown: unknown, { isRepeatable }: { readonly isRepeatable: boolean }): boolean {
   if (!(thrown instanceof ClusterduckError)) return false;
-  return isUndone(thrown) || (isRepeatable && (thrown.code === "UNREACHABLE" || thrown.code === "STOPPING"));
+  return (
+    hadNoEffect(thrown) || (isRepeatable && (thrown.code === "UNREACHABLE" || thrown.code === "STOPPING"))
+  );
 }
 
-/** Whether nothing has happened for certain. */
-function isUndone(thrown: unknown): boolean {
+function hadNoEffect(thrown: unknown): boolean {
   return (thrown instanceof ClusterduckError && thrown.code === "NOT_LEADER") || isUnsent(thrown);
 }
 
-function wordsFor(thrown: unknown, leaderId: string): unknown {
+function toCallerError(thrown: unknown, leaderId: string): unknown {
   if (!(thrown instanceof ClusterduckError)) return thrown;
   if (thrown.code !== "UNREACHABLE" && thrown.code !== "STOPPING") return thrown;
   // An UNREACHABLE that the leader itself reports is about something that the leader could not reach.
@@ -179,12 +181,12 @@ function wordsFor(thrown: unknown, leaderId: string): unknown {
   );
 }
 
-/** Resolves at the next change of leadership, or soon: an address may have become known. */
+/** Resolves at the next leader change, or after a short delay in which the leader's address may become known. */
 async function nextLeadership(options: LeaderCallOptions, signal: AbortSignal): Promise<void> {
   const changed = new AbortController();
   const unsubscribe = options.log.onLeadership(() => changed.abort());
   try {
-    await options.clock.sleep(LOOK_AGAIN_MS, AbortSignal.any([changed.signal, signal]));
+    await options.clock.sleep(RETRY_MS, AbortSignal.any([changed.signal, signal]));
   } finally {
     unsubscribe();
   }

@@ -17,7 +17,7 @@ import { inspectSnapshot, restoreSnapshot } from "../log/storage/restore-snapsho
 import { verifyLog } from "../log/storage/verify.js";
 import type { LogReport } from "../log/storage/verify.js";
 import { quoteList } from "../state/state.js";
-import { beginTierOf, readTierFile } from "../members/tier-file.js";
+import { adoptSnapshotTier, readTierFile } from "../members/tier-file.js";
 
 /** Commands for a coordinator that is stopped: look at its log, look at snapshots, begin again from one. */
 export function addMaintenanceCommands({ program, io, exit, withCommonFlags }: DaemonCommands): void {
@@ -90,7 +90,7 @@ export function addMaintenanceCommands({ program, io, exit, withCommonFlags }: D
         snapshotPath: file,
         memberId: id,
         clock: systemClock,
-        beforeReplacing: () => beginTierOf(clusterId, dataDir),
+        beforeReplacing: () => adoptSnapshotTier(clusterId, dataDir),
       });
       io.err(movedTo === null ? "" : `The old log was moved to ${movedTo}\n`);
       io.out(`Restored up to index ${last.index} (term ${last.term})\n`);

@@ -3,7 +3,7 @@ import { reachableFrom } from "../../sentinel/records.js";
 import type { SentinelPeer, SentinelTier } from "../../sentinel/records.js";
 import type { ReplicatedLog } from "../log/replicated-log.js";
 import type { RunningMember } from "../members/identity.js";
-import { quorumOf } from "../members/tier-health.js";
+import { quorumStatusOf } from "../members/tier-health.js";
 import type { TierWatch } from "../members/tier-watch.js";
 import type { StateView } from "../state/model.js";
 
@@ -31,7 +31,7 @@ export function sentinelTierOf({
   readonly watch: Pick<TierWatch, "members">;
 }): SentinelTier {
   const members = watch.members();
-  const { answering, voters, missing, needed } = quorumOf(members);
+  const { answering, voters, missing, needed } = quorumStatusOf(members);
   // A follower hears only from the leader, which implies a quorum. So count all that are not known to be missing.
   const usable = log.leadership().leaderId === null ? answering : voters - missing;
   const others = sentinelsOf(state, self).filter(({ id }) => id !== self.id);

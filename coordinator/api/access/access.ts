@@ -20,7 +20,7 @@ import { Attempts } from "./attempts.js";
 import type { AuditNotes } from "./audit-notes.js";
 import { byOf } from "./guard.js";
 import { refusalOf } from "./needs.js";
-import { tierSecret } from "../../members/tier-secret.js";
+import { ensureTierSecret } from "../../members/tier-secret.js";
 import { callerOfSession } from "./sessions.js";
 import type { Sessions } from "./sessions.js";
 import type { Stays } from "./stays.js";
@@ -144,7 +144,7 @@ export function createAccess(options: AccessOptions): Access {
     signIn: async (request, code) => {
       const from = addressOf(request);
       // Sessions are signed with the tier's secret. Without a leader a coordinator's own does, for itself.
-      await tierSecret(replica, id);
+      await ensureTierSecret(replica, id);
       try {
         const words = sessions.begin(code);
         notes.add({

@@ -4,7 +4,7 @@ import type { ClusterConfig } from "../../../common/config/model.js";
 import { isHeld } from "../../state/nodes/rotation.js";
 import { isActive } from "../../state/state.js";
 import type { AppliedEntry } from "../../replica/replica.js";
-import { quorumOf } from "../../members/tier-health.js";
+import { quorumStatusOf } from "../../members/tier-health.js";
 import type { ControlContext } from "../context.js";
 import { addFailoverMetrics } from "./failover-metrics.js";
 
@@ -114,10 +114,10 @@ function addTierGauges(registry: Registry, context: ControlContext): void {
     for (const { role } of context.tier.members()) self.inc({ role });
   });
   gauge(registry, "raft_members_answering", "Voting coordinators known to be responding", [], (self) =>
-    self.set(quorumOf(context.tier.members()).answering),
+    self.set(quorumStatusOf(context.tier.members()).answering),
   );
   gauge(registry, "raft_members_needed", "Voting coordinators needed for a quorum", [], (self) =>
-    self.set(quorumOf(context.tier.members()).needed),
+    self.set(quorumStatusOf(context.tier.members()).needed),
   );
   gauge(
     registry,

@@ -14,7 +14,7 @@ import type {
 import { previewCommand } from "../../state/machine.js";
 import { quoteList } from "../../state/state.js";
 import type { Requester } from "../../state/requests.js";
-import { tierSecret } from "../../members/tier-secret.js";
+import { ensureTierSecret } from "../../members/tier-secret.js";
 import { admitModules } from "./admit-modules.js";
 import { balancerChanges } from "./balancer-changes.js";
 import { changeView, keptConfigs, requireConfig } from "./config-history-methods.js";
@@ -59,7 +59,7 @@ async function maskKey({ replica, coordinatorId }: ControlContext, yaml: string)
   const { joinSecret } = replica.state;
   if (maskSecrets(yaml, "") === yaml) return joinSecret;
   // Without a leader it can be read, though not be applied again as it is.
-  return tierSecret(replica, coordinatorId);
+  return ensureTierSecret(replica, coordinatorId);
 }
 
 /** What is to be applied, and why. To be asked once all is known here: what is read has to fit what runs. */

@@ -6,7 +6,7 @@ import type {
 } from "../../../common/config/model.js";
 import { usesRelaySettings } from "../../../common/config/schema/mail.js";
 import { ClusterduckError } from "../../../common/errors.js";
-import { ELECTION_PATIENCE_MS } from "../../members/with-leader.js";
+import { ELECTION_WAIT_MS } from "../../members/with-leader.js";
 import { allows, membersWithout } from "../../state/features.js";
 import type { Feature } from "../../state/features.js";
 import { quoteList } from "../../state/state.js";
@@ -90,7 +90,7 @@ export async function knownToAll(
   feature: Feature,
   what: string,
 ): Promise<void> {
-  const deadlineMs = clock.monotonicMs() + ELECTION_PATIENCE_MS;
+  const deadlineMs = clock.monotonicMs() + ELECTION_WAIT_MS;
   while (!allows(replica.state, feature)) {
     const older = membersWithout(replica.state, feature);
     if (older.length > 0)

@@ -11,8 +11,8 @@ import type { ForwardCallRequest } from "../../../proto/gen/clusterduck/v1/tier_
 import type { ReplicatedLog } from "../../log/replicated-log.js";
 import { assertIsMember } from "../../members/identity.js";
 import type { TierCalls } from "../../members/member-clients.js";
-import { ELECTION_PATIENCE_MS, withLeader } from "../../members/with-leader.js";
-import type { End, LeaderCallOptions } from "../../members/with-leader.js";
+import { ELECTION_WAIT_MS, withLeader } from "../../members/with-leader.js";
+import type { LeaderCallOutcome, LeaderCallOptions } from "../../members/with-leader.js";
 import { METHOD_TABLE } from "../method-table.js";
 
 type Init = Record<string, unknown>;
@@ -60,7 +60,7 @@ export function forwardToLeader(own: BoundService, options: ForwardOptions): Bou
               },
             }
           : {}),
-        patienceMs: ELECTION_PATIENCE_MS,
+        patienceMs: ELECTION_WAIT_MS,
         signal: context.signal,
       });
     };
@@ -70,7 +70,7 @@ export function forwardToLeader(own: BoundService, options: ForwardOptions): Bou
 }
 
 /** What was refused, or found to be so already, may have been so before the log was asked. */
-function leavesNoEntry(end: End<Init>): boolean {
+function leavesNoEntry(end: LeaderCallOutcome<Init>): boolean {
   if ("answer" in end) return end.answer["isUnchanged"] === true;
   const { thrown } = end;
   return thrown instanceof ClusterduckError && (thrown.code === "NOT_FOUND" || thrown.code === "CONFLICT");

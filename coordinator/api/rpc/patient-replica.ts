@@ -1,7 +1,7 @@
 import type { Clock } from "../../../common/async/clock.js";
 import { ClusterduckError } from "../../../common/errors.js";
 import type { Replica } from "../../replica/replica.js";
-import { ELECTION_PATIENCE_MS } from "../../members/with-leader.js";
+import { ELECTION_WAIT_MS } from "../../members/with-leader.js";
 
 const LOOK_AGAIN_MS = 100;
 
@@ -29,7 +29,7 @@ export function patientReplica(
     onReplaced: (callback) => replica.onReplaced(callback),
     propose: (command, by, requestId) => replica.propose(command, by, requestId),
     readBarrier: async () => {
-      const deadlineMs = clock.monotonicMs() + ELECTION_PATIENCE_MS;
+      const deadlineMs = clock.monotonicMs() + ELECTION_WAIT_MS;
       let stopWaiting = (): void => undefined;
       const gaveUp = new Promise<"gaveUp">((resolve) => {
         const look = (): void => {

@@ -7,7 +7,7 @@ import { ABSTAIN_LEVEL } from "../../../common/model/assignment.js";
 import { counted } from "../../../common/text/plural.js";
 import { groupByObstacle } from "../../fleet/declarations.js";
 import { describeObstacle } from "../../fleet/declaration-rules.js";
-import { quorumOf } from "../../members/tier-health.js";
+import { quorumStatusOf } from "../../members/tier-health.js";
 import type { RunRecord } from "../../state/model.js";
 import { currentRuns } from "../../state/triggers/host-runs.js";
 import { runHostName, newestOfEachAction, openRuns } from "../../state/triggers/run-records.js";
@@ -106,7 +106,7 @@ function memberProblems({ log, tier }: ControlContext): Problem[] {
   }));
   const all = tier.members();
   const { isLeader, leaderId } = log.leadership();
-  const { answering, needed } = quorumOf(all);
+  const { answering, needed } = quorumStatusOf(all);
   // Others do not hear from all.
   const isStopped = isLeader && answering < needed;
   const members = all.flatMap(({ id, isSelf, problem, trouble, warning }): Problem[] => {

@@ -5,7 +5,7 @@ import type { NodeRecord } from "../../state/model.js";
 import { heldStateOf, isAssessed, clusterNodes, nodeCounts } from "../../state/state.js";
 import { floorToSecond } from "../../../common/text/time-format.js";
 import { consequenceOfLag, trafficWords } from "./consequences.js";
-import { isMajorityAway } from "../../members/tier-health.js";
+import { isMajorityMissing } from "../../members/tier-health.js";
 import type { MemberHealth } from "../../members/tier-health.js";
 import type { ControlContext, Problem } from "../context.js";
 import type { Absent, ClusterStanding, Loss, Situation } from "./headline.js";
@@ -33,7 +33,8 @@ export function situationOf(context: ControlContext, problems: readonly Problem[
         : null,
     stalledLeader: log.leadership().isLeader ? ownTrouble(members)[0] : undefined,
     missing,
-    isMajorityAway: missing.length > 0 && isMajorityAway(members) && log.status().storeSilentMs !== undefined,
+    isMajorityAway:
+      missing.length > 0 && isMajorityMissing(members) && log.status().storeSilentMs !== undefined,
     clusters: Object.values(config.value.clusters).map((cluster) => {
       const nodes = clusterNodes(replica.state, cluster.name);
       return { ...standingOf(cluster, nodes, nowMs), loss: lossOf(nodes, context) };

@@ -3,7 +3,7 @@ import { timestampFromMs } from "@bufbuild/protobuf/wkt";
 
 import type { CoordinatorSchema } from "../../../proto/gen/clusterduck/v1/control_pb.js";
 import { FEATURE_LEVEL } from "../../state/features.js";
-import { isHeldUp } from "../../members/tier-health.js";
+import { isImpaired } from "../../members/tier-health.js";
 import type { ControlContext } from "../context.js";
 
 /** Every coordinator that is a member of the log, as this one sees it. */
@@ -24,7 +24,7 @@ export function coordinatorViews(context: ControlContext): MessageInitShape<type
       httpAddress: known?.httpAddress ?? "",
       version: isSelf ? context.version : (known?.version ?? ""),
       featureLevel: isSelf ? FEATURE_LEVEL : (known?.featureLevel ?? 0),
-      state: trouble !== undefined && isHeldUp(member) ? trouble.kind : state,
+      state: trouble !== undefined && isImpaired(member) ? trouble.kind : state,
       problem: [trouble, warning, problem]
         .flatMap((each) => (each === undefined ? [] : [`${each.message}. ${each.hint}`]))
         .join(". "),
