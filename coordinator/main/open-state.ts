@@ -11,7 +11,7 @@ import { readSkipped } from "../replica/skipped-entries.js";
 import type { ReplicatedLog } from "../log/replicated-log.js";
 import { openLog } from "../members/open-log.js";
 import type { OpenedLog } from "../members/open-log.js";
-import { memberRosterOf } from "../members/roll.js";
+import { memberRosterOf } from "../members/member-roster.js";
 import { TierPassphrase } from "../members/tier-passphrase.js";
 import { TierWatch } from "../members/tier-watch.js";
 import type { Closers } from "./closers.js";

@@ -24,7 +24,7 @@ import { localProxiesToWire } from "../deliver/local-proxies.js";
 import type { RunningMember } from "../members/identity.js";
 import { LeaderHistory } from "../members/leader-history.js";
 import { introduceHandler } from "../members/introduction.js";
-import { MembershipReconciler } from "../members/member-keeper.js";
+import { MembershipReconciler } from "../members/membership-reconciler.js";
 import type { MemberClients } from "../members/member-clients.js";
 import { VoteReceiver } from "../decide/loop/vote-receiver.js";
 import type { Presence } from "../decide/loop/vote-receiver.js";

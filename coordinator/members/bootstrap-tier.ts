@@ -9,7 +9,7 @@ import type { Founder, BootstrapStep, FoundingView } from "./bootstrap-protocol.
 import { introduceHandler } from "./introduction.js";
 import { writeTierFile } from "./tier-file.js";
 import type { TierFile } from "./tier-file.js";
-import { bootstrapTierService } from "./no-tier-yet.js";
+import { bootstrapTierService } from "./before-bootstrap.js";
 
 export type BootstrapTierOptions = BootstrapPeersOptions & {
   readonly directory: string;

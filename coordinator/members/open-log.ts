@@ -14,7 +14,7 @@ import { assertNoUnfinishedRestore } from "../log/storage/restore-snapshot.js";
 import { createGrpcTransport } from "../log/transport/grpc-transport.js";
 import type { GrpcTransport } from "../log/transport/grpc-transport.js";
 import { hasSegments, openInEtcd } from "./open-in-etcd.js";
-import { assertNotFormerMember } from "./no-tier-yet.js";
+import { assertNotFormerMember } from "./before-bootstrap.js";
 import { bootstrapTier } from "./bootstrap-tier.js";
 import { joinDurably } from "./join-tier.js";
 import type { TierPassphrase } from "./tier-passphrase.js";

@@ -11,7 +11,7 @@ import { RaftService } from "../../proto/gen/clusterduck/v1/raft_pb.js";
 import { freePort } from "../../test/support/free-port.js";
 import { createTlsTier } from "../../test/support/tls.js";
 import type { TestTlsTier } from "../../test/support/tls.js";
-import { assertNotFormerMember } from "./no-tier-yet.js";
+import { assertNotFormerMember } from "./before-bootstrap.js";
 
 type Envelope = { readonly clusterId: string; readonly from: string; readonly to: string };
 

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { replacedMember } from "./member-keeper.js";
+import { replacedMember } from "./membership-reconciler.js";
 import { memberHealthOf } from "./tier-health.js";
 import type { MemberHealth } from "./tier-health.js";
 
