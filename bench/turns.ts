@@ -10,7 +10,7 @@ import { nodeKey } from "../common/model/node.js";
 import type { NodeRef } from "../common/model/node.js";
 import { Decider } from "../coordinator/decide/decider.js";
 import { nodeChores } from "../coordinator/decide/housekeeping.js";
-import type { DeciderWorld, MemberVote } from "../coordinator/decide/world.js";
+import type { DeciderContext, MemberVote } from "../coordinator/decide/world.js";
 import { packPayload, unpackPayload } from "../coordinator/replica/replica-over-log.js";
 import { AssignmentPlan } from "../coordinator/fleet/assignment.js";
 import { ObserverRing, chooseObservers } from "../coordinator/fleet/observers.js";
@@ -81,11 +81,11 @@ function commit(command: Command, name = "other"): void {
   );
 }
 
-const world: DeciderWorld = {
+const world: DeciderContext = {
   coordinatorId: "c1",
   state: machine.view,
   members: () => MEMBERS,
-  agentBeside: (node) => agentOf.get(nodeKey(node)) ?? null,
+  localAgentOf: (node) => agentOf.get(nodeKey(node)) ?? null,
   zoneOf: () => "",
   mayProbe: () => true,
 };

@@ -14,7 +14,7 @@ const [D, E] = ["10.0.0.4:443", "10.0.0.5:443"];
 const NO_RESPONSE: NodeCertificates = { seen: [], isComplete: false };
 
 test("nodes whose certificates expire on one day share one report, and another day gets its own", () => {
-  const { show, pass, messages, runs } = scene();
+  const { show, pass, messages, runs } = setUp();
   show(A, 13.9);
   show(B, 14.2);
   show(C, 90);
@@ -31,7 +31,7 @@ test("nodes whose certificates expire on one day share one report, and another d
 });
 
 test("a report is resolved only when every node has shown a new certificate for the settle time", () => {
-  const { show, pass, runs, shown, changeLeader } = scene();
+  const { show, pass, runs, shown, changeLeader } = setUp();
   for (const addr of [A, B]) show(addr, 5);
   pass(60);
 
@@ -51,7 +51,7 @@ test("a report is resolved only when every node has shown a new certificate for 
 });
 
 test("an incident does not replace a certificate report that waits for delivery", () => {
-  const { tier, show, pass, runs } = scene();
+  const { tier, show, pass, runs } = setUp();
   show(A, 5);
   pass(20, "wait");
 
@@ -62,7 +62,7 @@ test("an incident does not replace a certificate report that waits for delivery"
 });
 
 test("only the last 3 days on which certificates have expired are reported, and older ones after a renewal", () => {
-  const { show, pass, runs, messages } = scene([A, B, C, D, E]);
+  const { show, pass, runs, messages } = setUp([A, B, C, D, E]);
   for (const [addr, days] of [
     [A, -400],
     [B, -300],
@@ -100,7 +100,7 @@ test("a node that is down keeps its last certificate, unless another observer se
   const evidence = (observation: Observation, facts = observation.facts) =>
     ({
       check,
-      standing: observation === refused ? "failing" : "passing",
+      status: observation === refused ? "failing" : "passing",
       memory: { report: { observation }, facts },
     }) as unknown as Evidence;
   const down = evidence(refused, passed(1_000).facts);
@@ -112,7 +112,7 @@ test("a node that is down keeps its last certificate, unless another observer se
   });
 });
 
-function scene(addrs = [A, B, C]) {
+function setUp(addrs = [A, B, C]) {
   const { clusters } = parseConfigText(
     `notifications:
   chat: {via: url, url_file: /url}

@@ -15,7 +15,9 @@ const LISTED_NODES_MAX = 10;
 const PAST_DAYS_MAX = 3;
 
 type State = Pick<StateView, "config" | "nodes" | "conditions">;
-type Change = Extract<Command, { type: "noteCondition" }> & { readonly condition: NodeCertificateCondition };
+type ConditionChange = Extract<Command, { type: "noteCondition" }> & {
+  readonly condition: NodeCertificateCondition;
+};
 
 /**
  * Compares the certificates that health checks see with those that the log has reported. A difference counts after it
@@ -34,7 +36,7 @@ export class NodeCertificateWatch {
   /** The commands to propose now. Only the leader calls it. */
   changes(state: State, wallMs: number): readonly Command[] {
     const expiring = new Map(this.#expiring(state, wallMs).map((each) => [conditionKey(each), each]));
-    const changes: Change[] = [];
+    const changes: ConditionChange[] = [];
     for (const [key, condition] of expiring)
       if (!state.conditions.has(key)) changes.push({ type: "noteCondition", condition, isOver: false });
     for (const [key, condition] of state.conditions)
@@ -59,7 +61,7 @@ export class NodeCertificateWatch {
 
   /** A day is reported with all its nodes as soon as the first of them is within its warning period. */
   #expiring(state: State, wallMs: number): readonly NodeCertificateCondition[] {
-    const found: NodeCertificateCondition[] = [];
+    const conditions: NodeCertificateCondition[] = [];
     for (const { name: cluster, checks } of Object.values(state.config.value.clusters)) {
       if (!checks.some(usesTls)) continue;
       const seen = clusterNodes(state, cluster).flatMap((node) =>
@@ -73,7 +75,7 @@ export class NodeCertificateWatch {
         if (day < oldestDay && !state.conditions.has(nodeCertificateKey(cluster, day * DAY_MS))) continue;
         const ofDay = seen.filter((each) => dayOf(each) === day);
         const addrs = [...new Set(ofDay.map(({ addr }) => addr))].sort();
-        found.push({
+        conditions.push({
           kind: "nodeCertificate",
           coordinator: "",
           cluster,
@@ -84,7 +86,7 @@ export class NodeCertificateWatch {
         });
       }
     }
-    return found;
+    return conditions;
   }
 
   /** A node that does not respond proves no renewal: its certificate may have expired. */

@@ -13,7 +13,7 @@ export type NodeCertificates = {
 
 export function certificatesOf(evidence: readonly Evidence[]): NodeCertificates {
   const counted = evidence.filter(isCounted);
-  const answered = new Set(counted.filter(hasAnswer).map(({ check }) => check.id));
+  const answered = new Set(counted.filter(sawCertificate).map(({ check }) => check.id));
   const seen = counted.flatMap(({ check, memory }) => {
     // A node that is down keeps its last certificate, so that it does not count as renewed.
     const facts = answered.has(check.id) ? memory.report.observation.facts : memory.facts;
@@ -26,7 +26,7 @@ export function certificatesOf(evidence: readonly Evidence[]): NodeCertificates 
   return { seen, isComplete: withTls.length > 0 && withTls.every(({ check }) => answered.has(check.id)) };
 }
 
-function hasAnswer({ memory }: Evidence): boolean {
+function sawCertificate({ memory }: Evidence): boolean {
   const { outcome, facts } = memory.report.observation;
   return outcome === "passed" || facts?.[EXPIRY_FACT] !== undefined;
 }

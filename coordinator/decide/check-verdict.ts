@@ -1,303 +1,306 @@
-/** What one coordinator believes of one check of one node: the rules of the decision model, in order. */
+/**
+ * One coordinator's verdict on one check of one node. It combines the local agent (`local`), the coordinator's probe
+ * (`own`) and agents on other hosts (`peers`).
+ */
 import { formatCause } from "../../common/display/cause-text.js";
 import type { CheckConfig } from "../../common/config/model.js";
 import { counted } from "../../common/text/plural.js";
-import { isAnswering, isCounted } from "./evidence.js";
+import { isResponding, isCounted } from "./evidence.js";
 import type { Evidence } from "./evidence.js";
 
-/** `hold`: seen, but mixed or too little to say. `silent`: nobody's word counts. `mute`: nobody can judge it. */
-export type CheckState = "healthy" | "degraded" | "down" | "hold" | "silent" | "mute";
+/** `hold`: mixed or too little evidence. `silent`: no report counts. `inconclusive`: no observer can run the check. */
+export type CheckState = "healthy" | "degraded" | "down" | "hold" | "silent" | "inconclusive";
 
 export type CheckVerdict = {
   readonly check: string;
   readonly state: CheckState;
-  /** The rule in words. */
+  /** Explains to operators which rule applied. */
   readonly rule: string;
-  /** What the first accuser saw, for people; empty where nobody accuses. */
+  /** The failure that an observer reported, or empty if there is none. */
   readonly cause: string;
-  /** Another look, by the coordinator's own probe, would help. */
+  /** A probe by this coordinator would add useful evidence. */
   readonly isProbeWanted: boolean;
 };
 
-export type CheckSurroundings = {
-  /** The agent beside the node is connected, does not abstain, and can be expected to speak. */
+export type CheckVerdictContext = {
+  /** The node's local agent is connected, is not abstaining, and is expected to report. */
   readonly isLocalExpected: boolean;
-  /** Configured coordinators: one alone needs a second observer where there can be one. */
+  /** The number of coordinators. A single one waits for the local agent to confirm its probe. */
   readonly memberCount: number;
-  /** This coordinator's own probe can reach the node. */
   readonly mayProbe: boolean;
-  /** A server that stays busy for longer is down. */
   readonly busyTimeoutMs: number;
 };
 
-/** Two hosts' observations are ordered only if they are this far apart. Milliseconds. */
+/** Observations from two hosts count as ordered only if they are at least this far apart. */
 const ORDER_SLACK_MS = 20;
 
-/** Peers that must accuse together when the coordinator cannot probe. */
+/** Remote agents that must agree on a failure when there is no coordinator probe. */
 const PEERS_WITHOUT_OWN = 2;
 
-export function judgeCheck(
+export function evaluateCheck(
   check: CheckConfig,
   evidence: readonly Evidence[],
-  around: CheckSurroundings,
+  context: CheckVerdictContext,
 ): CheckVerdict {
-  const scene = sceneOf(check, evidence, around);
-  const { local, own, peers } = scene;
-  if (local === null && own === null && peers.length === 0) return withoutWord(scene);
-  const busy = judgeBusy(scene);
+  const input = inputOf(check, evidence, context);
+  const { local, own, peers } = input;
+  if (local === null && own === null && peers.length === 0) return evaluateWithoutReports(input);
+  const busy = evaluateBusy(input);
   if (busy !== null) return busy;
-  // An overdue word of the local agent keeps things as they are, but no longer speaks against a probe.
-  if (local === null || (local.isOverdue && own !== null)) return judgeFromAfar(scene);
-  if (local.isOverdue) return hold(scene, `the report from agent ${local.observer} is overdue`, true);
-  if (local.standing === "failing") return judgeAccused(scene, local);
-  if (local.standing === "faltering") return hold(scene, `agent ${local.observer}: ${progress(local)}`, true);
-  return judgeAnswering(scene, local);
+  // An overdue report from the local agent holds the current state, unless a coordinator probe can replace it.
+  if (local === null || (local.isOverdue && own !== null)) return evaluateRemote(input);
+  if (local.isOverdue) return hold(input, `the report from agent ${local.observer} is overdue`, true);
+  if (local.status === "failing") return evaluateLocalFailure(input, local);
+  if (local.status === "suspect") return hold(input, `agent ${local.observer}: ${streakText(local)}`, true);
+  return evaluateLocalPass(input, local);
 }
 
-type Scene = {
+type CheckInput = {
   readonly check: CheckConfig;
   readonly evidence: readonly Evidence[];
   readonly local: Evidence | null;
   readonly own: Evidence | null;
   readonly peers: readonly Evidence[];
   readonly isOwnPossible: boolean;
-  readonly around: CheckSurroundings;
+  readonly context: CheckVerdictContext;
 };
 
-function sceneOf(check: CheckConfig, evidence: readonly Evidence[], around: CheckSurroundings): Scene {
-  const words = evidence.filter(isCounted);
-  const valid = words.some(isAnswering) ? words.filter((each) => !each.isWeak) : words;
-  const ownWord = evidence.find((each) => each.role === "own");
+function inputOf(
+  check: CheckConfig,
+  evidence: readonly Evidence[],
+  context: CheckVerdictContext,
+): CheckInput {
+  const usable = evidence.filter(isCounted);
+  const valid = usable.some(isResponding) ? usable.filter((each) => !each.isWeak) : usable;
+  const ownEvidence = evidence.find((each) => each.role === "own");
   return {
     check,
     evidence,
     local: valid.find((each) => each.role === "local") ?? null,
     own: valid.find((each) => each.role === "own") ?? null,
     peers: valid.filter((each) => each.role === "peer"),
-    isOwnPossible: around.mayProbe && ownWord?.standing !== "inconclusive",
-    around,
+    isOwnPossible: context.mayProbe && ownEvidence?.status !== "inconclusive",
+    context,
   };
 }
 
-/** Nobody's word counts. A check that every observer present finds impossible is left out of the verdict. */
-function withoutWord(scene: Scene): CheckVerdict {
-  const inconclusive = scene.evidence.filter((each) => each.standing === "inconclusive");
+/** No report counts. If no available observer can run the check, it is left out of the node's verdict. */
+function evaluateWithoutReports(input: CheckInput): CheckVerdict {
+  const inconclusive = input.evidence.filter((each) => each.status === "inconclusive");
   const [first] = inconclusive;
-  const isLocalMute = inconclusive.some((each) => each.role === "local") || !scene.around.isLocalExpected;
-  if (first !== undefined && isLocalMute && !scene.isOwnPossible) {
-    return verdict(scene, "mute", whyInconclusive(first), first, false);
+  const isLocalUnable = inconclusive.some((each) => each.role === "local") || !input.context.isLocalExpected;
+  if (first !== undefined && isLocalUnable && !input.isOwnPossible) {
+    return verdict(input, "inconclusive", whyInconclusive(first), first, false);
   }
-  const [last] = [...scene.evidence].sort((a, b) => a.ageMs - b.ageMs);
-  const who = last?.role === "own" ? "the coordinator probe" : `agent ${last?.observer}`;
-  const rule = last === undefined ? "not checked yet" : `${who} ${whyNot(last)}`;
-  return verdict(scene, "silent", rule, first ?? null, true);
+  const [last] = [...input.evidence].sort((a, b) => a.ageMs - b.ageMs);
+  const observer = last?.role === "own" ? "the coordinator probe" : `agent ${last?.observer}`;
+  const rule = last === undefined ? "not checked yet" : `${observer} ${whyIgnored(last)}`;
+  return verdict(input, "silent", rule, first ?? null, true);
 }
 
 function whyInconclusive(evidence: Evidence): string {
   const { observation } = evidence.memory.report;
   return observation.outcome === "inconclusive" && observation.reason === "auth"
     ? `the server rejected the credentials of the check (${observation.detail}); correct \`password\` or the user's permissions`
-    : `the check is inconclusive for every observer: ${formatCause(complaintText(evidence))}`;
+    : `the check is inconclusive for every observer: ${formatCause(describeProblem(evidence))}`;
 }
 
-/** Why an observer's last word does not count. */
-function whyNot(last: Evidence): string {
-  const word = `last result: ${progress(last)}`;
-  switch (last.standing) {
+/** Explains why an observer's last report does not count. */
+function whyIgnored(last: Evidence): string {
+  const summary = `last result: ${streakText(last)}`;
+  switch (last.status) {
     case "inconclusive":
-      return `has an inconclusive result: ${formatCause(complaintText(last))}`;
+      return `has an inconclusive result: ${formatCause(describeProblem(last))}`;
     case "abstaining":
       return "gets no response, but may be isolated itself";
     case "disconnected":
-      return `is disconnected; ${word}`;
+      return `is disconnected; ${summary}`;
     case "unverified":
-      return `has restarted and not checked the node yet; ${word}`;
+      return `has restarted and not checked the node yet; ${summary}`;
     default:
-      return `has stopped reporting this check; ${word}`;
+      return `has stopped reporting this check; ${summary}`;
   }
 }
 
 /**
  * A busy server is degraded until the busy timeout, then down. Only the local agent can see the process, so its report
- * outweighs the timeouts of remote probes. Null: the other rules apply.
+ * outweighs remote timeouts. Null if the server is not busy or the other rules apply.
  */
-function judgeBusy(scene: Scene): CheckVerdict | null {
-  const { local, own, around } = scene;
+function evaluateBusy(input: CheckInput): CheckVerdict | null {
+  const { local, own, context } = input;
   const nearest = local === null || local.isOverdue ? own : local;
   if (nearest === null || nearest.memory.busySinceMs === null) return null;
   const observer = nearest === local ? `agent ${nearest.observer}` : "coordinator probe";
-  if (nearest.memory.report.takenAtMs - nearest.memory.busySinceMs > around.busyTimeoutMs) {
-    const rule = `${observer}: busy for more than ${around.busyTimeoutMs / 1_000} s (failover_policy.busy_timeout)`;
-    return down(scene, rule, nearest);
+  if (nearest.memory.report.takenAtMs - nearest.memory.busySinceMs > context.busyTimeoutMs) {
+    const rule = `${observer}: busy for more than ${context.busyTimeoutMs / 1_000} s (failover_policy.busy_timeout)`;
+    return down(input, rule, nearest);
   }
   if (nearest !== local) return null;
-  const rule = `${observer}: ${progress(nearest)}`;
-  return nearest.standing === "degraded"
-    ? verdict(scene, "degraded", rule, nearest, false)
-    : hold(scene, rule, false);
+  const rule = `${observer}: ${streakText(nearest)}`;
+  return nearest.status === "degraded"
+    ? verdict(input, "degraded", rule, nearest, false)
+    : hold(input, rule, false);
 }
 
-/** The local agent says the check fails. */
-function judgeAccused(scene: Scene, local: Evidence): CheckVerdict {
-  const { own, peers, check } = scene;
-  const accuser = `agent ${local.observer}: ${progress(local)}`;
-  const accusing = peers.filter((each) => each.standing === "failing");
+function evaluateLocalFailure(input: CheckInput, local: Evidence): CheckVerdict {
+  const { own, peers, check } = input;
+  const failure = `agent ${local.observer}: ${streakText(local)}`;
+  const failing = peers.filter((each) => each.status === "failing");
   const wait = (seen: number): CheckVerdict =>
     hold(
-      scene,
-      `${accuser}; waiting for the coordinator probe (${seen} of ${counted(check.fall, "failure")})`,
+      input,
+      `${failure}; waiting for the coordinator probe (${seen} of ${counted(check.fall, "failure")})`,
       true,
       local,
     );
   if (own === null || isBefore(own, local)) {
-    if (accusing.length >= PEERS_WITHOUT_OWN && accusing.length * 2 > peers.length) {
+    if (failing.length >= PEERS_WITHOUT_OWN && failing.length * 2 > peers.length) {
       return down(
-        scene,
-        `${accuser}; the check also fails on ${accusing.length} of ${peers.length} other agents`,
+        input,
+        `${failure}; the check also fails on ${failing.length} of ${peers.length} other agents`,
         local,
       );
     }
-    if (!scene.isOwnPossible) return down(scene, `${accuser}; no other observer can run this check`, local);
+    if (!input.isOwnPossible) return down(input, `${failure}; no other observer can run this check`, local);
     return wait(0);
   }
-  switch (own.standing) {
+  switch (own.status) {
     case "failing":
-      if (accusing.length * 2 < peers.length) {
-        return hold(scene, `${accuser}, but most other agents disagree`, true, local);
+      if (failing.length * 2 < peers.length) {
+        return hold(input, `${failure}, but most other agents disagree`, true, local);
       }
-      return down(scene, `${accuser}; coordinator probe: ${progress(own)}`, local);
-    case "faltering":
+      return down(input, `${failure}; coordinator probe: ${streakText(own)}`, local);
+    case "suspect":
       return wait(own.memory.report.consecutive);
     case "settling":
-      return hold(scene, `${accuser}; coordinator probe: ${progress(own)}`, true, local);
+      return hold(input, `${failure}; coordinator probe: ${streakText(own)}`, true, local);
     default: {
-      const rule = `${accuser}, but the coordinator probe passes`;
+      const rule = `${failure}, but the coordinator probe passes`;
       if (isBefore(local, own))
-        return hold(scene, `${rule}; waiting for the agent's next report`, true, local);
-      return verdict(scene, "degraded", rule, local, true);
+        return hold(input, `${rule}; waiting for the agent's next report`, true, local);
+      return verdict(input, "degraded", rule, local, true);
     }
   }
 }
 
-/** The local agent says the check passes. */
-function judgeAnswering(scene: Scene, local: Evidence): CheckVerdict {
-  const { own, peers } = scene;
-  const word = `agent ${local.observer}: ${progress(local)}`;
-  if (own?.standing === "failing") {
+function evaluateLocalPass(input: CheckInput, local: Evidence): CheckVerdict {
+  const { own, peers } = input;
+  const summary = `agent ${local.observer}: ${streakText(local)}`;
+  if (own?.status === "failing") {
     if (isBefore(own, local)) {
-      return hold(scene, `${word}; the coordinator probe failed earlier and is being repeated`, true, own);
+      return hold(input, `${summary}; the coordinator probe failed earlier and is being repeated`, true, own);
     }
-    const rule = `${word}, but the coordinator probe ${progress(own)}`;
-    if (isBefore(local, own)) return hold(scene, `${rule}; waiting for the agent's next report`, true, own);
-    const isBacked = peers.filter((each) => each.standing === "failing").length * 2 >= peers.length;
-    if (isBacked) return verdict(scene, "degraded", `unreachable: ${rule}`, own, true);
+    const rule = `${summary}, but the coordinator probe ${streakText(own)}`;
+    if (isBefore(local, own)) return hold(input, `${rule}; waiting for the agent's next report`, true, own);
+    const isConfirmed = peers.filter((each) => each.status === "failing").length * 2 >= peers.length;
+    if (isConfirmed) return verdict(input, "degraded", `unreachable: ${rule}`, own, true);
   }
-  if (own?.standing === "faltering" && !isBefore(own, local)) {
-    return hold(scene, `${word}; coordinator probe: ${progress(own)}`, true, own);
+  if (own?.status === "suspect" && !isBefore(own, local)) {
+    return hold(input, `${summary}; coordinator probe: ${streakText(own)}`, true, own);
   }
-  if (local.standing === "settling") return hold(scene, word, false);
+  if (local.status === "settling") return hold(input, summary, false);
   return verdict(
-    scene,
-    local.standing === "degraded" ? "degraded" : "healthy",
-    word,
-    complaint(local),
+    input,
+    local.status === "degraded" ? "degraded" : "healthy",
+    summary,
+    ifDegraded(local),
     false,
   );
 }
 
-/** Nobody stands beside the node, or the one who does says nothing: that says nothing about the service. */
-function judgeFromAfar(scene: Scene): CheckVerdict {
-  const { own, peers, around } = scene;
-  const accusing = peers.filter((each) => each.standing === "failing");
+/** There is no usable report from a local agent, which by itself is no evidence against the service. */
+function evaluateRemote(input: CheckInput): CheckVerdict {
+  const { own, peers, context } = input;
+  const failing = peers.filter((each) => each.status === "failing");
   if (own === null) {
-    if (accusing.length >= PEERS_WITHOUT_OWN && accusing.length * 2 > peers.length) {
+    if (failing.length >= PEERS_WITHOUT_OWN && failing.length * 2 > peers.length) {
       return down(
-        scene,
-        `the check fails on ${accusing.length} of ${peers.length} remote agents`,
-        accusing[0] ?? null,
+        input,
+        `the check fails on ${failing.length} of ${peers.length} remote agents`,
+        failing[0] ?? null,
       );
     }
     return hold(
-      scene,
+      input,
       "only remote agents have checked the node, and too few to decide",
       true,
-      accusing[0] ?? null,
+      failing[0] ?? null,
     );
   }
-  const word = `coordinator probe: ${progress(own)}`;
-  switch (own.standing) {
+  const summary = `coordinator probe: ${streakText(own)}`;
+  switch (own.status) {
     case "failing": {
-      if (accusing.length * 2 < peers.length)
-        return hold(scene, `${word}, but most remote agents disagree`, true, own);
-      const isAlone = around.memberCount === 1 && accusing.length === 0 && around.isLocalExpected;
-      if (isAlone) return hold(scene, `${word}; waiting for the local agent`, true, own);
-      return down(scene, word, own);
+      if (failing.length * 2 < peers.length)
+        return hold(input, `${summary}, but most remote agents disagree`, true, own);
+      const isAlone = context.memberCount === 1 && failing.length === 0 && context.isLocalExpected;
+      if (isAlone) return hold(input, `${summary}; waiting for the local agent`, true, own);
+      return down(input, summary, own);
     }
-    case "faltering":
-      return hold(scene, word, true, own);
+    case "suspect":
+      return hold(input, summary, true, own);
     case "settling":
-      return hold(scene, word, false);
+      return hold(input, summary, false);
     default:
       return verdict(
-        scene,
-        own.standing === "degraded" ? "degraded" : "healthy",
-        word,
-        complaint(own),
+        input,
+        own.status === "degraded" ? "degraded" : "healthy",
+        summary,
+        ifDegraded(own),
         false,
       );
   }
 }
 
-/** One observer's last word is older than the other's present row: true when it was said, it contradicts nobody. */
-function isBefore(word: Evidence, row: Evidence): boolean {
-  return word.memory.report.takenAtMs < row.memory.sinceMs + ORDER_SLACK_MS;
+/** Whether `evidence` predates the current streak of `other`, and so does not contradict it. */
+function isBefore(evidence: Evidence, other: Evidence): boolean {
+  return evidence.memory.report.takenAtMs < other.memory.sinceMs + ORDER_SLACK_MS;
 }
 
-function complaint(evidence: Evidence): Evidence | null {
-  return evidence.standing === "degraded" ? evidence : null;
+function ifDegraded(evidence: Evidence): Evidence | null {
+  return evidence.status === "degraded" ? evidence : null;
 }
 
-/** "failed 3 times in a row", "failed once (threshold 3)". Names no state: people grep lists of nodes for their state. */
-export function progress(evidence: Evidence): string {
+/** "failed 3 times in a row" or "failed once (threshold 3)". Names no node state, as operators grep for those. */
+export function streakText(evidence: Evidence): string {
   const { outcome } = evidence.memory.report.observation;
   const needed = outcome === "passed" ? evidence.check.rise : evidence.check.fall;
-  const row = outcome === "failed" ? evidence.memory.report.consecutive : evidence.memory.sameOutcome;
-  const sofar = `${outcome} ${row === 1 ? "once" : `${row} times in a row`}`;
-  if (row >= needed || outcome === "inconclusive") return sofar;
-  return `${sofar} (threshold ${needed})`;
+  const streak = outcome === "failed" ? evidence.memory.report.consecutive : evidence.memory.sameOutcome;
+  const text = `${outcome} ${streak === 1 ? "once" : `${streak} times in a row`}`;
+  if (streak >= needed || outcome === "inconclusive") return text;
+  return `${text} (threshold ${needed})`;
 }
 
-/** What an observer complains of: "basic: refused (connect ECONNREFUSED)". */
-export function complaintText(evidence: Evidence): string {
+/** For example "basic: refused (connect ECONNREFUSED)". Empty if the check passed. */
+export function describeProblem(evidence: Evidence): string {
   const { observation } = evidence.memory.report;
   if (observation.outcome === "passed") return "";
   return `${evidence.check.id}: ${observation.reason}${observation.detail === "" ? "" : ` (${observation.detail})`}`;
 }
 
-function down(scene: Scene, rule: string, accuser: Evidence | null): CheckVerdict {
-  return verdict(scene, "down", rule, accuser, true);
+function down(input: CheckInput, rule: string, failure: Evidence | null): CheckVerdict {
+  return verdict(input, "down", rule, failure, true);
 }
 
 function hold(
-  scene: Scene,
+  input: CheckInput,
   rule: string,
   isProbeWanted: boolean,
-  accuser: Evidence | null = null,
+  failure: Evidence | null = null,
 ): CheckVerdict {
-  return verdict(scene, "hold", rule, accuser, isProbeWanted);
+  return verdict(input, "hold", rule, failure, isProbeWanted);
 }
 
 function verdict(
-  scene: Scene,
+  input: CheckInput,
   state: CheckState,
   rule: string,
-  accuser: Evidence | null,
+  failure: Evidence | null,
   isProbeWanted: boolean,
 ): CheckVerdict {
-  const isAnswerable = isProbeWanted && scene.isOwnPossible;
+  const shouldProbe = isProbeWanted && input.isOwnPossible;
   const cause =
-    accuser === null || (isAnswering(accuser) && accuser.standing !== "degraded" && state !== "down")
+    failure === null || (isResponding(failure) && failure.status !== "degraded" && state !== "down")
       ? ""
-      : complaintText(accuser);
-  return { check: scene.check.id, state, rule, cause, isProbeWanted: isAnswerable };
+      : describeProblem(failure);
+  return { check: input.check.id, state, rule, cause, isProbeWanted: shouldProbe };
 }

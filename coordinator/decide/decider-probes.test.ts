@@ -27,7 +27,7 @@ function muteFleet(nodeCount: number): Decider {
       nodes.map((node) => aRecord(node, { state: "healthy" })),
     ),
     members: () => ["c1"],
-    agentBeside: () => AGENT,
+    localAgentOf: () => AGENT,
     zoneOf: () => "",
     mayProbe: () => true,
   };

@@ -50,7 +50,7 @@ function bench(setup: Setup = {}): Bench {
     coordinatorId: "c1",
     state,
     members: () => setup.members ?? ["c1"],
-    agentBeside: () => setup.agent ?? null,
+    localAgentOf: () => setup.agent ?? null,
     zoneOf: () => "",
     mayProbe: () => true,
   };
@@ -279,7 +279,7 @@ test("a thousand nodes that die at once are judged and cut in pieces, and all of
     coordinatorId: "c1",
     state,
     members: () => ["c1"],
-    agentBeside: () => null,
+    localAgentOf: () => null,
     zoneOf: () => "",
     mayProbe: () => true,
   };

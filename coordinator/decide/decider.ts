@@ -14,17 +14,17 @@ import type { NodeRecord } from "../state/model.js";
 import { CutQueue, isSameChange } from "./cut-queue.js";
 import type { Change } from "./cut-queue.js";
 import type { Evidence } from "./evidence.js";
-import { Knowledge } from "./knowledge.js";
-import { NodeJudge } from "./node-judge.js";
-import type { Judged } from "./node-judge.js";
+import { ReportStore } from "./knowledge.js";
+import { NodeEvaluator } from "./node-judge.js";
+import type { Evaluated } from "./node-judge.js";
 import { NodeTracker } from "./node-tracker.js";
 import type { TrackedNode } from "./node-tracker.js";
 import { PROBE_MS, ProbePlanner, scheduledNode } from "./probe-planner.js";
 import { tally } from "./tally.js";
 import type { Tally } from "./tally.js";
 import { committedOf, desiredChange, desiredState, isConclusivelyDown, transitionOf } from "./transitions.js";
-import { ownObserver } from "./world.js";
-import type { DeciderWorld, MemberVote, Now } from "./world.js";
+import { coordinatorObserverId } from "./world.js";
+import type { DeciderContext, MemberVote, DeciderTime } from "./world.js";
 
 export type ProbeWish = { readonly node: ScheduledNode; readonly durationMs: number };
 
@@ -40,7 +40,7 @@ export type DeciderStep = {
 };
 
 /** A node as it is judged at this moment. */
-export type NodeJudgement = Judged & {
+export type NodeJudgement = Evaluated & {
   readonly record: NodeRecord;
   readonly cluster: ClusterConfig;
   readonly tally: Tally;
@@ -60,9 +60,9 @@ const STALL_MS = 1_000;
 const AFTER_STALL_MS = 2_000;
 
 export class Decider {
-  readonly #world: DeciderWorld;
-  readonly #knowledge = new Knowledge();
-  readonly #judge: NodeJudge;
+  readonly #world: DeciderContext;
+  readonly #knowledge = new ReportStore();
+  readonly #judge: NodeEvaluator;
   readonly #tracker: NodeTracker;
   readonly #probes = new ProbePlanner(this.#knowledge);
   readonly #queue = new CutQueue();
@@ -74,12 +74,12 @@ export class Decider {
   #leaderSinceMs: number;
   #graceUntilMs = Number.NEGATIVE_INFINITY;
 
-  constructor(world: DeciderWorld, nowMs: number) {
+  constructor(world: DeciderContext, nowMs: number) {
     this.#world = world;
-    this.#judge = new NodeJudge(world, this.#knowledge);
+    this.#judge = new NodeEvaluator(world, this.#knowledge);
     this.#tracker = new NodeTracker(world, this.#knowledge, (key) => this.#queue.forget(key));
     this.#leaderSinceMs = nowMs;
-    this.#knowledge.found(ownObserver(world.coordinatorId), world.coordinatorId, nowMs);
+    this.#knowledge.onConnected(coordinatorObserverId(world.coordinatorId), world.coordinatorId, nowMs);
   }
 
   reports(observer: string, reports: readonly ObservationReport[], nowMs: number): void {
@@ -93,16 +93,16 @@ export class Decider {
   }
 
   heartbeat(observer: string, doubt: Pick<ObserverOverload, "level" | "cause">): void {
-    if (this.#knowledge.doubts(observer, doubt.level, doubt.cause)) this.#touchNodesOf(observer);
+    if (this.#knowledge.setOverload(observer, doubt.level, doubt.cause)) this.#touchNodesOf(observer);
   }
 
   observerFound(observer: string, bootId: string, nowMs: number): void {
-    this.#knowledge.found(observer, bootId, nowMs);
+    this.#knowledge.onConnected(observer, bootId, nowMs);
     this.#touchNodesOf(observer);
   }
 
   observerLost(observer: string, nowMs: number): void {
-    this.#knowledge.lost(observer, nowMs);
+    this.#knowledge.onDisconnected(observer, nowMs);
     this.#touchNodesOf(observer);
   }
 
@@ -160,7 +160,7 @@ export class Decider {
     this.#settle(transitions);
   }
 
-  tick({ nowMs }: Now): DeciderStep {
+  tick({ nowMs }: DeciderTime): DeciderStep {
     this.#noticeStall(nowMs);
     if (nowMs >= this.#tracker.nextSweepMs) this.#tracker.sweep(this.#dirty, nowMs);
     const probes: ProbeWish[] = [];
@@ -184,13 +184,13 @@ export class Decider {
   }
 
   /** Judges a node now, changing nothing. Null: no such node. */
-  judgement(node: NodeRef, { nowMs }: Now): NodeJudgement | null {
+  judgement(node: NodeRef, { nowMs }: DeciderTime): NodeJudgement | null {
     const key = nodeKey(node);
     const known = this.#find(key);
     if (known === null) return null;
     const { record, cluster } = known;
     const tracked = this.#tracker.nodes.get(key);
-    const judged = this.#judge.judge(record, cluster, tracked?.sinceMs ?? nowMs, nowMs);
+    const judged = this.#judge.evaluate(record, cluster, tracked?.sinceMs ?? nowMs, nowMs);
     const own = this.#judge.vote(record, judged);
     const others = tracked?.epoch === record.epoch ? this.#countedVotes(tracked, nowMs) : [];
     const votes = [own, ...others.filter((vote) => vote.ballot.voter !== own.ballot.voter)];
@@ -203,7 +203,7 @@ export class Decider {
   }
 
   /** What was heard of a node, without a judgement. */
-  evidenceOf(node: NodeRef, { nowMs }: Now): readonly Evidence[] {
+  evidenceOf(node: NodeRef, { nowMs }: DeciderTime): readonly Evidence[] {
     const known = this.#find(nodeKey(node));
     return known === null ? [] : this.#judge.evidenceOf(known.record, known.cluster, nowMs);
   }
@@ -227,7 +227,7 @@ export class Decider {
     if (known === null) return null;
     const { record, cluster } = known;
     const tracked = this.#tracker.track(key, record, nowMs);
-    const judged = this.#judge.judge(record, cluster, tracked.sinceMs, nowMs);
+    const judged = this.#judge.evaluate(record, cluster, tracked.sinceMs, nowMs);
     const { verdict } = judged;
     const own = this.#judge.vote(record, judged);
     tracked.votes.set(own.ballot.voter, { vote: own, atMs: nowMs });

@@ -1,95 +1,94 @@
-/** Weighs one observer's last word on one check: does it count now, and what does it say? */
+/** Classifies one observer's latest report on one check: whether it still counts, and what it shows. */
 import { ABSTAIN_LEVEL, freshnessMs, timeoutFactor } from "../../common/model/assignment.js";
 import type { CheckConfig } from "../../common/config/model.js";
 import type { BallotEvidence } from "../../common/model/decision.js";
 import type { NodeRole } from "../../common/model/node.js";
 import { isSilence } from "../../common/model/observation.js";
 import { isLoopbackHost } from "../../common/net/loopback.js";
-import type { CheckMemory, ObserverMemory } from "./knowledge.js";
+import type { CheckHistory, ObserverState } from "./knowledge.js";
 
-/** Where an observer stands: beside the node, on another host, or in this coordinator. */
-export type Role = "local" | "own" | "peer";
+/** `local`: the agent on the node's host. `own`: this coordinator. `peer`: an agent on another host. */
+export type ObserverRole = "local" | "own" | "peer";
 
-export type Standing =
+export type EvidenceStatus =
   /** Passed at least `rise` times in a row. */
   | "passing"
-  /** Alive but not for every use, at least `fall` times in a row. */
+  /** Degraded at least `fall` times in a row. */
   | "degraded"
-  /** Answers, but not yet often enough to say more. */
+  /** Passed or degraded, but fewer times in a row than the threshold. */
   | "settling"
   /** Failed, but fewer than `fall` times in a row. */
-  | "faltering"
+  | "suspect"
   /** Failed at least `fall` times in a row. */
   | "failing"
-  /** Does not count: the observer could not judge. */
+  /** Does not count: the observer could not evaluate the check. */
   | "inconclusive"
   /** Does not count: too old. */
   | "stale"
-  /** Does not count: from before the observer restarted. */
+  /** Does not count: reported before the observer restarted. */
   | "unverified"
-  /** Does not count: it heard nothing, and doubts that it hears anybody. */
+  /** Does not count: no response, but the observer may be isolated itself. */
   | "abstaining"
-  /** Does not count: the observer is away. */
+  /** Does not count: the observer is disconnected. */
   | "disconnected";
 
 export type Evidence = {
   readonly observer: string;
-  readonly role: Role;
+  readonly role: ObserverRole;
   readonly check: CheckConfig;
-  readonly memory: CheckMemory;
-  readonly standing: Standing;
-  /** Milliseconds since the check ended. */
+  readonly memory: CheckHistory;
+  readonly status: EvidenceStatus;
+  /** Time since the run ended. */
   readonly ageMs: number;
-  /** The next word should have come by now: holds what is, but no longer contradicts others. */
+  /** The next report is late. This one still holds the current state, but does not outweigh newer evidence. */
   readonly isOverdue: boolean;
-  /** Silence that a busy observer hears: it counts, but not against an answer that another one got. */
+  /** No response, seen by an overloaded observer. It is ignored if another observer gets a response. */
   readonly isWeak: boolean;
 };
 
-/** When the next word must have arrived: one missed turn is forgiven. */
-export function overdueMs(check: CheckConfig, doubtLevel: number): number {
-  return (2 * check.everyMs + check.timeoutMs) * timeoutFactor(doubtLevel);
+/** The age at which a report is overdue. One missed interval is tolerated. */
+export function overdueMs(check: CheckConfig, overloadLevel: number): number {
+  return (2 * check.everyMs + check.timeoutMs) * timeoutFactor(overloadLevel);
 }
 
-export function weigh(
-  seen: { readonly observer: string; readonly role: Role; readonly memory: CheckMemory },
+export function toEvidence(
+  source: { readonly observer: string; readonly role: ObserverRole; readonly memory: CheckHistory },
   check: CheckConfig,
-  observer: ObserverMemory,
+  observer: ObserverState,
   nowMs: number,
 ): Evidence {
-  const ageMs = Math.max(0, nowMs - seen.memory.report.takenAtMs);
-  const isFresh = ageMs <= freshnessMs(check, observer.doubtLevel);
+  const ageMs = Math.max(0, nowMs - source.memory.report.takenAtMs);
+  const isFresh = ageMs <= freshnessMs(check, observer.overloadLevel);
   return {
-    // Field by field: this runs for every word on every node, and copying an object whole costs several times as much.
-    observer: seen.observer,
-    role: seen.role,
-    memory: seen.memory,
+    // No object spread: this runs for every report on every node, and a spread costs several times as much.
+    observer: source.observer,
+    role: source.role,
+    memory: source.memory,
     check,
     ageMs,
-    standing: standingOf(seen.memory, check, observer, isFresh),
-    isOverdue: ageMs > overdueMs(check, observer.doubtLevel),
-    isWeak: observer.doubtLevel > 0 && isSilence(seen.memory.report.observation),
+    status: statusOf(source.memory, check, observer, isFresh),
+    isOverdue: ageMs > overdueMs(check, observer.overloadLevel),
+    isWeak: observer.overloadLevel > 0 && isSilence(source.memory.report.observation),
   };
 }
 
-/** Whether it counts at all. */
 export function isCounted(evidence: Evidence): boolean {
-  return isAnswering(evidence) || evidence.standing === "faltering" || evidence.standing === "failing";
+  return isResponding(evidence) || evidence.status === "suspect" || evidence.status === "failing";
 }
 
-export function isAnswering(evidence: Evidence): boolean {
-  const { standing } = evidence;
-  return standing === "passing" || standing === "degraded" || standing === "settling";
+export function isResponding(evidence: Evidence): boolean {
+  const { status } = evidence;
+  return status === "passing" || status === "degraded" || status === "settling";
 }
 
-/** Refused connections in a row, at least 100 ms apart, that make one observer's word strong. */
+/** Consecutive refused connections, at least 100 ms apart, that count towards a conclusive failure. */
 const REFUSALS_NEEDED = 2;
 
 export function isRefused(evidence: Evidence): boolean {
   return isCounted(evidence) && evidence.memory.report.refusals >= REFUSALS_NEEDED;
 }
 
-/** The evidence as it is kept in the log. */
+/** Converts evidence to the form that is stored in the replicated log. */
 export function toBallotEvidence(evidence: Evidence): BallotEvidence {
   const { report, exitedAtMs } = evidence.memory;
   const { observation } = report;
@@ -105,25 +104,25 @@ export function toBallotEvidence(evidence: Evidence): BallotEvidence {
     consecutive: report.consecutive,
     threshold: observation.outcome === "passed" ? evidence.check.rise : evidence.check.fall,
     isConclusive: exitedAtMs !== null || isRefused(evidence),
-    isAbstaining: evidence.standing === "abstaining" || observation.outcome === "inconclusive",
+    isAbstaining: evidence.status === "abstaining" || observation.outcome === "inconclusive",
   };
 }
 
-function standingOf(
-  memory: CheckMemory,
+function statusOf(
+  memory: CheckHistory,
   check: CheckConfig,
-  observer: ObserverMemory,
+  observer: ObserverState,
   isFresh: boolean,
-): Standing {
+): EvidenceStatus {
   if (!memory.isVerified) return "unverified";
   if (!isFresh) return "stale";
-  if (observer.doubtLevel >= ABSTAIN_LEVEL && isSilence(memory.report.observation)) return "abstaining";
+  if (observer.overloadLevel >= ABSTAIN_LEVEL && isSilence(memory.report.observation)) return "abstaining";
   if (!observer.isConnected) return "disconnected";
   switch (memory.report.observation.outcome) {
     case "inconclusive":
       return "inconclusive";
     case "failed":
-      return memory.report.consecutive >= check.fall ? "failing" : "faltering";
+      return memory.report.consecutive >= check.fall ? "failing" : "suspect";
     case "degraded":
       return memory.sameOutcome >= check.fall ? "degraded" : "settling";
     case "passed":
@@ -131,48 +130,47 @@ function standingOf(
   }
 }
 
-/** Words of observers that are away, or were asked to look no longer: nobody takes them back. */
-const PAST: ReadonlySet<Standing> = new Set(["stale", "unverified", "disconnected"]);
+/** Reports of observers that have disconnected or stopped checking. Nothing will update them. */
+const OUTDATED: ReadonlySet<EvidenceStatus> = new Set(["stale", "unverified", "disconnected"]);
 
-/** What is seen now; where nobody looks, what was seen last. */
-export function latestSeen(evidence: readonly Evidence[]): readonly Evidence[] {
-  const seen = evidence.filter(({ standing }) => !PAST.has(standing));
-  return seen.length > 0 ? seen : evidence;
+/** The current evidence, or the outdated evidence if there is no other. */
+export function currentEvidence(evidence: readonly Evidence[]): readonly Evidence[] {
+  const source = evidence.filter(({ status }) => !OUTDATED.has(status));
+  return source.length > 0 ? source : evidence;
 }
 
-const ROLES: readonly Role[] = ["local", "own", "peer"];
+const ROLES: readonly ObserverRole[] = ["local", "own", "peer"];
 
-/** Nearest observers first. */
 export function nearestFirst(evidence: readonly Evidence[]): readonly Evidence[] {
   return [...evidence].sort((a, b) => ROLES.indexOf(a.role) - ROLES.indexOf(b.role));
 }
 
 /**
- * What the service says that it is, and why it serves none of what a check asks for though it is well (empty: it
- * does). Of each check the nearest observer is believed; `info` asks for the role, others only meet it.
+ * The node's Redis role, and the reason why it is a standby (empty if it is not). For each check, the nearest observer
+ * decides. The `info` check takes precedence, because it queries the role and others only infer it.
  */
 export function roleOf(evidence: readonly Evidence[]): { role: NodeRole | null; standby: string } {
   const byCheck = new Map<string, Evidence>();
-  for (const each of nearestFirst(latestSeen(evidence))) {
+  for (const each of nearestFirst(currentEvidence(evidence))) {
     if (each.memory.facts["role"] !== undefined && !byCheck.has(each.check.id))
       byCheck.set(each.check.id, each);
   }
-  const told = [...byCheck.values()];
-  const role = (told.find(({ check }) => check.type === "info") ?? told[0])?.memory.facts["role"];
-  const standby = told.map(({ memory }) => memory.facts["standby"] ?? "").find((why) => why !== "") ?? "";
+  const reported = [...byCheck.values()];
+  const role = (reported.find(({ check }) => check.type === "info") ?? reported[0])?.memory.facts["role"];
+  const standby = reported.map(({ memory }) => memory.facts["standby"] ?? "").find((why) => why !== "") ?? "";
   return { role: role === "primary" || role === "replica" ? role : null, standby };
 }
 
 /**
- * Where the node's name leads: to where it was, while it answers there, so that a name with several addresses stays with
- * one. Hosts often have their own names in a file, with a loopback address that leads nobody else there: that counts
- * only where nobody knows better.
+ * The IP address to use for a node that has a host name. Keeps `known` while it responds, so that a name with several
+ * addresses does not flap. A loopback address is the last resort: /etc/hosts often maps a host's own name to one, which
+ * is useless to other hosts.
  */
-export function placeOf(evidence: readonly Evidence[], known: string | undefined): string | undefined {
-  const told = nearestFirst(evidence)
-    .filter(isAnswering)
+export function chooseNodeIp(evidence: readonly Evidence[], known: string | undefined): string | undefined {
+  const reported = nearestFirst(evidence)
+    .filter(isResponding)
     .flatMap(({ memory }) => memory.facts["ip"] ?? []);
-  const elsewhere = told.filter((ip) => !isLoopbackHost(ip));
-  const places = elsewhere.length > 0 ? elsewhere : told;
-  return known !== undefined && places.includes(known) ? known : (places[0] ?? known);
+  const routable = reported.filter((ip) => !isLoopbackHost(ip));
+  const candidates = routable.length > 0 ? routable : reported;
+  return known !== undefined && candidates.includes(known) ? known : (candidates[0] ?? known);
 }

@@ -1,37 +1,37 @@
-/** Says in words what this coordinator believes of a node, and what holds the committed state. */
+/** Explains this coordinator's verdict on a node to operators, and why the committed state differs from it. */
 import type { Ballot, BallotEvidence } from "../../common/model/decision.js";
 import type { NodeState } from "../../common/model/node.js";
 import type { Facts } from "../../common/model/observation.js";
 import type { NodeJudgement } from "./decider.js";
-import { latestSeen, nearestFirst, toBallotEvidence } from "./evidence.js";
+import { currentEvidence, nearestFirst, toBallotEvidence } from "./evidence.js";
 import type { Evidence } from "./evidence.js";
 import { SILENCE_MS } from "./tally.js";
 
-export type Explanation = {
+export type NodeExplanation = {
   readonly committed: NodeState;
-  /** What this coordinator's own evidence says now. */
+  /** The verdict from this coordinator's own evidence. */
   readonly verdict: NodeState;
   readonly cause: string;
-  /** The count of votes, in words. */
+  /** A description of the vote count. */
   readonly tally: string;
-  /** What keeps the committed state from following; empty when they agree. */
+  /** Why the committed state does not follow the verdict. Empty if they agree. */
   readonly hold: string;
   readonly ballots: readonly Ballot[];
 };
 
-export function explain(judgement: NodeJudgement): Explanation {
-  const { record, verdict, tally, votes } = judgement;
+export function explain(evaluation: NodeJudgement): NodeExplanation {
+  const { record, verdict, tally, votes } = evaluation;
   return {
     committed: record.state,
     verdict: verdict.state,
     cause: verdict.cause,
-    tally: tally.words,
-    hold: holdWords(judgement),
+    tally: tally.summary,
+    hold: describeHold(evaluation),
     ballots: votes.map((vote) => vote.ballot),
   };
 }
 
-export function holdWords({ record, verdict, tally, hold }: NodeJudgement): string {
+export function describeHold({ record, verdict, tally, hold }: NodeJudgement): string {
   if (tally.kind === "decided") {
     return tally.state === record.state ? "" : (hold ?? "the change is being committed");
   }
@@ -40,25 +40,25 @@ export function holdWords({ record, verdict, tally, hold }: NodeJudgement): stri
     const end = isUnknown
       ? ""
       : `; ${hold ?? `the node becomes unknown after ${SILENCE_MS / 1_000} s without results`}`;
-    return `${verdict.isInconclusive === true ? "" : `${tally.words}: `}${verdict.rule}${end}`;
+    return `${verdict.isInconclusive === true ? "" : `${tally.summary}: `}${verdict.rule}${end}`;
   }
-  return verdict.state === "unknown" ? verdict.rule : tally.words;
+  return verdict.state === "unknown" ? verdict.rule : tally.summary;
 }
 
 export function ballotEvidence(evidence: readonly Evidence[]): readonly BallotEvidence[] {
   return nearestFirst(evidence).map(toBallotEvidence);
 }
 
-/** What checks collected; where observers differ, the nearest is believed. */
+/** The facts from all checks. If observers disagree, the nearest one wins. */
 export function factsOf(evidence: readonly Evidence[]): Facts {
   return Object.assign(
     {},
-    ...[...nearestFirst(latestSeen(evidence))].reverse().map((each) => each.memory.facts),
+    ...[...nearestFirst(currentEvidence(evidence))].reverse().map((each) => each.memory.facts),
   ) as Facts;
 }
 
 export function warningsOf(evidence: readonly Evidence[]): readonly string[] {
-  const warnings = latestSeen(evidence).flatMap(({ memory }) => {
+  const warnings = currentEvidence(evidence).flatMap(({ memory }) => {
     const { observation } = memory.report;
     return "warnings" in observation ? (observation.warnings ?? []) : [];
   });

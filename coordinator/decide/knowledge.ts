@@ -1,132 +1,125 @@
-/**
- * What this coordinator heard, and from whom: the last report per node, observer and check. It judges
- * nothing. All times are this coordinator's monotonic milliseconds.
- */
+/** This coordinator's latest report per node, observer and check. All times are its monotonic milliseconds. */
 import { GroupedMap } from "../state/grouped-map.js";
 import { nodeKey } from "../../common/model/node.js";
 import type { NodeKey } from "../../common/model/node.js";
 import type { Facts, ObservationReport } from "../../common/model/observation.js";
 
-/** An agent, or this coordinator itself, as a source of observations. */
-export type ObserverMemory = {
+/** The state of an observer: an agent or this coordinator. */
+export type ObserverState = {
   readonly bootId: string;
   readonly isConnected: boolean;
-  /** When it (re)connected or was lost. */
+  /** When it last connected or disconnected. */
   readonly sinceMs: number;
-  /** 0 (sure of itself) to 8; from `ABSTAIN_LEVEL` on it does not count. */
-  readonly doubtLevel: number;
-  readonly doubtCause: string;
+  /** 0 (not overloaded) to 8. From `ABSTAIN_LEVEL` on, the observer's timeouts do not count. */
+  readonly overloadLevel: number;
+  readonly overloadCause: string;
 };
 
-/** One observer's last word on one check, with what led up to it. */
-export type CheckMemory = {
+/** One observer's latest report on one check, with a summary of the earlier ones. */
+export type CheckHistory = {
   readonly report: ObservationReport;
-  /** False after the observer restarted: from another life, until it has looked again. */
+  /** False from a restart of the observer until its next report. */
   readonly isVerified: boolean;
-  /** When the unbroken row of answers, or of failures, began. */
+  /** When the current streak of responses or failures began. */
   readonly sinceMs: number;
-  /** The same outcome in a row; `report.consecutive` counts passed and degraded together. */
+  /** Consecutive reports with the same outcome. `report.consecutive` counts passed and degraded together. */
   readonly sameOutcome: number;
-  /** When the unbroken row of refused connections began; null: not refused. */
+  /** When the current streak of refused connections began, if there is one. */
   readonly refusedSinceMs: number | null;
-  /** When the unbroken row of checks that found the server busy began; null: not busy. */
+  /** When the current streak of busy results began, if there is one. */
   readonly busySinceMs: number | null;
-  /** The newest facts; a report without any changes nothing about them. */
+  /** The latest facts. A report without facts leaves them unchanged. */
   readonly facts: Facts;
-  /** When the process was seen to have exited; null once it answered again. */
+  /** When the process was reported to have exited. Null again once the node responds. */
   readonly exitedAtMs: number | null;
 };
 
-/**
- * An older report than the one known is dropped. Receipt minus age is exact but for the way it
- * travelled, and this much of that is forgiven. Milliseconds.
- */
-const TRAVEL_SLACK_MS = 50;
+/** Out-of-order reports are dropped, with this tolerance: a report's time is inexact by its network delay. */
+const NETWORK_DELAY_MS = 50;
 
-const STRANGER: ObserverMemory = {
+const UNKNOWN_OBSERVER: ObserverState = {
   bootId: "",
   isConnected: false,
   sinceMs: Number.NEGATIVE_INFINITY,
-  doubtLevel: 0,
-  doubtCause: "",
+  overloadLevel: 0,
+  overloadCause: "",
 };
 
-type ByObserver = Map<string, Map<string, CheckMemory>>;
+type ByObserver = Map<string, Map<string, CheckHistory>>;
 
-/** Mutable and owned by one decider. */
-export class Knowledge {
-  readonly #observers = new Map<string, ObserverMemory>();
+export class ReportStore {
+  readonly #observers = new Map<string, ObserverState>();
   readonly #nodes = new Map<NodeKey, ByObserver>();
-  /** The same by observer and node. */
-  readonly #said = new GroupedMap<NodeKey, Map<string, CheckMemory>>();
-  readonly #doubtedAtMs = new Map<NodeKey, number>();
+  /** The same entries, indexed by observer and then node. */
+  readonly #byObserver = new GroupedMap<NodeKey, Map<string, CheckHistory>>();
+  readonly #overdueAtMs = new Map<NodeKey, number>();
 
-  /** Takes in one report. False: it is older than what is known, and changed nothing. */
+  /** Stores a report. Returns false and ignores it if it is older than the stored one. */
   receive(observer: string, report: ObservationReport): boolean {
     const key = nodeKey(report.node);
     if (report.isDoubt) {
-      this.#doubtedAtMs.set(key, report.takenAtMs);
+      this.#overdueAtMs.set(key, report.takenAtMs);
       return true;
     }
-    const byObserver = getOrAdd(this.#nodes, key, () => new Map<string, Map<string, CheckMemory>>());
-    const byCheck = getOrAdd(byObserver, observer, () => new Map<string, CheckMemory>());
+    const byObserver = getOrAdd(this.#nodes, key, () => new Map<string, Map<string, CheckHistory>>());
+    const byCheck = getOrAdd(byObserver, observer, () => new Map<string, CheckHistory>());
     const before = byCheck.get(report.check);
-    if (before === undefined) this.#said.set(observer, key, byCheck);
-    const isOld = before !== undefined && report.takenAtMs < before.report.takenAtMs - TRAVEL_SLACK_MS;
+    if (before === undefined) this.#byObserver.set(observer, key, byCheck);
+    const isOld = before !== undefined && report.takenAtMs < before.report.takenAtMs - NETWORK_DELAY_MS;
     if (isOld) return false;
-    byCheck.set(report.check, remember(before, report));
+    byCheck.set(report.check, updateHistory(before, report));
     return true;
   }
 
-  /** An observer is there. Another boot id means another process: what the last one said has to be seen again. */
-  found(observer: string, bootId: string, nowMs: number): void {
-    const before = this.#observers.get(observer) ?? STRANGER;
+  /** A new boot ID means that the observer restarted, which makes its earlier reports unverified. */
+  onConnected(observer: string, bootId: string, nowMs: number): void {
+    const before = this.#observers.get(observer) ?? UNKNOWN_OBSERVER;
     const isRestarted = before.bootId !== "" && before.bootId !== bootId;
     if (before.isConnected && !isRestarted) return;
-    const doubt = isRestarted ? { doubtLevel: 0, doubtCause: "" } : {};
-    this.#observers.set(observer, { ...before, ...doubt, bootId, isConnected: true, sinceMs: nowMs });
-    if (isRestarted) this.#distrust(observer);
+    const overload = isRestarted ? { doubtLevel: 0, doubtCause: "" } : {};
+    this.#observers.set(observer, { ...before, ...overload, bootId, isConnected: true, sinceMs: nowMs });
+    if (isRestarted) this.#markUnverified(observer);
   }
 
-  lost(observer: string, nowMs: number): void {
-    const before = this.#observers.get(observer) ?? STRANGER;
+  onDisconnected(observer: string, nowMs: number): void {
+    const before = this.#observers.get(observer) ?? UNKNOWN_OBSERVER;
     this.#observers.set(observer, { ...before, isConnected: false, sinceMs: nowMs });
   }
 
-  /** True when the change of its self-doubt can change a verdict. */
-  doubts(observer: string, level: number, cause: string): boolean {
-    const before = this.#observers.get(observer) ?? STRANGER;
-    if (before.doubtLevel === level && before.doubtCause === cause) return false;
-    this.#observers.set(observer, { ...before, doubtLevel: level, doubtCause: cause });
-    return before.doubtLevel !== level;
+  /** Returns whether the level changed, which can change verdicts. */
+  setOverload(observer: string, level: number, cause: string): boolean {
+    const before = this.#observers.get(observer) ?? UNKNOWN_OBSERVER;
+    if (before.overloadLevel === level && before.overloadCause === cause) return false;
+    this.#observers.set(observer, { ...before, overloadLevel: level, overloadCause: cause });
+    return before.overloadLevel !== level;
   }
 
-  observer(id: string): ObserverMemory {
-    return this.#observers.get(id) ?? STRANGER;
+  observer(id: string): ObserverState {
+    return this.#observers.get(id) ?? UNKNOWN_OBSERVER;
   }
 
-  /** Every observer's memory of a node's checks. */
-  of(key: NodeKey): ReadonlyMap<string, ReadonlyMap<string, CheckMemory>> {
-    return this.#nodes.get(key) ?? NOTHING;
+  /** A node's entries, by observer and check. */
+  of(key: NodeKey): ReadonlyMap<string, ReadonlyMap<string, CheckHistory>> {
+    return this.#nodes.get(key) ?? NO_REPORTS;
   }
 
-  /** When an observer last found a reply of this node overdue; minus infinity: never. */
-  doubtedAtMs(key: NodeKey): number {
-    return this.#doubtedAtMs.get(key) ?? Number.NEGATIVE_INFINITY;
+  /** When an observer last sent an early warning of an overdue response, or -Infinity. */
+  overdueAtMs(key: NodeKey): number {
+    return this.#overdueAtMs.get(key) ?? Number.NEGATIVE_INFINITY;
   }
 
   nodesOf(observer: string): readonly NodeKey[] {
-    return [...this.#said.of(observer).keys()];
+    return [...this.#byObserver.of(observer).keys()];
   }
 
-  /** The node left, or came back as another one. */
+  /** Call when a node is removed, or is added again with a new epoch. */
   forget(key: NodeKey): void {
     for (const observer of this.of(key).keys()) this.#drop(observer, key);
     this.#nodes.delete(key);
-    this.#doubtedAtMs.delete(key);
+    this.#overdueAtMs.delete(key);
   }
 
-  /** Drops what was said of a node before then, but for the last that anybody said. */
+  /** Drops a node's reports that are older than `beforeMs`, but always keeps the newest one. */
   forgetBefore(key: NodeKey, beforeMs: number): void {
     const byObserver = this.#nodes.get(key);
     if (byObserver === undefined) return;
@@ -140,7 +133,6 @@ export class Knowledge {
     }
   }
 
-  /** It was removed: what it said no longer counts. */
   forgetObserver(observer: string): void {
     this.#observers.delete(observer);
     for (const key of this.nodesOf(observer)) this.#drop(observer, key);
@@ -148,58 +140,57 @@ export class Knowledge {
 
   #drop(observer: string, key: NodeKey): void {
     this.#nodes.get(key)?.delete(observer);
-    this.#said.delete(observer, key);
+    this.#byObserver.delete(observer, key);
   }
 
-  #distrust(observer: string): void {
-    for (const byCheck of this.#said.of(observer).values()) {
+  #markUnverified(observer: string): void {
+    for (const byCheck of this.#byObserver.of(observer).values()) {
       for (const [check, memory] of byCheck) byCheck.set(check, { ...memory, isVerified: false });
     }
   }
 }
 
-const NOTHING: ReadonlyMap<string, ReadonlyMap<string, CheckMemory>> = new Map();
+const NO_REPORTS: ReadonlyMap<string, ReadonlyMap<string, CheckHistory>> = new Map();
 
-/** passed and degraded answer; failed does not; inconclusive is neither. */
-export function isAnswer(report: ObservationReport): boolean {
+export function hasResponded(report: ObservationReport): boolean {
   return report.observation.outcome === "passed" || report.observation.outcome === "degraded";
 }
 
-function remember(before: CheckMemory | undefined, report: ObservationReport): CheckMemory {
+function updateHistory(before: CheckHistory | undefined, report: ObservationReport): CheckHistory {
   const known = before?.isVerified === true ? before : undefined;
-  const isRowUnbroken =
+  const isSameStreak =
     known !== undefined &&
-    isAnswer(known.report) === isAnswer(report) &&
+    hasResponded(known.report) === hasResponded(report) &&
     report.consecutive > known.report.consecutive;
   const isSameOutcome = known?.report.observation.outcome === report.observation.outcome;
-  const wasAnother = known !== undefined && !isSameOutcome;
+  const hasOutcomeChanged = known !== undefined && !isSameOutcome;
   return {
     report,
     isVerified: true,
-    sinceMs: isRowUnbroken ? known.sinceMs : report.takenAtMs,
-    sameOutcome: wasAnother
+    sinceMs: isSameStreak ? known.sinceMs : report.takenAtMs,
+    sameOutcome: hasOutcomeChanged
       ? 1
-      : isRowUnbroken
+      : isSameStreak
         ? known.sameOutcome + report.consecutive - known.report.consecutive
         : report.consecutive,
     refusedSinceMs: report.refusals === 0 ? null : (known?.refusedSinceMs ?? report.takenAtMs),
-    busySinceMs: busyTime(isRowUnbroken ? known : undefined, report),
+    busySinceMs: busyTime(isSameStreak ? known : undefined, report),
     facts: report.observation.facts ?? known?.facts ?? {},
     exitedAtMs: exitTime(known, report),
   };
 }
 
 function busyTime(
-  known: CheckMemory | undefined,
+  known: CheckHistory | undefined,
   { observation, takenAtMs }: ObservationReport,
 ): number | null {
   if (observation.outcome !== "degraded" || observation.reason !== "busy") return null;
   return known?.busySinceMs ?? takenAtMs - observation.latencyMs;
 }
 
-/** A death is told once; it stays true until the node answers. */
-function exitTime(known: CheckMemory | undefined, report: ObservationReport): number | null {
-  if (isAnswer(report)) return null;
+/** An exit is reported once, and remains valid until the node responds. */
+function exitTime(known: CheckHistory | undefined, report: ObservationReport): number | null {
+  if (hasResponded(report)) return null;
   return known?.exitedAtMs ?? (report.hasProcessExited ? report.takenAtMs : null);
 }
 

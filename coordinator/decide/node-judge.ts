@@ -1,64 +1,64 @@
-/** Puts together what was heard of one node, and judges it. */
+/** Collects the stored reports on one node as evidence, and derives this coordinator's verdict and vote. */
 import type { CheckConfig, ClusterConfig } from "../../common/config/model.js";
 import { PROCESS_CHECK, freshnessMs } from "../../common/model/assignment.js";
 import { nodeKey } from "../../common/model/node.js";
 import type { NodeRecord } from "../state/model.js";
-import { toBallotEvidence, weigh } from "./evidence.js";
-import type { Evidence, Role } from "./evidence.js";
-import type { Knowledge } from "./knowledge.js";
-import { judge, judgeUnchecked } from "./verdict.js";
+import { toBallotEvidence, toEvidence } from "./evidence.js";
+import type { Evidence, ObserverRole } from "./evidence.js";
+import type { ReportStore } from "./knowledge.js";
+import { evaluateNode, evaluateUnchecked } from "./verdict.js";
 import type { Verdict } from "./verdict.js";
-import { ownObserver } from "./world.js";
-import type { DeciderWorld, MemberVote } from "./world.js";
+import { coordinatorObserverId } from "./world.js";
+import type { DeciderContext, MemberVote } from "./world.js";
 
-export type Judged = {
+export type Evaluated = {
   readonly evidence: readonly Evidence[];
   readonly verdict: Verdict;
 };
 
-export class NodeJudge {
-  readonly #world: DeciderWorld;
-  readonly #knowledge: Knowledge;
+export class NodeEvaluator {
+  readonly #context: DeciderContext;
+  readonly #reports: ReportStore;
 
-  constructor(world: DeciderWorld, knowledge: Knowledge) {
-    this.#world = world;
-    this.#knowledge = knowledge;
+  constructor(context: DeciderContext, reports: ReportStore) {
+    this.#context = context;
+    this.#reports = reports;
   }
 
   /** `knownSinceMs`: when this coordinator first saw the node in the state. */
-  judge(record: NodeRecord, cluster: ClusterConfig, knownSinceMs: number, nowMs: number): Judged {
-    const agent = this.#world.agentBeside(record);
+  evaluate(record: NodeRecord, cluster: ClusterConfig, knownSinceMs: number, nowMs: number): Evaluated {
+    const agent = this.#context.localAgentOf(record);
     const evidence = this.evidenceOf(record, cluster, nowMs, agent);
     if (cluster.checks.length === 0) {
       const { declaredBy } = record;
       const isReturnAwaited =
         record.state === "down" &&
         declaredBy !== null &&
-        (!this.#knowledge.observer(declaredBy).isConnected ||
-          this.#isExpected(declaredBy, PROCESS_CHECK, evidence, knownSinceMs, nowMs));
+        (!this.#reports.observer(declaredBy).isConnected ||
+          this.#isReportExpected(declaredBy, PROCESS_CHECK, evidence, knownSinceMs, nowMs));
       const isPassing = cluster.passWithoutChecks;
-      return { evidence, verdict: judgeUnchecked(evidence, { isPassing, isReturnAwaited }) };
+      return { evidence, verdict: evaluateUnchecked(evidence, { isPassing, isReturnAwaited }) };
     }
-    const verdict = judge(evidence, {
+    const verdict = evaluateNode(evidence, {
       cluster,
-      memberCount: this.#world.members().length,
-      mayProbe: this.#world.mayProbe(record),
+      memberCount: this.#context.members().length,
+      mayProbe: this.#context.mayProbe(record),
       isLocalExpected: (check) =>
-        agent !== null && this.#isExpected(agent, check, evidence, knownSinceMs, nowMs),
+        agent !== null && this.#isReportExpected(agent, check, evidence, knownSinceMs, nowMs),
     });
     return { evidence, verdict };
   }
 
-  vote(record: NodeRecord, { evidence, verdict }: Judged): MemberVote {
+  vote(record: NodeRecord, { evidence, verdict }: Evaluated): MemberVote {
     return {
       epoch: record.epoch,
-      policyRevision: this.#world.state.config.revision,
+      policyRevision: this.#context.state.config.revision,
       verdict: verdict.state,
       isInformed: verdict.isInformed,
       isConclusive: verdict.isConclusive,
       cause: verdict.cause,
       ballot: {
-        voter: this.#world.coordinatorId,
+        voter: this.#context.coordinatorId,
         verdict: verdict.state,
         rule: verdict.rule,
         evidence: evidence.map(toBallotEvidence),
@@ -70,45 +70,46 @@ export class NodeJudge {
     record: NodeRecord,
     cluster: ClusterConfig,
     nowMs: number,
-    agent = this.#world.agentBeside(record),
+    agent = this.#context.localAgentOf(record),
   ): readonly Evidence[] {
-    const heard = this.#knowledge.of(nodeKey(record));
+    const byObserver = this.#reports.of(nodeKey(record));
     const checks = cluster.checks.length > 0 ? cluster.checks : [PROCESS_CHECK];
     const found: Evidence[] = [];
-    for (const [id, byCheck] of heard) {
+    for (const [id, byCheck] of byObserver) {
       const role = this.#roleOf(id, agent);
-      const observer = this.#knowledge.observer(id);
+      const observer = this.#reports.observer(id);
       for (const check of checks) {
         const memory = byCheck.get(check.id);
-        if (memory !== undefined) found.push(weigh({ observer: id, role, memory }, check, observer, nowMs));
+        if (memory !== undefined)
+          found.push(toEvidence({ observer: id, role, memory }, check, observer, nowMs));
       }
     }
     return found;
   }
 
-  #roleOf(observer: string, agent: string | null): Role {
-    if (observer === ownObserver(this.#world.coordinatorId)) return "own";
+  #roleOf(observer: string, agent: string | null): ObserverRole {
+    if (observer === coordinatorObserverId(this.#context.coordinatorId)) return "own";
     return observer === agent ? "local" : "peer";
   }
 
-  /** An agent that just came, or just learnt of the node, is given time for its first word. */
-  #isExpected(
+  /** Whether to wait for the agent's report. It gets time for the first one after it connects or the node is added. */
+  #isReportExpected(
     agent: string,
     check: CheckConfig,
     evidence: readonly Evidence[],
     knownSinceMs: number,
     nowMs: number,
   ): boolean {
-    const observer = this.#knowledge.observer(agent);
+    const observer = this.#reports.observer(agent);
     if (!observer.isConnected) return false;
-    const word = evidence.find((each) => each.observer === agent && each.check.id === check.id);
-    if (word?.standing === "inconclusive" || word?.standing === "abstaining") return false;
-    if (word !== undefined && word.standing !== "unverified") return !word.isOverdue;
-    return nowMs - Math.max(observer.sinceMs, knownSinceMs) < freshnessMs(check, observer.doubtLevel);
+    const report = evidence.find((each) => each.observer === agent && each.check.id === check.id);
+    if (report?.status === "inconclusive" || report?.status === "abstaining") return false;
+    if (report !== undefined && report.status !== "unverified") return !report.isOverdue;
+    return nowMs - Math.max(observer.sinceMs, knownSinceMs) < freshnessMs(check, observer.overloadLevel);
   }
 }
 
-/** Nodes that a coordinator looks at all the time: nobody else does, or they are not well and it must see their return. */
-export function isOwnDuty(record: NodeRecord, hasConnectedAgent: boolean): boolean {
+/** Whether the coordinator checks a node continuously: it has no agent, or its recovery must be detected. */
+export function isCheckedByCoordinator(record: NodeRecord, hasConnectedAgent: boolean): boolean {
   return !hasConnectedAgent || record.state === "down" || record.state === "degraded";
 }

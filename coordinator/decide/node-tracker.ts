@@ -2,9 +2,9 @@
 import { ABSTAIN_LEVEL, freshnessMs } from "../../common/model/assignment.js";
 import type { NodeKey } from "../../common/model/node.js";
 import type { NodeRecord } from "../state/model.js";
-import type { Knowledge } from "./knowledge.js";
+import type { ReportStore } from "./knowledge.js";
 import type { Verdict } from "./verdict.js";
-import type { DeciderWorld, MemberVote } from "./world.js";
+import type { DeciderContext, MemberVote } from "./world.js";
 
 /** Times are monotonic milliseconds. */
 export type TrackedNode = {
@@ -22,25 +22,25 @@ export type TrackedNode = {
   dueMs: number;
 };
 
-/** A node whose verdict differs from its committed state is evaluated this often. Milliseconds. */
+/** A node whose verdict differs from its committed state is evaluated this often. */
 const SWEEP_MS = 250;
 /** The same for a stable node, whose verdict and state agree. */
 export const STABLE_SWEEP_MS = 1_500;
 /** The most nodes per millisecond that are evaluated while they are stable or lack evidence. */
 const SWEPT_PER_MS = 5;
-/** The last report of an observer that left, or probed only once, appears in no ballot after this time. Milliseconds. */
+/** How long ballots include the last report of an observer that left or probed only once. */
 const REPORT_RETENTION_MS = 600_000;
 
 export class NodeTracker {
-  readonly #world: DeciderWorld;
-  readonly #knowledge: Knowledge;
+  readonly #context: DeciderContext;
+  readonly #reports: ReportStore;
   readonly #onRemoved: (key: NodeKey) => void;
   readonly #nodes = new Map<NodeKey, TrackedNode>();
   #nextSweepMs = -Infinity;
 
-  constructor(world: DeciderWorld, knowledge: Knowledge, onRemoved: (key: NodeKey) => void) {
-    this.#world = world;
-    this.#knowledge = knowledge;
+  constructor(context: DeciderContext, reports: ReportStore, onRemoved: (key: NodeKey) => void) {
+    this.#context = context;
+    this.#reports = reports;
     this.#onRemoved = onRemoved;
   }
 
@@ -74,7 +74,7 @@ export class NodeTracker {
   /** Adds the nodes that are due to `due`, and drops removed nodes and old reports. */
   sweep(due: Set<NodeKey>, nowMs: number): void {
     this.#nextSweepMs = nowMs + SWEEP_MS;
-    const { nodes } = this.#world.state;
+    const { nodes } = this.#context.state;
     if (this.#nodes.size !== nodes.size) {
       for (const [key, record] of nodes) this.track(key, record, nowMs);
       for (const [key, tracked] of this.#nodes) if (!nodes.has(key)) tracked.dueMs = nowMs;
@@ -88,11 +88,10 @@ export class NodeTracker {
         continue;
       }
       due.add(key);
-      this.#knowledge.forgetBefore(key, nowMs - this.#retentionMs(record));
+      this.#reports.forgetBefore(key, nowMs - this.#retentionMs(record));
     }
   }
 
-  /** Sets the time of the next evaluation. */
   reschedule(tracked: TrackedNode, record: NodeRecord, verdict: Verdict, nowMs: number): void {
     const isStable = verdict.state === record.state;
     const spreadMs = !isStable && verdict.isInformed ? 0 : this.#nodes.size / SWEPT_PER_MS;
@@ -115,12 +114,12 @@ export class NodeTracker {
 
   /** A report is kept at least as long as it counts as fresh. */
   #retentionMs({ cluster }: NodeRecord): number {
-    const checks = this.#world.state.config.value.clusters[cluster]?.checks ?? [];
+    const checks = this.#context.state.config.value.clusters[cluster]?.checks ?? [];
     return Math.max(REPORT_RETENTION_MS, ...checks.map((check) => freshnessMs(check, ABSTAIN_LEVEL)));
   }
 
   #forget(key: NodeKey): void {
-    this.#knowledge.forget(key);
+    this.#reports.forget(key);
     this.#onRemoved(key);
   }
 }

@@ -3,14 +3,13 @@ import type { ClusterConfig } from "../../common/config/model.js";
 import type { ScheduledNode } from "../../common/model/assignment.js";
 import type { NodeKey } from "../../common/model/node.js";
 import type { NodeRecord } from "../state/model.js";
-import type { Knowledge } from "./knowledge.js";
+import type { ReportStore } from "./knowledge.js";
 import { STABLE_SWEEP_MS } from "./node-tracker.js";
 import type { TrackedNode } from "./node-tracker.js";
 import type { Verdict } from "./verdict.js";
 
-/** The duration of a probe. Milliseconds. */
 export const PROBE_MS = 5_000;
-/** A probe that is still needed is renewed this long before it ends. Milliseconds. */
+/** A probe that is still needed is renewed this long before it ends. */
 const RENEW_MS = 1_000;
 /**
  * The most nodes that are probed concurrently only because no observer reports on them. When the agents on an
@@ -21,20 +20,20 @@ const SILENT_PROBES_MAX = 64;
 const SILENT_COOLDOWN_MS = 30_000;
 
 export class ProbePlanner {
-  readonly #knowledge: Knowledge;
+  readonly #reports: ReportStore;
   /** The occupied slots for silent nodes, with the end of each probe. */
   readonly #silentProbes = new Map<NodeKey, number>();
   /** When a silent node last found all slots occupied. */
   #fullAtMs = -Infinity;
 
-  constructor(knowledge: Knowledge) {
-    this.#knowledge = knowledge;
+  constructor(reports: ReportStore) {
+    this.#reports = reports;
   }
 
   /** Returns whether to start or renew a probe of the node now, and if so records it. */
   claim(key: NodeKey, tracked: TrackedNode, verdict: Verdict, nowMs: number): boolean {
     if (tracked.probedUntilMs - nowMs > RENEW_MS) return false;
-    const isSuspected = verdict.isAccused || nowMs - this.#knowledge.doubtedAtMs(key) < RENEW_MS;
+    const isSuspected = verdict.isAccused || nowMs - this.#reports.overdueAtMs(key) < RENEW_MS;
     const isGranted = isSuspected || (verdict.isProbeWanted && this.#takeSilentSlot(key, tracked, nowMs));
     if (isGranted) tracked.probedUntilMs = nowMs + PROBE_MS;
     return isGranted;

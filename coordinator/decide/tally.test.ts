@@ -2,10 +2,10 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { NodeState } from "../../common/model/node.js";
 import { downQuorum, tally, upQuorum } from "./tally.js";
-import type { Vote } from "./tally.js";
+import type { TallyVote } from "./tally.js";
 import { fc } from "../../test/support/properties.js";
 
-function votes(...states: readonly NodeState[]): readonly Vote[] {
+function votes(...states: readonly NodeState[]): readonly TallyVote[] {
   return states.map((verdict) => ({ verdict, isInformed: verdict !== "unknown" }));
 }
 
@@ -18,13 +18,13 @@ function outcome(
   return counted.kind === "decided" ? counted.state : counted.kind;
 }
 
-test("quorums count over the configured members, whoever answers", () => {
+test("quorums are based on all configured coordinators, not on those that voted", () => {
   assert.equal(outcome(["down"], "majority", 3), "silent");
   assert.equal(outcome(["down", "down"], "majority", 3), "down");
   assert.equal(outcome(["down", "healthy", "healthy"], "majority", 3), "healthy");
 });
 
-test("policies: any, all, and a number", () => {
+test("the quorum policy can be any, all or a number", () => {
   assert.equal(outcome(["down", "healthy", "healthy"], "any", 3), "down");
   assert.equal(outcome(["healthy", "healthy", "unknown"], "any", 3), "hold");
   assert.equal(outcome(["down", "down", "healthy"], "all", 3), "healthy");
@@ -32,17 +32,17 @@ test("policies: any, all, and a number", () => {
   assert.equal(outcome(["down"], 9, 1), "down");
 });
 
-test("neither quorum reached, or a tie: the state is held", () => {
+test("the state is held if neither quorum is reached, and a tie of two coordinators is healthy", () => {
   assert.equal(outcome(["down", "healthy"], "majority", 2), "healthy");
   assert.equal(outcome(["down", "down", "healthy", "healthy", "unknown"], "majority", 5), "hold");
 });
 
-test("down and degraded votes together take a node out of use", () => {
+test("down and degraded votes together mark a node degraded", () => {
   assert.equal(outcome(["down", "degraded", "healthy"], "majority", 3), "degraded");
   assert.equal(outcome(["degraded"], "majority", 1), "degraded");
 });
 
-test("no quorum of voters with evidence is silence, not a verdict", () => {
+test("the tally is silent if fewer than a majority of voters have evidence", () => {
   assert.equal(outcome(["unknown"], "majority", 1), "silent");
   assert.equal(tally([{ verdict: "unknown", isInformed: true }], "majority", 1).kind, "hold");
 });

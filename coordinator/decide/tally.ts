@@ -4,23 +4,22 @@ import type { PolicyConfig } from "../../common/config/model.js";
 import type { NodeState } from "../../common/model/node.js";
 import { counted } from "../../common/text/plural.js";
 
-export type Vote = {
+export type TallyVote = {
   readonly verdict: NodeState;
-  /** The voter had fresh evidence, whatever it made of it. */
+  /** The voter had fresh evidence, even if its verdict is `unknown`. */
   readonly isInformed: boolean;
 };
 
 export type Tally =
-  | { readonly kind: "decided"; readonly state: Exclude<NodeState, "unknown">; readonly words: string }
-  /** The committed state stays. */
-  | { readonly kind: "hold"; readonly words: string }
-  /** So few voters have evidence that nobody can say; after `SILENCE_MS` the node is unknown. */
-  | { readonly kind: "silent"; readonly words: string };
+  | { readonly kind: "decided"; readonly state: Exclude<NodeState, "unknown">; readonly summary: string }
+  /** Neither quorum is reached, so the committed state stays. */
+  | { readonly kind: "hold"; readonly summary: string }
+  /** Fewer than a majority of coordinators have evidence. After `SILENCE_MS` the node becomes unknown. */
+  | { readonly kind: "silent"; readonly summary: string };
 
-/** Without a quorum of votes for this long a node becomes unknown. Milliseconds. */
 export const SILENCE_MS = 10_000;
 
-/** Votes that make a node down, over the configured members. */
+/** Votes needed to mark a node down. `memberCount` includes unreachable coordinators. */
 export function downQuorum(policy: PolicyConfig["quorum"], memberCount: number): number {
   switch (policy) {
     case "majority":
@@ -34,16 +33,20 @@ export function downQuorum(policy: PolicyConfig["quorum"], memberCount: number):
   }
 }
 
-/** So many that "down" and "healthy" can never both be reached. */
+/** Votes needed to mark a node healthy, chosen so that both quorums can never be reached together. */
 export function upQuorum(policy: PolicyConfig["quorum"], memberCount: number): number {
   return memberCount - downQuorum(policy, memberCount) + 1;
 }
 
 /**
- * `votes` may be fewer than the members: who is silent counts for nobody, but is counted.
- * Down and degraded votes add up: a node that some find dead and others impaired is not healthy.
+ * Quorums are based on `memberCount`, even if some coordinators have not voted. Down votes also count towards degraded,
+ * because a node with a mix of both is not healthy.
  */
-export function tally(votes: readonly Vote[], policy: PolicyConfig["quorum"], memberCount: number): Tally {
+export function tally(
+  votes: readonly TallyVote[],
+  policy: PolicyConfig["quorum"],
+  memberCount: number,
+): Tally {
   const count = (state: NodeState): number => votes.filter((vote) => vote.verdict === state).length;
   const down = count("down");
   const bad = down + count("degraded");
@@ -68,13 +71,13 @@ export function tally(votes: readonly Vote[], policy: PolicyConfig["quorum"], me
   if (informed < downQuorum("majority", memberCount)) {
     return {
       kind: "silent",
-      words: `recent check results on only ${informed} of ${counted(memberCount, "coordinator")}`,
+      summary: `recent check results on only ${informed} of ${counted(memberCount, "coordinator")}`,
     };
   }
-  const words = `no quorum: ${down} down, ${bad - down} degraded and ${healthy} healthy of ${counted(memberCount, "vote")}; down needs ${needed}, healthy needs ${neededUp}`;
-  return { kind: "hold", words };
+  const summary = `no quorum: ${down} down, ${bad - down} degraded and ${healthy} healthy of ${counted(memberCount, "vote")}; down needs ${needed}, healthy needs ${neededUp}`;
+  return { kind: "hold", summary };
 }
 
-function decided(state: Exclude<NodeState, "unknown">, words: string): Tally {
-  return { kind: "decided", state, words };
+function decided(state: Exclude<NodeState, "unknown">, summary: string): Tally {
+  return { kind: "decided", state, summary };
 }

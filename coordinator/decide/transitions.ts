@@ -5,11 +5,11 @@ import { isForeignNode } from "../state/failover/failovers.js";
 import { allows } from "../state/features.js";
 import type { NodeRecord } from "../state/model.js";
 import type { Change } from "./cut-queue.js";
-import { placeOf, roleOf } from "./evidence.js";
-import type { Judged } from "./node-judge.js";
+import { chooseNodeIp, roleOf } from "./evidence.js";
+import type { Evaluated } from "./node-judge.js";
 import { SILENCE_MS } from "./tally.js";
 import type { Tally } from "./tally.js";
-import type { DeciderWorld, MemberVote } from "./world.js";
+import type { DeciderContext, MemberVote } from "./world.js";
 
 /** If a second primary were committed with that role, clients would be sent to it for writes. */
 const ANOTHER_PRIMARY = {
@@ -25,11 +25,11 @@ export function desiredState(record: NodeRecord, tally: Tally, silentMs: number)
 
 /** Includes the role and IP address that checks report, and whether a failure is conclusive, which matters in panic mode. */
 export function desiredChange(
-  state: DeciderWorld["state"],
+  state: DeciderContext["state"],
   record: NodeRecord,
   to: NodeState,
   votes: readonly MemberVote[],
-  { evidence, verdict }: Judged,
+  { evidence, verdict }: Evaluated,
 ): Change {
   const isConclusive =
     isConclusivelyDown(to, votes) || (to === "down" && to === record.state && record.isConclusive);
@@ -40,7 +40,7 @@ export function desiredChange(
     reported.role === "primary" && record.role === null && isForeignNode(state, record);
   const { role, standby } = isAnotherPrimary ? ANOTHER_PRIMARY : reported;
   const followsIp = (to === "healthy" || to === "degraded") && allows(state, "places");
-  const ip = followsIp ? placeOf(evidence, record.ip) : record.ip;
+  const ip = followsIp ? chooseNodeIp(evidence, record.ip) : record.ip;
   // A transition can set a role but cannot clear it, so a change to no role would be proposed forever.
   return { to, isConclusive, role: role ?? record.role, standby, ip };
 }

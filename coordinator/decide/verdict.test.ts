@@ -1,8 +1,7 @@
-/** The decision model's "what must hold, case by case", and the rules around them. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { NodeJudgement } from "./decider.js";
-import { holdWords } from "./explain.js";
+import { describeHold } from "./explain.js";
 import { ABSTAIN_LEVEL } from "../../common/model/assignment.js";
 import type { CheckConfig } from "../../common/config/model.js";
 import type { Observation, ObservationReport } from "../../common/model/observation.js";
@@ -17,67 +16,69 @@ import {
   aNode,
   aReport,
 } from "../../test/support/decision-fixtures.js";
-import { weigh } from "./evidence.js";
-import type { Evidence, Role } from "./evidence.js";
-import { Knowledge } from "./knowledge.js";
-import { judge, judgeUnchecked } from "./verdict.js";
+import { toEvidence } from "./evidence.js";
+import type { Evidence, ObserverRole } from "./evidence.js";
+import { ReportStore } from "./knowledge.js";
+import { evaluateNode, evaluateUnchecked } from "./verdict.js";
 import type { Verdict } from "./verdict.js";
 
 const NOW_MS = 100_000;
 const NODE = aNode(1);
 
-type Word = {
-  readonly role: Role;
+type Observed = {
+  readonly role: ObserverRole;
   readonly name?: string;
   readonly sees: Observation;
   readonly times?: number;
-  /** Age of the last look; looks are 1 s apart. */
+  /** Age of the last report. Reports are 1 s apart. */
   readonly ageMs?: number;
   readonly report?: Partial<ObservationReport>;
   readonly check?: CheckConfig;
-  readonly doubtLevel?: number;
-  readonly isAway?: boolean;
+  readonly overloadLevel?: number;
+  readonly isDisconnected?: boolean;
 };
 
-function evidence(words: readonly Word[]): readonly Evidence[] {
-  return words.map((word) => {
-    const knowledge = new Knowledge();
-    const check = word.check ?? aCheck();
-    const observer = word.name ?? word.role;
-    knowledge.found(observer, "boot", 0);
-    const times = word.times ?? 3;
-    for (let look = 1; look <= times; look++) {
-      const takenAtMs = NOW_MS - (word.ageMs ?? 100) - (times - look) * 1_000;
-      const more = look === times ? word.report : {};
-      knowledge.receive(
+function evidence(observers: readonly Observed[]): readonly Evidence[] {
+  return observers.map((observed) => {
+    const store = new ReportStore();
+    const check = observed.check ?? aCheck();
+    const observer = observed.name ?? observed.role;
+    store.onConnected(observer, "boot", 0);
+    const times = observed.times ?? 3;
+    for (let run = 1; run <= times; run++) {
+      const takenAtMs = NOW_MS - (observed.ageMs ?? 100) - (times - run) * 1_000;
+      const more = run === times ? observed.report : {};
+      store.receive(
         observer,
-        aReport(NODE, word.sees, takenAtMs, { check: check.id, consecutive: look, ...more }),
+        aReport(NODE, observed.sees, takenAtMs, { check: check.id, consecutive: run, ...more }),
       );
     }
-    if (word.doubtLevel !== undefined) knowledge.doubts(observer, word.doubtLevel, "busy");
-    if (word.isAway === true) knowledge.lost(observer, NOW_MS);
-    const memory = knowledge.of("web/10.0.0.1:80").get(observer)?.get(check.id);
+    if (observed.overloadLevel !== undefined) store.setOverload(observer, observed.overloadLevel, "busy");
+    if (observed.isDisconnected === true) store.onDisconnected(observer, NOW_MS);
+    const memory = store.of("web/10.0.0.1:80").get(observer)?.get(check.id);
     assert.ok(memory);
-    return weigh({ observer, role: word.role, memory }, check, knowledge.observer(observer), NOW_MS);
+    return toEvidence({ observer, role: observed.role, memory }, check, store.observer(observer), NOW_MS);
   });
 }
 
-type Around = { checks?: readonly CheckConfig[]; isLocalExpected?: boolean; memberCount?: number };
+type Context = { checks?: readonly CheckConfig[]; isLocalExpected?: boolean; memberCount?: number };
 
-function judged(words: readonly Word[], around: Around = {}): Verdict {
-  const hasLocal = words.some((word) => word.role === "local" && word.isAway !== true);
-  return judge(evidence(words), {
-    cluster: { checks: around.checks ?? [aCheck()] },
-    isLocalExpected: () => around.isLocalExpected ?? hasLocal,
-    memberCount: around.memberCount ?? 1,
+function verdictFor(observers: readonly Observed[], context: Context = {}): Verdict {
+  const hasLocal = observers.some(
+    (observed) => observed.role === "local" && observed.isDisconnected !== true,
+  );
+  return evaluateNode(evidence(observers), {
+    cluster: { checks: context.checks ?? [aCheck()] },
+    isLocalExpected: () => context.isLocalExpected ?? hasLocal,
+    memberCount: context.memberCount ?? 1,
     mayProbe: true,
   });
 }
 
 const REFUSED_TWICE = { report: { refusals: 2 }, sees: REFUSED, times: 2 };
 
-test("a process that exited is down for certain, on the agent's word alone", () => {
-  const verdict = judged([
+test("a process exit is conclusive on the local agent's report alone", () => {
+  const verdict = verdictFor([
     { role: "local", sees: REFUSED, times: 1, report: { hasProcessExited: true } },
     { role: "own", sees: PASSED, ageMs: 2_000 },
   ]);
@@ -87,8 +88,8 @@ test("a process that exited is down for certain, on the agent's word alone", () 
   assert.match(verdict.rule, /process exited and its port is closed, reported by local/);
 });
 
-test("an answer after the exit refutes it: a supervisor has restarted the service", () => {
-  const verdict = judged([
+test("a later response refutes an exit, because a supervisor has restarted the service", () => {
+  const verdict = verdictFor([
     { role: "local", sees: REFUSED, times: 1, ageMs: 500, report: { hasProcessExited: true } },
     { role: "own", sees: PASSED, times: 2, ageMs: 50 },
   ]);
@@ -97,8 +98,8 @@ test("an answer after the exit refutes it: a supervisor has restarted the servic
   assert.equal(verdict.state, "unknown");
 });
 
-test("refused to the agent and to the coordinator, twice each: down for certain", () => {
-  const verdict = judged([
+test("two refusals each at the agent and the coordinator are conclusive", () => {
+  const verdict = verdictFor([
     { role: "local", ...REFUSED_TWICE },
     { role: "own", ...REFUSED_TWICE },
   ]);
@@ -106,21 +107,21 @@ test("refused to the agent and to the coordinator, twice each: down for certain"
   assert.equal(verdict.isConclusive, true);
 });
 
-test("one observer's refusals are never conclusive: it may be a firewall", () => {
-  assert.equal(judged([{ role: "own", ...REFUSED_TWICE }]).isConclusive, false);
-  assert.equal(judged([{ role: "local", ...REFUSED_TWICE }]).state, "unknown");
+test("refusals at one observer are never conclusive, because a firewall may cause them", () => {
+  assert.equal(verdictFor([{ role: "own", ...REFUSED_TWICE }]).isConclusive, false);
+  assert.equal(verdictFor([{ role: "local", ...REFUSED_TWICE }]).state, "unknown");
 });
 
 test("three remote observers' refusals are conclusive, two are not", () => {
-  const peers = ["a", "b", "c"].map((name): Word => ({ role: "peer", name, ...REFUSED_TWICE }));
+  const peers = ["a", "b", "c"].map((name): Observed => ({ role: "peer", name, ...REFUSED_TWICE }));
 
-  assert.equal(judged(peers).isConclusive, true);
-  assert.equal(judged(peers.slice(1)).isConclusive, false);
+  assert.equal(verdictFor(peers).isConclusive, true);
+  assert.equal(verdictFor(peers.slice(1)).isConclusive, false);
 });
 
-test("refusals on one port are not certain death while another check of the node is answered", () => {
+test("refusals on one port are not conclusive while another check of the node passes", () => {
   const side = aCheck({ id: "side" });
-  const verdict = judged(
+  const verdict = verdictFor(
     [
       { role: "local", ...REFUSED_TWICE, check: side, ageMs: 300 },
       { role: "own", ...REFUSED_TWICE, check: side, ageMs: 300 },
@@ -132,8 +133,8 @@ test("refusals on one port are not certain death while another check of the node
   assert.equal(verdict.isConclusive, false);
 });
 
-test("hung with an open port: timeouts of agent and coordinator together are down, not certain", () => {
-  const verdict = judged([
+test("timeouts at both the agent and the coordinator mark a node down, but not conclusively", () => {
+  const verdict = verdictFor([
     { role: "local", sees: TIMED_OUT },
     { role: "own", sees: TIMED_OUT },
   ]);
@@ -143,8 +144,8 @@ test("hung with an open port: timeouts of agent and coordinator together are dow
   assert.equal(verdict.cause, "http: timedOut (no reply within 1000 ms)");
 });
 
-test("a lone coordinator waits for its own probe before it believes the agent", () => {
-  const verdict = judged([
+test("a single coordinator confirms the agent's failures with its own probe", () => {
+  const verdict = verdictFor([
     { role: "local", sees: TIMED_OUT },
     { role: "own", sees: TIMED_OUT, times: 1 },
   ]);
@@ -154,8 +155,8 @@ test("a lone coordinator waits for its own probe before it believes the agent", 
   assert.equal(verdict.isProbeWanted, true);
 });
 
-test("an own failure from before the agent's failures began does not count as the second word", () => {
-  const verdict = judged([
+test("a coordinator probe that failed before the agent's failures began does not confirm them", () => {
+  const verdict = verdictFor([
     { role: "local", sees: TIMED_OUT, ageMs: 100 },
     { role: "own", sees: TIMED_OUT, ageMs: 3_000 },
   ]);
@@ -164,20 +165,20 @@ test("an own failure from before the agent's failures began does not count as th
 });
 
 test("without an agent the coordinator's own probe decides alone", () => {
-  assert.equal(judged([{ role: "own", sees: TIMED_OUT }]).state, "down");
-  assert.equal(judged([{ role: "own", sees: TIMED_OUT, times: 2 }]).state, "unknown");
-  assert.equal(judged([{ role: "own", sees: PASSED, times: 2 }]).state, "healthy");
+  assert.equal(verdictFor([{ role: "own", sees: TIMED_OUT }]).state, "down");
+  assert.equal(verdictFor([{ role: "own", sees: TIMED_OUT, times: 2 }]).state, "unknown");
+  assert.equal(verdictFor([{ role: "own", sees: PASSED, times: 2 }]).state, "healthy");
 });
 
-test("while an agent's first word is expected, a lone coordinator's probe waits for it", () => {
-  const own: Word = { role: "own", sees: TIMED_OUT };
+test("a single coordinator waits for an expected first report from the local agent", () => {
+  const own: Observed = { role: "own", sees: TIMED_OUT };
 
-  assert.equal(judged([own], { isLocalExpected: true }).state, "unknown");
-  assert.equal(judged([own], { isLocalExpected: true, memberCount: 3 }).state, "down");
+  assert.equal(verdictFor([own], { isLocalExpected: true }).state, "unknown");
+  assert.equal(verdictFor([own], { isLocalExpected: true, memberCount: 3 }).state, "down");
 });
 
 test("a check that only the agent can run is decided by the agent", () => {
-  const verdict = judged([
+  const verdict = verdictFor([
     { role: "local", sees: TIMED_OUT },
     { role: "own", sees: INCONCLUSIVE, times: 1 },
   ]);
@@ -186,25 +187,28 @@ test("a check that only the agent can run is decided by the agent", () => {
   assert.match(verdict.rule, /no other observer can run this check/);
 });
 
-test("agent killed, service alive: its silence says nothing, the probe keeps the node healthy", () => {
-  const gone: Word = { role: "local", sees: PASSED, isAway: true };
+test("if the agent disconnects, the coordinator probe decides", () => {
+  const gone: Observed = { role: "local", sees: PASSED, isDisconnected: true };
 
-  assert.equal(judged([gone]).state, "unknown");
-  assert.equal(judged([gone]).isProbeWanted, true);
-  assert.equal(judged([gone, { role: "own", sees: PASSED }]).state, "healthy");
-  assert.equal(judged([gone, { role: "own", sees: TIMED_OUT }]).state, "down");
+  assert.equal(verdictFor([gone]).state, "unknown");
+  assert.equal(verdictFor([gone]).isProbeWanted, true);
+  assert.equal(verdictFor([gone, { role: "own", sees: PASSED }]).state, "healthy");
+  assert.equal(verdictFor([gone, { role: "own", sees: TIMED_OUT }]).state, "down");
 });
 
-test("an overdue word of the agent holds the state until somebody else has looked", () => {
-  const overdue: Word = { role: "local", sees: PASSED, ageMs: 3_500 };
+test("an overdue report from the agent holds the state until the coordinator has probed", () => {
+  const overdue: Observed = { role: "local", sees: PASSED, ageMs: 3_500 };
 
-  assert.equal(judged([overdue]).state, "unknown");
-  assert.equal(judged([overdue], { isLocalExpected: false }).isInformed, true);
-  assert.equal(judged([overdue, { role: "own", sees: TIMED_OUT }], { isLocalExpected: false }).state, "down");
+  assert.equal(verdictFor([overdue]).state, "unknown");
+  assert.equal(verdictFor([overdue], { isLocalExpected: false }).isInformed, true);
+  assert.equal(
+    verdictFor([overdue, { role: "own", sees: TIMED_OUT }], { isLocalExpected: false }).state,
+    "down",
+  );
 });
 
-test("the agent passes and the probe fails: unreachable, routed around but never down", () => {
-  const verdict = judged([
+test("a node is degraded as unreachable if the agent's check passes and the coordinator probe fails", () => {
+  const verdict = verdictFor([
     { role: "local", sees: PASSED, times: 5 },
     { role: "own", sees: TIMED_OUT, times: 3 },
   ]);
@@ -213,8 +217,8 @@ test("the agent passes and the probe fails: unreachable, routed around but never
   assert.match(verdict.rule, /^unreachable/);
 });
 
-test("the agent fails and the probe passes: degraded", () => {
-  const verdict = judged([
+test("a node is degraded if the agent's check fails and the coordinator probe passes", () => {
+  const verdict = verdictFor([
     { role: "local", sees: TIMED_OUT, times: 4 },
     { role: "own", sees: PASSED, times: 4 },
   ]);
@@ -222,8 +226,8 @@ test("the agent fails and the probe passes: degraded", () => {
   assert.equal(verdict.state, "degraded");
 });
 
-test("words of different times do not contradict each other: a service that just returned is not degraded", () => {
-  const verdict = judged([
+test("reports from different times do not conflict, so a service that just recovered is not degraded", () => {
+  const verdict = verdictFor([
     { role: "local", sees: REFUSED, times: 4, ageMs: 1_200 },
     { role: "own", sees: PASSED, times: 2, ageMs: 20 },
   ]);
@@ -231,39 +235,39 @@ test("words of different times do not contradict each other: a service that just
   assert.equal(verdict.state, "unknown");
 });
 
-test("what answers is a fact, whatever the observer thinks of itself", () => {
+test("a response counts at any overload level of the observer", () => {
   const states = [PASSED, BAD_STATUS, IMPAIRED].map(
     (sees) =>
-      judged([
-        { role: "local", sees, doubtLevel: ABSTAIN_LEVEL },
-        { role: "own", sees, doubtLevel: ABSTAIN_LEVEL },
+      verdictFor([
+        { role: "local", sees, overloadLevel: ABSTAIN_LEVEL },
+        { role: "own", sees, overloadLevel: ABSTAIN_LEVEL },
       ]).state,
   );
 
   assert.deepEqual(states, ["healthy", "down", "degraded"]);
 });
 
-test("silence does not count from an observer that may be deaf, nor a busy one's against an answer", () => {
-  const hears = (role: Word["role"], doubtLevel: number, sees = TIMED_OUT): Word => ({
+test("timeouts are ignored from an abstaining observer, and from an overloaded one if another gets a response", () => {
+  const seenBy = (role: Observed["role"], overloadLevel: number, sees = TIMED_OUT): Observed => ({
     role,
     sees,
-    doubtLevel,
+    overloadLevel,
   });
 
-  const deaf = judged([hears("local", ABSTAIN_LEVEL), hears("own", ABSTAIN_LEVEL)]);
-  assert.equal(deaf.state, "unknown");
-  assert.equal(deaf.isInformed, false);
-  assert.equal(judged([hears("local", 3), hears("own", 0, PASSED)]).state, "healthy");
-  assert.equal(judged([hears("local", 0, PASSED), hears("own", 1)]).state, "healthy");
-  assert.equal(judged([hears("local", 0), hears("own", 0, PASSED)]).state, "degraded");
+  const isolated = verdictFor([seenBy("local", ABSTAIN_LEVEL), seenBy("own", ABSTAIN_LEVEL)]);
+  assert.equal(isolated.state, "unknown");
+  assert.equal(isolated.isInformed, false);
+  assert.equal(verdictFor([seenBy("local", 3), seenBy("own", 0, PASSED)]).state, "healthy");
+  assert.equal(verdictFor([seenBy("local", 0, PASSED), seenBy("own", 1)]).state, "healthy");
+  assert.equal(verdictFor([seenBy("local", 0), seenBy("own", 0, PASSED)]).state, "degraded");
 });
 
-test("two busy observers that hear nothing for long enough are believed", () => {
-  const busy = { sees: TIMED_OUT, doubtLevel: 3 } as const;
+test("enough timeouts at two overloaded observers mark a node down", () => {
+  const busy = { sees: TIMED_OUT, overloadLevel: 3 } as const;
 
-  assert.equal(judged([{ role: "local", ...busy }]).state, "unknown");
+  assert.equal(verdictFor([{ role: "local", ...busy }]).state, "unknown");
   assert.equal(
-    judged([
+    verdictFor([
       { role: "local", ...busy },
       { role: "own", ...busy },
     ]).state,
@@ -271,8 +275,8 @@ test("two busy observers that hear nothing for long enough are believed", () => 
   );
 });
 
-test("an observer that cannot judge does not vote", () => {
-  const verdict = judged([
+test("inconclusive reports do not count as evidence", () => {
+  const verdict = verdictFor([
     { role: "local", sees: INCONCLUSIVE },
     { role: "own", sees: INCONCLUSIVE },
   ]);
@@ -281,20 +285,20 @@ test("an observer that cannot judge does not vote", () => {
   assert.equal(verdict.isInformed, false);
 });
 
-test("peers: the own probe needs half of them, and without it two of them and a majority", () => {
-  const accuser = (name: string): Word => ({ role: "peer", name, sees: TIMED_OUT });
-  const friend = (name: string): Word => ({ role: "peer", name, sees: PASSED });
-  const own: Word = { role: "own", sees: TIMED_OUT };
+test("a failed coordinator probe needs half of the peers; without it, a majority of at least two peers decides", () => {
+  const failingPeer = (name: string): Observed => ({ role: "peer", name, sees: TIMED_OUT });
+  const passingPeer = (name: string): Observed => ({ role: "peer", name, sees: PASSED });
+  const own: Observed = { role: "own", sees: TIMED_OUT };
 
-  assert.equal(judged([own, accuser("a"), friend("b")]).state, "down");
-  assert.equal(judged([own, accuser("a"), friend("b"), friend("c")]).state, "unknown");
-  assert.equal(judged([accuser("a"), accuser("b"), friend("c")]).state, "down");
-  assert.equal(judged([accuser("a")]).state, "unknown");
+  assert.equal(verdictFor([own, failingPeer("a"), passingPeer("b")]).state, "down");
+  assert.equal(verdictFor([own, failingPeer("a"), passingPeer("b"), passingPeer("c")]).state, "unknown");
+  assert.equal(verdictFor([failingPeer("a"), failingPeer("b"), passingPeer("c")]).state, "down");
+  assert.equal(verdictFor([failingPeer("a")]).state, "unknown");
 });
 
 test("the worst check decides, and is named", () => {
   const second = aCheck({ id: "ready" });
-  const verdict = judged(
+  const verdict = verdictFor(
     [
       { role: "local", sees: PASSED },
       { role: "local", sees: TIMED_OUT, check: second },
@@ -307,36 +311,41 @@ test("the worst check decides, and is named", () => {
   assert.match(verdict.rule, /^check ready: /);
 });
 
-test("a check nobody has looked at yet keeps the node from being healthy", () => {
-  const verdict = judged([{ role: "local", sees: PASSED }], { checks: [aCheck(), aCheck({ id: "ready" })] });
+test("a check without any report keeps the node from being healthy", () => {
+  const verdict = verdictFor([{ role: "local", sees: PASSED }], {
+    checks: [aCheck(), aCheck({ id: "ready" })],
+  });
 
   assert.equal(verdict.state, "unknown");
 });
 
-test("alive but not for every use is degraded, after as many looks as a failure needs", () => {
-  assert.equal(judged([{ role: "local", sees: IMPAIRED }]).state, "degraded");
-  assert.equal(judged([{ role: "local", sees: IMPAIRED, times: 2 }]).state, "unknown");
+test("a node is degraded after `fall` degraded results", () => {
+  assert.equal(verdictFor([{ role: "local", sees: IMPAIRED }]).state, "degraded");
+  assert.equal(verdictFor([{ role: "local", sees: IMPAIRED, times: 2 }]).state, "unknown");
 });
 
-test("a cluster without checks counts its nodes as healthy only when told so", () => {
-  assert.equal(judgeUnchecked([], { isPassing: true, isReturnAwaited: false }).state, "healthy");
-  assert.equal(judgeUnchecked([], { isPassing: false, isReturnAwaited: false }).state, "unknown");
+test("a cluster without checks counts its nodes as healthy only with pass_without_checks", () => {
+  assert.equal(evaluateUnchecked([], { isPassing: true, isReturnAwaited: false }).state, "healthy");
+  assert.equal(evaluateUnchecked([], { isPassing: false, isReturnAwaited: false }).state, "unknown");
 });
 
-test("a rule never says that nobody has looked at what has answered", () => {
-  const rule = (word: Partial<Word>): string =>
-    judged([{ role: "local", sees: PASSED, ...word }], { isLocalExpected: false }).rule;
+test('the rule says "not checked yet" only if there is no report, and otherwise describes the last one', () => {
+  const rule = (observed: Partial<Observed>): string =>
+    verdictFor([{ role: "local", sees: PASSED, ...observed }], { isLocalExpected: false }).rule;
 
-  assert.equal(judged([]).rule, "not checked yet");
+  assert.equal(verdictFor([]).rule, "not checked yet");
   assert.equal(rule({ times: 1 }), "agent local: passed once (threshold 2)");
-  assert.equal(rule({ isAway: true }), "agent local is disconnected; last result: passed 3 times in a row");
+  assert.equal(
+    rule({ isDisconnected: true }),
+    "agent local is disconnected; last result: passed 3 times in a row",
+  );
   assert.equal(
     rule({ ageMs: 60_000 }),
     "agent local has stopped reporting this check; last result: passed 3 times in a row",
   );
   assert.equal(rule({ sees: INCONCLUSIVE }), "agent local has an inconclusive result: http: auth (NOAUTH)");
   assert.equal(
-    rule({ sees: TIMED_OUT, doubtLevel: ABSTAIN_LEVEL }),
+    rule({ sees: TIMED_OUT, overloadLevel: ABSTAIN_LEVEL }),
     "agent local gets no response, but may be isolated itself",
   );
 });
@@ -349,16 +358,16 @@ test("a server that its agent finds busy is degraded as busy, although remote pr
     { role: "peer", sees: TIMED_OUT },
   ] as const;
 
-  const verdict = judged([{ role: "local", sees: BUSY, times: 29 }, ...remote]);
+  const verdict = verdictFor([{ role: "local", sees: BUSY, times: 29 }, ...remote]);
 
   assert.equal(verdict.state, "degraded");
   assert.match(verdict.cause, /: busy \(script\)/);
-  assert.equal(judged([{ role: "local", sees: BUSY, times: 1 }, ...remote]).state, "unknown");
+  assert.equal(verdictFor([{ role: "local", sees: BUSY, times: 1 }, ...remote]).state, "unknown");
 });
 
 test("a server that stays busy beyond the busy timeout is down, with or without a local agent", () => {
   for (const role of ["local", "own"] as const) {
-    const verdict = judged([{ role, sees: BUSY, times: 32 }]);
+    const verdict = verdictFor([{ role, sees: BUSY, times: 32 }]);
 
     assert.equal(verdict.state, "down");
     assert.match(verdict.rule, /busy for more than 30 s/);
@@ -370,19 +379,19 @@ test("a server that stays busy beyond the busy timeout is down, with or without 
     times: 60,
     report: { observation: BUSY },
   } as const;
-  assert.equal(judged([afterOtherTrouble]).state, "degraded");
+  assert.equal(verdictFor([afterOtherTrouble]).state, "degraded");
 });
 
 test("rejected credentials are named, and not reported as missing results", () => {
   const sees = { outcome: "inconclusive", reason: "auth", detail: "WRONGPASS", latencyMs: 1 } as const;
-  const verdict = judged([
+  const verdict = verdictFor([
     { role: "local", sees },
     { role: "own", sees },
   ]);
-  const judgement = { record: { state: "unknown" }, verdict, tally: { kind: "silent", words: "TOO FEW" } };
+  const evaluation = { record: { state: "unknown" }, verdict, tally: { kind: "silent", summary: "TOO FEW" } };
 
   assert.match(
-    holdWords(judgement as NodeJudgement),
+    describeHold(evaluation as NodeJudgement),
     /^the server rejected the credentials of the check \(WRONGPASS\); correct `password`/,
   );
 });

@@ -1,44 +1,43 @@
-/** What one coordinator believes of one node: conclusive evidence first, then the worst of its checks. */
+/** One coordinator's verdict on one node: conclusive evidence first, then the worst of its checks. */
 import { CONFIG_DEFAULTS } from "../../common/config/defaults.js";
 import type { CheckConfig, ClusterConfig } from "../../common/config/model.js";
 import type { NodeState } from "../../common/model/node.js";
-import { complaintText, judgeCheck } from "./check-verdict.js";
+import { describeProblem, evaluateCheck } from "./check-verdict.js";
 import type { CheckState, CheckVerdict } from "./check-verdict.js";
-import { isAnswering, isCounted, isRefused } from "./evidence.js";
+import { isResponding, isCounted, isRefused } from "./evidence.js";
 import type { Evidence } from "./evidence.js";
 
 export type Verdict = {
-  /** `unknown`: too little or mixed evidence, the committed state stays. */
+  /** `unknown` means too little or mixed evidence, so the committed state stays. */
   readonly state: NodeState;
-  /** The rule in words. */
+  /** Explains to operators which rule applied. */
   readonly rule: string;
-  /** What is wrong, for people; empty for healthy. */
+  /** The problem, for operators. Empty if the node is healthy. */
   readonly cause: string;
-  /** Dead for certain. */
+  /** The failure is proven by a process exit or by refused connections. */
   readonly isConclusive: boolean;
-  /** Somebody's fresh word was there, even if it did not suffice. */
+  /** At least one fresh report counted, even if that was not enough to decide. */
   readonly isInformed: boolean;
-  /** Somebody accuses and it is not decided yet: others may follow within moments. */
+  /** At least one observer currently reports a failure. */
   readonly isAccused: boolean;
   readonly isProbeWanted: boolean;
   /** Results arrive, but every check is inconclusive for every observer. */
   readonly isInconclusive?: boolean;
 };
 
-export type NodeSurroundings = {
+export type VerdictContext = {
   readonly cluster: Pick<ClusterConfig, "checks" | "failoverPolicy">;
   readonly isLocalExpected: (check: CheckConfig) => boolean;
   readonly memberCount: number;
-  /** This coordinator's own probe can reach the node. */
   readonly mayProbe: boolean;
 };
 
-/** Remote observers whose refusals suffice together when the local agent says nothing. */
+/** Remote observers whose refused connections are conclusive without the local agent. */
 const REMOTE_REFUSALS = 3;
 
 const SEVERITY: readonly CheckState[] = ["down", "hold", "silent", "degraded", "healthy"];
 
-const DEAD = {
+const CONCLUSIVELY_DOWN = {
   state: "down",
   isConclusive: true,
   isInformed: true,
@@ -46,21 +45,21 @@ const DEAD = {
   isProbeWanted: false,
 } as const;
 
-/** Of a node whose cluster has checks. */
-export function judge(evidence: readonly Evidence[], around: NodeSurroundings): Verdict {
-  const { checks } = around.cluster;
+/** Requires a cluster with at least one check. See `evaluateUnchecked` for the others. */
+export function evaluateNode(evidence: readonly Evidence[], context: VerdictContext): Verdict {
+  const { checks } = context.cluster;
   const isInformed = evidence.some(isCounted);
-  const death = conclusiveDeath(evidence);
-  if (death !== null) return { ...DEAD, ...death };
+  const failure = conclusiveFailure(evidence);
+  if (failure !== null) return { ...CONCLUSIVELY_DOWN, ...failure };
   const verdicts = checks.map((check) =>
-    judgeCheck(
+    evaluateCheck(
       check,
       evidence.filter((each) => each.check.id === check.id),
       {
-        isLocalExpected: around.isLocalExpected(check),
-        memberCount: around.memberCount,
-        mayProbe: around.mayProbe,
-        busyTimeoutMs: (around.cluster.failoverPolicy ?? CONFIG_DEFAULTS.failover).busyTimeoutMs,
+        isLocalExpected: context.isLocalExpected(check),
+        memberCount: context.memberCount,
+        mayProbe: context.mayProbe,
+        busyTimeoutMs: (context.cluster.failoverPolicy ?? CONFIG_DEFAULTS.failover).busyTimeoutMs,
       },
     ),
   );
@@ -71,79 +70,79 @@ export function judge(evidence: readonly Evidence[], around: NodeSurroundings): 
     cause: worst.cause,
     isConclusive: false,
     isInformed,
-    isAccused: evidence.some((each) => each.standing === "faltering" || each.standing === "failing"),
+    isAccused: evidence.some((each) => each.status === "suspect" || each.status === "failing"),
     isProbeWanted: verdicts.some((each) => each.isProbeWanted),
-    isInconclusive: worst.state === "mute",
+    isInconclusive: worst.state === "inconclusive",
   };
 }
 
 /**
- * Certain death needs no waiting: somebody on its host saw the process exit and its port closed; or connections
- * are refused to the local agent and a remote observer, or to three remote ones. One observer's refusal may
- * be a firewall. Any answer since then refutes it.
+ * A failure is conclusive, without waiting for `fall`, if an observer on the node's host saw the process exit, or if
+ * connections are refused for the local agent and one remote observer, or for three remote observers. Refusals at a
+ * single observer may come from a firewall. Any later response refutes the evidence.
  */
-function conclusiveDeath(evidence: readonly Evidence[]): { rule: string; cause: string } | null {
-  const lastAnswerMs = evidence
-    .filter(isAnswering)
+function conclusiveFailure(evidence: readonly Evidence[]): { rule: string; cause: string } | null {
+  const lastResponseMs = evidence
+    .filter(isResponding)
     .reduce((latest, each) => Math.max(latest, each.memory.report.takenAtMs), Number.NEGATIVE_INFINITY);
   const exited = evidence.find(
-    ({ role, standing, memory }) =>
-      // Others may have seen a process of their own, at an address that hosts have in common.
+    ({ role, status, memory }) =>
+      // A peer may have seen its own local process, at an address that several hosts share.
       role !== "peer" &&
-      standing !== "stale" &&
-      standing !== "unverified" &&
+      status !== "stale" &&
+      status !== "unverified" &&
       memory.exitedAtMs !== null &&
-      memory.exitedAtMs >= lastAnswerMs,
+      memory.exitedAtMs >= lastResponseMs,
   );
   if (exited !== undefined) {
     const rule = `the process exited and its port is closed, reported by ${exited.observer}`;
     return { rule, cause: "its process has exited" };
   }
   const refused = evidence.filter(
-    (each) => isRefused(each) && (each.memory.refusedSinceMs ?? lastAnswerMs) > lastAnswerMs,
+    (each) => isRefused(each) && (each.memory.refusedSinceMs ?? lastResponseMs) > lastResponseMs,
   );
   const local = refused.find((each) => each.role === "local");
   const remotes = new Set(refused.filter((each) => each.role !== "local").map((each) => each.observer));
   const [first] = refused;
   if (first === undefined || remotes.size < (local === undefined ? REMOTE_REFUSALS : 1)) return null;
-  const who = [...(local === undefined ? [] : [local.observer]), ...remotes].join(", ");
+  const observers = [...(local === undefined ? [] : [local.observer]), ...remotes].join(", ");
   return {
-    rule: `connection refused at least twice on each of ${who}`,
-    cause: complaintText(local ?? first),
+    rule: `connection refused at least twice on each of ${observers}`,
+    cause: describeProblem(local ?? first),
   };
 }
 
-/** The worst check decides. One that nobody can judge is left out while others can be judged. */
+/** An inconclusive check decides only if all checks are inconclusive. */
 function worstOf(verdicts: readonly CheckVerdict[]): CheckVerdict {
   for (const state of SEVERITY) {
     const found = verdicts.find((each) => each.state === state);
     if (found !== undefined) return found;
   }
-  const [mute] = verdicts;
-  if (mute === undefined) throw new Error("judge() needs at least one check");
-  return mute;
+  const [inconclusive] = verdicts;
+  if (inconclusive === undefined) throw new Error("judge() needs at least one check");
+  return inconclusive;
 }
 
 function stateOf(state: CheckState): NodeState {
-  return state === "hold" || state === "silent" || state === "mute" ? "unknown" : state;
+  return state === "hold" || state === "silent" || state === "inconclusive" ? "unknown" : state;
 }
 
 /**
- * In a cluster without checks, only the keeper of a server has a word. `isReturnAwaited`: the node is down, and its agent
- * is away or yet to speak; that silence brings no dead server back.
+ * Without health checks, the only evidence is from the agent that supervises the server's process. `isReturnAwaited`:
+ * the node is down and that agent has not reported yet, which must not count as a recovery.
  */
-export function judgeUnchecked(
+export function evaluateUnchecked(
   evidence: readonly Evidence[],
-  around: { readonly isPassing: boolean; readonly isReturnAwaited: boolean },
+  context: { readonly isPassing: boolean; readonly isReturnAwaited: boolean },
 ): Verdict {
-  const death = conclusiveDeath(evidence);
-  if (death !== null) return { ...DEAD, ...death };
-  const keeper = evidence.find(isAnswering);
-  if (keeper !== undefined)
-    return unchecked("healthy", `; ${keeper.observer} reports that its process is running`);
-  if (around.isReturnAwaited)
+  const failure = conclusiveFailure(evidence);
+  if (failure !== null) return { ...CONCLUSIVELY_DOWN, ...failure };
+  const supervisor = evidence.find(isResponding);
+  if (supervisor !== undefined)
+    return unchecked("healthy", `; ${supervisor.observer} reports that its process is running`);
+  if (context.isReturnAwaited)
     return unchecked("unknown", "; its agent has not reported a restart of its process");
-  return around.isPassing
+  return context.isPassing
     ? unchecked("healthy", " and counts nodes as healthy (pass_without_checks)")
     : unchecked("unknown", "");
 }

@@ -1,38 +1,38 @@
-/** What the decision model reads of the world around it, and the votes that travel between coordinators. */
+/** The inputs of the decider, and the votes that coordinators exchange. */
 import type { Ballot } from "../../common/model/decision.js";
 import type { NodeRef } from "../../common/model/node.js";
 import type { StateView } from "../state/model.js";
-import type { Vote } from "./tally.js";
+import type { TallyVote } from "./tally.js";
 
-export type DeciderWorld = {
+export type DeciderContext = {
   readonly coordinatorId: string;
-  /** A live view of what is committed. */
+  /** A live view of the committed state. */
   readonly state: Pick<StateView, "nodes" | "config" | "failovers" | "featureLevel">;
-  /** Configured coordinators. */
+  /** The IDs of all configured coordinators. */
   readonly members: () => readonly string[];
-  /** The agent beside a node, connected or not; null: nobody is. */
-  readonly agentBeside: (node: NodeRef) => string | null;
-  /** Of the agent beside it. Empty: not known, and then no zone rule applies. */
+  /** The agent on the node's host, connected or not. Null if there is none. */
+  readonly localAgentOf: (node: NodeRef) => string | null;
+  /** The zone of the node's local agent. Empty if unknown, in which case no zone rule applies. */
   readonly zoneOf: (node: NodeRef) => string;
-  /** Whether this coordinator's own probe reaches what is meant: another host's loopback it does not. */
+  /** Whether this coordinator can reach the node. False for a loopback address of another host. */
   readonly mayProbe: (node: NodeRef) => boolean;
 };
 
-/** Monotonic time of this coordinator, and the leader's time that stands in the log (Unix). Milliseconds. */
-export type Now = { readonly nowMs: number; readonly leaderNowMs: number };
+/** `nowMs` is this coordinator's monotonic time. `leaderNowMs` is the leader's Unix time, as used in the log. */
+export type DeciderTime = { readonly nowMs: number; readonly leaderNowMs: number };
 
-/** A coordinator's vote on one node, as it travels to the leader. */
-export type MemberVote = Vote & {
-  /** The node's, so that a vote on an earlier life of the node does not count. */
+/** A coordinator's vote on one node, as sent to the leader. */
+export type MemberVote = TallyVote & {
+  /** The node's epoch, so that a vote does not count after the node is removed and added again. */
   readonly epoch: number;
-  /** Of the configuration under which the node was judged; a vote under another one does not count. */
+  /** The configuration revision that the vote is based on. Votes from other revisions do not count. */
   readonly policyRevision: number;
   readonly ballot: Ballot;
   readonly cause: string;
   readonly isConclusive: boolean;
 };
 
-/** A coordinator's own probe, as an observer. */
-export function ownObserver(coordinatorId: string): string {
+/** The observer ID of a coordinator's own checks. */
+export function coordinatorObserverId(coordinatorId: string): string {
   return `coordinator:${coordinatorId}`;
 }

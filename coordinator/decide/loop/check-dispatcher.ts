@@ -7,7 +7,7 @@ import { scanPauseMs } from "../../fleet/fleet.js";
 import type { Fleet } from "../../fleet/fleet.js";
 import { chooseObservers } from "../../fleet/observers.js";
 import type { ProbeWish } from "../decider.js";
-import { isOwnDuty } from "../node-judge.js";
+import { isCheckedByCoordinator } from "../node-judge.js";
 import { scheduledNode } from "../probe-planner.js";
 import type { AgentAbsences } from "./agent-absences.js";
 
@@ -55,7 +55,8 @@ export class CheckDispatcher {
       const cluster = config.value.clusters[record.cluster];
       if (cluster === undefined || cluster.checks.length === 0) return [];
       const agent = fleet.agentBeside(record);
-      if (!isOwnDuty(record, agent !== null && isAvailable(agent)) || !fleet.canReach(record)) return [];
+      if (!isCheckedByCoordinator(record, agent !== null && isAvailable(agent)) || !fleet.canReach(record))
+        return [];
       const zone = agent === null ? "" : (agents.get(agent)?.zone ?? "");
       // With the zone, the schedule does not mistake the loss of a whole zone for a fault of this observer.
       return [{ ...scheduledNode(record, cluster), ...(zone === "" ? {} : { zone }) }];

@@ -16,10 +16,10 @@ import type { Evidence } from "../evidence.js";
 import { certificatesOf } from "../certificates.js";
 import type { NodeCertificates } from "../certificates.js";
 import { ballotEvidence, explain, factsOf, warningsOf } from "../explain.js";
-import type { Explanation } from "../explain.js";
+import type { NodeExplanation } from "../explain.js";
 import type { Verdict } from "../verdict.js";
-import { ownObserver } from "../world.js";
-import type { MemberVote, Now } from "../world.js";
+import { coordinatorObserverId } from "../world.js";
+import type { MemberVote, DeciderTime } from "../world.js";
 import type { Leadership, ReplicatedLog } from "../../log/replicated-log.js";
 import type { Replica } from "../../replica/replica.js";
 import { definitionOf } from "../../state/commands.js";
@@ -49,7 +49,7 @@ export interface DecisionLoop {
   /** What other coordinators tell while this one leads. */
   readonly memberVotes: MemberVotes;
   /** Null: no such node. */
-  explain(node: NodeRef): Explanation | null;
+  explain(node: NodeRef): NodeExplanation | null;
   verdictOf(node: NodeRef): Verdict | null;
   /** The verdict as it would stand in a cut. Null: no such node. */
   ballotOf(node: NodeRef): Ballot | null;
@@ -98,7 +98,7 @@ class RunningLoop implements DecisionLoop {
   constructor(options: DecisionLoopOptions) {
     const { coordinatorId, replica, fleet, log, clock } = options;
     this.#options = options;
-    this.#own = ownObserver(coordinatorId);
+    this.#own = coordinatorObserverId(coordinatorId);
     const startedAtMs = clock.monotonicMs();
     const wakeAt = (atMs: number): void => this.#wakeAt(atMs);
     this.#absences = new AgentAbsences(replica.state, startedAtMs);
@@ -109,7 +109,7 @@ class RunningLoop implements DecisionLoop {
         coordinatorId,
         state: replica.state,
         members: () => log.members(),
-        agentBeside: (node) => fleet.agentBeside(node),
+        localAgentOf: (node) => fleet.agentBeside(node),
         zoneOf: (node) => this.#zoneOf(node),
         mayProbe: (node) => fleet.canReach(node),
       },
@@ -143,7 +143,7 @@ class RunningLoop implements DecisionLoop {
     },
   };
 
-  explain(node: NodeRef): Explanation | null {
+  explain(node: NodeRef): NodeExplanation | null {
     const judgement = this.#judgement(node);
     return judgement === null ? null : explain(judgement);
   }
@@ -303,7 +303,7 @@ class RunningLoop implements DecisionLoop {
     return agent === null ? "" : (replica.state.agents.get(agent)?.zone ?? "");
   }
 
-  #now(): Now {
+  #now(): DeciderTime {
     return { nowMs: this.#nowMs(), leaderNowMs: this.#options.clock.wallMs() };
   }
 

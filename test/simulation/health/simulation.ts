@@ -17,8 +17,8 @@ import type { Command } from "../../../coordinator/state/commands.js";
 import { FEATURE_LEVEL } from "../../../coordinator/state/features.js";
 import { StateMachine } from "../../../coordinator/state/machine.js";
 import type { StateView } from "../../../coordinator/state/model.js";
-import { isOwnDuty } from "../../../coordinator/decide/node-judge.js";
-import { ownObserver } from "../../../coordinator/decide/world.js";
+import { isCheckedByCoordinator } from "../../../coordinator/decide/node-judge.js";
+import { coordinatorObserverId } from "../../../coordinator/decide/world.js";
 import { nodeOf } from "../../support/cluster-config.js";
 import { aCluster, aNode } from "../../support/decision-fixtures.js";
 import { SimulatedObserver } from "./observer.js";
@@ -99,7 +99,7 @@ export class HealthSimulation {
         coordinatorId: COORDINATOR_ID,
         state: this.state,
         members: () => [COORDINATOR_ID],
-        agentBeside: (node) => this.#agentOf.get(nodeKey(node)) ?? null,
+        localAgentOf: (node) => this.#agentOf.get(nodeKey(node)) ?? null,
         zoneOf: () => "",
         mayProbe: () => true,
       },
@@ -114,7 +114,7 @@ export class HealthSimulation {
       isCutOff: () => this.partitioned.has("own"),
       delayMs: () => 0,
       deliver: (reports) =>
-        this.#input(() => this.#decider.reports(ownObserver(COORDINATOR_ID), reports, this.#nowMs)),
+        this.#input(() => this.#decider.reports(coordinatorObserverId(COORDINATOR_ID), reports, this.#nowMs)),
     });
     for (const agent of new Set(this.#agentOf.values())) this.startAgent(agent);
     this.#assign();
@@ -192,7 +192,7 @@ export class HealthSimulation {
 
   setOverload(observer: string, level: number): void {
     this.#overloadLevels.set(observer, level);
-    const id = observer === "own" ? ownObserver(COORDINATOR_ID) : observer;
+    const id = observer === "own" ? coordinatorObserverId(COORDINATOR_ID) : observer;
     this.#input(() => this.#decider.heartbeat(id, { level, cause: "simulated" }));
   }
 
@@ -340,7 +340,7 @@ export class HealthSimulation {
     const mine = this.services.filter((service) => {
       const record = this.state.nodes.get(nodeKey(service.node));
       const agent = this.#agents.get(this.agentOf(service) ?? "");
-      return record !== undefined && isOwnDuty(record, agent?.isConnected === true);
+      return record !== undefined && isCheckedByCoordinator(record, agent?.isConnected === true);
     });
     this.#coordinatorObserver.assign(mine);
   }
