@@ -10,7 +10,7 @@ import { nodeKey } from "../common/model/node.js";
 import type { NodeRef } from "../common/model/node.js";
 import { Decider } from "../coordinator/decide/decider.js";
 import { nodeChores } from "../coordinator/decide/housekeeping.js";
-import type { DeciderContext, MemberVote } from "../coordinator/decide/world.js";
+import type { DeciderContext, MemberVote } from "../coordinator/decide/context.js";
 import { packPayload, unpackPayload } from "../coordinator/replica/replica-over-log.js";
 import { AssignmentPlan } from "../coordinator/fleet/assignment.js";
 import { ObserverRing, chooseObservers } from "../coordinator/fleet/observers.js";

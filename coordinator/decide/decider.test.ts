@@ -19,7 +19,7 @@ import type { NodeRecord } from "../state/model.js";
 import { Decider } from "./decider.js";
 import type { DeciderStep } from "./decider.js";
 import { explain } from "./explain.js";
-import type { MemberVote } from "./world.js";
+import type { MemberVote } from "./context.js";
 
 const NODE = aNode(1);
 const OWN = "coordinator:c1";

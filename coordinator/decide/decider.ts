@@ -14,17 +14,17 @@ import type { NodeRecord } from "../state/model.js";
 import { CutQueue, isSameChange } from "./cut-queue.js";
 import type { Change } from "./cut-queue.js";
 import type { Evidence } from "./evidence.js";
-import { ReportStore } from "./knowledge.js";
-import { NodeEvaluator } from "./node-judge.js";
-import type { Evaluated } from "./node-judge.js";
+import { ReportStore } from "./report-store.js";
+import { NodeEvaluator } from "./node-evaluator.js";
+import type { Evaluated } from "./node-evaluator.js";
 import { NodeTracker } from "./node-tracker.js";
 import type { TrackedNode } from "./node-tracker.js";
 import { PROBE_MS, ProbePlanner, scheduledNode } from "./probe-planner.js";
 import { tally } from "./tally.js";
 import type { Tally } from "./tally.js";
 import { committedOf, desiredChange, desiredState, isConclusivelyDown, transitionOf } from "./transitions.js";
-import { coordinatorObserverId } from "./world.js";
-import type { DeciderContext, MemberVote, DeciderTime } from "./world.js";
+import { coordinatorObserverId } from "./context.js";
+import type { DeciderContext, MemberVote, DeciderTime } from "./context.js";
 
 export type ProbeWish = { readonly node: ScheduledNode; readonly durationMs: number };
 

@@ -6,7 +6,7 @@ import { PASSED, TIMED_OUT, aCheck, aNode, aReport } from "../../test/support/de
 import { chooseNodeIp, roleOf, toEvidence } from "./evidence.js";
 import type { Evidence, ObserverRole } from "./evidence.js";
 import { factsOf, warningsOf } from "./explain.js";
-import { ReportStore } from "./knowledge.js";
+import { ReportStore } from "./report-store.js";
 
 /** Evidence from observers, each with the IP address that it resolved the node's name to. */
 function seenAt(

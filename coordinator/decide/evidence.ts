@@ -5,7 +5,7 @@ import type { BallotEvidence } from "../../common/model/decision.js";
 import type { NodeRole } from "../../common/model/node.js";
 import { isSilence } from "../../common/model/observation.js";
 import { isLoopbackHost } from "../../common/net/loopback.js";
-import type { CheckHistory, ObserverState } from "./knowledge.js";
+import type { CheckHistory, ObserverState } from "./report-store.js";
 
 /** `local`: the agent on the node's host. `own`: this coordinator. `peer`: an agent on another host. */
 export type ObserverRole = "local" | "own" | "peer";

@@ -2,9 +2,9 @@
 import { ABSTAIN_LEVEL, freshnessMs } from "../../common/model/assignment.js";
 import type { NodeKey } from "../../common/model/node.js";
 import type { NodeRecord } from "../state/model.js";
-import type { ReportStore } from "./knowledge.js";
+import type { ReportStore } from "./report-store.js";
 import type { Verdict } from "./verdict.js";
-import type { DeciderContext, MemberVote } from "./world.js";
+import type { DeciderContext, MemberVote } from "./context.js";
 
 /** Times are monotonic milliseconds. */
 export type TrackedNode = {

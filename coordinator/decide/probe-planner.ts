@@ -3,7 +3,7 @@ import type { ClusterConfig } from "../../common/config/model.js";
 import type { ScheduledNode } from "../../common/model/assignment.js";
 import type { NodeKey } from "../../common/model/node.js";
 import type { NodeRecord } from "../state/model.js";
-import type { ReportStore } from "./knowledge.js";
+import type { ReportStore } from "./report-store.js";
 import { STABLE_SWEEP_MS } from "./node-tracker.js";
 import type { TrackedNode } from "./node-tracker.js";
 import type { Verdict } from "./verdict.js";

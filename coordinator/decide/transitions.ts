@@ -6,10 +6,10 @@ import { allows } from "../state/features.js";
 import type { NodeRecord } from "../state/model.js";
 import type { Change } from "./cut-queue.js";
 import { chooseNodeIp, roleOf } from "./evidence.js";
-import type { Evaluated } from "./node-judge.js";
+import type { Evaluated } from "./node-evaluator.js";
 import { SILENCE_MS } from "./tally.js";
 import type { Tally } from "./tally.js";
-import type { DeciderContext, MemberVote } from "./world.js";
+import type { DeciderContext, MemberVote } from "./context.js";
 
 /** If a second primary were committed with that role, clients would be sent to it for writes. */
 const ANOTHER_PRIMARY = {

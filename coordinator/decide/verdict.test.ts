@@ -18,7 +18,7 @@ import {
 } from "../../test/support/decision-fixtures.js";
 import { toEvidence } from "./evidence.js";
 import type { Evidence, ObserverRole } from "./evidence.js";
-import { ReportStore } from "./knowledge.js";
+import { ReportStore } from "./report-store.js";
 import { evaluateNode, evaluateUnchecked } from "./verdict.js";
 import type { Verdict } from "./verdict.js";
 

@@ -7,7 +7,7 @@ import { scanPauseMs } from "../../fleet/fleet.js";
 import type { Fleet } from "../../fleet/fleet.js";
 import { chooseObservers } from "../../fleet/observers.js";
 import type { ProbeWish } from "../decider.js";
-import { isCheckedByCoordinator } from "../node-judge.js";
+import { isCheckedByCoordinator } from "../node-evaluator.js";
 import { scheduledNode } from "../probe-planner.js";
 import type { AgentAbsences } from "./agent-absences.js";
 

@@ -14,7 +14,7 @@ import { encodeMember } from "../../members/identity.js";
 import type { RunningMember } from "../../members/identity.js";
 import type { MemberClients } from "../../members/member-clients.js";
 import type { StateView } from "../../state/model.js";
-import type { MemberVote } from "../world.js";
+import type { MemberVote } from "../context.js";
 import type { SelfReport } from "../../members/tier-health.js";
 import { encodeReport, encodeVote } from "./vote-wire.js";
 import type { NodeVote } from "./vote-wire.js";

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { create, fromBinary, toBinary } from "@bufbuild/protobuf";
 import { HealthVoteSchema } from "../../../proto/gen/clusterduck/v1/tier_pb.js";
-import type { MemberVote } from "../world.js";
+import type { MemberVote } from "../context.js";
 import { VoteJournal } from "./vote-sender.js";
 import { decodeVote, encodeVote } from "./vote-wire.js";
 

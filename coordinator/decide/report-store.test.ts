@@ -11,8 +11,8 @@ import {
   aReport,
 } from "../../test/support/decision-fixtures.js";
 import { overdueMs, toEvidence } from "./evidence.js";
-import { ReportStore } from "./knowledge.js";
-import type { CheckHistory } from "./knowledge.js";
+import { ReportStore } from "./report-store.js";
+import type { CheckHistory } from "./report-store.js";
 
 const NODE = aNode(1);
 const KEY = "web/10.0.0.1:80";

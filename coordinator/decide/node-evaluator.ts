@@ -5,11 +5,11 @@ import { nodeKey } from "../../common/model/node.js";
 import type { NodeRecord } from "../state/model.js";
 import { toBallotEvidence, toEvidence } from "./evidence.js";
 import type { Evidence, ObserverRole } from "./evidence.js";
-import type { ReportStore } from "./knowledge.js";
+import type { ReportStore } from "./report-store.js";
 import { evaluateNode, evaluateUnchecked } from "./verdict.js";
 import type { Verdict } from "./verdict.js";
-import { coordinatorObserverId } from "./world.js";
-import type { DeciderContext, MemberVote } from "./world.js";
+import { coordinatorObserverId } from "./context.js";
+import type { DeciderContext, MemberVote } from "./context.js";
 
 export type Evaluated = {
   readonly evidence: readonly Evidence[];
