@@ -14,13 +14,13 @@ const node = (addr: string, epoch = 1n) => ({
 });
 
 function apply(
-  held: ReceivedAssignment,
+  assignmentOf: ReceivedAssignment,
   init: MessageInitShape<typeof AssignmentSchema>,
 ): ReceivedAssignment | null {
-  return applyAssignment(held, create(AssignmentSchema, init));
+  return applyAssignment(assignmentOf, create(AssignmentSchema, init));
 }
 
-function held(revision: number, ...addrs: string[]): ReceivedAssignment {
+function assignmentOf(revision: number, ...addrs: string[]): ReceivedAssignment {
   const made = apply(NO_ASSIGNMENT, {
     revision: BigInt(revision),
     isFull: true,
@@ -31,7 +31,7 @@ function held(revision: number, ...addrs: string[]): ReceivedAssignment {
 }
 
 test("a full assignment replaces all nodes, and a delta adds and removes nodes", () => {
-  const first = held(5, "a:1", "b:1");
+  const first = assignmentOf(5, "a:1", "b:1");
 
   const second = apply(first, {
     revision: 6n,
@@ -45,14 +45,14 @@ test("a full assignment replaces all nodes, and a delta adds and removes nodes",
 });
 
 test("a delta against another revision is not applied", () => {
-  assert.equal(apply(held(5, "a:1"), { revision: 8n, baseRevision: 7n, nodes: [node("b:1")] }), null);
+  assert.equal(apply(assignmentOf(5, "a:1"), { revision: 8n, baseRevision: 7n, nodes: [node("b:1")] }), null);
 });
 
 test("the newest revision of a node wins, and disconnected coordinators are ignored", () => {
   const merged = mergeAssignments([
-    { isConnected: true, held: held(7, "a:1", "b:1") },
-    { isConnected: true, held: held(9, "a:1") },
-    { isConnected: false, held: held(3, "gone:1") },
+    { isConnected: true, held: assignmentOf(7, "a:1", "b:1") },
+    { isConnected: true, held: assignmentOf(9, "a:1") },
+    { isConnected: false, held: assignmentOf(3, "gone:1") },
   ]);
 
   assert.deepEqual(
@@ -65,7 +65,7 @@ test("the newest revision of a node wins, and disconnected coordinators are igno
 });
 
 test("the last assignments apply while all coordinators are disconnected, and no assignment merges to null", () => {
-  assert.equal(mergeAssignments([{ isConnected: false, held: held(3, "a:1") }])?.length, 1);
+  assert.equal(mergeAssignments([{ isConnected: false, held: assignmentOf(3, "a:1") }])?.length, 1);
   assert.equal(mergeAssignments([{ isConnected: true, held: NO_ASSIGNMENT }]), null);
-  assert.deepEqual(mergeAssignments([{ isConnected: true, held: held(4) }]), []);
+  assert.deepEqual(mergeAssignments([{ isConnected: true, held: assignmentOf(4) }]), []);
 });

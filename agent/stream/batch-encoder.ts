@@ -5,7 +5,7 @@ import { nodeKey } from "../../common/model/node.js";
 import type { Facts, Observation, ObservationReport } from "../../common/model/observation.js";
 import { encodeObservationReport } from "../../common/wire/observation.js";
 import { toUint32, toUint64 } from "../../common/wire/values.js";
-import type { Batch } from "./observation-buffer.js";
+import type { BufferedBatch } from "./observation-buffer.js";
 
 /** Parallel lists, one entry for each repeat. */
 type Repeats = {
@@ -39,7 +39,7 @@ export class BatchEncoder {
   readonly #freeNumbers: number[] = [];
 
   /** @param nowMs the moment of sending, on the same monotonic clock as the reports. */
-  encode(batch: Batch, dropped: number, nowMs: number): ObservationBatch {
+  encode(batch: BufferedBatch, dropped: number, nowMs: number): ObservationBatch {
     const observations: (ReturnType<typeof encodeObservationReport> & { readonly number: number })[] = [];
     const repeats: Repeats = { numbers: [], latencyMs: [], ageMs: [], consecutive: [] };
     this.#evictIdle(nowMs);

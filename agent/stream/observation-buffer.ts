@@ -2,7 +2,7 @@ import { nodeKey } from "../../common/model/node.js";
 import type { Observation, ObservationReport } from "../../common/model/observation.js";
 
 /** Reports for one coordinator, oldest first. */
-export type Batch = {
+export type BufferedBatch = {
   readonly sequence: number;
   readonly reports: readonly ObservationReport[];
 };
@@ -27,7 +27,7 @@ export const BUFFER_DEFAULTS: BufferOptions = {
 export class ObservationBuffer {
   readonly #options: BufferOptions;
   /** Unacknowledged batches, oldest first. The first `#sent` of them were sent on the current stream. */
-  #batches: Batch[] = [];
+  #batches: BufferedBatch[] = [];
   #sent = 0;
   #waiting: ObservationReport[] = [];
   #count = 0;
@@ -67,7 +67,7 @@ export class ObservationBuffer {
   }
 
   /** The next batch to send. Null if there is none, or if too many reports are in flight (back pressure). */
-  next(): Batch | null {
+  next(): BufferedBatch | null {
     const unsent = this.#batches[this.#sent];
     if (unsent !== undefined) {
       this.#sent += 1;

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { fromBinary, toBinary } from "@bufbuild/protobuf";
 import { BatchEncoder } from "../../agent/stream/batch-encoder.js";
-import type { Batch } from "../../agent/stream/observation-buffer.js";
+import type { BufferedBatch } from "../../agent/stream/observation-buffer.js";
 import type { Observation, ObservationReport } from "../../common/model/observation.js";
 import { OBSERVATION_NUMBERS_MAX, ObservationReader } from "../../coordinator/fleet/agent-connection.js";
 import { ObservationBatchSchema } from "../../proto/gen/clusterduck/v1/agent_pb.js";
@@ -51,7 +51,7 @@ const report: fc.Arbitrary<ObservationReport> = fc.record(
   { noNullPrototype: true },
 );
 
-function send(encoder: BatchEncoder, batch: Batch): ObservationBatch {
+function send(encoder: BatchEncoder, batch: BufferedBatch): ObservationBatch {
   return fromBinary(
     ObservationBatchSchema,
     toBinary(ObservationBatchSchema, encoder.encode(batch, 0, NOW_MS)),

@@ -25,7 +25,7 @@ import { ConditionVariable } from "../../coordinator/log/condition-variable.js";
 import { Appender } from "../../coordinator/log/etcd/appender.js";
 import { ControlService } from "../../proto/gen/clusterduck/v1/control_pb.js";
 import { RedisDriver } from "../../redis/driver.js";
-import { send } from "../../triggers/actions/send.js";
+import { postMessage } from "../../triggers/actions/send.js";
 import { temporaryFolder } from "../support/coordinator-program.js";
 import { useVirtualTime } from "../support/stall.js";
 import { until } from "../support/until.js";
@@ -122,7 +122,7 @@ test("a stall does not expire a webhook", async (t) => {
   const { addr, reached } = await silentPeer(t);
   const message = { url: `http://${addr}/`, headers: {}, body: "{}", timeoutMs: 1_000 };
 
-  const sent = send(message, { clock, signal: new AbortController().signal });
+  const sent = postMessage(message, { clock, signal: new AbortController().signal });
   await reached;
 
   assert.match(await outcomeAfterStall(clock, 1_000, sent), /did not respond within the timeout/);

@@ -4,7 +4,7 @@ import { postableAlert } from "../notices/alerts.js";
 import type { Alert } from "../notices/alerts.js";
 import type { ActionContext, ActionOutcome } from "./action.js";
 import { requestTo, secretOf } from "./receiver.js";
-import { exchange } from "./send.js";
+import { postWithResponse } from "./send.js";
 
 const ALERTS_PATH = "/api/v2/alerts";
 /** Keeps a request below the body limits of reverse proxies. */
@@ -21,8 +21,8 @@ export async function postAlerts(
   context: Pick<ActionContext, "clock" | "signal">,
 ): Promise<ActionOutcome> {
   const request = await requestTo(action, await secretOf(action));
-  const post = (body: readonly object[]): ReturnType<typeof exchange> =>
-    exchange({ ...request, url: alertsUrl(request.url), body: JSON.stringify(body) }, context);
+  const post = (body: readonly object[]): ReturnType<typeof postWithResponse> =>
+    postWithResponse({ ...request, url: alertsUrl(request.url), body: JSON.stringify(body) }, context);
   const probe = await post([]);
   // A compatible server may reject an empty list, and still accept alerts.
   if (!probe.outcome.isSuccess && probe.response?.status !== 400) return probe.outcome;

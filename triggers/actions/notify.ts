@@ -10,7 +10,7 @@ import type { ActionContext, ActionOutcome } from "./action.js";
 import { postAlerts } from "./alertmanager.js";
 import { requestTo, secretOf } from "./receiver.js";
 import type { HttpReceiver } from "./receiver.js";
-import { send } from "./send.js";
+import { postMessage } from "./send.js";
 
 /** Sends one notification about an event. The outcome includes the text, but never a secret. */
 export async function runNotify(action: NotifyAction, context: ActionContext): Promise<ActionOutcome> {
@@ -33,7 +33,7 @@ async function post(action: HttpReceiver, notice: Notice, context: ActionContext
   const request = await requestTo(action, secret);
   let outcome = EMPTY_OUTCOME;
   for (const body of bodiesFor(action.via, secret, notice, context.input)) {
-    outcome = await send({ ...request, body: JSON.stringify(body) }, context);
+    outcome = await postMessage({ ...request, body: JSON.stringify(body) }, context);
     if (!outcome.isSuccess) break;
   }
   return outcome;

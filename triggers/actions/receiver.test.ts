@@ -44,7 +44,7 @@ test("headers come from the configuration, the environment and a file, and appea
   assert.equal(received.at(-1)?.url, "/base/api/v2/alerts?tenant=1");
 });
 
-test("a bad header is reported by its place, without its value", async (t) => {
+test("an invalid header is reported by its line or name, without its value", async (t) => {
   const file = join(await temporaryFolder(t), "headers");
 
   for (const line of ["hunter2", "Bearer hunter2: a", "Content-Length: hunter2", "X-Key: hunter2\u0001"]) {

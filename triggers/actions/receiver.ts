@@ -4,14 +4,11 @@ import { ClusterduckError } from "../../common/errors.js";
 import { readSecretFile } from "../../common/system/secret-file.js";
 import { VERSION } from "../../common/version.js";
 import { refusalIn } from "../notices/refusals.js";
-import type { Message } from "./send.js";
+import type { HttpMessage } from "./send.js";
 
 export type HttpReceiver = Exclude<NotifyAction, { readonly via: "mail" }>;
 
-/**
- * The receiver's password, routing key or URL. Empty: it needs none.
- * @throws ClusterduckError that names the file.
- */
+/** The receiver's password, routing key or URL. Empty if it needs none. Throws if its file is unusable. */
 export async function secretOf(action: NotifyAction): Promise<string> {
   const read = async (text: string | undefined, file: string | undefined, key: string): Promise<string> =>
     text ?? (file === undefined ? "" : (await readSecretFile(file, key)).trim());
@@ -26,11 +23,8 @@ export async function secretOf(action: NotifyAction): Promise<string> {
   );
 }
 
-/**
- * What all requests to a receiver have in common.
- * @throws ClusterduckError for a `headers_file` that cannot be used.
- */
-export async function requestTo(action: HttpReceiver, secret: string): Promise<Omit<Message, "body">> {
+/** The parts common to all requests to a receiver. @throws ClusterduckError if `headers_file` is unusable. */
+export async function requestTo(action: HttpReceiver, secret: string): Promise<Omit<HttpMessage, "body">> {
   const { via, timeoutMs } = action;
   const { headers = {}, headers_file: file, tls } = via === "url" || via === "alertmanager" ? action : {};
   const configured = Object.entries({ ...headers, ...(file === undefined ? {} : await readHeaders(file)) });
@@ -48,7 +42,7 @@ export async function requestTo(action: HttpReceiver, secret: string): Promise<O
   };
 }
 
-/** One `Name: value` per line, as for `curl -H @FILE`. Errors give only the line number, because any text may be a secret. */
+/** One `Name: value` per line, like `curl -H @FILE`. Errors quote no text, because it may be a secret. */
 async function readHeaders(file: string): Promise<Record<string, string>> {
   const lines = (await readSecretFile(file, "headers_file")).split("\n").map((line) => line.trim());
   const headers = lines.flatMap((line, at) => {

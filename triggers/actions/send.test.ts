@@ -8,13 +8,13 @@ import { systemClock } from "../../common/async/clock.js";
 import { createAuthority } from "../../test/support/certificates.js";
 import { respondWith, startReceiver } from "../../test/support/receiver.js";
 import { OUTPUT_TAIL_BYTES } from "./action.js";
-import { send } from "./send.js";
-import type { Message } from "./send.js";
+import { postMessage } from "./send.js";
+import type { HttpMessage } from "./send.js";
 
-const post = (url: string, more: Partial<Message> = {}, signal = new AbortController().signal) =>
-  send({ url, headers: {}, body: "{}", timeoutMs: 60_000, ...more }, { clock: systemClock, signal });
+const post = (url: string, more: Partial<HttpMessage> = {}, signal = new AbortController().signal) =>
+  postMessage({ url, headers: {}, body: "{}", timeoutMs: 60_000, ...more }, { clock: systemClock, signal });
 
-test("an answer's status becomes the outcome, and its text the output", async (t) => {
+test("the response status determines the outcome, and the body becomes the output", async (t) => {
   const later = new Date(Date.now() + 90_000).toUTCString();
   const { url, received } = await startReceiver(t, [
     respondWith(202, "queued"),
@@ -28,8 +28,11 @@ test("an answer's status becomes the outcome, and its text the output", async (t
   const outcomes = [];
   for (let count = 0; count < 7; count++) outcomes.push(await post(url, { body: `${count}` }));
 
-  const [taken, broken, busy, limited, unknown, moved, away] = outcomes;
-  assert.deepEqual([taken?.isSuccess, taken?.outputTail, taken?.error], [true, "202 Accepted\nqueued", ""]);
+  const [accepted, broken, busy, limited, unknown, moved, redirected] = outcomes;
+  assert.deepEqual(
+    [accepted?.isSuccess, accepted?.outputTail, accepted?.error],
+    [true, "202 Accepted\nqueued", ""],
+  );
   assert.deepEqual(
     [broken?.isSuccess, broken?.retryAfterMs, broken?.outputTail.split("\n")[1]],
     [false, 0, "oh"],
@@ -39,23 +42,23 @@ test("an answer's status becomes the outcome, and its text the output", async (t
   assert.ok((limited?.retryAfterMs ?? 0) > 80_000, String(limited?.retryAfterMs));
   assert.equal(unknown?.retryAfterMs, null);
   assert.match(moved?.error ?? "", /308 Permanent Redirect; redirects are not followed/);
-  assert.deepEqual([moved?.retryAfterMs, away?.retryAfterMs], [null, 0]);
+  assert.deepEqual([moved?.retryAfterMs, redirected?.retryAfterMs], [null, 0]);
   assert.deepEqual(received.map(({ body }) => body).join(""), "0123456");
 });
 
-test("whoever never answers, refuses or talks without an end holds nobody up", async (t) => {
+test("a receiver that hangs, refuses connections or sends an endless body does not block the action", async (t) => {
   const { url } = await startReceiver(t, [() => undefined]);
-  const talking = await startReceiver(t, [
+  const flooding = await startReceiver(t, [
     (response) => {
-      const talk = (): void => {
+      const flood = (): void => {
         while (!response.destroyed && response.write("x".repeat(16_384)));
       };
-      response.on("drain", talk);
-      talk();
+      response.on("drain", flood);
+      flood();
     },
   ]);
   const silent = await post(url, { timeoutMs: 50 });
-  const endless = await post(talking.url);
+  const endless = await post(flooding.url);
   const closed = createServer().listen(0, "127.0.0.1");
   await once(closed, "listening");
   const { port } = closed.address() as AddressInfo;
@@ -73,27 +76,27 @@ test("whoever never answers, refuses or talks without an end holds nobody up", a
   assert.equal(refused.retryAfterMs, undefined);
 });
 
-test("a program that stops ends the request", async (t) => {
+test("a shutdown cancels the request", async (t) => {
   const stopping = new AbortController();
   const { url } = await startReceiver(t, [() => stopping.abort()]);
 
   assert.match((await post(url, {}, stopping.signal)).error, /was cancelled/);
 });
 
-test("what the receiver repeats of URL, headers and secrets is in no outcome", async (t) => {
+test("the URL, headers and secrets that a receiver echoes are redacted from the outcome", async (t) => {
   const { url, received } = await startReceiver(t, [
     (response, { url: path, headers }) =>
       response
         .writeHead(404)
         .end(`Cannot POST ${path}: ${headers.authorization}, ${String(headers["x-key"])}, hunter5`),
   ]);
-  const place = `${url.replace("//", "//duck:hunter1@")}/services/hunter2?token=hunter%2f3`;
+  const secretUrl = `${url.replace("//", "//duck:hunter1@")}/services/hunter2?token=hunter%2f3`;
 
-  const { outputTail, error } = await post(place, {
+  const { outputTail, error } = await post(secretUrl, {
     headers: { authorization: "Bearer hunter4", "x-key": "hunter6" },
     secrets: ["hunter5"],
   });
-  const { outputTail: withLogin } = await post(place);
+  const { outputTail: withLogin } = await post(secretUrl);
 
   assert.doesNotMatch(outputTail + error, /hunter/);
   assert.match(outputTail, /^404 Not Found\nCannot POST \(secret\): /);
@@ -101,7 +104,7 @@ test("what the receiver repeats of URL, headers and secrets is in no outcome", a
   assert.equal(received[1]?.headers.authorization, `Basic ${btoa("duck:hunter1")}`);
 });
 
-test("a receiver is trusted by the authority that its message names, and by no other", async (t) => {
+test("a receiver's certificate is verified against the configured CA", async (t) => {
   const authority = createAuthority();
   t.after(() => authority.remove());
   const { url } = await startReceiver(t, [respondWith(200)], authority.issue(["IP:127.0.0.1"]));
@@ -114,7 +117,7 @@ test("a receiver is trusted by the authority that its message names, and by no o
   );
 });
 
-test("a proxy that the environment names is used", async (t) => {
+test("the HTTP proxy in the environment is used", async (t) => {
   const { url, received } = await startReceiver(t, [respondWith(200)]);
   const before = process.env["http_proxy"];
   process.env["http_proxy"] = url;

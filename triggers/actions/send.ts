@@ -7,85 +7,84 @@ import { formatDuration } from "../../common/text/duration.js";
 import { messageOf } from "../../common/errors.js";
 import { OutputTail } from "../../common/process/output-tail.js";
 import { loadClientTls } from "../../common/tls/client-options.js";
-import type { Refusal } from "../notices/refusals.js";
+import type { ReceiverRefusal } from "../notices/refusals.js";
 import { EMPTY_OUTCOME, OUTPUT_TAIL_BYTES } from "./action.js";
 import type { ActionContext, ActionOutcome } from "./action.js";
-import { decoded, originOf, withoutSecrets } from "./without-secrets.js";
-import type { Sent } from "./without-secrets.js";
+import { percentDecode, originOf, withoutSecrets } from "./without-secrets.js";
+import type { SentRequest } from "./without-secrets.js";
 
-export type Message = Sent & {
+export type HttpMessage = SentRequest & {
   readonly body: string;
-  /** Left out: the system's authorities. */
+  /** Default: the system's CAs. */
   readonly tls?: TlsOption | undefined;
-  /** For all of the exchange, milliseconds. */
+  /** Covers the request and the response. */
   readonly timeoutMs: number;
   /** Finds an error in the body of a 2xx response. */
-  readonly refusalIn?: (body: string) => Refusal | null;
+  readonly refusalIn?: (body: string) => ReceiverRefusal | null;
 };
 
 type Response = {
   readonly status: number;
   /** The end of the body, without secrets. */
   readonly text: string;
-  /** The Date header in Unix milliseconds. Null: there is none. */
+  /** The Date header in Unix milliseconds. Null if it is missing or invalid. */
   readonly dateMs: number | null;
 };
 
-/** The status has said it all: whoever goes on to talk is not listened to for longer. */
+/** Limits on reading a response body, so that an endless one cannot delay the outcome. */
 const BODY_MAX_BYTES = 64 * 1024;
 const BODY_MAX_MS = 2_000;
 
-/** A receiver that cannot take it now may be able to later; all others would refuse it again. */
-const PASSING = new Set([302, 303, 307, 408, 425, 429]);
+/** Statuses below 500 that indicate a temporary condition, so the request is retried. */
+const RETRYABLE_STATUSES = new Set([302, 303, 307, 408, 425, 429]);
 
 /**
- * Posts one message, once, through the proxy that the environment names. What the receiver answers becomes the outcome
- * with the end of its text, without any secret.
- * @throws TypeError when `url` is none; of nothing else.
+ * Posts one message without retries, through the HTTP proxy in the environment, if any. The outcome includes the end of
+ * the response body, with secrets redacted. @throws TypeError only if `url` is invalid.
  */
-export async function send(
-  message: Message,
+export async function postMessage(
+  message: HttpMessage,
   context: Pick<ActionContext, "clock" | "signal">,
 ): Promise<ActionOutcome> {
-  return (await exchange(message, context)).outcome;
+  return (await postWithResponse(message, context)).outcome;
 }
 
 /** Like `send`, and also returns the response if there was one. */
-export async function exchange(
-  written: Message,
+export async function postWithResponse(
+  original: HttpMessage,
   { clock, signal }: Pick<ActionContext, "clock" | "signal">,
 ): Promise<{ readonly outcome: ActionOutcome; readonly response: Response | null }> {
-  const message = { ...written, headers: { ...loginOf(written.url), ...written.headers } };
-  const to = originOf(message.url);
-  const end = new AbortController();
-  const limit = AbortSignal.any([signal, end.signal]);
-  const cancel = clock.deadline(message.timeoutMs, () => end.abort());
+  const message = { ...original, headers: { ...basicAuthOf(original.url), ...original.headers } };
+  const origin = originOf(message.url);
+  const timeout = new AbortController();
+  const limit = AbortSignal.any([signal, timeout.signal]);
+  const cancel = clock.deadline(message.timeoutMs, () => timeout.abort());
   let dispatcher: Dispatcher | null = null;
   try {
     dispatcher = await dispatcherFor(message);
     const { url, headers, body } = message;
     const options = { method: "POST", headers, body, dispatcher, signal: limit } as const;
-    const asked = request(url, { ...options, headersTimeout: 0, bodyTimeout: 0 });
-    const answer = await Promise.race([asked, aborted(limit)]);
-    const cancelBody = clock.deadline(BODY_MAX_MS, () => end.abort());
-    const text = await readEnd(answer.body).finally(cancelBody);
-    const dateMs = Date.parse(String(answer.headers["date"]));
+    const pending = request(url, { ...options, headersTimeout: 0, bodyTimeout: 0 });
+    const reply = await Promise.race([pending, aborted(limit)]);
+    const cancelBody = clock.deadline(BODY_MAX_MS, () => timeout.abort());
+    const text = await readTail(reply.body).finally(cancelBody);
+    const dateMs = Date.parse(String(reply.headers["date"]));
     const response = {
-      status: answer.statusCode,
+      status: reply.statusCode,
       text: withoutSecrets(text, message),
       dateMs: Number.isNaN(dateMs) ? null : dateMs,
     };
-    const waitMs = retryAfter(answer.headers, response.dateMs ?? clock.wallMs());
+    const waitMs = retryAfter(reply.headers, response.dateMs ?? clock.wallMs());
     return {
-      outcome: outcomeOf(response, { to, waitMs, refusal: message.refusalIn?.(text) ?? null }),
+      outcome: outcomeOf(response, { to: origin, waitMs, refusal: message.refusalIn?.(text) ?? null }),
       response,
     };
   } catch (thrown) {
     const error = signal.aborted
-      ? `The request to ${to} was cancelled: clusterduck is shutting down`
-      : end.signal.aborted
-        ? `${to} did not respond within the timeout of ${formatDuration(message.timeoutMs)}`
-        : `Cannot reach ${to}: ${withoutSecrets(messageOf(thrown), message)}`;
+      ? `The request to ${origin} was cancelled: clusterduck is shutting down`
+      : timeout.signal.aborted
+        ? `${origin} did not respond within the timeout of ${formatDuration(message.timeoutMs)}`
+        : `Cannot reach ${origin}: ${withoutSecrets(messageOf(thrown), message)}`;
     return { outcome: { ...EMPTY_OUTCOME, isSuccess: false, error }, response: null };
   } finally {
     cancel();
@@ -93,19 +92,19 @@ export async function exchange(
   }
 }
 
-/** One connection for one message: events are rare, and a kept one may have died in between. */
-async function dispatcherFor({ url, tls }: Message): Promise<Dispatcher> {
+/** A new connection per message: events are rare, and an idle connection may have died. */
+async function dispatcherFor({ url, tls }: HttpMessage): Promise<Dispatcher> {
   const { hostname, port, protocol } = new URL(url);
   const address = { kind: "tcp", host: hostname.replace(/^\[|\]$/g, ""), port: Number(port) || 443 } as const;
   const material = protocol === "https:" ? await loadClientTls(tls ?? true, address) : undefined;
   return new EnvHttpProxyAgent({
-    // Most proxies open tunnels for TLS alone.
+    // Most proxies allow CONNECT tunnels only for TLS.
     proxyTunnel: false,
     ...(material === undefined ? {} : { connect: material, requestTls: material }),
   });
 }
 
-/** A request that waits for a proxy to connect hears no signal. */
+/** Needed because a request ignores its signal while it waits for a proxy to connect. */
 function aborted(signal: AbortSignal): Promise<never> {
   return new Promise((_resolve, reject) => {
     const stop = (): void => reject(new Error("aborted"));
@@ -114,16 +113,16 @@ function aborted(signal: AbortSignal): Promise<never> {
   });
 }
 
-/** A name and a password in the address go as every client sends them. */
-function loginOf(url: string): Readonly<Record<string, string>> {
+/** Converts credentials in the URL to a Basic authorization header. */
+function basicAuthOf(url: string): Readonly<Record<string, string>> {
   const { username, password } = new URL(url);
   if (username === "" && password === "") return {};
-  const login = `${decoded(username)}:${decoded(password)}`;
+  const login = `${percentDecode(username)}:${percentDecode(password)}`;
   return { authorization: `Basic ${Buffer.from(login).toString("base64")}` };
 }
 
-/** As much as there is when the time is over. */
-async function readEnd(body: AsyncIterable<Buffer>): Promise<string> {
+/** Returns the tail of the body, as far as it arrived within the limits. */
+async function readTail(body: AsyncIterable<Buffer>): Promise<string> {
   const tail = new OutputTail(OUTPUT_TAIL_BYTES);
   let size = 0;
   try {
@@ -133,14 +132,18 @@ async function readEnd(body: AsyncIterable<Buffer>): Promise<string> {
       if (size > BODY_MAX_BYTES) break;
     }
   } catch {
-    // The status came whole.
+    // The status is enough for the outcome.
   }
   return tail.text();
 }
 
 function outcomeOf(
   { status, text }: Response,
-  { to, waitMs, refusal }: { readonly to: string; readonly waitMs: number; readonly refusal: Refusal | null },
+  {
+    to: origin,
+    waitMs,
+    refusal,
+  }: { readonly to: string; readonly waitMs: number; readonly refusal: ReceiverRefusal | null },
 ): ActionOutcome {
   const statusLine = `${status} ${STATUS_CODES[status] ?? ""}`.trim();
   const outputTail = `${statusLine}\n${text}`.trimEnd();
@@ -148,8 +151,8 @@ function outcomeOf(
     ...EMPTY_OUTCOME,
     isSuccess: false,
     outputTail,
-    error: `${to} returned ${statusLine}${detail}`,
-    retryAfterMs: code >= 500 || PASSING.has(code) ? waitMs : null,
+    error: `${origin} returned ${statusLine}${detail}`,
+    retryAfterMs: code >= 500 || RETRYABLE_STATUSES.has(code) ? waitMs : null,
   });
   if (status >= 400) return failure(status, "");
   if (status >= 300) return failure(status, "; redirects are not followed, so set url to the new location");

@@ -7,7 +7,7 @@ import { describeAction } from "../describe-action.js";
 import { OUTPUT_TAIL_BYTES } from "./action.js";
 import { runShell } from "./shell.js";
 
-const action = (wish: Partial<ShellAction>): ShellAction => ({
+const action = (overrides: Partial<ShellAction>): ShellAction => ({
   type: "shell",
   commands: ["true"],
   cwd: null,
@@ -16,10 +16,10 @@ const action = (wish: Partial<ShellAction>): ShellAction => ({
   timeoutMs: 5_000,
   user: null,
   retries: 0,
-  ...wish,
+  ...overrides,
 });
-const run = (wish: Partial<ShellAction>, clock: Clock = systemClock) =>
-  runShell(action(wish), {
+const run = (overrides: Partial<ShellAction>, clock: Clock = systemClock) =>
+  runShell(action(overrides), {
     clock,
     key: "run_1",
     env: { PATH: process.env["PATH"] ?? "" },
@@ -27,14 +27,14 @@ const run = (wish: Partial<ShellAction>, clock: Clock = systemClock) =>
     signal: new AbortController().signal,
   });
 
-test("an action whose directory is missing says so, and does not blame the shell", async () => {
+test("the error for a missing working directory names the directory, not the shell", async () => {
   const { isSuccess, error } = await run({ cwd: "/nowhere/at/all" });
 
   assert.equal(isSuccess, false);
   assert.match(error, /Cannot run in cwd "\/nowhere\/at\/all": no such directory/);
 });
 
-test("a command that floods its output and ignores SIGTERM is ended, and the end of its output kept", async () => {
+test("a command that floods its output and ignores SIGTERM is killed, and the tail of its output is kept", async () => {
   const startedMs = performance.now();
   const { isSuccess, error, outputTail } = await run({
     commands: ['trap "" TERM; yes | head -c 50000000; exec sleep 1000'],
@@ -47,7 +47,7 @@ test("a command that floods its output and ignores SIGTERM is ended, and the end
   assert.ok(performance.now() - startedMs < 15_000);
 });
 
-test("a command that leaves a daemon behind ends when it ends itself", async () => {
+test("an action does not wait for a background process that its command started", async () => {
   const startedMs = performance.now();
   const { isSuccess } = await run({ commands: ["sleep 20 & exit 0"] });
 
@@ -55,7 +55,7 @@ test("a command that leaves a daemon behind ends when it ends itself", async () 
   assert.ok(performance.now() - startedMs < 4_000);
 });
 
-test("the time limit covers all commands together and counts by the clock that is given", async () => {
+test("the timeout covers all commands together and uses the injected clock", async () => {
   let nowMs = 0;
   const clock: Clock = { ...systemClock, monotonicMs: () => (nowMs += 40_000) };
 
@@ -70,7 +70,7 @@ test("an error names a command without its arguments", async () => {
   assert.equal((await run({ commands: ["true", "PW=hunter2 false"] })).error, "Command 2 exited with code 1");
 });
 
-test("a command that the configuration's text hides is hidden where actions are listed", () => {
+test("a command that contains a secret is masked in the action's description", () => {
   const commands = ["date", "curl http://a:hunter2@b/"];
 
   assert.equal(describeAction(action({ commands })), "shell: date; (secret)");

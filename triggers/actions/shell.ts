@@ -9,10 +9,7 @@ import { messageOf } from "../../common/errors.js";
 import { OUTPUT_TAIL_BYTES } from "./action.js";
 import type { ActionContext, ActionOutcome } from "./action.js";
 
-/**
- * Runs an action's commands one after the other, each in a shell of its own, and stops at the first that
- * fails. The action's time limit covers all of them together.
- */
+/** Runs the commands in order, each in its own shell, until one fails. They share the action's timeout. */
 export async function runShell(action: ShellAction, context: ActionContext): Promise<ActionOutcome> {
   let identity: { uid: number; gid: number } | null = null;
   try {
@@ -50,11 +47,11 @@ export async function runShell(action: ShellAction, context: ActionContext): Pro
   return { isSuccess: true, exitCode: 0, signal: null, outputTail: output, error: "" };
 }
 
-/** The system blames the program for a directory that is not there: "spawn /bin/sh ENOENT". */
+/** Node reports a missing working directory misleadingly, as "spawn /bin/sh ENOENT". */
 async function missingDirectory(outcome: CommandOutcome, { cwd }: ShellAction): Promise<string | null> {
   if (outcome.kind !== "notStarted" || cwd === null) return null;
   const isDirectory = await stat(cwd).then(
-    (found) => found.isDirectory(),
+    (stats) => stats.isDirectory(),
     () => false,
   );
   return isDirectory
@@ -62,22 +59,22 @@ async function missingDirectory(outcome: CommandOutcome, { cwd }: ShellAction): 
     : `Cannot run in cwd ${JSON.stringify(cwd)}: no such directory; create it, or change the action's cwd`;
 }
 
-/** Its number and its program. Its arguments may hold a password, and events and the status tell everybody of an error. */
+/** A command's number and program. Its arguments may hold a password, and errors are visible to all users. */
 function nameOf(command: string, at: number): string {
   const [, program] = /^(?:exec )?'?([\w./-]{1,80})'?(?:\s|$)/.exec(command) ?? [];
   return program === undefined ? `${at + 1}` : `${at + 1} (${program})`;
 }
 
-function errorOf(outcome: CommandOutcome, shown: string, action: ShellAction): string | null {
+function errorOf(outcome: CommandOutcome, name: string, action: ShellAction): string | null {
   switch (outcome.kind) {
     case "exited":
-      return outcome.code === 0 ? null : `Command ${shown} exited with code ${outcome.code}`;
+      return outcome.code === 0 ? null : `Command ${name} exited with code ${outcome.code}`;
     case "killed":
-      return `Command ${shown} was killed by ${outcome.signal}`;
+      return `Command ${name} was killed by ${outcome.signal}`;
     case "timedOut":
-      return `Command ${shown} was stopped: it exceeded ${action.timeoutSetting ?? "the action's timeout"} of ${formatDuration(action.timeoutMs)}`;
+      return `Command ${name} was stopped: it exceeded ${action.timeoutSetting ?? "the action's timeout"} of ${formatDuration(action.timeoutMs)}`;
     case "aborted":
-      return `Command ${shown} was stopped: clusterduck is shutting down (coordinator.trigger_stop_timeout sets how long a coordinator waits)`;
+      return `Command ${name} was stopped: clusterduck is shutting down (coordinator.trigger_stop_timeout sets how long a coordinator waits)`;
     case "notStarted": {
       const where = action.cwd === null ? "" : ` in ${JSON.stringify(action.cwd)}`;
       return `Cannot start /bin/sh${where}: ${outcome.error}`;

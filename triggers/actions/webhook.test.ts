@@ -11,10 +11,13 @@ import { respondWith, startReceiver } from "../../test/support/receiver.js";
 import type { ReceivedRequest } from "../../test/support/receiver.js";
 import { runWebhook } from "./webhook.js";
 
-/** Of the specification's libraries' own tests. */
+/** From the tests of the Standard Webhooks libraries. */
 const SECRET = "whsec_MfKQ9r8GKYqrTwjUPD8ILPZIo2LaLaSw";
 
-const post = (wish: Partial<WebhookAction>, more: { readonly key?: string; readonly nowMs?: number } = {}) =>
+const post = (
+  overrides: Partial<WebhookAction>,
+  more: { readonly key?: string; readonly nowMs?: number } = {},
+) =>
   runWebhook(
     {
       type: "webhook",
@@ -24,7 +27,7 @@ const post = (wish: Partial<WebhookAction>, more: { readonly key?: string; reado
       headers: {},
       timeoutMs: 60_000,
       retries: 0,
-      ...wish,
+      ...overrides,
     },
     {
       key: more.key ?? "run_1",
@@ -35,13 +38,13 @@ const post = (wish: Partial<WebhookAction>, more: { readonly key?: string; reado
     },
   );
 
-/** As a receiver does that knows the key. */
+/** Computes the signature as a receiver would. */
 function signedWith(key: Buffer, { headers, body }: ReceivedRequest): string {
   const signed = `${String(headers["webhook-id"])}.${String(headers["webhook-timestamp"])}.${body}`;
   return `v1,${createHmac("sha256", key).update(signed).digest("base64")}`;
 }
 
-test("an event is signed as Standard Webhooks says, anew for each attempt and under the same id", async (t) => {
+test("each attempt gets a new Standard Webhooks signature and the same webhook-id", async (t) => {
   const { url, received } = await startReceiver(t, [respondWith(500), respondWith(204)]);
   const key = Buffer.from(SECRET.slice("whsec_".length), "base64");
 
@@ -63,7 +66,7 @@ test("an event is signed as Standard Webhooks says, anew for each attempt and un
   }
 });
 
-test("while secrets are replaced both sign, and a file is read for each message", async (t) => {
+test("every secret in the file signs the message, and the file is read for each message", async (t) => {
   const { url, received } = await startReceiver(t, [respondWith(200)]);
   const directory = await mkdtemp(join(tmpdir(), "clusterduck-webhook-"));
   t.after(() => rm(directory, { recursive: true }));

@@ -6,11 +6,11 @@ import { readSecretFile } from "../../common/system/secret-file.js";
 import { VERSION } from "../../common/version.js";
 import { EMPTY_OUTCOME } from "./action.js";
 import type { ActionContext, ActionOutcome } from "./action.js";
-import { send } from "./send.js";
+import { postMessage } from "./send.js";
 
 /**
- * Posts the event to a program that wants to know, once; another attempt has the same `webhook-id`, by which the
- * receiver knows it again. Source: the Standard Webhooks specification, version 1.0.0.
+ * Makes one attempt to post the event. Retries have the same `webhook-id`, so that the receiver can deduplicate them.
+ * Source: the Standard Webhooks specification, version 1.0.0.
  */
 export async function runWebhook(action: WebhookAction, context: ActionContext): Promise<ActionOutcome> {
   let secrets: readonly string[];
@@ -32,10 +32,10 @@ export async function runWebhook(action: WebhookAction, context: ActionContext):
     ...(signatures === "" ? {} : { "webhook-signature": signatures }),
   };
   const { url, tls, timeoutMs } = action;
-  return send({ url, headers, body, tls, timeoutMs, secrets }, context);
+  return postMessage({ url, headers, body, tls, timeoutMs, secrets }, context);
 }
 
-/** Read each time: one that was replaced counts at once. One on a line while receivers may know either. */
+/** Read for each message, so that a new secret applies immediately. One per line, to allow key rotation. */
 async function secretsOf({ secrets, secretFile }: WebhookAction): Promise<readonly string[]> {
   if (secretFile === null) return secrets;
   const lines = (await readSecretFile(secretFile, "secret_file")).split("\n").map((line) => line.trim());
@@ -46,7 +46,7 @@ function signatureOf(text: string, secret: string): string {
   return createHmac("sha256", keyOf(secret)).update(text).digest("base64");
 }
 
-/** Base64, as the specification's libraries read it, with its prefix or without; what is none counts as it stands. */
+/** Decodes base64 with an optional `whsec_` prefix, like the reference libraries. Other text is used as is. */
 function keyOf(secret: string): Buffer {
   const encoded = secret.replace(/^whsec_/, "");
   const key = Buffer.from(encoded, "base64");

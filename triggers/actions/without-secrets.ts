@@ -1,25 +1,22 @@
-/** What was sent, and where. */
-export type Sent = {
+/** The parts of a request that may contain secrets. */
+export type SentRequest = {
   readonly url: string;
   readonly headers: Readonly<Record<string, string>>;
-  /** Besides those in URL and headers. */
+  /** Secrets in addition to those in the URL and the headers. */
   readonly secrets?: readonly string[];
 };
 
-/** Where a URL leads, for people: the rest of it may be a secret. */
+/** The part of a URL that is safe to show. The rest may be a secret. */
 export function originOf(url: string): string {
   const { protocol, host } = new URL(url);
   return `${protocol}//${host}`;
 }
 
-/** Shorter words stand in every text. */
-const SECRET_MIN = 6;
+/** Shorter strings would match ordinary text. */
+const SECRET_CHARS_MIN = 6;
 
-/**
- * A text of a receiver without what only the two may know: many repeat the path that they do not have, or the word that
- * they do not accept.
- */
-export function withoutSecrets(text: string, { url, headers, secrets = [] }: Sent): string {
+/** Redacts a request's secrets from a response. Many receivers echo an unknown path or a rejected token. */
+export function withoutSecrets(text: string, { url, headers, secrets = [] }: SentRequest): string {
   const { username, password, pathname, search, searchParams } = new URL(url);
   const words = [
     ...secrets,
@@ -32,14 +29,14 @@ export function withoutSecrets(text: string, { url, headers, secrets = [] }: Sen
     ),
   ];
   return words
-    .flatMap((word) => [word, decoded(word)])
-    .filter((word) => word.length >= SECRET_MIN)
+    .flatMap((word) => [word, percentDecode(word)])
+    .filter((word) => word.length >= SECRET_CHARS_MIN)
     .sort((a, b) => b.length - a.length)
     .reduce((shown, word) => shown.replaceAll(word, "(secret)"), text);
 }
 
-/** What was not written as an address demands stays as it is. */
-export function decoded(word: string): string {
+/** Returns text with invalid percent-encoding unchanged. */
+export function percentDecode(word: string): string {
   try {
     return decodeURIComponent(word);
   } catch {

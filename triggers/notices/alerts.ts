@@ -1,4 +1,4 @@
-/** Notices as alerts of Alertmanager's API v2. Pure. */
+/** Converts notices to alerts of Alertmanager's API v2. Pure. */
 import { certificateText } from "../../common/display/certificate-text.js";
 import { callerName, incidentText } from "../../common/display/incident-text.js";
 import type { IncidentReport } from "../../common/model/incident.js";
@@ -6,10 +6,10 @@ import { expiryDay } from "../../common/model/node-certificate.js";
 import type { CertificateReport } from "../../common/model/node-certificate.js";
 import type { Notice } from "./notice.js";
 
-/** How long Alertmanager keeps an alert firing after it was last sent. Milliseconds. */
+/** How long Alertmanager keeps an alert firing after it was last sent. */
 export const ALERT_VALID_MS = 300_000;
 
-/** A larger difference from the Date header is a clock offset, not rounding or latency. Milliseconds. */
+/** A larger difference from the Date header is a clock offset, not rounding or latency. */
 const CLOCK_TOLERANCE_MS = 2_000;
 
 type Labels = Readonly<Record<string, string>>;
@@ -110,7 +110,10 @@ export function postableAlert(
   return { labels, annotations, startsAt: iso(startMs), endsAt: iso(endMs) };
 }
 
-/** `fixed` replaces configured labels. `identity` yields its name to them, because routes may depend on their values. */
+/**
+ * `fixed` overrides configured labels. A clashing `identity` label gets a prefix instead, because routes may depend on
+ * the configured value.
+ */
 function labelsOf(configured: Labels, fixed: Labels, identity: Labels): Labels {
   const renamed = Object.entries(identity).map(
     ([name, value]) => [Object.hasOwn(configured, name) ? `clusterduck_${name}` : name, value] as const,

@@ -13,10 +13,7 @@ const CHAT_MAX = 4_000;
 const DISCORD_MAX = 2_000;
 const TITLE_MAX = 300;
 
-/**
- * The request bodies, to be sent in order.
- * @param secret The URL, or with PagerDuty the routing key.
- */
+/** The request bodies, in sending order. `secret` is the URL, or the routing key for PagerDuty. */
 export function bodiesFor(
   via: "slack" | "teams" | "pagerduty" | "url",
   secret: string,
@@ -38,11 +35,11 @@ export function bodiesFor(
 
 function slackBody(notice: Notice, charsMax: number): unknown {
   const title = `*${slackText(truncate(notice.title, TITLE_MAX), notice.addrs)}*`;
-  // Shortened before it is escaped, because a cut through inline code would expose the markup in it.
-  for (let kept = charsMax; ; kept = Math.floor(kept * 0.9)) {
-    const lines = [title, slackText(truncate(notice.text, kept), notice.addrs)];
+  // Truncated before escaping, because a cut through inline code would expose the markup in it.
+  for (let textCharsMax = charsMax; ; textCharsMax = Math.floor(textCharsMax * 0.9)) {
+    const lines = [title, slackText(truncate(notice.text, textCharsMax), notice.addrs)];
     const text = [...lines, ...hintOf(notice, "`")].join("\n");
-    if (text.length > charsMax && kept > 1) continue;
+    if (text.length > charsMax && textCharsMax > 1) continue;
     // Without `parse`, Slack links the host name in a node address.
     return lines.some((line) => line.includes("`"))
       ? { text, parse: "none", unfurl_links: false, unfurl_media: false }
@@ -50,7 +47,7 @@ function slackBody(notice: Notice, charsMax: number): unknown {
   }
 }
 
-/** An Adaptive Card, as workflows expect it. */
+/** An Adaptive Card, as Teams workflows expect it. */
 function teamsBody(notice: Notice): unknown {
   const body = [
     teamsElement(truncate(notice.title, TITLE_MAX), notice.addrs, { weight: "bolder", size: "medium" }),

@@ -1,4 +1,4 @@
-/** Keeps text that others wrote, such as a server's response, from becoming a link, a mention or formatting in a chat. */
+/** Keeps untrusted text, such as a server's response, from becoming a link, mention or formatting in a chat. */
 
 const ZERO_WIDTH_SPACE = "\u200b";
 

@@ -15,8 +15,8 @@ export function isPermanent({ command = "", responseCode = 0, response = "" }: S
 }
 
 /** One line for the run's record, without the password. */
-export function describeFailure(error: SmtpError, settings: MailSettings, password: string): string {
-  const reason = printable(reasonOf(error), settings, password);
+export function describeSmtpFailure(error: SmtpError, settings: MailSettings, password: string): string {
+  const reason = sanitizeSmtpText(reasonOf(error), settings, password);
   const advice = error.code === "ETLS" ? tlsAdvice(error, settings) : replyAdvice(error, settings);
   return advice === null ? reason : `${reason} (${advice})`;
 }
@@ -30,8 +30,8 @@ function reasonOf(error: SmtpError): string {
   return messageOf(error).replace(/\. response=.*/, () => `: ${response}`);
 }
 
-/** Some servers echo a command that they do not understand, including the base64 text of AUTH. */
-export function printable(text: string, { username = "" }: MailSettings, password: string): string {
+/** Redacts the password, also in base64: some servers echo an AUTH command that they do not understand. */
+export function sanitizeSmtpText(text: string, { username = "" }: MailSettings, password: string): string {
   const encoded = [`\0${username}\0${password}`, password].map((each) =>
     Buffer.from(each).toString("base64"),
   );

@@ -5,13 +5,13 @@ import { formatAddress } from "../../common/model/address.js";
 import type { RecipientResult } from "../../common/model/recipient.js";
 import { EMPTY_OUTCOME } from "../actions/action.js";
 import type { ActionContext, ActionOutcome } from "../actions/action.js";
-import { describeFailure, isPermanent, printable } from "./mail-errors.js";
+import { describeSmtpFailure, isPermanent, sanitizeSmtpText } from "./mail-errors.js";
 import { composeMail } from "./mail-message.js";
 import type { Notice } from "./notice.js";
 import { SmtpSession, tlsModeOf } from "./smtp.js";
 import type { SmtpError } from "./smtp.js";
 
-/** The result is known before QUIT, so its reply is not worth a long wait. Milliseconds. */
+/** The result is known before QUIT, so its reply is not worth a long wait. */
 const QUIT_MAX_MS = 1_000;
 const IMPLICIT_TLS_PORT = 465;
 const ERROR_MAX_CHARACTERS = 2_000;
@@ -29,7 +29,7 @@ export async function sendMail(
   notice: Notice,
   { key, clock, signal, recipients = [] }: Pick<ActionContext, "key" | "clock" | "signal" | "recipients">,
 ): Promise<ActionOutcome> {
-  // A test carries the time of the last log entry. Mailboxes would sort it as old, and drop a second test as a copy.
+  // A test carries the last log entry's time. Mailboxes would sort it as old and drop a second test as a copy.
   const atMs = notice.isTest ? clock.wallMs() : notice.atMs;
   const id = `${key}.${atMs}`;
   const earlier = recipients.filter(({ mail }) => mail === id);
@@ -49,7 +49,7 @@ export async function sendMail(
     const deferred: Failure[] = [];
     for (const address of to) {
       const error = sent?.failures.get(address);
-      const reason = error === undefined ? null : describeFailure(error, action, password);
+      const reason = error === undefined ? null : describeSmtpFailure(error, action, password);
       if (error !== undefined && reason !== null && !isPermanent(error)) deferred.push({ address, reason });
       else settled.push({ mail: id, address, refusal: reason });
     }
@@ -57,12 +57,12 @@ export async function sendMail(
     const others = recipients.filter(({ mail }) => !mail.startsWith(`${key}.`));
     return {
       ...outcomeOf(action, settled, deferred),
-      outputTail: printable(sent?.response ?? "", action, password),
+      outputTail: sanitizeSmtpText(sent?.response ?? "", action, password),
       recipients: [...others, ...settled],
     };
   } catch (thrown) {
     const cause = (stop.signal.aborted ? stop.signal.reason : thrown) as SmtpError;
-    const error = `Cannot send mail through ${serverOf(action)}: ${describeFailure(cause, action, password)}`;
+    const error = `Cannot send mail through ${serverOf(action)}: ${describeSmtpFailure(cause, action, password)}`;
     return { ...EMPTY_OUTCOME, isSuccess: false, error };
   } finally {
     cancelTimeout();

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { noticeOf } from "./notice.js";
 
-test("what happened to nodes is told as people say it, for one as for several", () => {
+test("node events are described in plain sentences, with correct plurals", () => {
   const text = (type: string, active: number, all: number, node: object | null = null): string => {
     const addrs = Array.from({ length: all }, (_, at) => `10.0.0.${at + 1}:80`);
     const event = { run: "1.0", type, cluster: "web", atMs: 0, allAddrs: addrs, node };

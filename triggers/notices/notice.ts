@@ -6,24 +6,24 @@ import type { IncidentReport } from "../../common/model/incident.js";
 import type { CertificateReport } from "../../common/model/node-certificate.js";
 import { counted } from "../../common/text/plural.js";
 
-/** What people are told of an event, whichever way it reaches them. */
+/** The content of a notification, independent of the type of receiver. */
 export type Notice = {
-  /** For a list, a subject or a small screen. */
+  /** A short summary, such as a mail subject. */
   readonly title: string;
-  /** As it can be read aloud. */
+  /** Full sentences in plain text. */
   readonly text: string;
   readonly cluster: string;
   /** Unix milliseconds. */
   readonly atMs: number;
-  /** Null: nothing that lasts. */
+  /** Null if the event is not about an incident. */
   readonly incident: IncidentReport | null;
   /** Set when the notice reports a change of the primary. That change is already over. */
   readonly failover?: FailoverReport;
   /** Set when the notice reports that certificates of nodes expire, or were renewed. */
   readonly certificate?: CertificateReport;
-  /** Nothing has happened: somebody tries whether it arrives. */
+  /** Whether this is a test notification. */
   readonly isTest: boolean;
-  /** The same for all that is told of one incident, and in no other tier. */
+  /** Groups all notifications about one incident. Unique across installations. */
   readonly thread: string;
   /** Distinguishes events that have the same time. `index` is that of the log entry, and `node` an address. */
   readonly event: { readonly type: string; readonly index: number; readonly node: string | null };
@@ -31,8 +31,8 @@ export type Notice = {
   readonly addrs: ReadonlySet<string>;
 };
 
-/** What the coordinator tells every action, as far as it is used here. */
-type ToldEvent = {
+/** The fields of an action's JSON input that notifications use. */
+type ActionEvent = {
   readonly run: string;
   readonly type: string;
   readonly cluster: string;
@@ -44,13 +44,13 @@ type ToldEvent = {
   readonly incident?: IncidentReport;
   readonly failover?: FailoverReport;
   readonly certificate?: CertificateReport;
-  /** The words for a test. */
+  /** The text of a test notification. */
   readonly test?: string;
 };
 
 /** @param input The event as JSON. */
 export function noticeOf(input: string): Notice {
-  const event = JSON.parse(input) as ToldEvent;
+  const event = JSON.parse(input) as ActionEvent;
   const { type, index, node, allAddrs, incident } = event;
   const failed = incident?.clusters.flatMap(({ examples }) => examples.map(({ addr }) => addr)) ?? [];
   return {
@@ -60,9 +60,9 @@ export function noticeOf(input: string): Notice {
   };
 }
 
-function contentOf(event: ToldEvent): Omit<Notice, "event" | "addrs"> {
+function contentOf(event: ActionEvent): Omit<Notice, "event" | "addrs"> {
   const { atMs, incident, failover, certificate } = event;
-  // What receivers know an incident by stays as it is until it is over.
+  // Receivers identify an incident by its first cluster, so that must not change until it is resolved.
   const cluster = incident?.began ?? event.cluster;
   if (failover !== undefined && event.test === undefined) {
     const title = `${failoverTitle(failover)}${titleSuffix(failover)}`;
@@ -84,9 +84,16 @@ function contentOf(event: ToldEvent): Omit<Notice, "event" | "addrs"> {
   }
   if (incident === undefined || event.test !== undefined) {
     const thread = `clusterduck-${cluster}-${event.run}-${atMs}`;
-    return { ...wordsOf(event), cluster, atMs, incident: null, isTest: event.test !== undefined, thread };
+    return {
+      ...describeEvent(event),
+      cluster,
+      atMs,
+      incident: null,
+      isTest: event.test !== undefined,
+      thread,
+    };
   }
-  // Two tiers may count alike, but nothing happens to both in the same millisecond.
+  // Two installations can use the same incident ID, so the start time makes the key unique.
   const thread = `clusterduck-${cluster}-${incident.id}-${incident.sinceMs}`;
   return { ...incidentText(incident, atMs), cluster, atMs, incident, isTest: false, thread };
 }
@@ -97,7 +104,7 @@ function titleSuffix({ lostBytes, backups }: FailoverReport): string {
   return backups.length > 0 ? " (a dataset was backed up)" : "";
 }
 
-function wordsOf(event: ToldEvent): Pick<Notice, "title" | "text"> {
+function describeEvent(event: ActionEvent): Pick<Notice, "title" | "text"> {
   const { type, cluster, activeAddrs, allAddrs, node, test } = event;
   if (test !== undefined) return { title: `${cluster}: test notification`, text: `${test}.` };
   if (node !== null && type === "primary") {
@@ -118,7 +125,7 @@ function wordsOf(event: ToldEvent): Pick<Notice, "title" | "text"> {
   return { title, text: `${title}.${outText}` };
 }
 
-/** What whoever reads it can do at once. */
+/** The command that the reader can run next. */
 export function hintOf({ incident, failover }: Notice, quote = ""): readonly string[] {
   if (failover !== undefined) return [`Details: ${quote}duckctl failovers show ${failover.id}${quote}`];
   const isOpen = incident !== null && incident.phase !== "over" && incident.phase !== "acknowledged";

@@ -1,15 +1,15 @@
-/** Recognizes the responses with a 2xx status that mean that a notification was not delivered. Pure. */
+/** Detects 2xx responses whose body says that the notification was not delivered. Pure. */
 import type { NotifyAction } from "../../common/config/model.js";
 
-export type Refusal = {
+export type ReceiverRefusal = {
   /** Completes "returned 200 OK, but …". */
   readonly reason: string;
   /** The status that the receiver should have returned. It decides whether there is a retry. */
   readonly status: number;
 };
 
-/** Null: the notification was accepted. */
-export function refusalIn(via: NotifyAction["via"], body: string): Refusal | null {
+/** Returns null if the notification was accepted. */
+export function refusalIn(via: NotifyAction["via"], body: string): ReceiverRefusal | null {
   // The response format of an arbitrary URL is unknown.
   if (via === "url") return null;
   if (/<\/?html[\s>]/i.test(body))

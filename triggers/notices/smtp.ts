@@ -37,7 +37,7 @@ function isQualified(name: string): boolean {
 }
 
 export type SendResult = {
-  /** The reply to the mail's content. Null: the server did not accept the mail for any recipient. */
+  /** The reply to the mail's content. Null if the server accepted the mail for no recipient. */
   readonly response: string | null;
   /** One error for each recipient that did not get the mail. */
   readonly failures: ReadonlyMap<string, SmtpError>;
