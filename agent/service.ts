@@ -5,7 +5,7 @@ import { ClusterduckError, messageOf } from "../common/errors.js";
 import type { AgentConfig } from "../common/config/model.js";
 import { readFileConfig } from "../common/config/load.js";
 import { systemClock } from "../common/async/clock.js";
-import { enterService } from "../common/daemon/service.js";
+import { initService } from "../common/daemon/service.js";
 import type { Logger } from "../common/logging/logger.js";
 import { counted } from "../common/text/plural.js";
 import { systemRandom } from "../common/async/random.js";
@@ -59,7 +59,7 @@ export async function runAgentService(options: AgentServiceOptions): Promise<voi
     logger.info("config.reloaded", { file, hasChanged });
     return hasChanged ? [] : ["The configuration is unchanged"];
   };
-  const service = enterService({
+  const service = initService({
     program: options.program,
     logger,
     pidFile: options.pidFile,

@@ -3,7 +3,6 @@ import manifest from "../package.json" with { type: "json" };
 /** Defined by the build (scripts/commit.mjs). Undefined when the sources run directly. */
 declare const BUILD_COMMIT: string | undefined;
 
-/** The version of all programs of this package. */
 export const VERSION: string = manifest.version;
 
 /** The commit that the programs were built from: 12 hex digits, plus "-dirty" with uncommitted changes, or "unknown". */

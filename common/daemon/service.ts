@@ -47,7 +47,7 @@ export interface Service {
  * Call once, after reading the configuration and before opening any resource.
  * @throws ClusterduckError ALREADY_RUNNING, DISK_FAILED
  */
-export function enterService(options: ServiceOptions): Service {
+export function initService(options: ServiceOptions): Service {
   const { program, logger } = options;
   const role = readDaemonRole(process.env);
   // Child processes must not inherit the role.

@@ -4,16 +4,16 @@
  * which only `*` matches.
  */
 export function debugSelector(text: string): (name: string) => boolean {
-  const words = text.split(/[\s,]+/).filter((word) => word !== "" && word !== "-");
-  const included = words.filter((word) => !word.startsWith("-")).map(patternOf);
-  const excluded = words.filter((word) => word.startsWith("-")).map((word) => patternOf(word.slice(1)));
+  const globs = text.split(/[\s,]+/).filter((glob) => glob !== "" && glob !== "-");
+  const included = globs.filter((glob) => !glob.startsWith("-")).map(patternOf);
+  const excluded = globs.filter((glob) => glob.startsWith("-")).map((glob) => patternOf(glob.slice(1)));
   return (name) =>
     included.some((pattern) => pattern.test(name)) && !excluded.some((pattern) => pattern.test(name));
 }
 
-function patternOf(word: string): RegExp {
-  const optionalTail = word.endsWith(":*") ? "(:.*)?" : "";
-  const head = optionalTail === "" ? word : word.slice(0, -2);
+function patternOf(glob: string): RegExp {
+  const optionalTail = glob.endsWith(":*") ? "(:.*)?" : "";
+  const head = optionalTail === "" ? glob : glob.slice(0, -2);
   const escaped = head.split("*").map((part) => part.replaceAll(/[.+?^${}()|[\]\\]/g, "\\$&"));
   return new RegExp(`^${escaped.join(".*")}${optionalTail}$`);
 }

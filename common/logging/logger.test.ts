@@ -139,7 +139,7 @@ test("a text line stays on one line whatever its fields contain", () => {
 
 test("DUCK_LOG_FORMAT chooses between text and JSON, whatever standard error is", () => {
   const script = `
-    import { createLogger } from "./common/logger.ts";
+    import { createLogger } from "./common/logging/logger.ts";
     createLogger({ program: "x" }).info("node.state_changed", { to: "down" });
   `;
   const log = (format: string): string =>
@@ -155,7 +155,7 @@ test("DUCK_LOG_FORMAT chooses between text and JSON, whatever standard error is"
 
 test("logging into a closed pipe does not end the program", () => {
   const script = `
-    import { createLogger } from "./common/logger.ts";
+    import { createLogger } from "./common/logging/logger.ts";
     const logger = createLogger({ program: "x" });
     for (let i = 0; i < 2000; i++) logger.info("some.event", { i, padding: "x".repeat(200) });
     console.log("alive");

@@ -27,7 +27,6 @@ export type LogFields = Readonly<Record<string, unknown>>;
 export type LogLevel = "debug" | "info" | "warn" | "error";
 
 export type LoggerOptions = {
-  /** `duck-agent`, `duck-coordinator`, `duckctl`. */
   readonly program: string;
   /** The minimum level. Default: info. */
   readonly level?: LogLevel;

@@ -1,7 +1,6 @@
 import ipaddr from "ipaddr.js";
 import { ClusterduckError } from "../errors.js";
 
-/** Where a service listens. */
 export type Address =
   | { readonly kind: "tcp"; readonly host: string; readonly port: number }
   | { readonly kind: "unix"; readonly path: string };

@@ -76,9 +76,9 @@ function parseGrant(query: string): Grant | null {
 
 /** Returns null unless there is exactly one clusterduck URI, so that a holder cannot choose between identities. */
 export function identityOfUris(uris: readonly string[]): TlsIdentity | null {
-  const ours = uris.filter((uri) => uri.startsWith(SCHEME));
-  const [only] = ours;
-  return only === undefined || ours.length > 1 ? null : parseIdentityUri(only);
+  const identityUris = uris.filter((uri) => uri.startsWith(SCHEME));
+  const [only] = identityUris;
+  return only === undefined || identityUris.length > 1 ? null : parseIdentityUri(only);
 }
 
 /** `agent "a1"` */

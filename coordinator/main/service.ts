@@ -4,7 +4,7 @@ import { systemClock } from "../../common/async/clock.js";
 import { parseConfigAsync } from "../../common/config/parse-async.js";
 import { readConfigText } from "../../common/config/read-file.js";
 import type { ReloadConsent } from "../../common/daemon/reload.js";
-import { enterService } from "../../common/daemon/service.js";
+import { initService } from "../../common/daemon/service.js";
 import { ClusterduckError } from "../../common/errors.js";
 import type { Logger } from "../../common/logging/logger.js";
 import { systemRandom } from "../../common/async/random.js";
@@ -49,7 +49,7 @@ export async function runCoordinatorService(request: ServiceRequest): Promise<vo
     end = resolve;
   });
   const stopping = new AbortController();
-  const service = enterService({
+  const service = initService({
     program: request.program,
     logger,
     pidFile: request.pidFile,

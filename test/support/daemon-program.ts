@@ -7,7 +7,7 @@ import { dirname } from "node:path";
 import { ClusterduckError, messageOf } from "../../common/errors.js";
 import { LaunchFailed, launchDaemon } from "../../common/daemon/daemonize.js";
 import { readDaemonRole } from "../../common/daemon/messages.js";
-import { enterService } from "../../common/daemon/service.js";
+import { initService } from "../../common/daemon/service.js";
 import { runWatchdog } from "../../common/daemon/watchdog.js";
 import { createLogger } from "../../common/logging/logger.js";
 
@@ -39,7 +39,7 @@ async function serve(): Promise<void> {
     console.error("error: the configuration is wrong");
     process.exit(2);
   }
-  const service = enterService({
+  const service = initService({
     program: PROGRAM,
     logger,
     pidFile: pidFile === "" ? null : pidFile,
