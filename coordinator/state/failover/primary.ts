@@ -27,7 +27,7 @@ export type Primary = {
 /**
  * With `failover: auto` the primary is the committed one, whatever other nodes claim. Otherwise operators or other
  * tools may change roles, so a node that reports the primary role takes the place of a committed one that does not.
- * Null: no node is known to be or to have been the primary.
+ * Null if no node is known to be or to have been the primary.
  */
 export function currentPrimary(
   state: Pick<StateView, "config" | "nodes" | "failovers">,

@@ -30,11 +30,11 @@ function setUp() {
     propose(seconds, { type: "noteCondition", condition, isOver });
   const messages = (): readonly string[] =>
     machine.view.events.map(({ type, message }) => `${type}: ${message}`);
-  return { machine, propose, note, told: messages };
+  return { machine, propose, note, messages };
 }
 
 test("a coordinator's loss and its return each emit one event, however often they are reported", () => {
-  const { machine, note, told: messages } = setUp();
+  const { machine, note, messages } = setUp();
 
   note(10, MISSING);
   note(11, { ...MISSING, sinceMs: NOON_MS + 1_000 });
@@ -51,7 +51,7 @@ test("a coordinator's loss and its return each emit one event, however often the
 });
 
 test("an expiring certificate emits one event, and so does a replacement that also expires soon", () => {
-  const { note, told: messages } = setUp();
+  const { note, messages } = setUp();
 
   note(0, ENDING);
   note(1, ENDING);
