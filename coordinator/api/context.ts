@@ -74,8 +74,8 @@ export interface TierControl {
   /** Those that the log has as members, sorted by id. */
   members(): readonly MemberHealth[];
   /** Those that are missing, in words; empty: none that this coordinator knows of. */
-  missingWords(): string;
-  noLeaderWords(): NoLeaderReport;
+  missingSummary(): string;
+  noLeaderReport(): NoLeaderReport;
   /** As `TierWatch.knownAtMs`. */
   knownAtMs(): number | null;
   /** The same request is answered with the same token. @throws ClusterduckError NOT_LEADER, CONFLICT for an id that is or was a member's. */

@@ -29,7 +29,7 @@ const LEASES_MAX = 16;
  */
 export type MessageSources = Readonly<
   Record<"primaries" | "poolOrders" | "services" | "assignment" | "members", () => AgentResponse | null>
-> & { readonly isLed: () => boolean };
+> & { readonly hasLeader: () => boolean };
 
 /** One open stream to an agent. Unsent messages are coalesced, so an agent that does not read costs bounded memory. */
 export class AgentConnection {
@@ -38,7 +38,7 @@ export class AgentConnection {
   readonly #ended = new AbortController();
   readonly #leases: LeaseResponse[] = [];
   #sequenceToAcknowledge = 0;
-  #lastAcknowledgement: { readonly sequence: number; readonly isLed: boolean } | null = null;
+  #lastAcknowledgement: { readonly sequence: number; readonly hasLeader: boolean } | null = null;
 
   /** The lanes below are in order of priority: write safety, then routing, then work, then bookkeeping. */
   readonly #outbox = new Outbox<AgentResponse>();
@@ -68,9 +68,9 @@ export class AgentConnection {
   readonly sendMembers = this.#outbox.addFlag(() => this.#sources.members());
   readonly #sendAcknowledgement = this.#outbox.addFlag(() => {
     const sequence = this.#sequenceToAcknowledge;
-    const isLed = this.#sources.isLed();
-    this.#lastAcknowledgement = { sequence, isLed };
-    const value = { sequence: toUint64(sequence), isLeaderless: !isLed };
+    const hasLeader = this.#sources.hasLeader();
+    this.#lastAcknowledgement = { sequence, hasLeader };
+    const value = { sequence: toUint64(sequence), isLeaderless: !hasLeader };
     return { message: { case: "acknowledgement", value } };
   });
 
@@ -105,8 +105,10 @@ export class AgentConnection {
   }
 
   /** Whether the last acknowledgement that was sent had these values. */
-  hasAcknowledged(sequence: number, isLed: boolean): boolean {
-    return this.#lastAcknowledgement?.sequence === sequence && this.#lastAcknowledgement.isLed === isLed;
+  hasAcknowledged(sequence: number, hasLeader: boolean): boolean {
+    return (
+      this.#lastAcknowledgement?.sequence === sequence && this.#lastAcknowledgement.hasLeader === hasLeader
+    );
   }
 }
 

@@ -34,7 +34,7 @@ export type PublisherOptions = {
   readonly primaries: PrimariesSource;
   readonly services: ServicesSource;
   /** Whether this coordinator knows a leader. Without one, agents fall back to their local verdicts. */
-  readonly isLed: () => boolean;
+  readonly hasLeader: () => boolean;
   readonly clock: Clock;
   readonly logger: Logger;
 };
@@ -83,10 +83,10 @@ export class AgentPublisher {
 
   /** Without a leader, no primaries or services are sent: a partitioned coordinator may know less than the agent. */
   sourcesFor(agent: FleetAgent, sentServices: SentServices): MessageSources {
-    const { members, services, replica, isLed } = this.#options;
+    const { members, services, replica, hasLeader } = this.#options;
     return {
-      primaries: () => (isLed() ? this.#primaries(agent) : null),
-      services: () => (isLed() ? sentServices.next(replica.state, services.current()) : null),
+      primaries: () => (hasLeader() ? this.#primaries(agent) : null),
+      services: () => (hasLeader() ? sentServices.next(replica.state, services.current()) : null),
       poolOrders: () => {
         // All coordinators apply the same log, so the agent follows the orders with the highest index.
         const orders = { index: replica.state.index, servers: this.#poolOrders(agent.hello.id) };
@@ -94,7 +94,7 @@ export class AgentPublisher {
       },
       assignment: () => this.#assignment(agent),
       members: () => ({ message: { case: "members", value: { members: members() } } }),
-      isLed,
+      hasLeader,
     };
   }
 

@@ -91,7 +91,7 @@ export class FleetServer implements Fleet {
     return [...this.#agents.values()].map((agent) => agent.session());
   }
 
-  agentBeside(node: NodeRef): string | null {
+  localAgentOf(node: NodeRef): string | null {
     return this.#plan.localAgentOf(node);
   }
 
@@ -100,7 +100,7 @@ export class FleetServer implements Fleet {
     return network === undefined || network === this.#options.networkIdentity;
   }
 
-  observersElsewhere(node: NodeRef): readonly ObserverCandidate[] {
+  remoteObserversOf(node: NodeRef): readonly ObserverCandidate[] {
     const network = this.#plan.networkOf(node);
     const localAgentId = this.#plan.localAgentOf(node);
     const isEligible = (agent: FleetAgent): boolean =>
@@ -256,7 +256,7 @@ export class FleetServer implements Fleet {
   #onRepeatedHeartbeat(agent: FleetAgent, connection: AgentConnection): boolean {
     if (agent.connection !== connection) return false;
     agent.lastHeardMs = this.#options.clock.monotonicMs();
-    if (connection.hasAcknowledged(agent.lastSequence, this.#options.isLed())) return true;
+    if (connection.hasAcknowledged(agent.lastSequence, this.#options.hasLeader())) return true;
     agent.acknowledge();
     return false;
   }

@@ -73,13 +73,13 @@ export interface Fleet {
   /**
    * The ID of the node's local agent, connected or not. Null if it has none, in which case the coordinators check it.
    */
-  agentBeside(node: NodeRef): string | null;
+  localAgentOf(node: NodeRef): string | null;
   /** Whether this coordinator can use the node's address. False for a loopback or unix address of another host. */
   canReach(node: NodeRef): boolean;
   /**
    * Connected agents, other than the local one, that could check the node. In a large fleet, only a few dozen of them.
    */
-  observersElsewhere(node: NodeRef): readonly ObserverCandidate[];
+  remoteObserversOf(node: NodeRef): readonly ObserverCandidate[];
   /** Asks an agent to check a node immediately. Does nothing if the agent is not connected. */
   probe(agentId: string, node: ScheduledNode, durationMs: number): void;
   /** Sends a bundle to an agent. Returns false if it is not connected. The outcome arrives at `onApplied`. */

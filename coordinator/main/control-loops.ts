@@ -196,7 +196,7 @@ function startFleet(
     },
     primaries: primariesSource({ clusters, replica, log, identity, clock: options.clock }),
     services,
-    isLed: () => log.leadership().leaderId !== null,
+    hasLeader: () => log.leadership().leaderId !== null,
     onDeclared: (agent, nodes) => declarations.declare(agent, nodes),
     clock: options.clock,
     logger: options.logger.child("agents"),

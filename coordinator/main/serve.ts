@@ -260,7 +260,7 @@ function controlContext(
       clock: options.clock,
       hasLeader: () => log.leadership().leaderId !== null,
       noLeader: () => watch.noLeader(),
-      isLeaderInVain: () => watch.isLeaderInVain(),
+      isQuorumLost: () => watch.isQuorumLost(),
     }),
     fleet,
     declarations,

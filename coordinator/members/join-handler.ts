@@ -87,7 +87,7 @@ export async function handleJoin(
     // Joining is idempotent.
     isRepeatable: true,
     isChange: false,
-    patienceMs: request.isForwarded ? 0 : LEADER_WAIT_MS,
+    leaderWaitMs: request.isForwarded ? 0 : LEADER_WAIT_MS,
     signal: context.signal,
   });
   return { ...response, ...(confirmation === undefined ? {} : { confirmation }) };

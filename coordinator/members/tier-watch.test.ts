@@ -132,8 +132,8 @@ test("with etcd, missing members affect neither elections nor the freshness of t
 
   assert.equal(watch.knownAtMs(), clock.wallMs() - 20);
   leaderId = null;
-  assert.match(watch.noLeaderWords().message, /an election is in progress, 1 of 1/);
-  assert.equal(watch.missingWords(), "", "without the store nothing is known of them");
-  assert.equal(watch.isLeaderInVain(), false);
+  assert.match(watch.noLeaderReport().message, /an election is in progress, 1 of 1/);
+  assert.equal(watch.missingSummary(), "", "without the store nothing is known of them");
+  assert.equal(watch.isQuorumLost(), false);
   watch.close();
 });

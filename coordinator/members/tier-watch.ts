@@ -105,11 +105,11 @@ export class TierWatch {
   }
 
   /** Empty if no member is known to be missing. */
-  missingWords(): string {
+  missingSummary(): string {
     return describeMissing(this.members(), this.#options.clock.wallMs());
   }
 
-  noLeaderWords(): NoLeaderReport {
+  noLeaderReport(): NoLeaderReport {
     const { id, log, clock } = this.#options;
     const { term } = log.leadership();
     const members = this.#electors();
@@ -118,7 +118,7 @@ export class TierWatch {
   }
 
   /** Whether waiting for a leader is pointless: a majority is missing, and for longer than a restart takes. */
-  isLeaderInVain(): boolean {
+  isQuorumLost(): boolean {
     const isPastGrace = this.#leaderId === null && this.leadershipMs() >= RESTART_GRACE_MS;
     return isPastGrace && isMajorityMissing(this.#electors());
   }
@@ -134,7 +134,7 @@ export class TierWatch {
   }
 
   noLeader(): ClusterduckError {
-    const { message, hint } = this.noLeaderWords();
+    const { message, hint } = this.noLeaderReport();
     const { answering, needed } = quorumStatusOf(this.#electors());
     // With a quorum reachable, a retry will succeed after the election.
     return new ClusterduckError(answering >= needed ? "NOT_LEADER" : "UNREACHABLE", message, { hint });
@@ -208,7 +208,7 @@ export class TierWatch {
     if (!isLost || this.#isLossLogged) return;
     this.#isLossLogged = true;
     const { answering, voters, needed } = quorumStatusOf(members);
-    const { message, hint, consequence } = this.noLeaderWords();
+    const { message, hint, consequence } = this.noLeaderReport();
     logger.error("tier.no_leader", {
       message: `${message}. ${consequence}`,
       hint,

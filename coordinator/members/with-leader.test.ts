@@ -13,7 +13,7 @@ class Harness {
   readonly clock = new VirtualClock();
   readonly asked: string[] = [];
   answers: Readonly<Record<string, (signal: AbortSignal) => Promise<string>>> = {};
-  isLeaderInVain = false;
+  isQuorumLost = false;
   #leaderId: string | null;
   readonly #listeners = new Set<(now: Leadership) => void>();
 
@@ -45,7 +45,7 @@ class Harness {
         },
         clock: this.clock,
         noLeader: () => new ClusterduckError("UNREACHABLE", "No leader"),
-        isLeaderInVain: () => this.isLeaderInVain,
+        isQuorumLost: () => this.isQuorumLost,
       },
       {
         local: async () => "here",
@@ -55,7 +55,7 @@ class Harness {
         },
         isRepeatable: false,
         isChange: true,
-        patienceMs: 4_000,
+        leaderWaitMs: 4_000,
         signal: new AbortController().signal,
         ...changes,
       },
@@ -85,7 +85,7 @@ test("a call waits for an election, and fails clearly if no leader is elected in
   await harness.clock.advance(200);
   assert.equal(await answer, "by c3");
 
-  const never = assert.rejects(new Harness(null).call({ patienceMs: 0 }), {
+  const never = assert.rejects(new Harness(null).call({ leaderWaitMs: 0 }), {
     code: "UNREACHABLE",
     message: "No leader",
   });
@@ -94,7 +94,7 @@ test("a call waits for an election, and fails clearly if no leader is elected in
 
 test("a call fails immediately if the quorum is lost", async () => {
   const harness = new Harness(null);
-  harness.isLeaderInVain = true;
+  harness.isQuorumLost = true;
 
   await assert.rejects(harness.call(), { code: "UNREACHABLE", message: "No leader" });
 

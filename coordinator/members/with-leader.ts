@@ -13,7 +13,7 @@ export type LeaderCallOptions = {
   /** The error to throw when there is no leader. */
   readonly noLeader: () => ClusterduckError;
   /** Whether there is no leader and waiting for one is pointless. */
-  readonly isLeaderInVain: () => boolean;
+  readonly isQuorumLost: () => boolean;
 };
 
 /** Builds the options for `withLeader`. */
@@ -23,14 +23,14 @@ export function leaderCalls({
   clock,
   watch,
 }: Pick<LeaderCallOptions, "log" | "clients" | "clock"> & {
-  readonly watch: Pick<TierWatch, "noLeader" | "isLeaderInVain">;
+  readonly watch: Pick<TierWatch, "noLeader" | "isQuorumLost">;
 }): LeaderCallOptions {
   return {
     log,
     clients,
     clock,
     noLeader: () => watch.noLeader(),
-    isLeaderInVain: () => watch.isLeaderInVain(),
+    isQuorumLost: () => watch.isQuorumLost(),
   };
 }
 
@@ -48,7 +48,7 @@ export type LeaderCall<Result> = {
    */
   readonly conclude?: (outcome: LeaderCallOutcome<Result>, wasLost: boolean) => Promise<void>;
   /** How long to wait for a leader. */
-  readonly patienceMs: number;
+  readonly leaderWaitMs: number;
   readonly signal: AbortSignal;
 };
 
@@ -71,7 +71,7 @@ export async function withLeader<Result>(
   call: LeaderCall<Result>,
 ): Promise<Result> {
   const { log, clock } = options;
-  const deadlineMs = clock.monotonicMs() + call.patienceMs;
+  const deadlineMs = clock.monotonicMs() + call.leaderWaitMs;
   /** The error of the last attempt that may have changed something. */
   let uncertain: { readonly thrown: unknown; readonly leaderId: string } | null = null;
   for (;;) {
@@ -85,7 +85,7 @@ export async function withLeader<Result>(
     }
     if (outcome !== null && "thrown" in outcome && call.isChange && !hadNoEffect(outcome.thrown))
       uncertain = { thrown: outcome.thrown, leaderId };
-    const isOver = call.signal.aborted || clock.monotonicMs() >= deadlineMs || options.isLeaderInVain();
+    const isOver = call.signal.aborted || clock.monotonicMs() >= deadlineMs || options.isQuorumLost();
     if (isOver)
       throw uncertain === null ? options.noLeader() : toCallerError(uncertain.thrown, uncertain.leaderId);
     await nextLeadership(options, call.signal);

@@ -12,7 +12,7 @@ import { topologyChecks } from "./topology-checks.js";
 
 export type ChecklistSources = {
   readonly replica: Pick<Replica, "state">;
-  readonly fleet: Pick<Fleet, "agentBeside" | "sessions">;
+  readonly fleet: Pick<Fleet, "localAgentOf" | "sessions">;
   readonly failovers: Pick<FailoverManager, "assess">;
 };
 
@@ -32,7 +32,7 @@ export async function buildChecklist(
   const nodes = assessed.map((node) => {
     const ref = { cluster: cluster.name, addr: node.addr };
     const record = state.nodes.get(nodeKey(ref));
-    const registered = state.agents.get(fleet.agentBeside(ref) ?? record?.declaredBy ?? "");
+    const registered = state.agents.get(fleet.localAgentOf(ref) ?? record?.declaredBy ?? "");
     // An agent stops fencing when it disconnects, but its loss is committed only after a grace period.
     const hasLeft =
       registered !== undefined &&

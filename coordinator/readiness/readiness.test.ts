@@ -187,7 +187,7 @@ async function setUp() {
     clock,
     logger: silentLogger,
     fleet: {
-      agentBeside: () => "a1",
+      localAgentOf: () => "a1",
       sessions: () => [{ id: "a1", isConnected: world.isConnected } as AgentSession],
     },
     failovers: { assess },

@@ -53,8 +53,8 @@ test("an agent connects, receives its assignment, and reports observations with 
     assert.deepEqual(observation, { outcome: "passed", latencyMs: 1, facts: { role: "primary" } });
     assert.ok(Math.abs(performance.now() - takenAtMs) < 5_000);
   }
-  assert.equal(fleet.agentBeside({ cluster: "web", addr: LOCAL_ADDR }), "a1");
-  assert.equal(fleet.agentBeside({ cluster: "web", addr: "192.0.2.1:80" }), null);
+  assert.equal(fleet.localAgentOf({ cluster: "web", addr: LOCAL_ADDR }), "a1");
+  assert.equal(fleet.localAgentOf({ cluster: "web", addr: "192.0.2.1:80" }), null);
   assert.deepEqual(heard.events, ["found a1"]);
 });
 
@@ -62,7 +62,7 @@ test("the agent check defers to the coordinators' decision while they have a lea
   const state = new ManualState();
   state.add([LOCAL_ADDR]);
   let isLed = true;
-  const { address } = await startCoordinator(t, { state, isLed: () => isLed });
+  const { address } = await startCoordinator(t, { state, hasLeader: () => isLed });
   const port = await freePort();
   const agentCheck = { host: "127.0.0.1", port };
   await startAgent(t, { coordinators: [address], config: { agentCheck } });

@@ -253,8 +253,8 @@ function contextWithoutLeader(): ControlContext {
     balancers: { balancers: () => [], reload: () => false },
     tier: {
       members: () => [],
-      missingWords: () => "",
-      noLeaderWords: () => ({ message: "none is known in term 3", hint: "" }),
+      missingSummary: () => "",
+      noLeaderReport: () => ({ message: "none is known in term 3", hint: "" }),
     } as unknown as ControlContext["tier"],
   };
   return context as ControlContext;

@@ -161,7 +161,7 @@ export async function startCoordinator(
     /** Default: only this coordinator. */
     readonly members?: FleetOptions["members"];
     /** Whether the coordinators have a leader. Default: always true. */
-    readonly isLed?: FleetOptions["isLed"];
+    readonly hasLeader?: FleetOptions["hasLeader"];
   },
 ): Promise<HarnessCoordinator> {
   const { state, id = "c1", port = 0, heard = new ReceivedMessages() } = options;
@@ -171,7 +171,7 @@ export async function startCoordinator(
     networkIdentity: options.networkIdentity ?? networkIdentity(),
     replica: state,
     members: options.members ?? (() => [{ id, agentAddress: `127.0.0.1:${port}` }]),
-    isLed: options.isLed ?? (() => true),
+    hasLeader: options.hasLeader ?? (() => true),
     primaries: { current: () => ({}), onChange: () => () => undefined },
     services: { current: () => new Map(), onChange: () => () => undefined },
     onDeclared: ({ id: agentId }, nodes) => heard.declared.push({ agentId, nodes }),

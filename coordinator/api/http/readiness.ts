@@ -14,7 +14,7 @@ export function readinessOf({
     {
       name: "leader",
       isOk: leaderId !== null,
-      detail: leaderId === null ? tier.noLeaderWords().message : `${leaderId} in term ${term}`,
+      detail: leaderId === null ? tier.noLeaderReport().message : `${leaderId} in term ${term}`,
     },
     {
       name: "log",

@@ -99,6 +99,6 @@ function nodesBeside({ replica, fleet }: ControlContext, agentId: string) {
       { hint: "Try again in a moment, or drain its nodes one by one: duckctl nodes drain" },
     );
   return [...replica.state.nodes.values()]
-    .filter((node) => node.declaredBy === agentId || fleet.agentBeside(node) === agentId)
+    .filter((node) => node.declaredBy === agentId || fleet.localAgentOf(node) === agentId)
     .map(({ cluster, addr }) => ({ cluster, addr }));
 }

@@ -106,7 +106,7 @@ function lagging(newest: (nodes: FakeReplica["nodes"]) => unknown) {
     replica,
     clock: new VirtualClock(),
     knowledge: { evidenceOf: () => [], factsOf: () => ({}), warningsOf: () => [] },
-    fleet: { agentBeside: () => null },
+    fleet: { localAgentOf: () => null },
   } as unknown as ControlContext;
   return { methods: nodeMethods(context), replica };
 }

@@ -32,7 +32,7 @@ export function agentRemoval(context: ControlContext, agentId: string): Removal 
   const { replica, fleet } = context;
   const { state } = replica;
   const affects = (node: NodeRecord): boolean =>
-    node.declaredBy === agentId || (fleet.agentBeside(node) ?? fencingAgentOf(state, node)) === agentId;
+    node.declaredBy === agentId || (fleet.localAgentOf(node) ?? fencingAgentOf(state, node)) === agentId;
   const primaries = Object.values(state.config.value.clusters).flatMap(({ name, failover }) => {
     const primary = workingPrimary(context, name);
     if (primary === undefined || !affects(primary)) return [];

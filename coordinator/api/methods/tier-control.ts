@@ -22,7 +22,7 @@ export type TierControlOptions = {
   readonly id: string;
   readonly replica: Replica;
   readonly log: Pick<ReplicatedLog, "leadership" | "status" | "changeMembership" | "transferLeadership">;
-  readonly watch: Pick<TierWatch, "members" | "missingWords" | "noLeaderWords" | "knownAtMs">;
+  readonly watch: Pick<TierWatch, "members" | "missingSummary" | "noLeaderReport" | "knownAtMs">;
   readonly tls: TlsSource | null;
   /** Where agents reach this coordinator. */
   readonly agentAddress: () => string;
@@ -89,8 +89,8 @@ export function tierControl(options: TierControlOptions): TierControl {
 
   return {
     members: () => watch.members(),
-    missingWords: () => watch.missingWords(),
-    noLeaderWords: () => watch.noLeaderWords(),
+    missingSummary: () => watch.missingSummary(),
+    noLeaderReport: () => watch.noLeaderReport(),
     knownAtMs: () => watch.knownAtMs(),
 
     createJoinToken: async (joiner, validMs, { by, requestId }) => {

@@ -60,7 +60,7 @@ export function forwardToLeader(own: BoundService, options: ForwardOptions): Bou
               },
             }
           : {}),
-        patienceMs: ELECTION_WAIT_MS,
+        leaderWaitMs: ELECTION_WAIT_MS,
         signal: context.signal,
       });
     };

@@ -16,10 +16,10 @@ export function patientReplica(
     readonly hasLeader: () => boolean;
     readonly noLeader: () => ClusterduckError;
     /** Whether waiting for a leader does not help. */
-    readonly isLeaderInVain: () => boolean;
+    readonly isQuorumLost: () => boolean;
   },
 ): Replica {
-  const { clock, hasLeader, noLeader, isLeaderInVain } = options;
+  const { clock, hasLeader, noLeader, isQuorumLost } = options;
   return {
     // Live, as the replica itself is.
     get state() {
@@ -33,7 +33,7 @@ export function patientReplica(
       let stopWaiting = (): void => undefined;
       const gaveUp = new Promise<"gaveUp">((resolve) => {
         const look = (): void => {
-          if (clock.monotonicMs() >= deadlineMs || isLeaderInVain()) resolve("gaveUp");
+          if (clock.monotonicMs() >= deadlineMs || isQuorumLost()) resolve("gaveUp");
           else stopWaiting = clock.after(LOOK_AGAIN_MS, look);
         };
         look();

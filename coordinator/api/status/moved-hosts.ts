@@ -25,7 +25,7 @@ export function nodesAtFormerAddresses(
   if (formerOwners.size === 0) return found;
   for (const node of replica.state.nodes.values())
     for (const id of formerOwners.get(hostOf(node)) ?? [])
-      if (node.declaredBy === id || (node.state !== "healthy" && fleet.agentBeside(node) === null))
+      if (node.declaredBy === id || (node.state !== "healthy" && fleet.localAgentOf(node) === null))
         append(found, id, node);
   return found;
 }

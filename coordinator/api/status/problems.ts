@@ -58,10 +58,10 @@ const NO_MAJORITY = {
 function leadershipProblems({ log, tier, clock }: ControlContext): Problem[] {
   const subject = "coordinators";
   if (log.leadership().leaderId === null) {
-    return [{ severity: "error", subject, ...tier.noLeaderWords(), ...sinceOf(tier.knownAtMs()) }];
+    return [{ severity: "error", subject, ...tier.noLeaderReport(), ...sinceOf(tier.knownAtMs()) }];
   }
   const members = tier.members();
-  const missing = tier.missingWords();
+  const missing = tier.missingSummary();
   const voters = members.filter(({ role }) => role === "voter");
   const spare = voters.length - majorityOf(voters.length);
   const lost = voters.filter(({ state }) => state === "missing");
@@ -134,7 +134,7 @@ function memberProblems({ log, tier }: ControlContext): Problem[] {
 /** A loopback address in the configuration means each coordinator's own host: with several, nobody's. */
 function placeProblems({ replica, fleet }: ControlContext): Problem[] {
   return [...replica.state.nodes.values()]
-    .filter((node) => fleet.agentBeside(node) === null && !fleet.canReach(node))
+    .filter((node) => fleet.localAgentOf(node) === null && !fleet.canReach(node))
     .map((node) => ({
       severity: "error",
       subject: `node ${node.cluster}/${node.addr}`,

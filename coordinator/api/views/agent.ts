@@ -15,7 +15,7 @@ export function agentViews(context: ControlContext): MessageInitShape<typeof Age
   const sessions = new Map(fleet.sessions().map((session) => [session.id, session]));
   const nodes = new Map<string, number>();
   for (const node of replica.state.nodes.values()) {
-    const agent = fleet.agentBeside(node);
+    const agent = fleet.localAgentOf(node);
     if (agent !== null) nodes.set(agent, (nodes.get(agent) ?? 0) + 1);
   }
   const stale = nodesAtFormerAddresses(context, [...sessions.values()]);

@@ -31,7 +31,7 @@ export function nodeView(node: NodeRecord, context: ControlContext): MessageInit
     facts: { ...context.knowledge.factsOf(node) },
     warnings: [...context.knowledge.warningsOf(node)],
     latencyMs: latencies.length === 0 ? 0 : Math.min(...latencies),
-    agent: context.fleet.agentBeside(node) ?? "",
+    agent: context.fleet.localAgentOf(node) ?? "",
     rotation: node.rotation.place,
     rotationRule: node.overlay?.kind ?? node.rotation.rule,
     rotationReason: rotationWords(node, context),

@@ -54,7 +54,7 @@ export class CheckDispatcher {
     const assigned = [...nodes.values()].flatMap((record) => {
       const cluster = config.value.clusters[record.cluster];
       if (cluster === undefined || cluster.checks.length === 0) return [];
-      const agent = fleet.agentBeside(record);
+      const agent = fleet.localAgentOf(record);
       if (!isCheckedByCoordinator(record, agent !== null && isAvailable(agent)) || !fleet.canReach(record))
         return [];
       const zone = agent === null ? "" : (agents.get(agent)?.zone ?? "");
@@ -68,7 +68,7 @@ export class CheckDispatcher {
   probe({ node, durationMs }: ProbeWish): void {
     const { schedule, fleet } = this.#options;
     if (fleet.canReach(node.node)) schedule.probe(node, durationMs);
-    for (const agent of chooseObservers(node.node, fleet.observersElsewhere(node.node)))
+    for (const agent of chooseObservers(node.node, fleet.remoteObserversOf(node.node)))
       fleet.probe(agent, node, durationMs);
   }
 
@@ -79,7 +79,7 @@ export class CheckDispatcher {
     const cluster = replica.state.config.value.clusters[node.cluster];
     if (record === undefined || cluster === undefined) return;
     const scheduled = scheduledNode(record, cluster);
-    const agent = fleet.agentBeside(record);
+    const agent = fleet.localAgentOf(record);
     if (agent !== null) fleet.probe(agent, scheduled, RECHECK_MS);
     if (fleet.canReach(record)) schedule.probe(scheduled, RECHECK_MS);
   }

@@ -135,9 +135,9 @@ class Bench {
   #fleet(): Fleet {
     return {
       sessions: () => [...this.sessions.values()],
-      agentBeside: () => this.beside,
+      localAgentOf: () => this.beside,
       canReach: () => this.canReach,
-      observersElsewhere: () => [...this.sessions.values()].filter(({ id }) => id !== this.beside),
+      remoteObserversOf: () => [...this.sessions.values()].filter(({ id }) => id !== this.beside),
       probe: (agent) => void this.asked.push(agent),
       apply: () => false,
       run: () => false,

@@ -109,7 +109,7 @@ class RunningLoop implements DecisionLoop {
         coordinatorId,
         state: replica.state,
         members: () => log.members(),
-        localAgentOf: (node) => fleet.agentBeside(node),
+        localAgentOf: (node) => fleet.localAgentOf(node),
         zoneOf: (node) => this.#zoneOf(node),
         mayProbe: (node) => fleet.canReach(node),
       },
@@ -299,7 +299,7 @@ class RunningLoop implements DecisionLoop {
   /** The zone of the agent beside a node. */
   #zoneOf(node: NodeRef): string {
     const { replica, fleet } = this.#options;
-    const agent = fleet.agentBeside(node);
+    const agent = fleet.localAgentOf(node);
     return agent === null ? "" : (replica.state.agents.get(agent)?.zone ?? "");
   }
 
