@@ -3,9 +3,9 @@ import { test } from "node:test";
 
 import { systemClock } from "../common/async/clock.js";
 import { proxyTarget } from "../test/support/haproxy-views.js";
-import { createHaproxyDriver } from "./haproxy/applier.js";
+import { haproxyDriver } from "./haproxy/applier.js";
 
-const { withServers } = createHaproxyDriver({
+const { withServers } = haproxyDriver({
   target: proxyTarget({ path: "/haproxy.cfg" }),
   clock: systemClock,
 });

@@ -6,11 +6,8 @@ import { messageOf } from "../../common/errors.js";
 export type EnvoyAdminStatus = {
   /** The versions of all resources that Envoy has loaded from files. */
   readonly versions: ReadonlySet<string>;
-  /**
-   * Versions of secrets that are still warming. Envoy reports a secret as loaded on the second attempt even if it is
-   * invalid.
-   */
-  readonly warmingSecrets: ReadonlySet<string>;
+  /** Versions of secrets that are not loaded. Envoy reports a rejected one as accepted if it is resent. */
+  readonly warming: ReadonlySet<string>;
   /** The `update_rejected` counters, by stat prefix. */
   readonly rejections: ReadonlyMap<string, number>;
 };
@@ -31,9 +28,7 @@ export async function queryEnvoy(address: string): Promise<EnvoyAdminStatus | st
     const rejections = [...text.matchAll(/^(.*)\.update_rejected: (\d+)$/gm)];
     return {
       versions: new Set([...text.matchAll(/\.version_text: "(.*)"$/gm)].map(([, version = ""]) => version)),
-      warmingSecrets: new Set(
-        [...secrets.matchAll(/"version_info": "(.*)"/g)].map(([, version = ""]) => version),
-      ),
+      warming: new Set([...secrets.matchAll(/"version_info": "(.*)"/g)].map(([, version = ""]) => version)),
       rejections: new Map(rejections.map(([, prefix = "", count]) => [prefix, Number(count)])),
     };
   } catch (thrown) {

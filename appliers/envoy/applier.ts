@@ -10,10 +10,7 @@ import { createEnvoyValidator } from "./validate.js";
 import { createFileXds } from "./file-xds.js";
 import { xdsFolderOf, withEndpoints } from "./xds-files.js";
 
-/**
- * Applier for an Envoy that uses file-based xDS instead of a gRPC stream. The managed file is `rendered.json`. A
- * "reload" splits it into the files that Envoy watches.
- */
+/** Applier for file-based xDS. A "reload" splits `rendered.json` into the files that Envoy watches. */
 export function createEnvoyApplier(options: ApplierOptions): Applier {
   const { target, balancer } = options;
   const folder = xdsFolderOf(target.path);

@@ -116,7 +116,7 @@ export function createFileXds(options: {
             kind: "rejected",
             problem: `Envoy rejected the update of ${rejected[0]}; see Envoy's log for the reason`,
           };
-        if (now.warmingSecrets.has(missing.version)) {
+        if (now.warming.has(missing.version)) {
           const problem = `Envoy cannot load the certificate named in "${missing.path}"; check that the file exists and that Envoy can read it`;
           return { kind: "rejected", problem };
         }
@@ -139,13 +139,8 @@ function adminAddressOf(text: string): string {
   return formatAddress({ kind: "tcp", host: address, port });
 }
 
-function notLoadedBy(
-  { versions, warmingSecrets }: EnvoyAdminStatus,
-  files: readonly XdsFile[],
-): readonly XdsFile[] {
-  return files.filter(
-    ({ version }) => version !== "" && (!versions.has(version) || warmingSecrets.has(version)),
-  );
+function notLoadedBy({ versions, warming }: EnvoyAdminStatus, files: readonly XdsFile[]): readonly XdsFile[] {
+  return files.filter(({ version }) => version !== "" && (!versions.has(version) || warming.has(version)));
 }
 
 async function changedOnDisk(files: readonly XdsFile[]): Promise<readonly XdsFile[]> {

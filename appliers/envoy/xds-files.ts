@@ -7,10 +7,7 @@ import type { EnvoyResources, XdsKind } from "../../common/model/envoy-resources
 export type XdsFile = {
   readonly path: string;
   readonly text: string;
-  /**
-   * Envoy reports it as `version_text` once the file is loaded. Empty for the bootstrap file, which is read only at
-   * startup.
-   */
+  /** Envoy's `version_text` for the loaded file. Empty for the bootstrap file, which is read only once. */
   readonly version: string;
 };
 

@@ -43,9 +43,7 @@ export interface ApplierStateStore {
   saveLastGood(text: string): Promise<void>;
 }
 
-/**
- * The path prefix of an applier's state files. Single-file and multi-file targets are incompatible, so theirs differ.
- */
+/** The path prefix of an applier's state files. Multi-file state is incompatible, so it has its own. */
 export function statePathPrefix(
   kind: ProxyType,
   stateDir: string,

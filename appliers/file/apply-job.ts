@@ -51,11 +51,12 @@ export async function storeLoaded(
     structure: desired.facts.structure,
     ...(await processesOf(tools, status, outage)),
   };
-  const next = { ...stored, fencing: bundle.fencing, validated, loaded, adopted: adoptedChecksumsOf(job) };
+  const next = { ...stored, fencing: bundle.fencing, validated, loaded, adopted: adoptedOf(job) };
   if (JSON.stringify(next) !== JSON.stringify(stored)) await tools.store.save(next);
 }
 
-export function adoptedChecksumsOf({ desired, stored }: ApplyJob): string[] | null {
+/** The checksums of the adopted marker blocks after this job. */
+export function adoptedOf({ desired, stored }: ApplyJob): string[] | null {
   return desired.adopted === null ? stored.adopted : [...desired.adopted];
 }
 

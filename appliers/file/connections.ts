@@ -9,7 +9,7 @@ const LISTEN = "0A";
 
 export type PortUsage = {
   /** The ports without a listening socket. */
-  readonly notListening: readonly number[];
+  readonly closed: readonly number[];
   /** The number of established connections to the ports. */
   readonly connections: number;
 };
@@ -33,7 +33,7 @@ export function parsePortUsage(table: string, ports: ReadonlySet<number>): PortU
     else if (state === ESTABLISHED) connections++;
   }
   return {
-    notListening: [...ports].filter((port) => !listening.has(port)).sort((a, b) => a - b),
+    closed: [...ports].filter((port) => !listening.has(port)).sort((a, b) => a - b),
     connections,
   };
 }

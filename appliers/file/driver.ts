@@ -3,10 +3,7 @@ import type { ProxyType } from "../../common/config/model.js";
 import type { ProcessId } from "../../common/process/processes.js";
 import type { LeavingServers, ProxyTraffic } from "../../common/model/delivery.js";
 
-/*
- * The operations that differ between kinds of proxy. The rest of an update, from the fencing check to the rollback, is
- * shared and implemented in this folder.
- */
+/* The operations that differ between kinds of proxy. This folder implements the rest of an update. */
 
 export type ProxyDriver = {
   readonly kind: ProxyType;
@@ -119,9 +116,7 @@ export type RuntimeStatus =
       readonly running: {
         /** Process ID plus start time, because process IDs are reused. Null if the proxy does not report them. */
         readonly worker: string | null;
-        /**
-         * The generation marker that the proxy reports. Empty if its file has none; null if it cannot report markers.
-         */
+        /** The loaded generation marker. Empty if the file has none; null if the proxy cannot report it. */
         readonly marker: string | null;
         /** The worker started after the file was written, so it has loaded the current content. */
         readonly isNewerThanFile: boolean;

@@ -37,7 +37,7 @@ test("listeners and established connections are parsed from /proc/net/tcp", () =
     row(2, 8080, "0100007F:C351", "06"),
     row(3, 9090, "0100007F:C352", "01"),
   ].join("\n");
-  assert.deepEqual(parsePortUsage(table, new Set([8080, 443])), { notListening: [443], connections: 1 });
+  assert.deepEqual(parsePortUsage(table, new Set([8080, 443])), { closed: [443], connections: 1 });
 });
 
 test("a hanging or unreachable proxy is reported within two seconds, as silent since its last response", async () => {
@@ -63,7 +63,7 @@ test("a hanging or unreachable proxy is reported within two seconds, as silent s
   const endMs = clock.monotonicMs();
   respond = () => Promise.reject(new Error("nobody is there"));
   await clock.advance(1_000);
-  assert.equal((await check()).silentSinceMs, null, "it may begin anew");
+  assert.equal((await check()).silentSinceMs, null, "it may be restarting");
   await clock.advance(1_000);
   assert.equal((await check()).silentSinceMs, endMs);
 });

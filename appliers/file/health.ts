@@ -18,10 +18,7 @@ const NORMAL_ERROR_RATE = 0.1;
 /** Even a slow health command must run several times while a rollout is watched. */
 const COMMAND_PAUSE_MAX_MS = 5_000;
 
-/**
- * A proxy normally responds within a millisecond, so one that takes this long hangs. With one query per second, it has
- * then been silent for two seconds.
- */
+/** A response normally takes a millisecond. With one query per second, a hang is detected within two. */
 const RESPONSE_TIMEOUT_MS = 1_000;
 /** How long queries may fail, as they do during a restart, before the proxy counts as silent. */
 const RESTART_GRACE_MS = 2_000;
@@ -66,8 +63,8 @@ export function createProxyHealthCheck(
     const endpoints = proxy.endpoints(text ?? "");
     const usage = endpoints.length === 0 ? null : await readPortUsage(endpoints);
     if (usage === null) return { lost: [], connections: null };
-    const closed = new Set(usage.notListening);
-    const lost = usage.notListening.filter((port) => openedPorts.has(port));
+    const closed = new Set(usage.closed);
+    const lost = usage.closed.filter((port) => openedPorts.has(port));
     for (const { port } of endpoints) if (!closed.has(port)) openedPorts.add(port);
     return { lost, connections: usage.connections };
   });
@@ -86,7 +83,7 @@ export function createProxyHealthCheck(
   );
 
   return async () => {
-    const [running, { lost, connections }, commandError] = await Promise.all([
+    const [running, { lost, connections }, failure] = await Promise.all([
       queryTraffic(),
       checkPorts(),
       runHealthCommand(),
@@ -101,7 +98,7 @@ export function createProxyHealthCheck(
         ? ""
         : `the proxy stopped listening on ${lost.length === 1 ? "port" : "ports"} ${lost.join(", ")}`,
       running === null || previous === null ? "" : describeErrorSpike(previous, running.traffic),
-      commandError === "" ? "" : `health command "${target.health}" ${commandError}`,
+      failure === "" ? "" : `health command "${target.health}" ${failure}`,
     ];
     return {
       problem: problems.filter((problem) => problem !== "").join("; "),

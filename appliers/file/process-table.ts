@@ -3,10 +3,7 @@ import { readFile } from "node:fs/promises";
 import { identifyProcess } from "../../common/process/processes.js";
 import type { ProcessId } from "../../common/process/processes.js";
 
-/*
- * Reads processes from /proc, to verify the reload of a proxy that cannot be queried. Results are empty if /proc is
- * missing or not readable.
- */
+/* Reads /proc, to verify reloads of a proxy that cannot be queried. Results are empty without /proc. */
 
 /** USER_HZ: /proc reports times in hundredths of a second, regardless of the kernel's tick rate. */
 export const TICKS_PER_SEC = 100;
@@ -26,9 +23,7 @@ export async function commandLineOf(pid: number): Promise<string> {
   return Number.isSafeInteger(pid) ? (await readOrEmpty(`/proc/${pid}/cmdline`)).replaceAll("\0", " ") : "";
 }
 
-/**
- * A process's start in Unix milliseconds. Computed relative to this process's start, which also works in containers.
- */
+/** A process's start in Unix milliseconds, derived from our own start so that it works in containers. */
 export function processStartMs({ start }: ProcessId): number {
   const ownTicks = Number(identifyProcess(process.pid)?.start);
   return Date.now() - performance.now() + ((Number(start) - ownTicks) * 1_000) / TICKS_PER_SEC;
@@ -36,7 +31,7 @@ export function processStartMs({ start }: ProcessId): number {
 
 /** Whether the master has workers and all of them are suspended. */
 export async function areWorkersSuspended(master: number): Promise<boolean> {
-  const workers = (await Promise.all((await childrenOf(master)).map(readProcessStat))).filter(
+  const workers = (await Promise.all((await childrenOf(master)).map(readProcStat))).filter(
     (each) => each !== null,
   );
   return workers.length > 0 && workers.every(({ isSuspended }) => isSuspended);
@@ -52,7 +47,7 @@ export type ProcessStat = {
   readonly isSuspended: boolean;
 };
 
-export async function readProcessStat(pid: number): Promise<ProcessStat | null> {
+export async function readProcStat(pid: number): Promise<ProcessStat | null> {
   if (!Number.isSafeInteger(pid) || pid < 2) return null;
   // The name is in parentheses and may itself contain any character, including parentheses.
   const match = /^\d+ \((.*)\) (.*)$/s.exec(await readOrEmpty(`/proc/${pid}/stat`));

@@ -10,7 +10,7 @@ import type { ApplierStateStore } from "./applier-state.js";
 import { composeFile } from "./desired-file.js";
 import { reloadAndVerify } from "./reload.js";
 import type { ProxyDriver, ProxyLink, RuntimeStatus } from "./driver.js";
-import { createHaproxyDriver } from "../haproxy/applier.js";
+import { haproxyDriver } from "../haproxy/applier.js";
 
 const text = "global\n  setenv CD_GEN 0123\n\ndefaults\n  mode http\n";
 const generation = generationOf(text);
@@ -56,7 +56,7 @@ async function reloadInto(newMarker: string, overrides: Partial<ProxyDriver> = {
     reconcile: async () => statuses.shift() ?? old,
     worker: async () => workers.shift() ?? "2@2",
   };
-  const proxy = { ...createHaproxyDriver({ target, clock: systemClock }), link, ...overrides };
+  const proxy = { ...haproxyDriver({ target, clock: systemClock }), link, ...overrides };
   const desired = composeFile(bundle, null, target.path, stored, proxy);
   assert.equal(desired.kind, "composed");
   const store: ApplierStateStore = {

@@ -3,7 +3,7 @@ import { markerOf } from "../../common/model/generation.js";
 import { withAnySignal } from "../../common/async/any-signal.js";
 import {
   NEW_FILE_MODE,
-  adoptedChecksumsOf,
+  adoptedOf,
   appliedResult,
   refusedResult,
   processesOf,
@@ -189,7 +189,7 @@ async function restore(
     fencing: job.bundle.fencing,
     validated: "",
     loaded,
-    adopted: adoptedChecksumsOf(job),
+    adopted: adoptedOf(job),
   });
   const what = good === onDisk ? "the previous file" : "the last working file";
   return {

@@ -5,7 +5,7 @@ import type { ProxyTargetConfig } from "../../common/config/model.js";
 import { counted } from "../../common/text/plural.js";
 import { withAnySignal } from "../../common/async/any-signal.js";
 import { probeNewBinds } from "./bind-probe.js";
-import { NEW_FILE_MODE, adoptedChecksumsOf, appliedResult, refusedResult, storeLoaded } from "./apply-job.js";
+import { NEW_FILE_MODE, adoptedOf, appliedResult, refusedResult, storeLoaded } from "./apply-job.js";
 import type { ApplyJob, ApplyTools, AttemptResult } from "./apply-job.js";
 import { isRunningStructure, parseDiskState } from "./disk-state.js";
 import { canQuery } from "./driver.js";
@@ -111,7 +111,7 @@ async function write(tools: ApplyTools, job: ApplyJob, needsNoReload: boolean): 
       ...stored,
       fencing: bundle.fencing,
       validated: key,
-      adopted: adoptedChecksumsOf(job),
+      adopted: adoptedOf(job),
     });
   } catch (thrown) {
     await staged.discard();

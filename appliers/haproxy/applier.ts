@@ -23,13 +23,10 @@ const SETTLE_MS = 500;
 
 /** Applier for one HAProxy. Changes that the runtime API supports need no reload. */
 export function createHaproxyApplier(options: ApplierOptions): Applier {
-  return createFileApplier(createHaproxyDriver(options), options);
+  return createFileApplier(haproxyDriver(options), options);
 }
 
-export function createHaproxyDriver({
-  target,
-  clock,
-}: Pick<ApplierOptions, "target" | "clock">): ProxyDriver {
+export function haproxyDriver({ target, clock }: Pick<ApplierOptions, "target" | "clock">): ProxyDriver {
   const rejected = new RejectedServers(clock);
   const { reload } = target;
   const channel = runtimeChannelOf(target);

@@ -12,10 +12,7 @@ const UNIX_PREFIX = "unix@";
  * Failures (another file system, no permission) are ignored: the server then shows up as unresponsive.
  * @param worker The worker's identity as reported by the runtime API.
  */
-export async function linkSocketsIntoChroot(
-  worker: string | null,
-  servers: readonly OwnedServer[],
-): Promise<void> {
+export async function linkIntoChroot(worker: string | null, servers: readonly OwnedServer[]): Promise<void> {
   const paths = servers.flatMap(({ address }) =>
     address.startsWith(`${UNIX_PREFIX}/`) ? [address.slice(UNIX_PREFIX.length)] : [],
   );

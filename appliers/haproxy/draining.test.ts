@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
-import { drainingConnectionsOf } from "./draining.js";
+import { countDraining } from "./draining.js";
 import { oldWorkersIn } from "./master-reload.js";
 
 test("connections to draining servers are summed over backends and workers", () => {
@@ -14,7 +14,7 @@ web,10.0.0.4:80,0,DRAIN,0,
 `;
   const before = `${header}web,10.0.0.2:80,7,UP,100,\nweb,10.0.0.3:80,5,UP,100,\n`;
 
-  assert.deepEqual(drainingConnectionsOf(now, [before]), { "10.0.0.1:80": 3, "10.0.0.3:80": 5 });
+  assert.deepEqual(countDraining(now, [before]), { "10.0.0.1:80": 3, "10.0.0.3:80": 5 });
 });
 
 test("old workers are those with a reload count above zero", () => {

@@ -28,7 +28,7 @@ export function createDrainCounter(
       const askedMs = clock.monotonicMs();
       const stats = await channel.run([SHOW_SERVERS]);
       const oldStats = reload.kind === "master" ? await oldWorkerStats(reload.socket) : [];
-      return { connections: drainingConnectionsOf(stats, oldStats), askedMs };
+      return { connections: countDraining(stats, oldStats), askedMs };
     },
     PAUSE_MAX_MS,
   );
@@ -40,10 +40,7 @@ async function oldWorkerStats(socket: string): Promise<readonly string[]> {
 }
 
 /** Sums up `show stat` of the current and the old workers. Omits servers without connections. */
-export function drainingConnectionsOf(
-  stats: string,
-  oldStats: readonly string[],
-): Readonly<Record<string, number>> {
+export function countDraining(stats: string, oldStats: readonly string[]): Readonly<Record<string, number>> {
   const connections = new Map<string, number>();
   for (const { svname = "", status = "", weight, scur } of parseStats(stats)) {
     const isDraining = weight === "0" || /^(MAINT|DRAIN)/.test(status);

@@ -6,13 +6,7 @@ import type { ReloadConfig } from "../../common/config/model.js";
 import { identifyProcess, isRunning } from "../../common/process/processes.js";
 import type { ProcessId } from "../../common/process/processes.js";
 import type { ProxyProcesses } from "../file/driver.js";
-import {
-  TICKS_PER_SEC,
-  childrenOf,
-  parsePidFile,
-  readOrEmpty,
-  readProcessStat,
-} from "../file/process-table.js";
+import { TICKS_PER_SEC, childrenOf, parsePidFile, readOrEmpty, readProcStat } from "../file/process-table.js";
 import type { ProcessStat } from "../file/process-table.js";
 
 /** HAProxy passes its stats socket from worker to worker, so a deleted socket stays missing after a reload. */
@@ -55,15 +49,15 @@ export async function processOf(worker: string | null): Promise<ProcessId | null
 /** Null if the worker is not a process of this host, or has no master. */
 export async function masterOf(worker: string | null): Promise<ProcessId | null> {
   const stat = await findWorker(worker);
-  const master = stat === null ? null : await readProcessStat(stat.parent);
+  const master = stat === null ? null : await readProcStat(stat.parent);
   // Without master-worker mode the parent is the init process, or a shell.
   return master === null || master.name !== stat?.name ? null : identifyProcess(master.pid);
 }
 
 /** Identifies a master's newest worker without the runtime API; null if it has none. */
 export async function newestWorkerOf(master: ProcessId): Promise<string | null> {
-  const own = await readProcessStat(master.pid);
-  const [newest] = (await Promise.all((await childrenOf(master.pid)).map(readProcessStat)))
+  const own = await readProcStat(master.pid);
+  const [newest] = (await Promise.all((await childrenOf(master.pid)).map(readProcStat)))
     .filter((child) => child !== null)
     .filter((child) => child.name === own?.name && !child.isDead)
     .sort((left, right) => right.startTicks - left.startTicks);
@@ -74,7 +68,7 @@ export async function newestWorkerOf(master: ProcessId): Promise<string | null> 
 async function resumeOldWorkers(worker: string | null): Promise<readonly string[]> {
   const newest = await findWorker(worker);
   if (newest === null) return [];
-  const siblings = await Promise.all((await childrenOf(newest.parent)).map(readProcessStat));
+  const siblings = await Promise.all((await childrenOf(newest.parent)).map(readProcStat));
   return siblings.flatMap((other) => {
     const isOldWorker = other?.name === newest.name && other.pid !== newest.pid;
     if (!isOldWorker || !other.isSuspended) return [];
@@ -89,7 +83,7 @@ async function resumeOldWorkers(worker: string | null): Promise<readonly string[
 
 async function findWorker(worker: string | null): Promise<ProcessStat | null> {
   const [pid = "", startSec = ""] = worker?.split("@") ?? [];
-  const stat = await readProcessStat(Number(pid));
+  const stat = await readProcStat(Number(pid));
   if (stat === null || startSec === "") return null;
   const bootSec = Number(/^btime (\d+)$/m.exec(await readOrEmpty("/proc/stat"))?.[1]);
   const laterSec = bootSec + stat.startTicks / TICKS_PER_SEC - Number(startSec);

@@ -4,14 +4,14 @@ import { identifyProcess } from "../../common/process/processes.js";
 import { ClusterduckError, messageOf } from "../../common/errors.js";
 import type { OwnedServer, ProxyLink, RuntimeStatus } from "../file/driver.js";
 import { parsePidFile, readOrEmpty } from "../file/process-table.js";
-import { linkSocketsIntoChroot } from "./chroot.js";
+import { linkIntoChroot } from "./chroot.js";
 import { queryHaproxy, runtimeChannelOf, masterChannel } from "./cli.js";
 import type { RuntimeChannel } from "./cli.js";
 import { oldWorkersIn } from "./master-reload.js";
 import { SOCKET_REMEDY } from "./processes.js";
 import { disableRemoved, planRemovals, planRuntime } from "./runtime-commands.js";
 import type { RuntimePlan } from "./runtime-commands.js";
-import { readRunningProxy } from "./runtime-state.js";
+import { queryWorker } from "./runtime-state.js";
 import type { RunningProxy } from "./runtime-state.js";
 
 export function createProxyLink(target: ProxyTargetConfig): ProxyLink {
@@ -26,9 +26,9 @@ export function createProxyLink(target: ProxyTargetConfig): ProxyLink {
   const read = async (wanted: readonly OwnedServer[], removed: readonly OwnedServer[]): Promise<Reading> => {
     const backends = new Set([...wanted, ...removed].map(({ backend }) => backend));
     const { result: running, note } = await withFallback(channel, fallback, (each) =>
-      readRunningProxy(each, backends),
+      queryWorker(each, backends),
     );
-    await linkSocketsIntoChroot(running.worker, wanted);
+    await linkIntoChroot(running.worker, wanted);
     return { running, note, ...planRuntime(wanted, running) };
   };
 

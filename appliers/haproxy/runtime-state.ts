@@ -44,7 +44,7 @@ export function serverKey({ backend, name }: Pick<OwnedServer, "backend" | "name
 const FEW_BACKENDS = 8;
 
 /** @throws ClusterduckError UNREACHABLE or TIMED_OUT. */
-export async function readRunningProxy(
+export async function queryWorker(
   channel: RuntimeChannel,
   backends: ReadonlySet<string>,
 ): Promise<RunningProxy> {

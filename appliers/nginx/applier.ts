@@ -17,12 +17,7 @@ import { replaceServerLines } from "../replace-server-lines.js";
 import { validateStagedFile, validateIncludedFile } from "./validate.js";
 import { HalfClose } from "./half-close.js";
 import { hostLines } from "./host-lines.js";
-import {
-  findUnresolvedNames,
-  unresolvedNamesError,
-  uncommentUnresolved,
-  commentOutUnresolved,
-} from "./host-names.js";
+import { findUnresolved, dnsErrorOf, restoreNames, disableNames } from "./host-names.js";
 import { checkNginxAlive, createProcessLink } from "./process-link.js";
 
 /** Applier for one nginx. Without a runtime API, every change is a reload, verified in the process table. */
@@ -35,10 +30,10 @@ export function createNginxApplier(options: ApplierOptions): Applier {
   );
   /** Reports an error while a server's host name is unresolved, so that the update is retried. */
   const withDnsError = async <Result extends { readonly error: string }>(result: Result): Promise<Result> =>
-    result.error === "" ? { ...result, error: await unresolvedNamesError(path) } : result;
+    result.error === "" ? { ...result, error: await dnsErrorOf(path) } : result;
   return {
     apply: async (bundle, signal) => {
-      unresolved = await findUnresolvedNames(bundle.files.map(({ text }) => text).join("\n"));
+      unresolved = await findUnresolved(bundle.files.map(({ text }) => text).join("\n"));
       return withDnsError(await applier.apply(bundle, signal));
     },
     observe: async () => withDnsError(await applier.observe()),
@@ -54,8 +49,8 @@ function driverOf(options: ApplierOptions, unresolved: () => ReadonlySet<string>
     kind: "nginx",
     link: createProcessLink(options),
     read: parseConfig,
-    forHost: (text) => lines.forHost(halfClose.forHost(commentOutUnresolved(text, unresolved()))),
-    asRendered: (text) => lines.asRendered(halfClose.asRendered(uncommentUnresolved(text))),
+    forHost: (text) => lines.forHost(halfClose.forHost(disableNames(text, unresolved()))),
+    asRendered: (text) => lines.asRendered(halfClose.asRendered(restoreNames(text))),
     canRetry: () => halfClose.needsRetry,
     withServers: (good, wanted) => replaceServerLines(good, wanted, UPSTREAM),
     validate: async (temporaryPath, signal) => {

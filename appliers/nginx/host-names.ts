@@ -14,10 +14,10 @@ import { hasCode } from "../file/replace-file.js";
 /** Parsed back from files that released versions wrote, so the text must not change. */
 const PLACEHOLDER = "server 127.0.0.1:1 down; # unknown to this host: ";
 const SERVER = /^([ \t]*)(server ([A-Za-z0-9_][\w.-]*):\d+[ ;].*)$/gm;
-const LOOKUP_TIMEOUT_MS = 2_000;
+const TIMEOUT_MS = 2_000;
 
 /** The server host names in `text` that definitely do not exist (ENOTFOUND). */
-export async function findUnresolvedNames(text: string): Promise<ReadonlySet<string>> {
+export async function findUnresolved(text: string): Promise<ReadonlySet<string>> {
   const names = new Set([...text.matchAll(SERVER)].map(([, , , name = ""]) => name));
   const lookups = [...names]
     .filter((name) => isIP(name) === 0)
@@ -28,23 +28,23 @@ export async function findUnresolvedNames(text: string): Promise<ReadonlySet<str
       ),
     );
   const unresolved = await Promise.all(
-    lookups.map((each) => raceDeadline(systemClock, LOOKUP_TIMEOUT_MS, each, [])),
+    lookups.map((each) => raceDeadline(systemClock, TIMEOUT_MS, each, [])),
   );
   return new Set(unresolved.flat());
 }
 
-export function commentOutUnresolved(text: string, unresolved: ReadonlySet<string>): string {
+export function disableNames(text: string, unresolved: ReadonlySet<string>): string {
   return text.replaceAll(SERVER, (line, indentation: string, server: string, name: string) =>
     unresolved.has(name) ? `${indentation}${PLACEHOLDER}${server}` : line,
   );
 }
 
-export function uncommentUnresolved(text: string): string {
+export function restoreNames(text: string): string {
   return text.replaceAll(PLACEHOLDER, "");
 }
 
 /** An error that lists the commented-out servers of a file, or empty. */
-export async function unresolvedNamesError(path: string): Promise<string> {
+export async function dnsErrorOf(path: string): Promise<string> {
   const text = await readFile(path, "utf8").catch(() => "");
   const servers = text.split(PLACEHOLDER).slice(1);
   if (servers.length === 0) return "";

@@ -7,7 +7,7 @@ import { reloadByProcess } from "../reload-by-process.js";
 import { runUserCommand, validateTimeoutOf } from "../file/user-command.js";
 import { withModule } from "./module-applier.js";
 
-const UNKNOWN_STATUS: RuntimeStatus = {
+const UNKNOWN: RuntimeStatus = {
   kind: "unknown",
   problem: "clusterduck cannot query the program that reads a template file",
   why: "notConfigured",
@@ -23,8 +23,8 @@ export function createTemplateApplier(options: ApplierOptions): Applier {
       // The program that reads the file may run as any user.
       newFileMode: 0o644,
       link: {
-        inspect: async () => UNKNOWN_STATUS,
-        reconcile: async () => UNKNOWN_STATUS,
+        inspect: async () => UNKNOWN,
+        reconcile: async () => UNKNOWN,
         worker: async () => null,
       },
       read: (text) => ({ servers: [], structure: createHash("sha256").update(text).digest("hex") }),

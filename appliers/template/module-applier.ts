@@ -64,10 +64,10 @@ function toInputGenerations(
   { appliedGeneration, observedGeneration }: Generations,
   { input, written }: { readonly input: string; readonly written: string },
 ): Generations {
-  const translate = (generation: string): string => (generation === written ? input : generation);
+  const toInput = (generation: string): string => (generation === written ? input : generation);
   return {
-    appliedGeneration: translate(appliedGeneration),
-    observedGeneration: translate(observedGeneration),
+    appliedGeneration: toInput(appliedGeneration),
+    observedGeneration: toInput(observedGeneration),
   };
 }
 

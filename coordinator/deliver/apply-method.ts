@@ -2,10 +2,7 @@ import { parseHaproxyConfig } from "../../appliers/haproxy/config-parser.js";
 import type { BalancerConfig } from "../../common/config/model.js";
 import type { Rendering } from "../render/rendering.js";
 
-/**
- * How proxies will apply a change. `runtime` affects no connection. `reload` starts new workers, and the old ones exit
- * when their connections close or time out.
- */
+/** `runtime` affects no connection. `reload` replaces the workers, and the old ones drain or time out. */
 export type PredictedMethod = "runtime" | "reload";
 
 type Rendered = Extract<Rendering, { kind: "rendered" }>;

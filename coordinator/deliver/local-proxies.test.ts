@@ -63,7 +63,7 @@ test("coordinators on one host are shown with one proxy, whichever of them owns 
   assert.deepEqual(
     targets(APPLIED, reports({ c2: standby })),
     ["local@c1", "local@c2"],
-    "somebody else has it there",
+    "another process owns the file on that host",
   );
 });
 

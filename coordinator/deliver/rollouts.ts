@@ -72,14 +72,10 @@ export class Rollouts {
     const known = this.#watches.get(balancer);
     if (known?.rollout === rollout) return known;
     // Keep the baseline within a phase, so that rolling back one proxy does not excuse the others.
-    const isSamePhase = known?.rollout.revision === revision && known.rollout.phase === phase;
+    const isSame = known?.rollout.revision === revision && known.rollout.phase === phase;
     const unhealthy = proxiesOf(balancer).flatMap(({ proxy, problem }) => (problem === "" ? [] : proxy));
     const canaryMs = replica.state.config.value.balancers[balancer]?.canaryMs ?? 0;
-    const watch = new RolloutWatch(
-      rollout,
-      canaryMs,
-      isSamePhase ? known.unhealthyBefore : new Set(unhealthy),
-    );
+    const watch = new RolloutWatch(rollout, canaryMs, isSame ? known.unhealthyBefore : new Set(unhealthy));
     this.#watches.set(balancer, watch);
     return watch;
   }

@@ -80,7 +80,7 @@ export function balancerView(state: StateView, balancer: BalancerConfig): Balanc
     const slice = { name: cluster, type: config.type, visibleRole: visibleRoleOf(config), nodes };
     const checkedTls = checkedTlsOf(config.checks);
     clusterSlices.push(
-      ...slicesPerFrontend({ ...slice, ...(checkedTls && { checkedTls }) }, balancer, config, state),
+      ...perFrontend({ ...slice, ...(checkedTls && { checkedTls }) }, balancer, config, state),
     );
   }
   return {
@@ -93,7 +93,7 @@ export function balancerView(state: StateView, balancer: BalancerConfig): Balanc
 }
 
 /** One slice for each frontend that routes to the cluster, with the nodes placed for that frontend's role. */
-function slicesPerFrontend(
+function perFrontend(
   slice: ClusterSlice,
   { frontends }: BalancerConfig,
   { checks }: ClusterConfig,

@@ -64,7 +64,7 @@ test("safeguards never send writes to a dead primary, withhold them from a live 
   const damped = { place: "out", rule: "damping", sinceMs: 0 } as const;
   assert.deepEqual(inUse([{ ...primary, rotation: damped }, replica])["writes"], ["a:1"]);
   assert.deepEqual(inUse([primary, back])["writes"], ["a:1"]);
-  assert.deepEqual(inUse([primary, back], "c:1")["writes"], ["c:1"], "somebody has chosen it");
+  assert.deepEqual(inUse([primary, back], "c:1")["writes"], ["c:1"], "a failover promoted it");
 });
 
 test("writes follow a failover immediately, until later checks contradict it", () => {

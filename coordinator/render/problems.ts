@@ -3,9 +3,7 @@ import { frontendOf } from "./balancer-view.js";
 import type { BalancerView } from "./balancer-view.js";
 import { hasControlCharacter, isValidProxyName } from "./text.js";
 
-/**
- * The errors that prevent rendering. A line with a control character is fatal, because omitting it could drop an ACL.
- */
+/** The errors that prevent rendering. A line with a control character is fatal, as it might be an ACL. */
 export function renderErrorsOf(view: BalancerView): readonly string[] {
   const { balancer, clusters, missing } = view;
   const problems: string[] = [];

@@ -13,7 +13,7 @@ export type RenderNotes = {
   readonly warnings: string[];
 };
 
-export type RenderNodesOptions<Part> = {
+export type PartOptions<Part> = {
   readonly balancer: BalancerConfig;
   /** A cache key for all other inputs of `make`. */
   readonly variant: string;
@@ -34,7 +34,7 @@ const caches = new WeakMap<BalancerConfig, WeakMap<NodeSlice, CachedPart>>();
 /** Renders one part (a server line or endpoint) per node. Cached, because a decision changes few of many nodes. */
 export function renderNodes<Part>(
   cluster: ClusterSlice,
-  options: RenderNodesOptions<Part>,
+  options: PartOptions<Part>,
   notes: RenderNotes,
 ): Part[] {
   const { balancer, variant } = options;
@@ -52,11 +52,7 @@ export function renderNodes<Part>(
   return parts;
 }
 
-function makePart<Part>(
-  cluster: string,
-  node: NodeSlice,
-  { variant, make }: RenderNodesOptions<Part>,
-): CachedPart {
+function makePart<Part>(cluster: string, node: NodeSlice, { variant, make }: PartOptions<Part>): CachedPart {
   const { addr } = node;
   const warnings: string[] = [];
   const warn = (problem: string): void => {

@@ -51,7 +51,7 @@ const PRESENCE_CHECK_MS = 1_000;
 /** The limit of Envoys per load balancer, including those that disconnected within the last hour. */
 const ENVOYS_MAX = 5_000;
 
-const INITIAL_STATUS: Omit<ProxySyncStatus, "target" | "wantedGeneration"> = {
+const UNKNOWN: Omit<ProxySyncStatus, "target" | "wantedGeneration"> = {
   appliedGeneration: "",
   observedGeneration: "",
   state: "pending",
@@ -77,10 +77,7 @@ type Wanted = {
   snapshots: readonly XdsSnapshot[];
 };
 
-/**
- * Envoy's aggregated discovery service (ADS). All coordinators serve the same replicated state, so an Envoy may connect
- * to any that is not stale.
- */
+/** Envoy's aggregated discovery service (ADS). Any coordinator that is not stale can serve any Envoy. */
 export class EnvoyService {
   readonly services: readonly BoundService[];
   readonly #options: EnvoyServiceOptions;
@@ -163,11 +160,7 @@ export class EnvoyService {
     for (const { balancer: of, target, atMs } of deliveries.values()) {
       if (of !== balancer) continue;
       const wantedGeneration = wanted?.bundleFor(target)?.generation ?? "";
-      const status = committedStatus(
-        balancer,
-        { ...INITIAL_STATUS, target, wantedGeneration, lagMs },
-        records,
-      );
+      const status = committedStatus(balancer, { ...UNKNOWN, target, wantedGeneration, lagMs }, records);
       const isSilent = status.state === "unreachable" || (status.state === "behind" && lagMs > ENVOY_GONE_MS);
       if (!isSilent || records.nowMs - atMs <= PROXY_EXPIRY_MS) statuses.set(target, status);
     }
@@ -342,7 +335,7 @@ export class EnvoyService {
     const known = [...deliveries].filter(
       ([, { balancer, error }]) => this.#wanted.has(balancer) && error !== NOT_CONNECTED,
     );
-    for (const name of this.#absences.findGone(
+    for (const name of this.#absences.update(
       known.map(([key]) => key),
       connected,
       clock.monotonicMs(),

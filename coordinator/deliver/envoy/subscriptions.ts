@@ -61,7 +61,7 @@ const NAMES_SIZE_MAX = 2 * 1024 * 1024;
 const NAME_SIZE = 50;
 
 const HAS_WILDCARD: ReadonlySet<XdsKind> = new Set(["clusters", "listeners"]);
-const DEPENDENT_KINDS: Readonly<Partial<Record<XdsKind, XdsKind>>> = {
+const DEPENDENT: Readonly<Partial<Record<XdsKind, XdsKind>>> = {
   clusters: "endpoints",
   listeners: "routes",
 };
@@ -166,12 +166,12 @@ export class XdsSubscriptions {
     const subscription = this.#subscriptions.get(kind);
     if (subscription === undefined || subscription.unacked.length >= UNACKED_MAX) return null;
     const { sent, due, rejected } = subscription;
-    const available = wanted.resources[kind];
-    const subscribed = [...available.values()].filter((resource) => isSubscribed(subscription, resource));
+    const current = wanted.resources[kind];
+    const subscribed = [...current.values()].filter((resource) => isSubscribed(subscription, resource));
     const changed = subscribed.filter(({ name, version }) => sent.get(name)?.version !== version);
-    const missing = [...due].filter((name) => name !== "*" && !available.has(name));
+    const missing = [...due].filter((name) => name !== "*" && !current.has(name));
     // Remove old listeners in the same response, so that new ones can take their addresses.
-    const gone = kind === "listeners" ? removedNames(subscription, available) : [];
+    const gone = kind === "listeners" ? removedNames(subscription, current) : [];
     const isDue = subscription.isAwaited || due.size > 0;
     if (changed.length + gone.length === 0 && !isDue) return null;
 
@@ -193,7 +193,7 @@ export class XdsSubscriptions {
     if (!HAS_WILDCARD.has(kind))
       return this.#respond(kind, subscription, wanted, { resources, removed: missing });
     // Keep removed clusters in the list until nothing references them.
-    const leaving = kind === "clusters" ? removedNames(subscription, available) : [];
+    const leaving = kind === "clusters" ? removedNames(subscription, current) : [];
     const kept = leaving.flatMap((name) => sent.get(name)?.resource ?? []);
     return this.#respond(kind, subscription, wanted, { resources: [...subscribed, ...kept], removed: gone });
   }
@@ -201,10 +201,10 @@ export class XdsSubscriptions {
   #removals(kind: XdsKind, wanted: XdsSnapshot): XdsResponse | null {
     const subscription = this.#subscriptions.get(kind);
     if (subscription === undefined || subscription.unacked.length >= UNACKED_MAX) return null;
-    const available = wanted.resources[kind];
-    const removed = removedNames(subscription, available);
+    const current = wanted.resources[kind];
+    const removed = removedNames(subscription, current);
     if (removed.length === 0) return null;
-    const rest = [...available.values()].filter((resource) => isSubscribed(subscription, resource));
+    const rest = [...current.values()].filter((resource) => isSubscribed(subscription, resource));
     return this.#respond(kind, subscription, wanted, {
       resources: this.#variant === "sotw" ? rest : [],
       removed,
@@ -213,7 +213,7 @@ export class XdsSubscriptions {
 
   /** Resends EDS and RDS resources, because a changed cluster or listener stays warming until it receives them. */
   #markDependents(kind: XdsKind, changed: readonly XdsResource[]): void {
-    const dependentKind = DEPENDENT_KINDS[kind];
+    const dependentKind = DEPENDENT[kind];
     const subscription = dependentKind === undefined ? undefined : this.#subscriptions.get(dependentKind);
     if (subscription === undefined) return;
     for (const { dependent } of changed)
@@ -305,9 +305,6 @@ function isSubscribed({ isWildcard, names }: Subscription, { name, isForClients 
   return names.has(name) || (isWildcard && !isForClients);
 }
 
-function removedNames(
-  { sent }: Subscription,
-  available: ReadonlyMap<string, XdsResource>,
-): readonly string[] {
-  return [...sent.keys()].filter((name) => !available.has(name));
+function removedNames({ sent }: Subscription, current: ReadonlyMap<string, XdsResource>): readonly string[] {
+  return [...sent.keys()].filter((name) => !current.has(name));
 }

@@ -31,7 +31,7 @@ const WEIGHT_MAX = 65_535;
 
 type Warn = (problem: string) => void;
 
-type RenderedNode = {
+type NodePart = {
   readonly addr: string;
   /** An `LbEndpoint`. */
   readonly endpoint: JsonObject;
@@ -58,7 +58,7 @@ export function renderEndpoints(
 ): ClusterEndpoints {
   const parts = renderNodes(
     cluster,
-    { balancer, variant: JSON.stringify(context), make: (...node) => renderNode(context, ...node) },
+    { balancer, variant: JSON.stringify(context), make: (...node) => partOf(context, ...node) },
     notes,
   );
   const warn = (problem: string): void => void notes.warnings.push(`cluster "${cluster.name}": ${problem}`);
@@ -73,7 +73,7 @@ export function renderEndpoints(
       unsupported.add(name);
     }
   }
-  const withSocketTag = ({ endpoint, tag }: RenderedNode): JsonObject =>
+  const withSocketTag = ({ endpoint, tag }: NodePart): JsonObject =>
     sockets.size > 1
       ? { ...endpoint, metadata: { filter_metadata: { "envoy.transport_socket_match": { tag } } } }
       : endpoint;
@@ -104,12 +104,7 @@ export function renderEndpoints(
   };
 }
 
-function renderNode(
-  context: UpstreamTlsContext,
-  node: NodeSlice,
-  address: Address,
-  warn: Warn,
-): RenderedNode | null {
+function partOf(context: UpstreamTlsContext, node: NodeSlice, address: Address, warn: Warn): NodePart | null {
   const { addr, attributes } = node;
   const target = resolvedAddressOf(node, address);
   const hasName = isHostName(target);
@@ -168,7 +163,7 @@ function isHostName(address: Address): boolean {
 }
 
 /** Envoy has only one per-host limit for the whole cluster. */
-function maxConnectionsOf(parts: readonly RenderedNode[], warn: Warn): number | null {
+function maxConnectionsOf(parts: readonly NodePart[], warn: Warn): number | null {
   const [first = 0, ...others] = new Set(parts.map(({ maxConnections }) => maxConnections));
   if (others.length > 0) warn("maxconn is ignored: Envoy needs the same value for all nodes of a cluster");
   return others.length === 0 && first > 0 ? first : null;

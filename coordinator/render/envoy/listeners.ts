@@ -9,10 +9,7 @@ import { downstreamSocket } from "./tls.js";
 
 const FILTERS = "envoy.extensions.filters";
 
-/**
- * One listener per bind address, so that adding or removing one does not affect the others.
- * @param certificates Receives the paths of the listeners' certificates.
- */
+/** One listener per address, so that each changes independently. Adds the TLS files to `certificates`. */
 export function renderListeners(
   plan: ClusterPlan,
   binds: readonly string[],

@@ -15,10 +15,7 @@ export type UpstreamTlsContext = {
   readonly hasLegacySettings: boolean;
 };
 
-/**
- * The transport socket for a node with `ssl`, or null for plain text.
- * @param certificates Receives the path of the client certificate, which needs an SDS secret.
- */
+/** The socket for a node with `ssl`, or null. Adds its client certificate to `certificates`, for SDS. */
 export function upstreamSocket(
   attributes: NodeAttributes,
   address: Address,
@@ -30,8 +27,8 @@ export function upstreamSocket(
   const legacyName = stringAttribute(attributes, "sni")?.replace(/^str\((.*)\)$/, "$1") ?? tls.host;
   const name = hasLegacySettings ? legacyName : tls.name;
   const accepted = acceptedNames(hasLegacySettings ? { ...tls, sni: legacyName } : tls);
-  const clientCertificate = tls.certificate;
-  if (clientCertificate !== null) certificates.add(clientCertificate);
+  const clientPem = tls.certificate;
+  if (clientPem !== null) certificates.add(clientPem);
   const matchers = accepted.map((exact) => ({ san_type: "DNS", matcher: { exact } }));
   const validation = {
     trusted_ca: { filename: tls.caFile },
@@ -45,9 +42,7 @@ export function upstreamSocket(
         // Envoy's default maximum for upstream connections is TLS 1.2.
         tls_params: { tls_maximum_protocol_version: "TLSv1_3" },
         ...(isHttp2 ? { alpn_protocols: ["h2"] } : {}),
-        ...(clientCertificate === null
-          ? {}
-          : { tls_certificate_sds_secret_configs: [secretNamed(clientCertificate)] }),
+        ...(clientPem === null ? {} : { tls_certificate_sds_secret_configs: [secretNamed(clientPem)] }),
         ...(tls.isVerified ? { validation_context: validation } : {}),
       },
     }),
@@ -55,7 +50,7 @@ export function upstreamSocket(
 }
 
 /**
- * The certificate must have one of these names; empty: any name. The checks' `server_name` is never required, because
+ * The certificate must have one of these names, if there are any. The checks' `server_name` is never required, because
  * the checks also accept it as the common name, which Envoy does not read.
  */
 function acceptedNames({ verifyHost, sni, host, name }: NodeTls): readonly string[] {

@@ -124,8 +124,7 @@ function parametersOf(
       warn(`attribute "${name}" is ignored: got ${JSON.stringify(value)}, expected ${parameter.expected}`);
     }
   }
-  // HAProxy turns the two characters `\
-  // ` into the newline that ends the request.
+  // HAProxy turns the trailing escape sequence into the newline that ends the request.
   if (context.balancer.agentCheckPort !== undefined && written.includes("agent-check"))
     written.push(`agent-send ${nodeKey({ cluster: context.cluster, addr: node.addr })}\\n`);
   return written;

@@ -43,11 +43,9 @@ export function avoidUserNames(lines: readonly string[], balancer: BalancerConfi
   const userLines = userLinesOf(balancer);
   const defined = new Set(directivesOf(userLines).flatMap(definedBy));
   if (defined.size === 0) return lines;
-  const userLineSet = new Set(userLines.map((line) => line.trim()));
+  const custom = new Set(userLines.map((line) => line.trim()));
   const freeName = (name: string): string => (defined.has(name) ? freeName(`${name}_`) : name);
-  return lines.map((line) =>
-    userLineSet.has(line.trim()) ? line : line.replaceAll(GENERATED_NAME, freeName),
-  );
+  return lines.map((line) => (custom.has(line.trim()) ? line : line.replaceAll(GENERATED_NAME, freeName)));
 }
 
 /** The variable or named location that a directive defines. Only variable names ignore case. */

@@ -1,8 +1,5 @@
 /** Returns the `defaults` that the user's lines do not set, because nginx rejects most duplicate directives. */
-export function unlessOverridden(
-  userLines: readonly string[],
-  defaults: readonly string[],
-): readonly string[] {
+export function unlessSet(userLines: readonly string[], defaults: readonly string[]): readonly string[] {
   const taken = new Set(userLines.map(directiveOf));
   return defaults.filter((line) => !taken.has(directiveOf(line)));
 }

@@ -1,11 +1,11 @@
 /** The directives of a `server` block that pass its traffic to the upstream. */
 import { directivesOf } from "../../../common/config/nginx-directives.js";
 import { ONCE_COMMENT, TUNNEL_COMMENT } from "./comments.js";
-import { unlessOverridden, isHeaderDirective, mayContain } from "./lines.js";
+import { unlessSet, isHeaderDirective, mayContain } from "./lines.js";
 import type { UpstreamTls } from "./tls.js";
 import type { Upstream } from "./upstream.js";
 
-export type ProxyPassContext = {
+export type ProxyPass = {
   readonly upstream: Upstream;
   /** The user's lines for the frontend. */
   readonly options: readonly string[];
@@ -41,7 +41,7 @@ const TUNING: Readonly<
 };
 
 /** @param defaults The user's lines for the enclosing block. */
-export function proxyPassLines(frontend: ProxyPassContext, defaults: readonly string[]): readonly string[] {
+export function proxyPassLines(frontend: ProxyPass, defaults: readonly string[]): readonly string[] {
   const { upstream, options, tls, hasLegacySettings } = frontend;
   const { name, protocol } = upstream;
   const userLines = [...defaults, ...options];
@@ -50,7 +50,7 @@ export function proxyPassLines(frontend: ProxyPassContext, defaults: readonly st
       mayContain(userLines, unless) ? [] : lines,
     ),
     // A TLS directive inside the user's own `server` or `location` does not apply to our locations.
-    ...unlessOverridden(
+    ...unlessSet(
       directivesOf(userLines, 0).map((words) => words.join(" ")),
       tls?.directives ?? [],
     ),
@@ -59,12 +59,8 @@ export function proxyPassLines(frontend: ProxyPassContext, defaults: readonly st
     return [...settings, ...options.filter((line) => !isHeaderDirective(line)), `proxy_pass ${name};`];
 
   // nginx ignores the headers of outer blocks if an inner block sets any, so all of them go here.
-  const customLines = [...defaults.filter(isHeaderDirective), ...options];
-  const head = [
-    ...settings,
-    ...unlessOverridden(customLines, headersOf(frontend, customLines)),
-    ...customLines,
-  ];
+  const custom = [...defaults.filter(isHeaderDirective), ...options];
+  const head = [...settings, ...unlessSet(custom, headersOf(frontend, custom)), ...custom];
   const secure = tls === null ? "" : "s";
   if (protocol === "grpc") return [...head, `location / { grpc_pass grpc${secure}://${name}; }`];
   const pass = `proxy_pass http${secure}://${name};`;
@@ -84,12 +80,9 @@ export function proxyPassLines(frontend: ProxyPassContext, defaults: readonly st
   ];
 }
 
-function headersOf(
-  { upstream, hasLegacySettings }: ProxyPassContext,
-  customLines: readonly string[],
-): readonly string[] {
+function headersOf({ upstream, hasLegacySettings }: ProxyPass, custom: readonly string[]): readonly string[] {
   const isGrpc = upstream.protocol === "grpc";
-  const hasProto = !hasLegacySettings && !mayContain(customLines, /x-forwarded-proto/i);
+  const hasProto = !hasLegacySettings && !mayContain(custom, /x-forwarded-proto/i);
   return [
     `Host ${isGrpc || hasLegacySettings ? "$http_host" : "$duck_host"}`,
     ...(isGrpc ? [] : ["Upgrade $duck_upgrade", "Connection $duck_connection"]),

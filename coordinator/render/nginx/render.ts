@@ -8,7 +8,7 @@ import { renderErrorsOf } from "../problems.js";
 import type { Rendering } from "../rendering.js";
 import { arrangeBlocks, serverNameSettings, avoidUserNames, withSocketOptionsOnce } from "./collisions.js";
 import { withLegacyComments } from "./comments.js";
-import { unlessOverridden, indented, isHeaderDirective } from "./lines.js";
+import { unlessSet, indented, isHeaderDirective } from "./lines.js";
 import { frontendsOf, mapsOf, serverBlocks } from "./server-blocks.js";
 import type { Frontend } from "./server-blocks.js";
 import { upstreamBlock, upstreamOf } from "./upstream.js";
@@ -114,14 +114,14 @@ function mainLines(balancer: BalancerConfig, upstreams: readonly Upstream[]): re
   const shutdownTimeout = hasTcp ? (isOnlyRedis ? "100ms" : "1s") : "10s";
   return [
     ...(hasTcp ? MODULE_FOLDERS.map((folder) => `include ${folder}/*.conf;`) : []),
-    ...unlessOverridden(globalOptions, [
+    ...unlessSet(globalOptions, [
       "worker_processes auto;",
       "worker_rlimit_nofile 16384;",
       `worker_shutdown_timeout ${shutdownTimeout};`,
       "error_log stderr;",
     ]),
     ...globalOptions,
-    ...unlessOverridden(globalOptions, ["events { worker_connections 4096; }"]),
+    ...unlessSet(globalOptions, ["events { worker_connections 4096; }"]),
   ];
 }
 
@@ -164,7 +164,7 @@ function block(
     "",
     `${kind} {`,
     ...indented([
-      ...unlessOverridden(userDefaults, kind === "http" ? HTTP_DEFAULTS : STREAM_DEFAULTS),
+      ...unlessSet(userDefaults, kind === "http" ? HTTP_DEFAULTS : STREAM_DEFAULTS),
       ...(kind === "http" && !hasLegacySettings ? serverNameSettings(frontends, userDefaults) : []),
       // nginx refuses map_hash_bucket_size and map_hash_max_size after the first map.
       ...(hasLegacySettings ? [...maps, ...userLines] : [...userLines, ...maps]),

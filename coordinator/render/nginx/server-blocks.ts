@@ -1,8 +1,8 @@
 import { parseBind } from "../../../common/config/bind.js";
 import type { Bind, BindAddress } from "../../../common/config/bind.js";
-import { unlessOverridden, indented } from "./lines.js";
+import { unlessSet, indented } from "./lines.js";
 import { FORWARDING_MAPS, proxyPassLines } from "./proxy-pass.js";
-import type { ProxyPassContext } from "./proxy-pass.js";
+import type { ProxyPass } from "./proxy-pass.js";
 import { upstreamTlsOf } from "./tls.js";
 import type { Upstream } from "./upstream.js";
 import { frontendOf } from "../balancer-view.js";
@@ -10,7 +10,7 @@ import type { BalancerView } from "../balancer-view.js";
 
 /* The `server` blocks of an nginx main file. They mimic HAProxy, so that settings mean the same for both. */
 
-export type Frontend = ProxyPassContext & { readonly binds: readonly Bind[] };
+export type Frontend = ProxyPass & { readonly binds: readonly Bind[] };
 
 /** Builds the frontend of each upstream, and returns an error for each `bind` that nginx does not support. */
 export function frontendsOf(
@@ -64,7 +64,7 @@ export function serverBlocks(
       "server {",
       ...indented([
         ...listen,
-        ...unlessOverridden(options, [...tls, ...realIpLines(binds, upstream)]),
+        ...unlessSet(options, [...tls, ...realIpLines(binds, upstream)]),
         ...proxyPassLines(frontend, defaults),
       ]),
       "}",
@@ -79,12 +79,10 @@ function listenLines(bind: Bind, { protocol }: Upstream, all: readonly Frontend[
     ...(hasHttp2 ? ["http2"] : []),
     ...(bind.isBehindProxy ? ["proxy_protocol"] : []),
   ];
-  return bind.endpoints.map(
-    (address) => `${["listen", ...addressArguments(address, all), ...flags].join(" ")};`,
-  );
+  return bind.endpoints.map((address) => `${["listen", ...addressArgs(address, all), ...flags].join(" ")};`);
 }
 
-function addressArguments(address: BindAddress, all: readonly Frontend[]): readonly string[] {
+function addressArgs(address: BindAddress, all: readonly Frontend[]): readonly string[] {
   if (address.kind === "unix") return [`unix:${address.path}`];
   if (!address.host.includes(":")) return [`${address.host}:${address.port}`];
   const where = `[${address.host}]:${address.port}`;

@@ -9,7 +9,7 @@ import type { BalancerView, ClusterSlice, NodeSlice } from "../balancer-view.js"
 import { renderNodes } from "../render-nodes.js";
 import type { RenderNotes } from "../render-nodes.js";
 import { isBackup, nginxServerLine } from "./server-line.js";
-import { unlessOverridden, indented } from "./lines.js";
+import { unlessSet, indented } from "./lines.js";
 
 /** A cluster as an nginx `upstream` block. */
 export type Upstream = {
@@ -130,10 +130,10 @@ export function upstreamBlock(upstream: Upstream, { backendOptions }: BalancerCo
   return [
     `upstream ${name} {`,
     ...indented([
-      ...unlessOverridden(backendOptions, [zone ?? [], method ?? []].flat()),
+      ...unlessSet(backendOptions, [zone ?? [], method ?? []].flat()),
       ...backendOptions,
       ...servers,
-      ...unlessOverridden(backendOptions, keepalive),
+      ...unlessSet(backendOptions, keepalive),
     ]),
     "}",
   ];
