@@ -111,7 +111,7 @@ commit(
   "configuration",
 );
 const decider = new Decider(world, nowMs);
-for (const { id } of agents) decider.observerFound(id, "boot", nowMs);
+for (const { id } of agents) decider.observerConnected(id, "boot", nowMs);
 decider.leadership(true, nowMs, 1);
 
 /** Feeds the decider observations of these nodes, and matching votes from the other two coordinators. */
@@ -123,7 +123,7 @@ function observe(observed: readonly NodeRef[], isHealthy: boolean): void {
     const changes = { check, consecutive: 3, refusals: isHealthy ? 0 : 3 };
     for (const observer of observers)
       decider.reports(observer, [aReport(node, isHealthy ? PASSED : REFUSED, nowMs, changes)], nowMs);
-    const own = decider.judgement(node, { nowMs, leaderNowMs: nowMs })?.votes[0];
+    const own = decider.evaluate(node, { nowMs, leaderNowMs: nowMs })?.votes[0];
     for (const voter of MEMBERS.slice(1))
       if (own !== undefined)
         decider.vote(node, { ...own, ballot: { ...own.ballot, voter } } satisfies MemberVote, nowMs);
@@ -143,7 +143,7 @@ function decide(name: string): void {
             ring.near(node.node, () => true),
           );
       });
-    transitions = step.cut ?? [];
+    transitions = step.decision ?? [];
     if (transitions.length > 0) {
       const command: Command = { type: "cut", transitions, term: 1 };
       commit(command, name);

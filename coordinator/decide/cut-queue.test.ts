@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { BATCHING, cutDueAtMs } from "./cut-queue.js";
-import type { Gathering } from "./cut-queue.js";
+import { BATCHING, decisionDueAtMs } from "./cut-queue.js";
+import type { BatchState } from "./cut-queue.js";
 
-const ALONE: Gathering = {
+const ALONE: BatchState = {
   firstAtMs: 0,
   lastAtMs: 0,
   firstConclusiveAtMs: null,
@@ -12,17 +12,17 @@ const ALONE: Gathering = {
   dying: 0,
 };
 
-test("a single death goes at once, several wait for each other, none for long", () => {
+test("a single conclusive failure is decided immediately, and several are batched for a limited time", () => {
   const death = { ...ALONE, firstConclusiveAtMs: 0 };
 
-  assert.equal(cutDueAtMs(death), BATCHING.quietMs);
-  assert.equal(cutDueAtMs({ ...death, lastAtMs: 10, changes: 2 }), 10 + BATCHING.quietTogetherMs);
-  assert.equal(cutDueAtMs({ ...death, undecided: 4, dying: 4 }), BATCHING.conclusiveMaxMs);
-  assert.equal(cutDueAtMs({ ...death, lastAtMs: 500, changes: 9 }), BATCHING.conclusiveMaxMs);
+  assert.equal(decisionDueAtMs(death), BATCHING.quietMs);
+  assert.equal(decisionDueAtMs({ ...death, lastAtMs: 10, changes: 2 }), 10 + BATCHING.quietTogetherMs);
+  assert.equal(decisionDueAtMs({ ...death, undecided: 4, dying: 4 }), BATCHING.conclusiveMaxMs);
+  assert.equal(decisionDueAtMs({ ...death, lastAtMs: 500, changes: 9 }), BATCHING.conclusiveMaxMs);
 });
 
-test("timeouts wait for those who may follow, at most a quarter of a second", () => {
-  assert.equal(cutDueAtMs(ALONE), BATCHING.quietMs);
-  assert.equal(cutDueAtMs({ ...ALONE, undecided: 1 }), BATCHING.maxMs);
-  assert.equal(cutDueAtMs({ ...ALONE, lastAtMs: 400, changes: 30 }), BATCHING.maxMs);
+test("an inconclusive failure waits for other suspect nodes, for at most 250 ms", () => {
+  assert.equal(decisionDueAtMs(ALONE), BATCHING.quietMs);
+  assert.equal(decisionDueAtMs({ ...ALONE, undecided: 1 }), BATCHING.maxMs);
+  assert.equal(decisionDueAtMs({ ...ALONE, lastAtMs: 400, changes: 30 }), BATCHING.maxMs);
 });

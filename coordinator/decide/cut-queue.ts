@@ -1,40 +1,39 @@
-/** Changes on their way into the log: waiting to be gathered, or proposed and not yet committed. */
+/** Batches node state changes into decisions, and tracks those that are proposed but not yet committed. */
 import type { NodeKey, NodeRole, NodeState } from "../../common/model/node.js";
 
-/** What a node should be. */
-export type Change = {
+/** The desired state of a node. */
+export type NodeStateChange = {
   readonly to: NodeState;
   readonly isConclusive: boolean;
   readonly role: NodeRole | null;
-  /** As in `Transition`. */
+  /** See `Transition` for this field and `ip`. */
   readonly standby: string;
-  /** As in `Transition`. */
   readonly ip: string | undefined;
 };
 
-export type Pending = Change & {
-  /** When it began to wait, monotonic milliseconds. */
+export type QueuedChange = NodeStateChange & {
+  /** When the change was queued, in monotonic milliseconds. */
   readonly atMs: number;
 };
 
-/** An accusation older than this no longer delays other nodes' cuts. Milliseconds. */
-const ACCUSATION_MS = 1_000;
+/** A node that has been suspect for this long stops delaying the decisions on other nodes. */
+const SUSPECT_WINDOW_MS = 1_000;
 
 /**
- * Changes in one cut. Each brings the ballots of all coordinators, and applying them holds up every coordinator: what is
- * beyond follows in the next cut, some milliseconds later.
+ * Limits the changes in one decision: each carries all ballots, and applying them blocks every coordinator. The rest
+ * follows in the next decision, a few milliseconds later.
  */
-export const CUT_MAX = 250;
+export const DECISION_SIZE_MAX = 250;
 
-/** Mutable and owned by one decider. Never holds two changes of one node. */
-export class CutQueue {
-  readonly #pending = new Map<NodeKey, Pending>();
+/** Holds at most one change per node. */
+export class DecisionQueue {
+  readonly #pending = new Map<NodeKey, QueuedChange>();
   readonly #proposed = new Set<NodeKey>();
-  /** Accused and undecided, since when. */
-  readonly #accused = new Map<NodeKey, number>();
+  /** Nodes with reported failures but no decision yet, and since when. */
+  readonly #suspects = new Map<NodeKey, number>();
 
-  /** Null: the node should not change (any more). A change that is the same as before keeps its place. */
-  want(key: NodeKey, change: Change | null, nowMs: number): void {
+  /** Queues a change, or withdraws it if `change` is null. Repeating a change keeps its original time. */
+  setChange(key: NodeKey, change: NodeStateChange | null, nowMs: number): void {
     if (change === null || this.#proposed.has(key)) {
       this.#pending.delete(key);
       return;
@@ -44,12 +43,12 @@ export class CutQueue {
       this.#pending.set(key, { atMs: nowMs, ...change });
   }
 
-  accuse(key: NodeKey, isAccused: boolean, nowMs: number): void {
-    if (!isAccused) this.#accused.delete(key);
-    else if (!this.#accused.has(key)) this.#accused.set(key, nowMs);
+  setSuspect(key: NodeKey, isSuspect: boolean, nowMs: number): void {
+    if (!isSuspect) this.#suspects.delete(key);
+    else if (!this.#suspects.has(key)) this.#suspects.set(key, nowMs);
   }
 
-  /** Monotonic milliseconds at which what waits must go; infinity: nothing waits. */
+  /** When the queued changes must be proposed, in monotonic milliseconds. Infinity if the queue is empty. */
   dueAtMs(nowMs: number): number {
     if (this.#pending.size === 0) return Infinity;
     let firstAtMs = Infinity;
@@ -61,20 +60,20 @@ export class CutQueue {
       if (isConclusive) firstConclusiveAtMs = Math.min(firstConclusiveAtMs ?? Infinity, atMs);
     }
     const changes = this.#pending.size;
-    const undecided = this.#accusedWithin(ACCUSATION_MS, nowMs);
-    const dying = this.#accusedWithin(BATCHING.conclusiveMaxMs, nowMs);
-    return cutDueAtMs({ firstAtMs, lastAtMs, firstConclusiveAtMs, changes, undecided, dying });
+    const undecided = this.#suspectsWithin(SUSPECT_WINDOW_MS, nowMs);
+    const dying = this.#suspectsWithin(BATCHING.conclusiveMaxMs, nowMs);
+    return decisionDueAtMs({ firstAtMs, lastAtMs, firstConclusiveAtMs, changes, undecided, dying });
   }
 
-  #accusedWithin(durationMs: number, nowMs: number): number {
+  #suspectsWithin(durationMs: number, nowMs: number): number {
     let count = 0;
-    for (const sinceMs of this.#accused.values()) count += nowMs - sinceMs < durationMs ? 1 : 0;
+    for (const sinceMs of this.#suspects.values()) count += nowMs - sinceMs < durationMs ? 1 : 0;
     return count;
   }
 
-  /** What waits, in a repeatable order, as much as fits into one cut; it is proposed now. */
-  take(): readonly (readonly [NodeKey, Pending])[] {
-    const taken = [...this.#pending].sort(([a], [b]) => (a < b ? -1 : 1)).slice(0, CUT_MAX);
+  /** Removes up to DECISION_SIZE_MAX changes, in deterministic order, and marks them as proposed. */
+  take(): readonly (readonly [NodeKey, QueuedChange])[] {
+    const taken = [...this.#pending].sort(([a], [b]) => (a < b ? -1 : 1)).slice(0, DECISION_SIZE_MAX);
     for (const [key] of taken) {
       this.#pending.delete(key);
       this.#proposed.add(key);
@@ -89,17 +88,17 @@ export class CutQueue {
   forget(key: NodeKey): void {
     this.#pending.delete(key);
     this.#proposed.delete(key);
-    this.#accused.delete(key);
+    this.#suspects.delete(key);
   }
 
   clear(): void {
     this.#pending.clear();
     this.#proposed.clear();
-    this.#accused.clear();
+    this.#suspects.clear();
   }
 }
 
-export function isSameChange(one: Change, other: Change): boolean {
+export function isSameChange(one: NodeStateChange, other: NodeStateChange): boolean {
   return (
     one.to === other.to &&
     one.isConclusive === other.isConclusive &&
@@ -109,33 +108,33 @@ export function isSameChange(one: Change, other: Change): boolean {
   );
 }
 
-export type Gathering = {
-  /** Arrival of the first and of the newest change that waits. Monotonic milliseconds. */
+export type BatchState = {
+  /** When the oldest and the newest change were queued, in monotonic milliseconds. */
   readonly firstAtMs: number;
   readonly lastAtMs: number;
-  /** Arrival of the first conclusive death that waits; null: none does. */
+  /** When the first conclusive failure was queued, if there is one. */
   readonly firstConclusiveAtMs: number | null;
   readonly changes: number;
-  /** Other nodes accused lately and not decided yet. */
+  /** Other nodes that recently became suspect and have no decision yet. */
   readonly undecided: number;
-  /** Those of them that were accused a moment ago: they may be dying of the same cause. */
+  /** Those of them that became suspect just now, and may be failing from the same cause. */
   readonly dying: number;
 };
 
 export const BATCHING = {
-  /** Silence after which a single change goes. */
+  /** Debounce time for a single change. */
   quietMs: 5,
-  /** The same once two or more came together, for then a third is likely. */
+  /** Debounce time for two or more changes, when further ones are likely. */
   quietTogetherMs: 25,
-  /** A certain death waits no longer than this, and only while others seem to die with it. */
+  /** Maximum delay of a conclusive failure, while other nodes seem to be failing with it. */
   conclusiveMaxMs: 150,
-  /** Nothing waits longer than this. */
+  /** Maximum delay of any change. */
   maxMs: 250,
 } as const;
 
-/** When a gathered cut must go, monotonic milliseconds. Nodes that fail together leave together: one cut, one reload. */
-export function cutDueAtMs(gathering: Gathering): number {
-  const { firstAtMs, lastAtMs, firstConclusiveAtMs, changes, undecided, dying } = gathering;
+/** When a batch is due. Batching puts nodes that fail together into one decision and one proxy reload. */
+export function decisionDueAtMs(batch: BatchState): number {
+  const { firstAtMs, lastAtMs, firstConclusiveAtMs, changes, undecided, dying } = batch;
   const isAlone = changes === 1 && undecided === 0;
   const quietAtMs = lastAtMs + (isAlone ? BATCHING.quietMs : BATCHING.quietTogetherMs);
   if (firstConclusiveAtMs !== null) {

@@ -13,14 +13,13 @@ import { Decider } from "./decider.js";
 
 const AGENT = "a1";
 const ABSTAINING = { level: 5, cause: "event loop late by 80 ms" };
-const SURE = { level: 0, cause: "" };
-/** How long one wish makes the schedule look. Milliseconds. */
+const NOT_OVERLOADED = { level: 0, cause: "" };
 const PROBE_MS = 5_000;
 
 /** A decider whose only agent is connected and abstains. */
-function muteFleet(nodeCount: number): Decider {
+function withAbstainingAgent(nodeCount: number): Decider {
   const nodes = Array.from({ length: nodeCount }, (_, index) => aNode(index + 1));
-  const world = {
+  const context = {
     coordinatorId: "c1",
     state: aState(
       [aCluster()],
@@ -31,21 +30,21 @@ function muteFleet(nodeCount: number): Decider {
     zoneOf: () => "",
     mayProbe: () => true,
   };
-  const decider = new Decider(world, 0);
-  decider.observerFound(AGENT, "boot1", 0);
+  const decider = new Decider(context, 0);
+  decider.observerConnected(AGENT, "boot1", 0);
   decider.leadership(true, 0);
   return decider;
 }
 
-/** Ticks for a minute; the largest number of nodes under a probe at once, and who was probed at all. */
+/** Ticks for a minute. Returns the peak number of concurrent probes and the nodes that were probed. */
 function watchProbes(decider: Decider): {
-  atOnce: number;
+  peak: number;
   probed: ReadonlySet<string>;
   underProbe: ReadonlyMap<string, number>;
 } {
   const underProbe = new Map<string, number>();
   const probed = new Set<string>();
-  let atOnce = 0;
+  let peak = 0;
   for (let nowMs = 0; nowMs <= 60_000; nowMs += 250) {
     decider.heartbeat(AGENT, ABSTAINING);
     for (const { node, durationMs } of decider.tick({ nowMs, leaderNowMs: nowMs }).probes) {
@@ -53,38 +52,40 @@ function watchProbes(decider: Decider): {
       underProbe.set(nodeKey(node.node), nowMs + durationMs);
       probed.add(nodeKey(node.node));
     }
-    atOnce = Math.max(atOnce, [...underProbe.values()].filter((untilMs) => untilMs > nowMs).length);
+    peak = Math.max(peak, [...underProbe.values()].filter((untilMs) => untilMs > nowMs).length);
   }
-  return { atOnce, probed, underProbe };
+  return { peak, probed, underProbe };
 }
 
-test("a coordinator does not take over all looks of a host whose agent abstains", () => {
-  const { atOnce, probed } = watchProbes(muteFleet(300));
+test("a coordinator limits its concurrent probes when an agent with many nodes abstains", () => {
+  const { peak, probed } = watchProbes(withAbstainingAgent(300));
 
-  assert.ok(atOnce > 0 && atOnce <= 64, `${atOnce} at once`);
-  // Everybody has a turn.
+  assert.ok(peak > 0 && peak <= 64, `${peak} at once`);
+  // Every node is probed eventually.
   assert.equal(probed.size, 300);
 });
 
-test("a few silent nodes are probed all the time", () => {
-  const { atOnce, probed } = watchProbes(muteFleet(10));
+test("a few nodes without reports are all probed concurrently", () => {
+  const { peak, probed } = watchProbes(withAbstainingAgent(10));
 
-  assert.deepEqual([atOnce, probed.size], [10, 10]);
+  assert.deepEqual([peak, probed.size], [10, 10]);
 });
 
-test("who is accused is probed at once, however many are silent", () => {
-  const decider = muteFleet(300);
+test("a suspect node is probed immediately, however many nodes lack reports", () => {
+  const decider = withAbstainingAgent(300);
   const { underProbe } = watchProbes(decider);
-  decider.heartbeat(AGENT, SURE);
-  const accused = Array.from({ length: 100 }, (_, index) => aNode(index + 201));
-  for (const node of accused) {
+  decider.heartbeat(AGENT, NOT_OVERLOADED);
+  const suspects = Array.from({ length: 100 }, (_, index) => aNode(index + 201));
+  for (const node of suspects) {
     decider.reports(AGENT, [aReport(node, TIMED_OUT, 60_250, { consecutive: 1 })], 60_250);
   }
 
   const { probes } = decider.tick({ nowMs: 60_250, leaderNowMs: 60_250 });
 
-  const asked = new Set(probes.map(({ node }) => nodeKey(node.node)));
-  const left = accused.map(nodeKey).filter((key) => !asked.has(key) && (underProbe.get(key) ?? 0) <= 60_250);
+  const requested = new Set(probes.map(({ node }) => nodeKey(node.node)));
+  const left = suspects
+    .map(nodeKey)
+    .filter((key) => !requested.has(key) && (underProbe.get(key) ?? 0) <= 60_250);
   assert.deepEqual(left, []);
-  assert.ok(asked.size > 0);
+  assert.ok(requested.size > 0);
 });

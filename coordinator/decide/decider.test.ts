@@ -23,13 +23,13 @@ import type { MemberVote } from "./context.js";
 
 const NODE = aNode(1);
 const OWN = "coordinator:c1";
-/** Long after the start, so that nothing waits for the first round. */
+/** Late enough that the leader's warm-up is over. */
 const LATER_MS = 100_000;
 
-type Bench = {
+type Fixture = {
   readonly decider: Decider;
   readonly see: (observer: string, observation: Observation, atMs: number, consecutive?: number) => void;
-  /** Ticks until the time, every time the decider wants to; returns the first cut. */
+  /** Ticks whenever the decider asks, up to `atMs`, and returns the first decision. */
   readonly until: (atMs: number) => readonly Transition[] | null;
   readonly set: (changes: Partial<NodeRecord>) => void;
   readonly explain: (atMs: number) => ReturnType<typeof explain>;
@@ -43,10 +43,10 @@ type Setup = {
   cluster?: Parameters<typeof aCluster>[0];
 };
 
-function bench(setup: Setup = {}): Bench {
+function fixture(setup: Setup = {}): Fixture {
   const startMs = setup.startMs ?? 0;
   const state = aState([aCluster(setup.cluster)], [aRecord(NODE, setup.record)]);
-  const world = {
+  const context = {
     coordinatorId: "c1",
     state,
     members: () => setup.members ?? ["c1"],
@@ -54,8 +54,8 @@ function bench(setup: Setup = {}): Bench {
     zoneOf: () => "",
     mayProbe: () => true,
   };
-  const decider = new Decider(world, startMs);
-  if (setup.agent != null) decider.observerFound(setup.agent, "boot1", startMs);
+  const decider = new Decider(context, startMs);
+  if (setup.agent != null) decider.observerConnected(setup.agent, "boot1", startMs);
   decider.leadership(true, startMs);
   let nowMs = startMs;
   const now = (atMs: number): { nowMs: number; leaderNowMs: number } => ({ nowMs: atMs, leaderNowMs: atMs });
@@ -67,45 +67,45 @@ function bench(setup: Setup = {}): Bench {
     },
     until: (atMs) => {
       let step: DeciderStep = decider.tick(now(nowMs));
-      while (step.cut === null && step.nextTickAtMs <= atMs) {
+      while (step.decision === null && step.nextTickAtMs <= atMs) {
         nowMs = Math.max(nowMs, step.nextTickAtMs);
         step = decider.tick(now(nowMs));
       }
-      if (step.cut === null) nowMs = atMs;
-      return step.cut;
+      if (step.decision === null) nowMs = atMs;
+      return step.decision;
     },
     set: (changes) => void state.nodes.set(nodeKey(NODE), aRecord(NODE, changes)),
     explain: (atMs) => {
-      const judgement = decider.judgement(NODE, now(atMs));
-      assert.ok(judgement);
-      return explain(judgement);
+      const evaluation = decider.evaluate(NODE, now(atMs));
+      assert.ok(evaluation);
+      return explain(evaluation);
     },
   };
 }
 
 /** Three failures of an agentless node, the last one at `atMs`. */
-function fail({ see }: Bench, atMs: number): void {
+function fail({ see }: Fixture, atMs: number): void {
   for (const consecutive of [1, 2, 3]) see(OWN, TIMED_OUT, atMs - (3 - consecutive) * 10, consecutive);
 }
 
-function settle(bench: Bench, atMs: number): void {
+function settle(fixture: Fixture, atMs: number): void {
   for (let at = 0; at < atMs; at += 1_000) {
-    bench.see(OWN, PASSED, at, 1 + at / 1_000);
-    assert.equal(bench.until(at + 1_000), null);
+    fixture.see(OWN, PASSED, at, 1 + at / 1_000);
+    assert.equal(fixture.until(at + 1_000), null);
   }
 }
 
-test("a cut holds the ballots that led to it, and the node is not proposed twice", () => {
-  const it = bench();
+test("a decision contains its ballots, and a node is not proposed twice", () => {
+  const it = fixture();
   settle(it, 10_000);
   fail(it, 10_000);
 
-  const cut = it.until(11_000);
+  const decision = it.until(11_000);
   assert.deepEqual(
-    cut?.map(({ from, to, epoch, isConclusive }) => ({ from, to, epoch, isConclusive })),
+    decision?.map(({ from, to, epoch, isConclusive }) => ({ from, to, epoch, isConclusive })),
     [{ from: "healthy", to: "down", epoch: 1, isConclusive: false }],
   );
-  const [ballot] = cut?.[0]?.ballots ?? [];
+  const [ballot] = decision?.[0]?.ballots ?? [];
   assert.equal(ballot?.voter, "c1");
   assert.equal(ballot?.rule, "coordinator probe: failed 3 times in a row");
   assert.deepEqual(
@@ -116,12 +116,12 @@ test("a cut holds the ballots that led to it, and the node is not proposed twice
   it.see(OWN, TIMED_OUT, 11_000, 4);
   assert.equal(it.until(15_000), null);
 
-  it.decider.rejected(cut ?? []);
+  it.decider.rejected(decision ?? []);
   assert.equal(it.until(16_000)?.length, 1);
 });
 
-test("a new leader takes nobody down on timeouts before it has heard a full round", () => {
-  const it = bench();
+test("a new leader marks no node down on timeouts until it has warmed up", () => {
+  const it = fixture();
   fail(it, 1_000);
   it.see(OWN, TIMED_OUT, 5_900, 4);
 
@@ -130,27 +130,27 @@ test("a new leader takes nobody down on timeouts before it has heard a full roun
   assert.equal(it.until(6_300)?.[0]?.to, "down");
 });
 
-test("silence for ten seconds makes a node unknown, with no verdict against it", () => {
-  const it = bench();
+test("ten seconds without evidence make a node unknown, not down", () => {
+  const it = fixture();
   settle(it, 10_000);
 
   assert.equal(it.until(24_000), null);
   assert.match(it.explain(24_000).hold, /recent check results on only 0 of 1 coordinator:/);
-  const cut = it.until(27_000);
-  assert.equal(cut?.[0]?.to, "unknown");
-  assert.equal(cut[0].isConclusive, false);
+  const decision = it.until(27_000);
+  assert.equal(decision?.[0]?.to, "unknown");
+  assert.equal(decision[0].isConclusive, false);
 });
 
 test("the committed state holds after a restart until there is fresh evidence", () => {
-  const it = bench({ record: { state: "down", heldState: "down" }, startMs: LATER_MS });
+  const it = fixture({ record: { state: "down", heldState: "down" }, startMs: LATER_MS });
 
   assert.equal(it.until(LATER_MS + 5_000), null);
   it.see(OWN, PASSED, LATER_MS + 5_000, 2);
   assert.equal(it.until(LATER_MS + 5_100)?.[0]?.to, "healthy");
 });
 
-test("an accusation by the agent asks for an own probe at once, and only once", () => {
-  const it = bench({ agent: "a1" });
+test("a failure reported by the agent triggers one immediate coordinator probe", () => {
+  const it = fixture({ agent: "a1" });
   it.see("a1", TIMED_OUT, 100);
 
   const first = it.decider.tick({ nowMs: 100, leaderNowMs: 100 });
@@ -158,26 +158,26 @@ test("an accusation by the agent asks for an own probe at once, and only once", 
   const second = it.decider.tick({ nowMs: 350, leaderNowMs: 350 });
 
   assert.deepEqual(
-    first.probes.map((wish) => wish.node.node),
+    first.probes.map((probe) => probe.node.node),
     [NODE],
   );
   assert.deepEqual(second.probes, []);
 });
 
-test("a death that becomes certain later is committed as certain", () => {
-  const it = bench({ agent: "a1", record: { state: "down", heldState: "down" } });
+test("a failure that becomes conclusive later is committed again as conclusive", () => {
+  const it = fixture({ agent: "a1", record: { state: "down", heldState: "down" } });
   it.see("a1", REFUSED, 1_000, 2);
   it.see(OWN, REFUSED, 1_010, 2);
 
-  const cut = it.until(1_500);
+  const decision = it.until(1_500);
   assert.deepEqual(
-    cut?.map(({ from, to, isConclusive }) => ({ from, to, isConclusive })),
+    decision?.map(({ from, to, isConclusive }) => ({ from, to, isConclusive })),
     [{ from: "down", to: "down", isConclusive: true }],
   );
 });
 
-test("what was heard of a removed node does not count for its successor", () => {
-  const it = bench();
+test("reports on a removed node do not count after it is added again", () => {
+  const it = fixture();
   settle(it, 10_000);
   fail(it, 10_000);
   it.set({ epoch: 2 });
@@ -186,8 +186,8 @@ test("what was heard of a removed node does not count for its successor", () => 
   assert.equal(it.explain(12_000).verdict, "unknown");
 });
 
-test("a node that is well and tells its role no more keeps the one that it had: no cut can take it away", () => {
-  const { see, until } = bench({ record: { role: "primary" }, startMs: LATER_MS });
+test("a healthy node that stops reporting its role keeps that role, and causes no decision", () => {
+  const { see, until } = fixture({ record: { role: "primary" }, startMs: LATER_MS });
 
   see(OWN, PASSED, LATER_MS);
   see(OWN, PASSED, LATER_MS + 1_000, 2);
@@ -196,7 +196,7 @@ test("a node that is well and tells its role no more keeps the one that it had: 
 });
 
 test("a follower proposes nothing", () => {
-  const it = bench();
+  const it = fixture();
   settle(it, 10_000);
   it.decider.leadership(false, 10_000);
   fail(it, 10_000);
@@ -204,8 +204,8 @@ test("a follower proposes nothing", () => {
   assert.equal(it.until(15_000), null);
 });
 
-test("with three coordinators two must agree, and old votes do not count for a new life", () => {
-  const it = bench({ members: ["c1", "c2", "c3"] });
+test("with three coordinators two must agree, and a vote for another epoch does not count", () => {
+  const it = fixture({ members: ["c1", "c2", "c3"] });
   const voted = (verdict: NodeState, epoch: number): MemberVote => ({
     epoch,
     verdict,
@@ -236,8 +236,8 @@ test("with three coordinators two must agree, and old votes do not count for a n
   );
 });
 
-test("the last vote of a coordinator that went away does not count for long", () => {
-  const it = bench({ members: ["c1", "c2"] });
+test("the vote of a disconnected coordinator expires after five seconds", () => {
+  const it = fixture({ members: ["c1", "c2"] });
   settle(it, 10_000);
   const ballot = { voter: "c2", verdict: "down", rule: "its own probe", evidence: [] } as const;
   const vote = {
@@ -255,27 +255,27 @@ test("the last vote of a coordinator that went away does not count for long", ()
   assert.equal(it.explain(15_000).ballots.length, 1);
 });
 
-test("explain says what is awaited", () => {
-  const it = bench({ agent: "a1" });
+test("the explanation names the evidence that the decider is waiting for", () => {
+  const it = fixture({ agent: "a1" });
   for (const consecutive of [1, 2, 3]) it.see("a1", TIMED_OUT, 1_000 + consecutive * 250, consecutive);
   it.see(OWN, TIMED_OUT, 1_800);
 
-  const said = it.explain(1_900);
-  assert.equal(said.committed, "healthy");
-  assert.equal(said.verdict, "unknown");
+  const explanation = it.explain(1_900);
+  assert.equal(explanation.committed, "healthy");
+  assert.equal(explanation.verdict, "unknown");
   assert.match(
-    said.hold,
+    explanation.hold,
     /agent a1: failed 3 times in a row; waiting for the coordinator probe \(1 of 3 failures\)/,
   );
 });
 
-test("a thousand nodes that die at once are judged and cut in pieces, and all of them leave", () => {
+test("a thousand simultaneous failures are all committed, in decisions of 250", () => {
   const nodes = Array.from({ length: 1_000 }, (_, at) => aNode(at));
   const state = aState(
     [aCluster()],
     nodes.map((node) => aRecord(node)),
   );
-  const world = {
+  const context = {
     coordinatorId: "c1",
     state,
     members: () => ["c1"],
@@ -283,53 +283,53 @@ test("a thousand nodes that die at once are judged and cut in pieces, and all of
     zoneOf: () => "",
     mayProbe: () => true,
   };
-  const decider = new Decider(world, 0);
+  const decider = new Decider(context, 0);
   decider.leadership(true, 0);
   const reports = nodes.map((node) => aReport(node, REFUSED, LATER_MS, { consecutive: 3, refusals: 3 }));
   decider.reports(OWN, reports, LATER_MS);
 
-  const cuts: number[] = [];
+  const sizes: number[] = [];
   const gone = new Set<string>();
   let mostVoted = 0;
   for (let nowMs = LATER_MS; nowMs < LATER_MS + 2_000; nowMs += 5) {
     const step = decider.tick({ nowMs, leaderNowMs: nowMs });
     mostVoted = Math.max(mostVoted, step.voted.length);
-    if (step.cut === null) continue;
-    cuts.push(step.cut.length);
-    for (const { node } of step.cut) {
+    if (step.decision === null) continue;
+    sizes.push(step.decision.length);
+    for (const { node } of step.decision) {
       gone.add(nodeKey(node));
       state.nodes.set(nodeKey(node), aRecord(node, { state: "down", heldState: "down" }));
     }
-    decider.committed({ type: "cut", transitions: step.cut });
+    decider.committed({ type: "cut", transitions: step.decision });
   }
 
-  assert.deepEqual(cuts, [250, 250, 250, 250]);
+  assert.deepEqual(sizes, [250, 250, 250, 250]);
   assert.equal(gone.size, 1_000);
   assert.equal(mostVoted, 250);
 });
 
-test("without checks, a server is down from its exit until its agent says that it runs", () => {
+test("without checks, a server is down from its exit until its agent reports it running", () => {
   const record = { source: "agent", declaredBy: "a1" } as const;
-  const it = bench({ agent: "a1", record, cluster: { checks: [], passWithoutChecks: true } });
-  const tell = (hasProcessExited: boolean, atMs: number): void => {
-    const word = { check: PROCESS_CHECK.id, hasProcessExited };
-    it.decider.reports("a1", [aReport(NODE, hasProcessExited ? REFUSED : PASSED, atMs, word)], atMs);
+  const it = fixture({ agent: "a1", record, cluster: { checks: [], passWithoutChecks: true } });
+  const report = (hasProcessExited: boolean, atMs: number): void => {
+    const fields = { check: PROCESS_CHECK.id, hasProcessExited };
+    it.decider.reports("a1", [aReport(NODE, hasProcessExited ? REFUSED : PASSED, atMs, fields)], atMs);
   };
 
-  tell(true, 0);
-  const cut = it.until(1_000) ?? [];
+  report(true, 0);
+  const decision = it.until(1_000) ?? [];
   assert.deepEqual(
-    cut.map(({ to, cause }) => [to, cause]),
+    decision.map(({ to, cause }) => [to, cause]),
     [["down", "its process has exited"]],
   );
   it.set({ ...record, state: "down", isConclusive: true });
-  it.decider.committed({ type: "cut", transitions: cut });
+  it.decider.committed({ type: "cut", transitions: decision });
 
-  it.decider.observerLost("a1", 1_000);
+  it.decider.observerDisconnected("a1", 1_000);
   assert.equal(it.until(60_000), null);
-  it.decider.observerFound("a1", "boot2", 60_000);
+  it.decider.observerConnected("a1", "boot2", 60_000);
   assert.equal(it.until(62_000), null);
 
-  tell(false, 62_000);
+  report(false, 62_000);
   assert.equal(it.until(63_000)?.[0]?.to, "healthy");
 });

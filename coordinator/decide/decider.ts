@@ -11,8 +11,8 @@ import type { NodeKey, NodeRef } from "../../common/model/node.js";
 import type { ObservationReport } from "../../common/model/observation.js";
 import type { Command } from "../state/commands.js";
 import type { NodeRecord } from "../state/model.js";
-import { CutQueue, isSameChange } from "./cut-queue.js";
-import type { Change } from "./cut-queue.js";
+import { DecisionQueue, isSameChange } from "./cut-queue.js";
+import type { NodeStateChange } from "./cut-queue.js";
 import type { Evidence } from "./evidence.js";
 import { ReportStore } from "./report-store.js";
 import { NodeEvaluator } from "./node-evaluator.js";
@@ -26,103 +26,102 @@ import { committedOf, desiredChange, desiredState, isConclusivelyDown, transitio
 import { coordinatorObserverId } from "./context.js";
 import type { DeciderContext, MemberVote, DeciderTime } from "./context.js";
 
-export type ProbeWish = { readonly node: ScheduledNode; readonly durationMs: number };
+export type PlannedProbe = { readonly node: ScheduledNode; readonly durationMs: number };
 
 export type DeciderStep = {
-  /** To be committed now; the owner answers with `committed` or `rejected`. */
-  readonly cut: readonly Transition[] | null;
-  /** Nodes on which this coordinator has formed its vote anew. */
+  /** The decision to commit now. The owner reports the result through `committed` or `rejected`. */
+  readonly decision: readonly Transition[] | null;
+  /** Nodes for which this coordinator has recomputed its vote. */
   readonly voted: readonly NodeRef[];
-  /** Nodes at which this coordinator should look for itself. */
-  readonly probes: readonly ProbeWish[];
-  /** Monotonic milliseconds at which the next `tick` is due, if nothing arrives before. */
+  /** Nodes that this coordinator should probe. */
+  readonly probes: readonly PlannedProbe[];
+  /** When the next `tick` is due if no input arrives before, in monotonic milliseconds. */
   readonly nextTickAtMs: number;
 };
 
-/** A node as it is judged at this moment. */
-export type NodeJudgement = Evaluated & {
+export type NodeEvaluation = Evaluated & {
   readonly record: NodeRecord;
   readonly cluster: ClusterConfig;
   readonly tally: Tally;
   readonly votes: readonly MemberVote[];
-  /** What keeps the committed state from following the votes; null: nothing, or they agree. */
+  /** Why the committed state cannot follow the votes yet, if there is such a reason. */
   readonly hold: string | null;
 };
 
-/** Coordinators repeat their votes more often than this; an older one is of somebody who went. Milliseconds. */
+/** A vote expires unless its coordinator repeats it or sends a heartbeat within this time. */
 const VOTE_FRESH_MS = 5_000;
-/** Judged without a break, which takes some milliseconds; the others have their turn in the next tick. */
+/** Bounds how long one tick blocks the event loop, to a few milliseconds. */
 const NODES_PER_TICK = 250;
-/** A cut waits no longer than this for nodes that are still to be judged. Milliseconds. */
-const CUT_LATE_MS = 250;
-/** A tick this late means that we stood still: what arrived meanwhile has to be read first. Milliseconds. */
+/** How long a due decision waits for nodes that have not been evaluated yet. */
+const DECISION_DELAY_MAX_MS = 250;
+/** A tick this late means that this process stalled, and must first read the input that arrived meanwhile. */
 const STALL_MS = 1_000;
 const AFTER_STALL_MS = 2_000;
 
 export class Decider {
-  readonly #world: DeciderContext;
-  readonly #knowledge = new ReportStore();
-  readonly #judge: NodeEvaluator;
+  readonly #context: DeciderContext;
+  readonly #store = new ReportStore();
+  readonly #evaluator: NodeEvaluator;
   readonly #tracker: NodeTracker;
-  readonly #probes = new ProbePlanner(this.#knowledge);
-  readonly #queue = new CutQueue();
+  readonly #probes = new ProbePlanner(this.#store);
+  readonly #queue = new DecisionQueue();
   readonly #dirty = new Set<NodeKey>();
-  /** When each other coordinator last said that its votes still stand. */
-  readonly #heardAtMs = new Map<string, number>();
+  /** The time of each other coordinator's last heartbeat, which renews its votes. */
+  readonly #heartbeatAtMs = new Map<string, number>();
   #isLeader = false;
   #term = 0;
   #leaderSinceMs: number;
   #graceUntilMs = Number.NEGATIVE_INFINITY;
 
-  constructor(world: DeciderContext, nowMs: number) {
-    this.#world = world;
-    this.#judge = new NodeEvaluator(world, this.#knowledge);
-    this.#tracker = new NodeTracker(world, this.#knowledge, (key) => this.#queue.forget(key));
+  constructor(context: DeciderContext, nowMs: number) {
+    this.#context = context;
+    this.#evaluator = new NodeEvaluator(context, this.#store);
+    this.#tracker = new NodeTracker(context, this.#store, (key) => this.#queue.forget(key));
     this.#leaderSinceMs = nowMs;
-    this.#knowledge.onConnected(coordinatorObserverId(world.coordinatorId), world.coordinatorId, nowMs);
+    this.#store.onConnected(coordinatorObserverId(context.coordinatorId), context.coordinatorId, nowMs);
   }
 
   reports(observer: string, reports: readonly ObservationReport[], nowMs: number): void {
     for (const report of reports) {
       const key = nodeKey(report.node);
-      const record = this.#world.state.nodes.get(key);
+      const record = this.#context.state.nodes.get(key);
       if (record === undefined) continue;
       this.#tracker.track(key, record, nowMs);
-      if (this.#knowledge.receive(observer, report)) this.#dirty.add(key);
+      if (this.#store.receive(observer, report)) this.#dirty.add(key);
     }
   }
 
-  heartbeat(observer: string, doubt: Pick<ObserverOverload, "level" | "cause">): void {
-    if (this.#knowledge.setOverload(observer, doubt.level, doubt.cause)) this.#touchNodesOf(observer);
+  heartbeat(observer: string, overload: Pick<ObserverOverload, "level" | "cause">): void {
+    if (this.#store.setOverload(observer, overload.level, overload.cause)) this.#markNodesOf(observer);
   }
 
-  observerFound(observer: string, bootId: string, nowMs: number): void {
-    this.#knowledge.onConnected(observer, bootId, nowMs);
-    this.#touchNodesOf(observer);
+  observerConnected(observer: string, bootId: string, nowMs: number): void {
+    this.#store.onConnected(observer, bootId, nowMs);
+    this.#markNodesOf(observer);
   }
 
-  observerLost(observer: string, nowMs: number): void {
-    this.#knowledge.onDisconnected(observer, nowMs);
-    this.#touchNodesOf(observer);
+  observerDisconnected(observer: string, nowMs: number): void {
+    this.#store.onDisconnected(observer, nowMs);
+    this.#markNodesOf(observer);
   }
 
-  /** Another coordinator's vote. One on an earlier life of the node does not count. */
+  /** Records another coordinator's vote, unless it is for a different epoch of the node. */
   vote(node: NodeRef, vote: MemberVote, nowMs: number): void {
     const key = nodeKey(node);
-    const record = this.#world.state.nodes.get(key);
+    const record = this.#context.state.nodes.get(key);
     if (record === undefined || record.epoch !== vote.epoch) return;
     this.#tracker.track(key, record, nowMs).votes.set(vote.ballot.voter, { vote, atMs: nowMs });
     this.#dirty.add(key);
   }
 
-  /** All votes of a coordinator still stand. */
-  heard(voter: string, nowMs: number): void {
-    this.#heardAtMs.set(voter, nowMs);
+  /** Renews all votes of a coordinator. */
+  renewVotes(voter: string, nowMs: number): void {
+    this.#heartbeatAtMs.set(voter, nowMs);
   }
 
-  /** A coordinator begins to vote anew, or went. */
+  /** Drops a coordinator's votes when its stream opens or closes. */
   forgetVoter(voter: string): void {
-    this.#heardAtMs.delete(voter);
+    this.#heartbeatAtMs.delete(voter);
     for (const [key, { votes }] of this.#tracker.nodes) if (votes.delete(voter)) this.#dirty.add(key);
   }
 
@@ -130,146 +129,145 @@ export class Decider {
     if (isLeader === this.#isLeader && term === this.#term) return;
     this.#isLeader = isLeader;
     this.#term = term;
-    this.#heardAtMs.clear();
+    this.#heartbeatAtMs.clear();
     this.#leaderSinceMs = nowMs;
     this.#queue.clear();
-    // Votes of an earlier term may rest on evidence that is gone: everybody votes again.
+    // Votes from an earlier term may rest on outdated evidence, so all coordinators vote again.
     for (const { votes } of this.#tracker.nodes.values()) votes.clear();
     this.#tracker.restartSilence(nowMs);
-    this.#touchAll();
+    this.#markAllDirty();
   }
 
-  /** An entry was applied, whoever proposed it. */
+  /** Call for every applied log entry, including those that another coordinator proposed. */
   committed(command: Command | null): void {
     if (command === null) return;
     if (command.type === "cut") this.#settle(command.transitions);
-    else if (command.type === "applyConfig") this.#touchAll();
+    else if (command.type === "applyConfig") this.#markAllDirty();
     else if (command.type === "declareNodes")
       for (const node of command.nodes) this.#dirty.add(nodeKey(node));
-    else if (command.type === "removeAgent") this.#knowledge.forgetObserver(command.agentId);
+    else if (command.type === "removeAgent") this.#store.forgetObserver(command.agentId);
     else if ("node" in command) this.#dirty.add(nodeKey(command.node));
   }
 
   /** A snapshot has replaced the state. */
   replaced(): void {
-    this.#touchAll();
+    this.#markAllDirty();
   }
 
-  /** A cut was not committed; its nodes are judged afresh. */
+  /** Call when a decision was not committed. Its nodes are evaluated again. */
   rejected(transitions: readonly Transition[]): void {
     this.#settle(transitions);
   }
 
   tick({ nowMs }: DeciderTime): DeciderStep {
-    this.#noticeStall(nowMs);
+    this.#detectStall(nowMs);
     if (nowMs >= this.#tracker.nextSweepMs) this.#tracker.sweep(this.#dirty, nowMs);
-    const probes: ProbeWish[] = [];
+    const probes: PlannedProbe[] = [];
     const voted: NodeRef[] = [];
-    let judged = 0;
+    let evaluated = 0;
     for (const key of this.#dirty) {
-      if (judged === NODES_PER_TICK) break;
-      judged++;
+      if (evaluated === NODES_PER_TICK) break;
+      evaluated++;
       this.#dirty.delete(key);
-      const wish = this.#evaluate(key, nowMs);
-      if (wish !== null) probes.push(wish);
-      const record = this.#world.state.nodes.get(key);
+      const probe = this.#updateNode(key, nowMs);
+      if (probe !== null) probes.push(probe);
+      const record = this.#context.state.nodes.get(key);
       if (record !== undefined) voted.push(record);
     }
-    // What fails together leaves together: first everybody is heard, unless that never ends.
-    const lateMs = this.#dirty.size === 0 ? 0 : CUT_LATE_MS;
-    const cut = this.#queue.dueAtMs(nowMs) + lateMs <= nowMs ? this.#takeCut(nowMs) : null;
+    // Evaluate all dirty nodes first, up to a time limit, so that nodes that fail together share a decision.
+    const lateMs = this.#dirty.size === 0 ? 0 : DECISION_DELAY_MAX_MS;
+    const decision = this.#queue.dueAtMs(nowMs) + lateMs <= nowMs ? this.#takeDecision(nowMs) : null;
     const nextTickAtMs =
       this.#dirty.size > 0 ? nowMs : Math.min(this.#tracker.nextSweepMs, this.#queue.dueAtMs(nowMs));
-    return { cut, voted, probes, nextTickAtMs };
+    return { decision, voted, probes, nextTickAtMs };
   }
 
-  /** Judges a node now, changing nothing. Null: no such node. */
-  judgement(node: NodeRef, { nowMs }: DeciderTime): NodeJudgement | null {
+  /** Evaluates a node without side effects. Null if it does not exist. */
+  evaluate(node: NodeRef, { nowMs }: DeciderTime): NodeEvaluation | null {
     const key = nodeKey(node);
     const known = this.#find(key);
     if (known === null) return null;
     const { record, cluster } = known;
     const tracked = this.#tracker.nodes.get(key);
-    const judged = this.#judge.evaluate(record, cluster, tracked?.sinceMs ?? nowMs, nowMs);
-    const own = this.#judge.vote(record, judged);
+    const evaluated = this.#evaluator.evaluate(record, cluster, tracked?.sinceMs ?? nowMs, nowMs);
+    const own = this.#evaluator.vote(record, evaluated);
     const others = tracked?.epoch === record.epoch ? this.#countedVotes(tracked, nowMs) : [];
     const votes = [own, ...others.filter((vote) => vote.ballot.voter !== own.ballot.voter)];
     const counted = this.#tally(votes, cluster);
     const to = desiredState(record, counted, nowMs - (tracked?.informedAtMs ?? nowMs));
     const isConclusive = isConclusivelyDown(to, votes);
-    const hold = to === record.state ? null : this.#warmUp(record, cluster, { to, isConclusive }, nowMs);
-    const { evidence, verdict } = judged;
+    const hold = to === record.state ? null : this.#warmUpHold(record, cluster, { to, isConclusive }, nowMs);
+    const { evidence, verdict } = evaluated;
     return { evidence, verdict, record, cluster, tally: counted, votes, hold };
   }
 
-  /** What was heard of a node, without a judgement. */
   evidenceOf(node: NodeRef, { nowMs }: DeciderTime): readonly Evidence[] {
     const known = this.#find(nodeKey(node));
-    return known === null ? [] : this.#judge.evidenceOf(known.record, known.cluster, nowMs);
+    return known === null ? [] : this.#evaluator.evidenceOf(known.record, known.cluster, nowMs);
   }
 
-  /** This coordinator's own vote, for the leader; null: it has none yet. */
+  /** This coordinator's latest vote on a node, if it has one. */
   ownVote(node: NodeRef): MemberVote | null {
-    return this.#tracker.nodes.get(nodeKey(node))?.votes.get(this.#world.coordinatorId)?.vote ?? null;
+    return this.#tracker.nodes.get(nodeKey(node))?.votes.get(this.#context.coordinatorId)?.vote ?? null;
   }
 
-  /** A process that stood still would take its own deafness for everybody's silence. */
-  #noticeStall(nowMs: number): void {
+  /** After its own stall, this process must not mistake unread reports for silent observers. */
+  #detectStall(nowMs: number): void {
     const { nextSweepMs } = this.#tracker;
     if (nextSweepMs === Number.NEGATIVE_INFINITY || nowMs - nextSweepMs < STALL_MS) return;
     this.#graceUntilMs = nowMs + AFTER_STALL_MS;
     this.#tracker.restartSilence(nowMs);
   }
 
-  /** Forms this coordinator's vote, counts, and notes what should change. */
-  #evaluate(key: NodeKey, nowMs: number): ProbeWish | null {
+  /** Recomputes this coordinator's vote, tallies all votes, and queues the resulting change. */
+  #updateNode(key: NodeKey, nowMs: number): PlannedProbe | null {
     const known = this.#find(key);
     if (known === null) return null;
     const { record, cluster } = known;
     const tracked = this.#tracker.track(key, record, nowMs);
-    const judged = this.#judge.evaluate(record, cluster, tracked.sinceMs, nowMs);
-    const { verdict } = judged;
-    const own = this.#judge.vote(record, judged);
+    const evaluated = this.#evaluator.evaluate(record, cluster, tracked.sinceMs, nowMs);
+    const { verdict } = evaluated;
+    const own = this.#evaluator.vote(record, evaluated);
     tracked.votes.set(own.ballot.voter, { vote: own, atMs: nowMs });
 
     const votes = this.#countedVotes(tracked, nowMs);
     const counted = this.#tally(votes, cluster);
     this.#tracker.noteSilence(tracked, counted.kind === "silent", nowMs);
     const to = desiredState(record, counted, nowMs - tracked.informedAtMs);
-    const change = desiredChange(this.#world.state, record, to, votes, judged);
+    const change = desiredChange(this.#context.state, record, to, votes, evaluated);
     const isWanted =
-      !isSameChange(change, committedOf(record)) && this.#warmUp(record, cluster, change, nowMs) === null;
-    this.#queue.want(key, this.#isLeader && isWanted ? change : null, nowMs);
-    this.#queue.accuse(key, verdict.isAccused && to === record.state && to !== verdict.state, nowMs);
+      !isSameChange(change, committedOf(record)) && this.#warmUpHold(record, cluster, change, nowMs) === null;
+    this.#queue.setChange(key, this.#isLeader && isWanted ? change : null, nowMs);
+    this.#queue.setSuspect(key, verdict.isAccused && to === record.state && to !== verdict.state, nowMs);
 
     this.#tracker.reschedule(tracked, record, verdict, nowMs);
     if (!this.#probes.claim(key, tracked, verdict, nowMs)) return null;
     return { node: scheduledNode(record, cluster), durationMs: PROBE_MS };
   }
 
-  /** Of members, on the configuration that counts, and said or repeated lately. */
+  /** Only fresh votes of current members for the current configuration revision count. */
   #countedVotes(tracked: TrackedNode, nowMs: number): readonly MemberVote[] {
-    const members = this.#world.members();
-    const { revision } = this.#world.state.config;
+    const members = this.#context.members();
+    const { revision } = this.#context.state.config;
     return [...tracked.votes].flatMap(([voter, { vote, atMs }]) => {
-      const saidAtMs = Math.max(atMs, this.#heardAtMs.get(voter) ?? atMs);
-      const isFresh = nowMs - saidAtMs < VOTE_FRESH_MS;
+      const renewedAtMs = Math.max(atMs, this.#heartbeatAtMs.get(voter) ?? atMs);
+      const isFresh = nowMs - renewedAtMs < VOTE_FRESH_MS;
       return isFresh && vote.policyRevision === revision && members.includes(voter) ? [vote] : [];
     });
   }
 
   #tally(votes: readonly MemberVote[], cluster: ClusterConfig): Tally {
-    return tally(votes, cluster.policy.quorum, this.#world.members().length);
+    return tally(votes, cluster.policy.quorum, this.#context.members().length);
   }
 
   /**
-   * Why a change for the worse has to wait; null: it does not. A coordinator that just began to lead, or stood still, has
-   * not heard everybody yet, and may take that for silence. Nobody loses anything by the first word on a node.
+   * Why a change for the worse must wait, or null if it need not. A leader that was just elected or has stalled has not
+   * received all reports yet. A node's first state is never delayed, because that removes no traffic.
    */
-  #warmUp(
+  #warmUpHold(
     record: NodeRecord,
     cluster: ClusterConfig,
-    { to, isConclusive }: Pick<Change, "to" | "isConclusive">,
+    { to, isConclusive }: Pick<NodeStateChange, "to" | "isConclusive">,
     nowMs: number,
   ): string | null {
     if (to === "healthy" || isConclusive || record.heldState === "unknown") return null;
@@ -279,7 +277,7 @@ export class Decider {
     return `the leader is warming up and collects check results for another ${Math.ceil(leftMs / 1_000)} s`;
   }
 
-  #takeCut(nowMs: number): readonly Transition[] | null {
+  #takeDecision(nowMs: number): readonly Transition[] | null {
     const transitions = this.#queue.take().flatMap(([key, change]) => {
       const record = this.#find(key)?.record;
       if (record === undefined) {
@@ -287,7 +285,7 @@ export class Decider {
         return [];
       }
       const votes = this.#countedVotes(this.#tracker.track(key, record, nowMs), nowMs);
-      return [{ ...transitionOf(record, change, votes), zone: this.#world.zoneOf(record) }];
+      return [{ ...transitionOf(record, change, votes), zone: this.#context.zoneOf(record) }];
     });
     return transitions.length === 0 ? null : transitions;
   }
@@ -300,16 +298,16 @@ export class Decider {
   }
 
   #find(key: NodeKey): { record: NodeRecord; cluster: ClusterConfig } | null {
-    const record = this.#world.state.nodes.get(key);
-    const cluster = record && this.#world.state.config.value.clusters[record.cluster];
+    const record = this.#context.state.nodes.get(key);
+    const cluster = record && this.#context.state.config.value.clusters[record.cluster];
     return record === undefined || cluster === undefined ? null : { record, cluster };
   }
 
-  #touchNodesOf(observer: string): void {
-    for (const key of this.#knowledge.nodesOf(observer)) this.#dirty.add(key);
+  #markNodesOf(observer: string): void {
+    for (const key of this.#store.nodesOf(observer)) this.#dirty.add(key);
   }
 
-  #touchAll(): void {
-    for (const key of this.#world.state.nodes.keys()) this.#dirty.add(key);
+  #markAllDirty(): void {
+    for (const key of this.#context.state.nodes.keys()) this.#dirty.add(key);
   }
 }

@@ -2,7 +2,7 @@
 import type { Ballot, BallotEvidence } from "../../common/model/decision.js";
 import type { NodeState } from "../../common/model/node.js";
 import type { Facts } from "../../common/model/observation.js";
-import type { NodeJudgement } from "./decider.js";
+import type { NodeEvaluation } from "./decider.js";
 import { currentEvidence, nearestFirst, toBallotEvidence } from "./evidence.js";
 import type { Evidence } from "./evidence.js";
 import { SILENCE_MS } from "./tally.js";
@@ -19,7 +19,7 @@ export type NodeExplanation = {
   readonly ballots: readonly Ballot[];
 };
 
-export function explain(evaluation: NodeJudgement): NodeExplanation {
+export function explain(evaluation: NodeEvaluation): NodeExplanation {
   const { record, verdict, tally, votes } = evaluation;
   return {
     committed: record.state,
@@ -31,7 +31,7 @@ export function explain(evaluation: NodeJudgement): NodeExplanation {
   };
 }
 
-export function describeHold({ record, verdict, tally, hold }: NodeJudgement): string {
+export function describeHold({ record, verdict, tally, hold }: NodeEvaluation): string {
   if (tally.kind === "decided") {
     return tally.state === record.state ? "" : (hold ?? "the change is being committed");
   }

@@ -4,10 +4,10 @@ import { aCluster, aNode, aRecord, aState } from "../../test/support/decision-fi
 import type { Command } from "../state/commands.js";
 import { FEATURE_LEVEL } from "../state/features.js";
 import type { AgentRecord, NodeRecord } from "../state/model.js";
-import { AGENT_GRACE_MS, AGENT_KEPT_MS, agentChores, nodeChores } from "./housekeeping.js";
-import type { SeenAgent } from "./housekeeping.js";
+import { AGENT_GRACE_MS, AGENT_RETENTION_MS, agentChores, nodeChores } from "./housekeeping.js";
+import type { AgentSessionInfo } from "./housekeeping.js";
 
-const SEEN: SeenAgent = {
+const SEEN: AgentSessionInfo = {
   id: "a1",
   bootId: "b1",
   host: "h1",
@@ -32,7 +32,11 @@ const RECORD: AgentRecord = {
   networkIdentity: "here",
 };
 
-function commands(record: AgentRecord | null, seen: readonly SeenAgent[], awayMs = 0): readonly Command[] {
+function commands(
+  record: AgentRecord | null,
+  seen: readonly AgentSessionInfo[],
+  awayMs = 0,
+): readonly Command[] {
   const agents = new Map(record === null ? [] : [[record.id, record]]);
   const featureLevel = { level: FEATURE_LEVEL, version: "1" };
   return agentChores({ agents, featureLevel }, seen, () => 0, awayMs).map(({ command }) => command);
@@ -42,7 +46,7 @@ function chores(...args: Parameters<typeof commands>): readonly string[] {
   return commands(...args).map(({ type }) => type);
 }
 
-test("an agent is recorded when it comes, comes back, restarts or tells something new", () => {
+test("an agent is recorded when it connects, reconnects, restarts or reports new details", () => {
   assert.deepEqual(chores(null, [SEEN]), ["agentFound"]);
   assert.deepEqual(chores({ ...RECORD, state: "lost" }, [SEEN]), ["agentFound"]);
   assert.deepEqual(chores({ ...RECORD, bootId: "b0" }, [SEEN]), ["agentFound"]);
@@ -50,7 +54,7 @@ test("an agent is recorded when it comes, comes back, restarts or tells somethin
   assert.deepEqual(chores(RECORD, [SEEN]), []);
 });
 
-test("an agent is lost only after the grace, also when this coordinator never saw it", () => {
+test("an agent is lost only after the grace period, even if this coordinator never saw it", () => {
   const away = { ...SEEN, isConnected: false, lostCause: "the stream broke" };
 
   assert.deepEqual(chores(RECORD, [away], AGENT_GRACE_MS - 1), []);
@@ -59,10 +63,10 @@ test("an agent is lost only after the grace, also when this coordinator never sa
   assert.deepEqual(chores({ ...RECORD, state: "lost" }, [], AGENT_GRACE_MS), []);
 });
 
-test("what an agent guards is recorded, and whether it has ended or may only be cut off", () => {
+test("the log records the nodes that an agent fences, and whether it exited or may only be partitioned", () => {
   const guarding = { ...SEEN, guards: ["cache/h1:6379"] } as const;
   const away = { ...guarding, isConnected: false };
-  const lost = (seen: readonly SeenAgent[]): unknown => commands(RECORD, seen, AGENT_GRACE_MS)[0];
+  const lost = (seen: readonly AgentSessionInfo[]): unknown => commands(RECORD, seen, AGENT_GRACE_MS)[0];
   const command = { type: "agentLost", agentId: "a1", bootId: "b1", cause: "it did not reconnect" };
 
   assert.deepEqual(chores(RECORD, [guarding]), ["agentFound"]);
@@ -73,7 +77,7 @@ test("what an agent guards is recorded, and whether it has ended or may only be 
   assert.deepEqual(lost([{ ...away, hasGoneSilent: false }]), { ...command, hasEnded: true });
 });
 
-test("overlays end, and nodes that stayed down are purged unless an operator set them aside", () => {
+test("overrides expire, and nodes that stay down are purged unless an operator set them aside", () => {
   const drained = { kind: "drain", reason: "", untilMs: 5_000 } as const;
   const maintained = { kind: "maintenance", reason: "", untilMs: null } as const;
   const down = { state: "down", sinceMs: 1_000 } as const;
@@ -96,7 +100,7 @@ test("overlays end, and nodes that stayed down are purged unless an operator set
   );
 });
 
-test("nobody is purged while most of a cluster is down", () => {
+test("no node is purged while most of its cluster is down", () => {
   const down = { state: "down", sinceMs: 1_000 } as const;
   const state = aState(
     [aCluster({ purgeUnavailableMs: 4_000 })],
@@ -109,12 +113,12 @@ test("nobody is purged while most of a cluster is down", () => {
   assert.equal(nodeChores(state, 60_000).length, 2);
 });
 
-test("an agent that stays lost for a day is forgotten, unless a node that it declared may still serve", () => {
+test("an agent that stays lost for a day is removed, unless a node that it declared may still be serving", () => {
   const declared = { source: "agent", declaredBy: "a1" } as const;
   const lost = { ...RECORD, state: "lost", sinceMs: 1_000 } as const;
   const choresWith = (agent: AgentRecord, ...nodes: NodeRecord[]): readonly unknown[] => {
     const state = aState([aCluster()], [aRecord(aNode(8)), aRecord(aNode(9)), ...nodes]);
-    return nodeChores({ ...state, agents: new Map([["a1", agent]]) }, 1_000 + AGENT_KEPT_MS).map(
+    return nodeChores({ ...state, agents: new Map([["a1", agent]]) }, 1_000 + AGENT_RETENTION_MS).map(
       ({ command }) => command,
     );
   };

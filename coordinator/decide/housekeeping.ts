@@ -1,4 +1,4 @@
-/** What the leader commits besides cuts because time passed or an agent came or went. */
+/** Chores: commands other than decisions that the leader proposes as time passes or agents come and go. */
 import { isLocalAddress } from "../../common/net/loopback.js";
 import { nodeKey } from "../../common/model/node.js";
 import type { NodeKey, NodeRef } from "../../common/model/node.js";
@@ -9,8 +9,7 @@ import { clustersOfDueIncidents } from "../state/triggers/incidents.js";
 import { clustersToRotate } from "../state/nodes/rotation.js";
 import { clusterNodes } from "../state/state.js";
 
-/** An agent as this coordinator sees it. */
-export type SeenAgent = {
+export type AgentSessionInfo = {
   readonly id: string;
   readonly bootId: string;
   readonly host: string;
@@ -23,28 +22,28 @@ export type SeenAgent = {
   readonly networkIdentity: string;
   readonly lostCause: string;
   readonly hasGoneSilent?: boolean;
-  /** Null or left out: it has not told yet. */
+  /** The nodes that the agent can fence. Null or absent until it has reported them. */
   readonly guards?: readonly NodeKey[] | null;
 };
 
-/** A command with a name of its own, so that nobody proposes it twice at once. */
+/** A command, with a key that keeps it from being proposed twice concurrently. */
 export type Chore = { readonly key: string; readonly command: Command };
 
-/** An agent that comes back within this time was never lost. Milliseconds. */
+/** An agent that reconnects within this time is not recorded as lost. */
 export const AGENT_GRACE_MS = 3_000;
 
-/** An agent that stays lost so long is forgotten, with what it declared. Milliseconds. */
-export const AGENT_KEPT_MS = 86_400_000;
+/** An agent that stays lost this long is removed, together with the nodes that it declared. */
+export const AGENT_RETENTION_MS = 86_400_000;
 
-/** Agents that came, changed, or have been away for the grace; `awaySinceMs` in the time of `nowMs`. */
+/** Records agents that connected, changed or stayed disconnected. `awaySinceMs` uses the clock of `nowMs`. */
 export function agentChores(
   state: Pick<StateView, "agents" | "featureLevel">,
-  seen: readonly SeenAgent[],
+  sessions: readonly AgentSessionInfo[],
   awaySinceMs: (agentId: string) => number,
   nowMs: number,
 ): readonly Chore[] {
   const areGuardsKnown = allows(state, "knownGuards");
-  const found = seen
+  const found = sessions
     .filter((agent) => agent.isConnected && !isRecorded(state, agent))
     .map((each): Chore => {
       const { id, bootId, host, zone, labels, version, proxies, networkIdentity, commands = [] } = each;
@@ -63,12 +62,12 @@ export function agentChores(
       };
       return { key: `agent ${id}`, command: { type: "agentFound", agent } };
     });
-  const here = new Map(seen.map((agent) => [agent.id, agent]));
+  const byId = new Map(sessions.map((agent) => [agent.id, agent]));
   const lost = [...state.agents.values()]
-    .filter((record) => record.state === "connected" && here.get(record.id)?.isConnected !== true)
+    .filter((record) => record.state === "connected" && byId.get(record.id)?.isConnected !== true)
     .filter((record) => nowMs - awaySinceMs(record.id) >= AGENT_GRACE_MS)
     .map(({ id, bootId }): Chore => {
-      const agent = here.get(id);
+      const agent = byId.get(id);
       const cause = agent?.lostCause ?? "";
       const hasEnded = agent !== undefined && agent.hasGoneSilent !== true;
       const command = {
@@ -84,8 +83,8 @@ export function agentChores(
 }
 
 /**
- * What time has ended: overlays, waiting in or out of rotation, and the patience with nodes that stay down.
- * `leaderNowMs`: Unix milliseconds.
+ * Handles timers that have expired: overrides, host drains, rotation delays, incidents, and the purging of down nodes
+ * and lost agents. `leaderNowMs` is in Unix milliseconds.
  */
 export function nodeChores(
   state: Pick<
@@ -96,7 +95,7 @@ export function nodeChores(
 ): readonly Chore[] {
   const ended = expiredOverlays(state, leaderNowMs).map(({ node, untilMs }): Chore => ({
     key: `overlay ${nodeKey(node)}`,
-    // An operator may be setting a new one in this moment: only the one that ran out is ended.
+    // `ifUntilMs` protects a new override that an operator sets concurrently.
     command: { type: "setOverlay", node, overlay: null, ifUntilMs: untilMs },
   }));
   const rotating = allows(state, "rotation")
@@ -104,7 +103,7 @@ export function nodeChores(
     : [];
   const rotate: readonly Chore[] =
     rotating.length === 0 ? [] : [{ key: "rotate", command: { type: "rotate", clusters: rotating } }];
-  const returning = [...state.agents.values()].flatMap(({ id: agentId, drain }): Chore[] => {
+  const undrains = [...state.agents.values()].flatMap(({ id: agentId, drain }): Chore[] => {
     const ifUntilMs = drain?.untilMs ?? Infinity;
     if (ifUntilMs > leaderNowMs) return [];
     return [{ key: `drain ${agentId}`, command: { type: "undrainAgent", agentId, ifUntilMs } }];
@@ -119,38 +118,40 @@ export function nodeChores(
       key: `purge ${nodeKey({ cluster, addr })}`,
       command: { type: "removeNode", node: { cluster, addr }, reason },
     }));
-  const forgotten = goneAgents(state, leaderNowMs).map((agentId): Chore => ({
+  const removals = expiredAgents(state, leaderNowMs).map((agentId): Chore => ({
     key: `agent ${agentId}`,
     command: { type: "removeAgent", agentId },
   }));
-  return [...ended, ...returning, ...rotate, ...purged, ...forgotten];
+  return [...ended, ...undrains, ...rotate, ...purged, ...removals];
 }
 
 /**
- * Where machines come and go, each has an agent with a name of its own. One whose nodes may still serve stays, for silence
- * removes nobody.
+ * Lost agents to remove, which would otherwise pile up where hosts are short-lived. An agent stays if its nodes may
+ * still be serving, because missing reports must never remove a node.
  */
-function goneAgents(state: Pick<StateView, "nodes" | "agents">, leaderNowMs: number): readonly string[] {
+function expiredAgents(state: Pick<StateView, "nodes" | "agents">, leaderNowMs: number): readonly string[] {
   const gone = [...state.agents.values()].filter(
     (agent) =>
-      agent.state === "lost" && agent.drain === undefined && leaderNowMs - agent.sinceMs >= AGENT_KEPT_MS,
+      agent.state === "lost" &&
+      agent.drain === undefined &&
+      leaderNowMs - agent.sinceMs >= AGENT_RETENTION_MS,
   );
   if (gone.length === 0) return [];
   const needed = new Set<string>();
   for (const node of state.nodes.values())
-    if (node.declaredBy !== null && !isGoneToo(node, state)) needed.add(node.declaredBy);
+    if (node.declaredBy !== null && !isRemovableWithAgent(node, state)) needed.add(node.declaredBy);
   return gone.map(({ id }) => id).filter((id) => !needed.has(id));
 }
 
-/** Nobody but its own host reaches a local address, and the agent there will declare it again. */
-function isGoneToo(node: NodeRecord, state: Pick<StateView, "nodes">): boolean {
+/** A local address is reachable only on its own host, and an agent there would declare it again. */
+function isRemovableWithAgent(node: NodeRecord, state: Pick<StateView, "nodes">): boolean {
   if (node.overlay !== null) return false;
   return isLocalAddress(node.addr) || (node.state === "down" && !isMostlyDown(state, node.cluster));
 }
 
 /**
- * Nodes whose overlay has ended. Applying reads no clock, so an overlay ends by a `setOverlay` of null,
- * which the leader proposes for these; every member then ends it at the same entry.
+ * The state machine has no clock, so the leader ends each expired override with a `setOverlay` of null. All
+ * coordinators then end it at the same log entry.
  */
 export function expiredOverlays(
   state: Pick<StateView, "nodes">,
@@ -158,7 +159,7 @@ export function expiredOverlays(
 ): readonly { readonly node: NodeRef; readonly untilMs: number }[] {
   const expired: { node: NodeRef; untilMs: number }[] = [];
   for (const { cluster, addr, overlay } of state.nodes.values()) {
-    // A host is given back as a whole.
+    // The overrides of a drained host end together, through `undrainAgent`.
     if (overlay === null || overlay.untilMs === null || overlay.untilMs > nowMs || overlay.host !== undefined)
       continue;
     expired.push({ node: { cluster, addr }, untilMs: overlay.untilMs });
@@ -166,7 +167,7 @@ export function expiredOverlays(
   return expired;
 }
 
-function isRecorded(state: Pick<StateView, "agents" | "featureLevel">, agent: SeenAgent): boolean {
+function isRecorded(state: Pick<StateView, "agents" | "featureLevel">, agent: AgentSessionInfo): boolean {
   const record = state.agents.get(agent.id);
   return (
     record?.state === "connected" &&
@@ -182,7 +183,7 @@ function isRecorded(state: Pick<StateView, "agents" | "featureLevel">, agent: Se
   );
 }
 
-function sameLabels(one: SeenAgent["labels"], other: SeenAgent["labels"]): boolean {
+function sameLabels(one: AgentSessionInfo["labels"], other: AgentSessionInfo["labels"]): boolean {
   const keys = Object.keys(one);
   return keys.length === Object.keys(other).length && keys.every((key) => one[key] === other[key]);
 }
@@ -195,7 +196,7 @@ function sameEntries(one: readonly unknown[], other: readonly unknown[]): boolea
   );
 }
 
-/** A node that an operator set aside may stay down as long as it likes. */
+/** A node that an operator has set aside is never purged. */
 function isPurgeDue(record: NodeRecord, state: Pick<StateView, "config">, leaderNowMs: number): boolean {
   const afterMs = state.config.value.clusters[record.cluster]?.purgeUnavailableMs ?? null;
   if (afterMs === null || record.state !== "down") return false;
@@ -203,7 +204,7 @@ function isPurgeDue(record: NodeRecord, state: Pick<StateView, "config">, leader
   return !isSetAside && leaderNowMs - record.sinceMs >= afterMs;
 }
 
-/** Then it says more about the judges, or about a network, than about the nodes: nobody is removed on that. */
+/** If most nodes are down, the observers or the network are the likelier cause, so nothing is purged. */
 function isMostlyDown(state: Pick<StateView, "nodes">, cluster: string): boolean {
   const nodes = clusterNodes(state, cluster);
   return nodes.filter((node) => node.state === "down").length * 2 > nodes.length;

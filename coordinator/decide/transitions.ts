@@ -4,7 +4,7 @@ import type { NodeState } from "../../common/model/node.js";
 import { isForeignNode } from "../state/failover/failovers.js";
 import { allows } from "../state/features.js";
 import type { NodeRecord } from "../state/model.js";
-import type { Change } from "./cut-queue.js";
+import type { NodeStateChange } from "./cut-queue.js";
 import { chooseNodeIp, roleOf } from "./evidence.js";
 import type { Evaluated } from "./node-evaluator.js";
 import { SILENCE_MS } from "./tally.js";
@@ -30,7 +30,7 @@ export function desiredChange(
   to: NodeState,
   votes: readonly MemberVote[],
   { evidence, verdict }: Evaluated,
-): Change {
+): NodeStateChange {
   const isConclusive =
     isConclusivelyDown(to, votes) || (to === "down" && to === record.state && record.isConclusive);
   // What the service reports about itself is incomplete until every check has passed on this coordinator.
@@ -49,11 +49,15 @@ export function isConclusivelyDown(to: NodeState, votes: readonly MemberVote[]):
   return to === "down" && votes.some((vote) => vote.isConclusive);
 }
 
-export function committedOf({ state, isConclusive, role, standby, ip }: NodeRecord): Change {
+export function committedOf({ state, isConclusive, role, standby, ip }: NodeRecord): NodeStateChange {
   return { to: state, isConclusive, role, standby, ip };
 }
 
-export function transitionOf(record: NodeRecord, change: Change, votes: readonly MemberVote[]): Transition {
+export function transitionOf(
+  record: NodeRecord,
+  change: NodeStateChange,
+  votes: readonly MemberVote[],
+): Transition {
   const { to, isConclusive, role, standby, ip } = change;
   const agreeing = votes.find((vote) => vote.verdict === to) ?? votes[0];
   const cause = agreeing === undefined ? "" : agreeing.cause === "" ? agreeing.ballot.rule : agreeing.cause;

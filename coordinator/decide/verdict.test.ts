@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import type { NodeJudgement } from "./decider.js";
+import type { NodeEvaluation } from "./decider.js";
 import { describeHold } from "./explain.js";
 import { ABSTAIN_LEVEL } from "../../common/model/assignment.js";
 import type { CheckConfig } from "../../common/config/model.js";
@@ -391,7 +391,7 @@ test("rejected credentials are named, and not reported as missing results", () =
   const evaluation = { record: { state: "unknown" }, verdict, tally: { kind: "silent", summary: "TOO FEW" } };
 
   assert.match(
-    describeHold(evaluation as NodeJudgement),
+    describeHold(evaluation as NodeEvaluation),
     /^the server rejected the credentials of the check \(WRONGPASS\); correct `password`/,
   );
 });

@@ -3,7 +3,7 @@ import type { MessageInitShape } from "@bufbuild/protobuf";
 import { isManagedElsewhere } from "../../appliers/file/file-owner.js";
 import { proxyHealthsFromWire, proxyHealthToWire } from "../../common/wire/proxy-health.js";
 import type { LocalProxy, LocalProxySchema } from "../../proto/gen/clusterduck/v1/tier_pb.js";
-import type { ToldProxies } from "../decide/loop/vote-receiver.js";
+import type { ReportedProxies } from "../decide/loop/vote-receiver.js";
 import { LOCAL_TARGET, uniqueProxyName } from "./sync-status.js";
 import type { BalancerSyncStatus, DeliveryState, ProxySyncStatus } from "./sync-status.js";
 
@@ -35,7 +35,7 @@ export function localProxiesToWire(
 export function withRemoteProxies(
   balancers: readonly BalancerSyncStatus[],
   self: { readonly id: string; readonly boot: string },
-  others: ReadonlyMap<string, ToldProxies>,
+  others: ReadonlyMap<string, ReportedProxies>,
   nowMs: number,
 ): readonly BalancerSyncStatus[] {
   return balancers.map((balancer) => {

@@ -120,7 +120,7 @@ export function startControlLoops(parts: ControlLoopOptions, closers: Closers): 
     fleet,
     clock: options.clock,
     logger: logger.child("failover"),
-    checkNow: (nodes) => loop.look(nodes),
+    checkNow: (nodes) => loop.checkNow(nodes),
     saveDataset: backupsIn(config.dataDir, config.id, options.clock, logger.child("failover")),
   });
   closers.add(() => failovers.close());

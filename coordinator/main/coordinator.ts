@@ -26,7 +26,7 @@ import { startControlLoops } from "./control-loops.js";
 import type { ControlLoops } from "./control-loops.js";
 import { serveTier, startTier } from "./tier.js";
 import type { TierServices } from "./tier.js";
-import type { ToldProxies } from "../decide/loop/vote-receiver.js";
+import type { ReportedProxies } from "../decide/loop/vote-receiver.js";
 
 export type RunningCoordinator = {
   readonly id: string;
@@ -101,7 +101,7 @@ async function start(options: CoordinatorOptions, closers: Closers): Promise<Run
     const own = configSync.trouble;
     return new Map([...(own === null ? [] : [[config.id, own] as const]), ...(tier?.fileTroubles() ?? [])]);
   };
-  const localProxies = (): ReadonlyMap<string, ToldProxies> => tier?.localProxies() ?? new Map();
+  const localProxies = (): ReadonlyMap<string, ReportedProxies> => tier?.localProxies() ?? new Map();
   served = await startServers(
     { options, opened, supervision, identity, fileTroubles, localProxies },
     closers,

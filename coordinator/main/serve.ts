@@ -45,7 +45,7 @@ import { tierControl } from "../api/methods/tier-control.js";
 import { leaderCalls } from "../members/with-leader.js";
 import type { OwnIdentity } from "../members/identity.js";
 import type { ControlLoops } from "./control-loops.js";
-import type { ToldProxies } from "../decide/loop/vote-receiver.js";
+import type { ReportedProxies } from "../decide/loop/vote-receiver.js";
 
 /** The servers for agents, operators and monitoring: gRPC, HTTP and Sentinel. */
 export type RunningServers = {
@@ -74,7 +74,7 @@ export type ServerOptions = {
   /** Problems with configuration files. Key: coordinator ID. */
   readonly fileTroubles: () => ReadonlyMap<string, FileTrouble>;
   /** On the leader, the other coordinators' local proxies. Key: coordinator ID. */
-  readonly localProxies: () => ReadonlyMap<string, ToldProxies>;
+  readonly localProxies: () => ReadonlyMap<string, ReportedProxies>;
 };
 
 /** Allowance for the fields of a message other than the configuration text. */
@@ -222,7 +222,7 @@ async function serveSentinel(
       state: replica.state,
       control,
       audit: (caller, what, why) => notes.add({ by: byOf(caller), what, why, isRefused: false }),
-      checkNow: (nodes) => supervision.decisions.look(nodes),
+      checkNow: (nodes) => supervision.decisions.checkNow(nodes),
     }),
   });
   closers.add(() => server.close());

@@ -27,13 +27,13 @@ import { introduceHandler } from "../members/introduction.js";
 import { MembershipReconciler } from "../members/membership-reconciler.js";
 import type { MemberClients } from "../members/member-clients.js";
 import { VoteReceiver } from "../decide/loop/vote-receiver.js";
-import type { Presence } from "../decide/loop/vote-receiver.js";
+import type { MemberPresence } from "../decide/loop/vote-receiver.js";
 import { VoteSender } from "../decide/loop/vote-sender.js";
 import type { TierPassphrase } from "../members/tier-passphrase.js";
 import type { TierWatch } from "../members/tier-watch.js";
 import { enrollService } from "../setup/enroll-service.js";
 import type { EnrollOptions } from "../setup/enroll-service.js";
-import type { ToldProxies } from "../decide/loop/vote-receiver.js";
+import type { ReportedProxies } from "../decide/loop/vote-receiver.js";
 
 export type TierOptions = {
   readonly self: () => RunningMember;
@@ -72,11 +72,11 @@ export interface TierServices {
   /** Call this when this coordinator's votes on these nodes were recomputed. */
   voted(nodes: readonly NodeRef[]): void;
   /** On the leader, the presence of another coordinator. */
-  presenceOf(id: string): Presence | undefined;
+  presenceOf(id: string): MemberPresence | undefined;
   /** On the leader, the problems that the other coordinators report with their configuration files. */
   fileTroubles(): ReadonlyMap<string, FileTrouble>;
   /** On the leader, the state of the other coordinators' local proxies. */
-  localProxies(): ReadonlyMap<string, ToldProxies>;
+  localProxies(): ReadonlyMap<string, ReportedProxies>;
   /** The round-trip time of a heartbeat to the leader. Null if there is no measurement. */
   roundTripMs(): number | null;
   /** Call this when an address of this coordinator has changed. */
@@ -147,7 +147,7 @@ export function startTier(options: TierOptions): TierServices {
     fileTroubles: () => receiver.fileTroubles(),
     localProxies: () => receiver.localProxies(),
     roundTripMs: () => sender.roundTripMs,
-    introduceAgain: () => sender.introduceAgain(),
+    introduceAgain: () => sender.reopen(),
     close: () => {
       sender.close();
       keeper.close();

@@ -1,6 +1,6 @@
 import type { RunRecord } from "../state/model.js";
 import type { RunOwnership } from "./queue.js";
-import type { Presence } from "../decide/loop/vote-receiver.js";
+import type { MemberPresence } from "../decide/loop/vote-receiver.js";
 
 /** The time limit for runs that an older version started without `limitMs`. */
 const DEFAULT_LIMIT_MS = 60_000;
@@ -9,7 +9,7 @@ export type OwnersView = {
   readonly ownId: string;
   readonly isLeader: boolean;
   /** The connection status of another coordinator. Known only on the leader. */
-  readonly presenceOf: (id: string) => Presence | undefined;
+  readonly presenceOf: (id: string) => MemberPresence | undefined;
   /** How long this coordinator has been the leader. It has no connection status from before that. */
   readonly leadingMs: number;
   readonly nowMs: number;

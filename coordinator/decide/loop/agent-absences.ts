@@ -1,7 +1,7 @@
 import { reconnectTimeMs } from "../../fleet/fleet.js";
 import type { StateView } from "../../state/model.js";
 
-/** Since when agents are disconnected from this coordinator. Times are monotonic milliseconds. */
+/** Tracks when agents disconnected from this coordinator. Times are monotonic milliseconds. */
 export class AgentAbsences {
   /** When this coordinator started. */
   readonly startedAtMs: number;

@@ -6,7 +6,7 @@ import type { Replica } from "../../replica/replica.js";
 import { scanPauseMs } from "../../fleet/fleet.js";
 import type { Fleet } from "../../fleet/fleet.js";
 import { chooseObservers } from "../../fleet/observers.js";
-import type { ProbeWish } from "../decider.js";
+import type { PlannedProbe } from "../decider.js";
 import { isCheckedByCoordinator } from "../node-evaluator.js";
 import { scheduledNode } from "../probe-planner.js";
 import type { AgentAbsences } from "./agent-absences.js";
@@ -20,7 +20,7 @@ type CheckDispatcherOptions = {
   readonly wakeAt: (atMs: number) => void;
 };
 
-/** The duration of the probe that follows a change to a service, so that its checks notice it soon. Milliseconds. */
+/** The duration of the probe after a change to a service, so that its checks notice the change quickly. */
 const RECHECK_MS = 500;
 
 export class CheckDispatcher {
@@ -65,7 +65,7 @@ export class CheckDispatcher {
   }
 
   /** Probes a node from this coordinator and from agents on other hosts. */
-  probe({ node, durationMs }: ProbeWish): void {
+  probe({ node, durationMs }: PlannedProbe): void {
     const { schedule, fleet } = this.#options;
     if (fleet.canReach(node.node)) schedule.probe(node, durationMs);
     for (const agent of chooseObservers(node.node, fleet.remoteObserversOf(node.node)))

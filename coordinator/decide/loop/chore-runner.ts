@@ -20,11 +20,11 @@ type ChoreRunnerOptions = {
   readonly wakeAt: (atMs: number) => void;
 };
 
-/** The pause before a failed or rejected command is proposed again. Milliseconds. */
+/** The delay before a failed or rejected command is proposed again. */
 const RETRY_MS = 2_000;
-/** When all hosts restart, their agents have this long to connect before empty servers replace theirs. Milliseconds. */
+/** After all hosts restart, agents have this long to connect before empty servers replace their pool servers. */
 const STARTUP_GRACE_MS = 60_000;
-/** How often to search for node chores, such as expired overrides and nodes to purge. Milliseconds. */
+/** How often to search for node chores, such as expired overrides and nodes to purge. */
 const NODE_CHORES_MS = 1_000;
 /** Multiplies the pause between rounds while nothing changes, and while the agents are connecting after a start. */
 const IDLE_PAUSE_FACTOR = 4;

@@ -15,10 +15,10 @@ import type { Command } from "../../state/commands.js";
 import { StateMachine } from "../../state/machine.js";
 
 const NODE = aNode(1);
-const NO_DOUBT = { level: 0, cause: "", loopDelayP99Ms: 1, cpuPressure: 0 };
+const NO_OVERLOAD = { level: 0, cause: "", loopDelayP99Ms: 1, cpuPressure: 0 };
 
-/** A coordinator's parts around the loop, with the real state machine and no IO. */
-class Bench {
+/** The decision loop with the real state machine and fakes for all I/O. */
+class Fixture {
   readonly clock = new VirtualClock();
   readonly machine = new StateMachine();
   readonly commands: Command[] = [];
@@ -27,10 +27,10 @@ class Bench {
   assigned: readonly ScheduledNode[] = [];
   isLeader = true;
   canReach = true;
-  /** Agents that were asked to look at a node. */
-  readonly asked: string[] = [];
+  /** Agents that received a probe request. */
+  readonly probedAgents: string[] = [];
   failures = 0;
-  beside: string | null = null;
+  localAgent: string | null = null;
   readonly loop: DecisionLoop;
   readonly #applied = new Set<(entry: AppliedEntry) => void>();
   readonly #leading = new Set<(leadership: { leaderId: string; term: number; isLeader: boolean }) => void>();
@@ -50,7 +50,7 @@ class Bench {
       schedule: {
         assign: (assigned) => (this.assigned = assigned),
         probe: ({ node }) => void this.probes.push(node),
-        selfDoubt: () => NO_DOUBT,
+        selfDoubt: () => NO_OVERLOAD,
       },
       log: {
         leadership: () => ({ leaderId: "c1", term: 1, isLeader: this.isLeader }),
@@ -86,11 +86,11 @@ class Bench {
       isConnected,
       lostCause: isConnected ? "" : "the stream broke",
       lastHeartbeatMs: this.clock.monotonicMs(),
-      selfDoubt: NO_DOUBT,
+      selfDoubt: NO_OVERLOAD,
       proxies: [],
     };
     this.sessions.set("a1", session);
-    this.beside = "a1";
+    this.localAgent = "a1";
     if (isConnected) this.#listener.onFound?.(session);
     else this.#listener.onLost?.(session, session.lostCause);
   }
@@ -135,10 +135,10 @@ class Bench {
   #fleet(): Fleet {
     return {
       sessions: () => [...this.sessions.values()],
-      localAgentOf: () => this.beside,
+      localAgentOf: () => this.localAgent,
       canReach: () => this.canReach,
-      remoteObserversOf: () => [...this.sessions.values()].filter(({ id }) => id !== this.beside),
-      probe: (agent) => void this.asked.push(agent),
+      remoteObserversOf: () => [...this.sessions.values()].filter(({ id }) => id !== this.localAgent),
+      probe: (agent) => void this.probedAgents.push(agent),
       apply: () => false,
       run: () => false,
       lease: () => undefined,
@@ -155,153 +155,153 @@ function subscribe<Callback>(set: Set<Callback>, callback: Callback): () => void
   return () => void set.delete(callback);
 }
 
-/** Passes once a second until the node is healthy and the first round is over. */
+/** Reports a pass every second until the node is healthy and the leader has warmed up. */
 async function settled(
-  bench: Bench,
+  fixture: Fixture,
   see: (observation: Observation, consecutive: number) => void,
 ): Promise<void> {
-  for (let look = 1; look <= 8; look++) {
-    see(PASSED, look);
-    await bench.clock.advance(1_000);
+  for (let run = 1; run <= 8; run++) {
+    see(PASSED, run);
+    await fixture.clock.advance(1_000);
   }
-  assert.equal(bench.state, "healthy");
+  assert.equal(fixture.state, "healthy");
 }
 
-test("the coordinator looks after a node that has no agent, and commits what it sees", async () => {
-  const bench = new Bench();
-  await bench.clock.advance(10);
+test("the coordinator checks a node without an agent and commits the result", async () => {
+  const fixture = new Fixture();
+  await fixture.clock.advance(10);
   assert.deepEqual(
-    bench.assigned.map(({ node }) => node),
+    fixture.assigned.map(({ node }) => node),
     [NODE],
   );
-  await settled(bench, (observation, consecutive) => bench.ownSees(observation, consecutive));
+  await settled(fixture, (observation, consecutive) => fixture.ownSees(observation, consecutive));
 
-  for (const consecutive of [1, 2, 3]) bench.ownSees(TIMED_OUT, consecutive);
-  await bench.clock.advance(20);
+  for (const consecutive of [1, 2, 3]) fixture.ownSees(TIMED_OUT, consecutive);
+  await fixture.clock.advance(20);
 
-  assert.equal(bench.state, "down");
-  assert.equal(bench.machine.view.cuts.at(-1)?.transitions[0]?.ballots[0]?.voter, "c1");
-  assert.deepEqual(bench.loop.explain(NODE)?.hold, "");
-  assert.equal(bench.loop.evidenceOf(NODE)[0]?.observer, "coordinator:c1");
-  bench.loop.close();
-  assert.equal(bench.clock.pendingTimers, 0);
+  assert.equal(fixture.state, "down");
+  assert.equal(fixture.machine.view.cuts.at(-1)?.transitions[0]?.ballots[0]?.voter, "c1");
+  assert.deepEqual(fixture.loop.explain(NODE)?.hold, "");
+  assert.equal(fixture.loop.evidenceOf(NODE)[0]?.observer, "coordinator:c1");
+  fixture.loop.close();
+  assert.equal(fixture.clock.pendingTimers, 0);
 });
 
-test("beside an agent it looks only when there is doubt, and goes on while the node is not well", async () => {
-  const bench = new Bench();
-  bench.connect(true);
-  await settled(bench, (observation, consecutive) => bench.agentSees(observation, consecutive));
-  assert.deepEqual(bench.assigned, []);
-  assert.deepEqual(bench.probes, []);
+test("the coordinator checks a node with an agent only while it is suspect or down", async () => {
+  const fixture = new Fixture();
+  fixture.connect(true);
+  await settled(fixture, (observation, consecutive) => fixture.agentSees(observation, consecutive));
+  assert.deepEqual(fixture.assigned, []);
+  assert.deepEqual(fixture.probes, []);
 
-  bench.agentSees(TIMED_OUT, 1);
-  await bench.clock.advance(2);
-  assert.deepEqual(bench.probes, [NODE]);
-  for (const consecutive of [2, 3]) bench.agentSees(TIMED_OUT, consecutive);
-  await bench.clock.advance(50);
-  assert.match(bench.loop.holdOf(NODE), /waiting for the coordinator probe \(0 of 3 failures\)/);
-  for (const consecutive of [1, 2, 3]) bench.ownSees(TIMED_OUT, consecutive);
-  await bench.clock.advance(20);
+  fixture.agentSees(TIMED_OUT, 1);
+  await fixture.clock.advance(2);
+  assert.deepEqual(fixture.probes, [NODE]);
+  for (const consecutive of [2, 3]) fixture.agentSees(TIMED_OUT, consecutive);
+  await fixture.clock.advance(50);
+  assert.match(fixture.loop.holdOf(NODE), /waiting for the coordinator probe \(0 of 3 failures\)/);
+  for (const consecutive of [1, 2, 3]) fixture.ownSees(TIMED_OUT, consecutive);
+  await fixture.clock.advance(20);
 
-  assert.equal(bench.state, "down");
+  assert.equal(fixture.state, "down");
   assert.deepEqual(
-    bench.assigned.map(({ node }) => node),
+    fixture.assigned.map(({ node }) => node),
     [NODE],
   );
-  bench.loop.close();
+  fixture.loop.close();
 });
 
-test("a lost agent is committed after the grace, its nodes are looked after and keep their state", async () => {
-  const bench = new Bench();
-  bench.connect(true);
-  await settled(bench, (observation, consecutive) => bench.agentSees(observation, consecutive));
-  assert.equal(bench.machine.view.agents.get("a1")?.state, "connected");
+test("a lost agent is committed after the grace period, and the coordinator takes over its checks", async () => {
+  const fixture = new Fixture();
+  fixture.connect(true);
+  await settled(fixture, (observation, consecutive) => fixture.agentSees(observation, consecutive));
+  assert.equal(fixture.machine.view.agents.get("a1")?.state, "connected");
 
-  bench.connect(false);
-  await bench.clock.advance(100);
+  fixture.connect(false);
+  await fixture.clock.advance(100);
   assert.deepEqual(
-    bench.assigned.map(({ node }) => node),
+    fixture.assigned.map(({ node }) => node),
     [NODE],
   );
-  for (let look = 1; look <= 5; look++) {
-    bench.ownSees(PASSED, look);
-    await bench.clock.advance(1_000);
+  for (let run = 1; run <= 5; run++) {
+    fixture.ownSees(PASSED, run);
+    await fixture.clock.advance(1_000);
   }
 
-  assert.equal(bench.machine.view.agents.get("a1")?.state, "lost");
-  assert.equal(bench.count("agentLost"), 1);
-  assert.equal(bench.state, "healthy");
-  assert.equal(bench.count("cut"), 1);
-  bench.loop.close();
+  assert.equal(fixture.machine.view.agents.get("a1")?.state, "lost");
+  assert.equal(fixture.count("agentLost"), 1);
+  assert.equal(fixture.state, "healthy");
+  assert.equal(fixture.count("cut"), 1);
+  fixture.loop.close();
 });
 
-test("overlays end by themselves", async () => {
-  const bench = new Bench();
-  const untilMs = bench.clock.wallMs() + 3_000;
-  bench.commit({ type: "setOverlay", node: NODE, overlay: { kind: "drain", reason: "", untilMs } });
+test("an override expires automatically", async () => {
+  const fixture = new Fixture();
+  const untilMs = fixture.clock.wallMs() + 3_000;
+  fixture.commit({ type: "setOverlay", node: NODE, overlay: { kind: "drain", reason: "", untilMs } });
 
-  await bench.clock.advance(2_900);
-  assert.equal(bench.count("setOverlay"), 0);
-  await bench.clock.advance(1_500);
+  await fixture.clock.advance(2_900);
+  assert.equal(fixture.count("setOverlay"), 0);
+  await fixture.clock.advance(1_500);
 
-  assert.equal(bench.count("setOverlay"), 1);
-  assert.equal(bench.machine.view.nodes.get(`web/${NODE.addr}`)?.overlay, null);
-  bench.loop.close();
+  assert.equal(fixture.count("setOverlay"), 1);
+  assert.equal(fixture.machine.view.nodes.get(`web/${NODE.addr}`)?.overlay, null);
+  fixture.loop.close();
 });
 
-test("a cut that could not be committed is proposed again, not at once", async () => {
-  const bench = new Bench();
-  bench.failures = 1;
-  for (const consecutive of [1, 2]) bench.ownSees(PASSED, consecutive);
+test("a decision that fails to commit is proposed again after a delay", async () => {
+  const fixture = new Fixture();
+  fixture.failures = 1;
+  for (const consecutive of [1, 2]) fixture.ownSees(PASSED, consecutive);
 
-  await bench.clock.advance(200);
-  assert.equal(bench.count("cut"), 1);
-  await bench.clock.advance(300);
+  await fixture.clock.advance(200);
+  assert.equal(fixture.count("cut"), 1);
+  await fixture.clock.advance(300);
 
-  assert.equal(bench.count("cut"), 2);
-  assert.equal(bench.state, "healthy");
-  bench.loop.close();
+  assert.equal(fixture.count("cut"), 2);
+  assert.equal(fixture.state, "healthy");
+  fixture.loop.close();
 });
 
-test("a follower commits nothing, and begins when it leads", async () => {
-  const bench = new Bench();
-  bench.lead(false);
-  bench.connect(true);
-  for (const consecutive of [1, 2]) bench.agentSees(PASSED, consecutive);
-  await bench.clock.advance(500);
-  assert.equal(bench.commands.length, 0);
+test("a follower commits nothing until it becomes the leader", async () => {
+  const fixture = new Fixture();
+  fixture.lead(false);
+  fixture.connect(true);
+  for (const consecutive of [1, 2]) fixture.agentSees(PASSED, consecutive);
+  await fixture.clock.advance(500);
+  assert.equal(fixture.commands.length, 0);
 
-  bench.lead(true);
-  await bench.clock.advance(500);
-  assert.deepEqual(bench.commands.map((command) => command.type).sort(), ["agentFound", "cut"]);
-  bench.loop.close();
+  fixture.lead(true);
+  await fixture.clock.advance(500);
+  assert.deepEqual(fixture.commands.map((command) => command.type).sort(), ["agentFound", "cut"]);
+  fixture.loop.close();
 });
 
-test("a doubted node is probed from elsewhere too, and not from here where its address means another host", async () => {
-  const bench = new Bench();
-  bench.connect(true);
-  bench.beside = "a2";
-  bench.canReach = false;
-  bench.agentSees(TIMED_OUT, 1);
+test("remote agents probe a suspect node that the coordinator cannot reach", async () => {
+  const fixture = new Fixture();
+  fixture.connect(true);
+  fixture.localAgent = "a2";
+  fixture.canReach = false;
+  fixture.agentSees(TIMED_OUT, 1);
 
-  await bench.clock.advance(1_000);
+  await fixture.clock.advance(1_000);
 
-  assert.deepEqual(bench.probes, []);
-  assert.deepEqual(bench.assigned, []);
-  assert.ok(bench.asked.includes("a1"));
+  assert.deepEqual(fixture.probes, []);
+  assert.deepEqual(fixture.assigned, []);
+  assert.ok(fixture.probedAgents.includes("a1"));
 });
 
-test("the log names the nodes of a cut, and counts those that are too many to name", async () => {
+test("a decision's log message lists the first nodes and counts the rest", async () => {
   const nodes = Array.from({ length: 200 }, (_, at) => aNode(at + 1));
-  const bench = new Bench(nodes.map(({ addr }) => addr));
+  const fixture = new Fixture(nodes.map(({ addr }) => addr));
 
   for (const consecutive of [1, 2])
-    bench.loop.ownReports(
-      nodes.map((node) => aReport(node, PASSED, bench.clock.monotonicMs(), { consecutive })),
+    fixture.loop.ownReports(
+      nodes.map((node) => aReport(node, PASSED, fixture.clock.monotonicMs(), { consecutive })),
     );
-  await bench.clock.advance(200);
+  await fixture.clock.advance(200);
 
-  const line = bench.logged.find(({ event }) => event === "cut.committed");
+  const line = fixture.logged.find(({ event }) => event === "cut.committed");
   const named = line?.["nodes"] as readonly Record<string, string>[];
   assert.equal(line?.["transitions"], 200);
   assert.equal(named.length + Number(line["not_named"]), 200);
@@ -310,11 +310,11 @@ test("the log names the nodes of a cut, and counts those that are too many to na
   assert.ok(nodes.some((node) => node.addr === addr));
   assert.match(cause ?? "", /passed/);
   assert.deepEqual(rest, { cluster: "web", from: "unknown", to: "healthy" });
-  bench.loop.close();
+  fixture.loop.close();
 });
 
-test("after a start a large fleet has the time to come back, before its agents are lost and its nodes looked at", async () => {
-  const bench = new Bench();
+test("after a start, a large fleet has time to reconnect before agents are lost and their checks taken over", async () => {
+  const fixture = new Fixture();
   const agent = {
     bootId: "boot1",
     host: "h",
@@ -324,14 +324,15 @@ test("after a start a large fleet has the time to come back, before its agents a
     proxies: [],
     networkIdentity: "",
   };
-  for (let at = 0; at < 1_100; at++) bench.commit({ type: "agentFound", agent: { ...agent, id: `a${at}` } });
-  bench.beside = "a1";
-  const lost = (): number => bench.commands.filter(({ type }) => type === "agentLost").length;
+  for (let at = 0; at < 1_100; at++)
+    fixture.commit({ type: "agentFound", agent: { ...agent, id: `a${at}` } });
+  fixture.localAgent = "a1";
+  const lost = (): number => fixture.commands.filter(({ type }) => type === "agentLost").length;
 
-  await bench.clock.advance(5_000);
-  assert.deepEqual([lost(), bench.assigned.length], [0, 0]);
-  await bench.clock.advance(5_000);
+  await fixture.clock.advance(5_000);
+  assert.deepEqual([lost(), fixture.assigned.length], [0, 0]);
+  await fixture.clock.advance(5_000);
 
-  assert.deepEqual([lost(), bench.assigned.length], [1_100, 1]);
-  bench.loop.close();
+  assert.deepEqual([lost(), fixture.assigned.length], [1_100, 1]);
+  fixture.loop.close();
 });

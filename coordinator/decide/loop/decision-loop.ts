@@ -11,7 +11,7 @@ import type { NodeRef } from "../../../common/model/node.js";
 import type { Facts, ObservationReport } from "../../../common/model/observation.js";
 import type { Fleet } from "../../fleet/fleet.js";
 import { Decider } from "../decider.js";
-import type { NodeJudgement } from "../decider.js";
+import type { NodeEvaluation } from "../decider.js";
 import type { Evidence } from "../evidence.js";
 import { certificatesOf } from "../certificates.js";
 import type { NodeCertificates } from "../certificates.js";
@@ -31,53 +31,52 @@ export type DecisionLoopOptions = {
   readonly coordinatorId: string;
   readonly replica: Replica;
   readonly fleet: Fleet;
-  /** Its reports have to arrive at `ownReports`. */
+  /** The caller must pass this schedule's reports to `ownReports`. */
   readonly schedule: Pick<Schedule, "assign" | "probe" | "selfDoubt">;
   readonly log: Pick<ReplicatedLog, "leadership" | "onLeadership" | "members">;
-  /** Its wall time is the leader's: what fits the stamps in the log. */
+  /** Its wall time must be the leader's, to match the timestamps in the log. */
   readonly clock: Clock;
   readonly logger: Logger;
-  /** This coordinator has formed its votes on these nodes anew, though perhaps as they were. */
+  /** Called with the nodes whose votes were recomputed, whether or not they changed. */
   readonly onVoted?: (nodes: readonly NodeRef[]) => void;
 };
 
 export interface DecisionLoop {
-  /** What this coordinator's own schedule saw, on its own monotonic clock. */
+  /** Receives the reports of this coordinator's own checks, timed by its monotonic clock. */
   ownReports(reports: readonly ObservationReport[]): void;
-  /** This coordinator's own vote, for the leader; null: it has none yet. */
+  /** This coordinator's latest vote on a node, if it has one. */
   ownVote(node: NodeRef): MemberVote | null;
-  /** What other coordinators tell while this one leads. */
   readonly memberVotes: MemberVotes;
-  /** Null: no such node. */
+  /** Null if the node does not exist. */
   explain(node: NodeRef): NodeExplanation | null;
   verdictOf(node: NodeRef): Verdict | null;
-  /** The verdict as it would stand in a cut. Null: no such node. */
+  /** This coordinator's vote in the form that a decision stores. Null if the node does not exist. */
   ballotOf(node: NodeRef): Ballot | null;
-  /** What keeps the committed state from following the verdict; empty when they agree. */
+  /** Why the committed state does not follow the verdict. Empty if they agree. */
   holdOf(node: NodeRef): string;
-  /** Every observer's last word on every check, nearest observer first. */
+  /** Every observer's latest report on every check, nearest observer first. */
   evidenceOf(node: NodeRef): readonly BallotEvidence[];
   factsOf(node: NodeRef): Facts;
   warningsOf(node: NodeRef): readonly string[];
   certificatesOf(node: NodeRef): NodeCertificates;
-  /** Has whoever stands beside these nodes, or this coordinator, look at them at once. */
-  look(nodes: readonly NodeRef[]): void;
+  /** Checks these nodes immediately, from their local agents and from this coordinator. */
+  checkNow(nodes: readonly NodeRef[]): void;
   close(): void;
 }
 
-/** The leader's ear for the other coordinators' votes. */
+/** Receives the votes of the other coordinators while this one is the leader. */
 export type MemberVotes = {
   vote(node: NodeRef, vote: MemberVote): void;
-  /** All votes of a coordinator still stand. */
-  heard(voter: string): void;
-  /** A coordinator begins anew, or went. */
+  /** A heartbeat, which renews all votes of a coordinator. */
+  renew(voter: string): void;
+  /** Drops a coordinator's votes when its stream opens or closes. */
   forget(voter: string): void;
 };
 
-/** What is still wanted after a cut failed is proposed again after this time. Milliseconds. */
-const CUT_RETRY_MS = 250;
-/** Of the nodes of one cut, in the log: a line that names hundreds is read by nobody. */
-const NODES_NAMED = 20;
+/** The delay before the changes of a failed decision are proposed again. */
+const DECISION_RETRY_MS = 250;
+/** Limits the nodes listed in a decision's log message, to keep it readable. */
+const LOGGED_NODES_MAX = 20;
 
 export function startDecisionLoop(options: DecisionLoopOptions): DecisionLoop {
   return new RunningLoop(options);
@@ -85,7 +84,7 @@ export function startDecisionLoop(options: DecisionLoopOptions): DecisionLoop {
 
 class RunningLoop implements DecisionLoop {
   readonly #options: DecisionLoopOptions;
-  readonly #own: string;
+  readonly #observerId: string;
   readonly #decider: Decider;
   readonly #absences: AgentAbsences;
   readonly #checks: CheckDispatcher;
@@ -98,7 +97,7 @@ class RunningLoop implements DecisionLoop {
   constructor(options: DecisionLoopOptions) {
     const { coordinatorId, replica, fleet, log, clock } = options;
     this.#options = options;
-    this.#own = coordinatorObserverId(coordinatorId);
+    this.#observerId = coordinatorObserverId(coordinatorId);
     const startedAtMs = clock.monotonicMs();
     const wakeAt = (atMs: number): void => this.#wakeAt(atMs);
     this.#absences = new AgentAbsences(replica.state, startedAtMs);
@@ -117,14 +116,14 @@ class RunningLoop implements DecisionLoop {
     );
     this.#unsubscribe = [fleet.listen(this.#fleetListener()), ...this.#listenToLog()];
     for (const session of fleet.sessions()) {
-      if (session.isConnected) this.#decider.observerFound(session.id, session.bootId, startedAtMs);
+      if (session.isConnected) this.#decider.observerConnected(session.id, session.bootId, startedAtMs);
       this.#decider.heartbeat(session.id, session.selfDoubt);
     }
     this.#wakeAt(startedAtMs);
   }
 
   ownReports(reports: readonly ObservationReport[]): void {
-    this.#reports(this.#own, reports);
+    this.#reports(this.#observerId, reports);
   }
 
   ownVote(node: NodeRef): MemberVote | null {
@@ -136,7 +135,7 @@ class RunningLoop implements DecisionLoop {
       this.#decider.vote(node, vote, this.#nowMs());
       this.#wakeAt(this.#nowMs());
     },
-    heard: (voter) => this.#decider.heard(voter, this.#nowMs()),
+    renew: (voter) => this.#decider.renewVotes(voter, this.#nowMs()),
     forget: (voter) => {
       this.#decider.forgetVoter(voter);
       this.#wakeAt(this.#nowMs());
@@ -144,16 +143,16 @@ class RunningLoop implements DecisionLoop {
   };
 
   explain(node: NodeRef): NodeExplanation | null {
-    const judgement = this.#judgement(node);
-    return judgement === null ? null : explain(judgement);
+    const evaluation = this.#evaluate(node);
+    return evaluation === null ? null : explain(evaluation);
   }
 
   verdictOf(node: NodeRef): Verdict | null {
-    return this.#judgement(node)?.verdict ?? null;
+    return this.#evaluate(node)?.verdict ?? null;
   }
 
   ballotOf(node: NodeRef): Ballot | null {
-    const votes = this.#judgement(node)?.votes ?? [];
+    const votes = this.#evaluate(node)?.votes ?? [];
     return votes.find((vote) => vote.ballot.voter === this.#options.coordinatorId)?.ballot ?? null;
   }
 
@@ -177,7 +176,7 @@ class RunningLoop implements DecisionLoop {
     return certificatesOf(this.#evidence(node));
   }
 
-  look(nodes: readonly NodeRef[]): void {
+  checkNow(nodes: readonly NodeRef[]): void {
     for (const node of nodes) this.#checks.recheck(node);
   }
 
@@ -190,20 +189,20 @@ class RunningLoop implements DecisionLoop {
   #fleetListener(): Parameters<Fleet["listen"]>[0] {
     return {
       onReports: (agentId, reports) => this.#reports(agentId, reports),
-      onHeartbeat: (agentId, doubt) => {
-        this.#decider.heartbeat(agentId, doubt);
-        // It may tell of a server that the tier waits for.
+      onHeartbeat: (agentId, overload) => {
+        this.#decider.heartbeat(agentId, overload);
+        // The heartbeat may report a pool server that the leader is waiting for.
         if (this.#options.replica.state.poolServers.size > 0) this.#wakeAt(this.#nowMs());
       },
       onFound: (session) => {
         this.#absences.lostAtMs.delete(session.id);
-        this.#decider.observerFound(session.id, session.bootId, this.#nowMs());
+        this.#decider.observerConnected(session.id, session.bootId, this.#nowMs());
         this.#decider.heartbeat(session.id, session.selfDoubt);
         this.#invalidate();
       },
       onLost: (session) => {
         this.#absences.lostAtMs.set(session.id, this.#nowMs());
-        this.#decider.observerLost(session.id, this.#nowMs());
+        this.#decider.observerDisconnected(session.id, this.#nowMs());
         this.#invalidate();
       },
     };
@@ -211,13 +210,13 @@ class RunningLoop implements DecisionLoop {
 
   #listenToLog(): readonly (() => void)[] {
     const { replica, log } = this.#options;
-    const follow = ({ isLeader, term }: Leadership): void => {
+    const onLeadership = ({ isLeader, term }: Leadership): void => {
       this.#decider.leadership(isLeader, this.#nowMs(), term);
       this.#wakeAt(this.#nowMs());
     };
-    follow(log.leadership());
+    onLeadership(log.leadership());
     return [
-      log.onLeadership(follow),
+      log.onLeadership(onLeadership),
       replica.onReplaced(() => {
         this.#decider.replaced();
         this.#invalidate();
@@ -243,7 +242,7 @@ class RunningLoop implements DecisionLoop {
     this.#wakeAt(this.#nowMs());
   }
 
-  /** Runs at this time or earlier. What arrives in one turn of the event loop is decided together. */
+  /** Schedules a run at `atMs` or earlier. Input from one event loop iteration is handled together. */
   #wakeAt(atMs: number): void {
     if (this.#closing.signal.aborted || atMs >= this.#wakeAtMs) return;
     this.#cancelWake();
@@ -258,33 +257,36 @@ class RunningLoop implements DecisionLoop {
     if (this.#closing.signal.aborted) return;
     const { schedule } = this.#options;
     this.#checks.assign(this.#nowMs());
-    this.#decider.heartbeat(this.#own, schedule.selfDoubt());
+    this.#decider.heartbeat(this.#observerId, schedule.selfDoubt());
     const step = this.#decider.tick(this.#now());
-    for (const wish of step.probes) this.#checks.probe(wish);
+    for (const probe of step.probes) this.#checks.probe(probe);
     if (step.voted.length > 0) this.#options.onVoted?.(step.voted);
-    if (step.cut !== null) void this.#commit(step.cut);
+    if (step.decision !== null) void this.#commit(step.decision);
     if (this.#options.log.leadership().isLeader) this.#chores.run();
     this.#wakeAt(step.nextTickAtMs);
   }
 
-  async #commit(cut: readonly Transition[]): Promise<void> {
+  async #commit(decision: readonly Transition[]): Promise<void> {
     const { replica, logger, clock, log } = this.#options;
     const startedMs = this.#nowMs();
     const { term } = log.leadership();
     try {
-      const { result, position } = await replica.propose({ type: "cut", transitions: cut, term }, "leader");
+      const { result, position } = await replica.propose(
+        { type: "cut", transitions: decision, term },
+        "leader",
+      );
       if (result.isAccepted) {
         const commitMs = Math.round(this.#nowMs() - startedMs);
-        logger.info("cut.committed", { index: position.index, ...describeCut(cut), commitMs });
+        logger.info("cut.committed", { index: position.index, ...logFieldsOf(decision), commitMs });
         return;
       }
       const { code, message } = result;
-      logger.warn("cut.refused", { index: position.index, code, message, ...describeCut(cut) });
+      logger.warn("cut.refused", { index: position.index, code, message, ...logFieldsOf(decision) });
     } catch (thrown) {
-      logger.warn("cut.failed", { message: messageOf(thrown), ...describeCut(cut) });
+      logger.warn("cut.failed", { message: messageOf(thrown), ...logFieldsOf(decision) });
     }
-    await clock.sleep(CUT_RETRY_MS, this.#closing.signal);
-    this.#decider.rejected(cut);
+    await clock.sleep(DECISION_RETRY_MS, this.#closing.signal);
+    this.#decider.rejected(decision);
     this.#wakeAt(this.#nowMs());
   }
 
@@ -292,11 +294,10 @@ class RunningLoop implements DecisionLoop {
     return this.#decider.evidenceOf(node, this.#now());
   }
 
-  #judgement(node: NodeRef): NodeJudgement | null {
-    return this.#decider.judgement(node, this.#now());
+  #evaluate(node: NodeRef): NodeEvaluation | null {
+    return this.#decider.evaluate(node, this.#now());
   }
 
-  /** The zone of the agent beside a node. */
   #zoneOf(node: NodeRef): string {
     const { replica, fleet } = this.#options;
     const agent = fleet.localAgentOf(node);
@@ -312,15 +313,15 @@ class RunningLoop implements DecisionLoop {
   }
 }
 
-/** A cut for the log: how many nodes change, and the first of them by name. */
-function describeCut(cut: readonly Transition[]) {
-  const nodes = cut.slice(0, NODES_NAMED).map(({ node, from, to, cause, role }) => ({
+/** The log fields of a decision. */
+function logFieldsOf(decision: readonly Transition[]) {
+  const nodes = decision.slice(0, LOGGED_NODES_MAX).map(({ node, from, to, cause, role }) => ({
     ...node,
     from,
     to,
     cause,
     ...(role === undefined ? {} : { role }),
   }));
-  const more = cut.length - nodes.length;
-  return { transitions: cut.length, nodes, ...(more === 0 ? {} : { not_named: more }) };
+  const more = decision.length - nodes.length;
+  return { transitions: decision.length, nodes, ...(more === 0 ? {} : { not_named: more }) };
 }

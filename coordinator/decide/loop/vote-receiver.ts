@@ -18,14 +18,14 @@ import type { RunningMember } from "../../members/identity.js";
 import type { StateView } from "../../state/model.js";
 import type { MemberVotes } from "./decision-loop.js";
 import type { SelfReport } from "../../members/tier-health.js";
-import { decodeReport, decodeVote } from "./vote-wire.js";
+import { decodeSelfReport, decodeVote } from "./vote-wire.js";
 
 type VoteReceiverOptions = {
   readonly id: string;
   readonly log: Pick<ReplicatedLog, "leadership" | "status">;
   readonly state: Pick<StateView, "clusterId" | "members">;
   readonly votes: MemberVotes;
-  /** Commits what a member tells of itself. @throws ClusterduckError CONFLICT when it may not be one. */
+  /** Commits a member's details. @throws ClusterduckError CONFLICT if it may not be a member. */
   readonly admit: (member: RunningMember) => Promise<void>;
   readonly clock: Clock;
   readonly logger: Logger;
@@ -33,37 +33,33 @@ type VoteReceiverOptions = {
 
 type Response = MessageInitShape<typeof ReportResponseSchema>;
 
-/** Where a member's stream is, or was. Monotonic milliseconds. */
-export type Presence = {
+/** The state of a member's vote stream. `sinceMs` is monotonic. */
+export type MemberPresence = {
   readonly bootId: string;
   readonly isConnected: boolean;
   readonly sinceMs: number;
 };
 
-/** What was told this long ago may be over: several heartbeats. Milliseconds. */
+/** A self-report expires after this time, which is several heartbeats. */
 const STALE_MS = 5_000;
 
-/** What another coordinator told of the proxies beside it, and when: monotonic milliseconds. */
-export type ToldProxies = { readonly proxies: readonly LocalProxy[]; readonly atMs: number };
+/** Another coordinator's report on its local proxies, and its monotonic time of arrival. */
+export type ReportedProxies = { readonly proxies: readonly LocalProxy[]; readonly atMs: number };
 
-/** The leader's end of the other coordinators' reports. */
+/** The leader's side of the streams on which followers send their votes and heartbeats. */
 export class VoteReceiver {
   readonly #options: VoteReceiverOptions;
-  readonly #presence = new Map<string, Presence>();
-  /** The newest stream of each member: the one before it ends at its next message. */
+  readonly #presence = new Map<string, MemberPresence>();
+  /** The newest stream of each member. An older stream fails at its next message. */
   readonly #streams = new Map<string, symbol>();
 
-  /** What each of them last said to be wrong with it. */
   readonly #reports = new Map<string, { readonly report: SelfReport; readonly atMs: number }>();
 
-  /** What is wrong with the configuration files of those that report now. */
   readonly #fileTroubles = new Map<string, FileTrouble>();
 
-  /** By member, the Envoys that it serves; without those that do not tell. */
   readonly #envoys = new Map<string, readonly string[]>();
 
-  /** By member, how the proxies beside it stand. */
-  readonly #localProxies = new Map<string, ToldProxies>();
+  readonly #localProxies = new Map<string, ReportedProxies>();
 
   constructor(options: VoteReceiverOptions) {
     this.#options = options;
@@ -76,23 +72,23 @@ export class VoteReceiver {
     return isFresh ? last.report : {};
   }
 
-  /** Of the other members' configuration files, by member, while they report. */
+  /** Problems with the configuration files of connected members, by member. */
   fileTroubles(): ReadonlyMap<string, FileTrouble> {
     return this.#fileTroubles;
   }
 
-  /** Which Envoys the other members serve, by member, while they report; without those that do not tell. */
+  /** The Envoys that each connected member serves. Members that do not report them are absent. */
   envoys(): ReadonlyMap<string, readonly string[]> {
     return this.#envoys;
   }
 
-  /** How the proxies beside the other members stand, by member, while they report. */
-  localProxies(): ReadonlyMap<string, ToldProxies> {
+  /** The status of each connected member's local proxies. */
+  localProxies(): ReadonlyMap<string, ReportedProxies> {
     return this.#localProxies;
   }
 
-  /** Undefined: not seen since this coordinator's start. */
-  presenceOf(id: string): Presence | undefined {
+  /** Undefined if the member has not connected since this coordinator started. */
+  presenceOf(id: string): MemberPresence | undefined {
     return this.#presence.get(id);
   }
 
@@ -118,14 +114,14 @@ export class VoteReceiver {
             votes.vote(node, vote);
           }
         } else if (message.case === "heartbeat") {
-          votes.heard(id);
+          votes.renew(id);
           this.#reports.set(id, {
-            report: decodeReport(message.value),
+            report: decodeSelfReport(message.value),
             atMs: this.#options.clock.monotonicMs(),
           });
-          const ofFile = decodeFileTrouble(message.value.fileTrouble, this.#options.clock.monotonicMs());
-          if (ofFile === null) this.#fileTroubles.delete(id);
-          else this.#fileTroubles.set(id, ofFile);
+          const fileProblem = decodeFileTrouble(message.value.fileTrouble, this.#options.clock.monotonicMs());
+          if (fileProblem === null) this.#fileTroubles.delete(id);
+          else this.#fileTroubles.set(id, fileProblem);
           const { envoys, localProxies } = message.value;
           this.#localProxies.set(id, { proxies: localProxies, atMs: this.#options.clock.monotonicMs() });
           if (envoys === undefined) this.#envoys.delete(id);
@@ -148,7 +144,7 @@ export class VoteReceiver {
     }
   }
 
-  /** @throws ClusterduckError when this member may not report, or not here. */
+  /** @throws ClusterduckError if the sender is not a member, or this coordinator is not the leader of its term. */
   async #open(
     opening: ReportOpening,
     context: CallContext,
@@ -163,7 +159,7 @@ export class VoteReceiver {
         `Coordinators "${id}" and "${member.id}" belong to different installations (cluster IDs ${state.clusterId} and ${opening.clusterId})`,
       );
     }
-    assertLeads(this.#options, term);
+    assertIsLeader(this.#options, term);
     if (!log.status().members.some((each) => each.id === member.id)) {
       const removedAtMs = state.members.get(member.id)?.removedAtMs ?? null;
       const why = removedAtMs === null ? "" : `: it was removed at ${new Date(removedAtMs).toISOString()}`;
@@ -172,7 +168,7 @@ export class VoteReceiver {
       });
     }
     await admit(member);
-    assertLeads(this.#options, term);
+    assertIsLeader(this.#options, term);
     const stream = Symbol(member.id);
     this.#streams.set(member.id, stream);
     this.#presence.set(member.id, {
@@ -180,7 +176,7 @@ export class VoteReceiver {
       isConnected: true,
       sinceMs: clock.monotonicMs(),
     });
-    // Whatever an earlier stream said no longer counts: it is all said again on this one.
+    // The member sends all its votes again on the new stream.
     votes.forget(member.id);
     logger.info("tier.member_reports", { coordinator: member.id, version: member.version, term });
     return { member, stream, term };
@@ -191,18 +187,18 @@ export class VoteReceiver {
     readonly stream: symbol;
     readonly term: number;
   }): void {
-    assertLeads(this.#options, session.term);
+    assertIsLeader(this.#options, session.term);
     if (this.#streams.get(session.member.id) === session.stream) return;
     throw new ClusterduckError("CONFLICT", `Coordinator "${session.member.id}" has opened a newer stream`);
   }
 }
 
-function assertLeads({ id, log }: Pick<VoteReceiverOptions, "id" | "log">, term: number): void {
-  const now = log.leadership();
-  if (now.isLeader && now.term === term) return;
-  const who = now.leaderId === null ? "no leader" : `the leader "${now.leaderId}"`;
+function assertIsLeader({ id, log }: Pick<VoteReceiverOptions, "id" | "log">, term: number): void {
+  const current = log.leadership();
+  if (current.isLeader && current.term === term) return;
+  const leader = current.leaderId === null ? "no leader" : `the leader "${current.leaderId}"`;
   throw new ClusterduckError(
     "NOT_LEADER",
-    `Coordinator "${id}" is not the leader of term ${term}: term ${now.term} has ${who}`,
+    `Coordinator "${id}" is not the leader of term ${term}: term ${current.term} has ${leader}`,
   );
 }

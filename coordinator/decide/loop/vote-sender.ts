@@ -16,7 +16,7 @@ import type { MemberClients } from "../../members/member-clients.js";
 import type { StateView } from "../../state/model.js";
 import type { MemberVote } from "../context.js";
 import type { SelfReport } from "../../members/tier-health.js";
-import { encodeReport, encodeVote } from "./vote-wire.js";
+import { encodeSelfReport, encodeVote } from "./vote-wire.js";
 import type { NodeVote } from "./vote-wire.js";
 
 type VoteSenderOptions = {
@@ -25,9 +25,9 @@ type VoteSenderOptions = {
   readonly state: Pick<StateView, "clusterId" | "nodes">;
   readonly clients: Pick<MemberClients, "to">;
   readonly report: () => SelfReport;
-  /** What is wrong with this coordinator's configuration file; null: nothing. */
+  /** The problem with this coordinator's configuration file, if any. */
   readonly fileTrouble: () => FileTrouble | null;
-  /** Envoys that take their configuration from this coordinator, `BALANCER@PROXY` each. */
+  /** The Envoys that this coordinator configures, each as `BALANCER@PROXY`. */
   readonly envoys: () => readonly string[];
   readonly localProxies: () => readonly MessageInitShape<typeof LocalProxySchema>[];
   readonly ownVote: (node: NodeRef) => MemberVote | null;
@@ -37,15 +37,15 @@ type VoteSenderOptions = {
 
 type Request = MessageInitShape<typeof ReportRequestSchema>;
 
-/** Says that the votes stand; they do for 5 s without it. Milliseconds. */
+/** A heartbeat renews all votes, which otherwise expire after 5 s. */
 const HEARTBEAT_MS = 1_000;
 const RETRY_MS = 500;
-/** Some hundred bytes each. */
+/** A vote takes a few hundred bytes. */
 const VOTES_PER_MESSAGE = 500;
 
 /**
- * Tells the leader who this coordinator is and how it votes: everything once at the beginning of each leader's
- * term, then what changes. What is wrong with its disk, too: its log is silent then, and this stream needs no disk.
+ * Streams this coordinator's identity and votes to the leader: all votes at the start of a term, then the changes.
+ * Heartbeats also report disk problems, because this stream works when the log cannot be written.
  */
 export class VoteSender {
   readonly #options: VoteSenderOptions;
@@ -53,27 +53,27 @@ export class VoteSender {
   readonly #unsubscribe: () => void;
   #stream: VoteStream | null = null;
   #cancelRetry: () => void = () => undefined;
-  /** The same failure again and again is one event. */
-  #toldFailure = "";
+  /** Suppresses repeated log messages for the same failure. */
+  #lastFailure = "";
   #roundTripMs: number | null = null;
 
   constructor(options: VoteSenderOptions) {
     this.#options = options;
-    this.#unsubscribe = options.log.onLeadership(() => this.#follow());
-    this.#follow();
+    this.#unsubscribe = options.log.onLeadership(() => this.#connectToLeader());
+    this.#connectToLeader();
   }
 
-  /** The votes on these nodes were formed anew. */
+  /** Call when the votes on these nodes have been recomputed. */
   voted(nodes: readonly NodeRef[]): void {
     for (const node of nodes) this.#stream?.offer(node);
   }
 
-  /** Tells of itself anew: an address has changed. */
-  introduceAgain(): void {
+  /** Reopens the stream, so that the leader learns a changed address. */
+  reopen(): void {
     this.#stream?.end(new ClusterduckError("STOPPING", "The stream is being reopened"));
   }
 
-  /** Of the newest heartbeat to the leader; null while there is none. */
+  /** The round-trip time of the latest heartbeat. Null while there is no stream or no measurement. */
   get roundTripMs(): number | null {
     return this.#stream === null ? null : this.#roundTripMs;
   }
@@ -85,7 +85,7 @@ export class VoteSender {
     this.#stream?.end(new ClusterduckError("STOPPING", "The coordinator is stopping"));
   }
 
-  #follow(): void {
+  #connectToLeader(): void {
     const leadership = this.#options.log.leadership();
     const { leaderId, term, isLeader } = leadership;
     const isSame = this.#stream?.leaderId === leaderId && this.#stream.term === term;
@@ -103,11 +103,11 @@ export class VoteSender {
     const stream = new VoteStream(this.#options, leaderId, term);
     this.#stream = stream;
     try {
-      const answers = clients.to(leaderId).report(stream.requests(), { signal: stream.signal });
-      for await (const { message } of answers) {
+      const responses = clients.to(leaderId).report(stream.requests(), { signal: stream.signal });
+      for await (const { message } of responses) {
         if (message.case === "welcome") {
-          this.#toldFailure = "";
-          stream.welcomed();
+          this.#lastFailure = "";
+          stream.onWelcome();
         } else if (message.case === "heartbeat") {
           this.#roundTripMs = stream.answered(Number(message.value.sequence)) ?? this.#roundTripMs;
         }
@@ -115,25 +115,25 @@ export class VoteSender {
     } catch (thrown) {
       if (stream !== this.#stream) return;
       const message = messageOf(thrown);
-      if (message !== this.#toldFailure)
+      if (message !== this.#lastFailure)
         logger.warn("tier.report_failed", { leader: leaderId, term, message });
-      this.#toldFailure = message;
+      this.#lastFailure = message;
     } finally {
       stream.end(new ClusterduckError("STOPPING", "The stream has ended"));
     }
     if (stream !== this.#stream || this.#closing.signal.aborted) return;
     this.#stream = null;
-    this.#cancelRetry = clock.after(RETRY_MS, () => this.#follow());
+    this.#cancelRetry = clock.after(RETRY_MS, () => this.#connectToLeader());
   }
 }
 
-/** One stream to one leader of one term. */
+/** The stream to the leader of one term. */
 class VoteStream {
   readonly leaderId: string;
   readonly term: number;
   readonly #options: VoteSenderOptions;
   readonly #controller = new AbortController();
-  readonly #journal = new VoteJournal();
+  readonly #sentVotes = new VoteDeduplicator();
   readonly #waiting = new Map<NodeKey, NodeVote>();
   /** Paused until the leader's welcome. Its lanes follow, highest priority first. */
   readonly #outbox = new Outbox<Request>({ isPaused: true });
@@ -161,22 +161,22 @@ class VoteStream {
     });
   }
 
-  welcomed(): void {
+  onWelcome(): void {
     this.#outbox.isPaused = false;
     for (const node of this.#options.state.nodes.values()) this.offer(node);
     this.#beat();
   }
 
-  /** Sends this coordinator's vote on a node, unless the leader has it. */
+  /** Sends this coordinator's vote on a node, unless the leader already has it. */
   offer({ cluster, addr }: NodeRef): void {
     const node = { cluster, addr };
     const vote = this.#outbox.isPaused ? null : this.#options.ownVote(node);
-    if (vote === null || !this.#journal.take({ node, vote }, this.#options.clock.monotonicMs())) return;
+    if (vote === null || !this.#sentVotes.take({ node, vote }, this.#options.clock.monotonicMs())) return;
     this.#waiting.set(nodeKey(node), { node, vote });
     this.#sendVotes();
   }
 
-  /** Milliseconds that a heartbeat and its answer took; null for an answer to an older one. */
+  /** The round-trip time of the latest heartbeat, or null if `sequence` is an older one. */
   answered(sequence: number): number | null {
     return sequence === this.#heartbeats ? this.#options.clock.monotonicMs() - this.#sentAtMs : null;
   }
@@ -189,7 +189,7 @@ class VoteStream {
   #beat(): void {
     this.#sendHeartbeat();
     this.#cancelTimer = this.#options.clock.after(HEARTBEAT_MS, () => {
-      this.#journal.forget((key) => !this.#options.state.nodes.has(key));
+      this.#sentVotes.forget((key) => !this.#options.state.nodes.has(key));
       this.#beat();
     });
   }
@@ -199,7 +199,7 @@ class VoteStream {
     this.#sentAtMs = this.#options.clock.monotonicMs();
     const value = {
       sequence: toUint64(this.#heartbeats),
-      ...encodeReport(this.#options.report()),
+      ...encodeSelfReport(this.#options.report()),
       ...encodeFileTrouble(this.#options.fileTrouble(), this.#sentAtMs),
       envoys: { names: [...this.#options.envoys()] },
       localProxies: [...this.#options.localProxies()],
@@ -219,21 +219,21 @@ class VoteStream {
   }
 }
 
-/** Unchanged votes are sent again this often, so that the evidence in a cut is not old. Milliseconds. */
+/** Unchanged votes are sent again this often, so that the evidence in a decision is recent. */
 const REPEAT_MS = 1_500;
-/** Where nothing is wrong. */
+/** The same for healthy votes. */
 const REPEAT_HEALTHY_MS = 10_000;
 
 type Sent = { readonly digest: string; readonly atMs: number };
 
 /**
- * What was sent on one stream. That votes stand is said by the stream's heartbeats, so a quiet tier of ten
- * thousand healthy nodes sends a thousand votes a second at most, and usually fewer.
+ * Deduplicates the votes on one stream. Heartbeats keep unchanged votes valid, so 10,000 healthy nodes cause at most
+ * 1,000 votes per second.
  */
-export class VoteJournal {
+export class VoteDeduplicator {
   readonly #sent = new Map<NodeKey, Sent>();
 
-  /** Whether a vote is news, or due again; if so it counts as sent. */
+  /** Returns whether a vote has changed or is due again, and if so records it as sent. */
   take({ node, vote }: NodeVote, nowMs: number): boolean {
     const key = nodeKey(node);
     const digest = digestOf(vote);
@@ -249,7 +249,7 @@ export class VoteJournal {
   }
 }
 
-/** What changes the count, or what people are told. How often in a row a check passed is neither. */
+/** Covers the fields that affect the tally or its explanation, but not the streak length of a healthy node. */
 function digestOf(vote: MemberVote): string {
   const { epoch, policyRevision, verdict, isInformed, isConclusive, cause, ballot } = vote;
   const counted = [epoch, policyRevision, verdict, isInformed, isConclusive];

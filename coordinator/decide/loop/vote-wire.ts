@@ -1,3 +1,4 @@
+/** Converts votes and coordinators' self-reports to and from protobuf. */
 import type { MessageInitShape } from "@bufbuild/protobuf";
 import { timestampFromMs, timestampMs } from "@bufbuild/protobuf/wkt";
 import type { NodeRef } from "../../../common/model/node.js";
@@ -28,10 +29,7 @@ export function encodeVote({ node, vote }: NodeVote): MessageInitShape<typeof He
   };
 }
 
-/**
- * A vote as it arrived from `voter`, who speaks for nobody else.
- * @throws ClusterduckError INVALID_ARGUMENT for what no coordinator of ours sends.
- */
+/** @throws ClusterduckError INVALID_ARGUMENT if the vote is malformed or is not in the name of `voter`. */
 export function decodeVote(wire: HealthVote, voter: string): NodeVote {
   const ballot = ballotFromWire(wire.ballot);
   if (ballot.voter !== voter)
@@ -48,7 +46,7 @@ export function decodeVote(wire: HealthVote, voter: string): NodeVote {
   return { node: fromNodeRef(wire.node), vote };
 }
 
-export function encodeReport({
+export function encodeSelfReport({
   trouble,
   warning,
 }: SelfReport): Pick<MessageInitShape<typeof ReportHeartbeatSchema>, "trouble" | "warning"> {
@@ -56,7 +54,7 @@ export function encodeReport({
   return { ...(trouble && { trouble: encode(trouble) }), ...(warning && { warning: encode(warning) }) };
 }
 
-export function decodeReport(heartbeat: ReportHeartbeat): SelfReport {
+export function decodeSelfReport(heartbeat: ReportHeartbeat): SelfReport {
   const [trouble, warning] = [decodeTrouble(heartbeat.trouble), decodeTrouble(heartbeat.warning)];
   return { ...(trouble && { trouble }), ...(warning && { warning }) };
 }

@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { create, fromBinary, toBinary } from "@bufbuild/protobuf";
 import { HealthVoteSchema } from "../../../proto/gen/clusterduck/v1/tier_pb.js";
 import type { MemberVote } from "../context.js";
-import { VoteJournal } from "./vote-sender.js";
+import { VoteDeduplicator } from "./vote-sender.js";
 import { decodeVote, encodeVote } from "./vote-wire.js";
 
 const NODE = { cluster: "web", addr: "10.0.0.1:80" };
@@ -41,7 +41,7 @@ function aVote(changes: Partial<MemberVote> = {}): MemberVote {
   };
 }
 
-test("a vote arrives as it was cast, with its evidence", () => {
+test("a vote and its evidence survive encoding and decoding", () => {
   for (const vote of [aVote(), aVote({ verdict: "down", isConclusive: true, cause: "http: timedOut" })]) {
     const bytes = toBinary(HealthVoteSchema, create(HealthVoteSchema, encodeVote({ node: NODE, vote })));
 
@@ -49,7 +49,7 @@ test("a vote arrives as it was cast, with its evidence", () => {
   }
 });
 
-test("nobody votes for another coordinator", () => {
+test("a vote in the name of another coordinator is rejected", () => {
   const wire = create(HealthVoteSchema, encodeVote({ node: NODE, vote: aVote() }));
 
   assert.throws(() => decodeVote(wire, "c3"), {
@@ -58,16 +58,16 @@ test("nobody votes for another coordinator", () => {
   });
 });
 
-test("a healthy vote is sent once, and again after ten seconds; how often its check passed is no news", () => {
-  const journal = new VoteJournal();
+test("a healthy vote is repeated only after ten seconds, even if its streak grows", () => {
+  const sent = new VoteDeduplicator();
   const later = aVote({ ballot: { ...aVote().ballot, rule: "agent a1: passed 6 times in a row" } });
 
-  assert.equal(journal.take({ node: NODE, vote: aVote() }, 0), true);
-  assert.equal(journal.take({ node: NODE, vote: later }, 1_000), false);
-  assert.equal(journal.take({ node: NODE, vote: later }, 10_000), true);
+  assert.equal(sent.take({ node: NODE, vote: aVote() }, 0), true);
+  assert.equal(sent.take({ node: NODE, vote: later }, 1_000), false);
+  assert.equal(sent.take({ node: NODE, vote: later }, 10_000), true);
 });
 
-test("whatever changes the count or what people are told is sent at once", () => {
+test("a change that affects the tally or its explanation is sent immediately", () => {
   const changes: readonly Partial<MemberVote>[] = [
     { verdict: "down" },
     { verdict: "down", isConclusive: true },
@@ -76,26 +76,26 @@ test("whatever changes the count or what people are told is sent at once", () =>
     { policyRevision: 8 },
     { isInformed: false },
   ];
-  const journal = new VoteJournal();
-  journal.take({ node: NODE, vote: aVote() }, 0);
+  const sent = new VoteDeduplicator();
+  sent.take({ node: NODE, vote: aVote() }, 0);
 
-  for (const each of changes) assert.equal(journal.take({ node: NODE, vote: aVote(each) }, 1), true);
+  for (const each of changes) assert.equal(sent.take({ node: NODE, vote: aVote(each) }, 1), true);
 });
 
-test("an accusing vote is repeated soon, so that its evidence in a cut is fresh", () => {
-  const journal = new VoteJournal();
+test("a down vote is repeated sooner, so that the evidence in a decision is fresh", () => {
+  const sent = new VoteDeduplicator();
   const vote = aVote({ verdict: "down" });
-  journal.take({ node: NODE, vote }, 0);
+  sent.take({ node: NODE, vote }, 0);
 
-  assert.equal(journal.take({ node: NODE, vote }, 1_000), false);
-  assert.equal(journal.take({ node: NODE, vote }, 1_500), true);
+  assert.equal(sent.take({ node: NODE, vote }, 1_000), false);
+  assert.equal(sent.take({ node: NODE, vote }, 1_500), true);
 });
 
-test("a node that left is forgotten, so that the same one back is told anew", () => {
-  const journal = new VoteJournal();
-  journal.take({ node: NODE, vote: aVote() }, 0);
+test("the vote on a removed node is sent again when the node returns", () => {
+  const sent = new VoteDeduplicator();
+  sent.take({ node: NODE, vote: aVote() }, 0);
 
-  journal.forget(() => true);
+  sent.forget(() => true);
 
-  assert.equal(journal.take({ node: NODE, vote: aVote() }, 1), true);
+  assert.equal(sent.take({ node: NODE, vote: aVote() }, 1), true);
 });

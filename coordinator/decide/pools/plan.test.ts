@@ -10,14 +10,14 @@ import { StateMachine } from "../../state/machine.js";
 import { isWanted, poolServersOf } from "../../state/nodes/pool-servers.js";
 import { poolChores } from "./plan.js";
 
-/** A tier whose agents do at once, or never, what they are told. */
-class Tier {
+/** The real state machine with fake agents that carry out an order immediately or never. */
+class PoolFixture {
   readonly machine = new StateMachine();
   readonly agents = new Map<
     string,
     { isConnected: boolean; lostMs: number; words: Map<string, PoolServerReport> }
   >();
-  /** What an agent answers to an order; null: nothing yet. */
+  /** An agent's report on an order to start a server, or null if it has none yet. */
   onOrder: (agentId: string, id: string) => PoolServerReport | null = (agentId, id) => ({
     addr: `${agentId}:${id}`,
     error: "",
@@ -68,19 +68,19 @@ class Tier {
     this.propose({ type: "agentLost", agentId: id, bootId: "1", cause: "test" });
   }
 
-  cut(addr: string, to: "healthy" | "down", role?: NodeRole): void {
+  decide(addr: string, to: "healthy" | "down", role?: NodeRole): void {
     const node = { cluster: "cache", addr };
     const from = this.machine.view.nodes.get(`cache/${addr}`)?.state ?? "unknown";
     const epoch = this.machine.view.nodes.get(`cache/${addr}`)?.epoch ?? 0;
     const transition = { node, epoch, from, to, cause: "test", isConclusive: to === "down", ballots: [] };
-    const told = role === undefined ? transition : { ...transition, role };
-    assert.ok(this.propose({ type: "cut", transitions: [told] }));
+    const withRole = role === undefined ? transition : { ...transition, role };
+    assert.ok(this.propose({ type: "cut", transitions: [withRole] }));
   }
 
-  /** The leader decides, and agents follow, until nothing is left to do now. */
+  /** Runs the planner and the agents until no chore is left. */
   settle(): void {
     for (let round = 0; round < 100; round++) {
-      this.#follow();
+      this.#runAgents();
       const sessions = [...this.agents].map(([id, { isConnected, words }]) => ({
         id,
         isConnected,
@@ -102,15 +102,15 @@ class Tier {
       .map(({ agentId }) => agentId);
   }
 
-  #follow(): void {
+  #runAgents(): void {
     const servers = poolServersOf(this.machine.view, "cache");
     for (const [agentId, { isConnected, words }] of this.agents) {
       if (!isConnected) continue;
       const wanted = servers.filter((each) => each.agentId === agentId && isWanted(each));
       for (const id of words.keys()) if (!wanted.some((each) => each.id === id)) words.delete(id);
       for (const { id, phase } of wanted) {
-        const word = words.get(id) ?? (phase === "missing" ? null : this.onOrder(agentId, id));
-        if (word !== null) words.set(id, word);
+        const report = words.get(id) ?? (phase === "missing" ? null : this.onOrder(agentId, id));
+        if (report !== null) words.set(id, report);
       }
       const nodes = [...words]
         .filter(([, { addr }]) => addr !== "")
@@ -122,164 +122,164 @@ class Tier {
       if (nodes.map(({ addr }) => addr).join() === known.map(({ addr }) => addr).join()) continue;
       this.propose({ type: "declareNodes", agentId, nodes });
       for (const { addr } of nodes)
-        if (this.machine.view.nodes.get(`cache/${addr}`)?.state === "unknown") this.cut(addr, "healthy");
+        if (this.machine.view.nodes.get(`cache/${addr}`)?.state === "unknown") this.decide(addr, "healthy");
     }
   }
 }
 
-/** With as many nodes as it wants, and the first of them. */
-function wholeTier({ minActiveNodes = 3, minSpareNodes = 0 } = {}) {
-  const tier = new Tier(minActiveNodes, 3, minSpareNodes);
-  tier.settle();
-  const [first] = poolServersOf(tier.machine.view, "cache");
+/** A fixture whose pool has the desired size, and the first of its servers. */
+function fullPool({ minActiveNodes = 3, minSpareNodes = 0 } = {}) {
+  const pool = new PoolFixture(minActiveNodes, 3, minSpareNodes);
+  pool.settle();
+  const [first] = poolServersOf(pool.machine.view, "cache");
   assert.ok(first !== undefined);
-  return { tier, ...first };
+  return { tier: pool, ...first };
 }
 
-test("missing nodes are started on the agents that have fewest, and no more than those", () => {
-  const tier = new Tier(3);
+test("exactly the missing servers are started, on the agents with the fewest", () => {
+  const pool = new PoolFixture(3);
 
-  tier.settle();
-  assert.deepEqual([...tier.serving].sort(), ["a", "b", "c"]);
+  pool.settle();
+  assert.deepEqual([...pool.serving].sort(), ["a", "b", "c"]);
 
-  tier.atMs += 3_600_000;
-  tier.settle();
-  assert.equal(tier.serving.length, 3);
+  pool.atMs += 3_600_000;
+  pool.settle();
+  assert.equal(pool.serving.length, 3);
 });
 
-test("no agent runs more than it may, however many are missing", () => {
-  const tier = new Tier(10, 2);
+test("no agent exceeds max_per_agent, however many servers are missing", () => {
+  const pool = new PoolFixture(10, 2);
 
-  tier.settle();
+  pool.settle();
 
-  assert.deepEqual([...tier.serving].sort(), ["a", "a", "b", "b", "c", "c"]);
+  assert.deepEqual([...pool.serving].sort(), ["a", "a", "b", "b", "c", "c"]);
 });
 
-test("a server that dies beside a living agent has time to come back; with its agent it is replaced, and not started again", () => {
-  const { tier, agentId, addr, id } = wholeTier();
+test("a dead server has time to recover while its agent is connected, and is replaced when the agent is lost", () => {
+  const { tier: pool, agentId, addr, id } = fullPool();
 
-  tier.cut(addr, "down");
-  tier.atMs += 5_000;
-  tier.settle();
-  assert.equal(tier.machine.view.poolServers.get(id)?.phase, "serving");
+  pool.decide(addr, "down");
+  pool.atMs += 5_000;
+  pool.settle();
+  assert.equal(pool.machine.view.poolServers.get(id)?.phase, "serving");
 
-  tier.lose(agentId);
-  tier.settle();
-  assert.equal(tier.machine.view.poolServers.get(id)?.phase, "missing");
-  assert.equal(tier.serving.length, 3);
-  assert.ok(!tier.serving.includes(agentId));
+  pool.lose(agentId);
+  pool.settle();
+  assert.equal(pool.machine.view.poolServers.get(id)?.phase, "missing");
+  assert.equal(pool.serving.length, 3);
+  assert.ok(!pool.serving.includes(agentId));
 
-  tier.agents.get(agentId)?.words.clear();
-  tier.connect(agentId);
-  tier.settle();
-  assert.equal(tier.machine.view.poolServers.get(id), undefined);
-  assert.equal(tier.serving.length, 3);
+  pool.agents.get(agentId)?.words.clear();
+  pool.connect(agentId);
+  pool.settle();
+  assert.equal(pool.machine.view.poolServers.get(id), undefined);
+  assert.equal(pool.serving.length, 3);
 });
 
-test("a server that was cut off with its host goes on when that returns, and the one that took its place leaves", () => {
-  const { tier, agentId, addr, id } = wholeTier();
-  tier.cut(addr, "down");
-  tier.lose(agentId);
-  tier.settle();
-  const newest = [...tier.machine.view.poolServers.keys()].at(-1) ?? "";
+test("a partitioned server resumes when its host returns, and its replacement is stopped", () => {
+  const { tier: pool, agentId, addr, id } = fullPool();
+  pool.decide(addr, "down");
+  pool.lose(agentId);
+  pool.settle();
+  const newest = [...pool.machine.view.poolServers.keys()].at(-1) ?? "";
 
-  tier.connect(agentId);
-  tier.cut(addr, "healthy");
-  tier.settle();
-  assert.equal(tier.serving.length, 4);
-  tier.atMs += 31_000;
-  tier.settle();
+  pool.connect(agentId);
+  pool.decide(addr, "healthy");
+  pool.settle();
+  assert.equal(pool.serving.length, 4);
+  pool.atMs += 31_000;
+  pool.settle();
 
-  assert.equal(tier.serving.length, 3);
-  assert.equal(tier.machine.view.poolServers.get(id)?.phase, "serving");
-  assert.equal(tier.machine.view.poolServers.get(newest), undefined);
+  assert.equal(pool.serving.length, 3);
+  assert.equal(pool.machine.view.poolServers.get(id)?.phase, "serving");
+  assert.equal(pool.machine.view.poolServers.get(newest), undefined);
 });
 
-test("a spare that has stepped in is followed by another one, and one that is too many returns to the reserve", () => {
-  const { tier, addr } = wholeTier({ minActiveNodes: 2, minSpareNodes: 1 });
+test("a spare enters rotation for a down node, and a surplus node becomes a spare again", () => {
+  const { tier: pool, addr } = fullPool({ minActiveNodes: 2, minSpareNodes: 1 });
   const spares = (): number =>
-    [...tier.machine.view.nodes.values()].filter(({ overlay }) => overlay?.kind === "spare").length;
+    [...pool.machine.view.nodes.values()].filter(({ overlay }) => overlay?.kind === "spare").length;
   assert.equal(spares(), 1);
 
-  tier.cut(addr, "down");
-  tier.settle();
+  pool.decide(addr, "down");
+  pool.settle();
   assert.equal(spares(), 0);
-  tier.cut(addr, "healthy");
-  tier.atMs += 31_000;
-  tier.settle();
+  pool.decide(addr, "healthy");
+  pool.atMs += 31_000;
+  pool.settle();
 
-  assert.deepEqual([tier.serving.length, spares()], [3, 1]);
+  assert.deepEqual([pool.serving.length, spares()], [3, 1]);
 });
 
-test("a node that an operator drains is replaced, and left alone", () => {
-  const { tier, addr, id } = wholeTier();
+test("a drained node is replaced but not stopped", () => {
+  const { tier: pool, addr, id } = fullPool();
   const overlay = { kind: "drain", reason: "", untilMs: null } as const;
 
-  tier.propose({ type: "setOverlay", node: { cluster: "cache", addr }, overlay });
-  tier.settle();
-  tier.atMs += 3_600_000;
-  tier.settle();
+  pool.propose({ type: "setOverlay", node: { cluster: "cache", addr }, overlay });
+  pool.settle();
+  pool.atMs += 3_600_000;
+  pool.settle();
 
-  assert.equal(tier.serving.length, 4);
-  assert.equal(tier.machine.view.poolServers.get(id)?.phase, "serving");
+  assert.equal(pool.serving.length, 4);
+  assert.equal(pool.machine.view.poolServers.get(id)?.phase, "serving");
 });
 
-test("nothing is started on a host that is emptied before maintenance", () => {
-  const { tier, agentId, addr } = wholeTier();
+test("no server is started on a drained host", () => {
+  const { tier: pool, agentId, addr } = fullPool();
   const nodes = [{ cluster: "cache", addr }];
 
-  assert.ok(tier.propose({ type: "drainAgent", agentId, nodes, reason: "", untilMs: null, isForced: false }));
-  tier.settle();
+  assert.ok(pool.propose({ type: "drainAgent", agentId, nodes, reason: "", untilMs: null, isForced: false }));
+  pool.settle();
 
-  assert.equal(tier.serving.length, 4);
-  assert.equal(tier.serving.filter((each) => each === agentId).length, 1);
+  assert.equal(pool.serving.length, 4);
+  assert.equal(pool.serving.filter((each) => each === agentId).length, 1);
 });
 
-test("a primary that others follow is not stopped", () => {
-  const { tier, addr, id } = wholeTier({ minActiveNodes: 1 });
+test("a primary with replicas is not stopped", () => {
+  const { tier: pool, addr, id } = fullPool({ minActiveNodes: 1 });
   const replica = { cluster: "cache", addr: "10.0.0.1:6379" };
-  tier.propose({ type: "addNode", node: replica, attributes: {}, isIdempotent: false });
-  tier.cut(addr, "healthy", "primary");
-  tier.cut(replica.addr, "healthy", "replica");
+  pool.propose({ type: "addNode", node: replica, attributes: {}, isIdempotent: false });
+  pool.decide(addr, "healthy", "primary");
+  pool.decide(replica.addr, "healthy", "replica");
 
-  tier.atMs += 3_600_000;
-  tier.settle();
+  pool.atMs += 3_600_000;
+  pool.settle();
 
-  assert.equal(tier.machine.view.poolServers.get(id)?.phase, "serving");
+  assert.equal(pool.machine.view.poolServers.get(id)?.phase, "serving");
 });
 
-test("an agent that is lost while its server serves changes nothing", () => {
-  const tier = new Tier(3);
-  tier.settle();
-  const before = [...tier.machine.view.poolServers.keys()];
+test("losing an agent changes nothing while its server is healthy", () => {
+  const pool = new PoolFixture(3);
+  pool.settle();
+  const before = [...pool.machine.view.poolServers.keys()];
 
-  tier.lose("a");
-  tier.atMs += 3_600_000;
-  tier.settle();
+  pool.lose("a");
+  pool.atMs += 3_600_000;
+  pool.settle();
 
-  assert.deepEqual([...tier.machine.view.poolServers.keys()], before);
+  assert.deepEqual([...pool.machine.view.poolServers.keys()], before);
 });
 
-test("starts that fail become rarer, and go to other agents first", () => {
-  const tier = new Tier(1);
+test("failed starts back off and try other agents first", () => {
+  const pool = new PoolFixture(1);
   const tried: string[] = [];
-  tier.onOrder = (agentId) => {
+  pool.onOrder = (agentId) => {
     tried.push(agentId);
     return { addr: "", error: "no such program" };
   };
 
   for (let second = 0; second < 60; second++) {
-    tier.settle();
-    tier.atMs += 1_000;
+    pool.settle();
+    pool.atMs += 1_000;
   }
 
   assert.deepEqual(tried.slice(0, 3), ["a", "b", "c"]);
   assert.ok(tried.length <= 7, `${tried.length} starts in a minute`);
 
-  tier.onOrder = (agentId) => ({ addr: `${agentId}:1`, error: "" });
-  tier.atMs += 700_000;
-  tier.settle();
-  assert.deepEqual([tier.serving.length, tier.machine.view.poolServers.size], [1, 1]);
+  pool.onOrder = (agentId) => ({ addr: `${agentId}:1`, error: "" });
+  pool.atMs += 700_000;
+  pool.settle();
+  assert.deepEqual([pool.serving.length, pool.machine.view.poolServers.size], [1, 1]);
 });
 
 for (const [startTimeoutMs, limitMs, shown] of [
@@ -287,40 +287,40 @@ for (const [startTimeoutMs, limitMs, shown] of [
   [300_000, 300_000, "5m"],
 ] as const) {
   test(`a server that does not listen is stopped after ${shown}, and the reason names the setting`, () => {
-    const tier = new Tier(1, 3, 0, ["*"], startTimeoutMs);
-    tier.onOrder = () => ({ addr: "", error: "" });
-    tier.settle();
-    const first = () => [...tier.machine.view.poolServers.values()][0];
+    const pool = new PoolFixture(1, 3, 0, ["*"], startTimeoutMs);
+    pool.onOrder = () => ({ addr: "", error: "" });
+    pool.settle();
+    const first = () => [...pool.machine.view.poolServers.values()][0];
 
-    tier.atMs += limitMs;
-    tier.settle();
+    pool.atMs += limitMs;
+    pool.settle();
     assert.equal(first()?.phase, "starting");
 
-    tier.atMs += 1;
-    tier.settle();
+    pool.atMs += 1;
+    pool.settle();
     assert.equal(first()?.phase, "failed");
     assert.match(first()?.error ?? "", new RegExp(`within ${shown}; raise pool.start_timeout`));
   });
 }
 
-test("what is too many is stopped once all is calm", () => {
-  const tier = new Tier(1);
-  tier.settle();
+test("a surplus server is stopped once the cluster is stable", () => {
+  const pool = new PoolFixture(1);
+  pool.settle();
   const node = { cluster: "cache", addr: "10.0.0.1:6379" };
-  tier.propose({ type: "addNode", node, attributes: {}, isIdempotent: false });
-  tier.cut("10.0.0.1:6379", "healthy");
+  pool.propose({ type: "addNode", node, attributes: {}, isIdempotent: false });
+  pool.decide("10.0.0.1:6379", "healthy");
 
-  tier.settle();
-  assert.equal(tier.serving.length, 1);
-  tier.atMs += 31_000;
-  tier.settle();
+  pool.settle();
+  assert.equal(pool.serving.length, 1);
+  pool.atMs += 31_000;
+  pool.settle();
 
-  assert.equal(tier.machine.view.poolServers.size, 0);
-  assert.deepEqual([...tier.machine.view.nodes.keys()], ["cache/10.0.0.1:6379"]);
+  assert.equal(pool.machine.view.poolServers.size, 0);
+  assert.deepEqual([...pool.machine.view.nodes.keys()], ["cache/10.0.0.1:6379"]);
 });
 
-test("two leaders that see the same gap fill it once", () => {
-  const tier = new Tier(1);
+test("only the first of two orders for the same missing server is accepted", () => {
+  const pool = new PoolFixture(1);
   const order = {
     type: "startServer",
     cluster: "cache",
@@ -329,12 +329,12 @@ test("two leaders that see the same gap fill it once", () => {
     isSpare: false,
   } as const;
 
-  assert.ok(tier.propose({ ...order, reason: "", besides: [] }));
-  assert.ok(!tier.propose({ ...order, reason: "", besides: [] }));
+  assert.ok(pool.propose({ ...order, reason: "", besides: [] }));
+  assert.ok(!pool.propose({ ...order, reason: "", besides: [] }));
 });
 
-test("to say that it has the command gets no agent into a cluster that its name or its certificate keeps it out of", () => {
-  const { machine, atMs } = new Tier(1, 1, 0, ["b", "c"]);
+test("an agent is not chosen if its name or certificate excludes it, even if it has the command", () => {
+  const { machine, atMs } = new PoolFixture(1, 1, 0, ["b", "c"]);
   const agents = [{ id: "a" }, { id: "b", clusters: ["web"] }, { id: "c" }].map((agent) => ({
     ...agent,
     zone: "",

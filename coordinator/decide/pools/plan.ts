@@ -1,6 +1,6 @@
 /**
- * Which servers agents start and stop, so that a cluster has as many nodes as its `min_active_nodes` and
- * `min_spare_nodes` say. Pure: the leader asks again after each entry, and a new leader goes on from what is committed.
+ * Plans which pool servers agents start and stop to meet a cluster's `min_active_nodes` and `min_spare_nodes`. Pure:
+ * the leader calls it again after each log entry, and a new leader continues from the committed state.
  */
 import { backoffMs } from "../../../common/async/backoff.js";
 import { CONFIG_DEFAULTS } from "../../../common/config/defaults.js";
@@ -16,69 +16,71 @@ import { poolAgents, failedServersOf, poolServersOf, poolCapacity } from "../../
 import { clusterConfig, clusterNodes } from "../../state/state.js";
 import type { Chore } from "../housekeeping.js";
 
-/** An agent as this coordinator hears it. */
 export type PoolAgent = {
   readonly id: string;
   readonly zone: string;
   readonly isConnected: boolean;
-  /** It has shown a certificate, which may be for some `clusters` only. */
+  /** The agent authenticated with a certificate, which may restrict it to `clusters`. */
   readonly isCertified?: boolean;
   readonly clusters?: readonly string[];
-  /** Names of the commands that it may start servers with. */
+  /** Names of the commands that the agent may start servers with. */
   readonly serverCommands?: readonly string[];
-  /** What became of those that it was to start. Key: id. */
+  /** The agent's report on each server that it was told to start, by server ID. */
   readonly poolServers?: ReadonlyMap<string, PoolServerReport>;
 };
 
-/** One that has served is missed when its agent, or after that it, does not bring it back. Milliseconds. */
-const AGENT_BACK_WITHIN_MS = 1_500;
-const BACK_WITHIN_MS = 30_000;
-/** It runs, and may be loading its data. Then it hangs, and is stopped. Milliseconds. */
+/** A down server becomes "missing" after its agent has been disconnected this long, or after RECOVERY_TIMEOUT_MS. */
+const AGENT_RECONNECT_MS = 1_500;
+const RECOVERY_TIMEOUT_MS = 30_000;
+/** A running server that stays unhealthy may be loading data. After this time it counts as hung and is stopped. */
 const HANGS_AFTER_MS = 600_000;
-/** Nothing may have changed in a cluster for so long before a server that is too many leaves it. Milliseconds. */
-const CALM_MS = 30_000;
-/** At once in one cluster, and on one agent: they share its disk and its processors. */
+/** A cluster must be unchanged for this long before a surplus server is stopped or made a spare. */
+const STABLE_MS = 30_000;
+/** Limits concurrent starts per cluster, and per agent, where they share a disk and CPUs. */
 const STARTING_MAX = 3;
 /** The delay before the next start after a failed one. */
 const START_BACKOFF = { firstMs: 1_000, maxMs: 60_000 };
-const FAILURE_COUNTS_MS = 600_000;
+const FAILURE_RETENTION_MS = 600_000;
 
 type Pool = NonNullable<ClusterConfig["pool"]>;
 
-type World = {
+type PoolInput = {
   readonly state: Pick<StateView, "poolServers" | "nodes" | "agents" | "config" | "featureLevel">;
   readonly agents: readonly PoolAgent[];
-  /** For how long an agent has not been here. Milliseconds. */
+  /** How long an agent has been disconnected. */
   readonly awayMs: (agentId: string) => number;
-  /** Unix milliseconds of the leader. */
+  /** The leader's Unix time. */
   readonly nowMs: number;
 };
 
-export function poolChores(world: World): readonly Chore[] {
-  const { state } = world;
+export function poolChores(input: PoolInput): readonly Chore[] {
+  const { state } = input;
   if (!allows(state, "pools")) return [];
-  const news = [...state.poolServers.values()].flatMap((server): readonly Chore[] => {
-    const command = follow(server, world);
+  const updates = [...state.poolServers.values()].flatMap((server): readonly Chore[] => {
+    const command = reconcileServer(server, input);
     return command === null ? [] : [{ key: `server ${server.id}`, command }];
   });
   const steps = Object.values(state.config.value.clusters).flatMap((cluster) =>
-    cluster.pool === undefined ? [] : balance(cluster, cluster.pool, world),
+    cluster.pool === undefined ? [] : reconcilePool(cluster, cluster.pool, input),
   );
-  return [...news, ...steps];
+  return [...updates, ...steps];
 }
 
-/** What an agent tells of a server, or time. Whoever is silent, but serves, is left alone. */
-function follow(server: PoolServerRecord, { state, agents, awayMs, nowMs }: World): Command | null {
+/** Advances one server's phase from its agent's report or a timeout. A serving node survives the loss of its agent. */
+function reconcileServer(
+  server: PoolServerRecord,
+  { state, agents, awayMs, nowMs }: PoolInput,
+): Command | null {
   const { id, phase, cluster, agentId, addr, sinceMs } = server;
   if (phase === "failed")
-    return nowMs - sinceMs > FAILURE_COUNTS_MS ? { type: "endServer", id, error: "" } : null;
+    return nowMs - sinceMs > FAILURE_RETENTION_MS ? { type: "endServer", id, error: "" } : null;
   const agent = agents.find((each) => each.id === agentId && each.isConnected);
-  const words = agent?.poolServers;
-  const word = words?.get(id);
-  const isGone = !state.agents.has(agentId) || (words !== undefined && word === undefined);
+  const reports = agent?.poolServers;
+  const report = reports?.get(id);
+  const isGone = !state.agents.has(agentId) || (reports !== undefined && report === undefined);
   if (isGone && (phase === "stopping" || phase === "missing")) return { type: "endServer", id, error: "" };
   if (phase === "stopping") return null;
-  if (word !== undefined && word.error !== "") return { type: "endServer", id, error: word.error };
+  if (report !== undefined && report.error !== "") return { type: "endServer", id, error: report.error };
   const stop = (reason: string, isFailure: boolean): Command => ({
     type: "stopServer",
     id,
@@ -89,9 +91,9 @@ function follow(server: PoolServerRecord, { state, agents, awayMs, nowMs }: Worl
   if (pool === undefined) return stop("the pool was removed from its cluster", false);
   const { startTimeoutMs = CONFIG_DEFAULTS.server.startTimeoutMs } = pool;
   const agentAwayMs = agent === undefined ? awayMs(agentId) : 0;
-  const isAgentLost = agentAwayMs > AGENT_BACK_WITHIN_MS;
+  const isAgentLost = agentAwayMs > AGENT_RECONNECT_MS;
   if (phase === "starting") {
-    if (word !== undefined && word.addr !== "") return { type: "noteServer", id, addr: word.addr };
+    if (report !== undefined && report.addr !== "") return { type: "noteServer", id, addr: report.addr };
     if (isAgentLost) return stop(`agent "${agentId}" is disconnected`, false);
     if (nowMs - sinceMs <= startTimeoutMs) return null;
     const limit = formatDuration(startTimeoutMs);
@@ -103,31 +105,31 @@ function follow(server: PoolServerRecord, { state, agents, awayMs, nowMs }: Worl
   const node = state.nodes.get(nodeKey({ cluster, addr }));
   const isServing = node !== undefined && node.state !== "down";
   if (phase === "missing") {
-    // Until its agent has told, another server may have taken its port.
-    if (isServing && (agent === undefined || word !== undefined)) return { type: "noteServer", id, addr };
+    // Wait for a connected agent's report, because another server may have taken the port.
+    if (isServing && (agent === undefined || report !== undefined)) return { type: "noteServer", id, addr };
     if (agent !== undefined && node === undefined) return stop("it was removed from its cluster", false);
-    const isLeading = node?.role === "primary" && isReplicated(clusterNodes(state, cluster));
+    const isNeededPrimary = node?.role === "primary" && isReplicated(clusterNodes(state, cluster));
     // A server that restarts needs as long as a new one.
     const limitMs = Math.max(HANGS_AFTER_MS, startTimeoutMs);
-    if (agent === undefined || nowMs - sinceMs <= limitMs || isLeading) return null;
+    if (agent === undefined || nowMs - sinceMs <= limitMs || isNeededPrimary) return null;
     const limit = formatDuration(limitMs);
     return stop(
       `its process is running, but it stayed unhealthy for ${limit}; set a longer pool.start_timeout if it needs more time`,
       true,
     );
   }
-  // Its port may have been taken while it was down.
-  if (word !== undefined && word.addr !== "" && word.addr !== addr)
-    return { type: "noteServer", id, addr: word.addr };
+  // The server may have restarted on a new port, because its old one was taken.
+  if (report !== undefined && report.addr !== "" && report.addr !== addr)
+    return { type: "noteServer", id, addr: report.addr };
   if (isServing) return null;
   if (isAgentLost) return { type: "missServer", id, reason: `agent "${agentId}" is also disconnected` };
-  const isBackLate = nowMs - Math.max(sinceMs, node?.sinceMs ?? 0) > BACK_WITHIN_MS;
-  return isBackLate ? { type: "missServer", id, reason: "it did not recover" } : null;
+  const isRecoveryOverdue = nowMs - Math.max(sinceMs, node?.sinceMs ?? 0) > RECOVERY_TIMEOUT_MS;
+  return isRecoveryOverdue ? { type: "missServer", id, reason: "it did not recover" } : null;
 }
 
-/** One step towards what a cluster wants, if any is missing: the next one is decided on when this is committed. */
-function balance(cluster: ClusterConfig, pool: Pool, world: World): readonly Chore[] {
-  const { state, nowMs } = world;
+/** Returns at most one step towards the desired size. The next is planned after that one is committed. */
+function reconcilePool(cluster: ClusterConfig, pool: Pool, input: PoolInput): readonly Chore[] {
+  const { state, nowMs } = input;
   const { name, minActiveNodes, minSpareNodes } = cluster;
   const nodes = clusterNodes(state, name);
   const all = poolServersOf(state, name);
@@ -135,26 +137,27 @@ function balance(cluster: ClusterConfig, pool: Pool, world: World): readonly Cho
   const reason = `the pool has ${have} of ${counted(wanted, "required node")}`;
   if (have < wanted) {
     const isSpare = have - spare >= minActiveNodes;
-    const agentId = mayStart(name, world) ? chooseAgent(name, pool, world) : null;
+    const agentId = mayStart(name, input) ? chooseAgent(name, pool, input) : null;
     if (agentId === null) return [];
     const besides = all.map(({ id }) => id);
     const server = { cluster: name, command: pool.start, agentId, isSpare, reason, besides };
-    // One after the other in all clusters, so that each sees where the last one went.
+    // One key for all clusters serializes starts, so that each placement sees the previous one.
     return [{ key: "start server", command: { type: "startServer", ...server } }];
   }
-  const isReserveShort = have - spare > minActiveNodes && spare < minSpareNodes;
-  if (have === wanted && !isReserveShort) return [];
-  if (![...nodes, ...all].every(({ sinceMs }) => nowMs - sinceMs > CALM_MS)) return [];
-  // Those who follow a primary need it.
-  const free = servers.filter(({ node }) => node?.role !== "primary" || !isReplicated(nodes));
-  const isActive = ({ node }: (typeof free)[number]): boolean => node?.overlay === null;
+  const lacksSpares = have - spare > minActiveNodes && spare < minSpareNodes;
+  if (have === wanted && !lacksSpares) return [];
+  if (![...nodes, ...all].every(({ sinceMs }) => nowMs - sinceMs > STABLE_MS)) return [];
+  // Never stop a primary that has replicas.
+  const removable = servers.filter(({ node }) => node?.role !== "primary" || !isReplicated(nodes));
+  const isActive = ({ node }: (typeof removable)[number]): boolean => node?.overlay === null;
   const key = `pool ${name}`;
   if (have > wanted) {
-    const last = (have - spare > minActiveNodes ? free.findLast(isActive) : undefined) ?? free.at(-1);
+    const last =
+      (have - spare > minActiveNodes ? removable.findLast(isActive) : undefined) ?? removable.at(-1);
     if (last === undefined) return [];
     return [{ key, command: { type: "stopServer", id: last.server.id, reason, isFailure: false } }];
   }
-  const addr = free.findLast(isActive)?.server.addr;
+  const addr = removable.findLast(isActive)?.server.addr;
   if (addr === undefined) return [];
   const overlay = {
     kind: "spare",
@@ -168,8 +171,8 @@ function isReplicated(nodes: readonly NodeRecord[]): boolean {
   return nodes.some(({ role }) => role === "replica");
 }
 
-function mayStart(cluster: string, world: World): boolean {
-  const { state, nowMs } = world;
+function mayStart(cluster: string, input: PoolInput): boolean {
+  const { state, nowMs } = input;
   const starting = poolServersOf(state, cluster).filter(({ phase }) => phase === "starting");
   const failures = failedServersOf(state, cluster);
   const last = failures.at(-1);
@@ -177,9 +180,9 @@ function mayStart(cluster: string, world: World): boolean {
   return starting.length < STARTING_MAX && (last === undefined || nowMs >= last.sinceMs + pauseMs);
 }
 
-/** Who has room: first where nothing failed lately, then where, and in whose zone, fewest of them run. */
-function chooseAgent(cluster: string, pool: Pool, world: World): string | null {
-  const { state, agents } = world;
+/** Among agents with capacity, prefers the fewest recent failures, then the fewest servers, then the emptiest zone. */
+function chooseAgent(cluster: string, pool: Pool, input: PoolInput): string | null {
+  const { state, agents } = input;
   const servers = poolServersOf(state, cluster);
   const failures = failedServersOf(state, cluster);
   const starting = [...state.poolServers.values()].filter(({ phase }) => phase === "starting");

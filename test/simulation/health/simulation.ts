@@ -171,7 +171,7 @@ export class HealthSimulation {
     this.#agents.set(id, { observer, isConnected: true, delayMs: 1 });
     observer.assign(this.services.filter((service) => this.agentOf(service) === id));
     const boot = `boot${++this.#boots}`;
-    this.#input(() => this.#decider.observerFound(id, boot, this.#nowMs));
+    this.#input(() => this.#decider.observerConnected(id, boot, this.#nowMs));
     this.#assign();
   }
 
@@ -180,7 +180,7 @@ export class HealthSimulation {
     if (agent === undefined) return;
     agent.observer.stop();
     agent.isConnected = false;
-    this.#input(() => this.#decider.observerLost(id, this.#nowMs));
+    this.#input(() => this.#decider.observerDisconnected(id, this.#nowMs));
     this.#assign();
   }
 
@@ -232,7 +232,7 @@ export class HealthSimulation {
   }
 
   holdOf(service: SimulatedService): string {
-    return this.#decider.judgement(service.node, this.#now())?.hold ?? "";
+    return this.#decider.evaluate(service.node, this.#now())?.hold ?? "";
   }
 
   get #nowMs(): number {
@@ -281,7 +281,7 @@ export class HealthSimulation {
       const service = this.services.find((each) => nodeKey(each.node) === nodeKey(node.node));
       if (service !== undefined) this.#coordinatorObserver.probe(service, durationMs);
     }
-    if (step.cut !== null) this.#propose(step.cut);
+    if (step.decision !== null) this.#propose(step.decision);
     this.#scheduleTick(step.nextTickAtMs);
   }
 
