@@ -4,7 +4,7 @@ import type { NodeState } from "../../common/model/node.js";
 import { isForeignNode } from "../state/failover/failovers.js";
 import { allows } from "../state/features.js";
 import type { NodeRecord } from "../state/model.js";
-import type { NodeStateChange } from "./cut-queue.js";
+import type { NodeStateChange } from "./decision-queue.js";
 import { chooseNodeIp, roleOf } from "./evidence.js";
 import type { Evaluated } from "./node-evaluator.js";
 import { SILENCE_MS } from "./tally.js";

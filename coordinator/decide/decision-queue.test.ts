@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { BATCHING, decisionDueAtMs } from "./cut-queue.js";
-import type { BatchState } from "./cut-queue.js";
+import { BATCHING, decisionDueAtMs } from "./decision-queue.js";
+import type { BatchState } from "./decision-queue.js";
 
 const ALONE: BatchState = {
   firstAtMs: 0,
