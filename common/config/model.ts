@@ -25,7 +25,7 @@ export type ClusterConfig = {
   readonly name: string;
   readonly type: ClusterType;
   readonly nodes: readonly NodeConfig[];
-  /** Ids of the agents that may register nodes; `*` is a wildcard. If absent, see `may-declare.ts`. */
+  /** Ids of the agents that may register nodes; `*` is a wildcard. If absent, see `declaration-rules.ts`. */
   readonly agents?: readonly string[];
   readonly checks: readonly CheckConfig[];
   readonly triggers: readonly TriggerConfig[];
