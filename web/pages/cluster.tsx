@@ -105,10 +105,10 @@ function Row({
       <span class="quiet">{labelAge(node.value, nowMs.value)}</span>
       <span class="quiet cause">{detail}</span>
       {isWide && (
-        <Strip lane={{ spans: spansOf(node.value), cuts: [], isHead: false }} scale={LAST_DAY} width={240} />
+        <Strip lane={{ spans: spansOf(node.value), marks: [], isHead: false }} scale={LAST_DAY} width={240} />
       )}
       {!isWide && (
-        <Strip lane={{ spans: spansOf(node.value), cuts: [], isHead: false }} scale={LAST_HOUR} width={80} />
+        <Strip lane={{ spans: spansOf(node.value), marks: [], isHead: false }} scale={LAST_HOUR} width={80} />
       )}
     </li>
   );

@@ -83,7 +83,7 @@ export function NodePage({ cluster, addr, cut: wantedIndex }: NodeRoute) {
             note: currentState(node) === "calm" ? "" : nodeLabel(node),
             name: <code>{addr}</code>,
             spans: spansOf(node),
-            cuts: decisionsOf(nodeHistory(node)).map(({ at, cutIndex }) => ({
+            marks: decisionsOf(nodeHistory(node)).map(({ at, cutIndex }) => ({
               index: cutIndex,
               atMs: Date.parse(at),
               href: `${pathTo(node)}?cut=${cutIndex}`,

@@ -92,7 +92,7 @@ function lanesOf({ name: cluster }: ClusterJson): readonly TimelineLane[] {
     key: keyOf(node),
     isHead: false,
     spans: spansOf(node),
-    cuts: latestDecision(node),
+    marks: latestDecision(node),
     name: (
       <a href={pathTo(node)}>
         <code>{node.addr}</code>
@@ -105,7 +105,7 @@ function lanesOf({ name: cluster }: ClusterJson): readonly TimelineLane[] {
     {
       key: cluster,
       isHead: true,
-      cuts: mergeDecisions(nodeLanes),
+      marks: mergeDecisions(nodeLanes),
       name: (
         <a href={pathTo({ cluster })}>
           <b>{cluster}</b>
@@ -127,7 +127,7 @@ function lanesOf({ name: cluster }: ClusterJson): readonly TimelineLane[] {
           {
             key: `${cluster} rest`,
             isHead: false,
-            cuts: [],
+            marks: [],
             note: "",
             name: `${rest.length} more`,
             spans: mergeLanes(rest, worstStateOf),
@@ -173,6 +173,6 @@ function latestDecision(node: NodeJson): readonly DecisionMark[] {
 
 /** The decisions of all lanes, oldest first. A decision that changed several nodes appears once. */
 function mergeDecisions(lanes: readonly TimelineLane[]): readonly DecisionMark[] {
-  const byIndex = new Map(lanes.flatMap(({ cuts }) => cuts.map((mark) => [mark.index, mark] as const)));
+  const byIndex = new Map(lanes.flatMap(({ marks }) => marks.map((mark) => [mark.index, mark] as const)));
   return [...byIndex.values()].sort((left, right) => left.index - right.index);
 }

@@ -17,7 +17,7 @@ export type TimelineLane = {
   /** True for a cluster's summary lane, which is emphasized and carries the decision labels. */
   readonly isHead: boolean;
   readonly spans: readonly Span[];
-  readonly cuts: readonly DecisionMark[];
+  readonly marks: readonly DecisionMark[];
 };
 
 const HEIGHT = 28;
@@ -68,11 +68,11 @@ export function Timeline({ lanes }: { readonly lanes: readonly TimelineLane[] })
 
 /** The SVG chart of one lane. */
 export function Strip({
-  lane: { spans, cuts: marks, isHead },
+  lane: { spans, marks, isHead },
   scale,
   width,
 }: {
-  readonly lane: Pick<TimelineLane, "spans" | "cuts" | "isHead">;
+  readonly lane: Pick<TimelineLane, "spans" | "marks" | "isHead">;
   readonly scale: Scale;
   readonly width: number;
 }) {
