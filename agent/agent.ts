@@ -19,7 +19,7 @@ import { agentIdentity, buildHello } from "./identity.js";
 import { LocalProxies } from "./proxies/local-proxies.js";
 import { localVerdictOf } from "./proxies/local-verdict.js";
 import type { LocalVerdict } from "./proxies/local-verdict.js";
-import type { AgentDependencies } from "./dependencies.js";
+import type { AgentDeps } from "./dependencies.js";
 import { HostServers } from "./servers/host-servers.js";
 import { PoolServers } from "./servers/pool-servers.js";
 import { StateSaver } from "./state-saver.js";
@@ -36,7 +36,7 @@ const ADDRESSES_EVERY_MS = 5_000;
 /** Connects the agent's components to each other and to the coordinators' streams. `run-agent.ts` starts it. */
 export class Agent {
   readonly services: KnownServices;
-  readonly #options: AgentDependencies;
+  readonly #options: AgentDeps;
   readonly #identity;
   readonly #startedMs: number;
   readonly #saver: StateSaver;
@@ -54,12 +54,7 @@ export class Agent {
   /** The nodes that this agent checks. */
   #nodes: readonly ScheduledNode[];
 
-  constructor(
-    options: AgentDependencies,
-    store: StateStore,
-    state: AgentState,
-    services: StoredServices | null,
-  ) {
+  constructor(options: AgentDeps, store: StateStore, state: AgentState, services: StoredServices | null) {
     const { config, clock, random, logger, connect } = options;
     const broadcast = (send: (session: StreamSession) => void): void => {
       for (const { session } of this.#coordinators.streams()) if (session !== null) send(session);
@@ -227,7 +222,7 @@ export class Agent {
           selfDoubt: this.#schedule.selfDoubt(),
           fileTrouble: this.#options.fileTrouble?.() ?? null,
           proxies: this.#proxies.health,
-          poolWords: this.#pool.reports(),
+          poolReports: this.#pool.reports(),
         };
       },
       latest: () => this.#schedule.latest(),
@@ -265,10 +260,7 @@ export class Agent {
     return this.#nodes.find(({ node }) => nodeKey(node) === key) ?? null;
   }
 
-  /**
-   * Polls the host's addresses. A stream over another interface or a local socket survives an address change, so no
-   * reconnect would report it.
-   */
+  /** Polls the addresses, because a stream over another interface or a local socket survives their change. */
   async #watchAddresses(signal: AbortSignal): Promise<void> {
     while (!signal.aborted) {
       await this.#options.clock.sleep(ADDRESSES_EVERY_MS, signal);
@@ -314,7 +306,9 @@ export class Agent {
 
   #assign(): void {
     const merged = mergeAssignments(
-      this.#coordinators.streams().map((stream) => ({ isConnected: stream.isConnected, held: stream.held })),
+      this.#coordinators
+        .streams()
+        .map((stream) => ({ isConnected: stream.isConnected, assignment: stream.assignment })),
     );
     // The saved assignment applies until a coordinator sends one.
     if (merged === null || isSameAssignment(this.#nodes, merged)) return;

@@ -9,7 +9,7 @@ import type { Random } from "../common/async/random.js";
 import type { ConnectStream } from "./stream/stream.js";
 
 /** The dependencies of an agent. `main.ts` supplies the real ones; a test can supply its own. */
-export type AgentDependencies = {
+export type AgentDeps = {
   readonly config: AgentConfig;
   readonly clock: Clock;
   readonly random: Random;

@@ -3,16 +3,13 @@ import { createHealthCheck } from "../checks/registry.js";
 import { createSchedule } from "../checks/schedule/scheduler.js";
 import { openTlsSource } from "../common/tls/source.js";
 import { runCertificateRenewal } from "./join/certificate-renewal.js";
-import type { AgentDependencies, RunningAgent } from "./dependencies.js";
+import type { AgentDeps, RunningAgent } from "./dependencies.js";
 import { runAgentWith } from "./run-agent.js";
 import { connectGrpc } from "./stream/stream.js";
 
 /** A test may override the schedule, the appliers and the connection. */
-export type AgentOptions = Omit<
-  AgentDependencies,
-  "createSchedule" | "createApplier" | "connect" | "onStarted"
-> &
-  Partial<Pick<AgentDependencies, "createSchedule" | "createApplier" | "connect">> & {
+export type AgentOptions = Omit<AgentDeps, "createSchedule" | "createApplier" | "connect" | "onStarted"> &
+  Partial<Pick<AgentDeps, "createSchedule" | "createApplier" | "connect">> & {
     readonly onStarted?: (agent: RunningAgentProgram) => void;
   };
 

@@ -2,7 +2,7 @@ import { ClusterduckError } from "../common/errors.js";
 import { serveAgentCheck } from "./proxies/agent-check.js";
 import { Agent } from "./agent.js";
 import { serveDiscovery } from "./discovery/serve.js";
-import type { AgentDependencies } from "./dependencies.js";
+import type { AgentDeps } from "./dependencies.js";
 import { StateStore } from "./state-store.js";
 import { serveStatus } from "./status.js";
 
@@ -11,7 +11,7 @@ import { serveStatus } from "./status.js";
  * assignment, so a restart needs no coordinator. No coordinator can make it exit.
  * @throws ClusterduckError when its configuration, its state directory or a listener prevents the start.
  */
-export async function runAgentWith(dependencies: AgentDependencies): Promise<void> {
+export async function runAgentWith(dependencies: AgentDeps): Promise<void> {
   const { config, clock, random, logger } = dependencies;
   if (config.coordinators.length === 0) {
     throw new ClusterduckError("CONFIG_INVALID", "Cannot start the agent: agent.coordinators is empty", {

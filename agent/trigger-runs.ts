@@ -37,7 +37,7 @@ type TriggerRunsOptions = {
   /** Runs the commands. Default: a `RunKeeper`, which starts real processes. */
   readonly keeping?: Pick<RunKeeper, "run" | "inherited" | "forget" | "leave">;
   /** Records which runs were started. Default: a file in `dir`. */
-  readonly begun?: DurableText;
+  readonly startedRuns?: DurableText;
 };
 
 /** The latest run of one trigger. `start` and `boot` are stored. */
@@ -72,7 +72,7 @@ export class TriggerRuns {
   constructor(options: TriggerRunsOptions) {
     this.#options = options;
     this.#keeper = options.keeping ?? new RunKeeper(options);
-    this.#startedRuns = options.begun ?? durableTextIn(options.dir);
+    this.#startedRuns = options.startedRuns ?? durableTextIn(options.dir);
   }
 
   /** Must be called before the first order is handled. */

@@ -18,17 +18,17 @@ const WAIT_MAX_MS = 600_000;
 /** The version of the cluster's node list. A client passes it back as `index` to wait for a change. */
 const INDEX_HEADER = "clusterduck-index";
 
-type HttpDependencies = { readonly services: KnownServices; readonly clock: Clock };
+type Deps = { readonly services: KnownServices; readonly clock: Clock };
 type JsonResponse = { readonly status: number; readonly body: unknown; readonly index?: number };
 
 /** Serves the agent's discovery API (`docs/reference/http-api.md`). @throws Error if the port cannot be bound. */
 export async function serveDiscoveryHttp(
   { host, port }: ListenConfig,
-  dependencies: HttpDependencies,
+  deps: Deps,
 ): Promise<{ close(): Promise<void> }> {
   const server = createServer((request, response) => {
     if (!admitPipelined(request, response)) return;
-    void handleRequest(request, dependencies).then((result) => {
+    void handleRequest(request, deps).then((result) => {
       if (result !== null) send(response, result);
     });
   });
@@ -48,7 +48,7 @@ export async function serveDiscoveryHttp(
 /** Returns null if the client has disconnected. */
 async function handleRequest(
   request: IncomingMessage,
-  { services, clock }: HttpDependencies,
+  { services, clock }: Deps,
 ): Promise<JsonResponse | null> {
   const { host = "" } = request.headers;
   if (!isRebindSafeHost(host))
@@ -101,15 +101,11 @@ function parseNodesQuery(query: URLSearchParams): NodesQuery {
   const role = query.get("role");
   const index = query.get("index");
   if (scope !== "rotation")
-    throw invalidParameter(
-      "in",
-      scope,
-      "An agent lists only nodes in rotation; query a coordinator for all nodes",
-    );
+    throw badParam("in", scope, "An agent lists only nodes in rotation; query a coordinator for all nodes");
   if (role !== null && role !== "primary" && role !== "replica")
-    throw invalidParameter("role", role, "Use primary or replica");
+    throw badParam("role", role, "Use primary or replica");
   if (index !== null && !/^\d{1,16}$/.test(index))
-    throw invalidParameter("index", index, `Use the ${INDEX_HEADER} header of a previous response`);
+    throw badParam("index", index, `Use the ${INDEX_HEADER} header of a previous response`);
   return {
     role,
     index: Number(index ?? 0),
@@ -120,12 +116,7 @@ function parseNodesQuery(query: URLSearchParams): NodesQuery {
 /** Resolves when the cluster's nodes change, the wait times out, or the client disconnects. */
 function waitForChange(
   cluster: string,
-  {
-    services,
-    clock,
-    waitMs,
-    socket,
-  }: HttpDependencies & { readonly waitMs: number; readonly socket: Socket },
+  { services, clock, waitMs, socket }: Deps & { readonly waitMs: number; readonly socket: Socket },
 ): Promise<void> {
   const before = services.indexOf(cluster);
   return new Promise((resolve) => {
@@ -175,6 +166,6 @@ function problem(status: number, detail: string, hint: string): JsonResponse {
   return { status, body: { type: "about:blank", status, detail, hint } };
 }
 
-function invalidParameter(name: string, value: string, hint: string): ClusterduckError {
+function badParam(name: string, value: string, hint: string): ClusterduckError {
   return new ClusterduckError("INVALID_ARGUMENT", `Invalid ${name} ${JSON.stringify(value)}`, { hint });
 }

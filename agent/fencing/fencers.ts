@@ -33,7 +33,7 @@ const EPOCH_MAX_MS = 2 ** 40;
 const FORMER_SERVERS_MAX = 100;
 const PEER_TIMEOUT_MS = 2_000;
 
-type RunningFencer = {
+type FencerEntry = {
   readonly node: ScheduledNode;
   readonly fencer: Fencer;
   readonly stopping: AbortController;
@@ -42,7 +42,7 @@ type RunningFencer = {
 /** Runs one `Fencer` for each local Redis of a cluster with automatic failover, and renews their leases. */
 export class Fencers {
   readonly #options: FencersOptions;
-  readonly #entries = new Map<NodeKey, RunningFencer>();
+  readonly #entries = new Map<NodeKey, FencerEntry>();
   readonly #memories: Map<NodeKey, FencingMemory>;
   /** A random origin for request times, so that a late response to the agent's previous process is not accepted. */
   readonly #epochMs: number;
@@ -111,7 +111,7 @@ export class Fencers {
     for (const { stopping } of this.#entries.values()) stopping.abort();
   }
 
-  #start(key: NodeKey, node: ScheduledNode): RunningFencer {
+  #start(key: NodeKey, node: ScheduledNode): FencerEntry {
     const { clock, logger, requestLeases, connect, findProcess } = this.#options;
     const { addr } = node.node;
     const { checks } = node;

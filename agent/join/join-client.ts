@@ -60,8 +60,7 @@ export async function hasJoined({ addresses, agentId, files, clock }: AgentJoinO
 }
 
 /**
- * Creates a certificate, registers it with the coordinators, and saves it with the CA certificates. Returns the
- * addresses of all coordinators.
+ * Registers a new certificate and saves it with the CA certificates. Returns all coordinator addresses.
  * @throws ClusterduckError UNREACHABLE, UNAUTHENTICATED for another installation, or the coordinator's error.
  */
 export async function requestAgentJoin(options: AgentJoinOptions, token: string): Promise<readonly string[]> {

@@ -53,7 +53,7 @@ export function addJoinCommand({ program, io, withCommonFlags, launch }: DaemonC
       const nodes = await Promise.all((flags.node ?? []).map((node) => nodeOf(node, addresses[0] ?? "")));
       const joined = {
         id: agentId,
-        coordinators: mergeAddresses(addresses, coordinators),
+        coordinators: unionOf(addresses, coordinators),
         tls: files,
         nodes,
       };
@@ -93,7 +93,7 @@ async function joinWithToken(
 }
 
 /** The addresses given on the command line come first, because they are known to work. */
-function mergeAddresses(given: readonly string[], reported: readonly string[]): readonly string[] {
+function unionOf(given: readonly string[], reported: readonly string[]): readonly string[] {
   const isDefault = reported.length === 1 && reported[0] === CONFIG_DEFAULTS.agent.coordinators[0];
   return [...new Set([...given, ...(isDefault ? [] : reported)])];
 }

@@ -63,10 +63,7 @@ export async function serveAgentCheck(
   };
 }
 
-/**
- * Never returns "ready", "drain", "maint" or a weight, which would undo what the coordinators or an operator set. An
- * empty line leaves the server unchanged.
- */
+/** Never "ready", "drain", "maint" or a weight: they would undo what the coordinators or an operator set. */
 function formatResponse(verdict: LocalVerdict): string {
   switch (verdict.kind) {
     case "up":

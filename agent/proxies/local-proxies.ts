@@ -13,7 +13,6 @@ const DRIFT_EVERY_MS = 10_000;
 type LocalProxiesOptions = Omit<DispatcherOptions, "proxies"> & {
   readonly clock: Clock;
   readonly createApplier: ApplierFactory;
-  /** The interval of the drift check. Milliseconds. */
   readonly observeEveryMs?: number;
 };
 

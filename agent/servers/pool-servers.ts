@@ -56,8 +56,7 @@ export class PoolServers {
 
   /**
    * Adopts the servers that the previous agent left running.
-   * @throws ClusterduckError CONFLICT if that agent had another ID: this one gets no orders for them and would stop
-   * them.
+   * @throws ClusterduckError CONFLICT if it had another ID: this agent has no orders for them and would stop them.
    */
   start(): void {
     for (const note of this.#notes.all()) {

@@ -50,9 +50,9 @@ test("a delta against another revision is not applied", () => {
 
 test("the newest revision of a node wins, and disconnected coordinators are ignored", () => {
   const merged = mergeAssignments([
-    { isConnected: true, held: assignmentOf(7, "a:1", "b:1") },
-    { isConnected: true, held: assignmentOf(9, "a:1") },
-    { isConnected: false, held: assignmentOf(3, "gone:1") },
+    { isConnected: true, assignment: assignmentOf(7, "a:1", "b:1") },
+    { isConnected: true, assignment: assignmentOf(9, "a:1") },
+    { isConnected: false, assignment: assignmentOf(3, "gone:1") },
   ]);
 
   assert.deepEqual(
@@ -65,7 +65,7 @@ test("the newest revision of a node wins, and disconnected coordinators are igno
 });
 
 test("the last assignments apply while all coordinators are disconnected, and no assignment merges to null", () => {
-  assert.equal(mergeAssignments([{ isConnected: false, held: assignmentOf(3, "a:1") }])?.length, 1);
-  assert.equal(mergeAssignments([{ isConnected: true, held: NO_ASSIGNMENT }]), null);
-  assert.deepEqual(mergeAssignments([{ isConnected: true, held: assignmentOf(4) }]), []);
+  assert.equal(mergeAssignments([{ isConnected: false, assignment: assignmentOf(3, "a:1") }])?.length, 1);
+  assert.equal(mergeAssignments([{ isConnected: true, assignment: NO_ASSIGNMENT }]), null);
+  assert.deepEqual(mergeAssignments([{ isConnected: true, assignment: assignmentOf(4) }]), []);
 });

@@ -26,22 +26,24 @@ export function applyAssignment(assignment: ReceivedAssignment, wire: Assignment
   return { revision, nodes };
 }
 
-export type CoordinatorAssignment = { readonly isConnected: boolean; readonly held: ReceivedAssignment };
+export type CoordinatorAssignment = {
+  readonly isConnected: boolean;
+  readonly assignment: ReceivedAssignment;
+};
 
 /**
- * The union of all coordinators' assignments; for each node the newest revision wins. Disconnected coordinators count
- * only if no connected one has sent an assignment, or their nodes would be checked forever. Null if no coordinator has
- * sent one.
+ * The union of all assignments, or null if none was received. For each node the newest revision wins. Those of
+ * disconnected coordinators count only if there are no others, or their nodes would be checked forever.
  */
 export function mergeAssignments(
   assignments: readonly CoordinatorAssignment[],
 ): readonly ScheduledNode[] | null {
-  const received = assignments.filter(({ held: assignment }) => assignment.revision > 0);
+  const received = assignments.filter(({ assignment }) => assignment.revision > 0);
   const connected = received.filter(({ isConnected }) => isConnected);
   const counted = connected.length > 0 ? connected : received;
   if (counted.length === 0) return null;
-  const byRevision = [...counted].sort((one, other) => one.held.revision - other.held.revision);
-  return [...new Map(byRevision.flatMap(({ held: assignment }) => [...assignment.nodes])).values()];
+  const byRevision = [...counted].sort((one, other) => one.assignment.revision - other.assignment.revision);
+  return [...new Map(byRevision.flatMap(({ assignment }) => [...assignment.nodes])).values()];
 }
 
 /** Compares by identity: an incremental assignment keeps the objects of unchanged nodes. */

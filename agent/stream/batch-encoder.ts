@@ -50,7 +50,7 @@ export class BatchEncoder {
         continue;
       }
       slot.sequence = batch.sequence;
-      // A doubt report is sent once and does not replace the report that repeats refer to.
+      // An overdue reply (`isDoubt`) is sent once and does not replace the report that repeats refer to.
       if (!report.isDoubt) slot.report = report;
       observations.push({
         ...encodeObservationReport(report, nowMs),

@@ -24,10 +24,7 @@ type StreamEntry = {
   running: Promise<void>;
 };
 
-/**
- * Keeps a stream to every configured coordinator and to every member that those report, so that one configured address
- * is enough to discover all coordinators.
- */
+/** Keeps a stream to each configured coordinator and each member they report, so one address finds them all. */
 export class CoordinatorStreams {
   readonly #options: CoordinatorStreamsOptions;
   /** By address. */
@@ -64,7 +61,6 @@ export class CoordinatorStreams {
     for (const address of addresses) if (!this.#entries.has(address)) this.#add(address, false);
   }
 
-  /** Replaces the configured addresses. */
   configure(addresses: readonly string[]): void {
     for (const [address, entry] of this.#entries) {
       if (entry.isConfigured && !addresses.includes(address))

@@ -46,10 +46,9 @@ export type StreamSessionOptions = {
     readonly checks: number;
     readonly latenessP99Ms: number;
     readonly fileTrouble: FileTrouble | null;
-    /** By load balancer. */
     readonly proxies: ReadonlyMap<string, ProxyHealth>;
     /** Null until a coordinator has sent pool orders. */
-    readonly poolWords: ReadonlyMap<string, PoolServerReport> | null;
+    readonly poolReports: ReadonlyMap<string, PoolServerReport> | null;
   };
   /** Called at send time, because the lease counts from then. Returns null if no lease is needed. */
   readonly leaseRequest: () => MessageInitShape<typeof LeaseRequestSchema> | null;
@@ -201,7 +200,7 @@ export class StreamSession {
   }
 
   #heartbeat(): AgentRequest {
-    const { selfDoubt, checks, latenessP99Ms, fileTrouble, proxies, poolWords } = this.#options.heartbeat();
+    const { selfDoubt, checks, latenessP99Ms, fileTrouble, proxies, poolReports } = this.#options.heartbeat();
     const nowMs = this.#options.clock.monotonicMs();
     this.#heartbeats += 1;
     return {
@@ -217,7 +216,7 @@ export class StreamSession {
           checkLatenessP99Ms: latenessP99Ms,
           proxies: [...proxies].map(([balancer, health]) => proxyHealthToWire(balancer, health, nowMs)),
           ...encodeFileTrouble(fileTrouble, nowMs),
-          ...(poolWords === null ? {} : { poolWords: encodePoolReports(poolWords) }),
+          ...(poolReports === null ? {} : { poolWords: encodePoolReports(poolReports) }),
         },
       },
     };

@@ -62,9 +62,7 @@ export function connectGrpc(tls: TlsSource | null): ConnectStream {
 export const STREAM_LIMITS = {
   /** An assignment of 10,000 nodes has about 5 MB. */
   messageBytesMax: 64 * 1024 * 1024,
-  /**
-   * Thousands of agents queue at a restarted coordinator. With a short timeout, all would give up before their turn.
-   */
+  /** Long, because thousands of agents queue at a restarted coordinator and must not give up before their turn. */
   handshakeMs: 20_000,
 };
 
@@ -134,7 +132,7 @@ export class CoordinatorStream {
   #unsent: readonly ApplyOutcome[] = [];
   /** Aborted to reconnect immediately: it ends the backoff, or supersedes the current session. */
   #reconnect = new AbortController();
-  held: ReceivedAssignment = NO_ASSIGNMENT;
+  assignment: ReceivedAssignment = NO_ASSIGNMENT;
   /** The services that the coordinator assumes this agent has. Its next message is a delta against them. */
   #services: Services = NO_SERVICES;
 
@@ -176,8 +174,8 @@ export class CoordinatorStream {
       coordinator: this.#coordinatorId,
       state: this.isConnected ? "connected" : this.#isRefused ? "refused" : "connecting",
       error: this.#error,
-      assignmentRevision: this.held.revision,
-      nodes: this.held.nodes.size,
+      assignmentRevision: this.assignment.revision,
+      nodes: this.assignment.nodes.size,
       buffered: this.#buffer.size,
       dropped: this.#buffer.dropped,
     };
@@ -218,7 +216,7 @@ export class CoordinatorStream {
     const session = new StreamSession({
       hello: {
         ...handlers.hello(),
-        assignmentRevision: toUint64(this.held.revision),
+        assignmentRevision: toUint64(this.assignment.revision),
         firstSequence: toUint64(this.#buffer.firstSequence),
         servicesDigest: services === null ? "" : servicesDigest(services),
       },
@@ -325,14 +323,14 @@ export class CoordinatorStream {
   }
 
   #assign(assignment: Assignment): void {
-    const held = applyAssignment(this.held, assignment);
-    if (held === null) {
-      const problem = `The check assignment from ${this.#options.address} is based on revision ${assignment.baseRevision}, but this agent has revision ${this.held.revision}`;
+    const updated = applyAssignment(this.assignment, assignment);
+    if (updated === null) {
+      const problem = `The check assignment from ${this.#options.address} is based on revision ${assignment.baseRevision}, but this agent has revision ${this.assignment.revision}`;
       // The next hello reports revision 0, and the coordinator responds with the full assignment.
-      this.held = NO_ASSIGNMENT;
+      this.assignment = NO_ASSIGNMENT;
       throw new ClusterduckError("UNREACHABLE", problem);
     }
-    this.held = held;
+    this.assignment = updated;
     this.#options.handlers.onAssignment();
   }
 

@@ -122,7 +122,7 @@ function handlersOf({ id, nodes }: FleetAgent): StreamHandlers {
       latenessP99Ms: 0,
       fileTrouble: null,
       proxies: new Map(),
-      poolWords: null,
+      poolReports: null,
     }),
     latest: () => [],
     services: () => services,

@@ -110,10 +110,7 @@ export function postableAlert(
   return { labels, annotations, startsAt: iso(startMs), endsAt: iso(endMs) };
 }
 
-/**
- * `fixed` overrides configured labels. A clashing `identity` label gets a prefix instead, because routes may depend on
- * the configured value.
- */
+/** `fixed` overrides configured labels. A clashing `identity` label is prefixed: routes may use the configured one. */
 function labelsOf(configured: Labels, fixed: Labels, identity: Labels): Labels {
   const renamed = Object.entries(identity).map(
     ([name, value]) => [Object.hasOwn(configured, name) ? `clusterduck_${name}` : name, value] as const,

@@ -13,7 +13,6 @@ export type Notice = {
   /** Full sentences in plain text. */
   readonly text: string;
   readonly cluster: string;
-  /** Unix milliseconds. */
   readonly atMs: number;
   /** Null if the event is not about an incident. */
   readonly incident: IncidentReport | null;
@@ -21,7 +20,6 @@ export type Notice = {
   readonly failover?: FailoverReport;
   /** Set when the notice reports that certificates of nodes expire, or were renewed. */
   readonly certificate?: CertificateReport;
-  /** Whether this is a test notification. */
   readonly isTest: boolean;
   /** Groups all notifications about one incident. Unique across installations. */
   readonly thread: string;
@@ -85,7 +83,7 @@ function contentOf(event: ActionEvent): Omit<Notice, "event" | "addrs"> {
   if (incident === undefined || event.test !== undefined) {
     const thread = `clusterduck-${cluster}-${event.run}-${atMs}`;
     return {
-      ...describeEvent(event),
+      ...textOf(event),
       cluster,
       atMs,
       incident: null,
@@ -104,7 +102,7 @@ function titleSuffix({ lostBytes, backups }: FailoverReport): string {
   return backups.length > 0 ? " (a dataset was backed up)" : "";
 }
 
-function describeEvent(event: ActionEvent): Pick<Notice, "title" | "text"> {
+function textOf(event: ActionEvent): Pick<Notice, "title" | "text"> {
   const { type, cluster, activeAddrs, allAddrs, node, test } = event;
   if (test !== undefined) return { title: `${cluster}: test notification`, text: `${test}.` };
   if (node !== null && type === "primary") {

@@ -143,7 +143,7 @@ export class TriggerAgent {
       commands: () => ({ [ALLOWED_COMMAND]: command }),
       onEnded: (end) => this.#onEnded(this, end),
       keeping: this.#host.keeping(process),
-      begun: {
+      startedRuns: {
         read: async () => this.#startedRunsFile,
         write: async (text) => {
           await process.sleep(2);
