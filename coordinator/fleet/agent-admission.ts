@@ -172,10 +172,7 @@ export function assertMayConnect(
   );
 }
 
-/**
- * Refuses an agent of another installation, whose observations and stored state are meaningless or harmful here.
- * @throws ClusterduckError CONFLICT
- */
+/** The state of another installation's agent is invalid here, and may do harm. @throws CONFLICT */
 export function assertSameCluster(
   hello: AgentHello,
   own: { readonly id: string; readonly clusterId: string },

@@ -24,9 +24,7 @@ export type AgentResponse = MessageInitShape<typeof ConnectResponseSchema>;
 /** Limits the queue of an agent that does not read. Older leases have expired anyway. */
 const LEASES_MAX = 16;
 
-/**
- * Builds messages from the coordinator's state at the moment of sending. Each returns null if there is nothing to send.
- */
+/** Builds messages from the current state at the moment of sending. Null means nothing to send. */
 export type MessageSources = Readonly<
   Record<"primaries" | "poolOrders" | "services" | "assignment" | "members", () => AgentResponse | null>
 > & { readonly hasLeader: () => boolean };
@@ -112,25 +110,18 @@ export class AgentConnection {
   }
 }
 
-/**
- * Limit of numbered (cached) observations per stream. It allows several checks on each of 10,000 nodes, at 1–2 kB each.
- */
+/** Cached observations per stream: enough for several checks on 10,000 nodes, at 1–2 kB each. */
 export const OBSERVATION_NUMBERS_MAX = 65_536;
 /** Limit of the cached observations' total size as JSON. */
 const CACHE_MAX_CHARS = 64 * 1024 * 1024;
 
-/**
- * Decodes the observation batches of one stream. For an unchanged result, the agent sends only its number and timings.
- */
+/** Decodes one stream's batches, in which an unchanged result is only a number and timings. */
 export class ObservationReader {
   /** The last full report for each observation number. */
   readonly #cache = new Map<number, ObservationReport>();
   #cacheChars = 0;
 
-  /**
-   * Returns the batch's reports. Those of the same check are in chronological order.
-   * @throws ClusterduckError INVALID_ARGUMENT if the batch violates the protocol.
-   */
+  /** Reports of the same check are returned in order. @throws ClusterduckError INVALID_ARGUMENT */
   read(batch: ObservationBatch, receivedAtMs: number): readonly ObservationReport[] {
     const reports = batch.repeats === undefined ? [] : this.#expandRepeats(batch.repeats, receivedAtMs);
     for (const wire of batch.observations) {

@@ -120,9 +120,7 @@ export class FleetAgent {
     return { reports, missing };
   }
 
-  /**
-   * The acknowledgement also tells the agent that this coordinator is alive. @throws ClusterduckError INVALID_ARGUMENT
-   */
+  /** The acknowledgement proves that this coordinator is alive. @throws the same as `receiveBatch`. */
   receiveHeartbeat(heartbeat: Heartbeat): void {
     this.selfDoubt = {
       level: Math.min(8, heartbeat.selfDoubt),

@@ -34,25 +34,18 @@ export class AssignmentPlan {
   readonly #agents = new Map<string, PlannedAgent>();
   readonly #byHost = new GroupedMap<string, PlannedAgent>();
   readonly #byNetwork = new GroupedMap<string, PlannedAgent>();
-  /**
-   * Agents connected here that the leader has lost. Other agents may take over their nodes, and the log entry does not
-   * name the previous owner.
-   */
+  /** Connected here, but lost by the leader. Others may take over their nodes, and no entry names them. */
   readonly #lostByLeader = new Set<string>();
   /** Nodes that no agent has declared, by host. Null after a change, and rebuilt on demand. */
   #undeclared: Map<string, NodeKey[]> | null = null;
 
-  /**
-   * @param networkIdentity This coordinator's. Loopback and unix addresses in the configuration refer to that network.
-   */
+  /** @param networkIdentity This coordinator's, to which configured loopback and unix addresses refer. */
   constructor(replica: { readonly state: PlanState }, networkIdentity: string) {
     this.#replica = replica;
     this.#networkIdentity = networkIdentity;
   }
 
-  /**
-   * Adds or updates an agent, or removes it if `agent` is null. Returns the agents whose assignment may have changed.
-   */
+  /** Adds, updates or (with null) removes an agent. Returns the agents whose assignment may change. */
   setAgent(id: string, agent: PlannedAgent | null): ReadonlySet<string> {
     const before = this.#agents.get(id) ?? null;
     const nodes = this.#nodesAt(

@@ -70,15 +70,11 @@ export type FleetListener = {
 /** The agents connected to this coordinator. */
 export interface Fleet {
   sessions(): readonly AgentSession[];
-  /**
-   * The ID of the node's local agent, connected or not. Null if it has none, in which case the coordinators check it.
-   */
+  /** The node's local agent, connected or not. Null if it has none, so the coordinators check it. */
   localAgentOf(node: NodeRef): string | null;
   /** Whether this coordinator can use the node's address. False for a loopback or unix address of another host. */
   canReach(node: NodeRef): boolean;
-  /**
-   * Connected agents, other than the local one, that could check the node. In a large fleet, only a few dozen of them.
-   */
+  /** Connected agents that could check the node remotely. A large fleet yields only a few dozen. */
   remoteObserversOf(node: NodeRef): readonly ObserverCandidate[];
   /** Asks an agent to check a node immediately. Does nothing if the agent is not connected. */
   probe(agentId: string, node: ScheduledNode, durationMs: number): void;
@@ -86,17 +82,12 @@ export interface Fleet {
   apply(agentId: string, bundle: Bundle): boolean;
   /** Tells an agent which of its Redis servers may accept writes. Does nothing if it is not connected. */
   lease(agentId: string, lease: LeaseResponse): void;
-  /**
-   * Orders an agent to run a trigger's action. Returns false if it is not connected. The result arrives at
-   * `onRunEnded`.
-   */
+  /** Sends an agent a trigger run. False if it is not connected. The result arrives at `onRunEnded`. */
   run(agentId: string, order: RunOrder): boolean;
   listen(listener: FleetListener): () => void;
 }
 
-/**
- * Limits for one coordinator's agent streams. Change them for fleets of more than a few thousand agents, and in tests.
- */
+/** Limits for the agent streams. Change them for fleets beyond a few thousand agents, and in tests. */
 export type FleetTuning = {
   /** The interval of heartbeats, and so of their acknowledgements, in a small fleet. */
   readonly heartbeatMinMs: number;
@@ -130,10 +121,7 @@ export const FLEET_TUNING: FleetTuning = {
   forgetAfterMs: 3_600_000,
 };
 
-/**
- * The pause between two scans of this many nodes or agents. It grows with the fleet, so that scanning takes a small,
- * constant share of the time.
- */
+/** The pause between scans of this many nodes or agents, which keeps their CPU share small and constant. */
 export function scanPauseMs(records: number): number {
   return Math.floor(records / 20);
 }

@@ -94,29 +94,26 @@ async function start(options: CoordinatorOptions, closers: Closers): Promise<Run
     diskId: membership?.file.diskId ?? "",
   });
   let tier: TierServices | null = null;
-  let served: RunningServers | null = null;
-  const headline = (afterIndex: number): string => served?.headline(afterIndex) ?? "";
-  const supervision = startControlLoops({ options, opened, identity, tier: () => tier, headline }, closers);
+  let servers: RunningServers | null = null;
+  const headline = (afterIndex: number): string => servers?.headline(afterIndex) ?? "";
+  const loops = startControlLoops({ options, opened, identity, tier: () => tier, headline }, closers);
   const fileTroubles = (): ReadonlyMap<string, FileTrouble> => {
     const own = configSync.trouble;
     return new Map([...(own === null ? [] : [[config.id, own] as const]), ...(tier?.fileTroubles() ?? [])]);
   };
   const localProxies = (): ReadonlyMap<string, ReportedProxies> => tier?.localProxies() ?? new Map();
-  served = await startServers(
-    { options, opened, supervision, identity, fileTroubles, localProxies },
-    closers,
-  );
+  servers = await startServers({ options, opened, loops, identity, fileTroubles, localProxies }, closers);
   if (membership !== null) {
     const fileTrouble = (): FileTrouble | null => configSync.trouble;
     tier = await startTierServices(
-      { options, opened, membership, supervision, served, identity, fileTrouble },
+      { options, opened, membership, loops, servers, identity, fileTrouble },
       closers,
     );
     void configSync.applyAtStart(file);
     persistClusterId({ dir: config.dataDir, membership, replica, logger });
   }
-  const agents = () => supervision.fleet.sessions();
-  const nodeCertificates = new NodeCertificateWatch((node) => supervision.decisions.certificatesOf(node));
+  const agents = () => loops.fleet.sessions();
+  const nodeCertificates = new NodeCertificateWatch((node) => loops.decisions.certificatesOf(node));
   closers.add(
     watchConditions({ ...opened, id: config.id, agents, nodeCertificates, logger: logger.child("tier") }),
   );
@@ -128,33 +125,33 @@ async function start(options: CoordinatorOptions, closers: Closers): Promise<Run
     commit: COMMIT,
     ...(clusterId === "" ? {} : { cluster_id: clusterId }),
     ...(membership === null ? {} : { incarnation: membership.file.incarnation }),
-    grpc: served.grpcAddress,
-    http: served.httpAddress,
+    grpc: servers.grpcAddress,
+    http: servers.httpAddress,
     term: log.leadership().term,
     index: replica.state.index,
   });
   return {
     id: config.id,
-    grpcAddress: served.grpcAddress,
-    httpAddress: served.httpAddress,
+    grpcAddress: servers.grpcAddress,
+    httpAddress: servers.httpAddress,
     firstStates: (limitMs) => firstStates(replica, clock, limitMs, stopping.signal),
     reload: async (next, consent) => {
       // If the TLS paths changed, the old files may be gone. The new ones are read at the next start.
       if (isDeepStrictEqual(next.config.coordinator.tls, config.tls)) await tls?.reload();
       const hasChanged = await configSync.apply(next, consent);
-      served.metrics.recordReload(true);
+      servers.metrics.recordReload(true);
       return { hasChanged };
     },
     reloadFailed: (error) => {
       configSync.refused(error);
-      served.metrics.recordReload(false);
+      servers.metrics.recordReload(false);
     },
     stop: async () => {
       logger.info("coordinator.stopping", { id: config.id });
       stopping.abort();
       if (membership !== null) {
         // Record the trigger runs while still the leader, then transfer leadership before anything stops.
-        await supervision.triggers.stop(config.triggerStopTimeoutMs);
+        await loops.triggers.stop(config.triggerStopTimeoutMs);
         await transferLeadership(log, logger);
       }
       await closers.close();
@@ -167,15 +164,15 @@ type TierStartOptions = {
   readonly options: CoordinatorOptions;
   readonly opened: OpenedState;
   readonly membership: NonNullable<OpenedState["membership"]>;
-  readonly supervision: ControlLoops;
-  readonly served: RunningServers;
+  readonly loops: ControlLoops;
+  readonly servers: RunningServers;
   readonly identity: OwnIdentity;
   readonly fileTrouble: () => FileTrouble | null;
 };
 
 /** Starts the services of a tier member and serves them. @throws ClusterduckError LISTEN_FAILED. */
 async function startTierServices(
-  { options, opened, membership, supervision, served, identity, fileTrouble }: TierStartOptions,
+  { options, opened, membership, loops, servers, identity, fileTrouble }: TierStartOptions,
   closers: Closers,
 ): Promise<TierServices> {
   const { logger, file } = options;
@@ -189,16 +186,16 @@ async function startTierServices(
     founders,
     log,
     replica,
-    decisions: supervision.decisions,
-    envoys: supervision.envoys,
-    ledger: served.ledger,
+    decisions: loops.decisions,
+    envoys: loops.envoys,
+    ledger: servers.ledger,
     watch,
-    clients: served.clients,
-    control: served.control,
+    clients: servers.clients,
+    control: servers.control,
     tls,
     caKey,
-    allowances: served.allowances,
-    notes: served.notes,
+    allowances: servers.allowances,
+    notes: servers.notes,
     passphrase,
     fileTrouble,
     replaceDeadAfterMs: raft.replaceDeadAfterMs,

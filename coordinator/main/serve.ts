@@ -68,7 +68,7 @@ export type RunningServers = {
 export type ServerOptions = {
   readonly options: CoordinatorOptions;
   readonly opened: OpenedState;
-  readonly supervision: ControlLoops;
+  readonly loops: ControlLoops;
   /** Receives the advertised addresses once the servers listen. */
   readonly identity: OwnIdentity;
   /** Problems with configuration files. Key: coordinator ID. */
@@ -82,7 +82,7 @@ const MESSAGE_FRAME_BYTES = 64 * 1024;
 
 /** @throws ClusterduckError LISTEN_FAILED. */
 export async function startServers(parts: ServerOptions, closers: Closers): Promise<RunningServers> {
-  const { options, opened, supervision, identity } = parts;
+  const { options, opened, loops, identity } = parts;
   const { logger } = options;
   const { coordinator: config } = options.file.config;
   const { tls, log, replica, watch, clock } = opened;
@@ -100,7 +100,7 @@ export async function startServers(parts: ServerOptions, closers: Closers): Prom
   const ledger = (): readonly BalancerSyncStatus[] => {
     const { isLeader } = log.leadership();
     const viewer = { isLeader, coordinatorId: config.id, nowMs: clock.wallMs() };
-    return withCommittedRecords(supervision.delivery.balancers(), replica.state, viewer);
+    return withCommittedRecords(loops.delivery.balancers(), replica.state, viewer);
   };
   const context = controlContext(parts, sessions, ledger);
   const control = reloadEverywhere(controlService(context), { id: config.id, log, clients });
@@ -131,12 +131,12 @@ export async function startServers(parts: ServerOptions, closers: Closers): Prom
   const streams =
     tls === null
       ? undefined
-      : new StreamWorkers({ ...grpcOptions, tls, clock, wanted, serve: supervision.fleet.serve });
+      : new StreamWorkers({ ...grpcOptions, tls, clock, wanted, serve: loops.fleet.serve });
   closers.add(() => streams?.close());
   const server = await createGrpcServer({
     ...grpcOptions,
     listen: config.grpc,
-    services: [supervision.fleet.service, ...supervision.envoys.services, guarded, joins],
+    services: [loops.fleet.service, ...loops.envoys.services, guarded, joins],
     tls,
     streams,
     hasSocket: true,
@@ -205,7 +205,7 @@ function cachedHeadline(context: ControlContext): RunningServers["headline"] {
 
 /** Starts the Sentinel server. Returns its advertised address, or "" if it is off. */
 async function serveSentinel(
-  { options, opened, supervision, identity }: ServerOptions,
+  { options, opened, loops, identity }: ServerOptions,
   { control, notes }: { readonly control: BoundService; readonly notes: AuditNotes },
   closers: Closers,
 ): Promise<string> {
@@ -215,14 +215,14 @@ async function serveSentinel(
   const { startSentinel } = await import("../../sentinel/server.js");
   const server = await startSentinel({
     config,
-    clusters: supervision.redisClusters.known,
+    clusters: loops.redisClusters.known,
     clock: options.clock,
     tier: () => sentinelTierOf({ self: identity.self(), state: replica.state, log, watch }),
     operations: sentinelOperations({
       state: replica.state,
       control,
       audit: (caller, what, why) => notes.add({ by: byOf(caller), what, why, isRefused: false }),
-      checkNow: (nodes) => supervision.decisions.checkNow(nodes),
+      checkNow: (nodes) => loops.decisions.checkNow(nodes),
     }),
   });
   closers.add(() => server.close());
@@ -239,14 +239,14 @@ async function serveSentinel(
 }
 
 function controlContext(
-  { options, opened, supervision, identity, fileTroubles, localProxies }: ServerOptions,
+  { options, opened, loops, identity, fileTroubles, localProxies }: ServerOptions,
   sessions: Sessions,
   ledger: () => readonly BalancerSyncStatus[],
 ): ControlContext {
   const { id } = options.file.config.coordinator;
   const boot = identifyProcess(process.pid)?.boot ?? "";
   const { tls, log, replica, watch, clock } = opened;
-  const { fleet, declarations, schedule, decisions, delivery, failovers } = supervision;
+  const { fleet, declarations, schedule, decisions, delivery, failovers } = loops;
   return {
     coordinatorId: id,
     version: VERSION,
@@ -267,8 +267,8 @@ function controlContext(
     schedule,
     knowledge: decisions,
     failovers,
-    readiness: supervision.readiness,
-    alerts: supervision.alerts,
+    readiness: loops.readiness,
+    alerts: loops.alerts,
     balancers: {
       reload: (name) => delivery.reload(name),
       balancers: () => withRemoteProxies(ledger(), { id, boot }, localProxies(), clock.monotonicMs()),

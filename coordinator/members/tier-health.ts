@@ -17,10 +17,7 @@ export type MemberHealth = SelfReport & {
   readonly role: MemberStatus["role"];
   readonly address: string;
   readonly isSelf: boolean;
-  /**
-   * `unknown`: this coordinator is a follower and has no contact with the member, or the leader was just lost and the
-   * member has not responded yet.
-   */
+  /** `unknown`: a follower's view of another follower, or no response yet since the leader was lost. */
   readonly state: "answers" | "missing" | "unknown";
   /** How long the member has been silent while messages were expected. Null if unknown. */
   readonly silentMs: number | null;

@@ -123,10 +123,7 @@ export class TierWatch {
     return isPastGrace && isMajorityMissing(this.#electors());
   }
 
-  /**
-   * Unix time of the last contact with a leader that had a quorum, which bounds how stale the state is. Null if there
-   * was none since the start.
-   */
+  /** Unix time of the last contact with a leader that had a quorum (the state's age). Null if never. */
   knownAtMs(): number | null {
     const { clock } = this.#options;
     const agoMs = this.#leaderId === null ? this.#lostContactAgeMs() : this.#contactAgeMs();

@@ -40,9 +40,7 @@ export class HeartbeatFilter {
   }
 }
 
-/**
- * The heartbeat without the fields that always change. Null if it must be forwarded, for example because it is invalid.
- */
+/** The heartbeat without the fields that always change. Null if it must be forwarded, as when invalid. */
 function stableContentOf(request: Uint8Array): string | null {
   if (request.length > HEARTBEAT_BYTES_MAX) return null;
   try {

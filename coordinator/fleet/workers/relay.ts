@@ -14,10 +14,7 @@ import type { FromWorker, ToWorker, WorkerSettings } from "./worker-protocol.js"
 
 /** Repeated heartbeats are collected for this long and sent as one message. */
 const HEARTBEAT_BATCH_MS = 50;
-/**
- * Above this backlog to the coordinator, new streams and long messages are refused. Flow control bounds only each
- * stream.
- */
+/** Above this backlog, new streams and long messages are refused. Flow control is only per stream. */
 const UNSENT_BYTES_MAX = 64 * 1024 * 1024;
 
 /** Runs in a stream worker: handles TLS, HTTP/2 and authentication, and relays the messages to the coordinator. */

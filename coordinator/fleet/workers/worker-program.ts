@@ -1,6 +1,4 @@
-/**
- * Entry point of a stream worker, which holds agent connections and exits with its coordinator. See stream-workers.ts.
- */
+/** A stream worker process, which holds agent connections and exits with its coordinator. */
 import type { Socket } from "node:net";
 import { keepHttp2Handles } from "../../../common/net/http2-handles.js";
 import { StreamRelay } from "./relay.js";

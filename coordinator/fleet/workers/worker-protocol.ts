@@ -1,7 +1,4 @@
-/**
- * The IPC messages between a coordinator and its stream workers. Tuples, because tens of thousands are copied per
- * second.
- */
+/** IPC between a coordinator and its stream workers. Tuples, because tens of thousands pass per second. */
 import type { TlsConfig } from "../../../common/config/model.js";
 import type { ErrorCode } from "../../../common/errors.js";
 import type { CallContext } from "../../../common/grpc/service.js";
