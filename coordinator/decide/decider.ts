@@ -238,7 +238,7 @@ export class Decider {
     const isWanted =
       !isSameChange(change, committedOf(record)) && this.#warmUpHold(record, cluster, change, nowMs) === null;
     this.#queue.setChange(key, this.#isLeader && isWanted ? change : null, nowMs);
-    this.#queue.setSuspect(key, verdict.isAccused && to === record.state && to !== verdict.state, nowMs);
+    this.#queue.setSuspect(key, verdict.isSuspect && to === record.state && to !== verdict.state, nowMs);
 
     this.#tracker.reschedule(tracked, record, verdict, nowMs);
     if (!this.#probes.claim(key, tracked, verdict, nowMs)) return null;

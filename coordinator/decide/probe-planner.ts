@@ -33,7 +33,7 @@ export class ProbePlanner {
   /** Returns whether to start or renew a probe of the node now, and if so records it. */
   claim(key: NodeKey, tracked: TrackedNode, verdict: Verdict, nowMs: number): boolean {
     if (tracked.probedUntilMs - nowMs > RENEW_MS) return false;
-    const isSuspected = verdict.isAccused || nowMs - this.#reports.overdueAtMs(key) < RENEW_MS;
+    const isSuspected = verdict.isSuspect || nowMs - this.#reports.overdueAtMs(key) < RENEW_MS;
     const isGranted = isSuspected || (verdict.isProbeWanted && this.#takeSilentSlot(key, tracked, nowMs));
     if (isGranted) tracked.probedUntilMs = nowMs + PROBE_MS;
     return isGranted;

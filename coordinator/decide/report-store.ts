@@ -76,7 +76,7 @@ export class ReportStore {
     const before = this.#observers.get(observer) ?? UNKNOWN_OBSERVER;
     const isRestarted = before.bootId !== "" && before.bootId !== bootId;
     if (before.isConnected && !isRestarted) return;
-    const overload = isRestarted ? { doubtLevel: 0, doubtCause: "" } : {};
+    const overload = isRestarted ? { overloadLevel: 0, overloadCause: "" } : {};
     this.#observers.set(observer, { ...before, ...overload, bootId, isConnected: true, sinceMs: nowMs });
     if (isRestarted) this.#markUnverified(observer);
   }

@@ -19,7 +19,7 @@ export type Verdict = {
   /** At least one fresh report counted, even if that was not enough to decide. */
   readonly isInformed: boolean;
   /** At least one observer currently reports a failure. */
-  readonly isAccused: boolean;
+  readonly isSuspect: boolean;
   readonly isProbeWanted: boolean;
   /** Results arrive, but every check is inconclusive for every observer. */
   readonly isInconclusive?: boolean;
@@ -41,7 +41,7 @@ const CONCLUSIVELY_DOWN = {
   state: "down",
   isConclusive: true,
   isInformed: true,
-  isAccused: true,
+  isSuspect: true,
   isProbeWanted: false,
 } as const;
 
@@ -70,7 +70,7 @@ export function evaluateNode(evidence: readonly Evidence[], context: VerdictCont
     cause: worst.cause,
     isConclusive: false,
     isInformed,
-    isAccused: evidence.some((each) => each.status === "suspect" || each.status === "failing"),
+    isSuspect: evidence.some((each) => each.status === "suspect" || each.status === "failing"),
     isProbeWanted: verdicts.some((each) => each.isProbeWanted),
     isInconclusive: worst.state === "inconclusive",
   };
@@ -154,7 +154,7 @@ function unchecked(state: NodeState, more: string): Verdict {
     cause: "",
     isConclusive: false,
     isInformed: true,
-    isAccused: false,
+    isSuspect: false,
     isProbeWanted: false,
   };
 }
