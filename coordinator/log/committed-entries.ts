@@ -1,45 +1,44 @@
 import { ClusterduckError } from "../../common/errors.js";
 import type { LogEntry } from "./replicated-log.js";
 
-/** Where committed entries can be read from. */
 export type EntrySource = {
   readonly commitIndex: () => number;
-  /** Index that the first entry there follows. */
+  /** The index just before the first available entry. A snapshot covers everything up to it. */
   readonly baseIndex: () => number;
   readonly entry: (index: number) => LogEntry | undefined;
 };
 
-/** Hands committed entries to readers, each at its own pace. */
+/** Streams committed entries to any number of readers, each at its own pace. */
 export class CommittedEntries {
   readonly #source: EntrySource;
-  readonly #waiting = new Set<() => void>();
+  readonly #waiters = new Set<() => void>();
   #end: { readonly error: ClusterduckError | null } | null = null;
 
   constructor(source: EntrySource) {
     this.#source = source;
   }
 
-  /** Call it when the commit index has grown. */
+  /** Wakes the readers. Call it after the commit index has advanced. */
   advance(): void {
-    const waiting = [...this.#waiting];
-    this.#waiting.clear();
-    for (const wake of waiting) wake();
+    const waiters = [...this.#waiters];
+    this.#waiters.clear();
+    for (const wake of waiters) wake();
   }
 
-  /** Readers end after what is committed: quietly, or with an error. */
+  /** Readers receive the remaining committed entries, and then end or throw `error`. */
   close(error: ClusterduckError | null): void {
     this.#end ??= { error };
     this.advance();
   }
 
-  /** As `ReplicatedLog.entries`. */
+  /** Implements `ReplicatedLog.entries`. */
   async *read(afterIndex: number, signal: AbortSignal): AsyncGenerator<LogEntry> {
     let index = afterIndex;
     const onAbort = (): void => this.advance();
     signal.addEventListener("abort", onAbort);
     try {
       while (!signal.aborted) {
-        if (index < this.#source.baseIndex()) throw replaced(index + 1, this.#source.baseIndex());
+        if (index < this.#source.baseIndex()) throw compactedError(index + 1, this.#source.baseIndex());
         if (index < this.#source.commitIndex()) {
           const entry = this.#source.entry(index + 1);
           if (entry === undefined) throw new Error(`Committed entry ${index + 1} is not in the log`);
@@ -49,7 +48,7 @@ export class CommittedEntries {
           if (this.#end.error !== null) throw this.#end.error;
           return;
         } else {
-          await new Promise<void>((resolve) => this.#waiting.add(resolve));
+          await new Promise<void>((resolve) => this.#waiters.add(resolve));
         }
       }
     } finally {
@@ -58,10 +57,10 @@ export class CommittedEntries {
   }
 }
 
-function replaced(wanted: number, baseIndex: number): ClusterduckError {
+function compactedError(index: number, baseIndex: number): ClusterduckError {
   return new ClusterduckError(
     "CONFLICT",
-    `Cannot read log entry ${wanted}: a snapshot has replaced the entries up to ${baseIndex}`,
+    `Cannot read log entry ${index}: a snapshot has replaced the entries up to ${baseIndex}`,
     { hint: "Load the snapshot, then continue reading from its index" },
   );
 }

@@ -2,10 +2,7 @@ import type { Clock } from "../../common/async/clock.js";
 
 type Waiter = { readonly isTrue: () => boolean; readonly resolve: (isTrue: boolean) => void };
 
-/**
- * What callers wait for of a state that changes turn by turn: whoever changes the state has their conditions looked at,
- * so that nobody asks in a loop.
- */
+/** Lets callers wait for a condition without polling. The owner of the state calls `check` after each change. */
 export class ConditionVariable {
   readonly #clock: Clock;
   #waiters: Waiter[] = [];
@@ -15,7 +12,7 @@ export class ConditionVariable {
     this.#clock = clock;
   }
 
-  /** Resolves with true once `isTrue`, and with false after `timeoutMs` or when nothing changes any more. */
+  /** Resolves with true once `isTrue` holds, or with false after `timeoutMs` or `close`. */
   async until(isTrue: () => boolean, timeoutMs: number): Promise<boolean> {
     if (isTrue()) return true;
     if (this.#isClosed) return false;
@@ -33,12 +30,11 @@ export class ConditionVariable {
     });
   }
 
-  /** Call it when the state may have changed. */
   check(): void {
     for (const waiter of [...this.#waiters]) if (waiter.isTrue()) waiter.resolve(true);
   }
 
-  /** The state does not change any more. */
+  /** Settles all waiters. Call it when the state is final. */
   close(): void {
     this.#isClosed = true;
     for (const waiter of [...this.#waiters]) waiter.resolve(waiter.isTrue());

@@ -3,7 +3,7 @@ import type { Leadership } from "./replicated-log.js";
 
 type Listener = (leadership: Leadership) => void;
 
-/** Those who want to know who leads. What they do, and whether they fail, is none of the log's affairs. */
+/** Notifies subscribers of leadership changes. A listener that throws does not affect the log. */
 export class LeadershipListeners {
   readonly #logger: Logger;
   readonly #listeners = new Set<Listener>();
@@ -12,18 +12,18 @@ export class LeadershipListeners {
     this.#logger = logger;
   }
 
-  /** The returned function unsubscribes. */
+  /** Returns a function that unsubscribes. */
   add(listener: Listener): () => void {
     this.#listeners.add(listener);
     return () => this.#listeners.delete(listener);
   }
 
-  /** Outside of the turn in which leadership changed, so that listeners may use the log. */
+  /** Listeners run in a microtask, after the current Raft step, so they can safely call the log. */
   announce(leadership: Leadership): void {
-    for (const listener of this.#listeners) queueMicrotask(() => this.#tell(listener, leadership));
+    for (const listener of this.#listeners) queueMicrotask(() => this.#notify(listener, leadership));
   }
 
-  #tell(listener: Listener, leadership: Leadership): void {
+  #notify(listener: Listener, leadership: Leadership): void {
     if (!this.#listeners.has(listener)) return;
     try {
       listener(leadership);

@@ -1,12 +1,12 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { ClusterduckError } from "../../common/errors.js";
-import { failed } from "./log-errors.js";
+import { logFailedError } from "./log-errors.js";
 
-test("after a failure of the disk, the error says what helps against that", () => {
+test("the error after a disk failure keeps that failure's code and hint", () => {
   const failure = new ClusterduckError("DISK_FAILED", "Cannot sync the log", { hint: "Look at the disk" });
 
-  const { code, hint, message } = failed("Cannot commit the change", failure);
+  const { code, hint, message } = logFailedError("Cannot commit the change", failure);
 
   assert.deepEqual([code, hint], ["DISK_FAILED", "Look at the disk"]);
   assert.equal(
@@ -15,8 +15,8 @@ test("after a failure of the disk, the error says what helps against that", () =
   );
 });
 
-test("a bug is not taken for a failure of the disk", () => {
-  const { code, hint, cause } = failed("Cannot commit the change", new TypeError("x is undefined"));
+test("a bug is not reported as a disk failure", () => {
+  const { code, hint, cause } = logFailedError("Cannot commit the change", new TypeError("x is undefined"));
 
   assert.equal(code, "COMMAND_FAILED");
   assert.match(hint ?? "", /then restart it/);

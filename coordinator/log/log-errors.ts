@@ -1,14 +1,13 @@
+/** Errors returned by the replicated log. `action` starts the message, as in "Cannot commit the change". */
 import { formatDuration } from "../../common/text/duration.js";
 import { ClusterduckError, messageOf } from "../../common/errors.js";
 
-/** What whoever asks something of the log can be told. `action` begins with a capital: "Cannot commit the change". */
-
-export function stopping(action: string): ClusterduckError {
+export function stoppingError(action: string): ClusterduckError {
   return new ClusterduckError("STOPPING", `${action}: the coordinator is stopping`);
 }
 
-/** Nothing has happened. */
-export function noLeader(action: string, waitedMs: number): ClusterduckError {
+/** The request had no effect. */
+export function noLeaderError(action: string, waitedMs: number): ClusterduckError {
   return new ClusterduckError(
     "NOT_LEADER",
     `${action}: no leader was elected within ${formatDuration(waitedMs)}`,
@@ -18,25 +17,25 @@ export function noLeader(action: string, waitedMs: number): ClusterduckError {
   );
 }
 
-export function outcomeUnknown(action: string, why: string): ClusterduckError {
+export function outcomeUnknownError(action: string, reason: string): ClusterduckError {
   return new ClusterduckError(
     "UNREACHABLE",
-    `${action}: ${why}. The outcome is unknown: it may still take effect`,
+    `${action}: ${reason}. The outcome is unknown: it may still take effect`,
     {
       hint: "Check whether it took effect before you try again",
     },
   );
 }
 
-/** Nothing has happened. */
-export function overloaded(action: string, waiting: string): ClusterduckError {
+/** The request had no effect. */
+export function overloadedError(action: string, waiting: string): ClusterduckError {
   return new ClusterduckError("OVERLOADED", `${action}: ${waiting} are already waiting`, {
     hint: "Try again in a moment. Requests pile up while the coordinators have no quorum",
   });
 }
 
-/** A full disk keeps what it was to write. It may still happen. */
-export function keptUntilThereIsRoom(error: ClusterduckError): ClusterduckError {
+/** For a write that is retried until the disk has space, so the change may still be committed. */
+export function pendingOnFullDiskError(error: ClusterduckError): ClusterduckError {
   const message = `${error.message}. The change is still pending and may take effect when disk space is available`;
   return new ClusterduckError("DISK_FULL", message, {
     cause: error,
@@ -44,8 +43,8 @@ export function keptUntilThereIsRoom(error: ClusterduckError): ClusterduckError 
   });
 }
 
-/** The log has stopped for good: the world let it down, or it has a bug. */
-export function failed(action: string, failure: unknown): ClusterduckError {
+/** The log has stopped permanently, after an I/O failure or a bug. */
+export function logFailedError(action: string, failure: unknown): ClusterduckError {
   const message = `${action}: the replicated log stopped after a failure (${messageOf(failure)})`;
   if (failure instanceof ClusterduckError) {
     const { code, hint } = failure;

@@ -1,55 +1,56 @@
+/** The interface between a coordinator and its replicated log, which is embedded Raft or etcd. */
 import type { Member, MembershipChange } from "./raft/membership.js";
 
 /** One committed entry. Indexes start at 1; 0 is "before all entries". */
 export type LogEntry = {
   readonly index: number;
   readonly term: number;
-  /** A command of the state machine; empty for the entries that the log writes for itself. */
+  /** A state machine command. Empty for the log's internal entries, such as a new leader's no-op. */
   readonly payload: Uint8Array;
 };
 
-/** One entry may not be larger: it is held in memory, sent and written in one piece. */
+/** An entry is held in memory, sent and written as a whole, so its size is limited. */
 export const MAX_ENTRY_BYTES = 16 * 1024 * 1024;
 
 export type LogPosition = { readonly index: number; readonly term: number };
 
-/** Bytes that nobody holds whole: they are made, or read, as they are asked for. Where a piece ends means nothing. */
-export type Pieces = AsyncIterable<Uint8Array> | Iterable<Uint8Array>;
+/** A byte stream that is produced on demand and never held in full. Chunk boundaries have no meaning. */
+export type ByteChunks = AsyncIterable<Uint8Array> | Iterable<Uint8Array>;
 
-export type LogSnapshot = { readonly last: LogPosition; readonly data: Pieces };
+export type LogSnapshot = { readonly last: LogPosition; readonly data: ByteChunks };
 
 export type Leadership = {
-  /** Null while nobody is known to lead. */
+  /** Null if no leader is known. */
   readonly leaderId: string | null;
   readonly term: number;
   readonly isLeader: boolean;
 };
 
-/** What only a person can mend, in words, and how. */
+/** A problem that an operator must fix, with a hint on how. */
 export type MemberProblem = { readonly message: string; readonly hint: string };
 
-/** Why the log of a member that is there does not answer, as that member tells itself. */
+/** A fault that a running member reports about itself, to explain why its log is not responding. */
 export type MemberTrouble = MemberProblem & {
-  /** `disk-full`, `disk-slow`, `etcd-away`, `cannot-commit`, or what a newer program calls it. */
+  /** `disk-full`, `disk-slow`, `disk-low`, `etcd-away`, `cannot-commit`, or a kind from a newer version. */
   readonly kind: string;
   /** Unix milliseconds, by that member's clock. */
   readonly sinceMs: number;
 };
 
-/** A member as this one sees it now. */
+/** The local member's current view of a member. */
 export type MemberStatus = Member & {
   /**
-   * Milliseconds since anything was last heard from it; 0 for this member itself, null: nothing since the start.
-   * With a leader, only the leader hears from all; without one, everybody who is there speaks to everybody.
+   * Time since its last message: 0 for the local member, null if none has arrived since startup. While there is a
+   * leader, only the leader receives messages from all members. During an election, every member does.
    */
   readonly silentMs: number | null;
-  /** For how long no connection to it could be made, milliseconds; left out: there is one, or that is not known. */
+  /** How long connections to it have been failing. Absent if it is connected, or if that is unknown. */
   readonly awayMs?: number;
-  /** The last one that asked this member to lead in its place; left out: it is not. */
+  /** Set on the member that most recently transferred leadership to the local member. */
   readonly hasHandedOver?: true;
-  /** Last entry known to be on its disk; null where this member does not know: only the leader does. */
+  /** The last index known to be on its disk. Null if unknown: only the leader tracks other members. */
   readonly matchIndex: number | null;
-  /** What keeps it from taking part until somebody acts; left out: nothing that is known. */
+  /** What prevents it from participating until an operator acts, if known. */
   readonly problem?: MemberProblem;
 };
 
@@ -57,69 +58,63 @@ export type LogStatus = {
   readonly commitIndex: number;
   readonly firstIndex: number;
   readonly bytes: number;
-  /** All members, learners too, this one among them; sorted by id. */
+  /** All members, including learners and the local member, sorted by ID. */
   readonly members: readonly MemberStatus[];
-  /** Those that call this member, are none of its tier's, and were refused; left out: there are none. */
+  /** Peers that are not members of this tier, and whose connections were refused. */
   readonly strangers?: readonly { readonly id: string; readonly problem: MemberProblem }[];
-  /** Of this member itself; left out: none. */
+  /** The local member's current fault, if any. */
   readonly trouble?: MemberTrouble;
   /**
-   * Milliseconds since a store that all members share was heard: whoever reaches it can lead, without the others. Left
-   * out: the members keep the log themselves.
+   * Time since the shared store (etcd) last responded. Absent with embedded Raft. Any member that reaches the store can
+   * become the leader, without a quorum of coordinators.
    */
   readonly storeSilentMs?: number;
   /** Conditions of a shared store that will stop commits unless an operator acts. */
   readonly storeWarnings?: readonly MemberProblem[];
 };
 
-/**
- * The tier's memory: what is in it survives any minority of the members. Adapters: a durable log of
- * one member, raft, etcd.
- */
+/** A log whose committed entries survive the loss of any minority of the members that store it. */
 export interface ReplicatedLog {
   /**
-   * Resolves when the payload is committed: durable on a quorum. Proposals of one caller are committed in
-   * the order they were made.
-   * @throws ClusterduckError NOT_LEADER or OVERLOADED (nothing happened), STOPPING or DISK_FAILED (the outcome is
-   *   unknown).
+   * Resolves when the payload is committed (durable on a quorum). One caller's proposals commit in order.
+   * @throws ClusterduckError NOT_LEADER or OVERLOADED (no effect), STOPPING or DISK_FAILED (outcome unknown).
    */
   propose(payload: Uint8Array): Promise<LogPosition>;
   /**
-   * Committed entries after `afterIndex`, in order and without a hole, then new ones as they commit.
-   * Ends when `signal` aborts or the log closes.
-   * @throws ClusterduckError CONFLICT when a snapshot has replaced the entries asked for.
+   * Yields the committed entries after `afterIndex`, in order and without gaps, then new ones as they commit. Ends when
+   * `signal` aborts or the log closes.
+   * @throws ClusterduckError CONFLICT if a snapshot has replaced the requested entries.
    */
   entries(afterIndex: number, signal: AbortSignal): AsyncIterable<LogEntry>;
   /**
-   * Resolves with an index; once that is applied, a read sees every change acknowledged before this call.
-   * Works on every member.
-   * @throws ClusterduckError UNREACHABLE within some seconds when no leader confirms it, OVERLOADED, STOPPING.
+   * Supports linearizable reads on any member. Once the returned index is applied, a read sees every change that was
+   * acknowledged before this call.
+   * @throws ClusterduckError UNREACHABLE if no leader confirms the index in time, OVERLOADED, STOPPING.
    */
   readBarrier(): Promise<number>;
-  /** The newest snapshot, or null. Its data is to be read at once: later ones take its place. */
+  /** The latest snapshot, or null. Read its data promptly, because a later snapshot replaces it. */
   loadSnapshot(): Promise<LogSnapshot | null>;
   /** Replaces all entries up to the snapshot's position, durably and atomically. */
   saveSnapshot(snapshot: LogSnapshot): Promise<void>;
   leadership(): Leadership;
-  /** Calls back at every change of leadership; the returned function unsubscribes. */
+  /** Calls `callback` on every leadership change. Returns a function that unsubscribes. */
   onLeadership(callback: (leadership: Leadership) => void): () => void;
   /** Configured voting members, sorted. */
   members(): readonly string[];
   status(): LogStatus;
   /**
-   * Changes the members by one step; resolves when the change is committed.
-   * @throws ClusterduckError NOT_LEADER; CONFLICT with the reason in words when it cannot be now, or at all:
-   *   nothing of it has happened; STOPPING or UNREACHABLE: the outcome is unknown.
+   * Makes a single-member change, and resolves when it is committed.
+   * @throws ClusterduckError NOT_LEADER or CONFLICT (no effect), STOPPING or UNREACHABLE (outcome unknown).
    */
   changeMembership(change: MembershipChange): Promise<void>;
   /**
-   * Hands leadership to a voter, the one that lacks least when `to` is null; resolves when another leads.
-   * @throws ClusterduckError NOT_LEADER; CONFLICT when nobody can take it, or did not in time: this one goes on.
+   * Transfers leadership to `to`, or to the most up-to-date voter if null. Resolves when there is a new leader.
+   * @throws ClusterduckError NOT_LEADER, or CONFLICT if no voter can take over or the transfer times out.
    */
   transferLeadership(to: string | null): Promise<void>;
   /**
-   * Where coordinators add themselves: one that has just done so, and finds that it cannot take part, counts no more and may
-   * come again under its id. One that was a member before stays. Never rejects.
+   * For etcd, where coordinators register themselves. Undoes a registration made by this start, so that a coordinator
+   * that fails to start can retry with the same ID. An existing member stays. Never rejects.
    */
   withdraw?(): Promise<void>;
   close(): Promise<void>;

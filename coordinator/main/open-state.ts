@@ -4,7 +4,7 @@ import { openTlsSource } from "../../common/tls/source.js";
 import type { TlsSource } from "../../common/tls/source.js";
 import { VERSION } from "../../common/version.js";
 import { CommitWatch } from "../replica/commit-watch.js";
-import { FreeSpaceWatch } from "../log/embedded/free-space-watch.js";
+import { FreeSpaceMonitor } from "../log/embedded/free-space-watch.js";
 import { openReplica } from "../replica/replica-over-log.js";
 import type { OpenReplica } from "../replica/replica.js";
 import { readSkipped } from "../replica/skipped-entries.js";
@@ -76,7 +76,7 @@ export async function openState(options: CoordinatorOptions, closers: Closers): 
   const steady = steadyClock(clock);
   const commits = new CommitWatch({ log, clock: steady });
   closers.add(() => commits.close());
-  const space = config.store === null ? new FreeSpaceWatch(config.dataDir, clock) : null;
+  const space = config.store === null ? new FreeSpaceMonitor(config.dataDir, clock) : null;
   closers.add(() => space?.close());
   const replica = await openReplica({
     log,

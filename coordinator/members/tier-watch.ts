@@ -3,7 +3,7 @@ import { ClusterduckError } from "../../common/errors.js";
 import type { Logger } from "../../common/logging/logger.js";
 import { majorityOf } from "../../common/model/majority.js";
 import type { CommitWatch } from "../replica/commit-watch.js";
-import type { FreeSpaceWatch } from "../log/embedded/free-space-watch.js";
+import type { FreeSpaceMonitor } from "../log/embedded/free-space-watch.js";
 import type { ReplicatedLog } from "../log/replicated-log.js";
 import {
   describeConsequence,
@@ -22,7 +22,7 @@ export type TierWatchOptions = {
   readonly log: Pick<ReplicatedLog, "leadership" | "onLeadership" | "status">;
   readonly commits?: Pick<CommitWatch, "trouble">;
   /** Null if the log is not on this host's disk. */
-  readonly space?: Pick<FreeSpaceWatch, "warning"> | null;
+  readonly space?: Pick<FreeSpaceMonitor, "warning"> | null;
   readonly clock: Clock;
   readonly logger: Logger;
 };

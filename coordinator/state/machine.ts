@@ -1,4 +1,4 @@
-import type { LogEntry, LogPosition, Pieces } from "../log/replicated-log.js";
+import type { LogEntry, LogPosition, ByteChunks } from "../log/replicated-log.js";
 import { audit } from "./access/audit.js";
 import { decodeCommand, encodeCommand } from "./codec.js";
 import { definitionOf } from "./commands.js";
@@ -44,7 +44,7 @@ export class StateMachine {
    * Replaces the state with a snapshot, once the snapshot is fully read. `view` remains the same object.
    * @throws ClusterduckError VERSION_UNSUPPORTED or LOG_CORRUPT, or any error from reading `snapshot`.
    */
-  async load(snapshot: Pieces): Promise<void> {
+  async load(snapshot: ByteChunks): Promise<void> {
     const decoder = new StateDecoder();
     for await (const chunk of snapshot) decoder.write(chunk);
     Object.assign(this.#state, decoder.end());

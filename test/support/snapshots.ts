@@ -4,7 +4,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { crc32 } from "node:zlib";
 import type { ServiceClient } from "../../common/grpc/service.js";
-import type { Pieces } from "../../coordinator/log/replicated-log.js";
+import type { ByteChunks } from "../../coordinator/log/replicated-log.js";
 import { realDisk } from "../../coordinator/log/storage/disk.js";
 import { readSnapshotFile } from "../../coordinator/log/storage/snapshot-file.js";
 import type { SnapshotContent } from "../../coordinator/log/transport/peer-transport.js";
@@ -12,7 +12,7 @@ import { captureSnapshot, StateMachine } from "../../coordinator/state/machine.j
 import { StateDecoder } from "../../coordinator/state/snapshot.js";
 import type { ControlService } from "../../proto/gen/clusterduck/v1/control_pb.js";
 
-export async function concatPieces(pieces: Pieces = []): Promise<Uint8Array> {
+export async function concatPieces(pieces: ByteChunks = []): Promise<Uint8Array> {
   const all: Uint8Array[] = [];
   for await (const piece of pieces) all.push(piece);
   return new Uint8Array(Buffer.concat(all));

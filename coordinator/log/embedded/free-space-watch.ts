@@ -18,10 +18,10 @@ const LOW_BYTES_MIN = 100e6;
 const LOW_INODES = 100;
 
 /** As `statfs` reports it. `files` is 0 on file systems without an inode limit. */
-type Space = Readonly<Record<"bsize" | "blocks" | "bavail" | "files" | "ffree", number>>;
+type FileSystemStats = Readonly<Record<"bsize" | "blocks" | "bavail" | "files" | "ffree", number>>;
 
-/** What is running out, in words. Null: nothing. */
-export function describeShortage({ bsize, blocks, bavail, files, ffree }: Space): string | null {
+/** Describes the shortage of space or inodes, or returns null if there is none. */
+export function describeShortage({ bsize, blocks, bavail, files, ffree }: FileSystemStats): string | null {
   const [freeBytes, totalBytes] = [bavail * bsize, blocks * bsize];
   const lowBytes = Math.max(LOW_BYTES_MIN, Math.min(LOW_SHARE * totalBytes, LOW_BYTES_MAX));
   if (freeBytes < lowBytes)
@@ -29,7 +29,7 @@ export function describeShortage({ bsize, blocks, bavail, files, ffree }: Space)
   return files > 0 && ffree < LOW_INODES ? `${counted(ffree, "inode")} free` : null;
 }
 
-export class FreeSpaceWatch {
+export class FreeSpaceMonitor {
   readonly #directory: string;
   readonly #clock: Clock;
   readonly #closing = new AbortController();

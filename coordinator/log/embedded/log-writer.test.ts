@@ -2,30 +2,30 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { ClusterduckError } from "../../../common/errors.js";
 import { VirtualClock } from "../../../test/support/virtual-clock.js";
-import { DiskWatch } from "./log-writer.js";
+import { DiskMonitor } from "./log-writer.js";
 import type { MemberTrouble } from "../replicated-log.js";
 
-const full = (free: number): ClusterduckError =>
+const diskFullError = (free: number): ClusterduckError =>
   new ClusterduckError("DISK_FULL", `Cannot extend the log in "/data": ${free} bytes are free`, {
     hint: "Free space",
   });
 
-/** Told anew each time. */
-function seen(disk: DiskWatch): MemberTrouble | null {
+/** Reads the getter through a function, so that TypeScript does not narrow its type between reads. */
+function troubleOf(disk: DiskMonitor): MemberTrouble | null {
   return disk.trouble;
 }
 
-test("a full disk is one trouble from its first refusal to the first write that ends", async () => {
+test("a full disk is reported as one fault, from the first failed write to the next successful one", async () => {
   const clock = new VirtualClock();
-  const disk = new DiskWatch({ directory: "/data", slowAfterMs: 2_000, clock });
+  const disk = new DiskMonitor({ directory: "/data", slowAfterMs: 2_000, clock });
 
-  disk.begun();
-  disk.refused(full(7));
-  const first = seen(disk);
+  disk.onWriteStart();
+  disk.markFull(diskFullError(7));
+  const first = troubleOf(disk);
   await clock.advance(60_000);
-  disk.begun();
-  disk.refused(full(9));
-  const later = seen(disk);
+  disk.onWriteStart();
+  disk.markFull(diskFullError(9));
+  const later = troubleOf(disk);
 
   assert.equal(first?.kind, "disk-full");
   assert.equal(later?.sinceMs, first.sinceMs);
@@ -34,34 +34,34 @@ test("a full disk is one trouble from its first refusal to the first write that 
     /^Disk full since .* UTC: Cannot extend the log in "\/data": 9 bytes are free$/,
   );
   assert.equal(later.hint, "Free space");
-  disk.begun();
-  disk.ended();
-  assert.equal(seen(disk), null);
+  disk.onWriteStart();
+  disk.onWriteEnd();
+  assert.equal(troubleOf(disk), null);
 });
 
-test("a write that hangs is one trouble from its begin to its end, whatever the host's clock does", async () => {
+test("a stalled write is reported as one fault until it ends, even if the wall clock jumps", async () => {
   const clock = new VirtualClock();
-  let setMs = 0;
+  let wallOffsetMs = 0;
   const host = {
     monotonicMs: () => clock.monotonicMs(),
-    wallMs: () => clock.wallMs() + setMs,
+    wallMs: () => clock.wallMs() + wallOffsetMs,
     after: clock.after.bind(clock),
     sleep: clock.sleep.bind(clock),
     deadline: clock.deadline.bind(clock),
   };
-  const disk = new DiskWatch({ directory: "/data", slowAfterMs: 2_000, clock: host });
+  const disk = new DiskMonitor({ directory: "/data", slowAfterMs: 2_000, clock: host });
 
-  disk.begun();
+  disk.onWriteStart();
   await clock.advance(1_900);
-  assert.equal(seen(disk), null);
+  assert.equal(troubleOf(disk), null);
   await clock.advance(1_100);
-  const hanging = seen(disk);
-  setMs = 3_600_000;
-  const later = seen(disk);
+  const hanging = troubleOf(disk);
+  wallOffsetMs = 3_600_000;
+  const later = troubleOf(disk);
 
   assert.equal(hanging?.kind, "disk-slow");
   assert.match(hanging.message, /a write to the log in "\/data" has been pending for 3 s$/);
   assert.equal(later?.sinceMs, hanging.sinceMs);
-  disk.ended();
-  assert.equal(seen(disk), null);
+  disk.onWriteEnd();
+  assert.equal(troubleOf(disk), null);
 });

@@ -1,60 +1,60 @@
+/** Writes Raft state to disk, and detects a full or slow disk. */
 import type { Clock } from "../../../common/async/clock.js";
 import type { ClusterduckError } from "../../../common/errors.js";
 import type { Logger } from "../../../common/logging/logger.js";
 import { withAnySignal } from "../../../common/async/any-signal.js";
 import type { RaftWrite } from "../raft/ready.js";
 import type { MemberTrouble } from "../replicated-log.js";
-import type { SnapshotArrivals } from "./snapshots.js";
+import type { IncomingSnapshots } from "./snapshots.js";
 import { isDiskFull } from "../storage/disk.js";
 import type { LogStorage } from "../storage/log-storage.js";
 
-/** While the disk is full, the write that it refused is tried again this often. */
 const DISK_FULL_RETRY_MS = 500;
 
-type LogWriterParts = {
+type LogWriterOptions = {
   readonly storage: LogStorage;
-  readonly arrivals: SnapshotArrivals;
-  readonly diskWatch: DiskWatch;
+  readonly incomingSnapshots: IncomingSnapshots;
+  readonly diskMonitor: DiskMonitor;
   readonly clock: Clock;
   readonly logger: Logger;
-  /** The disk has refused a write for want of space; `isFirst`: it took the one before. */
+  /** Called when a write fails on a full disk. `isFirst` is false if the disk was already known to be full. */
   readonly onDiskFull: (error: ClusterduckError, isFirst: boolean) => void;
-  /** Ends the wait for room. */
+  /** Aborts the wait for disk space. */
   readonly signal: AbortSignal;
 };
 
 /**
- * Makes durable what the core wants written. A full disk is no failure: nothing was written, and it can be
- * emptied, so the write waits for room, and with it all that it would acknowledge.
+ * Persists the Raft core's writes. A full disk is not fatal, because nothing was written and space can be freed. The
+ * write is retried, and the acknowledgements that depend on it wait.
  */
 export class LogWriter {
-  readonly #parts: LogWriterParts;
+  readonly #options: LogWriterOptions;
   #retry = new AbortController();
 
-  constructor(parts: LogWriterParts) {
-    this.#parts = parts;
+  constructor(options: LogWriterOptions) {
+    this.#options = options;
   }
 
-  /** Tries what the full disk refused now, and not only in a while. */
+  /** If the disk is full, retries the pending write now instead of at the next interval. */
   retry(): void {
-    if (this.#parts.diskWatch.full !== null) this.#retry.abort();
+    if (this.#options.diskMonitor.fullError !== null) this.#retry.abort();
   }
 
-  /** One at a time. Rejects with any failure but a full disk, and when the signal ends the wait for room. */
+  /** Calls must not overlap. Rejects on any failure except a full disk, and if `signal` aborts the retries. */
   async write(write: RaftWrite): Promise<void> {
-    const { diskWatch, clock, logger, signal } = this.#parts;
+    const { diskMonitor, clock, logger, signal } = this.#options;
     for (;;) {
       try {
         await this.#store(write);
-        if (diskWatch.full !== null) logger.info("raft.disk_has_room", {});
-        diskWatch.ended();
+        if (diskMonitor.fullError !== null) logger.info("raft.disk_has_room", {});
+        diskMonitor.onWriteEnd();
         return;
       } catch (thrown) {
         if (!isDiskFull(thrown)) {
-          diskWatch.ended();
+          diskMonitor.onWriteEnd();
           throw thrown;
         }
-        this.refused(thrown);
+        this.markFull(thrown);
       }
       this.#retry = new AbortController();
       await withAnySignal([this.#retry.signal, signal], (either) => clock.sleep(DISK_FULL_RETRY_MS, either));
@@ -63,14 +63,14 @@ export class LogWriter {
   }
 
   async #store(write: RaftWrite): Promise<void> {
-    const { storage, arrivals, diskWatch } = this.#parts;
+    const { storage, incomingSnapshots, diskMonitor } = this.#options;
     const { snapshot, entries, truncateAfter, hardState } = write;
     if (snapshot !== undefined && storage.base.index < snapshot.last.index) {
-      await storage.installSnapshot(arrivals.draftOf(snapshot));
+      await storage.installSnapshot(incomingSnapshots.stagedFileOf(snapshot));
     }
     if (entries.length === 0 && truncateAfter === undefined && hardState === undefined) return;
-    // A whole snapshot may take its time; this may not.
-    diskWatch.begun();
+    // Only appends are timed, because installing a snapshot can be slow on a healthy disk.
+    diskMonitor.onWriteStart();
     await storage.append({
       entries,
       ...(truncateAfter === undefined ? {} : { truncateAfter }),
@@ -78,82 +78,79 @@ export class LogWriter {
     });
   }
 
-  /** The disk counts as full until it has taken a write. */
-  refused(error: ClusterduckError): void {
-    const { diskWatch, logger, onDiskFull } = this.#parts;
-    const isFirst = diskWatch.full === null;
-    diskWatch.refused(error);
+  /** Marks the disk as full until a write succeeds. */
+  markFull(error: ClusterduckError): void {
+    const { diskMonitor, logger, onDiskFull } = this.#options;
+    const isFirst = diskMonitor.fullError === null;
+    diskMonitor.markFull(error);
     if (isFirst) logger.error("raft.disk_full", { error });
     onDiskFull(error, isFirst);
   }
 }
 
-type DiskWatchOptions = {
-  /** Of the log, for the words. */
+type DiskMonitorOptions = {
+  /** The log directory, for messages. */
   readonly directory: string;
-  /** A write that takes longer is trouble, milliseconds. */
   readonly slowAfterMs: number;
   readonly clock: Clock;
 };
 
-/** Watches the writes of one log, one at a time, for trouble with the disk below them. */
-export class DiskWatch {
-  readonly #options: DiskWatchOptions;
-  /** When the write that is under way began; null: there is none. */
-  #begun: { readonly monotonicMs: number; readonly wallMs: number } | null = null;
+/** Tracks the writes of one log, which never overlap, to report a full or slow disk. */
+export class DiskMonitor {
+  readonly #options: DiskMonitorOptions;
+  /** When the write in flight started, or null if there is none. */
+  #writeStart: { readonly monotonicMs: number; readonly wallMs: number } | null = null;
   #full: { readonly sinceMs: number; readonly error: ClusterduckError } | null = null;
 
-  constructor(options: DiskWatchOptions) {
+  constructor(options: DiskMonitorOptions) {
     this.#options = options;
   }
 
-  /** Not null while there is no room for what should be written. */
-  get full(): ClusterduckError | null {
+  /** The error of the last write while the disk is full, otherwise null. */
+  get fullError(): ClusterduckError | null {
     return this.#full?.error ?? null;
   }
 
-  begun(): void {
+  onWriteStart(): void {
     const { clock } = this.#options;
-    this.#begun = { monotonicMs: clock.monotonicMs(), wallMs: clock.wallMs() };
+    this.#writeStart = { monotonicMs: clock.monotonicMs(), wallMs: clock.wallMs() };
   }
 
-  /** Nothing was written, for want of space. */
-  refused(error: ClusterduckError): void {
-    this.#begun = null;
+  markFull(error: ClusterduckError): void {
+    this.#writeStart = null;
     this.#full = { sinceMs: this.#full?.sinceMs ?? this.#options.clock.wallMs(), error };
   }
 
-  /** Also where it failed for good: that is no trouble of a disk which will be over. */
-  ended(): void {
-    this.#begun = null;
+  /** Also called after a fatal error, which stops the log and is not reported as a temporary fault. */
+  onWriteEnd(): void {
+    this.#writeStart = null;
     this.#full = null;
   }
 
-  /** What keeps the log from answering now; null: nothing. */
   get trouble(): MemberTrouble | null {
-    return this.#full === null ? this.#slowness() : fullness(this.#full);
+    return this.#full === null ? this.#slowDiskTrouble() : fullDiskTrouble(this.#full);
   }
 
-  #slowness(): MemberTrouble | null {
+  #slowDiskTrouble(): MemberTrouble | null {
     const { directory, slowAfterMs, clock } = this.#options;
-    if (this.#begun === null) return null;
-    const runsMs = clock.monotonicMs() - this.#begun.monotonicMs;
-    if (runsMs < slowAfterMs) return null;
-    const sinceMs = this.#begun.wallMs;
+    if (this.#writeStart === null) return null;
+    const elapsedMs = clock.monotonicMs() - this.#writeStart.monotonicMs;
+    if (elapsedMs < slowAfterMs) return null;
+    const sinceMs = this.#writeStart.wallMs;
     return {
       kind: "disk-slow",
       sinceMs,
-      message: `Disk slow or stalled since ${timeOf(sinceMs)}: a write to the log in "${directory}" has been pending for ${Math.round(runsMs / 1000)} s`,
+      message: `Disk slow or stalled since ${formatUtc(sinceMs)}: a write to the log in "${directory}" has been pending for ${Math.round(elapsedMs / 1000)} s`,
       hint: "Check the disk and what else uses it (dmesg, iostat). The coordinator recovers automatically when writes complete",
     };
   }
 }
 
-function fullness({ sinceMs, error }: { readonly sinceMs: number; readonly error: ClusterduckError }) {
-  const message = `Disk full since ${timeOf(sinceMs)}: ${error.message}`;
+function fullDiskTrouble({ sinceMs, error }: { readonly sinceMs: number; readonly error: ClusterduckError }) {
+  const message = `Disk full since ${formatUtc(sinceMs)}: ${error.message}`;
   return { kind: "disk-full", sinceMs, message, hint: error.hint ?? "Free space on that file system" };
 }
 
-function timeOf(wallMs: number): string {
+function formatUtc(wallMs: number): string {
   return `${new Date(wallMs).toISOString().slice(0, 19).replace("T", " ")} UTC`;
 }

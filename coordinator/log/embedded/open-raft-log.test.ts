@@ -12,7 +12,7 @@ import type { LogEntry, ReplicatedLog } from "../replicated-log.js";
 import { encodeFrame } from "../storage/frame.js";
 import { encodeRecord } from "../storage/record.js";
 
-test("a single member leads at once, in a new term at every start, after an entry that names the members", async () => {
+test("a single member becomes the leader immediately, in a new term at every start, after the membership entry", async () => {
   const disk = newDisk();
   const first = await openOn(disk);
   const leadership = first.leadership();
@@ -52,7 +52,7 @@ test("a proposal is acknowledged only after its sync", async () => {
   assert.equal(commitIndex, 2);
 });
 
-test("proposals that arrive together share one sync, in their order", async () => {
+test("concurrent proposals share one sync and keep their order", async () => {
   const disk = newDisk();
   const log = await openOn(disk);
   const syncsBefore = disk.syncCount;
@@ -86,7 +86,7 @@ test("readers get committed entries, then new ones, and end when the log closes"
   assert.deepEqual(seen, [1, 2, 3, 4]);
 });
 
-test("entries that a snapshot has replaced are refused to readers", async () => {
+test("reading entries that a snapshot has replaced fails", async () => {
   const log = await openOn(newDisk());
   await log.propose(bytes("a"));
   await log.saveSnapshot({ last: { index: 3, term: 2 }, data: [bytes("s")] });
@@ -95,7 +95,7 @@ test("entries that a snapshot has replaced are refused to readers", async () => 
   assert.deepEqual(log.status().firstIndex, 4);
 });
 
-test("a failed sync ends it: proposals fail, leadership goes, readers get the error", async () => {
+test("a failed sync stops the log: proposals fail, the leader steps down, and readers get the error", async () => {
   const disk = newDisk();
   const log = await openOn(disk);
   const leaderships: boolean[] = [];
@@ -132,7 +132,7 @@ test("a full disk fails proposals clearly, and they work again once there is spa
   await assert.rejects(log.propose(bytes("refused")), { code: "DISK_FULL", message: /needed/ });
   disk.capacityBytes *= 4;
   const { index } = await log.propose(bytes("y"));
-  // After the members, the leader's first entry, what was accepted, and the one that was kept.
+  // It follows the membership entry, the leader's no-op, the accepted entries and the pending one.
   assert.equal(index, accepted + 4);
   assert.equal(log.leadership().isLeader, true);
 });
@@ -151,7 +151,7 @@ test("a closed log refuses proposals, and what was in flight is durable or refus
   assert.equal(again.status().commitIndex, acknowledged + 3);
 });
 
-test("the log of a version that knew no members opens, keeps all, and names its only member", async () => {
+test("a log in the standalone format opens, keeps all entries, and gets a membership entry", async () => {
   const disk = newDisk();
   await writeFormatOne(disk, ["a", "b"]);
 
@@ -162,7 +162,7 @@ test("the log of a version that knew no members opens, keeps all, and names its 
   await log.close();
   const again = await openOn(disk);
 
-  // Its own first entry, two commands, then the entry that names the members and the leader's first.
+  // The old no-op, two commands, the membership entry, and the new leader's no-op.
   assert.deepEqual(texts, ["4 ", "4 a", "4 b", "5 ", "6 "]);
   assert.deepEqual(again.members(), ["c1"]);
   assert.equal(again.leadership().isLeader, true);
@@ -172,7 +172,7 @@ test("the log of a version that knew no members opens, keeps all, and names its 
   );
 });
 
-test("an entry that is too large is refused before anything happens", async () => {
+test("an oversized entry is rejected without any effect", async () => {
   const log = await openOn(newDisk());
 
   await assert.rejects(log.propose(new Uint8Array(17 * 1024 * 1024)), { code: "INVALID_ARGUMENT" });
@@ -200,7 +200,7 @@ async function openOn(disk: SimulatedDisk): Promise<RaftLog> {
   return log;
 }
 
-/** A directory as it was written before a log named its members. */
+/** Writes a directory in format version 1, which has no membership entries. */
 async function writeFormatOne(disk: SimulatedDisk, texts: readonly string[]): Promise<void> {
   const header = { version: 1, memberId: "c1", clusterId: "", sequence: 1, firstIndex: 1 };
   const payloads = [new Uint8Array(0), ...texts.map(bytes)];

@@ -1,9 +1,10 @@
+/** Opens the embedded Raft log, and bootstraps it if the data directory is new. */
 import type { Clock } from "../../../common/async/clock.js";
 import type { Logger } from "../../../common/logging/logger.js";
 import { systemRandom } from "../../../common/async/random.js";
 import type { Random } from "../../../common/async/random.js";
-import { DiskWatch } from "./log-writer.js";
-import { LogOverRaft } from "./raft-log.js";
+import { DiskMonitor } from "./log-writer.js";
+import { EmbeddedRaftLog } from "./raft-log.js";
 import type { RaftLog } from "./raft-log.js";
 import { RAFT_DEFAULTS } from "../raft/config.js";
 import type { RaftConfig, RestoredState } from "../raft/config.js";
@@ -18,38 +19,37 @@ import type { RaftTiming } from "./timing.js";
 import { noTransport } from "../transport/peer-transport.js";
 import type { PeerTransport } from "../transport/peer-transport.js";
 
-type RaftLogOptions = Beginning & {
-  /** Data directory, made if there is none. */
+type RaftLogOptions = BootstrapOptions & {
+  /** The data directory. It is created if missing. */
   readonly dir: string;
-  /** Names the tier: a directory of another one is refused. Empty while it has no name. */
+  /** Identifies the tier. A directory that belongs to another tier is rejected. Empty if there is no ID yet. */
   readonly clusterId: string;
   readonly clock: Clock;
   readonly random: Random;
   readonly logger: Logger;
-  /** How the members reach each other. Default: not at all, for a tier of one. */
+  /** Default: no transport, for a single-member tier. */
   readonly transport?: PeerTransport;
   readonly timing?: RaftTiming;
   readonly disk?: Disk;
-  /** Size of one log segment, of which two or more are on the disk. Default 8 MiB. */
+  /** Size of one log segment. At least two are on disk. Default: 8 MiB. */
   readonly segmentBytes?: number;
   /** Space that the log leaves free on its file system. Default 32 MiB. */
   readonly reserveBytes?: number;
-  /** What the core may hold and send; the defaults fit a local network. */
+  /** The Raft core's buffer and message limits. The defaults suit a local network. */
   readonly limits?: Partial<Pick<RaftConfig, keyof typeof RAFT_DEFAULTS>>;
-  /** How long a proposal or a read may wait for a leader and a quorum, milliseconds. Default: 10 s. */
+  /** How long a proposal or a read may wait for a leader and a quorum. Default: 10 s. */
   readonly timeoutMs?: number;
-  /** Awaited once there is a log on the disk, before anybody is told anything. The log does not open if it rejects. */
+  /** Awaited once the log exists on disk, before any message is sent. If it rejects, the log does not open. */
   readonly onStored?: () => Promise<void>;
 };
 
 const TIMEOUT_MS = 10_000;
-/** A write that takes longer is told to people, where the election timeout is shorter. Milliseconds. */
+/** A write is reported as slow after this time or the election timeout, whichever is longer. */
 const SLOW_WRITE_MS = 2_000;
 
 /**
- * Opens this member's log and takes part in its tier. A member that is the only voter leads when this
- * resolves; others look for a leader then.
- * @throws ClusterduckError as `LogStorage.open`, CONFIG_INVALID for the timing.
+ * When this resolves, a sole voter is already the leader. In a larger tier, the election may still be running.
+ * @throws ClusterduckError as `LogStorage.open`, or CONFIG_INVALID for invalid timing.
  */
 export async function openRaftLog(options: RaftLogOptions): Promise<RaftLog> {
   const { memberId, clusterId, clock, logger, disk = realDisk, timing = RAFT_TIMING_DEFAULTS } = options;
@@ -65,18 +65,18 @@ export async function openRaftLog(options: RaftLogOptions): Promise<RaftLog> {
     ...(options.reserveBytes === undefined ? {} : { reserveBytes: options.reserveBytes }),
   });
   try {
-    const restored = await restoredState(storage, options);
+    const restored = await restoreState(storage, options);
     await options.onStored?.();
     const { heartbeatTicks, electionTicks } = ticks;
     const config = { ...RAFT_DEFAULTS, ...options.limits, heartbeatTicks, electionTicks };
     const core = new RaftCore({ ...config, id: memberId, random: options.random }, restored);
     const { term, commit } = core;
     const members = voterIds(core.membership);
-    const log = new LogOverRaft({
+    const log = new EmbeddedRaftLog({
       memberId,
       core,
       storage,
-      diskWatch: new DiskWatch({
+      diskMonitor: new DiskMonitor({
         directory: options.dir,
         slowAfterMs: Math.max(SLOW_WRITE_MS, timing.electionMs),
         clock,
@@ -94,7 +94,7 @@ export async function openRaftLog(options: RaftLogOptions): Promise<RaftLog> {
       snapshot: storage.base.index,
       members,
     });
-    await log.begun();
+    await log.waitUntilReady();
     return log;
   } catch (thrown) {
     await storage.close();
@@ -108,8 +108,8 @@ type SingleMemberLogOptions = Pick<
 >;
 
 /**
- * The log of a tier of one that nobody else can reach. It leads when this resolves, in a new term, so that
- * its fencing tokens grow with every start; it acknowledges what its own disk has synced.
+ * Opens a single-member log without a transport. The member becomes the leader in a new term at every start, so its
+ * fencing tokens always increase. An entry commits once it is synced to the local disk.
  * @throws ClusterduckError as `openRaftLog`.
  */
 export function openSingleMemberLog(options: SingleMemberLogOptions): Promise<RaftLog> {
@@ -123,34 +123,34 @@ export function openSingleMemberLog(options: SingleMemberLogOptions): Promise<Ra
   });
 }
 
-type Beginning = {
+type BootstrapOptions = {
   readonly memberId: string;
-  /** Where other members reach this one; empty when they do not. */
+  /** The address at which peers reach this member. Empty if there is no transport. */
   readonly address: string;
-  /** The members of a new tier, or null for one who waits to be added. Counts only where there is no log yet. */
+  /** The initial members of a new tier, or null to wait to be added to one. Ignored if a log exists. */
   readonly founding: Membership | null;
 };
 
 /**
- * What the core begins with. A new log first gets the founding entry; the log of a coordinator that could
- * only stand alone first gets an entry that names it as the only member.
+ * Returns the Raft core's initial state. First appends a membership entry if the log is new, or if it has the old
+ * standalone format, which has no membership.
  * @throws ClusterduckError DISK_FULL, DISK_FAILED.
  */
-async function restoredState(storage: LogStorage, beginning: Beginning): Promise<RestoredState> {
-  const { memberId, address, founding } = beginning;
+async function restoreState(storage: LogStorage, options: BootstrapOptions): Promise<RestoredState> {
+  const { memberId, address, founding } = options;
   const isNew = storage.last.index === 0 && storage.hardState.term === 0;
   if (isNew && founding !== null) {
     const entry = foundingEntry(founding);
     const { index, term } = entry;
     await storage.append({ entries: [entry], hardState: { term, vote: null, commit: index } });
   } else if (storage.isStandaloneLog) {
-    const alone: Membership = [{ id: memberId, role: "voter", address }];
+    const soleMember: Membership = [{ id: memberId, role: "voter", address }];
     const { last } = storage;
     const term = storage.hardState.term + 1;
-    const payload = encodeMembership(alone);
+    const payload = encodeMembership(soleMember);
     await storage.append({
       entries: [{ index: last.index + 1, term, kind: "members", payload }],
-      // Whatever it wrote whole counts as committed: no other member could know better.
+      // All complete entries count as committed, because there was no other member to overwrite them.
       hardState: { term, vote: memberId, commit: last.index + 1 },
     });
   }

@@ -1,30 +1,30 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { RaftCore } from "../raft/core.js";
-import { Proposals } from "./proposals.js";
+import { ProposalQueue } from "./proposals.js";
 
 const MANY = 200_000;
 
-test("however many proposals another leader's entries have replaced, they are made again in their order", async () => {
-  const proposals = new Proposals("c1/1", { maxPendingBytes: Infinity, timeoutMs: 1_000 });
-  const core = leaderOf(1);
-  const answers = Array.from({ length: MANY }, () => proposals.add(new Uint8Array(0), 0));
+test("any number of proposals that a new leader overwrote are retried in order", async () => {
+  const proposals = new ProposalQueue("c1/1", { maxPendingBytes: Infinity, timeoutMs: 1_000 });
+  const core = fakeLeader(1);
+  const results = Array.from({ length: MANY }, () => proposals.add(new Uint8Array(0), 0));
 
-  proposals.hand(core.asCore());
+  proposals.submit(core.asCore());
   core.commit = MANY;
   core.term = 2;
   proposals.settle(core.asCore());
-  proposals.hand(core.asCore());
+  proposals.submit(core.asCore());
   core.commit = 2 * MANY;
   proposals.settle(core.asCore());
 
-  const positions = await Promise.all(answers);
+  const positions = await Promise.all(results);
   assert.deepEqual(positions[0], { index: MANY + 1, term: 2 });
   assert.ok(positions.every(({ index }, at) => index === MANY + 1 + at));
 });
 
-/** Of a core, what proposals see of it: it leads, in a term that can change under them. */
-function leaderOf(term: number) {
+/** A fake Raft core that is always the leader, and whose term the test can change. */
+function fakeLeader(term: number) {
   let last = 0;
   const core = {
     role: "leader",

@@ -5,12 +5,12 @@ import type { RaftCore } from "../raft/core.js";
 import { entryBytes } from "../raft/entry.js";
 import type { Position } from "../raft/entry.js";
 import type { ForwardResult } from "../raft/ready.js";
-import { noLeader, outcomeUnknown, overloaded } from "../log-errors.js";
+import { noLeaderError, outcomeUnknownError, overloadedError } from "../log-errors.js";
 import type { LogPosition } from "../replicated-log.js";
 
 const ACTION = "Cannot commit the change";
-/** Proposals that go into the core at once: as many as one write takes well. */
-const HANDED_BYTES = 4 * 1024 * 1024;
+/** The most that is submitted to the Raft core in one batch: a good size for one disk write. */
+const MAX_BATCH_BYTES = 4 * 1024 * 1024;
 
 type Proposal = {
   readonly payload: Uint8Array;
@@ -19,41 +19,41 @@ type Proposal = {
   readonly reject: (error: ClusterduckError) => void;
 };
 
-/** In the log, for all we know: settled once `index` is committed, whichever entry stands there. */
-type Waiter = { readonly position: Position; readonly proposal: Proposal };
+/** A proposal that was appended. It is settled when `index` commits, with this entry or with another one. */
+type AppendedProposal = { readonly position: Position; readonly proposal: Proposal };
 
 export type ProposalLimits = {
-  /** Payloads of proposals that have no answer yet; beyond this new ones are refused. */
+  /** New proposals are rejected when the unsettled ones would exceed this size. */
   readonly maxPendingBytes: number;
-  /** How long a proposal may take before whoever made it is told that its outcome is unknown. */
+  /** How long a proposal may stay unsettled before it is rejected. */
   readonly timeoutMs: number;
 };
 
 /**
- * What was proposed on this member and has no answer yet. A proposal is tried again, in its old place, when
- * it certainly did not happen: it was refused, or another entry was committed in its place. When that is
- * unknown, whoever made it must decide.
+ * Tracks this member's unsettled proposals. A proposal is retried, at the front of the queue, only if it certainly had
+ * no effect: it was refused, or another entry was committed at its index. If the outcome is unknown, the caller gets an
+ * error and decides.
  */
-export class Proposals {
-  /** Names this start of this member in requests to other members. */
-  readonly #client: string;
+export class ProposalQueue {
+  /** Identifies this run of this member in forwarded requests. */
+  readonly #clientId: string;
   readonly #limits: ProposalLimits;
   #queue: Proposal[] = [];
-  /** By index, ascending. */
-  #waiting: Waiter[] = [];
+  /** Sorted by index. */
+  #appended: AppendedProposal[] = [];
   readonly #forwarded = new Map<number, Proposal>();
   #sequence = 0;
   #pendingBytes = 0;
-  /** A leader has refused: it is not one any more, or hands over. Until the next tick there is no use in asking. */
-  #isHeld = false;
+  /** Set when the leader refuses a proposal, as during a transfer. Cleared by the next tick or a new leader. */
+  #isPaused = false;
 
-  constructor(client: string, limits: ProposalLimits) {
-    this.#client = client;
+  constructor(clientId: string, limits: ProposalLimits) {
+    this.#clientId = clientId;
     this.#limits = limits;
   }
 
   get isEmpty(): boolean {
-    return this.#queue.length === 0 && this.#waiting.length === 0 && this.#forwarded.size === 0;
+    return this.#queue.length === 0 && this.#appended.length === 0 && this.#forwarded.size === 0;
   }
 
   get pendingBytes(): number {
@@ -63,7 +63,7 @@ export class Proposals {
   add(payload: Uint8Array, nowMs: number): Promise<LogPosition> {
     const bytes = entryBytes({ payload });
     if (this.#pendingBytes > 0 && this.#pendingBytes + bytes > this.#limits.maxPendingBytes) {
-      return Promise.reject(overloaded(ACTION, `${formatBytes(this.#pendingBytes)} of changes`));
+      return Promise.reject(overloadedError(ACTION, `${formatBytes(this.#pendingBytes)} of changes`));
     }
     this.#pendingBytes += bytes;
     return new Promise((resolve, reject) => {
@@ -71,9 +71,9 @@ export class Proposals {
     });
   }
 
-  /** Hands what is queued to the core, which leads or knows who does. */
-  hand(core: RaftCore): void {
-    if (this.#isHeld) return;
+  /** Appends the queued proposals on the leader, or forwards them to the leader on a follower. */
+  submit(core: RaftCore): void {
+    if (this.#isPaused) return;
     if (core.role === "leader") this.#propose(core);
     else if (core.leaderId !== null) this.#forward(core);
   }
@@ -88,63 +88,65 @@ export class Proposals {
         return;
       case "refused":
         this.#queue.unshift(proposal);
-        this.#isHeld = true;
+        this.#isPaused = true;
         return;
       case "unknown":
-        this.#reject(proposal, outcomeUnknown(ACTION, "the leader did not respond"));
+        this.#reject(proposal, outcomeUnknownError(ACTION, "the leader did not respond"));
     }
   }
 
-  /** Answers those whose place in the log is committed. */
+  /** Resolves, retries or rejects the proposals whose index is committed. */
   settle(core: RaftCore): void {
     const { commit } = core;
-    const open = this.#waiting.findIndex(({ position }) => position.index > commit);
-    const settled = this.#waiting.splice(0, open === -1 ? this.#waiting.length : open);
-    const lost: Proposal[] = [];
+    const firstUncommitted = this.#appended.findIndex(({ position }) => position.index > commit);
+    const settled = this.#appended.splice(
+      0,
+      firstUncommitted === -1 ? this.#appended.length : firstUncommitted,
+    );
+    const overwritten: Proposal[] = [];
     for (const { position, proposal } of settled) {
       const term = core.termAt(position.index);
       if (term === position.term) {
         this.#pendingBytes -= entryBytes(proposal);
         proposal.resolve({ index: position.index, term });
       } else if (term !== null) {
-        lost.push(proposal);
+        overwritten.push(proposal);
       } else {
-        this.#reject(proposal, outcomeUnknown(ACTION, "its log entry was replaced by a snapshot"));
+        this.#reject(proposal, outcomeUnknownError(ACTION, "its log entry was replaced by a snapshot"));
       }
     }
-    if (lost.length > 0) this.#queue = [...lost, ...this.#queue];
+    if (overwritten.length > 0) this.#queue = [...overwritten, ...this.#queue];
   }
 
-  /** Somebody else may lead: asking makes sense again. */
-  release(): void {
-    this.#isHeld = false;
+  resume(): void {
+    this.#isPaused = false;
   }
 
   tick(nowMs: number): void {
-    this.release();
+    this.resume();
     const { timeoutMs } = this.#limits;
-    const isOver = ({ madeAtMs }: Proposal): boolean => nowMs - madeAtMs >= timeoutMs;
-    if (this.#queue.some(isOver)) {
-      const over = this.#queue.filter(isOver);
-      this.#queue = this.#queue.filter((proposal) => !isOver(proposal));
-      for (const proposal of over) this.#reject(proposal, noLeader(ACTION, timeoutMs));
+    const isExpired = ({ madeAtMs: createdAtMs }: Proposal): boolean => nowMs - createdAtMs >= timeoutMs;
+    if (this.#queue.some(isExpired)) {
+      const expired = this.#queue.filter(isExpired);
+      this.#queue = this.#queue.filter((proposal) => !isExpired(proposal));
+      for (const proposal of expired) this.#reject(proposal, noLeaderError(ACTION, timeoutMs));
     }
-    if (this.#waiting.some(({ proposal }) => isOver(proposal))) {
-      const over = this.#waiting.filter(({ proposal }) => isOver(proposal));
-      this.#waiting = this.#waiting.filter(({ proposal }) => !isOver(proposal));
-      const why = `a quorum of coordinators did not store it within ${formatDuration(timeoutMs)}`;
-      for (const { proposal } of over) this.#reject(proposal, outcomeUnknown(ACTION, why));
+    if (this.#appended.some(({ proposal }) => isExpired(proposal))) {
+      const expired = this.#appended.filter(({ proposal }) => isExpired(proposal));
+      this.#appended = this.#appended.filter(({ proposal }) => !isExpired(proposal));
+      const reason = `a quorum of coordinators did not store it within ${formatDuration(timeoutMs)}`;
+      for (const { proposal } of expired) this.#reject(proposal, outcomeUnknownError(ACTION, reason));
     }
   }
 
-  /** Ends what has certainly not happened. */
+  /** Rejects the proposals that certainly had no effect. */
   rejectQueued(error: ClusterduckError): void {
     for (const proposal of this.#queue.splice(0)) this.#reject(proposal, error);
   }
 
-  /** Ends what may or may not happen. */
-  rejectHanded(error: ClusterduckError): void {
-    for (const { proposal } of this.#waiting.splice(0)) this.#reject(proposal, error);
+  /** Rejects the proposals whose outcome is unknown. */
+  rejectSubmitted(error: ClusterduckError): void {
+    for (const { proposal } of this.#appended.splice(0)) this.#reject(proposal, error);
     for (const proposal of this.#forwarded.values()) this.#reject(proposal, error);
     this.#forwarded.clear();
   }
@@ -154,8 +156,8 @@ export class Proposals {
       const batch = this.#queue.slice(0, this.#batchSize());
       const result = core.propose(batch.map(({ payload }) => payload));
       if (!result.isAccepted) {
-        // They keep their place: it is their turn when the leader, whoever it is, takes some again.
-        this.#isHeld = true;
+        // The proposals stay queued, in order, until a leader accepts proposals again.
+        this.#isPaused = true;
         return;
       }
       this.#queue.splice(0, batch.length);
@@ -170,7 +172,7 @@ export class Proposals {
     for (const proposal of this.#queue.splice(0)) {
       const sequence = ++this.#sequence;
       this.#forwarded.set(sequence, proposal);
-      core.forward({ client: this.#client, sequence }, proposal.payload);
+      core.forward({ client: this.#clientId, sequence }, proposal.payload);
     }
   }
 
@@ -178,16 +180,16 @@ export class Proposals {
     let bytes = 0;
     const end = this.#queue.findIndex((proposal, at) => {
       bytes += entryBytes(proposal);
-      return at > 0 && bytes > HANDED_BYTES;
+      return at > 0 && bytes > MAX_BATCH_BYTES;
     });
     return end === -1 ? this.#queue.length : end;
   }
 
-  #insert(waiter: Waiter): void {
-    const { index } = waiter.position;
-    let at = this.#waiting.length;
-    while (at > 0 && (this.#waiting[at - 1]?.position.index ?? 0) > index) at--;
-    this.#waiting.splice(at, 0, waiter);
+  #insert(appended: AppendedProposal): void {
+    const { index } = appended.position;
+    let at = this.#appended.length;
+    while (at > 0 && (this.#appended[at - 1]?.position.index ?? 0) > index) at--;
+    this.#appended.splice(at, 0, appended);
   }
 
   #reject(proposal: Proposal, error: ClusterduckError): void {

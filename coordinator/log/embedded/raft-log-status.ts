@@ -1,3 +1,4 @@
+/** Builds the status of the embedded Raft log, for operators and metrics. */
 import type { Clock } from "../../../common/async/clock.js";
 import type { RaftCore } from "../raft/core.js";
 import type { Position } from "../raft/entry.js";
@@ -8,41 +9,39 @@ import type { LogStatus, MemberTrouble, MemberProblem, MemberStatus } from "../r
 import type { LogStorage } from "../storage/log-storage.js";
 import type { PeerLink } from "../transport/peer-transport.js";
 
-/** How the leader replicates to a peer, and how this member reaches it. */
+/** Adds the peer's replication progress and connection state. */
 type RaftMemberStatus = MemberStatus & {
-  /** Null unless this member leads; for itself too. */
+  /** Set only on the leader, and only for its peers. */
   readonly replication: {
     readonly state: ProgressState;
     readonly nextIndex: number;
     readonly inflightMessages: number;
-    /** It denies what it has acknowledged: its disk was wiped. Remove it, and add it under another id. */
+    /** The peer lost entries that it had acknowledged. It must be removed, and added under a new ID. */
     readonly hasForgotten: boolean;
   } | null;
-  /** Null for this member itself. */
+  /** Null for the local member. */
   readonly link: Omit<PeerLink, "id"> | null;
 };
 
-/** Everything an operator may want to know of one member's log. */
 export type RaftLogStatus = Omit<LogStatus, "members"> & {
   readonly role: RaftRole;
   readonly term: number;
   readonly leaderId: string | null;
   readonly votedFor: string | null;
   readonly lastIndex: number;
-  /** Entries up to here are on this member's disk. */
+  /** The last index on the local disk. */
   readonly persistedIndex: number;
-  /** Entries up to here are committed, on this disk, and handed to the state machine. */
+  /** The last index that is committed, on the local disk, and available to the state machine. */
   readonly appliedIndex: number;
   readonly snapshot: Position;
-  /** Bytes of entries that wait for a quorum. */
   readonly uncommittedBytes: number;
-  /** Bytes of proposals made on this member that have no answer yet. */
+  /** Size of the local member's unsettled proposals. */
   readonly pendingBytes: number;
-  /** Milliseconds since a leader, and with it a quorum, was known; 0 while one is. */
+  /** Time since a leader, and therefore a quorum, was last known. 0 while there is one. */
   readonly leaderlessMs: number;
-  /** Null unless this member leads and hands over. */
+  /** The target of a leadership transfer that this member has in progress, or null. */
   readonly transferringTo: string | null;
-  /** Whether the members in `peers` are committed. */
+  /** Whether the current membership is committed. */
   readonly isMembershipSettled: boolean;
   readonly members: readonly RaftMemberStatus[];
 };
@@ -50,17 +49,17 @@ export type RaftLogStatus = Omit<LogStatus, "members"> & {
 type StatusSource = {
   readonly core: RaftStatus;
   readonly storage: LogStorage;
-  readonly contact: Contact;
+  readonly activity: PeerActivity;
   readonly trouble: MemberTrouble | null;
   readonly links: readonly PeerLink[];
   readonly delivered: number;
   readonly pendingBytes: number;
 };
 
-const LOOK = "duckctl coordinators list -o wide";
+const LIST_MEMBERS_HINT = "duckctl coordinators list -o wide";
 
 export function raftLogStatus(source: StatusSource): RaftLogStatus {
-  const { core, storage, contact, trouble, delivered, links } = source;
+  const { core, storage, activity, trouble, delivered, links } = source;
   return {
     commitIndex: core.commit,
     firstIndex: storage.base.index + 1,
@@ -75,7 +74,7 @@ export function raftLogStatus(source: StatusSource): RaftLogStatus {
     snapshot: storage.base,
     uncommittedBytes: core.uncommittedBytes,
     pendingBytes: source.pendingBytes,
-    leaderlessMs: contact.leaderlessMs,
+    leaderlessMs: activity.leaderlessMs,
     transferringTo: core.transferringTo,
     isMembershipSettled: core.membershipIndex <= core.commit,
     ...(trouble === null ? {} : { trouble }),
@@ -83,12 +82,12 @@ export function raftLogStatus(source: StatusSource): RaftLogStatus {
       const isSelf = member.id === core.id;
       const progress = core.peers.find(({ id }) => id === member.id);
       const link = isSelf ? null : linkOf(links, member.id);
-      const isAway = link?.isConnected === false && link.problem !== null && !link.isRefused;
+      const isUnreachable = link?.isConnected === false && link.problem !== null && !link.isRefused;
       return {
         ...member,
-        silentMs: isSelf ? 0 : contact.silentMs(member.id),
-        ...(contact.hasHandedOver(member.id) ? { hasHandedOver: true } : {}),
-        ...(isAway ? { awayMs: contact.awayMs(member.id) } : {}),
+        silentMs: isSelf ? 0 : activity.silentMs(member.id),
+        ...(activity.hasHandedOver(member.id) ? { hasHandedOver: true } : {}),
+        ...(isUnreachable ? { awayMs: activity.awayMs(member.id) } : {}),
         matchIndex: isSelf ? core.persisted : (progress?.match ?? null),
         replication: replicationOf(progress),
         link,
@@ -97,7 +96,7 @@ export function raftLogStatus(source: StatusSource): RaftLogStatus {
     }),
     strangers: links
       .filter(({ id, isRefused }) => isRefused && !core.membership.some((member) => member.id === id))
-      .map(({ id, problem }) => ({ id, problem: { message: problem ?? "", hint: LOOK } })),
+      .map(({ id, problem }) => ({ id, problem: { message: problem ?? "", hint: LIST_MEMBERS_HINT } })),
   };
 }
 
@@ -116,7 +115,7 @@ function problemOf(
   }
   const link = links.find((each) => each.id === id);
   if (link?.isRefused !== true) return {};
-  return { problem: { message: link.problem ?? "", hint: LOOK } };
+  return { problem: { message: link.problem ?? "", hint: LIST_MEMBERS_HINT } };
 }
 
 function replicationOf(progress: CorePeer | undefined): RaftMemberStatus["replication"] {
@@ -130,16 +129,15 @@ function linkOf(links: readonly PeerLink[], id: string): RaftMemberStatus["link"
   return link === undefined ? null : { ...link };
 }
 
-/** When this member last heard of whom: for people, who see by it which member or which link is gone. */
-export class Contact {
+/** Tracks when each peer was last in contact, so that operators can see which member or link is down. */
+export class PeerActivity {
   readonly #core: RaftCore;
   readonly #clock: Clock;
-  /** Key: id of the peer. */
-  readonly #heardAtMs = new Map<string, number>();
-  /** When the connection to a peer last ended; the start of this member where there has been none. */
-  readonly #lostAtMs = new Map<string, number>();
+  readonly #lastMessageAtMs = new Map<string, number>();
+  /** When the connection to each peer was last lost. */
+  readonly #disconnectedAtMs = new Map<string, number>();
   readonly #startedAtMs: number;
-  #handedOver: string | null = null;
+  #transferredFrom: string | null = null;
   #leaderSeenAtMs: number;
 
   constructor(core: RaftCore, clock: Clock) {
@@ -149,41 +147,39 @@ export class Contact {
     this.#leaderSeenAtMs = this.#startedAtMs;
   }
 
-  onHeard(peer: string): void {
-    this.#heardAtMs.set(peer, this.#clock.monotonicMs());
+  onMessage(peer: string): void {
+    this.#lastMessageAtMs.set(peer, this.#clock.monotonicMs());
   }
 
   onDisconnected(peer: string): void {
-    this.#lostAtMs.set(peer, this.#clock.monotonicMs());
+    this.#disconnectedAtMs.set(peer, this.#clock.monotonicMs());
   }
 
-  /** The leader has asked this member to lead in its place. */
-  onHandedOver(peer: string): void {
-    this.#handedOver = peer;
+  /** Called when the leader transfers leadership to this member. */
+  onLeadershipTransfer(peer: string): void {
+    this.#transferredFrom = peer;
   }
 
-  /** Whether this peer was the last one to do so. */
+  /** Whether the most recent transfer to this member came from `peer`. */
   hasHandedOver(peer: string): boolean {
-    return this.#handedOver === peer;
+    return this.#transferredFrom === peer;
   }
 
-  /** A leader is known. */
   onLeaderSeen(): void {
     this.#leaderSeenAtMs = this.#clock.monotonicMs();
   }
 
-  /** Milliseconds since a peer was heard; null: never since the start. */
+  /** Time since the peer's last message, or null if none has arrived since startup. */
   silentMs(peer: string): number | null {
-    const heardAtMs = this.#heardAtMs.get(peer);
-    return heardAtMs === undefined ? null : this.#clock.monotonicMs() - heardAtMs;
+    const lastMessageAtMs = this.#lastMessageAtMs.get(peer);
+    return lastMessageAtMs === undefined ? null : this.#clock.monotonicMs() - lastMessageAtMs;
   }
 
-  /** Of a peer without a connection: milliseconds since there was one, or since the start. */
+  /** Time since the peer disconnected, or since startup if it never connected. */
   awayMs(peer: string): number {
-    return this.#clock.monotonicMs() - (this.#lostAtMs.get(peer) ?? this.#startedAtMs);
+    return this.#clock.monotonicMs() - (this.#disconnectedAtMs.get(peer) ?? this.#startedAtMs);
   }
 
-  /** Milliseconds since a leader was known; 0 while one is. */
   get leaderlessMs(): number {
     return this.#core.leaderId === null ? this.#clock.monotonicMs() - this.#leaderSeenAtMs : 0;
   }

@@ -18,7 +18,7 @@ import type { LogEntry } from "../replicated-log.js";
 import { noTransport } from "../transport/peer-transport.js";
 import type { PeerTransport, TransportHandler } from "../transport/peer-transport.js";
 
-test("three members elect a leader and commit what any of them is asked to", async (context) => {
+test("three members elect a leader and commit proposals made on any of them", async (context) => {
   const tier = await openTier(context, 3);
   const leader = await tier.leader();
 
@@ -46,7 +46,7 @@ test("a read barrier on a follower covers what was acknowledged before", async (
   assert.ok(barrier >= index);
 });
 
-test("when the leader is cut off the others go on, and it follows them when it is back", async (context) => {
+test("the others elect a new leader when the leader is partitioned, and it rejoins as a follower", async (context) => {
   const tier = await openTier(context, 3);
   const old = await tier.leader();
   const oldId = tier.idOf(old);
@@ -71,7 +71,7 @@ test("when the leader is cut off the others go on, and it follows them when it i
   );
 });
 
-test("proposals without a quorum are refused as unknown in time, and reads as unreachable", async (context) => {
+test("without a quorum, proposals time out with an unknown outcome and reads fail as unreachable", async (context) => {
   const tier = await openTier(context, 3, { timeoutMs: 400 });
   const leader = await tier.leader();
   for (const follower of tier.followers()) tier.network.cutOff(tier.idOf(follower));
@@ -84,7 +84,7 @@ test("proposals without a quorum are refused as unknown in time, and reads as un
   await assert.rejects(leader.propose(bytes("b")), { code: "NOT_LEADER", message: /no leader was elected/ });
 });
 
-test("leadership is handed over on request, and when the leader closes", async (context) => {
+test("leadership is transferred on request, and when the leader closes", async (context) => {
   const { tier, clock, run, leader } = await openVirtualTier(context);
   const first = await leader();
   const wanted = tier.followers()[0]!;
@@ -100,7 +100,7 @@ test("leadership is handed over on request, and when the leader closes", async (
   await run(next.propose(bytes("a")));
 });
 
-test("a leader that was stopped follows its successor when it continues, and causes no election", async (context) => {
+test("a paused leader follows its successor when it resumes, and causes no election", async (context) => {
   const { tier, clock, processes, run, leader } = await openVirtualTier(context);
   const old = await leader();
   const id = tier.idOf(old);
@@ -167,7 +167,7 @@ test("a member is added, caught up with a snapshot, promoted, and removed", asyn
   assert.equal(next.members().length, 3);
 });
 
-test("a snapshot that a member cannot read of its own is not read at every heartbeat, and sent once it can", async (context) => {
+test("an unreadable local snapshot is not reread at every heartbeat, and is sent once it is readable", async (context) => {
   const events: string[] = [];
   const logger = createLogger({
     program: "test",
@@ -197,7 +197,7 @@ test("a snapshot that a member cannot read of its own is not read at every heart
   await until(() => joined.status().commitIndex >= last.index, "it is sent");
 });
 
-test("a member without room for a snapshot says so, and takes it once there is", async (context) => {
+test("a member without space for a snapshot reports a full disk, and installs it once there is space", async (context) => {
   const tier = await openTier(context, 1);
   const alone = await tier.leader();
   const last = await alone.propose(bytes("a"));
@@ -216,7 +216,7 @@ test("a member without room for a snapshot says so, and takes it once there is",
   await until(() => !disk.paths().some((path) => path.endsWith(".tmp")), "no draft is left");
 });
 
-test("a snapshot that arrives while a member stops is refused, and not left without an answer", async () => {
+test("a snapshot that arrives during shutdown is rejected instead of left pending", async () => {
   const tier = new Tier(1, {});
   let handler: TransportHandler | null = null;
   const transport = { ...noTransport, start: (given: TransportHandler) => void (handler = given) };
@@ -251,7 +251,7 @@ test("a snapshot that arrives while a member stops is refused, and not left with
   await assert.rejects(Promise.resolve(take(10)), { code: "STOPPING" });
 });
 
-test("changes of members that cannot be are refused in words", async (context) => {
+test("invalid membership changes are rejected with a reason", async (context) => {
   const tier = await openTier(context, 3);
   const leader = await tier.leader();
   const follower = tier.followers()[0]!;
@@ -271,7 +271,7 @@ test("changes of members that cannot be are refused in words", async (context) =
   await assert.rejects(follower.transferLeadership(null), { code: "NOT_LEADER" });
 });
 
-test("all members that restart agree on what was acknowledged", async (context) => {
+test("an acknowledged entry survives a crash of all members", async (context) => {
   const tier = await openTier(context, 3);
   const leader = await tier.leader();
   const { index } = await leader.propose(bytes("kept"));
@@ -285,7 +285,7 @@ test("all members that restart agree on what was acknowledged", async (context) 
   assert.equal(new TextDecoder().decode(entry?.payload), "kept");
 });
 
-test("a leader whose disk is full hands over, and follows again when there is room", async (context) => {
+test("a leader with a full disk transfers leadership, and catches up once there is space", async (context) => {
   const tier = await openTier(context, 3, { segmentBytes: 16 * 1024 });
   const old = await tier.leader();
   const disk = tier.disk(tier.idOf(old));
@@ -308,7 +308,7 @@ test("a leader whose disk is full hands over, and follows again when there is ro
   assert.equal(old.status().trouble, undefined);
 });
 
-test("a leader whose disk hangs steps down, and its tier goes on", async (context) => {
+test("a leader with a stalled disk steps down, and the others continue", async (context) => {
   const tier = await openTier(context, 3);
   const old = await tier.leader();
   const disk = tier.disk(tier.idOf(old));
@@ -327,7 +327,7 @@ test("a leader whose disk hangs steps down, and its tier goes on", async (contex
   await until(() => old.status().persistedIndex >= index, "the old leader has it");
 });
 
-test("a failed sync of a follower stops it with its readers, and the others go on", async (context) => {
+test("a failed sync stops a follower and its readers, and the others continue", async (context) => {
   const tier = await openTier(context, 3);
   const leader = await tier.leader();
   const follower = tier.followers()[0]!;
@@ -341,7 +341,7 @@ test("a failed sync of a follower stops it with its readers, and the others go o
   await leader.propose(bytes("c"));
 });
 
-test("changes of the members that come together follow each other", async (context) => {
+test("concurrent membership changes are applied one at a time", async (context) => {
   const tier = await openTier(context, 3);
   const leader = await tier.leader();
 
@@ -353,7 +353,7 @@ test("changes of the members that come together follow each other", async (conte
   assert.deepEqual(ids, ["c1", "c2", "c3", "c4", "c5", "c6"]);
 });
 
-test("a change that a majority never takes keeps the next one waiting only so long", async (context) => {
+test("a membership change without a quorum blocks the next one only until the timeout", async (context) => {
   const { tier, run, leader: elected } = await openVirtualTier(context, { timeoutMs: 100 });
   const leader = await elected();
   await run(leader.propose(bytes("a")));
@@ -371,28 +371,28 @@ test("a change that a majority never takes keeps the next one waiting only so lo
   assert.deepEqual(codes, ["UNREACHABLE", "CONFLICT"]);
 });
 
-test("a listener that fails harms neither the log nor other listeners", async (context) => {
+test("a listener that throws affects neither the log nor other listeners", async (context) => {
   const tier = await openTier(context, 3);
   const first = await tier.leader();
-  const heard: (string | null)[] = [];
+  const leaderIds: (string | null)[] = [];
   for (const log of tier.logs()) {
     log.onLeadership(() => {
       throw new TypeError("a bug of the listener's");
     });
   }
-  first.onLeadership(({ leaderId }) => heard.push(leaderId));
+  first.onLeadership(({ leaderId }) => leaderIds.push(leaderId));
 
   await first.transferLeadership(null);
 
   const second = await tier.leader();
   await second.propose(bytes("a"));
   await first.propose(bytes("b"));
-  assert.equal(heard.at(-1), tier.idOf(second));
+  assert.equal(leaderIds.at(-1), tier.idOf(second));
 });
 
-test("what is to be noted of a log is noted once it is on the disk, before anybody is spoken to; else it does not open", async () => {
+test("onStored runs after the log is on disk and before the transport starts, and its failure prevents opening", async () => {
   const disk = new SimulatedDisk({ random: seededRandom(1) });
-  const happened: string[] = [];
+  const steps: string[] = [];
   const open = (onStored: () => Promise<void>): Promise<RaftLog> =>
     openRaftLog({
       dir: "/log",
@@ -404,13 +404,13 @@ test("what is to be noted of a log is noted once it is on the disk, before anybo
       random: seededRandom(1),
       logger: silentLogger,
       disk: disk.attach(),
-      transport: { ...noTransport, start: () => void happened.push("started") },
+      transport: { ...noTransport, start: () => void steps.push("started") },
       segmentBytes: 64 * 1024,
       reserveBytes: 0,
       onStored,
     });
   const stored = (): void => {
-    happened.push(`stored in ${disk.paths().filter((path) => path.endsWith(".wal")).length} file`);
+    steps.push(`stored in ${disk.paths().filter((path) => path.endsWith(".wal")).length} file`);
   };
 
   const refused = open(async () => {
@@ -418,14 +418,14 @@ test("what is to be noted of a log is noted once it is on the disk, before anybo
     throw new Error("it cannot be noted");
   });
   await assert.rejects(refused, { message: "it cannot be noted" });
-  assert.deepEqual(happened.splice(0), ["stored in 1 file"]);
+  assert.deepEqual(steps.splice(0), ["stored in 1 file"]);
   const log = await open(async () => stored());
 
-  assert.deepEqual(happened, ["stored in 1 file", "started"]);
+  assert.deepEqual(steps, ["stored in 1 file", "started"]);
   await log.close();
 });
 
-test("the status tells of every peer", async (context) => {
+test("the status describes every peer", async (context) => {
   const tier = await openTier(context, 3);
   const leader = await tier.leader();
   const { index } = await leader.propose(bytes("a"));
@@ -453,7 +453,7 @@ test("the status tells of every peer", async (context) => {
   }
 });
 
-type Extra = {
+type LogOverrides = {
   readonly clock?: Clock;
   readonly timeoutMs?: number;
   readonly segmentBytes?: number;
@@ -462,15 +462,15 @@ type Extra = {
 };
 type Context = { after(callback: () => Promise<void>): void };
 
-async function openTier(context: Context, size: number, extra: Extra = {}): Promise<Tier> {
-  const tier = new Tier(size, extra);
+async function openTier(context: Context, size: number, overrides: LogOverrides = {}): Promise<Tier> {
+  const tier = new Tier(size, overrides);
   context.after(() => tier.close());
   for (let at = 1; at <= size; at++) await tier.open(`c${at}`);
   return tier;
 }
 
 /** Three members in virtual time, which passes only within `run` and `leader`. */
-async function openVirtualTier(context: Context, extra: Extra = {}) {
+async function openVirtualTier(context: Context, overrides: LogOverrides = {}) {
   const clock = new VirtualClock();
   const run = async <Result>(work: Promise<Result>): Promise<Result> => {
     let isSettled = false;
@@ -478,7 +478,7 @@ async function openVirtualTier(context: Context, extra: Extra = {}) {
     await clock.advanceUntil(() => isSettled, 10_000);
     return work;
   };
-  const tier = new Tier(3, extra);
+  const tier = new Tier(3, overrides);
   context.after(() => run(tier.close()));
   const processes = new Map(["c1", "c2", "c3"].map((id) => [id, new SimulatedProcess(clock, id)]));
   for (const [id, own] of processes) await tier.open(id, undefined, { clock: own });
@@ -494,19 +494,23 @@ async function openVirtualTier(context: Context, extra: Extra = {}) {
 
 class Tier {
   readonly network = new MemoryNetwork();
-  readonly #extra: Extra;
+  readonly #overrides: LogOverrides;
   readonly #founding: Membership;
   readonly #disks = new Map<string, SimulatedDisk>();
   readonly #logs = new Map<string, RaftLog>();
 
-  constructor(size: number, extra: Extra) {
-    this.#extra = extra;
+  constructor(size: number, overrides: LogOverrides) {
+    this.#overrides = overrides;
     this.#founding = Array.from({ length: size }, (_, at) => {
       return { id: `c${at + 1}`, role: "voter" as const, address: `c${at + 1}:1` };
     });
   }
 
-  async open(id: string, founding: Membership | null = this.#founding, extra: Extra = {}): Promise<RaftLog> {
+  async open(
+    id: string,
+    founding: Membership | null = this.#founding,
+    overrides: LogOverrides = {},
+  ): Promise<RaftLog> {
     const log = await openRaftLog({
       dir: "/log",
       memberId: id,
@@ -521,8 +525,8 @@ class Tier {
       disk: this.disk(id).attach(),
       segmentBytes: 64 * 1024,
       reserveBytes: 0,
-      ...this.#extra,
-      ...extra,
+      ...this.#overrides,
+      ...overrides,
     });
     this.#logs.set(id, log);
     return log;
@@ -564,7 +568,7 @@ class Tier {
     await this.open(id);
   }
 
-  /** The plug is pulled: what the process awaits never settles. */
+  /** Simulates a power loss: the member's pending disk operations never settle. */
   crash(id: string): void {
     this.disk(id).crash();
     void this.#logs.get(id)?.close();

@@ -4,11 +4,11 @@ import { ClusterduckError } from "../../../common/errors.js";
 import type { Logger } from "../../../common/logging/logger.js";
 import { CommittedEntries } from "../committed-entries.js";
 import { LeadershipListeners } from "../leadership-listeners.js";
-import { failed, stopping } from "../log-errors.js";
-import type { DiskWatch } from "./log-writer.js";
-import { TierChanges } from "./tier-changes.js";
-import { Proposals } from "./proposals.js";
-import { Contact, raftLogStatus } from "./raft-log-status.js";
+import { logFailedError, stoppingError } from "../log-errors.js";
+import type { DiskMonitor } from "./log-writer.js";
+import { MembershipChanges } from "./tier-changes.js";
+import { ProposalQueue } from "./proposals.js";
+import { PeerActivity, raftLogStatus } from "./raft-log-status.js";
 import type { RaftLogStatus } from "./raft-log-status.js";
 import type { RaftCore } from "../raft/core.js";
 import { NO_PAYLOAD } from "../raft/entry.js";
@@ -18,111 +18,113 @@ import { ReadBarriers } from "./read-barriers.js";
 import { MAX_ENTRY_BYTES } from "../replicated-log.js";
 import type { Leadership, LogEntry, LogPosition, LogSnapshot, ReplicatedLog } from "../replicated-log.js";
 import { RaftRunner } from "./raft-runner.js";
-import { assertReplaceable, compactTo } from "./snapshots.js";
+import { assertSnapshotAllowed, compactionIndex } from "./snapshots.js";
 import type { LogStorage } from "../storage/log-storage.js";
 import type { Ticks } from "./timing.js";
 import type { PeerTransport } from "../transport/peer-transport.js";
 
-/** What raft adds to the port. */
+/** A `ReplicatedLog` whose status includes the Raft details. */
 export interface RaftLog extends ReplicatedLog {
   status(): RaftLogStatus;
 }
 
-/** Proposals that have no answer yet. As much as the core holds without a quorum. */
+/** Limit on unsettled proposals. Equal to the Raft core's limit on uncommitted entries. */
 const MAX_PENDING_BYTES = 64 * 1024 * 1024;
-/** A member that goes waits this long for what it has in flight, once another leads. */
-const FAREWELL_MS = 500;
+/** How long a closing member waits for its proposals in flight, after any leadership transfer. */
+const SHUTDOWN_GRACE_MS = 500;
 
-type RaftLogParts = {
+type EmbeddedRaftLogOptions = {
   readonly memberId: string;
   readonly core: RaftCore;
   readonly storage: LogStorage;
-  readonly diskWatch: DiskWatch;
+  readonly diskMonitor: DiskMonitor;
   readonly transport: PeerTransport;
   readonly clock: Clock;
   readonly logger: Logger;
   readonly ticks: Ticks;
-  /** How long a proposal or a read may wait for a leader and a quorum, milliseconds. */
+  /** How long a proposal or a read may wait for a leader and a quorum. */
   readonly timeoutMs: number;
 };
 
-/** The port over this member's core, from its opening to its end. `openRaftLog` makes it. */
-export class LogOverRaft implements RaftLog {
-  readonly #parts: RaftLogParts;
-  readonly #proposals: Proposals;
+/** Implements `ReplicatedLog` with the embedded Raft core. Create it with `openRaftLog`. */
+export class EmbeddedRaftLog implements RaftLog {
+  readonly #options: EmbeddedRaftLogOptions;
+  readonly #proposals: ProposalQueue;
   readonly #reads: ReadBarriers;
-  readonly #contact: Contact;
+  readonly #activity: PeerActivity;
   readonly #runner: RaftRunner;
-  readonly #changes: TierChanges;
+  readonly #membership: MembershipChanges;
   readonly #committed: CommittedEntries;
   readonly #listeners: LeadershipListeners;
-  /** Entries up to here are committed, and durable here. */
-  #delivered: number;
+  /** The last index that is both committed and on the local disk. */
+  #deliveredIndex: number;
   #failure: unknown = null;
   #isStopping = false;
   #closing: Promise<void> | null = null;
 
-  constructor(parts: RaftLogParts) {
-    const { memberId, core, storage, diskWatch, transport, clock, logger, ticks, timeoutMs } = parts;
-    this.#parts = parts;
-    this.#delivered = storage.base.index;
+  constructor(options: EmbeddedRaftLogOptions) {
+    const { memberId, core, storage, diskMonitor, transport, clock, logger, ticks, timeoutMs } = options;
+    this.#options = options;
+    this.#deliveredIndex = storage.base.index;
     this.#listeners = new LeadershipListeners(logger);
     this.#committed = new CommittedEntries({
-      commitIndex: () => this.#delivered,
+      commitIndex: () => this.#deliveredIndex,
       baseIndex: () => storage.base.index,
       entry: (index) => this.#entry(index),
     });
     const client = `${memberId}/${randomUUID()}`;
-    this.#proposals = new Proposals(client, { maxPendingBytes: MAX_PENDING_BYTES, timeoutMs });
+    this.#proposals = new ProposalQueue(client, { maxPendingBytes: MAX_PENDING_BYTES, timeoutMs });
     this.#reads = new ReadBarriers(client, timeoutMs);
-    this.#contact = new Contact(core, clock);
+    this.#activity = new PeerActivity(core, clock);
     this.#runner = new RaftRunner({
       memberId,
       core,
       storage,
-      diskWatch,
+      diskMonitor,
       transport,
       proposals: this.#proposals,
       reads: this.#reads,
-      contact: this.#contact,
+      activity: this.#activity,
       clock,
       logger,
       tickMs: ticks.tickMs,
       onDelivered: (index) => {
-        this.#delivered = index;
+        this.#deliveredIndex = index;
         this.#committed.advance();
       },
       onLeadership: () => this.#announce(),
       onFailure: (failure) => this.#onFailure(failure),
     });
-    this.#changes = new TierChanges({
+    this.#membership = new MembershipChanges({
       core,
       runner: this.#runner,
       clock,
       timeoutMs,
       electionMs: ticks.electionTicks * ticks.tickMs,
-      refuseWhenStopped: (action) => this.#refuseWhenStopped(action),
+      throwIfStopped: (action) => this.#throwIfStopped(action),
     });
   }
 
-  /** Resolves when the only voter leads; at once for all others. @throws ClusterduckError DISK_FULL, DISK_FAILED. */
-  async begun(): Promise<void> {
-    const { core, diskWatch, memberId, timeoutMs } = this.#parts;
-    const isAlone = (): boolean => voterIds(core.membership).every((id) => id === memberId);
-    if (core.membership.length === 0 || !isAlone()) return;
+  /** Waits until a sole voter is the leader; others do not wait. @throws ClusterduckError DISK_FULL, DISK_FAILED. */
+  async waitUntilReady(): Promise<void> {
+    const { core, diskMonitor, memberId, timeoutMs } = this.#options;
+    const isSoleVoter = (): boolean => voterIds(core.membership).every((id) => id === memberId);
+    if (core.membership.length === 0 || !isSoleVoter()) return;
     await this.#runner.until(
-      () => diskWatch.full !== null || (core.role === "leader" && this.#delivered === core.last.index),
+      () =>
+        diskMonitor.fullError !== null ||
+        (core.role === "leader" && this.#deliveredIndex === core.last.index),
       timeoutMs,
     );
-    const problem = diskWatch.full ?? this.#failure;
+    const problem = diskMonitor.fullError ?? this.#failure;
     if (problem === null) return;
     this.#isStopping = true;
     await this.#runner.stop();
-    throw problem instanceof Error ? problem : failed("Cannot open the log", problem);
+    throw problem instanceof Error ? problem : logFailedError("Cannot open the log", problem);
   }
 
   async propose(payload: Uint8Array): Promise<LogPosition> {
-    this.#refuseWhenStopped("Cannot commit the change");
+    this.#throwIfStopped("Cannot commit the change");
     if (payload.length > MAX_ENTRY_BYTES) {
       throw new ClusterduckError(
         "INVALID_ARGUMENT",
@@ -130,7 +132,7 @@ export class LogOverRaft implements RaftLog {
       );
     }
     const proposal = this.#proposals.add(payload, this.#runner.time.nowMs());
-    // Perhaps there is room by now.
+    // Disk space may have been freed since the last attempt.
     this.#runner.retryDisk();
     this.#runner.wake();
     return proposal;
@@ -141,20 +143,20 @@ export class LogOverRaft implements RaftLog {
   }
 
   async readBarrier(): Promise<number> {
-    this.#refuseWhenStopped("Cannot read the latest state");
+    this.#throwIfStopped("Cannot read the latest state");
     const barrier = this.#reads.add(this.#runner.time.nowMs());
     this.#runner.wake();
     return barrier;
   }
 
   loadSnapshot(): Promise<LogSnapshot | null> {
-    return this.#parts.storage.loadSnapshot();
+    return this.#options.storage.loadSnapshot();
   }
 
   async saveSnapshot(snapshot: LogSnapshot): Promise<void> {
-    const { core, storage } = this.#parts;
+    const { core, storage } = this.#options;
     const { last } = snapshot;
-    assertReplaceable(core, last, { newest: storage.base.index, delivered: this.#delivered });
+    assertSnapshotAllowed(core, last, { newest: storage.base.index, delivered: this.#deliveredIndex });
     const { membership } = core.snapshotMetaAt(last.index);
     try {
       await storage.saveSnapshot(snapshot, membership);
@@ -164,11 +166,11 @@ export class LogOverRaft implements RaftLog {
     }
     if (this.#failure !== null) return;
     this.#proposals.settle(core);
-    core.compact(compactTo(core, last.index), last);
+    core.compact(compactionIndex(core, last.index), last);
   }
 
   leadership(): Leadership {
-    const { term, leaderId, role } = this.#parts.core;
+    const { term, leaderId, role } = this.#options.core;
     if (this.#failure !== null || this.#isClosed) return { leaderId: null, term, isLeader: false };
     return { leaderId, term, isLeader: role === "leader" };
   }
@@ -178,28 +180,28 @@ export class LogOverRaft implements RaftLog {
   }
 
   members(): readonly string[] {
-    return voterIds(this.#parts.core.membership);
+    return voterIds(this.#options.core.membership);
   }
 
   status(): RaftLogStatus {
-    const { core, storage, diskWatch, transport } = this.#parts;
+    const { core, storage, diskMonitor, transport } = this.#options;
     return raftLogStatus({
       core: core.status(),
       storage,
-      contact: this.#contact,
-      trouble: diskWatch.trouble,
+      activity: this.#activity,
+      trouble: diskMonitor.trouble,
       links: transport.links(),
-      delivered: this.#delivered,
+      delivered: this.#deliveredIndex,
       pendingBytes: this.#proposals.pendingBytes,
     });
   }
 
   changeMembership(change: MembershipChange): Promise<void> {
-    return this.#changes.changeMembership(change);
+    return this.#membership.changeMembership(change);
   }
 
   transferLeadership(to: string | null): Promise<void> {
-    return this.#changes.transferLeadership(to);
+    return this.#membership.transferLeadership(to);
   }
 
   close(): Promise<void> {
@@ -208,48 +210,48 @@ export class LogOverRaft implements RaftLog {
   }
 
   get #isClosed(): boolean {
-    return this.#isStopping && this.#parts.core.role !== "leader";
+    return this.#isStopping && this.#options.core.role !== "leader";
   }
 
   #entry(index: number): LogEntry | undefined {
-    const entry = this.#parts.storage.entry(index);
+    const entry = this.#options.storage.entry(index);
     if (entry === undefined) return undefined;
     const payload = entry.kind === "command" ? entry.payload : NO_PAYLOAD;
     return { index: entry.index, term: entry.term, payload };
   }
 
   async #close(): Promise<void> {
-    const { transport, storage } = this.#parts;
+    const { transport, storage } = this.#options;
     this.#isStopping = true;
-    this.#proposals.rejectQueued(stopping("Cannot commit the change"));
-    if (this.#failure === null) await this.#leave();
+    this.#proposals.rejectQueued(stoppingError("Cannot commit the change"));
+    if (this.#failure === null) await this.#prepareShutdown();
     transport.setPeers([]);
     await this.#runner.stop();
-    this.#proposals.rejectQueued(stopping("Cannot commit the change"));
-    this.#proposals.rejectHanded(stopping("Cannot confirm whether the change was committed"));
-    this.#reads.rejectAll(stopping("Cannot read the latest state"));
+    this.#proposals.rejectQueued(stoppingError("Cannot commit the change"));
+    this.#proposals.rejectSubmitted(stoppingError("Cannot confirm whether the change was committed"));
+    this.#reads.rejectAll(stoppingError("Cannot read the latest state"));
     await transport.close();
     await storage.close();
     this.#announce();
     this.#committed.close(null);
   }
 
-  /** What is in flight gets its answer, if that is soon. */
-  async #leave(): Promise<void> {
-    await this.#changes.leave();
-    await this.#runner.until(() => this.#proposals.isEmpty, FAREWELL_MS);
+  /** Transfers leadership, then waits briefly for the proposals in flight. */
+  async #prepareShutdown(): Promise<void> {
+    await this.#membership.transferBeforeShutdown();
+    await this.#runner.until(() => this.#proposals.isEmpty, SHUTDOWN_GRACE_MS);
   }
 
   #onFailure(failure: unknown): void {
     if (this.#failure !== null) return;
     this.#failure = failure;
-    const error = failed("Cannot commit the change", failure);
+    const error = logFailedError("Cannot commit the change", failure);
     this.#proposals.rejectQueued(error);
-    this.#proposals.rejectHanded(error);
-    this.#reads.rejectAll(failed("Cannot read the latest state", failure));
+    this.#proposals.rejectSubmitted(error);
+    this.#reads.rejectAll(logFailedError("Cannot read the latest state", failure));
     this.#committed.close(error);
     void this.#runner.stop();
-    void this.#parts.transport.close();
+    void this.#options.transport.close();
     this.#announce();
   }
 
@@ -257,8 +259,8 @@ export class LogOverRaft implements RaftLog {
     this.#listeners.announce(this.leadership());
   }
 
-  #refuseWhenStopped(action: string): void {
-    if (this.#failure !== null) throw failed(action, this.#failure);
-    if (this.#isStopping) throw stopping(action);
+  #throwIfStopped(action: string): void {
+    if (this.#failure !== null) throw logFailedError(action, this.#failure);
+    if (this.#isStopping) throw stoppingError(action);
   }
 }

@@ -3,11 +3,11 @@ import { RunningTime } from "../../../common/async/deadline.js";
 import type { ClusterduckError } from "../../../common/errors.js";
 import type { Logger } from "../../../common/logging/logger.js";
 import { ConditionVariable } from "../condition-variable.js";
-import { keptUntilThereIsRoom, stopping } from "../log-errors.js";
+import { pendingOnFullDiskError, stoppingError } from "../log-errors.js";
 import { LogWriter } from "./log-writer.js";
-import type { DiskWatch } from "./log-writer.js";
-import type { Proposals } from "./proposals.js";
-import type { Contact } from "./raft-log-status.js";
+import type { DiskMonitor } from "./log-writer.js";
+import type { ProposalQueue } from "./proposals.js";
+import type { PeerActivity } from "./raft-log-status.js";
 import type { RaftCore } from "../raft/core.js";
 import { NO_MEMBERS } from "../raft/membership.js";
 import type { Membership } from "../raft/membership.js";
@@ -15,102 +15,100 @@ import type { RaftMessage, MessageOf, SnapshotMeta } from "../raft/message.js";
 import { isIdle } from "../raft/ready.js";
 import type { LeadershipView, Ready, RaftWrite } from "../raft/ready.js";
 import type { ReadBarriers } from "./read-barriers.js";
-import type { Pieces } from "../replicated-log.js";
-import { SnapshotArrivals, SnapshotSending } from "./snapshots.js";
+import type { ByteChunks } from "../replicated-log.js";
+import { IncomingSnapshots, SnapshotSender } from "./snapshots.js";
 import { isDiskFull } from "../storage/disk.js";
 import type { LogStorage, PendingSnapshot } from "../storage/log-storage.js";
 import { Ticker } from "./timing.js";
 import type { PeerTransport, TransportHandler } from "../transport/peer-transport.js";
 
-type RunnerParts = {
+type RaftRunnerOptions = {
   readonly memberId: string;
   readonly core: RaftCore;
   readonly storage: LogStorage;
-  readonly diskWatch: DiskWatch;
+  readonly diskMonitor: DiskMonitor;
   readonly transport: PeerTransport;
-  readonly proposals: Proposals;
+  readonly proposals: ProposalQueue;
   readonly reads: ReadBarriers;
-  readonly contact: Contact;
+  readonly activity: PeerActivity;
   readonly clock: Clock;
   readonly logger: Logger;
   readonly tickMs: number;
-  /** Entries up to this index may be read now. */
+  /** Called when the entries up to `index` are committed and readable. */
   readonly onDelivered: (index: number) => void;
   readonly onLeadership: (view: LeadershipView) => void;
-  /** The log has stopped for good: nobody knows what the disk holds, or a bug of ours has shown. */
+  /** Called when the log stops permanently, after a bug or an error that leaves the disk contents undefined. */
   readonly onFailure: (failure: unknown) => void;
 };
 
-/** A leader without followers has nobody to beat for: its ticks are this much longer, and it sleeps. */
-const ALONE_SLOWER = 10;
+/** The leader of a single-member tier sends no heartbeats, so its ticks are this many times longer to save CPU. */
+const SINGLE_MEMBER_TICK_FACTOR = 10;
 
 /**
- * The one owner of a member's core. Messages, ticks, proposals and finished writes come in; each call into
- * the core is followed by a turn of the loop that does what `ready()` says. No turn waits for anything, so
- * that none sees a state that another has left half done.
+ * The event loop that drives the Raft core. Each input (message, tick, proposal, completed write) is followed by an
+ * iteration that carries out the core's `ready()` output. Iterations are synchronous, so none of them sees a partly
+ * updated state.
  */
 export class RaftRunner implements TransportHandler {
-  readonly #parts: RunnerParts;
-  /** The time by which proposals and reads expire. Its period is the longest tick. */
+  readonly #options: RaftRunnerOptions;
+  /** The clock for proposal and read timeouts, which does not count process stalls. Its period is the longest tick. */
   readonly time: RunningTime;
   readonly #ticker: Ticker;
-  readonly #state: ConditionVariable;
+  readonly #stateChange: ConditionVariable;
   readonly #writer: LogWriter;
-  readonly #arrivals = new SnapshotArrivals();
-  readonly #sending: SnapshotSending;
+  readonly #incomingSnapshots = new IncomingSnapshots();
+  readonly #snapshotSender: SnapshotSender;
   readonly #abort = new AbortController();
   #isScheduled = false;
   #isStopped = false;
   #writing: Promise<void> | null = null;
-  #followed: Membership = NO_MEMBERS;
-  #toldLeaderId: string | null = null;
+  #transportMembership: Membership = NO_MEMBERS;
+  #loggedLeaderId: string | null = null;
 
-  constructor(parts: RunnerParts) {
-    this.#parts = parts;
-    const { storage, diskWatch, transport, clock, logger } = parts;
+  constructor(options: RaftRunnerOptions) {
+    this.#options = options;
+    const { storage, diskMonitor, transport, clock, logger } = options;
     const { signal } = this.#abort;
-    this.time = new RunningTime(clock, ALONE_SLOWER * parts.tickMs);
-    this.#state = new ConditionVariable(clock);
+    this.time = new RunningTime(clock, SINGLE_MEMBER_TICK_FACTOR * options.tickMs);
+    this.#stateChange = new ConditionVariable(clock);
     this.#writer = new LogWriter({
       storage,
-      arrivals: this.#arrivals,
-      diskWatch,
+      incomingSnapshots: this.#incomingSnapshots,
+      diskMonitor,
       clock,
       logger,
       onDiskFull: (error, isFirst) => this.#onDiskFull(error, isFirst),
       signal,
     });
-    this.#sending = new SnapshotSending({ storage, transport, clock, logger, signal });
+    this.#snapshotSender = new SnapshotSender({ storage, transport, clock, logger, signal });
     transport.start(this);
     this.#ticker = new Ticker({
       clock,
-      tickMs: () => (this.#isAlone ? ALONE_SLOWER * parts.tickMs : parts.tickMs),
+      tickMs: () =>
+        this.#isSingleMemberLeader ? SINGLE_MEMBER_TICK_FACTOR * options.tickMs : options.tickMs,
       onTicks: (count) => this.#onTicks(count),
     });
     this.wake();
   }
 
-  /** Tries what the full disk refused now, and not only in a while. */
+  /** If the disk is full, retries the pending write now. */
   retryDisk(): void {
     this.#writer.retry();
   }
 
-  /**
-   * Has the loop take a turn, after everything that has arrived by now has been taken in: so what comes
-   * together shares a write and a message.
-   */
+  /** Schedules an iteration after the pending I/O events, so that concurrent inputs share a write and a message. */
   wake(): void {
     if (this.#isScheduled || this.#isStopped) return;
     this.#isScheduled = true;
     setImmediate(() => {
       this.#isScheduled = false;
-      this.#guarded(() => this.#turn());
+      this.#guarded(() => this.#iterate());
     });
   }
 
-  /** Resolves with true once `isTrue`, and with false after `timeoutMs` or when the loop has stopped. */
+  /** Resolves with true once `isTrue` holds, or with false after `timeoutMs` or when the loop stops. */
   until(isTrue: () => boolean, timeoutMs: number): Promise<boolean> {
-    return this.#state.until(isTrue, timeoutMs);
+    return this.#stateChange.until(isTrue, timeoutMs);
   }
 
   onMessages(messages: readonly RaftMessage[]): void {
@@ -120,100 +118,100 @@ export class RaftRunner implements TransportHandler {
     this.wake();
   }
 
-  async onSnapshot(message: MessageOf<"installSnapshot">, data: Pieces): Promise<void> {
-    const { core, storage } = this.#parts;
+  async onSnapshot(message: MessageOf<"installSnapshot">, data: ByteChunks): Promise<void> {
+    const { core, storage } = this.#options;
     const { last, membership, term } = message;
     const draft = await storage.stageSnapshot({ last, data }, membership).catch((thrown: unknown) => {
       if (storage.failure !== null) this.#fail(storage.failure);
-      // Who lacks entries writes again, and finds out by that when there is room.
+      // Only a member that lacks entries is sure to write again, which is what clears the disk-full state.
       const isNeeded = term >= core.term && last.index > core.last.index;
-      if (isDiskFull(thrown) && isNeeded) this.#writer.refused(thrown);
+      if (isDiskFull(thrown) && isNeeded) this.#writer.markFull(thrown);
       throw thrown;
     });
-    await this.#offer(message, draft).finally(() => void storage.discardSnapshot(draft));
+    await this.#offerSnapshot(message, draft).finally(() => void storage.discardSnapshot(draft));
   }
 
-  async #offer(message: MessageOf<"installSnapshot">, draft: PendingSnapshot): Promise<void> {
-    const { core, storage } = this.#parts;
+  async #offerSnapshot(message: MessageOf<"installSnapshot">, draft: PendingSnapshot): Promise<void> {
+    const { core, storage } = this.#options;
     const { last } = message;
     let installed = Promise.resolve();
     this.#guarded(() => {
       this.#step(message);
-      const isTaken = core.base.index === last.index && core.last.index === last.index;
-      if (isTaken && last.index > storage.base.index) {
-        installed = this.#arrivals.add(draft);
+      const isAccepted = core.base.index === last.index && core.last.index === last.index;
+      if (isAccepted && last.index > storage.base.index) {
+        installed = this.#incomingSnapshots.add(draft);
       }
     });
-    if (this.#isStopped) throw notInstalled();
+    if (this.#isStopped) throw notInstalledError();
     this.wake();
     await installed;
   }
 
   onUnreachable(peer: string): void {
-    this.#guarded(() => this.#parts.core.reportUnreachable(peer));
+    this.#guarded(() => this.#options.core.reportUnreachable(peer));
     this.wake();
   }
 
   onDisconnected(peer: string): void {
-    this.#parts.contact.onDisconnected(peer);
-    this.#guarded(() => this.#parts.core.reportDisconnected(peer));
+    this.#options.activity.onDisconnected(peer);
+    this.#guarded(() => this.#options.core.reportDisconnected(peer));
     this.wake();
   }
 
-  /** Ends the loop; what the disk was asked to write is waited for. */
+  /** Stops the loop, and waits for the write in flight. */
   async stop(): Promise<void> {
-    this.#end();
+    this.#halt();
     await this.#writing;
   }
 
   #step(message: RaftMessage): void {
-    this.#parts.contact.onHeard(message.from);
-    if (message.kind === "timeoutNow") this.#parts.contact.onHandedOver(message.from);
-    this.#parts.core.step(message);
+    this.#options.activity.onMessage(message.from);
+    if (message.kind === "timeoutNow") this.#options.activity.onLeadershipTransfer(message.from);
+    this.#options.core.step(message);
   }
 
-  get #isAlone(): boolean {
-    const { core } = this.#parts;
+  get #isSingleMemberLeader(): boolean {
+    const { core } = this.#options;
     return core.role === "leader" && core.membership.length === 1;
   }
 
   #onTicks(count: number): void {
-    const { core, proposals, reads, contact } = this.#parts;
+    const { core, proposals, reads, activity } = this.#options;
     this.time.tick();
     this.#guarded(() => {
       for (let tick = 0; tick < count; tick++) core.tick();
-      if (core.leaderId !== null) contact.onLeaderSeen();
+      if (core.leaderId !== null) activity.onLeaderSeen();
       proposals.tick(this.time.nowMs());
       reads.tick(this.time.nowMs());
     });
     this.wake();
   }
 
-  #turn(): void {
-    const { core, proposals, reads } = this.#parts;
-    if (!this.#holdsProposals) proposals.hand(core);
-    reads.hand(core);
+  #iterate(): void {
+    const { core, proposals, reads } = this.#options;
+    if (!this.#holdsProposals) proposals.submit(core);
+    reads.submit(core);
     this.#drain();
   }
 
   /**
-   * Alone, a proposal handed over while a write runs would only miss those that come before its end, and
-   * the write after would be smaller. With peers it can travel to them meanwhile.
+   * A single member holds proposals back during a write, so that they all share the next one. With peers, proposals are
+   * submitted immediately, because they can be replicated in the meantime.
    */
   get #holdsProposals(): boolean {
-    return this.#writing !== null && this.#followed.length < 2;
+    return this.#writing !== null && this.#transportMembership.length < 2;
   }
 
   #drain(): void {
-    const { core, proposals } = this.#parts;
-    for (let ready = core.ready(); !isIdle(ready); ready = core.ready()) this.#do(ready);
+    const { core, proposals } = this.#options;
+    for (let ready = core.ready(); !isIdle(ready); ready = core.ready()) this.#handleReady(ready);
     proposals.settle(core);
-    this.#followMembers();
-    this.#state.check();
+    this.#updatePeers();
+    this.#stateChange.check();
   }
 
-  #do(ready: Ready): void {
-    const { core, proposals, reads } = this.#parts;
+  #handleReady(ready: Ready): void {
+    const { core, proposals, reads } = this.#options;
     this.#send(ready.messages);
     if (ready.write !== null) {
       this.#writing = this.#persist(ready.write);
@@ -221,7 +219,7 @@ export class RaftRunner implements TransportHandler {
     const last = ready.committed.at(-1);
     if (last !== undefined) {
       core.applied(last.index);
-      this.#parts.onDelivered(last.index);
+      this.#options.onDelivered(last.index);
     }
     for (const outcome of ready.reads) reads.onOutcome(outcome);
     for (const result of ready.forwarded) proposals.onForwarded(result);
@@ -229,40 +227,40 @@ export class RaftRunner implements TransportHandler {
   }
 
   #onLeadership(view: LeadershipView): void {
-    const { proposals, reads, contact, logger, onLeadership } = this.#parts;
-    const level = view.leaderId === this.#toldLeaderId ? "debug" : "info";
+    const { proposals, reads, activity, logger, onLeadership } = this.#options;
+    const level = view.leaderId === this.#loggedLeaderId ? "debug" : "info";
     logger[level]("raft.leadership", { role: view.role, term: view.term, leader: view.leaderId });
-    this.#toldLeaderId = view.leaderId;
+    this.#loggedLeaderId = view.leaderId;
     if (view.leaderId !== null) {
-      contact.onLeaderSeen();
-      proposals.release();
-      reads.release();
+      activity.onLeaderSeen();
+      proposals.resume();
+      reads.resume();
       this.wake();
     }
     onLeadership(view);
   }
 
-  #followMembers(): void {
-    const { core, transport, memberId } = this.#parts;
+  #updatePeers(): void {
+    const { core, transport, memberId } = this.#options;
     const { membership } = core;
-    if (membership === this.#followed) return;
-    this.#followed = membership;
+    if (membership === this.#transportMembership) return;
+    this.#transportMembership = membership;
     transport.setPeers(membership.filter(({ id }) => id !== memberId));
   }
 
   #send(messages: readonly RaftMessage[]): void {
     if (messages.length === 0) return;
     const plain = messages.filter((message) => message.kind !== "installSnapshot");
-    this.#parts.transport.send(plain);
+    this.#options.transport.send(plain);
     for (const message of messages) {
       if (message.kind === "installSnapshot") void this.#sendSnapshot(message);
     }
   }
 
   async #sendSnapshot(message: MessageOf<"installSnapshot">): Promise<void> {
-    const isInstalled = await this.#sending.send(message);
-    // Only once it is told does the core ask again.
-    this.#guarded(() => this.#parts.core.reportSnapshot(message.to, isInstalled));
+    const isInstalled = await this.#snapshotSender.send(message);
+    // The core does not send this peer another snapshot until it has the result.
+    this.#guarded(() => this.#options.core.reportSnapshot(message.to, isInstalled));
     this.wake();
   }
 
@@ -276,31 +274,31 @@ export class RaftRunner implements TransportHandler {
     if (this.#isStopped) return;
     this.#writing = null;
     this.#guarded(() => {
-      this.#parts.core.persisted(write.id);
+      this.#options.core.persisted(write.id);
       this.#send(write.messages);
       if (write.snapshot !== undefined) this.#onInstalled(write.snapshot);
-      // Without what was proposed meanwhile: those who are answered now may ask again, in the same write.
+      // Queued proposals are not submitted yet, so that the callers resolved here can join the same batch.
       this.#drain();
     });
     this.wake();
   }
 
   #onDiskFull(error: ClusterduckError, isFirst: boolean): void {
-    const { core, proposals } = this.#parts;
-    // Others have room, perhaps.
+    const { core, proposals } = this.#options;
+    // Another member may have disk space.
     if (isFirst) this.#guarded(() => core.transferLeadership());
-    // A follower's proposals depend on other disks.
+    // A follower's proposals can still commit on the other members' disks.
     if (core.role === "leader" || core.leaderId === null) {
       proposals.rejectQueued(error);
-      proposals.rejectHanded(keptUntilThereIsRoom(error));
+      proposals.rejectSubmitted(pendingOnFullDiskError(error));
     }
-    this.#state.check();
+    this.#stateChange.check();
     this.wake();
   }
 
   #onInstalled({ last }: SnapshotMeta): void {
-    const { core, onDelivered, logger } = this.#parts;
-    this.#arrivals.onInstalled(last.index);
+    const { core, onDelivered, logger } = this.#options;
+    this.#incomingSnapshots.onInstalled(last.index);
     core.applied(last.index);
     onDelivered(last.index);
     logger.info("raft.snapshot_installed", { index: last.index, term: last.term });
@@ -317,20 +315,20 @@ export class RaftRunner implements TransportHandler {
 
   #fail(thrown: unknown): void {
     if (this.#isStopped) return;
-    this.#end();
-    this.#parts.logger.error("raft.failed", { error: thrown });
-    this.#parts.onFailure(thrown);
+    this.#halt();
+    this.#options.logger.error("raft.failed", { error: thrown });
+    this.#options.onFailure(thrown);
   }
 
-  #end(): void {
+  #halt(): void {
     this.#isStopped = true;
     this.#ticker.stop();
     this.#abort.abort();
-    this.#arrivals.rejectAll(notInstalled());
-    this.#state.close();
+    this.#incomingSnapshots.rejectAll(notInstalledError());
+    this.#stateChange.close();
   }
 }
 
-function notInstalled(): ClusterduckError {
-  return stopping("Cannot install a snapshot");
+function notInstalledError(): ClusterduckError {
+  return stoppingError("Cannot install a snapshot");
 }

@@ -6,41 +6,45 @@ import { ReadBarriers } from "./read-barriers.js";
 
 const MANY = 100_000;
 
-test("as many reads as may be wait share one question, and another when its leader is gone", async () => {
-  const { reads, questions, core } = begin();
-  const answers = Array.from({ length: MANY }, () => reads.add(0));
+test("all pending reads share one request, which is sent again if it fails", async () => {
+  const { reads, questions: requests, core } = setUp();
+  const results = Array.from({ length: MANY }, () => reads.add(0));
 
-  reads.hand(core);
-  reads.onOutcome({ request: questions[0]!, kind: "failed" });
-  reads.release();
-  reads.hand(core);
-  reads.onOutcome({ request: questions[1]!, kind: "confirmed", index: 7 });
+  reads.submit(core);
+  reads.onOutcome({ request: requests[0]!, kind: "failed" });
+  reads.resume();
+  reads.submit(core);
+  reads.onOutcome({ request: requests[1]!, kind: "confirmed", index: 7 });
 
-  assert.equal(questions.length, 2);
-  assert.deepEqual(new Set(await Promise.all(answers)), new Set([7]));
+  assert.equal(requests.length, 2);
+  assert.deepEqual(new Set(await Promise.all(results)), new Set([7]));
 });
 
-test("a read beyond those that may wait is refused at once; with their answer there is room again", async () => {
-  const { reads, questions, core } = begin();
+test("a read over the limit is rejected immediately, and reads are accepted again once the others complete", async () => {
+  const { reads, questions: requests, core } = setUp();
   const waiting = Array.from({ length: MANY }, () => reads.add(0));
 
   await assert.rejects(reads.add(0), { code: "OVERLOADED", message: /100000 reads are already waiting/ });
-  reads.hand(core);
-  reads.onOutcome({ request: questions[0]!, kind: "confirmed", index: 7 });
+  reads.submit(core);
+  reads.onOutcome({ request: requests[0]!, kind: "confirmed", index: 7 });
   await Promise.all(waiting);
   const next = reads.add(0);
-  reads.hand(core);
-  reads.onOutcome({ request: questions[1]!, kind: "confirmed", index: 8 });
+  reads.submit(core);
+  reads.onOutcome({ request: requests[1]!, kind: "confirmed", index: 8 });
 
   assert.equal(await next, 8);
 });
 
-test("reads that waited too long are told, asked or not, and make room", async () => {
-  const { reads, core } = begin();
-  const asked = reads.add(0);
-  reads.hand(core);
+test("queued and in-flight reads time out, and then do not count against the limit", async () => {
+  const { reads, core } = setUp();
+  const inFlight = reads.add(0);
+  reads.submit(core);
   const queued = reads.add(10);
-  const ends = Promise.allSettled([asked, queued, ...Array.from({ length: MANY - 2 }, () => reads.add(10))]);
+  const ends = Promise.allSettled([
+    inFlight,
+    queued,
+    ...Array.from({ length: MANY - 2 }, () => reads.add(10)),
+  ]);
 
   reads.tick(1_010);
 
@@ -51,9 +55,9 @@ test("reads that waited too long are told, asked or not, and make room", async (
   await assert.rejects(next, /the end/);
 });
 
-function begin() {
+function setUp() {
   const reads = new ReadBarriers("c1/1", 1_000);
-  const questions: RequestId[] = [];
-  const core = { leaderId: "c2", readIndex: (request: RequestId) => questions.push(request) };
-  return { reads, questions, core: core as unknown as RaftCore };
+  const requests: RequestId[] = [];
+  const core = { leaderId: "c2", readIndex: (request: RequestId) => requests.push(request) };
+  return { reads, questions: requests, core: core as unknown as RaftCore };
 }

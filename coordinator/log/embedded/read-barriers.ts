@@ -1,6 +1,6 @@
 import { formatDuration } from "../../../common/text/duration.js";
 import { ClusterduckError } from "../../../common/errors.js";
-import { overloaded } from "../log-errors.js";
+import { overloadedError } from "../log-errors.js";
 import type { RaftCore } from "../raft/core.js";
 import type { ReadOutcome } from "../raft/ready.js";
 
@@ -11,85 +11,86 @@ type Barrier = {
 };
 
 const ACTION = "Cannot read the latest state";
-/** Reads that have no answer yet; beyond this new ones are refused. */
-const MAX_PENDING = 100_000;
+const MAX_PENDING_READS = 100_000;
 
 /**
- * Reads that wait for an index. All that come together share one question to the leader, and ask again when
- * leadership has changed meanwhile: asking twice does no harm.
+ * Linearizable reads that wait for a read index. Concurrent reads share one ReadIndex request. If it fails because the
+ * leader changed, it is sent again, which is safe because it is idempotent.
  */
 export class ReadBarriers {
-  readonly #client: string;
+  readonly #clientId: string;
   readonly #timeoutMs: number;
   #queue: Barrier[] = [];
-  readonly #asked = new Map<number, readonly Barrier[]>();
+  readonly #inFlight = new Map<number, readonly Barrier[]>();
   #sequence = 0;
   #pending = 0;
-  #isHeld = false;
+  #isPaused = false;
 
-  /** @param client Names this start of this member in requests to other members. */
-  constructor(client: string, timeoutMs: number) {
-    this.#client = client;
+  /** @param clientId Identifies this run of this member in requests to the leader. */
+  constructor(clientId: string, timeoutMs: number) {
+    this.#clientId = clientId;
     this.#timeoutMs = timeoutMs;
   }
 
   add(nowMs: number): Promise<number> {
-    if (this.#pending >= MAX_PENDING) return Promise.reject(overloaded(ACTION, `${this.#pending} reads`));
+    if (this.#pending >= MAX_PENDING_READS)
+      return Promise.reject(overloadedError(ACTION, `${this.#pending} reads`));
     this.#pending++;
     return new Promise((resolve, reject) => {
       this.#queue.push({ askedAtMs: nowMs, resolve, reject });
     });
   }
 
-  hand(core: RaftCore): void {
-    if (this.#isHeld || this.#queue.length === 0 || core.leaderId === null) return;
+  submit(core: RaftCore): void {
+    if (this.#isPaused || this.#queue.length === 0 || core.leaderId === null) return;
     const sequence = ++this.#sequence;
-    this.#asked.set(sequence, this.#queue.splice(0));
-    core.readIndex({ client: this.#client, sequence });
+    this.#inFlight.set(sequence, this.#queue.splice(0));
+    core.readIndex({ client: this.#clientId, sequence });
   }
 
   onOutcome(outcome: ReadOutcome): void {
     const { sequence } = outcome.request;
-    const barriers = this.#asked.get(sequence);
+    const barriers = this.#inFlight.get(sequence);
     if (barriers === undefined) return;
-    this.#asked.delete(sequence);
+    this.#inFlight.delete(sequence);
     if (outcome.kind === "confirmed") {
       this.#pending -= barriers.length;
       for (const { resolve } of barriers) resolve(outcome.index);
     } else {
       this.#queue = [...barriers, ...this.#queue];
-      this.#isHeld = true;
+      this.#isPaused = true;
     }
   }
 
-  /** Somebody else may lead: asking makes sense again. */
-  release(): void {
-    this.#isHeld = false;
+  /** Allows requests again after a failed one, because there may be a new leader. */
+  resume(): void {
+    this.#isPaused = false;
   }
 
   tick(nowMs: number): void {
-    this.release();
-    const isOver = ({ askedAtMs }: Barrier): boolean => nowMs - askedAtMs >= this.#timeoutMs;
-    for (const [sequence, barriers] of this.#asked) {
-      if (!barriers.some(isOver)) continue;
-      this.#expire(barriers.filter(isOver));
-      const left = barriers.filter((barrier) => !isOver(barrier));
-      if (left.length > 0) this.#asked.set(sequence, left);
-      else this.#asked.delete(sequence);
+    this.resume();
+    const isExpired = ({ askedAtMs: createdAtMs }: Barrier): boolean =>
+      nowMs - createdAtMs >= this.#timeoutMs;
+    for (const [sequence, barriers] of this.#inFlight) {
+      if (!barriers.some(isExpired)) continue;
+      this.#expire(barriers.filter(isExpired));
+      const remaining = barriers.filter((barrier) => !isExpired(barrier));
+      if (remaining.length > 0) this.#inFlight.set(sequence, remaining);
+      else this.#inFlight.delete(sequence);
     }
-    if (!this.#queue.some(isOver)) return;
-    this.#expire(this.#queue.filter(isOver));
-    this.#queue = this.#queue.filter((barrier) => !isOver(barrier));
+    if (!this.#queue.some(isExpired)) return;
+    this.#expire(this.#queue.filter(isExpired));
+    this.#queue = this.#queue.filter((barrier) => !isExpired(barrier));
   }
 
   rejectAll(error: ClusterduckError): void {
     this.#reject(this.#queue.splice(0), error);
-    for (const barriers of this.#asked.values()) this.#reject(barriers, error);
-    this.#asked.clear();
+    for (const barriers of this.#inFlight.values()) this.#reject(barriers, error);
+    this.#inFlight.clear();
   }
 
   #expire(barriers: readonly Barrier[]): void {
-    this.#reject(barriers, unconfirmed(this.#timeoutMs));
+    this.#reject(barriers, unconfirmedError(this.#timeoutMs));
   }
 
   #reject(barriers: readonly Barrier[], error: ClusterduckError): void {
@@ -98,7 +99,7 @@ export class ReadBarriers {
   }
 }
 
-function unconfirmed(timeoutMs: number): ClusterduckError {
+function unconfirmedError(timeoutMs: number): ClusterduckError {
   return new ClusterduckError(
     "UNREACHABLE",
     `${ACTION}: no leader was confirmed by a quorum within ${formatDuration(timeoutMs)}`,

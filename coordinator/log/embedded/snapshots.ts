@@ -1,3 +1,4 @@
+/** Sends and receives Raft snapshots, and decides how far the log is compacted. */
 import { backoffMs } from "../../../common/async/backoff.js";
 import type { Clock } from "../../../common/async/clock.js";
 import { ClusterduckError } from "../../../common/errors.js";
@@ -12,31 +13,31 @@ import type { PeerTransport } from "../transport/peer-transport.js";
 /** For an unreadable local snapshot: reading and verifying it is expensive, and only a newer snapshot will help. */
 const UNREADABLE_BACKOFF = { firstMs: 1_000, maxMs: 60_000 };
 
-type SnapshotSendingParts = {
+type SnapshotSenderOptions = {
   readonly storage: LogStorage;
   readonly transport: PeerTransport;
   readonly clock: Clock;
   readonly logger: Logger;
-  /** Ends the wait for a readable snapshot. */
+  /** Aborts the backoff after a failed read. */
   readonly signal: AbortSignal;
 };
 
-/** Brings peers that lag behind the log up to the newest snapshot. */
-export class SnapshotSending {
-  readonly #parts: SnapshotSendingParts;
+/** Sends the latest snapshot to peers that need entries which are already compacted. */
+export class SnapshotSender {
+  readonly #options: SnapshotSenderOptions;
   #readFailures = 0;
 
-  constructor(parts: SnapshotSendingParts) {
-    this.#parts = parts;
+  constructor(options: SnapshotSenderOptions) {
+    this.#options = options;
   }
 
   /**
-   * Sends the newest snapshot there is, which may be later than the one that the core knows of. Resolves with
-   * whether the peer has it on its disk; where ours cannot be read, with false after a while, since the core
-   * asks again at once. Never rejects: only a restart would need that snapshot.
+   * Sends the latest snapshot, which may be newer than the one in `message`. Resolves with whether the peer installed
+   * it. If the local snapshot is unreadable, resolves with false after a backoff, because the core retries immediately.
+   * Never rejects: this member needs the snapshot only at a restart.
    */
   async send(message: MessageOf<"installSnapshot">): Promise<boolean> {
-    const { storage, transport, clock, logger, signal } = this.#parts;
+    const { storage, transport, clock, logger, signal } = this.#options;
     try {
       const snapshot = await storage.loadSnapshot();
       this.#readFailures = 0;
@@ -60,70 +61,67 @@ export class SnapshotSending {
   }
 }
 
-type Arrival = {
+type IncomingSnapshot = {
   readonly draft: PendingSnapshot;
   readonly resolve: () => void;
   readonly reject: (error: ClusterduckError) => void;
 };
 
 /**
- * Snapshots of the leader that are not installed yet. The core deals with their marks only; the draft waits here
- * for the write that installs it, and the leader for its end.
+ * Snapshots received from the leader and not yet installed. The Raft core handles only their metadata. The staged file
+ * waits here for the write that installs it, and the response to the leader waits for that write.
  */
-export class SnapshotArrivals {
-  #arrivals: Arrival[] = [];
+export class IncomingSnapshots {
+  #pending: IncomingSnapshot[] = [];
 
-  /** Resolves when that snapshot, or a later one, is installed. */
+  /** Resolves when this snapshot, or a later one, is installed. */
   add(draft: PendingSnapshot): Promise<void> {
     return new Promise((resolve, reject) => {
-      this.#arrivals.push({ draft, resolve, reject });
+      this.#pending.push({ draft, resolve, reject });
     });
   }
 
-  /** The draft of a snapshot that the core wants installed. */
-  draftOf({ last }: SnapshotMeta): PendingSnapshot {
-    const arrival = this.#arrivals.find(
+  stagedFileOf({ last }: SnapshotMeta): PendingSnapshot {
+    const incoming = this.#pending.find(
       ({ draft }) => draft.last.index === last.index && draft.last.term === last.term,
     );
-    if (arrival === undefined) throw new Error(`The data of snapshot ${last.index} is missing`);
-    return arrival.draft;
+    if (incoming === undefined) throw new Error(`The data of snapshot ${last.index} is missing`);
+    return incoming.draft;
   }
 
-  /** A snapshot of this index is on the disk. */
   onInstalled(index: number): void {
-    const installed = this.#arrivals.filter(({ draft }) => draft.last.index <= index);
-    this.#arrivals = this.#arrivals.filter(({ draft }) => draft.last.index > index);
+    const installed = this.#pending.filter(({ draft }) => draft.last.index <= index);
+    this.#pending = this.#pending.filter(({ draft }) => draft.last.index > index);
     for (const { resolve } of installed) resolve();
   }
 
   rejectAll(error: ClusterduckError): void {
-    for (const { reject } of this.#arrivals.splice(0)) reject(error);
+    for (const { reject } of this.#pending.splice(0)) reject(error);
   }
 }
 
-/** Kept in memory before a snapshot, so that a peer that lags a little does not need all of that. */
-const KEPT_ENTRIES = 10_000;
-const KEPT_BYTES = 16 * 1024 * 1024;
+/** Entries kept in memory behind a snapshot, so that a slightly lagging peer does not need the whole snapshot. */
+const TRAILING_ENTRIES = 10_000;
+const TRAILING_BYTES = 16 * 1024 * 1024;
 
-/** Up to which entry the core may forget its log once there is a snapshot of `index`. */
-export function compactTo(core: RaftCore, index: number): number {
-  const least = Math.max(core.base.index, index - KEPT_ENTRIES);
+/** The index up to which the core can discard its log, given a snapshot at `index`. */
+export function compactionIndex(core: RaftCore, index: number): number {
+  const minIndex = Math.max(core.base.index, index - TRAILING_ENTRIES);
   let bytes = 0;
   let upTo = index;
-  for (; upTo > least; upTo--) {
+  for (; upTo > minIndex; upTo--) {
     bytes += core.entry(upTo)?.payload.length ?? 0;
-    if (bytes > KEPT_BYTES) break;
+    if (bytes > TRAILING_BYTES) break;
   }
   return upTo;
 }
 
 /**
- * A snapshot may take the place only of what is committed, and of more than the one before.
- * @param newest index of the newest snapshot on the disk
- * @param delivered index up to which entries are committed, and durable here
- * @throws ClusterduckError CONFLICT
+ * Throws CONFLICT unless a snapshot at `last` covers only committed entries and is newer than the stored one.
+ * @param newest The index of the latest snapshot on disk.
+ * @param delivered The last index that is committed and on the local disk.
  */
-export function assertReplaceable(
+export function assertSnapshotAllowed(
   core: RaftCore,
   last: LogPosition,
   { newest, delivered }: { readonly newest: number; readonly delivered: number },
@@ -136,12 +134,12 @@ export function assertReplaceable(
   }
   const term = core.termAt(last.index);
   if (last.index <= delivered && term === last.term) return;
-  const found =
+  const reason =
     last.index > delivered
       ? `the log is only committed up to index ${delivered}`
       : `that log entry has term ${term}`;
   throw new ClusterduckError(
     "CONFLICT",
-    `Cannot save a snapshot at index ${last.index} and term ${last.term}: ${found}`,
+    `Cannot save a snapshot at index ${last.index} and term ${last.term}: ${reason}`,
   );
 }

@@ -3,50 +3,46 @@ import { ClusterduckError } from "../../../common/errors.js";
 import type { RaftCore } from "../raft/core.js";
 import type { MembershipChange, MembershipRefusal } from "../raft/membership.js";
 import type { TransferRefusal } from "../raft/ready.js";
-import { outcomeUnknown } from "../log-errors.js";
+import { outcomeUnknownError } from "../log-errors.js";
 import type { LogPosition } from "../replicated-log.js";
 import type { RaftRunner } from "./raft-runner.js";
 
-/** Why the members cannot change for a moment: who wants it to waits until they can. */
-const PASSING: ReadonlySet<MembershipRefusal> = new Set([
+/** A change that is refused for one of these reasons is retried until its timeout. */
+const TRANSIENT_REFUSALS: ReadonlySet<MembershipRefusal> = new Set([
   "transferring",
   "termNotCommitted",
   "changeInProgress",
 ]);
 
-type TierChangesParts = {
+type MembershipChangesOptions = {
   readonly core: RaftCore;
   readonly runner: RaftRunner;
   readonly clock: Clock;
-  /** How long a change may wait for its turn, and then for a majority, milliseconds. */
+  /** How long a change may wait for earlier changes, and then again for a quorum. */
   readonly timeoutMs: number;
-  /** Election timeout, milliseconds. */
   readonly electionMs: number;
-  /** @throws ClusterduckError when the log has stopped. */
-  readonly refuseWhenStopped: (action: string) => void;
+  readonly throwIfStopped: (action: string) => void;
 };
 
-/** Other members, and another leader, for those who ask for them. */
-export class TierChanges {
-  readonly #parts: TierChangesParts;
+/** Carries out membership changes and leadership transfers, and turns the Raft core's refusals into errors. */
+export class MembershipChanges {
+  readonly #options: MembershipChangesOptions;
 
-  constructor(parts: TierChangesParts) {
-    this.#parts = parts;
+  constructor(options: MembershipChangesOptions) {
+    this.#options = options;
   }
 
-  /**
-   * As `ReplicatedLog.changeMembership`. Raft allows one change at a time, each committed before the next: those that
-   * come together follow each other.
-   */
+  /** Raft allows only one uncommitted membership change, so concurrent calls take effect one at a time. */
   async changeMembership(change: MembershipChange): Promise<void> {
-    const { core, runner, timeoutMs, refuseWhenStopped } = this.#parts;
+    const { core, runner, timeoutMs, throwIfStopped } = this.#options;
     const action = `Cannot ${change.kind} coordinator "${change.id}"`;
-    refuseWhenStopped(action);
-    const { index, term } = await this.#take(action, change);
+    throwIfStopped(action);
+    const { index, term } = await this.#propose(action, change);
     runner.wake();
-    const isDecided = await runner.until(() => core.commit >= index, timeoutMs);
-    refuseWhenStopped(action);
-    if (!isDecided) throw outcomeUnknown(action, "a quorum of coordinators has not stored the change yet");
+    const isCommitted = await runner.until(() => core.commit >= index, timeoutMs);
+    throwIfStopped(action);
+    if (!isCommitted)
+      throw outcomeUnknownError(action, "a quorum of coordinators has not stored the change yet");
     if (core.termAt(index) !== term && core.termAt(index) !== null) {
       throw new ClusterduckError(
         "NOT_LEADER",
@@ -55,16 +51,15 @@ export class TierChanges {
     }
   }
 
-  /** As `ReplicatedLog.transferLeadership`. */
   async transferLeadership(to: string | null): Promise<void> {
-    const { core, electionMs, refuseWhenStopped } = this.#parts;
+    const { core, electionMs, throwIfStopped } = this.#options;
     const action = "Cannot transfer leadership";
-    refuseWhenStopped(action);
+    throwIfStopped(action);
     const result = core.transferLeadership(to ?? undefined);
     if (!result.isAccepted) throw transferRefused(action, result.reason, to, core.leaderId);
     // The core itself gives up after one election timeout.
-    const isDone = await this.#untilAnotherLeads(electionMs * 2);
-    refuseWhenStopped(action);
+    const isDone = await this.#waitForNewLeader(electionMs * 2);
+    throwIfStopped(action);
     if (isDone) return;
     throw new ClusterduckError("CONFLICT", `${action}: "${result.to}" did not take over in time`, {
       hint: "Try again, or choose another coordinator",
@@ -72,49 +67,49 @@ export class TierChanges {
   }
 
   /**
-   * A leader that goes hands over, so that the others need not miss it first (dissertation, section 3.10): it goes in
-   * any case.
+   * Tries to transfer leadership before a shutdown, so that the others need not wait for an election timeout (Raft
+   * dissertation, section 3.10). The shutdown continues if the transfer fails.
    */
-  async leave(): Promise<void> {
-    const { core, electionMs } = this.#parts;
+  async transferBeforeShutdown(): Promise<void> {
+    const { core, electionMs } = this.#options;
     if (core.role === "leader" && core.transferLeadership().isAccepted) {
-      await this.#untilAnotherLeads(electionMs);
+      await this.#waitForNewLeader(electionMs);
     }
   }
 
-  /** @throws ClusterduckError as `changeMembership`, when nothing of it has happened. */
-  async #take(action: string, change: MembershipChange): Promise<LogPosition> {
-    const { core, runner, clock, timeoutMs, refuseWhenStopped } = this.#parts;
+  /** Appends the change to the log. If this throws, the change had no effect. */
+  async #propose(action: string, change: MembershipChange): Promise<LogPosition> {
+    const { core, runner, clock, timeoutMs, throwIfStopped } = this.#options;
     const deadlineMs = clock.monotonicMs() + timeoutMs;
     for (;;) {
       const result = core.proposeMembership(change);
       if (result.isAccepted) return result.position;
-      const leftMs = deadlineMs - clock.monotonicMs();
-      if (!PASSING.has(result.reason) || leftMs <= 0)
+      const remainingMs = deadlineMs - clock.monotonicMs();
+      if (!TRANSIENT_REFUSALS.has(result.reason) || remainingMs <= 0)
         throw changeRefused(action, result.reason, core.leaderId);
-      await runner.until(() => this.#mayChange, leftMs);
-      refuseWhenStopped(action);
+      await runner.until(() => this.#mayChange, remainingMs);
+      throwIfStopped(action);
     }
   }
 
-  /** Whether nothing `PASSING` stands in the way of another change. */
+  /** Whether none of the `TRANSIENT_REFUSALS` applies. */
   get #mayChange(): boolean {
-    const { core } = this.#parts;
+    const { core } = this.#options;
     const { membershipIndex, commit, transferringTo } = core.status();
     const isSettled = core.termAt(commit) === core.term && membershipIndex <= commit;
     return core.role !== "leader" || (isSettled && transferringTo === null);
   }
 
-  #untilAnotherLeads(timeoutMs: number): Promise<boolean> {
-    const { core, runner } = this.#parts;
+  #waitForNewLeader(timeoutMs: number): Promise<boolean> {
+    const { core, runner } = this.#options;
     runner.wake();
     return runner.until(() => core.role !== "leader" && core.leaderId !== null, timeoutMs);
   }
 }
 
-type Words = readonly [problem: string, hint?: string];
+type RefusalText = readonly [problem: string, hint?: string];
 
-const MEMBERSHIP: Readonly<Record<Exclude<MembershipRefusal, "notLeader">, Words>> = {
+const MEMBERSHIP_REFUSALS: Readonly<Record<Exclude<MembershipRefusal, "notLeader">, RefusalText>> = {
   transferring: ["a leadership transfer is in progress", "Try again in a moment"],
   tooManyUncommitted: [
     "too many changes are waiting for a quorum",
@@ -134,19 +129,18 @@ const MEMBERSHIP: Readonly<Record<Exclude<MembershipRefusal, "notLeader">, Words
   ],
 };
 
-const TRANSFER: Readonly<Record<Exclude<TransferRefusal, "notLeader">, Words>> = {
+const TRANSFER_REFUSALS: Readonly<Record<Exclude<TransferRefusal, "notLeader">, RefusalText>> = {
   alreadyLeader: ["it is already the leader"],
   notVoter: ["it is not a voter", "Choose a voter from duckctl coordinators list"],
   notInContact: ["it is unreachable", "Start it, or choose another coordinator"],
 };
 
-/** Nothing of the change has happened. */
 function changeRefused(action: string, reason: MembershipRefusal, leaderId: string | null): ClusterduckError {
   if (reason === "notLeader") return notLeader(action, leaderId);
-  return conflict(action, MEMBERSHIP[reason]);
+  return conflict(action, MEMBERSHIP_REFUSALS[reason]);
 }
 
-/** @param to null: nobody in particular was asked for. */
+/** @param to Null if the caller named no target. */
 function transferRefused(
   action: string,
   reason: TransferRefusal,
@@ -156,7 +150,7 @@ function transferRefused(
   if (reason === "notLeader") return notLeader(action, leaderId);
   if (to === null)
     return conflict(action, ["no other voter is reachable", "Start or add another coordinator first"]);
-  return conflict(`${action} to "${to}"`, TRANSFER[reason]);
+  return conflict(`${action} to "${to}"`, TRANSFER_REFUSALS[reason]);
 }
 
 function notLeader(action: string, leaderId: string | null): ClusterduckError {
@@ -167,6 +161,6 @@ function notLeader(action: string, leaderId: string | null): ClusterduckError {
   });
 }
 
-function conflict(action: string, [problem, hint]: Words): ClusterduckError {
+function conflict(action: string, [problem, hint]: RefusalText): ClusterduckError {
   return new ClusterduckError("CONFLICT", `${action}: ${problem}`, hint === undefined ? {} : { hint });
 }

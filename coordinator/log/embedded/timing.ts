@@ -1,47 +1,47 @@
+/** Converts the Raft timing settings to ticks, and generates the ticks. */
 import type { Clock } from "../../../common/async/clock.js";
 import { formatDuration } from "../../../common/text/duration.js";
 import { ClusterduckError } from "../../../common/errors.js";
 import { RAFT_DEFAULTS } from "../raft/config.js";
 import type { RaftConfig } from "../raft/config.js";
 
-/** How fast a tier notices that its leader is gone. All members should agree on it. */
+/** Determines how quickly a failed leader is detected. Use the same values on all members. */
 export type RaftTiming = {
-  /** Between two signs of life of a leader, milliseconds. Raise it where the round trip is long. */
+  /** The leader's heartbeat interval. Raise it if the round-trip time is long. */
   readonly heartbeatMs: number;
   /**
-   * Silence after which a follower asks for an election: this long, up to twice as long by chance,
-   * milliseconds. Raise it where disks or hosts stall: a leader whose write takes longer steps down.
+   * A follower starts an election after a random time without a leader, from this value to twice this value. Raise it
+   * if disks or hosts stall: a leader steps down when a write takes longer than this.
    */
   readonly electionMs: number;
 };
 
 export const RAFT_TIMING_DEFAULTS: RaftTiming = { heartbeatMs: 100, electionMs: 1_000 };
 
-/** Fewer heartbeats than this, and a single one that is late causes an election. */
+/** With fewer heartbeats per election timeout, a single late one can cause an election. */
 const HEARTBEATS_PER_ELECTION_MIN = 5;
-/** Timers are not more exact than this. */
+/** The limit of timer precision. */
 const HEARTBEAT_MIN_MS = 5;
-/** Beyond this a tier without a leader looks dead to everybody. */
+/** With a longer timeout, the tier appears to be down whenever it loses its leader. */
 const ELECTION_MAX_MS = 50_000;
 
-/** How long one tick is, and what the timing is in ticks. */
 export type Ticks = Pick<RaftConfig, "heartbeatTicks" | "electionTicks"> & { readonly tickMs: number };
 
-/** @throws ClusterduckError CONFIG_INVALID when the two do not fit each other. */
+/** @throws ClusterduckError CONFIG_INVALID if a value is out of range. */
 export function ticksOf({ heartbeatMs, electionMs }: RaftTiming): Ticks {
   if (!(heartbeatMs >= HEARTBEAT_MIN_MS)) {
-    throw invalid(
+    throw invalidTimingError(
       `heartbeat_interval is ${formatDuration(heartbeatMs)}, must be at least ${formatDuration(HEARTBEAT_MIN_MS)}`,
     );
   }
   if (!(electionMs >= heartbeatMs * HEARTBEATS_PER_ELECTION_MIN)) {
-    const least = heartbeatMs * HEARTBEATS_PER_ELECTION_MIN;
-    throw invalid(
-      `election_timeout is ${formatDuration(electionMs)}, must be at least ${formatDuration(least)} (${HEARTBEATS_PER_ELECTION_MIN} times heartbeat_interval)`,
+    const minMs = heartbeatMs * HEARTBEATS_PER_ELECTION_MIN;
+    throw invalidTimingError(
+      `election_timeout is ${formatDuration(electionMs)}, must be at least ${formatDuration(minMs)} (${HEARTBEATS_PER_ELECTION_MIN} times heartbeat_interval)`,
     );
   }
   if (electionMs > ELECTION_MAX_MS)
-    throw invalid(
+    throw invalidTimingError(
       `election_timeout is ${formatDuration(electionMs)}, must be at most ${formatDuration(ELECTION_MAX_MS)}`,
     );
   const { heartbeatTicks } = RAFT_DEFAULTS;
@@ -49,25 +49,25 @@ export function ticksOf({ heartbeatMs, electionMs }: RaftTiming): Ticks {
   return { tickMs, heartbeatTicks, electionTicks: Math.round(electionMs / tickMs) };
 }
 
-function invalid(problem: string): ClusterduckError {
+function invalidTimingError(problem: string): ClusterduckError {
   return new ClusterduckError("CONFIG_INVALID", `Invalid Raft timing: ${problem}`);
 }
 
 type TickerOptions = {
   readonly clock: Clock;
-  /** How long the tick that begins now is. */
+  /** Returns the duration of the next tick. */
   readonly tickMs: () => number;
-  /** Called with how many ticks have gone by. */
+  /** Called with the number of elapsed ticks. */
   readonly onTicks: (count: number) => void;
 };
 
 /**
- * After a stall (a busy host, a stopped process) at most so many ticks are made up for: what others said
- * meanwhile is still to be read, and whoever counts all of the lost time takes them for dead.
+ * The most ticks delivered after a stall (a busy host, a paused process). Messages from peers are still unread at that
+ * point, so counting all of the lost time would make the peers appear dead.
  */
 const MAX_CATCH_UP_TICKS = 3;
 
-/** Counts time in ticks, by a clock that only grows, so that a late timer delays no later tick. */
+/** Generates ticks from the monotonic clock. A late timer does not delay the following ticks. */
 export class Ticker {
   readonly #options: TickerOptions;
   #dueMs: number;

@@ -3,7 +3,7 @@ import { ClusterduckError } from "../../../common/errors.js";
 import { formatBytes } from "../../../common/text/format-bytes.js";
 import { Wakeup } from "../../../common/async/wakeup.js";
 import type { StoredEntry } from "../../../proto/gen/clusterduck/v1/store_pb.js";
-import { noLeader, outcomeUnknown, overloaded } from "../log-errors.js";
+import { noLeaderError, outcomeUnknownError, overloadedError } from "../log-errors.js";
 import type { LogPosition } from "../replicated-log.js";
 import type { RequestLimits } from "./connection.js";
 import type { EtcdContext } from "./context.js";
@@ -71,7 +71,7 @@ export class Appender {
   add(payload: Uint8Array): Promise<LogPosition> {
     const bytes = payload.length;
     if (this.#pendingBytes > 0 && this.#pendingBytes + bytes > MAX_PENDING_BYTES)
-      return Promise.reject(overloaded(ACTION, `${formatBytes(this.#pendingBytes)} of changes`));
+      return Promise.reject(overloadedError(ACTION, `${formatBytes(this.#pendingBytes)} of changes`));
     this.#pendingBytes += bytes;
     return new Promise((resolve, reject) => {
       const { clock, timeoutMs } = this.#options;
@@ -98,7 +98,7 @@ export class Appender {
   /** A snapshot has taken the place of entries that were not seen. */
   onSkipped(): void {
     for (const { reject } of this.#remove(({ isSent }) => isSent))
-      reject(outcomeUnknown(ACTION, "its log entry was replaced by a snapshot"));
+      reject(outcomeUnknownError(ACTION, "its log entry was replaced by a snapshot"));
   }
 
   /** A leader may be known by now. */
@@ -115,11 +115,13 @@ export class Appender {
     const { sessionFailure, timeoutMs } = this.#options;
     const cause = sessionFailure() ?? this.#failure;
     if (cause === null)
-      return isSent ? outcomeUnknown(ACTION, "etcd did not confirm it") : noLeader(ACTION, timeoutMs);
+      return isSent
+        ? outcomeUnknownError(ACTION, "etcd did not confirm it")
+        : noLeaderError(ACTION, timeoutMs);
     const { message, hint } = describeFailure(cause);
     // NOT_LEADER is how `propose` reports that nothing was written.
     if (!isSent) return new ClusterduckError("NOT_LEADER", `${ACTION}: etcd ${message}`, { cause, hint });
-    const unknown = outcomeUnknown(ACTION, `etcd ${message}`);
+    const unknown = outcomeUnknownError(ACTION, `etcd ${message}`);
     return new ClusterduckError(unknown.code, unknown.message, { cause, hint: `${hint}. ${unknown.hint}` });
   }
 

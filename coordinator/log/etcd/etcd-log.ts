@@ -1,6 +1,6 @@
 import { ClusterduckError, messageOf } from "../../../common/errors.js";
 import { ConditionVariable } from "../condition-variable.js";
-import { stopping } from "../log-errors.js";
+import { stoppingError } from "../log-errors.js";
 import { MAX_ENTRY_BYTES } from "../replicated-log.js";
 import type {
   Leadership,
@@ -196,8 +196,8 @@ export class LogInEtcd implements ReplicatedLog {
     await this.#changed.until(() => this.#appender.isEmpty, CLOSE_GRACE_MS);
     this.#stopping.abort();
     this.#appender.rejectAll(
-      stopping("Cannot commit the change"),
-      stopping("Cannot confirm whether the change was committed"),
+      stoppingError("Cannot commit the change"),
+      stoppingError("Cannot confirm whether the change was committed"),
     );
     await Promise.all(this.#running);
     await this.#session.end().catch(() => undefined);
@@ -275,6 +275,6 @@ export class LogInEtcd implements ReplicatedLog {
   }
 
   #refuseWhenStopped(action: string): void {
-    if (this.#isClosing) throw stopping(action);
+    if (this.#isClosing) throw stoppingError(action);
   }
 }

@@ -2,7 +2,7 @@ import { withDeadline } from "../../../common/async/deadline.js";
 import { ClusterduckError, messageOf } from "../../../common/errors.js";
 import type { StoredEntry } from "../../../proto/gen/clusterduck/v1/store_pb.js";
 import { CommittedEntries } from "../committed-entries.js";
-import { stopping } from "../log-errors.js";
+import { stoppingError } from "../log-errors.js";
 import type { LogEntry, LogPosition } from "../replicated-log.js";
 import { largeEntry } from "./appender.js";
 import type { Found } from "./client.js";
@@ -204,7 +204,7 @@ export async function retryRead<Result>(
     try {
       return await read();
     } catch (thrown) {
-      if (signal.aborted) throw stopping("Cannot read from etcd");
+      if (signal.aborted) throw stoppingError("Cannot read from etcd");
       logger.debug("etcd.asked_again", { message: messageOf(thrown) });
       await clock.sleep(RETRY_MS, signal);
     }

@@ -4,7 +4,7 @@ import { crc32 } from "node:zlib";
 import { ClusterduckError } from "../../../common/errors.js";
 import { voterIds } from "../raft/membership.js";
 import type { Membership } from "../raft/membership.js";
-import type { LogPosition, LogSnapshot, Pieces } from "../replicated-log.js";
+import type { LogPosition, LogSnapshot, ByteChunks } from "../replicated-log.js";
 import { createPendingFile } from "./disk.js";
 import type { Disk, DiskFile, DiskReader, PendingFile } from "./disk.js";
 
@@ -79,7 +79,7 @@ export function stageSnapshotFile(
   disk: Disk,
   directory: string,
   origin: SnapshotOrigin,
-  data: Pieces,
+  data: ByteChunks,
 ): Promise<PendingFile> {
   const fill = async (file: DiskFile): Promise<void> => {
     let at = encodeHeader(origin, 0).length;
@@ -100,7 +100,7 @@ export function stageSnapshotFile(
 }
 
 /** Encodes a snapshot file for export, in pieces of up to about 1 MiB. Iterates over `data` twice. */
-export async function* encodeSnapshot(origin: SnapshotOrigin, data: Pieces): AsyncGenerator<Uint8Array> {
+export async function* encodeSnapshot(origin: SnapshotOrigin, data: ByteChunks): AsyncGenerator<Uint8Array> {
   let bytes = 0;
   for await (const piece of data) bytes += piece.length;
   yield encodeHeader(origin, bytes);
@@ -216,7 +216,7 @@ function encodeHeader(origin: SnapshotOrigin, bytes: number): Buffer {
   return Buffer.concat([MAGIC, encodePrefix(text.length, crc32(text)), text]);
 }
 
-async function* encodeChunks(data: Pieces): AsyncGenerator<Buffer> {
+async function* encodeChunks(data: ByteChunks): AsyncGenerator<Buffer> {
   let totalCrc = 0;
   for await (const piece of data) {
     for (let at = 0; at < piece.length; at += CHUNK_BYTES) {

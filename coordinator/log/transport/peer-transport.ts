@@ -1,5 +1,5 @@
 import type { RaftMessage, MessageOf } from "../raft/message.js";
-import type { Pieces } from "../replicated-log.js";
+import type { ByteChunks } from "../replicated-log.js";
 
 export type Peer = { readonly id: string; readonly address: string };
 
@@ -19,7 +19,7 @@ export type PeerLink = {
 
 export type SnapshotContent = {
   /** Iterated from the start on each attempt. */
-  readonly data: Pieces;
+  readonly data: ByteChunks;
   readonly bytes: number;
   /** CRC-32 of all the data. */
   readonly checksum: number;
@@ -34,7 +34,7 @@ export interface TransportHandler {
    * when the snapshot is durable or turns out not to be needed.
    * @throws ClusterduckError STOPPING, DISK_FULL, DISK_FAILED, or an error from `data`.
    */
-  onSnapshot(message: MessageOf<"installSnapshot">, data: Pieces): Promise<void>;
+  onSnapshot(message: MessageOf<"installSnapshot">, data: ByteChunks): Promise<void>;
   /** Recent messages to this peer may be lost. */
   onUnreachable(peer: string): void;
   /** An established stream to or from this peer closed, and this member did not close it. */

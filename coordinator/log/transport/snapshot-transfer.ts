@@ -16,7 +16,7 @@ import type {
   SnapshotOpening,
 } from "../../../proto/gen/clusterduck/v1/raft_pb.js";
 import type { MessageOf } from "../raft/message.js";
-import type { Pieces } from "../replicated-log.js";
+import type { ByteChunks } from "../replicated-log.js";
 import { verifySender, refuseOutsider } from "./peer-auth.js";
 import type { LocalIdentity, MemberRoster } from "./peer-auth.js";
 import { encodeSnapshotMeta, NO_PROOF } from "./codec.js";
@@ -74,7 +74,7 @@ function openingOf(snapshot: OutgoingSnapshot): Request {
   return { message: { case: "opening", value } };
 }
 
-async function* chunksOf(data: Pieces, from: number): AsyncGenerator<Request> {
+async function* chunksOf(data: ByteChunks, from: number): AsyncGenerator<Request> {
   let start = 0;
   for await (const piece of data) {
     for (let at = Math.max(0, from - start); at < piece.length; at += SNAPSHOT_CHUNK_BYTES) {
