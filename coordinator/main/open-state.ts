@@ -4,7 +4,7 @@ import { openTlsSource } from "../../common/tls/source.js";
 import type { TlsSource } from "../../common/tls/source.js";
 import { VERSION } from "../../common/version.js";
 import { CommitWatch } from "../replica/commit-watch.js";
-import { FreeSpaceMonitor } from "../log/embedded/free-space-watch.js";
+import { FreeSpaceMonitor } from "../log/embedded/free-space-monitor.js";
 import { openReplica } from "../replica/replica-over-log.js";
 import type { OpenReplica } from "../replica/replica.js";
 import { readSkipped } from "../replica/skipped-entries.js";

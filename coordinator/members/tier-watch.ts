@@ -3,7 +3,7 @@ import { ClusterduckError } from "../../common/errors.js";
 import type { Logger } from "../../common/logging/logger.js";
 import { majorityOf } from "../../common/model/majority.js";
 import type { CommitWatch } from "../replica/commit-watch.js";
-import type { FreeSpaceMonitor } from "../log/embedded/free-space-watch.js";
+import type { FreeSpaceMonitor } from "../log/embedded/free-space-monitor.js";
 import type { ReplicatedLog } from "../log/replicated-log.js";
 import {
   describeConsequence,

@@ -6,7 +6,7 @@ import { CommittedEntries } from "../committed-entries.js";
 import { LeadershipListeners } from "../leadership-listeners.js";
 import { logFailedError, stoppingError } from "../log-errors.js";
 import type { DiskMonitor } from "./log-writer.js";
-import { MembershipChanges } from "./tier-changes.js";
+import { MembershipChanges } from "./membership-changes.js";
 import { ProposalQueue } from "./proposals.js";
 import { PeerActivity, raftLogStatus } from "./raft-log-status.js";
 import type { RaftLogStatus } from "./raft-log-status.js";

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { describeShortage } from "./free-space-watch.js";
+import { describeShortage } from "./free-space-monitor.js";
 
 const disk = (totalMb, freeMb, inodes = { files: 1e6, ffree: 1e5 }) =>
   describeShortage({ bsize: 1e6, blocks: totalMb, bavail: freeMb, ...inodes });
