@@ -19,42 +19,43 @@ import { assertAccepted } from "../state/context.js";
 import { refusalToCertify } from "../state/agents/joined-agents.js";
 import type { CertifyAgent } from "../state/agents/joined-agents.js";
 import type { StateView } from "../state/model.js";
-import type { Allowances } from "./access/allowances.js";
+import type { CallerRateLimiter } from "./access/allowances.js";
 import type { AuditNotes } from "./access/audit-notes.js";
-import { byOf } from "./access/guard.js";
+import { auditCallerOf } from "./access/guard.js";
 
-export type AgentJoinsOptions = {
+export type AgentJoinServiceOptions = {
   readonly replica: Pick<Replica, "state" | "propose">;
   readonly tls: TlsSource | null;
-  /** Where agents reach this coordinator. */
+  /** The address at which agents reach this coordinator. */
   readonly ownAddress: () => string;
-  readonly allowances: Pick<Allowances, "request">;
+  readonly rateLimiter: Pick<CallerRateLimiter, "request">;
   readonly notes: Pick<AuditNotes, "add">;
   readonly clock: Clock;
 };
 
-/** Hosts' clocks differ, and a certificate was made some time before it comes here. Milliseconds. */
-const CLOCKS_DIFFER_MS = 10 * 60_000;
+/** Tolerance for clock skew between hosts, and for the time between creating a certificate and receiving it. */
+const CLOCK_SKEW_MS = 10 * 60_000;
 
-/** One that an agent makes has 800. */
+/** A certificate that an agent creates has about 800 characters. */
 const CERTIFICATE_CHARS_MAX = 8 * 1024;
 
 /**
- * Lets agents join with a token, and renew what they are known by. Any coordinator answers: the log decides. Strangers may
- * call, so each is counted, and whoever shows something wrong stands in the audit trail.
+ * Lets agents join with a token and renew their certificates. Any coordinator can handle a call, because the state
+ * machine makes the decision. Callers need no client certificate, so every call is rate limited, and invalid
+ * credentials are recorded in the audit log.
  */
-export function agentJoins(options: AgentJoinsOptions): BoundService {
-  const { replica, tls, allowances, notes, clock } = options;
+export function agentJoinService(options: AgentJoinServiceOptions): BoundService {
+  const { replica, tls, rateLimiter, notes, clock } = options;
 
-  /** Never by a name that a stranger has chosen: the trail has room for each name. */
+  /** Never pass a name that an unauthenticated caller chose: the audit log has a separate quota per name. */
   const noteRefusal = ({ from }: Caller, why: string, name = "unknown"): void =>
-    notes.add({ by: byOf({ name, from }), what: "join as an agent", why, isRefused: true });
+    notes.add({ by: auditCallerOf({ name, from }), what: "join as an agent", why, isRefused: true });
 
   const certify = async (command: Omit<CertifyAgent, "type">, who: Caller): Promise<void> => {
     const { agentId, certificate, shown } = command;
-    // An answer was lost, or another coordinator was asked before. To repeat it writes nothing, whatever has become of the token.
-    if (isKnown(replica.state, agentId, certificate.fingerprint)) return;
-    // What is refused in any case need not go through the log. A token that is not known here may just have been made.
+    // A retry, after a lost response or a call to another coordinator. It succeeds even if the token has expired.
+    if (isRegistered(replica.state, agentId, certificate.fingerprint)) return;
+    // Reject early, without a log entry. An unknown token is the exception: it may not have been replicated here yet.
     const mayBeNew = "token" in shown && !replica.state.joinTokens.has(shown.token);
     const refusal = mayBeNew ? null : refusalToCertify(replica.state, command, clock.wallMs());
     if (refusal !== null) {
@@ -70,23 +71,23 @@ export function agentJoins(options: AgentJoinsOptions): BoundService {
     AgentJoinService,
     {
       getTier: async (_request, { who }) => {
-        allowances.request(who);
-        const { material } = withTls(tls);
+        rateLimiter.request(who);
+        const { material } = requireTls(tls);
         return { tier: material.identity.cluster, authorities: material.ca };
       },
 
       joinAgent: async ({ token: text, agentId, certificate: pem }, { who }) => {
-        allowances.request(who);
-        const { material } = withTls(tls);
+        rateLimiter.request(who);
+        const { material } = requireTls(tls);
         let token: JoinToken;
         try {
-          token = assertForAgents(verifyJoinToken(text, replica.state.joinSecret, clock.wallMs()));
+          token = requireAgentToken(verifyJoinToken(text, replica.state.joinSecret, clock.wallMs()));
         } catch (thrown) {
           noteRefusal(who, messageOf(thrown));
           throw thrown;
         }
         const identity = { role: "agent", name: agentId, cluster: material.identity.cluster } as const;
-        const certificate = readOwnMade(pem, identity, clock.wallMs());
+        const certificate = parseSelfSigned(pem, identity, clock.wallMs());
         await certify({ agentId, certificate, shown: { token: token.id } }, who);
         return {
           authorities: material.ca,
@@ -95,11 +96,11 @@ export function agentJoins(options: AgentJoinsOptions): BoundService {
       },
 
       renewAgent: async ({ certificate: pem }, { who, identity, certificate: shown }) => {
-        allowances.request(who);
-        const { material } = withTls(tls);
-        if (identity?.role !== "agent" || shown === undefined) throw notJoined();
+        rateLimiter.request(who);
+        const { material } = requireTls(tls);
+        if (identity?.role !== "agent" || shown === undefined) throw notJoinedError();
         if (pem !== "") {
-          const certificate = readOwnMade(pem, identity, clock.wallMs());
+          const certificate = parseSelfSigned(pem, identity, clock.wallMs());
           await certify(
             { agentId: identity.name, certificate, shown: { certificate: shown.fingerprint } },
             who,
@@ -112,7 +113,7 @@ export function agentJoins(options: AgentJoinsOptions): BoundService {
   );
 }
 
-/** For who takes connections: an agent that has joined is as good as one with a certificate of the authority. */
+/** Whether a certificate is valid and belongs to a joined agent. Listeners trust it like one signed by the CA. */
 export function isJoinedAgent(
   state: Pick<StateView, "joinedAgents">,
   certificate: CertificateSummary,
@@ -121,12 +122,12 @@ export function isJoinedAgent(
   const { identity, fingerprint } = certificate;
   return (
     identity?.role === "agent" &&
-    isKnown(state, identity.name, fingerprint) &&
+    isRegistered(state, identity.name, fingerprint) &&
     validityAt(certificate, wallMs) === "valid"
   );
 }
 
-function isKnown(
+function isRegistered(
   { joinedAgents }: Pick<StateView, "joinedAgents">,
   id: string,
   fingerprint: string,
@@ -134,17 +135,17 @@ function isKnown(
   return joinedAgents.get(id)?.some((each) => each.fingerprint === fingerprint) === true;
 }
 
-/** Where agents can go: on several hosts a loopback address leads nowhere. */
-export function agentAddresses(state: Pick<StateView, "members">, own: string): readonly string[] {
+/** The coordinators' addresses for agents. Loopback addresses are omitted unless there are no others. */
+export function agentAddresses(state: Pick<StateView, "members">, ownAddress: string): readonly string[] {
   const members = [...state.members.values()].filter(({ removedAtMs }) => removedAtMs === null);
-  const all = [...new Set([own, ...members.map(({ agentAddress }) => agentAddress)])];
+  const all = [...new Set([ownAddress, ...members.map(({ agentAddress }) => agentAddress)])];
   const known = all.filter((address) => address !== "");
   const reachable = known.filter((address) => !isLoopbackHost(address.replace(/:\d+$/, "")));
   return reachable.length === 0 ? known : reachable;
 }
 
-/** @throws ClusterduckError CONFLICT: without certificates agents come over a socket of the coordinator's host alone. */
-export function withTls(tls: TlsSource | null): TlsSource {
+/** @throws ClusterduckError CONFLICT without TLS, because agents can then connect only over the local socket. */
+export function requireTls(tls: TlsSource | null): TlsSource {
   if (tls !== null) return tls;
   throw new ClusterduckError(
     "CONFLICT",
@@ -153,7 +154,7 @@ export function withTls(tls: TlsSource | null): TlsSource {
   );
 }
 
-function assertForAgents(token: JoinToken): JoinToken {
+function requireAgentToken(token: JoinToken): JoinToken {
   if (token.coordinatorId === "") return token;
   throw new ClusterduckError(
     "NOT_ADMITTED",
@@ -162,7 +163,7 @@ function assertForAgents(token: JoinToken): JoinToken {
   );
 }
 
-function notJoined(): ClusterduckError {
+function notJoinedError(): ClusterduckError {
   return new ClusterduckError(
     "PERMISSION_DENIED",
     "Only an agent that joined with a token can renew its certificate at a coordinator",
@@ -171,11 +172,11 @@ function notJoined(): ClusterduckError {
 }
 
 /**
- * Reads a certificate that an agent has made. It may say who the agent is, and nothing else: who has signed it himself could
- * have written anything.
+ * Parses and validates an agent's self-signed certificate. It may contain the agent's identity and nothing else,
+ * because no CA has verified its contents.
  * @throws ClusterduckError INVALID_ARGUMENT
  */
-function readOwnMade(
+function parseSelfSigned(
   pem: string,
   identity: Pick<TlsIdentity, "role" | "name" | "cluster">,
   wallMs: number,
@@ -188,7 +189,7 @@ function readOwnMade(
     );
   if (!isTlsName(identity.name))
     throw invalid("expected a name of up to 128 letters, digits or any of _ . : @ -");
-  // Anything may stand there, and long texts take long to look through.
+  // The input is untrusted, and parsing a long one is slow.
   if (pem.length > CERTIFICATE_CHARS_MAX)
     throw invalid(`it has ${pem.length} characters, the limit is ${CERTIFICATE_CHARS_MAX}`);
   const [certificate, ...others] = parseCertificates(pem, "the agent's certificate");
@@ -199,7 +200,7 @@ function readOwnMade(
   if (
     notBeforeMs > wallMs ||
     notAfterMs <= wallMs ||
-    notAfterMs > wallMs + SELF_SIGNED_LIFETIME_MS + CLOCKS_DIFFER_MS
+    notAfterMs > wallMs + SELF_SIGNED_LIFETIME_MS + CLOCK_SKEW_MS
   ) {
     const dates = [notBeforeMs, notAfterMs].map((ms) => new Date(ms).toISOString());
     throw invalid(

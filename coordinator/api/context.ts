@@ -31,7 +31,7 @@ export type ControlHandlers<Names extends ControlMethod = ControlMethod> = Pick<
   Names
 >;
 
-/** What the control service reads and writes; the composition root gathers it. */
+/** The dependencies of the control service. coordinator/main assembles them. */
 export type ControlContext = {
   readonly coordinatorId: string;
   readonly version: string;
@@ -42,86 +42,88 @@ export type ControlContext = {
   readonly log: Pick<ReplicatedLog, "leadership" | "members" | "status">;
   readonly replica: Replica;
   readonly fleet: Fleet;
-  /** What agents declare beyond what is committed. */
+  /** Nodes that agents have declared but that are not committed yet. */
   readonly declarations: Pick<Declarations, "waitingOf">;
   readonly schedule: Pick<Schedule, "runOnce" | "selfDoubt">;
   readonly knowledge: NodeKnowledge;
   readonly failovers: Pick<FailoverManager, "promote" | "preview" | "resync" | "assess" | "problemsOf">;
   readonly readiness: Pick<Readiness, "check" | "problemsOf">;
-  /** Left out: this context has no resender. */
+  /** Absent if this context has no alert resender. */
   readonly alerts?: Pick<AlertResender, "failures">;
   readonly balancers: BalancerLedger;
-  /** Null or left out: without TLS. */
+  /** Null or absent if TLS is not configured. */
   readonly tls?: TlsSource | null;
-  /** Reads a configuration as the daemon would. @throws ClusterduckError CONFIG_INVALID with every problem. */
+  /** Parses a configuration as the daemon does. @throws ClusterduckError CONFIG_INVALID, listing every problem. */
   readonly parseConfig: (yaml: string) => Promise<FileConfig>;
-  /** The modules for checks that this coordinator's own file names: paths. */
+  /** Paths of the check extension modules that this coordinator's own configuration file lists. */
   readonly extensions: Readonly<Record<string, string>>;
-  /** Configuration files that their coordinators could not take, by coordinator. */
+  /** Problems with the coordinators' own configuration files, by coordinator ID. */
   readonly fileTroubles: () => ReadonlyMap<string, FileTrouble>;
-  /** A snapshot file of what is committed, in pieces that fit into messages. */
+  /** Streams a snapshot file of the committed state, in chunks that fit into gRPC messages. */
   readonly takeSnapshot: () => AsyncIterable<Uint8Array>;
   readonly tier: TierControl;
   readonly sessions: Pick<Sessions, "createCode">;
-  /** Of this coordinator's own log. */
+  /** The most recent lines of this coordinator's process log. */
   readonly logTail: LogTail;
-  /** Where this coordinator serves the page. */
-  readonly page: () => { readonly httpAddress: string; readonly isHttps: boolean };
+  /** Where this coordinator serves the web UI. */
+  readonly webUi: () => { readonly httpAddress: string; readonly isHttps: boolean };
 };
 
-/** The coordinators themselves: who answers, and what operators change about them. */
+/** Reports the health of the coordinators, and changes their membership for operators. */
 export interface TierControl {
-  /** Those that the log has as members, sorted by id. */
+  /** The members of the replicated log, sorted by ID. */
   members(): readonly MemberHealth[];
-  /** Those that are missing, in words; empty: none that this coordinator knows of. */
+  /** Describes the unreachable coordinators. Empty if this coordinator knows of none. */
   missingSummary(): string;
   noLeaderReport(): NoLeaderReport;
-  /** As `TierWatch.knownAtMs`. */
+  /** Unix time of the last contact with a leader that had a quorum. Null if there was none since the start. */
   knownAtMs(): number | null;
-  /** The same request is answered with the same token. @throws ClusterduckError NOT_LEADER, CONFLICT for an id that is or was a member's. */
-  createJoinToken(joiner: Joiner, validMs: number, asker: Requester): Promise<MadeToken>;
-  /** The token that a request has made, for whoever asks again. @throws ClusterduckError NOT_FOUND when it is gone since. */
-  tokenOf(requestId: string): MadeToken;
-  /** By its id, or the whole token. Resolves to the id. @throws ClusterduckError NOT_LEADER, NOT_FOUND, CONFLICT when it was used. */
-  revokeJoinToken(idOrToken: string, asker: Requester): Promise<string>;
-  /** @throws ClusterduckError NOT_LEADER, NOT_FOUND, CONFLICT with the reason in words. */
-  remove(id: string, asker: Requester): Promise<void>;
-  /** @throws as `remove`. */
+  /**
+   * Idempotent per request ID. @throws ClusterduckError NOT_LEADER; CONFLICT for the ID of a current or former member.
+   */
+  createJoinToken(subject: JoinTokenSubject, validMs: number, requester: Requester): Promise<IssuedJoinToken>;
+  /** Returns the token that a request created, for a retry. @throws ClusterduckError NOT_FOUND if it is gone. */
+  tokenOf(requestId: string): IssuedJoinToken;
+  /** Resolves to the token's ID. @throws ClusterduckError NOT_LEADER, NOT_FOUND; CONFLICT if the token was used. */
+  revokeJoinToken(idOrToken: string, requester: Requester): Promise<string>;
+  /** @throws ClusterduckError NOT_LEADER, NOT_FOUND, CONFLICT */
+  remove(id: string, requester: Requester): Promise<void>;
+  /** Promotes a learner to a voter. Throws the same errors as `remove`. */
   promote(id: string): Promise<void>;
-  /** Empty: to whoever lacks least. @throws as `remove`. */
+  /** If `to` is empty, picks the most up-to-date follower. Throws the same errors as `remove`. */
   transferLeadership(to: string): Promise<void>;
 }
 
-/** Whom a join token is to let in. */
-export type Joiner =
+/** What a join token admits: one coordinator, or agents. */
+export type JoinTokenSubject =
   | { readonly coordinatorId: string }
   | { readonly agents: NonNullable<JoinTokenRecord["agents"]> };
 
-export type MadeToken = {
+export type IssuedJoinToken = {
   readonly id: string;
   readonly token: string;
   readonly addresses: readonly string[];
   readonly expiresAtMs: number;
 };
 
-/** What this coordinator knows of nodes beyond what is committed. */
+/** This coordinator's local view of nodes, which is not part of the committed state. */
 export interface NodeKnowledge {
-  /** The verdict now; null before any observation. */
+  /** This coordinator's current verdict. Null before the first observation. */
   ballotOf(node: NodeRef): Ballot | null;
-  /** What keeps the committed state from following the verdict; empty when they agree. */
+  /** Explains why the committed state differs from the verdict. Empty if they agree. */
   holdOf(node: NodeRef): string;
-  /** Every observer's last word on every check of the node. */
+  /** The latest observation of each observer for each of the node's checks. */
   evidenceOf(node: NodeRef): readonly BallotEvidence[];
   factsOf(node: NodeRef): Facts;
   warningsOf(node: NodeRef): readonly string[];
 }
 
-/** What is rendered, and what has become of it at every proxy. */
+/** The rendered load balancer configurations, and their delivery status at every proxy. */
 export interface BalancerLedger {
   balancers(): readonly BalancerSyncStatus[];
-  /** Has all its proxies take a balancer's configuration anew; false: there is none yet. */
+  /** Reapplies a load balancer's configuration at all its proxies. Returns false if none is rendered yet. */
   reload(name: string): boolean;
 }
 
-/** What a person should know; errors are for whoever is on call. */
+/** A problem in the status report. An error needs the attention of the on-call engineer. */
 export type Problem = MessageInitShape<typeof ProblemSchema> & { severity: "error" | "warning" };

@@ -14,7 +14,7 @@ import { checkFailoverMethod } from "./methods/check-failover-method.js";
 import { configHistoryMethods } from "./methods/config-history-methods.js";
 import { configMethods } from "./methods/config-methods.js";
 import type { ControlContext, ControlHandlers } from "./context.js";
-import { hearsOf } from "./access/hears-of.js";
+import { isEventVisible } from "./access/hears-of.js";
 import { assertReached, keptSinceMs } from "./events/event-cursor.js";
 import { eventStream } from "./events/event-stream.js";
 import { explainClusterMethod } from "./methods/explain-cluster-method.js";
@@ -39,9 +39,11 @@ import { clusterViews } from "./views/cluster.js";
 import { eventView } from "./views/event.js";
 import { runView, triggerViews } from "./views/run.js";
 
-const RUNS_LIMIT = 50;
+const DEFAULT_RUNS_LIMIT = 50;
 
-/** The service behind duckctl. Reads wait until everything acknowledged before them is applied here. */
+/**
+ * The gRPC service behind duckctl and the REST API. Reads first wait until all acknowledged writes are applied here.
+ */
 export function controlService(context: ControlContext): BoundService {
   const { replica } = context;
   const handlers: ControlHandlers = {
@@ -70,21 +72,21 @@ export function controlService(context: ControlContext): BoundService {
 
     listTriggers: async (request) => {
       await upToDate(replica, request);
-      const isWanted = clusterFilter(replica.state, request.cluster);
+      const matchesCluster = clusterFilter(replica.state, request.cluster);
       const clusters = Object.values(replica.state.config.value.clusters).filter(({ name }) =>
-        isWanted(name),
+        matchesCluster(name),
       );
       return { triggers: triggerViews(clusters, replica.state) };
     },
 
     listRuns: async (request) => {
       await upToDate(replica, request);
-      const isWanted = clusterFilter(replica.state, request.cluster);
+      const matchesCluster = clusterFilter(replica.state, request.cluster);
       if (request.trigger !== "") requireTrigger(replica.state, request.cluster, request.trigger);
       const runs = [...replica.state.runs.values()].filter(
-        (run) => isWanted(run.cluster) && (request.trigger === "" || run.trigger === request.trigger),
+        (run) => matchesCluster(run.cluster) && (request.trigger === "" || run.trigger === request.trigger),
       );
-      const newest = runs.reverse().slice(0, request.limit === 0 ? RUNS_LIMIT : request.limit);
+      const newest = runs.reverse().slice(0, request.limit === 0 ? DEFAULT_RUNS_LIMIT : request.limit);
       return { runs: newest.map((run) => runView(run, replica.state)) };
     },
 
@@ -94,7 +96,7 @@ export function controlService(context: ControlContext): BoundService {
     },
 
     removeAgent: async (request, call) => {
-      const asker = askerOf(request, call);
+      const requester = askerOf(request, call);
       const command = {
         type: "removeAgent",
         agentId: request.id,
@@ -103,14 +105,14 @@ export function controlService(context: ControlContext): BoundService {
       } as const;
       return once(
         replica,
-        { ...asker, type: command.type },
+        { ...requester, type: command.type },
         async () => {
-          const remove = () => proposeFor(context, asker, command);
+          const remove = () => proposeFor(context, requester, command);
           await replica.readBarrier();
           // A removal that the state machine will refuse must not cause a switchover.
           if (!isRemovable(replica.state, command)) return { index: BigInt(await remove()) };
           const removal = agentRemoval(context, request.id);
-          return removeAfterSwitchovers(context, removal, { ...request, by: asker.by }, remove);
+          return removeAfterSwitchovers(context, removal, { ...request, by: requester.by }, remove);
         },
         ({ index }) => ({ index: BigInt(index) }),
       );
@@ -145,13 +147,13 @@ export function controlService(context: ControlContext): BoundService {
       const { cluster } = request;
       const types = request.types.map(parseEventType);
       const sinceMs = request.sinceTime === undefined ? 0 : timestampMs(request.sinceTime);
-      const since = sinceOf(request);
+      const since = startPositionOf(request);
       if (since !== null && !request.isStale) assertReached(replica.state, since);
-      const keptMs = keptSinceMs(replica.state);
-      if (sinceMs > 0 && sinceMs < keptMs) yield { keptSince: timestampFromMs(keptMs) };
-      const wanted = { since, follow: request.follow, filter: { cluster, types, sinceMs } };
-      for await (const event of eventStream(replica, wanted, signal))
-        if (hearsOf(who, event, replica.state)) yield { event: eventView(event, replica.state) };
+      const retainedSinceMs = keptSinceMs(replica.state);
+      if (sinceMs > 0 && sinceMs < retainedSinceMs) yield { keptSince: timestampFromMs(retainedSinceMs) };
+      const query = { since, follow: request.follow, filter: { cluster, types, sinceMs } };
+      for await (const event of eventStream(replica, query, signal))
+        if (isEventVisible(who, event, replica.state)) yield { event: eventView(event, replica.state) };
     },
 
     watchLog: async function* ({ follow }, { signal }) {
@@ -168,11 +170,11 @@ export function controlService(context: ControlContext): BoundService {
   return bindService(ControlService, handlers, ["client"], ["getStatus"]);
 }
 
-/** Null: from the oldest that is kept. @throws ClusterduckError INVALID_ARGUMENT */
-function sinceOf({ sinceId, sinceIndex }: WatchEventsRequest): EventPosition | null {
+/** The position after which to stream. Null means all retained events. @throws ClusterduckError INVALID_ARGUMENT */
+function startPositionOf({ sinceId, sinceIndex }: WatchEventsRequest): EventPosition | null {
   if (sinceId === "") return sinceIndex === 0n ? null : { index: Number(sinceIndex), ordinal: Infinity };
-  const place = parseEventPosition(sinceId);
-  if (place !== null) return place;
+  const position = parseEventPosition(sinceId);
+  if (position !== null) return position;
   const message = `Invalid since_id ${JSON.stringify(sinceId)}: expected an event ID such as 4711.0`;
   throw new ClusterduckError("INVALID_ARGUMENT", message);
 }

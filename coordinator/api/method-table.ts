@@ -11,7 +11,7 @@ import type { AuditedCommand } from "../state/commands.js";
 
 /**
  * - `local`: runs on the coordinator that receives the call.
- * - `leaderQuery`: forwarded to the leader, which alone has the votes, the delivery ledger and who is responding.
+ * - `leaderQuery`: forwarded to the leader, which alone has the votes, the delivery status and the peers' health.
  * - `change`: forwarded to the leader. If its outcome is unknown, it is retried only if it has a request ID.
  */
 type Kind = "local" | "leaderQuery" | "change";
@@ -78,7 +78,7 @@ const BALANCERS = { unwrap: "balancers", aliases: { config: "withConfig" } };
 
 /** The OpenAPI document lists the routes in this order. */
 export const METHOD_TABLE: MethodTable = {
-  // Runs locally, and forward-control.ts merges in the leader's status if the leader responds in time.
+  // Runs locally. forward-to-leader.ts merges in the leader's status if the leader responds in time.
   getStatus: local({ role: "guest", scope: "visible", audit: "none" }, [
     get("/status", "Get the overall status and current problems"),
   ]),

@@ -194,7 +194,7 @@ async function startTierServices(
     control: servers.control,
     tls,
     caKey,
-    allowances: servers.allowances,
+    rateLimiter: servers.rateLimiter,
     notes: servers.notes,
     passphrase,
     fileTrouble,

@@ -10,13 +10,13 @@ import { localAddresses } from "../../common/net/host-identity.js";
 import { VERSION } from "../../common/version.js";
 import { advertisedAddress, webUiAddress } from "../members/addresses.js";
 import { isLoopbackHost } from "../../common/net/loopback.js";
-import { agentJoins, isJoinedAgent } from "../api/agent-joins.js";
-import { createAccess, tokenReader } from "../api/access/access.js";
-import { Allowances } from "../api/access/allowances.js";
+import { agentJoinService, isJoinedAgent } from "../api/agent-joins.js";
+import { createHttpAuth, tokenAuthenticator } from "../api/access/access.js";
+import { CallerRateLimiter } from "../api/access/allowances.js";
 import { AuditNotes } from "../api/access/audit-notes.js";
-import { byOf, guard } from "../api/access/guard.js";
+import { auditCallerOf, guardService } from "../api/access/guard.js";
 import { Sessions } from "../api/access/sessions.js";
-import { Stays } from "../api/access/stays.js";
+import { CredentialWatcher } from "../api/access/stays.js";
 import type { ControlContext } from "../api/context.js";
 import { controlService } from "../api/control-service.js";
 import { sentinelOperations } from "../sentinel/operations.js";
@@ -57,7 +57,7 @@ export type RunningServers = {
   readonly control: BoundService;
   readonly clients: MemberClients;
   /** Rate limits and the audit log, shared by all ports. */
-  readonly allowances: Allowances;
+  readonly rateLimiter: CallerRateLimiter;
   readonly notes: AuditNotes;
   /** This coordinator's own view of the proxies. */
   readonly ledger: () => readonly BalancerSyncStatus[];
@@ -92,11 +92,11 @@ export async function startServers(parts: ServerOptions, closers: Closers): Prom
   );
   closers.add(() => clients.close());
   const sessions = new Sessions({ state: replica.state, clock });
-  const allowances = new Allowances(clock);
+  const rateLimiter = new CallerRateLimiter(clock);
   const notes = new AuditNotes({ replica, id: config.id, clock, logger: logger.child("access") });
   closers.add(() => notes.close());
-  const stays = new Stays({ replica, clock });
-  closers.add(() => stays.close());
+  const credentialWatcher = new CredentialWatcher({ replica, clock });
+  closers.add(() => credentialWatcher.close());
   const ledger = (): readonly BalancerSyncStatus[] => {
     const { isLeader } = log.leadership();
     const viewer = { isLeader, coordinatorId: config.id, nowMs: clock.wallMs() };
@@ -112,11 +112,11 @@ export async function startServers(parts: ServerOptions, closers: Closers): Prom
       await replica.propose({ type: "closeRequest" }, `coordinator:${config.id}`, requestId);
     },
   });
-  const guarded = guard(forwarding, { allowances, notes, stays });
-  const joins = agentJoins({
+  const guarded = guardService(forwarding, { rateLimiter, notes, credentialWatcher });
+  const joins = agentJoinService({
     replica,
     tls,
-    allowances,
+    rateLimiter,
     notes,
     clock,
     ownAddress: () => identity.agentAddress,
@@ -141,8 +141,8 @@ export async function startServers(parts: ServerOptions, closers: Closers): Prom
     streams,
     hasSocket: true,
     isForFleet: true,
-    readToken: tokenReader({ replica, notes, clock }),
-    onSent: (who, bytes) => allowances.sent(who, bytes),
+    readToken: tokenAuthenticator({ replica, notes, clock }),
+    onSent: (who, bytes) => rateLimiter.sent(who, bytes),
   });
   closers.add(() => server.close());
   identity.agentAddress = advertisedAddress({
@@ -152,7 +152,16 @@ export async function startServers(parts: ServerOptions, closers: Closers): Prom
     hostAddresses: localAddresses(),
   });
   const metrics = createMetrics(context);
-  const access = createAccess({ id: config.id, replica, sessions, notes, allowances, stays, clock, tls });
+  const access = createHttpAuth({
+    id: config.id,
+    replica,
+    sessions,
+    notes,
+    rateLimiter,
+    credentialWatcher,
+    clock,
+    tls,
+  });
   const http =
     config.http === null
       ? null
@@ -181,7 +190,7 @@ export async function startServers(parts: ServerOptions, closers: Closers): Prom
     metrics,
     control,
     clients,
-    allowances,
+    rateLimiter,
     notes,
     ledger,
     headline: cachedHeadline(context),
@@ -221,7 +230,7 @@ async function serveSentinel(
     operations: sentinelOperations({
       state: replica.state,
       control,
-      audit: (caller, what, why) => notes.add({ by: byOf(caller), what, why, isRefused: false }),
+      audit: (caller, what, why) => notes.add({ by: auditCallerOf(caller), what, why, isRefused: false }),
       checkNow: (nodes) => loops.decisions.checkNow(nodes),
     }),
   });
@@ -282,7 +291,7 @@ function controlContext(
     logTail: options.logger.tail,
     takeSnapshot: () => exportSnapshot(replica, log, { memberId: id, clock: options.clock }),
     sessions,
-    page: () => {
+    webUi: () => {
       const { http } = options.file.config.coordinator;
       return { httpAddress: identity.httpAddress, isHttps: http !== null && !isLoopbackHost(http.host) };
     },

@@ -55,7 +55,7 @@ export type TierOptions = {
   readonly tls: TlsSource | null;
   /** See `CoordinatorConfig.caKey`. */
   readonly caKey: string | null;
-  readonly allowances: EnrollOptions["allowances"];
+  readonly rateLimiter: EnrollOptions["rateLimiter"];
   readonly notes: EnrollOptions["notes"];
   readonly passphrase: TierPassphrase;
   /** The problem with this coordinator's configuration file, if any. */

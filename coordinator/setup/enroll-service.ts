@@ -10,9 +10,9 @@ import { readPem } from "../../common/tls/files.js";
 import type { TlsSource } from "../../common/tls/source.js";
 import { EnrollService } from "../../proto/gen/clusterduck/v1/enroll_pb.js";
 import { JoinRequestSchema } from "../../proto/gen/clusterduck/v1/tier_pb.js";
-import type { Allowances } from "../api/access/allowances.js";
+import type { CallerRateLimiter } from "../api/access/allowances.js";
 import type { AuditNotes } from "../api/access/audit-notes.js";
-import { byOf } from "../api/access/guard.js";
+import { auditCallerOf } from "../api/access/guard.js";
 import { handleJoin } from "../members/join-handler.js";
 import type { JoinHandlerOptions } from "../members/join-handler.js";
 import { decodeMember } from "../members/identity.js";
@@ -23,7 +23,7 @@ export type EnrollOptions = JoinHandlerOptions & {
   readonly tls: TlsSource;
   /** Path of the CA's private key. */
   readonly caKey: string;
-  readonly allowances: Pick<Allowances, "request">;
+  readonly rateLimiter: Pick<CallerRateLimiter, "request">;
   readonly notes: Pick<AuditNotes, "add">;
 };
 
@@ -34,18 +34,18 @@ const AUDITED_AS = "join as a coordinator";
  * committed the use of the token, so a token yields the key to one host.
  */
 export function enrollService(options: EnrollOptions): BoundService {
-  const { replica, tls, allowances, notes, clock } = options;
+  const { replica, tls, rateLimiter, notes, clock } = options;
   return bindService(
     EnrollService,
     {
       getAuthorities: async (_request, { who }) => {
-        allowances.request(who);
+        rateLimiter.request(who);
         return { authorities: tls.material.ca };
       },
 
       enroll: async (request, context) => {
         const { from } = context.who;
-        allowances.request(context.who);
+        rateLimiter.request(context.who);
         try {
           const token = verifyJoinToken(request.token, replica.state.joinSecret, clock.wallMs());
           const member = decodeMember(request.member);
@@ -54,7 +54,7 @@ export function enrollService(options: EnrollOptions): BoundService {
           const authorityKey = await readAuthorityKey(options);
           const join = create(JoinRequestSchema, { member: request.member, token: request.token });
           const joined = await handleJoin(options, join, { ...context, identity: null });
-          const by = byOf({ name: `coordinator "${member.id}"`, from });
+          const by = auditCallerOf({ name: `coordinator "${member.id}"`, from });
           notes.add({
             by,
             what: AUDITED_AS,
@@ -72,7 +72,7 @@ export function enrollService(options: EnrollOptions): BoundService {
         } catch (thrown) {
           // Not under the claimed name: the audit log reserves space for each name.
           notes.add({
-            by: byOf({ name: "unknown", from }),
+            by: auditCallerOf({ name: "unknown", from }),
             what: AUDITED_AS,
             why: messageOf(thrown),
             isRefused: true,

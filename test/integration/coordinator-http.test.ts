@@ -9,7 +9,7 @@ import { systemClock } from "../../common/async/clock.js";
 import { silentLogger } from "../../common/logging/logger.js";
 import { createMetrics } from "../../coordinator/api/http/metrics.js";
 import { GUEST_GRANT } from "../../common/auth/roles.js";
-import type { Access } from "../../coordinator/api/access/access.js";
+import type { HttpAuth } from "../../coordinator/api/access/access.js";
 import type { ControlContext } from "../../coordinator/api/context.js";
 import { startHttpServer } from "../../coordinator/api/http/server.js";
 import type { HttpParts } from "../../coordinator/api/http/server.js";
@@ -226,7 +226,7 @@ test("an address in use fails with a hint that names the setting", async () => {
 
 function partsOf(context: ControlContext): HttpParts {
   const control = bindService(ControlService, {} as ServiceHandlers<typeof ControlService>);
-  const access = { callerOf: () => ({ ...GUEST_GRANT, name: "guest", from: "" }) } as unknown as Access;
+  const access = { callerOf: () => ({ ...GUEST_GRANT, name: "guest", from: "" }) } as unknown as HttpAuth;
   const metrics = createMetrics(context);
   return { context, control, access, metrics, tls: null, publicTls: null };
 }

@@ -15,40 +15,41 @@ import type { ControlMethod } from "../../../common/grpc/control-methods.js";
 import { ControlService } from "../../../proto/gen/clusterduck/v1/control_pb.js";
 import type { Replica } from "../../replica/replica.js";
 import { hostOf } from "./allowances.js";
-import type { Allowances } from "./allowances.js";
-import { Attempts } from "./attempts.js";
+import type { CallerRateLimiter } from "./allowances.js";
+import { SignInThrottle } from "./attempts.js";
 import type { AuditNotes } from "./audit-notes.js";
-import { byOf } from "./guard.js";
-import { refusalOf } from "./needs.js";
+import { auditCallerOf } from "./guard.js";
+import { authorizationError } from "./needs.js";
 import { ensureTierSecret } from "../../members/tier-secret.js";
 import { callerOfSession } from "./sessions.js";
 import type { Sessions } from "./sessions.js";
-import type { Stays } from "./stays.js";
+import type { CredentialWatcher } from "./stays.js";
 import { callerOfToken, readToken } from "./tokens.js";
 
-/** Who an HTTP request is, and what that caller may. */
-export interface Access {
+/** Authentication and authorization of HTTP requests. */
+export interface HttpAuth {
   /**
-   * By its access token, its session, or its certificate; else a guest on loopback.
-   * @throws ClusterduckError UNAUTHENTICATED for a token that lets nobody in, and beyond loopback for whoever has nothing.
+   * Authenticates by access token, then session cookie, then client certificate. Without any of them, a caller on plain
+   * HTTP (loopback only) is a guest.
+   * @throws ClusterduckError UNAUTHENTICATED for an invalid token, or for a TLS request without valid credentials.
    */
   callerOf(request: IncomingMessage): Caller;
-  /** Null: it may. `cluster` empty: the whole tier; null: what the caller may see. */
+  /** Null if the call is allowed. `cluster` is empty for all clusters, or null for those the caller may see. */
   refusalOf(caller: Caller, method: ControlMethod, cluster: string | null): ClusterduckError | null;
   /**
-   * Signs in with a code of `duckctl dashboard` or an access token. `cookie` is the whole Set-Cookie header.
-   * @throws ClusterduckError UNAUTHENTICATED; OVERLOADED after too many attempts.
+   * Signs in with a code from `duckctl dashboard` or an access token. `cookie` is the whole Set-Cookie header.
+   * @throws ClusterduckError UNAUTHENTICATED; OVERLOADED after too many failed attempts.
    */
   signIn(
     request: IncomingMessage,
     code: string,
   ): Promise<{ readonly caller: Caller; readonly cookie: string }>;
-  /** The session ends at all coordinators. */
+  /** Revokes the session on all coordinators. */
   signOut(request: IncomingMessage): Promise<{ readonly cookie: string }>;
-  readonly allowances: Allowances;
-  readonly stays: Stays;
-  /** For what the HTTP side refuses by itself, such as a foreign Origin. */
-  noteRefusal(refusal: {
+  readonly rateLimiter: CallerRateLimiter;
+  readonly credentialWatcher: CredentialWatcher;
+  /** Audits a request that the HTTP layer denies itself, for example because of a foreign Origin. */
+  noteRefusal(denial: {
     readonly who: string;
     readonly from: string;
     readonly what: string;
@@ -56,32 +57,32 @@ export interface Access {
   }): void;
 }
 
-export type AccessOptions = {
+export type HttpAuthOptions = {
   readonly id: string;
   readonly replica: Pick<Replica, "state" | "propose">;
   readonly sessions: Sessions;
   readonly notes: AuditNotes;
-  readonly allowances: Allowances;
-  readonly stays: Stays;
+  readonly rateLimiter: CallerRateLimiter;
+  readonly credentialWatcher: CredentialWatcher;
   readonly clock: Clock;
-  /** Of the whole coordinator; null: none. */
+  /** The coordinator's own TLS material. Null if TLS is not configured. */
   readonly tls: TlsSource | null;
 };
 
-const GONE = "Max-Age=0";
+const EXPIRE_COOKIE = "Max-Age=0";
 
-/** Reads access tokens; those that let nobody in are in the audit trail. */
-export function tokenReader({
+/** Returns a function that authenticates access tokens and records failures in the audit log. */
+export function tokenAuthenticator({
   replica,
   notes,
   clock,
-}: Pick<AccessOptions, "replica" | "notes" | "clock">): TokenAuthenticator {
+}: Pick<HttpAuthOptions, "replica" | "notes" | "clock">): TokenAuthenticator {
   return (token, from) => {
     try {
       return callerOfToken(readToken(replica.state, token, clock.wallMs()));
     } catch (thrown) {
       notes.add({
-        by: byOf({ name: "unknown", from }),
+        by: auditCallerOf({ name: "unknown", from }),
         what: "authenticate with an access token",
         why: messageOf(thrown),
         isRefused: true,
@@ -91,34 +92,34 @@ export function tokenReader({
   };
 }
 
-export function createAccess(options: AccessOptions): Access {
-  const { id, replica, sessions, notes, allowances, stays, clock, tls } = options;
-  const read = tokenReader(options);
-  const attempts = new Attempts(clock);
+export function createHttpAuth(options: HttpAuthOptions): HttpAuth {
+  const { id, replica, sessions, notes, rateLimiter, credentialWatcher, clock, tls } = options;
+  const authenticateToken = tokenAuthenticator(options);
+  const attempts = new SignInThrottle(clock);
   const cookie = (value: string, age: string): string =>
     `${sessions.cookieName}=${value}; Path=/; Secure; HttpOnly; SameSite=Strict; ${age}`;
   const sessionOf = (request: IncomingMessage) => {
     const value = cookieOf(request, sessions.cookieName);
-    return value === null ? null : sessions.read(value);
+    return value === null ? null : sessions.decodeCookie(value);
   };
-  const noteRefusal: Access["noteRefusal"] = ({ who, from, what, why }) =>
-    notes.add({ by: byOf({ name: who, from }), what, why, isRefused: true });
+  const auditDenial: HttpAuth["noteRefusal"] = ({ who, from, what, why }) =>
+    notes.add({ by: auditCallerOf({ name: who, from }), what, why, isRefused: true });
 
   return {
-    allowances,
-    stays,
-    noteRefusal,
-    refusalOf: (caller, method, cluster) => refusalOf(caller, method, cluster),
+    rateLimiter,
+    credentialWatcher,
+    noteRefusal: auditDenial,
+    refusalOf: (caller, method, cluster) => authorizationError(caller, method, cluster),
 
     callerOf: (request) => {
       const from = addressOf(request);
       const token = bearerToken(request.headers.authorization);
-      if (token !== null) return { ...read(token, from), from };
+      if (token !== null) return { ...authenticateToken(token, from), from };
       const session = sessionOf(request);
       if (session !== null) return { ...callerOfSession(session), from };
-      const isStale = cookieOf(request, sessions.cookieName) !== null;
-      if (isStale)
-        noteRefusal({
+      const hasStaleCookie = cookieOf(request, sessions.cookieName) !== null;
+      if (hasStaleCookie)
+        auditDenial({
           who: "unknown session",
           from,
           what: "use a session",
@@ -126,13 +127,13 @@ export function createAccess(options: AccessOptions): Access {
         });
       if (!(request.socket instanceof TLSSocket)) return { ...GUEST_GRANT, name: "guest", from };
       const identity = identityOf(request.socket);
-      const complaint = tls === null || identity === null ? null : complaintOf(identity, tls);
-      if (identity !== null && complaint === null)
+      const rejection = tls === null || identity === null ? null : certificateRejection(identity, tls);
+      if (identity !== null && rejection === null)
         return callerWithoutToken("tls", identity, { from, user: "" });
-      const why = complaint === null ? "" : `, and the client certificate was rejected: ${complaint}`;
+      const why = rejection === null ? "" : `, and the client certificate was rejected: ${rejection}`;
       throw new ClusterduckError(
         "UNAUTHENTICATED",
-        isStale
+        hasStaleCookie
           ? "The session has expired or was revoked: sign in again"
           : `Authentication is required${why}`,
         {
@@ -143,26 +144,26 @@ export function createAccess(options: AccessOptions): Access {
 
     signIn: async (request, code) => {
       const from = addressOf(request);
-      // Sessions are signed with the tier's secret. Without a leader a coordinator's own does, for itself.
+      // Sessions are signed with the shared secret. If no leader can create it, a local secret is used instead.
       await ensureTierSecret(replica, id);
       try {
-        const words = sessions.begin(code);
+        const claims = sessions.begin(code);
         notes.add({
-          by: byOf({ name: words.name, from }),
-          what: `sign in as ${words.id}`,
+          by: auditCallerOf({ name: claims.name, from }),
+          what: `sign in as ${claims.id}`,
           why: "",
           isRefused: false,
         });
-        const seconds = Math.floor((words.untilMs - clock.wallMs()) / 1_000);
+        const seconds = Math.floor((claims.untilMs - clock.wallMs()) / 1_000);
         return {
-          caller: { ...callerOfSession(words), from },
-          cookie: cookie(sessions.write(words), `Max-Age=${seconds}`),
+          caller: { ...callerOfSession(claims), from },
+          cookie: cookie(sessions.encodeCookie(claims), `Max-Age=${seconds}`),
         };
       } catch (thrown) {
-        // Whoever has a code that works gets in, however many others of the same host have none.
-        attempts.assertMayTry(hostOf(from));
-        attempts.failed(hostOf(from));
-        noteRefusal({ who: "unknown", from, what: "sign in", why: messageOf(thrown) });
+        // The limit applies only after a failure, so other clients on the host cannot lock out a valid code.
+        attempts.assertBelowLimit(hostOf(from));
+        attempts.recordFailure(hostOf(from));
+        auditDenial({ who: "unknown", from, what: "sign in", why: messageOf(thrown) });
         throw thrown;
       }
     },
@@ -170,16 +171,19 @@ export function createAccess(options: AccessOptions): Access {
     signOut: async (request) => {
       const session = sessionOf(request);
       if (session !== null) {
-        const by = `api:${byOf({ name: session.name, from: addressOf(request) })}`;
+        const by = `api:${auditCallerOf({ name: session.name, from: addressOf(request) })}`;
         await replica.propose({ type: "revokeAccess", id: session.id }, by);
       }
-      return { cookie: cookie("", GONE) };
+      return { cookie: cookie("", EXPIRE_COOKIE) };
     },
   };
 }
 
-/** Whose certificates let in here is as over gRPC: an agent's, a coordinator's or a proxy's is for its own work. */
-function complaintOf(caller: TlsIdentity, tls: TlsSource): string | null {
+/**
+ * Why a certificate is rejected, or null. As over gRPC, only client certificates are accepted, not those of agents,
+ * coordinators or proxies.
+ */
+function certificateRejection(caller: TlsIdentity, tls: TlsSource): string | null {
   const own = tls.material.identity;
   const callers = ["client"] as const;
   const { typeName: service } = ControlService;
@@ -190,7 +194,7 @@ function addressOf({ socket }: IncomingMessage): string {
   return `${socket.remoteAddress ?? "unknown"}:${socket.remotePort ?? 0}`;
 }
 
-/** Null: no certificate of ours. */
+/** Null unless the peer presented a certificate that our CA signed. */
 function identityOf(socket: TLSSocket) {
   const { raw } = socket.getPeerCertificate() as { readonly raw?: Buffer };
   return raw === undefined || !socket.authorized ? null : readCertificate(new X509Certificate(raw)).identity;

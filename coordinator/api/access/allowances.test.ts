@@ -2,60 +2,60 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { ADMIN_GRANT, GUEST_GRANT } from "../../../common/auth/roles.js";
 import { VirtualClock } from "../../../test/support/virtual-clock.js";
-import { Allowances } from "./allowances.js";
+import { CallerRateLimiter } from "./allowances.js";
 
 const guestAt = (from: string) => ({ ...GUEST_GRANT, name: "guest", from });
 const aliceAt = (from: string) => ({ ...ADMIN_GRANT, name: 'client "alice"', from });
-const TOO_MUCH = { code: "OVERLOADED" };
+const RATE_LIMITED = { code: "OVERLOADED" };
 
-test("whoever asks too often waits, whatever port it comes from, and nobody else does", async () => {
+test("a caller is rate limited across all its ports, without affecting other callers", async () => {
   const clock = new VirtualClock();
-  const allowances = new Allowances(clock);
+  const limiter = new CallerRateLimiter(clock);
 
-  for (let port = 1; port <= 5_000; port++) allowances.request(aliceAt(`10.0.0.1:${port}`));
+  for (let port = 1; port <= 5_000; port++) limiter.request(aliceAt(`10.0.0.1:${port}`));
 
-  assert.throws(() => allowances.request(aliceAt("10.0.0.1:9999")), TOO_MUCH);
-  allowances.request(aliceAt("10.0.0.2:1"));
-  allowances.request(guestAt("10.0.0.1:1"));
+  assert.throws(() => limiter.request(aliceAt("10.0.0.1:9999")), RATE_LIMITED);
+  limiter.request(aliceAt("10.0.0.2:1"));
+  limiter.request(guestAt("10.0.0.1:1"));
   for (let count = 0; count < 9_000; count++)
-    allowances.request({ ...ADMIN_GRANT, name: 'user "root"', from: "" });
+    limiter.request({ ...ADMIN_GRANT, name: 'user "root"', from: "" });
   await clock.advance(1_000);
-  allowances.request(aliceAt("10.0.0.1:9999"));
+  limiter.request(aliceAt("10.0.0.1:9999"));
 });
 
-test("guests, of whom nobody knows who they are, may a tenth of that", () => {
-  const allowances = new Allowances(new VirtualClock());
+test("a guest's burst limit is a tenth of an authenticated caller's", () => {
+  const limiter = new CallerRateLimiter(new VirtualClock());
   const guest = guestAt("127.0.0.1:1");
 
-  for (let count = 0; count < 500; count++) allowances.request(guest);
-  assert.throws(() => allowances.request(guest), TOO_MUCH);
+  for (let count = 0; count < 500; count++) limiter.request(guest);
+  assert.throws(() => limiter.request(guest), RATE_LIMITED);
 });
 
-test("streams that nobody ends leave room for other answers", () => {
-  const allowances = new Allowances(new VirtualClock());
+test("long-lived streams leave capacity for ordinary responses", () => {
+  const limiter = new CallerRateLimiter(new VirtualClock());
   const guest = guestAt("127.0.0.1:1");
 
-  for (let count = 0; count < 150; count++) allowances.stream(guest);
-  assert.throws(() => allowances.stream(guest), TOO_MUCH);
+  for (let count = 0; count < 150; count++) limiter.stream(guest);
+  assert.throws(() => limiter.stream(guest), RATE_LIMITED);
 
-  for (let count = 0; count < 50; count++) allowances.answer(guest);
-  assert.throws(() => allowances.answer(guest), TOO_MUCH);
+  for (let count = 0; count < 50; count++) limiter.answer(guest);
+  assert.throws(() => limiter.answer(guest), RATE_LIMITED);
 });
 
-test("large answers and open streams count as well", async () => {
+test("response bytes and open streams are limited too", async () => {
   const clock = new VirtualClock();
-  const allowances = new Allowances(clock);
+  const limiter = new CallerRateLimiter(clock);
   const alice = aliceAt("10.0.0.1:1");
 
-  const ends = Array.from({ length: 1_500 }, () => allowances.stream(alice));
-  assert.throws(() => allowances.stream(alice), TOO_MUCH);
-  ends[0]?.();
-  ends[0]?.();
-  allowances.stream(alice);
-  assert.throws(() => allowances.stream(alice), TOO_MUCH);
+  const closers = Array.from({ length: 1_500 }, () => limiter.stream(alice));
+  assert.throws(() => limiter.stream(alice), RATE_LIMITED);
+  closers[0]?.();
+  closers[0]?.();
+  limiter.stream(alice);
+  assert.throws(() => limiter.stream(alice), RATE_LIMITED);
 
-  allowances.sent(alice, 300 * 1024 * 1024);
-  assert.throws(() => allowances.request(alice), TOO_MUCH);
+  limiter.sent(alice, 300 * 1024 * 1024);
+  assert.throws(() => limiter.request(alice), RATE_LIMITED);
   await clock.advance(10_000);
-  allowances.request(alice);
+  limiter.request(alice);
 });

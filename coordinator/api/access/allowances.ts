@@ -5,29 +5,29 @@ import { ClusterduckError } from "../../../common/errors.js";
 import { counted } from "../../../common/text/plural.js";
 
 const MIB = 1024 * 1024;
-/** What one caller may ask for: as much as this at once, and so much more each second. */
-const NAMED = {
+/** Limits for one authenticated caller. */
+const AUTHENTICATED_LIMITS = {
   requests: { burst: 5_000, perSecond: 200 },
   bytes: { burst: 256 * MIB, perSecond: 16 * MIB },
   streams: 2_000,
 };
-/** Nobody knows who they are, and all of a host are one caller: enough for some people with many tabs, and a script. */
-const GUESTS: typeof NAMED = {
+/** All guests on a host count as one caller. These limits suffice for a few people with many tabs, and a script. */
+const GUEST_LIMITS: typeof AUTHENTICATED_LIMITS = {
   requests: { burst: 500, perSecond: 50 },
   bytes: { burst: 64 * MIB, perSecond: 4 * MIB },
   streams: 200,
 };
-/** Whoever follows events without an end must not keep others of the same host from asking. */
+/** Share of `streams` that long-lived streams may use. The rest is reserved for ordinary responses. */
 const STREAMS_SHARE = 0.75;
 const CALLERS_MAX = 10_000;
 
 type Usage = { readonly requests: TokenBucket; readonly bytes: TokenBucket; streams: number };
 
 /**
- * Bounds for each caller, so that none of them takes the coordinator away from the others and from deciding. Whoever
- * comes over the socket of this host has none: it could stop the coordinator as well.
+ * Limits each caller's requests, response bytes and open streams, so that no caller can starve the others or the
+ * decision loop. Callers on the local socket are exempt: they could stop the coordinator anyway.
  */
-export class Allowances {
+export class CallerRateLimiter {
   readonly #clock: Pick<Clock, "monotonicMs">;
   readonly #usage = new Map<string, Usage>();
 
@@ -35,31 +35,31 @@ export class Allowances {
     this.#clock = clock;
   }
 
-  /** Counts a request. @throws ClusterduckError OVERLOADED */
-  request(who: Caller): void {
-    const usage = this.#of(who);
+  /** @throws ClusterduckError OVERLOADED */
+  request(caller: Caller): void {
+    const usage = this.#usageOf(caller);
     if (usage === null) return;
     const nowMs = this.#clock.monotonicMs();
-    if (usage.requests.available(nowMs) <= 0) throw tooMuch(who, "sent too many requests");
-    if (usage.bytes.available(nowMs) <= 0) throw tooMuch(who, "requested too much data");
+    if (usage.requests.available(nowMs) <= 0) throw rateLimitError(caller, "sent too many requests");
+    if (usage.bytes.available(nowMs) <= 0) throw rateLimitError(caller, "requested too much data");
     usage.requests.charge(nowMs, 1);
   }
 
-  /** Counts a stream until the returned function is called. @throws ClusterduckError OVERLOADED */
-  stream(who: Caller): () => void {
-    return this.#open(who, STREAMS_SHARE);
+  /** Counts a stream as open until the returned function is called. @throws ClusterduckError OVERLOADED */
+  stream(caller: Caller): () => void {
+    return this.#open(caller, STREAMS_SHARE);
   }
 
-  /** Counts an answer while it is under way, as `stream` does. */
-  answer(who: Caller): () => void {
-    return this.#open(who, 1);
+  /** Like `openStream`, for an ordinary response in flight. */
+  answer(caller: Caller): () => void {
+    return this.#open(caller, 1);
   }
 
-  #open(who: Caller, share: number): () => void {
-    const usage = this.#of(who);
+  #open(caller: Caller, share: number): () => void {
+    const usage = this.#usageOf(caller);
     if (usage === null) return () => undefined;
-    const most = Math.floor(boundsOf(who).streams * share);
-    if (usage.streams >= most) throw tooMuch(who, `already has ${counted(most, "open stream")}`);
+    const limit = Math.floor(limitsOf(caller).streams * share);
+    if (usage.streams >= limit) throw rateLimitError(caller, `already has ${counted(limit, "open stream")}`);
     usage.streams++;
     let isOpen = true;
     return () => {
@@ -68,41 +68,41 @@ export class Allowances {
     };
   }
 
-  /** What was answered counts for the next request. */
-  sent(who: Caller, bytes: number): void {
-    this.#of(who)?.bytes.charge(this.#clock.monotonicMs(), bytes);
+  /** Bytes are charged after they are sent, so exceeding the limit rejects the caller's next request. */
+  sent(caller: Caller, bytes: number): void {
+    this.#usageOf(caller)?.bytes.charge(this.#clock.monotonicMs(), bytes);
   }
 
-  /** Null: no bounds. */
-  #of(who: Caller): Usage | null {
-    if (who.from === "") return null;
-    const key = `${who.role === "guest" ? "guest" : "named"} ${who.name} ${hostOf(who.from)}`;
-    const known = this.#usage.get(key) ?? newUsage(boundsOf(who));
-    // Whoever came last is the last to be forgotten.
+  /** Null if the caller is exempt. */
+  #usageOf(caller: Caller): Usage | null {
+    if (caller.from === "") return null;
+    const key = `${caller.role === "guest" ? "guest" : "named"} ${caller.name} ${hostOf(caller.from)}`;
+    const usage = this.#usage.get(key) ?? newUsage(limitsOf(caller));
+    // Reinsert the key, so that the least recently used caller is evicted first.
     this.#usage.delete(key);
-    this.#usage.set(key, known);
+    this.#usage.set(key, usage);
     for (const [other, { streams }] of this.#usage) {
       if (this.#usage.size <= CALLERS_MAX) break;
       if (streams === 0) this.#usage.delete(other);
     }
-    return known;
+    return usage;
   }
 }
 
-function newUsage({ requests, bytes }: typeof NAMED): Usage {
+function newUsage({ requests, bytes }: typeof AUTHENTICATED_LIMITS): Usage {
   return { requests: new TokenBucket(requests), bytes: new TokenBucket(bytes), streams: 0 };
 }
 
-function boundsOf({ role }: Caller): typeof NAMED {
-  return role === "guest" ? GUESTS : NAMED;
+function limitsOf({ role }: Caller): typeof AUTHENTICATED_LIMITS {
+  return role === "guest" ? GUEST_LIMITS : AUTHENTICATED_LIMITS;
 }
 
-/** Without the port, which is another one for each connection. */
+/** Strips the port, which differs for each connection. */
 export function hostOf(address: string): string {
   return address.replace(/:\d+$/, "");
 }
 
-function tooMuch({ name, role }: Caller, what: string): ClusterduckError {
+function rateLimitError({ name, role }: Caller, what: string): ClusterduckError {
   return new ClusterduckError(
     "OVERLOADED",
     `Rate limit exceeded: ${name} ${what}; the request was not executed`,

@@ -1,15 +1,17 @@
 import type { Clock } from "../../../common/async/clock.js";
 import { ClusterduckError } from "../../../common/errors.js";
 
-/** Failed attempts within a minute, of one address and of all. Codes have 128 bits: this spares the trail and the log. */
-const OF_ONE_MAX = 10;
-const OF_ALL_MAX = 200;
-const MINUTE_MS = 60_000;
+/**
+ * Failures per minute. Codes have 128 bits and cannot be guessed, so these limits only protect the logs from flooding.
+ */
+const PER_ADDRESS_MAX = 10;
+const TOTAL_MAX = 200;
+const WINDOW_MS = 60_000;
 
-/** Counts who fails to sign in. */
-export class Attempts {
+/** Limits failed sign-in attempts per address and in total, in fixed one-minute windows. */
+export class SignInThrottle {
   readonly #clock: Pick<Clock, "monotonicMs">;
-  #sinceMs = Number.NEGATIVE_INFINITY;
+  #windowStartMs = Number.NEGATIVE_INFINITY;
   #count = 0;
   readonly #byAddress = new Map<string, number>();
 
@@ -18,19 +20,19 @@ export class Attempts {
   }
 
   /** @throws ClusterduckError OVERLOADED */
-  assertMayTry(address: string): void {
-    if (this.#clock.monotonicMs() - this.#sinceMs >= MINUTE_MS) {
-      this.#sinceMs = this.#clock.monotonicMs();
+  assertBelowLimit(address: string): void {
+    if (this.#clock.monotonicMs() - this.#windowStartMs >= WINDOW_MS) {
+      this.#windowStartMs = this.#clock.monotonicMs();
       this.#count = 0;
       this.#byAddress.clear();
     }
-    if (this.#count < OF_ALL_MAX && (this.#byAddress.get(address) ?? 0) < OF_ONE_MAX) return;
+    if (this.#count < TOTAL_MAX && (this.#byAddress.get(address) ?? 0) < PER_ADDRESS_MAX) return;
     throw new ClusterduckError("OVERLOADED", "Too many failed sign-in attempts", {
       hint: "Try again in a minute",
     });
   }
 
-  failed(address: string): void {
+  recordFailure(address: string): void {
     this.#count++;
     this.#byAddress.set(address, (this.#byAddress.get(address) ?? 0) + 1);
   }

@@ -7,8 +7,8 @@ import { machineReplica } from "../../../test/support/machine-replica.js";
 import { FEATURE_LEVEL } from "../../state/features.js";
 import { AuditNotes } from "./audit-notes.js";
 
-test("nobody hides somebody else's refusal behind many of their own", async () => {
-  const { clock, replica, notes, logged } = await scene();
+test("a flood of denials from one caller does not hide another caller's denial", async () => {
+  const { clock, replica, notes, logged } = await setUp();
   const refuse = (by: string, what: string) => notes.add({ by, what, why: "", isRefused: true });
 
   for (let at = 0; at < 5_000; at++) refuse(`another website at 10.0.0.${at % 200}`, `GET /${at}`);
@@ -17,24 +17,24 @@ test("nobody hides somebody else's refusal behind many of their own", async () =
   await clock.advance(60_000);
 
   const { refusals } = replica.state;
-  const linesOf = (who: string) => refusals.filter(({ by }) => by.startsWith(who));
-  const all = (who: string) => linesOf(who).reduce((sum, { count }) => sum + count, 0);
+  const recordsOf = (who: string) => refusals.filter(({ by }) => by.startsWith(who));
+  const totalOf = (who: string) => recordsOf(who).reduce((sum, { count }) => sum + count, 0);
   assert.deepEqual(
-    linesOf("token").map(({ what, count }) => [what, count]),
+    recordsOf("token").map(({ what, count }) => [what, count]),
     [["setNodeIntent web/a:1", 1]],
   );
   assert.ok(logged.includes('token "viewer" at 127.0.0.1'));
-  assert.deepEqual([all("another website"), all("guest")], [5_000, 30]);
+  assert.deepEqual([totalOf("another website"), totalOf("guest")], [5_000, 30]);
   assert.ok(refusals.length < 130, `${refusals.length} lines`);
 });
 
-test("what is repeated within a minute is one line more, and each minute begins anew", async () => {
-  const { clock, replica, notes } = await scene();
-  const knock = () => notes.add({ by: "guest at ::1", what: "x", why: "y".repeat(9_000), isRefused: true });
+test("repeats within a minute are merged into one more record, and the next minute starts a new window", async () => {
+  const { clock, replica, notes } = await setUp();
+  const deny = () => notes.add({ by: "guest at ::1", what: "x", why: "y".repeat(9_000), isRefused: true });
 
-  for (let time = 0; time < 10; time++) knock();
+  for (let time = 0; time < 10; time++) deny();
   await clock.advance(60_000);
-  knock();
+  deny();
 
   assert.deepEqual(
     replica.state.refusals.map(({ count, why }) => [count, why.length]),
@@ -42,7 +42,7 @@ test("what is repeated within a minute is one line more, and each minute begins 
   );
 });
 
-async function scene() {
+async function setUp() {
   const clock = new VirtualClock();
   const replica = machineReplica(clock);
   await replica.propose({ type: "raiseFeatureLevel", level: FEATURE_LEVEL, version: "1" }, "x");

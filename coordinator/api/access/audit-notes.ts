@@ -7,7 +7,7 @@ import { REFUSAL_MERGE_MS, auditActorOf } from "../../state/access/audit.js";
 import type { AuditRecord } from "../../state/model.js";
 import { allows } from "../../state/features.js";
 
-export type Note = Pick<AuditRecord, "by" | "what" | "why" | "isRefused">;
+export type AuditNote = Pick<AuditRecord, "by" | "what" | "why" | "isRefused">;
 
 export type AuditNotesOptions = {
   readonly replica: Pick<Replica, "state" | "propose">;
@@ -17,39 +17,43 @@ export type AuditNotesOptions = {
 };
 
 /**
- * Refusals that get a line of their own within that time: so many of one caller from one address, of one from all of
- * them, and of everybody. What goes beyond is counted together for each caller, and hides nobody else's.
+ * How many distinct denials are recorded individually per merge window: for one caller at one address, for one caller,
+ * and in total. Further ones are summed up per caller, so a flood does not hide another caller's denials.
  */
-const LINES_MAX = { ofPlace: 20, ofCaller: 100, ofAll: 1_000 };
-/** It may quote what somebody has sent. Characters. */
-const WHY_MAX = 500;
+const RECORDS_MAX = { perAddress: 20, perCaller: 100, total: 1_000 };
+/** The reason may quote untrusted input, so it is truncated. */
+const REASON_CHARS_MAX = 500;
 const ALL = "";
 
 /**
- * What the log does not tell of by itself. The first note of a kind is put there at once and those that follow within
- * a minute together: whoever tries doors all day costs the tier one entry a minute.
+ * Writes audit records for denied requests and for calls that have no log command of their own. The first of several
+ * identical notes is committed immediately. Repeats within a minute are merged into one record, so that a caller who
+ * keeps retrying cannot flood the replicated log.
  */
 export class AuditNotes {
   readonly #options: AuditNotesOptions;
-  readonly #joined = new Map<string, Note & { count: number }>();
-  /** Of refusals that are joined now, by caller with and without its address. */
-  readonly #lines = new Map<string, number>();
-  #cancel: (() => void) | null = null;
+  readonly #merged = new Map<string, AuditNote & { count: number }>();
+  /** Individually recorded denials in this window: per caller and address, per caller, and under `ALL`. */
+  readonly #recordCounts = new Map<string, number>();
+  #cancelFlush: (() => void) | null = null;
 
   constructor(options: AuditNotesOptions) {
     this.#options = options;
   }
 
-  add(given: Note): void {
-    const whole = { ...given, why: truncate(given.why, WHY_MAX) };
-    const note = this.#joined.has(keyOf(whole)) || this.#hasLineFor(whole) ? whole : togetherWith(whole);
-    const known = this.#joined.get(keyOf(note));
-    if (known !== undefined) {
-      known.count++;
+  add(input: AuditNote): void {
+    const truncated = { ...input, why: truncate(input.why, REASON_CHARS_MAX) };
+    const note =
+      this.#merged.has(keyOf(truncated)) || this.#reserveRecord(truncated)
+        ? truncated
+        : overflowNote(truncated);
+    const existing = this.#merged.get(keyOf(note));
+    if (existing !== undefined) {
+      existing.count++;
       return;
     }
-    this.#cancel ??= this.#options.clock.after(REFUSAL_MERGE_MS, () => this.#flush());
-    this.#joined.set(keyOf(note), { ...note, count: 0 });
+    this.#cancelFlush ??= this.#options.clock.after(REFUSAL_MERGE_MS, () => this.#flush());
+    this.#merged.set(keyOf(note), { ...note, count: 0 });
     this.#options.logger.info(note.isRefused ? "access.refused" : "access.used", {
       by: note.by,
       what: note.what,
@@ -62,27 +66,31 @@ export class AuditNotes {
     this.#flush();
   }
 
-  #hasLineFor({ by, isRefused }: Note): boolean {
+  #reserveRecord({ by, isRefused }: AuditNote): boolean {
     if (!isRefused) return true;
     const caller = auditActorOf({ by });
-    const [ofPlace = 0, ofCaller = 0, ofAll = 0] = [by, caller, ALL].map((key) => this.#lines.get(key));
-    const isFree = ofPlace < LINES_MAX.ofPlace && ofCaller < LINES_MAX.ofCaller && ofAll < LINES_MAX.ofAll;
-    if (isFree)
-      for (const key of new Set([by, caller, ALL])) this.#lines.set(key, (this.#lines.get(key) ?? 0) + 1);
-    return isFree;
+    const [perAddress = 0, perCaller = 0, total = 0] = [by, caller, ALL].map((key) =>
+      this.#recordCounts.get(key),
+    );
+    const isBelowLimits =
+      perAddress < RECORDS_MAX.perAddress && perCaller < RECORDS_MAX.perCaller && total < RECORDS_MAX.total;
+    if (isBelowLimits)
+      for (const key of new Set([by, caller, ALL]))
+        this.#recordCounts.set(key, (this.#recordCounts.get(key) ?? 0) + 1);
+    return isBelowLimits;
   }
 
   #flush(): void {
-    this.#cancel?.();
-    this.#cancel = null;
-    const repeated = [...this.#joined.values()].filter(({ count }) => count > 0);
-    this.#joined.clear();
-    this.#lines.clear();
+    this.#cancelFlush?.();
+    this.#cancelFlush = null;
+    const repeated = [...this.#merged.values()].filter(({ count }) => count > 0);
+    this.#merged.clear();
+    this.#recordCounts.clear();
     if (repeated.length > 0) this.#commit(repeated);
   }
 
-  /** Without a leader the program's own log has it alone. */
-  #commit(notes: readonly (Note & { readonly count: number })[]): void {
+  /** If there is no leader, the notes appear only in the process log. */
+  #commit(notes: readonly (AuditNote & { readonly count: number })[]): void {
     const { replica, id, logger } = this.#options;
     if (!allows(replica.state, "access")) return;
     replica.propose({ type: "noteAccess", notes }, `coordinator:${id}`).catch((thrown: unknown) => {
@@ -91,12 +99,12 @@ export class AuditNotes {
   }
 }
 
-function keyOf({ by, what, why, isRefused }: Note): string {
+function keyOf({ by, what, why, isRefused }: AuditNote): string {
   return JSON.stringify([by, what, why, isRefused]);
 }
 
-/** One line for all that a caller is refused beyond those. */
-function togetherWith({ by }: Note): Note {
+/** The catch-all note for a caller's denials beyond `RECORDS_MAX`. */
+function overflowNote({ by }: AuditNote): AuditNote {
   return {
     by: auditActorOf({ by }),
     what: "various",

@@ -8,94 +8,97 @@ import { truncate } from "../../../common/text/truncate.js";
 import type { ControlMethod } from "../../../common/grpc/control-methods.js";
 import type { AuditNotes } from "./audit-notes.js";
 import { hostOf } from "./allowances.js";
-import type { Allowances } from "./allowances.js";
-import { clusterOf, isNoted, refusalOf } from "./needs.js";
-import type { Stays } from "./stays.js";
+import type { CallerRateLimiter } from "./allowances.js";
+import { requiredClusterOf, isAuditedByGuard, authorizationError } from "./needs.js";
+import type { CredentialWatcher } from "./stays.js";
 import { isVisible, within } from "./within.js";
 
 type Init = Record<string, unknown>;
 
-/** Of what a request names, in the audit trail. Characters. */
-const SUBJECT_MAX = 200;
+const SUBJECT_CHARS_MAX = 200;
 
 export type GuardOptions = {
-  readonly allowances: Pick<Allowances, "request" | "stream">;
+  readonly rateLimiter: Pick<CallerRateLimiter, "request" | "stream">;
   readonly notes: Pick<AuditNotes, "add">;
-  readonly stays: Pick<Stays, "begin">;
+  readonly credentialWatcher: Pick<CredentialWatcher, "begin">;
 };
 
-/** The control service for those who are not all allowed everything. */
-export function guard(service: BoundService, options: GuardOptions): BoundService {
+/** Wraps the control service with rate limiting, authorization, auditing and response filtering. */
+export function guardService(service: BoundService, options: GuardOptions): BoundService {
   const handlers = service.desc.methods.map((method) => [
     method.localName,
-    method.methodKind === "unary" ? unary(service, method, options) : streaming(service, method, options),
+    method.methodKind === "unary"
+      ? guardUnary(service, method, options)
+      : guardStream(service, method, options),
   ]);
   return { ...service, handlers: Object.fromEntries(handlers) as BoundService["handlers"] };
 }
 
-function unary({ handlers }: BoundService, method: DescMethod, options: GuardOptions) {
+function guardUnary({ handlers }: BoundService, method: DescMethod, options: GuardOptions) {
   const name = method.localName as ControlMethod;
   const handler = handlers[name] as (request: Message, context: CallContext) => Promise<Init>;
   return async (request: Message, context: CallContext): Promise<Init> => {
     const { who } = context;
-    assertMay(context, name, request, options);
-    const answer = await handler(request, context);
-    if (isNoted(name, request)) {
-      const what = [name, ...subjectOf(request)].join(" ");
-      options.notes.add({ by: byOf(who), what, why: "", isRefused: false });
+    authorize(context, name, request, options);
+    const response = await handler(request, context);
+    if (isAuditedByGuard(name, request)) {
+      const what = [name, ...auditSubjectOf(request)].join(" ");
+      options.notes.add({ by: auditCallerOf(who), what, why: "", isRefused: false });
     }
-    return within(who, method.output, answer);
+    return within(who, method.output, response);
   };
 }
 
-function streaming({ handlers }: BoundService, method: DescMethod, options: GuardOptions) {
+function guardStream({ handlers }: BoundService, method: DescMethod, options: GuardOptions) {
   const name = method.localName as ControlMethod;
   const handler = handlers[name] as (request: Message, context: CallContext) => AsyncIterable<Init>;
   return async function* (request: Message, context: CallContext): AsyncGenerator<Init> {
     const { who } = context;
-    assertMay(context, name, request, options);
-    if (isNoted(name, request)) options.notes.add({ by: byOf(who), what: name, why: "", isRefused: false });
-    const end = options.allowances.stream(who);
-    const over = new AbortController();
-    const leave = options.stays.begin(who, () => over.abort());
-    const signal = AbortSignal.any([context.signal, over.signal]);
+    authorize(context, name, request, options);
+    if (isAuditedByGuard(name, request))
+      options.notes.add({ by: auditCallerOf(who), what: name, why: "", isRefused: false });
+    const closeStream = options.rateLimiter.stream(who);
+    const credentialsEnded = new AbortController();
+    const stopWatching = options.credentialWatcher.begin(who, () => credentialsEnded.abort());
+    const signal = AbortSignal.any([context.signal, credentialsEnded.signal]);
     try {
-      for await (const answer of handler(request, { ...context, signal })) {
-        if (over.signal.aborted) break;
-        const [part] = method.output.fields;
-        const isWhole = part?.fieldKind !== "message";
-        if (isWhole || isVisible(who, part.message, answer[part.localName] as Init))
-          yield within(who, method.output, answer);
+      for await (const response of handler(request, { ...context, signal })) {
+        if (credentialsEnded.signal.aborted) break;
+        const [payloadField] = method.output.fields;
+        const isScalar = payloadField?.fieldKind !== "message";
+        if (isScalar || isVisible(who, payloadField.message, response[payloadField.localName] as Init))
+          yield within(who, method.output, response);
       }
-      if (over.signal.aborted)
+      if (credentialsEnded.signal.aborted)
         throw new ClusterduckError(
           "UNAUTHENTICATED",
           `The credentials of ${who.name} have expired or were revoked`,
         );
     } finally {
-      leave();
-      end();
+      stopWatching();
+      closeStream();
     }
   };
 }
 
-function assertMay(context: CallContext, name: ControlMethod, request: Message, options: GuardOptions): void {
+function authorize(context: CallContext, name: ControlMethod, request: Message, options: GuardOptions): void {
   const { who, untriedSocket = null } = context;
-  options.allowances.request(who);
-  const refusal = refusalOf(who, name, clusterOf(name, request));
-  if (refusal !== null) {
-    const what = [name, ...subjectOf(request)].join(" ");
-    options.notes.add({ by: byOf(who), what, why: refusal.message, isRefused: true });
-    throw untriedSocket === null ? refusal : withSocketAdvice(refusal, untriedSocket);
+  options.rateLimiter.request(who);
+  const denial = authorizationError(who, name, requiredClusterOf(name, request));
+  if (denial !== null) {
+    const what = [name, ...auditSubjectOf(request)].join(" ");
+    options.notes.add({ by: auditCallerOf(who), what, why: denial.message, isRefused: true });
+    throw untriedSocket === null ? denial : withSocketAdvice(denial, untriedSocket);
   }
 }
 
-export function byOf({ name, from }: Pick<Caller, "name" | "from">): string {
+/** Describes a caller for the `by` field of an audit record: its name and host, without the port. */
+export function auditCallerOf({ name, from }: Pick<Caller, "name" | "from">): string {
   return describeCaller({ name, from: hostOf(from) });
 }
 
-/** What a request names, as short as the trail needs it. */
-export function subjectOf(request: Message): readonly string[] {
+/** The node, trigger or other object that a request refers to, truncated for the audit log. Empty if there is none. */
+export function auditSubjectOf(request: Message): readonly string[] {
   const { node, cluster, trigger, name, id, to } = request as {
     readonly cluster?: string;
     readonly trigger?: string;
@@ -107,5 +110,5 @@ export function subjectOf(request: Message): readonly string[] {
   const triggerKey = trigger ? `${cluster}/${trigger}` : undefined;
   const subject =
     node === undefined ? String(triggerKey ?? name ?? id ?? to ?? "") : `${node.cluster}/${node.addr}`;
-  return subject === "" ? [] : [truncate(subject, SUBJECT_MAX)];
+  return subject === "" ? [] : [truncate(subject, SUBJECT_CHARS_MAX)];
 }

@@ -4,18 +4,18 @@ import { test } from "node:test";
 import { fakeReplica } from "../../../test/support/fake-replica.js";
 import { haproxyConfig } from "../../../test/support/haproxy-views.js";
 import type { EventRecord } from "../../state/model.js";
-import { hearsOf } from "./hears-of.js";
+import { isEventVisible } from "./hears-of.js";
 
-test("whoever is let in for some clusters hears of no others, whatever kind of event tells of them", () => {
+test("a caller limited to some clusters sees no event that reveals other clusters", () => {
   const configs = [
     haproxyConfig({ name: "of-web", clusters: ["shop", "web"] }),
     haproxyConfig({ name: "of-shop", clusters: ["shop"] }),
   ];
   const { state } = fakeReplica(configs, []);
-  const hears = (clusters: readonly string[] | null, type: string, more: object = {}): boolean =>
-    hearsOf({ clusters }, { type, cluster: "", data: {}, ...more } as unknown as EventRecord, state);
+  const sees = (clusters: readonly string[] | null, type: string, more: object = {}): boolean =>
+    isEventVisible({ clusters }, { type, cluster: "", data: {}, ...more } as unknown as EventRecord, state);
 
-  for (const [isHeard, type, more] of [
+  for (const [isVisible, type, more] of [
     [true, "state", { cluster: "web" }],
     [false, "state", { cluster: "shop" }],
     [true, "delivery.failed", { data: { balancer: "of-web" } }],
@@ -26,7 +26,7 @@ test("whoever is let in for some clusters hears of no others, whatever kind of e
     [true, "leader", {}],
     [true, "agent.lost", {}],
   ] as const) {
-    assert.equal(hears(["web"], type, more), isHeard, `${type} ${JSON.stringify(more)}`);
-    assert.equal(hears(null, type, more), true);
+    assert.equal(sees(["web"], type, more), isVisible, `${type} ${JSON.stringify(more)}`);
+    assert.equal(sees(null, type, more), true);
   }
 });

@@ -1,14 +1,14 @@
 import type { Grant } from "../../../common/auth/roles.js";
 import type { EventRecord, StateView } from "../../state/model.js";
 
-/** What whoever is let in for some clusters can list as well. */
-const OF_ALL = /^(agent|coordinator|leader|majority)\b/;
+/** Events about agents and coordinators, which a caller limited to some clusters can also list. */
+const SHARED_EVENT_TYPES = /^(agent|coordinator|leader|majority)\b/;
 
 /**
- * Whether an event is for somebody. Many belong to no cluster and tell of some all the same: a balancer's of what it serves, and a
- * configuration's of all that there are.
+ * Whether a caller may see an event. An event without a cluster can still reveal some: a load balancer event reveals
+ * the clusters that it serves, and a configuration event reveals all of them.
  */
-export function hearsOf(
+export function isEventVisible(
   { clusters }: Pick<Grant, "clusters">,
   { cluster, type, data }: EventRecord,
   { config }: Pick<StateView, "config">,
@@ -17,6 +17,7 @@ export function hearsOf(
   if (cluster !== "") return clusters.includes(cluster);
   const { balancers } = config.value;
   const { balancer } = data;
-  if (typeof balancer !== "string" || !Object.hasOwn(balancers, balancer)) return OF_ALL.test(type);
+  if (typeof balancer !== "string" || !Object.hasOwn(balancers, balancer))
+    return SHARED_EVENT_TYPES.test(type);
   return balancers[balancer]?.clusters.some((name) => clusters.includes(name)) === true;
 }

@@ -21,29 +21,29 @@ type AccessMethods = ControlHandlers<
 >;
 
 const VALID_MIN_MS = 60_000;
-/** Whoever needs one for longer makes another: by then somebody should look who has which. */
+/** Tokens must expire, so that an admin reviews them from time to time. */
 const VALID_MAX_MS = 400 * 86_400_000;
 const HASH = /^[0-9a-f]{64}$/;
-const AUDIT_LIMIT = 100;
+const DEFAULT_AUDIT_LIMIT = 100;
 
-/** What lets people and tools in, and what they did. */
+/** The control methods for access tokens, sign-in codes and the audit log. */
 export function accessMethods(context: ControlContext): AccessMethods {
-  const { replica, clock, sessions, page } = context;
-  const tokenView = (token: AccessTokenRecord) => viewOf(token, clock.wallMs());
+  const { replica, clock, sessions, webUi } = context;
+  const tokenView = (token: AccessTokenRecord) => accessTokenView(token, clock.wallMs());
   return {
     createAccessToken: async (request, call) => {
-      const asker = askerOf(request, call);
+      const requester = askerOf(request, call);
       await knownToAll(context, "access", "access tokens");
-      const grant = readGrant(request, context);
+      const grant = validateTokenRequest(request, context);
       const { name, hash, validMs } = request;
       const id = idOfHash(hash);
-      const answer = () => {
-        const made = replica.state.accessTokens.get(id);
-        return made === undefined ? {} : { token: tokenView(made) };
+      const respond = () => {
+        const token = replica.state.accessTokens.get(id);
+        return token === undefined ? {} : { token: tokenView(token) };
       };
       const expiresAtMs = Math.round(clock.wallMs() + validMs);
       const command = { type: "addAccessToken", token: { id, name, hash, expiresAtMs, ...grant } } as const;
-      return proposeOnce(context, asker, command, answer);
+      return proposeOnce(context, requester, command, respond);
     },
 
     listAccessTokens: async (request) => {
@@ -59,7 +59,7 @@ export function accessMethods(context: ControlContext): AccessMethods {
     },
 
     createSignInCode: async (_request, { who }) => {
-      const { httpAddress, isHttps } = page();
+      const { httpAddress, isHttps } = webUi();
       if (httpAddress === "") {
         throw new ClusterduckError(
           "CONFLICT",
@@ -75,7 +75,7 @@ export function accessMethods(context: ControlContext): AccessMethods {
     listAudit: async (request) => {
       await upToDate(replica, request);
       const { audit, refusals } = replica.state;
-      const limit = request.limit === 0 ? AUDIT_LIMIT : request.limit;
+      const limit = request.limit === 0 ? DEFAULT_AUDIT_LIMIT : request.limit;
       const newest = [...audit.slice(-limit), ...refusals.slice(-limit)].sort(
         (left, right) => right.index - left.index,
       );
@@ -84,8 +84,11 @@ export function accessMethods(context: ControlContext): AccessMethods {
   };
 }
 
-/** @throws ClusterduckError INVALID_ARGUMENT, NOT_FOUND */
-function readGrant({ grant, name, hash, validMs }: CreateAccessTokenRequest, context: ControlContext): Grant {
+/** Returns the requested grant. @throws ClusterduckError INVALID_ARGUMENT, NOT_FOUND */
+function validateTokenRequest(
+  { grant, name, hash, validMs }: CreateAccessTokenRequest,
+  context: ControlContext,
+): Grant {
   const invalid = (message: string) => new ClusterduckError("INVALID_ARGUMENT", message);
   const role = ROLES.find((each) => each === grant?.role && each !== "guest");
   if (role === undefined)
@@ -102,7 +105,10 @@ function readGrant({ grant, name, hash, validMs }: CreateAccessTokenRequest, con
   return { role, clusters: clusters.length === 0 ? null : clusters };
 }
 
-function viewOf(token: AccessTokenRecord, wallMs: number): MessageInitShape<typeof AccessTokenSchema> {
+function accessTokenView(
+  token: AccessTokenRecord,
+  wallMs: number,
+): MessageInitShape<typeof AccessTokenSchema> {
   const { id, name, role, clusters, by, madeAtMs, expiresAtMs, revokedAtMs } = token;
   return {
     id,

@@ -3,30 +3,30 @@ import { test } from "node:test";
 import type { Grant, Role } from "../../../common/auth/roles.js";
 import type { ControlMethod } from "../../../common/grpc/control-methods.js";
 import { ControlService } from "../../../proto/gen/clusterduck/v1/control_pb.js";
-import { clusterOf, isNoted, refusalOf } from "./needs.js";
+import { requiredClusterOf, isAuditedByGuard, authorizationError } from "./needs.js";
 
 const METHODS = ControlService.methods.map(({ localName }) => localName as ControlMethod);
-const all = (role: Role): Grant => ({ role, clusters: null });
+const forAllClusters = (role: Role): Grant => ({ role, clusters: null });
 const allowed = (grant: Grant) =>
-  METHODS.filter((name) => refusalOf(grant, name, clusterOf(name, {})) === null);
+  METHODS.filter((name) => authorizationError(grant, name, requiredClusterOf(name, {})) === null);
 
-test("guests only look, and only an admin brings shell commands, coordinators and tokens in", () => {
+test("guests can only read, and only admins can apply configurations, create tokens and save snapshots", () => {
   const readsOnly = /^(get|list|watch|explain)/;
 
   assert.deepEqual(
-    allowed(all("guest")).filter((name) => !readsOnly.test(name)),
+    allowed(forAllClusters("guest")).filter((name) => !readsOnly.test(name)),
     [],
   );
-  assert.ok(!allowed(all("guest")).includes("getConfig"));
+  assert.ok(!allowed(forAllClusters("guest")).includes("getConfig"));
   for (const name of ["applyConfig", "createJoinToken", "createAccessToken", "saveSnapshot"] as const) {
-    assert.equal(refusalOf(all("operator"), name, "")?.code, "PERMISSION_DENIED", name);
-    assert.equal(refusalOf(all("admin"), name, ""), null, name);
+    assert.equal(authorizationError(forAllClusters("operator"), name, "")?.code, "PERMISSION_DENIED", name);
+    assert.equal(authorizationError(forAllClusters("admin"), name, ""), null, name);
   }
 });
 
-test("each role may what the one before it may", () => {
+test("each role includes the permissions of the role below it", () => {
   const [guest, viewer, operator, admin] = (["guest", "viewer", "operator", "admin"] as const).map((role) =>
-    allowed(all(role)),
+    allowed(forAllClusters(role)),
   );
 
   assert.ok(guest?.every((name) => viewer?.includes(name)));
@@ -34,40 +34,43 @@ test("each role may what the one before it may", () => {
   assert.deepEqual(admin, METHODS);
 });
 
-test("whoever operates one cluster operates no other, and nothing that all have in common", () => {
+test("an operator of one cluster cannot access other clusters or change shared resources", () => {
   const grant: Grant = { role: "operator", clusters: ["web"] };
-  const ask = (name: ControlMethod, request: unknown) => refusalOf(grant, name, clusterOf(name, request));
+  const authorize = (name: ControlMethod, request: unknown) =>
+    authorizationError(grant, name, requiredClusterOf(name, request));
 
-  assert.equal(ask("setNodeIntent", { node: { cluster: "web", addr: "a:1" } }), null);
-  assert.equal(ask("listNodes", { cluster: "" }), null);
+  assert.equal(authorize("setNodeIntent", { node: { cluster: "web", addr: "a:1" } }), null);
+  assert.equal(authorize("listNodes", { cluster: "" }), null);
   for (const refused of [
-    ask("setNodeIntent", { node: { cluster: "shop", addr: "a:1" } }),
-    // No cluster is no way around the one that is meant.
-    ask("setNodeIntent", { node: { cluster: "", addr: "a:1" } }),
-    ask("setNodeIntent", {}),
-    ask("listNodes", { cluster: "shop" }),
-    ask("explainCluster", { name: "shop" }),
-    ask("reloadBalancer", { name: "edge" }),
-    ask("applyConfig", {}),
+    authorize("setNodeIntent", { node: { cluster: "shop", addr: "a:1" } }),
+    // An empty cluster name must not bypass the check.
+    authorize("setNodeIntent", { node: { cluster: "", addr: "a:1" } }),
+    authorize("setNodeIntent", {}),
+    authorize("listNodes", { cluster: "shop" }),
+    authorize("explainCluster", { name: "shop" }),
+    authorize("reloadBalancer", { name: "edge" }),
+    authorize("applyConfig", {}),
   ])
     assert.equal(refused?.code, "PERMISSION_DENIED");
 });
 
-test("what a refusal advises works: nobody makes a token for a guest", () => {
+test("the hint of a denial never suggests a guest token, because there are none", () => {
   const grant: Grant = { role: "viewer", clusters: ["web"] };
 
-  const [look, change] = (["listNodes", "addNode"] as const).map((name) => refusalOf(grant, name, "shop"));
+  const [read, change] = (["listNodes", "addNode"] as const).map((name) =>
+    authorizationError(grant, name, "shop"),
+  );
 
-  assert.match(look?.hint ?? "", /--role viewer$/);
+  assert.match(read?.hint ?? "", /--role viewer$/);
   assert.match(change?.hint ?? "", /--role operator$/);
 });
 
 test("a resync is recorded in the audit log, but its dry run is not", () => {
-  assert.equal(isNoted("resyncNode", { isDryRun: false }), true);
-  assert.equal(isNoted("resyncNode", { isDryRun: true }), false);
+  assert.equal(isAuditedByGuard("resyncNode", { isDryRun: false }), true);
+  assert.equal(isAuditedByGuard("resyncNode", { isDryRun: true }), false);
 });
 
 test("the guard records the test of a trigger, and leaves a real run to the state machine", () => {
-  assert.equal(isNoted("runTrigger", { isTest: true }), true);
-  assert.equal(isNoted("runTrigger", { isTest: false }), false);
+  assert.equal(isAuditedByGuard("runTrigger", { isTest: true }), true);
+  assert.equal(isAuditedByGuard("runTrigger", { isTest: false }), false);
 });

@@ -8,20 +8,20 @@ import { haproxyConfig } from "../../../test/support/haproxy-views.js";
 import type { ControlContext } from "../context.js";
 import { headlineOf } from "../status/headline.js";
 import { situationOf } from "../status/situation.js";
-import { seenBy } from "./seen-by.js";
+import { scopedContext } from "./seen-by.js";
 
-test("the headline tells each of what may be seen, and of nothing else", () => {
-  const context = scene();
+test("the headline mentions only the clusters that the caller may see", () => {
+  const context = fakeContext();
   const headlineFor = (clusters: Grant["clusters"]): string =>
-    headlineOf(situationOf(seenBy({ clusters }, context), []));
+    headlineOf(situationOf(scopedContext({ clusters }, context), []));
 
   assert.match(headlineFor(null), /^No healthy nodes in shop since/);
   assert.match(headlineFor(["web"]), /^1 of 2 nodes of web is healthy\. web-2:80 has been down since/);
   assert.equal(headlineFor(["mail"]), "The only node is healthy.");
 });
 
-test("a balancer, its proxies and nodes that wait are told of to those whose clusters they are about", () => {
-  const { balancers, declarations } = seenBy({ clusters: ["web"] }, scene());
+test("load balancers and pending node declarations are filtered to the caller's clusters", () => {
+  const { balancers, declarations } = scopedContext({ clusters: ["web"] }, fakeContext());
 
   assert.deepEqual(
     balancers.balancers().map(({ name }) => name),
@@ -33,8 +33,8 @@ test("a balancer, its proxies and nodes that wait are told of to those whose clu
   );
 });
 
-/** Nobody serves the shop, and one of two the web. */
-function scene(): ControlContext {
+/** `shop` has no healthy node, and `web` has one of two. */
+function fakeContext(): ControlContext {
   const configs = [
     haproxyConfig({ name: "of-all", clusters: ["shop", "web", "mail"] }),
     haproxyConfig({ name: "of-shop", clusters: ["shop"] }),

@@ -26,36 +26,36 @@ test("every coordinator takes a session, until it ends or is revoked", async () 
   const { sessions, clock, state } = tier();
   const other = new Sessions({ state, clock });
   const words = sessions.begin(sessions.createCode(ALICE));
-  const cookie = sessions.write(words);
+  const cookie = sessions.encodeCookie(words);
 
-  assert.deepEqual(other.read(cookie), words);
+  assert.deepEqual(other.decodeCookie(cookie), words);
   state.revokedSessions.set(words.id, { untilMs: Number.MAX_SAFE_INTEGER });
-  assert.equal(other.read(cookie), null);
+  assert.equal(other.decodeCookie(cookie), null);
   state.revokedSessions.clear();
   await clock.advance(DAY_MS / 2 + 1);
-  assert.equal(other.read(cookie), null);
+  assert.equal(other.decodeCookie(cookie), null);
 });
 
 test("a session that began before the tier had a secret goes on once it has one", () => {
   const { sessions, state } = tier("");
   const words = sessions.begin(sessions.createCode(ALICE));
-  const cookie = sessions.write(words);
+  const cookie = sessions.encodeCookie(words);
 
   state.joinSecret = "secret";
 
-  assert.deepEqual(sessions.read(cookie), words);
+  assert.deepEqual(sessions.decodeCookie(cookie), words);
 });
 
 test("nobody writes a cookie, or changes one", () => {
   const { sessions } = tier();
-  const cookie = sessions.write(sessions.begin(sessions.createCode(ALICE)));
+  const cookie = sessions.encodeCookie(sessions.begin(sessions.createCode(ALICE)));
   const [text = "", signature = ""] = cookie.split(".");
   const words = JSON.parse(Buffer.from(text, "base64url").toString()) as object;
   const forged = Buffer.from(JSON.stringify({ ...words, role: "admin" })).toString("base64url");
 
   for (const bad of [`${forged}.${signature}`, text, `${text}.`, "", ".", `${cookie}AAAA`])
-    assert.equal(sessions.read(bad), null, bad);
-  assert.equal(tier("another").sessions.read(cookie), null);
+    assert.equal(sessions.decodeCookie(bad), null, bad);
+  assert.equal(tier("another").sessions.decodeCookie(cookie), null);
 });
 
 test("a session that was begun with a token, or with a code for its holder, ends with it", () => {
@@ -76,16 +76,16 @@ test("a session that was begun with a token, or with a code for its holder, ends
   state.accessTokens.set(record.id, record);
 
   const words = sessions.begin(token);
-  const cookie = sessions.write(words);
+  const cookie = sessions.encodeCookie(words);
 
   assert.equal(words.untilMs, clock.wallMs() + 30 * DAY_MS);
-  assert.equal(sessions.read(cookie)?.role, "viewer");
+  assert.equal(sessions.decodeCookie(cookie)?.role, "viewer");
   const code = sessions.createCode(callerOfToken(record));
-  const another = sessions.write(sessions.begin(code));
-  assert.equal(sessions.read(another)?.role, "viewer");
+  const another = sessions.encodeCookie(sessions.begin(code));
+  assert.equal(sessions.decodeCookie(another)?.role, "viewer");
   state.accessTokens.set(record.id, { ...record, revokedAtMs: 1 });
-  assert.equal(sessions.read(cookie), null);
-  assert.equal(sessions.read(another), null);
+  assert.equal(sessions.decodeCookie(cookie), null);
+  assert.equal(sessions.decodeCookie(another), null);
   assert.throws(() => sessions.begin(token), { message: /was revoked/ });
 });
 

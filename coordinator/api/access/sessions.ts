@@ -4,21 +4,20 @@ import type { Clock } from "../../../common/async/clock.js";
 import { ClusterduckError } from "../../../common/errors.js";
 import { SESSION_MAX_MS, SESSION_PREFIX } from "../../state/access/tokens.js";
 import type { StateView } from "../../state/model.js";
-import { isOver } from "./stays.js";
+import { isExpiredOrRevoked } from "./stays.js";
 import { TOKEN_PREFIX, readToken } from "./tokens.js";
 
-/** What a session's cookie says, beside its signature. */
-export type SessionWords = Grant & {
+/** The signed payload of a session cookie. The field names are part of the cookie format. */
+export type SessionClaims = Grant & {
   readonly id: string;
   /** As in `Caller`. */
   readonly name: string;
-  /** Unix milliseconds. */
+  /** Expiry, in Unix milliseconds. */
   readonly untilMs: number;
-  /** The access token that it was begun with, and ends with; null: a code. */
+  /** The access token that the session came from, if any. The session ends when that token does. */
   readonly tokenId: string | null;
 };
 
-/** Who comes with a session. */
 export function callerOfSession({
   id,
   name,
@@ -26,17 +25,17 @@ export function callerOfSession({
   clusters,
   untilMs,
   tokenId,
-}: SessionWords): Omit<Caller, "from"> {
+}: SessionClaims): Omit<Caller, "from"> {
   return { name, role, clusters, session: { id, untilMs }, ...(tokenId === null ? {} : { tokenId }) };
 }
 
-const CODE_MS = 60_000;
-const SESSION_MS = 12 * 3_600_000;
-/** Open at one time: whoever asks for more has a program that went wild. */
+const CODE_LIFETIME_MS = 60_000;
+const CODE_SESSION_LIFETIME_MS = 12 * 3_600_000;
+/** Limit on unused codes. Only a runaway script reaches it. */
 const CODES_MAX = 100;
 
-/** A session that is begun with its code ends with the token that the code was asked for with. */
-type CodeHolder = Pick<SessionWords, "name" | "role" | "clusters" | "tokenId">;
+/** The caller that requested a sign-in code. The session inherits its grant and its access token. */
+type CodeHolder = Pick<SessionClaims, "name" | "role" | "clusters" | "tokenId">;
 
 export type SessionOptions = {
   readonly state: Pick<StateView, "clusterId" | "joinSecret" | "accessTokens" | "revokedSessions">;
@@ -44,26 +43,28 @@ export type SessionOptions = {
 };
 
 /**
- * Who has signed in at the page. A session is its cookie: signed with a key that all coordinators have from the log, so
- * that each of them takes it, also while nobody leads.
+ * Web UI sessions. They are stateless: the cookie is signed with a key derived from the replicated state, so every
+ * coordinator accepts it, even without a leader.
  */
 export class Sessions {
   readonly #options: SessionOptions;
-  /** Key: hash of the code. */
+  /** Unused sign-in codes, by their hash. */
   readonly #codes = new Map<string, { readonly who: CodeHolder; readonly untilMs: number }>();
-  /** Until the log has one; what was signed with it holds here all the same. */
-  readonly #ownSecret = randomBytes(32).toString("base64url");
+  /** Fallback until the state has a secret. Cookies signed with it stay valid, but only on this coordinator. */
+  readonly #localSecret = randomBytes(32).toString("base64url");
 
   constructor(options: SessionOptions) {
     this.#options = options;
   }
 
-  /** Browsers send a host's cookies to all of its ports, so each tier has a name of its own. */
+  /** Browsers send a host's cookies to all of its ports, so each installation uses its own cookie name. */
   get cookieName(): string {
     return `__Host-duck-${hashOf(this.#options.state.clusterId).slice(0, 8)}`;
   }
 
-  /** Lets somebody sign in as who they are, here, once and within a minute. @throws ClusterduckError OVERLOADED */
+  /**
+   * Creates a single-use sign-in code, valid for one minute on this coordinator. @throws ClusterduckError OVERLOADED
+   */
   createCode({ name, role, clusters, tokenId }: Omit<Caller, "from">): string {
     const nowMs = this.#options.clock.monotonicMs();
     for (const [key, { untilMs }] of this.#codes) if (untilMs <= nowMs) this.#codes.delete(key);
@@ -75,21 +76,21 @@ export class Sessions {
     const code = randomBytes(16).toString("base64url");
     this.#codes.set(hashOf(code), {
       who: { name, role, clusters, tokenId: tokenId ?? null },
-      untilMs: nowMs + CODE_MS,
+      untilMs: nowMs + CODE_LIFETIME_MS,
     });
     return code;
   }
 
-  /** @param code One of `createCode`, or an access token. @throws ClusterduckError UNAUTHENTICATED */
-  begin(code: string): SessionWords {
+  /** @param code A code from `createCode`, or an access token. @throws ClusterduckError UNAUTHENTICATED */
+  begin(code: string): SessionClaims {
     const { state, clock } = this.#options;
     const id = `${SESSION_PREFIX}${randomBytes(6).toString("hex")}`;
     const wallMs = clock.wallMs();
     const key = hashOf(code);
-    const known = this.#codes.get(key);
+    const issued = this.#codes.get(key);
     this.#codes.delete(key);
-    if (known !== undefined && known.untilMs > clock.monotonicMs())
-      return { ...known.who, id, untilMs: wallMs + SESSION_MS };
+    if (issued !== undefined && issued.untilMs > clock.monotonicMs())
+      return { ...issued.who, id, untilMs: wallMs + CODE_SESSION_LIFETIME_MS };
     if (!code.startsWith(TOKEN_PREFIX))
       throw new ClusterduckError(
         "UNAUTHENTICATED",
@@ -103,30 +104,30 @@ export class Sessions {
     return { name: `token "${name}"`, role, clusters, id, untilMs, tokenId };
   }
 
-  /** The value of the cookie. */
-  write(words: SessionWords): string {
-    const text = Buffer.from(JSON.stringify(words)).toString("base64url");
+  /** Returns the signed cookie value. */
+  encodeCookie(claims: SessionClaims): string {
+    const text = Buffer.from(JSON.stringify(claims)).toString("base64url");
     const { joinSecret } = this.#options.state;
-    return `${text}.${sign(text, joinSecret || this.#ownSecret).toString("base64url")}`;
+    return `${text}.${sign(text, joinSecret || this.#localSecret).toString("base64url")}`;
   }
 
-  /** Null: no session, or one that has ended. */
-  read(cookie: string): SessionWords | null {
+  /** Null if the signature is invalid, or if the session has expired or was revoked. */
+  decodeCookie(cookie: string): SessionClaims | null {
     const [text = "", signature = ""] = cookie.split(".");
     const given = Buffer.from(signature, "base64url");
     const { state, clock } = this.#options;
-    const secrets = [this.#ownSecret, ...(state.joinSecret === "" ? [] : [state.joinSecret])];
+    const secrets = [this.#localSecret, ...(state.joinSecret === "" ? [] : [state.joinSecret])];
     const isSigned = secrets
       .map((secret) => sign(text, secret))
       .some((expected) => given.length === expected.length && timingSafeEqual(given, expected));
     if (!isSigned) return null;
-    const words = JSON.parse(Buffer.from(text, "base64url").toString()) as SessionWords;
-    return isOver(state, callerOfSession(words), clock.wallMs()) ? null : words;
+    const claims = JSON.parse(Buffer.from(text, "base64url").toString()) as SessionClaims;
+    return isExpiredOrRevoked(state, callerOfSession(claims), clock.wallMs()) ? null : claims;
   }
 }
 
 function sign(text: string, secret: string): Buffer {
-  // Another purpose is another key: what signs join tokens signs nothing else.
+  // Derive a separate key, because the same secret also signs join tokens.
   const key = createHmac("sha256", secret).update("session");
   return createHmac("sha256", key.digest()).update(text).digest();
 }

@@ -7,19 +7,19 @@ import { endOf } from "./tokens.js";
 /** Between two looks at who may stay. Milliseconds. */
 const LOOK_EVERY_MS = 1_000;
 
-export type StaysOptions = {
+export type CredentialWatcherOptions = {
   readonly replica: Pick<Replica, "state" | "onApplied">;
   readonly clock: Clock;
 };
 
 /** Those who follow something: each is put out once what let it in has expired, or was taken back. */
-export class Stays {
-  readonly #options: StaysOptions;
+export class CredentialWatcher {
+  readonly #options: CredentialWatcherOptions;
   readonly #present = new Map<object, { readonly who: Caller; readonly end: () => void }>();
   readonly #unsubscribe: () => void;
   #cancelLook: (() => void) | null = null;
 
-  constructor(options: StaysOptions) {
+  constructor(options: CredentialWatcherOptions) {
     this.#options = options;
     this.#unsubscribe = options.replica.onApplied(({ command }) => {
       if (command?.type === "revokeAccess") this.#look();
@@ -54,7 +54,7 @@ export class Stays {
     const { replica, clock } = this.#options;
     const wallMs = clock.wallMs();
     for (const [key, { who, end }] of this.#present) {
-      if (!isOver(replica.state, who, wallMs)) continue;
+      if (!isExpiredOrRevoked(replica.state, who, wallMs)) continue;
       this.#present.delete(key);
       end();
     }
@@ -62,7 +62,7 @@ export class Stays {
 }
 
 /** Whether somebody was let in by a token or a session that lets nobody in any more. */
-export function isOver(
+export function isExpiredOrRevoked(
   { accessTokens, revokedSessions }: Pick<StateView, "accessTokens" | "revokedSessions">,
   { tokenId, session }: Pick<Caller, "tokenId" | "session">,
   wallMs: number,

@@ -15,7 +15,7 @@ import type { Plain } from "../../../common/wire/plain.js";
 import type { ControlMethod } from "../../../common/grpc/control-methods.js";
 import { GetStatusRequestSchema } from "../../../proto/gen/clusterduck/v1/control_pb.js";
 import type { GetStatusResponseSchema } from "../../../proto/gen/clusterduck/v1/control_pb.js";
-import type { Access } from "../access/access.js";
+import type { HttpAuth } from "../access/access.js";
 import type { ControlContext, ControlHandlers } from "../context.js";
 import type { Doorkeeper } from "./doorkeeper.js";
 import type { FeedOptions } from "./event-feed.js";
@@ -39,7 +39,7 @@ export type ApiOptions = {
   /** As any member offers it: what only the leader can do is passed on. */
   readonly control: BoundService;
   readonly doorkeeper: Doorkeeper;
-  readonly access: Access;
+  readonly access: HttpAuth;
 };
 
 /** In JSON a line's end is two characters, and most others are themselves. */
@@ -76,14 +76,14 @@ export function addApi(server: FastifyInstance, options: ApiOptions): void {
     (request: FastifyRequest, reply: FastifyReply): Caller => {
       const { cluster } = request.query as { readonly cluster?: unknown };
       const who = doorkeeper.assertMay(request.raw, method, "", typeof cluster === "string" ? cluster : "");
-      access.allowances.request(who);
-      countAnswer(access.allowances, who, reply.raw, { isStream: wantsStream(request) });
+      access.rateLimiter.request(who);
+      countAnswer(access.rateLimiter, who, reply.raw, { isStream: wantsStream(request) });
       return who;
     };
-  const { stays } = access;
+  const { credentialWatcher } = access;
   const status: FeedOptions["status"] = async (clusters) => statusOf(clusters, options);
-  addEvents(server, { context, readerOf: readerOf("watchEvents"), stays, status });
-  addLog(server, { stays, readerOf: readerOf("watchLog"), tail: context.logTail });
+  addEvents(server, { context, readerOf: readerOf("watchEvents"), stays: credentialWatcher, status });
+  addLog(server, { stays: credentialWatcher, readerOf: readerOf("watchLog"), tail: context.logTail });
   let description: string | undefined;
   server.get("/openapi.json", async (_request, reply) => {
     const { openApiOf } = await import("./openapi.js");
@@ -162,7 +162,7 @@ export function callOf(
   const gone = new AbortController();
   reply.raw.once("close", () => gone.abort());
   const who = doorkeeper.callerOf(raw);
-  countAnswer(access.allowances, who, reply.raw);
+  countAnswer(access.rateLimiter, who, reply.raw);
   return { signal: gone.signal, caller: describeCaller(who), identity: null, who };
 }
 

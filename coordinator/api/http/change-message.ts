@@ -10,7 +10,7 @@ import { toPlain } from "../../../common/wire/plain.js";
 import type { Plain } from "../../../common/wire/plain.js";
 import { EventSchema, NodeSchema } from "../../../proto/gen/clusterduck/v1/control_pb.js";
 import type { EventRecord } from "../../state/model.js";
-import { hearsOf } from "../access/hears-of.js";
+import { isEventVisible } from "../access/hears-of.js";
 import { within } from "../access/within.js";
 import type { ControlContext } from "../context.js";
 import { eventView } from "../views/event.js";
@@ -43,7 +43,7 @@ export function changesOf(
   const wanted = events.filter(
     (event) =>
       (cluster === "" || event.cluster === cluster) &&
-      hearsOf(wish, event, context.replica.state) &&
+      isEventVisible(wish, event, context.replica.state) &&
       (types.length === 0 || types.some((type) => matchesEventType(event.type, type))),
   );
   const byIndex = groupBy(wanted, ({ index }) => index);

@@ -1,11 +1,11 @@
 import type { ServerResponse } from "node:http";
 
 import type { Caller } from "../../../common/auth/roles.js";
-import type { Allowances } from "../access/allowances.js";
+import type { CallerRateLimiter } from "../access/allowances.js";
 
 /** Counts an answer for whoever gets it: while it is under way, and its bytes. @throws ClusterduckError OVERLOADED */
 export function countAnswer(
-  allowances: Pick<Allowances, "answer" | "stream" | "sent">,
+  allowances: Pick<CallerRateLimiter, "answer" | "stream" | "sent">,
   who: Caller,
   response: ServerResponse,
   { isStream = false } = {},

@@ -2,7 +2,7 @@ import type { IncomingMessage } from "node:http";
 
 import type { Caller } from "../../../common/auth/roles.js";
 import type { ControlMethod } from "../../../common/grpc/control-methods.js";
-import type { Access } from "../access/access.js";
+import type { HttpAuth } from "../access/access.js";
 import { METHOD_TABLE } from "../method-table.js";
 
 /** Who may do what over HTTP. */
@@ -18,7 +18,7 @@ export interface Doorkeeper {
   assertMay(request: IncomingMessage, method: ControlMethod, subject: string, cluster?: string): Caller;
 }
 
-export function doorkeeper(access: Pick<Access, "callerOf" | "refusalOf" | "noteRefusal">): Doorkeeper {
+export function doorkeeper(access: Pick<HttpAuth, "callerOf" | "refusalOf" | "noteRefusal">): Doorkeeper {
   return {
     callerOf: (request) => access.callerOf(request),
     assertMay: (request, method, subject, cluster = "") => {

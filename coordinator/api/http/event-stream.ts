@@ -2,7 +2,7 @@ import type { ServerResponse } from "node:http";
 import type { FastifyReply, FastifyRequest } from "fastify";
 
 import type { Caller } from "../../../common/auth/roles.js";
-import type { Stays } from "../access/stays.js";
+import type { CredentialWatcher } from "../access/stays.js";
 
 /** Else it is JSON. */
 export function wantsStream({ headers }: FastifyRequest): boolean {
@@ -13,7 +13,7 @@ export function wantsStream({ headers }: FastifyRequest): boolean {
 export function openEventStream(
   { raw: request }: FastifyRequest,
   reply: FastifyReply,
-  { who, stays }: { readonly who: Caller; readonly stays: Pick<Stays, "begin"> },
+  { who, stays }: { readonly who: Caller; readonly stays: Pick<CredentialWatcher, "begin"> },
 ): ServerResponse {
   reply.hijack();
   const { raw } = reply;

@@ -7,7 +7,7 @@ import { parseEventPosition } from "../../../common/events/position.js";
 import type { EventPosition } from "../../../common/events/position.js";
 import { nextTurn } from "../../../common/async/next-turn.js";
 import type { EventRecord } from "../../state/model.js";
-import type { Stays } from "../access/stays.js";
+import type { CredentialWatcher } from "../access/stays.js";
 import type { ControlContext } from "../context.js";
 import { assertKept, eventsAfter, firstEntries } from "../events/event-cursor.js";
 import { lanesOf } from "../status/history.js";
@@ -28,7 +28,7 @@ const DAY_MS = 86_400_000;
 export type EventsOptions = FeedOptions & {
   /** @throws ClusterduckError when somebody may not read. */
   readonly readerOf: (request: FastifyRequest, reply: FastifyReply) => Caller;
-  readonly stays: Pick<Stays, "begin">;
+  readonly stays: Pick<CredentialWatcher, "begin">;
 };
 
 /** What has happened, and what happens. */

@@ -2,12 +2,12 @@ import type { FastifyInstance, FastifyReply, FastifyRequest } from "fastify";
 
 import type { Caller } from "../../../common/auth/roles.js";
 import type { LogTail } from "../../../common/logging/log-tail.js";
-import type { Stays } from "../access/stays.js";
+import type { CredentialWatcher } from "../access/stays.js";
 import { openEventStream, wantsStream } from "./event-stream.js";
 import { assertKnown } from "./events.js";
 
 export type LogOptions = {
-  readonly stays: Pick<Stays, "begin">;
+  readonly stays: Pick<CredentialWatcher, "begin">;
   readonly tail: LogTail;
   /** @throws ClusterduckError when somebody may not read. */
   readonly readerOf: (request: FastifyRequest, reply: FastifyReply) => Caller;

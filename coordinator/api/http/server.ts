@@ -20,7 +20,7 @@ import { tlsServerOptions } from "../../../common/tls/material.js";
 import { watchPeerCertificate } from "../../../common/tls/peer-watch.js";
 import type { TlsSource } from "../../../common/tls/source.js";
 import { peerProblemOf } from "../../../common/tls/problems.js";
-import type { Access } from "../access/access.js";
+import type { HttpAuth } from "../access/access.js";
 import type { ControlContext } from "../context.js";
 import { addApi } from "./api.js";
 import { doorkeeper } from "./doorkeeper.js";
@@ -59,7 +59,7 @@ export type HttpParts = {
   readonly metrics: Metrics;
   /** The control service as any member offers it, to whom it is allowed. */
   readonly control: BoundService;
-  readonly access: Access;
+  readonly access: HttpAuth;
   readonly tls: TlsSource | null;
   /** For browsers; null: they get the tier's. */
   readonly publicTls: Pick<TlsConfig, "cert" | "key"> | null;

@@ -3,7 +3,7 @@ import type { FastifyInstance } from "fastify";
 
 import type { Caller } from "../../../common/auth/roles.js";
 import { ClusterduckError } from "../../../common/errors.js";
-import type { Access } from "../access/access.js";
+import type { HttpAuth } from "../access/access.js";
 import { assertKnown } from "./events.js";
 
 /** Much longer than any code or token. */
@@ -12,7 +12,7 @@ const BODY_BYTES_MAX = 4_096;
 /** Who somebody is at the page, and how they sign in and out. */
 export function addSession(
   server: FastifyInstance,
-  access: Access,
+  access: HttpAuth,
   assertIsJson: (request: IncomingMessage) => void,
 ): void {
   server.get("/session", async ({ raw, query }, reply) => {

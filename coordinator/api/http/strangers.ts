@@ -3,7 +3,7 @@ import type { FastifyInstance } from "fastify";
 
 import { messageOf } from "../../../common/errors.js";
 import { truncate } from "../../../common/text/truncate.js";
-import type { Access } from "../access/access.js";
+import type { HttpAuth } from "../access/access.js";
 import { complaintOfForeign } from "./foreign.js";
 import { refusalOf, refuse } from "./refusal.js";
 
@@ -15,7 +15,7 @@ const STRANGE = new Set([405, 415]);
 /** Refuses on the whole port what comes from pages of others, and has it in the audit trail. */
 export function refuseStrangers(
   server: FastifyInstance,
-  access: Pick<Access, "noteRefusal">,
+  access: Pick<HttpAuth, "noteRefusal">,
   isTls: boolean,
 ): void {
   const note = (who: string, { method = "", url = "", socket }: IncomingMessage, why: string): void =>

@@ -3,7 +3,7 @@ import { timestampFromMs } from "@bufbuild/protobuf/wkt";
 import { ClusterduckError } from "../../../common/errors.js";
 import type { CreateJoinTokenRequest } from "../../../proto/gen/clusterduck/v1/control_pb.js";
 import { assertCoordinatorId } from "../../members/identity.js";
-import type { ControlContext, ControlHandlers, Joiner, MadeToken } from "../context.js";
+import type { ControlContext, ControlHandlers, JoinTokenSubject, IssuedJoinToken } from "../context.js";
 import { knownToAll } from "../rpc/feature-gate.js";
 import { askerOf, once } from "../rpc/propose.js";
 import { upToDate } from "../rpc/read-barrier.js";
@@ -55,7 +55,7 @@ export function coordinatorMethods(context: ControlContext): CoordinatorMethods 
           `Invalid validity ${validMs} ms: expected 1 second to 7 days`,
         );
       }
-      const answer = ({ token, id: tokenId, addresses, expiresAtMs }: MadeToken) => ({
+      const answer = ({ token, id: tokenId, addresses, expiresAtMs }: IssuedJoinToken) => ({
         token,
         tokenId,
         addresses: [...addresses],
@@ -111,7 +111,7 @@ export function coordinatorMethods(context: ControlContext): CoordinatorMethods 
 }
 
 /** @throws ClusterduckError INVALID_ARGUMENT */
-function joinerOf({ id, agents }: CreateJoinTokenRequest): Joiner {
+function joinerOf({ id, agents }: CreateJoinTokenRequest): JoinTokenSubject {
   if (agents === undefined) {
     assertCoordinatorId(id, "coordinator ID");
     return { coordinatorId: id };

@@ -1,6 +1,6 @@
 import { timestampFromMs } from "@bufbuild/protobuf/wkt";
 
-import { seenBy } from "../access/seen-by.js";
+import { scopedContext } from "../access/seen-by.js";
 import type { ControlContext, ControlHandlers } from "../context.js";
 import { headlineOf } from "../status/headline.js";
 import { problemsOf } from "../status/problems.js";
@@ -19,7 +19,7 @@ export function statusMethod(context: ControlContext): ControlHandlers["getStatu
     // Whoever has begun without a leader knows what was on its disk.
     const asOfMs = tier.knownAtMs() ?? state.atMs;
     const { leaderId, term } = log.leadership();
-    const seen = seenBy(who, context);
+    const seen = scopedContext(who, context);
     const problems = problemsOf(seen);
     return {
       headline: headlineOf(situationOf(seen, problems)),

@@ -2,8 +2,8 @@ import { createHash, randomBytes } from "node:crypto";
 import type { Clock } from "../../../common/async/clock.js";
 import { ClusterduckError } from "../../../common/errors.js";
 import type { TlsSource } from "../../../common/tls/source.js";
-import { agentAddresses, withTls } from "../agent-joins.js";
-import type { MadeToken, TierControl } from "../context.js";
+import { agentAddresses, requireTls } from "../agent-joins.js";
+import type { IssuedJoinToken, TierControl } from "../context.js";
 import { addsItself } from "../../log/etcd/members.js";
 import type { ReplicatedLog } from "../../log/replicated-log.js";
 import type { Replica } from "../../replica/replica.js";
@@ -73,7 +73,7 @@ export function tierControl(options: TierControlOptions): TierControl {
     assertAccepted(result);
   };
 
-  const madeToken = (tokenId: string): MadeToken => {
+  const madeToken = (tokenId: string): IssuedJoinToken => {
     const made = replica.state.joinTokens.get(tokenId);
     if (made === undefined) throw new ClusterduckError("NOT_FOUND", `No join token "${tokenId}"`);
     const { id, coordinatorId, expiresAtMs, agents } = made;
@@ -95,7 +95,7 @@ export function tierControl(options: TierControlOptions): TierControl {
 
     createJoinToken: async (joiner, validMs, { by, requestId }) => {
       requireLead();
-      if ("agents" in joiner) withTls(tls);
+      if ("agents" in joiner) requireTls(tls);
       else requireNewMember(joiner.coordinatorId);
       if (replica.state.joinSecret === "") {
         await commit({ type: "setJoinSecret", secret: randomBytes(32).toString("base64url") }, by);
