@@ -14,7 +14,7 @@ import { checkFailoverMethod } from "./methods/check-failover-method.js";
 import { configHistoryMethods } from "./methods/config-history-methods.js";
 import { configMethods } from "./methods/config-methods.js";
 import type { ControlContext, ControlHandlers } from "./context.js";
-import { isEventVisible } from "./access/hears-of.js";
+import { isEventVisible } from "./access/event-visibility.js";
 import { assertReached, keptSinceMs } from "./events/event-cursor.js";
 import { eventStream } from "./events/event-stream.js";
 import { explainClusterMethod } from "./methods/explain-cluster-method.js";

@@ -10,7 +10,7 @@ import { readPem } from "../../common/tls/files.js";
 import type { TlsSource } from "../../common/tls/source.js";
 import { EnrollService } from "../../proto/gen/clusterduck/v1/enroll_pb.js";
 import { JoinRequestSchema } from "../../proto/gen/clusterduck/v1/tier_pb.js";
-import type { CallerRateLimiter } from "../api/access/allowances.js";
+import type { CallerRateLimiter } from "../api/access/rate-limiter.js";
 import type { AuditNotes } from "../api/access/audit-notes.js";
 import { auditCallerOf } from "../api/access/guard.js";
 import { handleJoin } from "../members/join-handler.js";

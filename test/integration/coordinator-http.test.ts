@@ -9,7 +9,7 @@ import { systemClock } from "../../common/async/clock.js";
 import { silentLogger } from "../../common/logging/logger.js";
 import { createMetrics } from "../../coordinator/api/http/metrics.js";
 import { GUEST_GRANT } from "../../common/auth/roles.js";
-import type { HttpAuth } from "../../coordinator/api/access/access.js";
+import type { HttpAuth } from "../../coordinator/api/access/http-auth.js";
 import type { ControlContext } from "../../coordinator/api/context.js";
 import { startHttpServer } from "../../coordinator/api/http/server.js";
 import type { HttpParts } from "../../coordinator/api/http/server.js";

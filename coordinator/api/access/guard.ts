@@ -7,9 +7,9 @@ import type { BoundService, CallContext } from "../../../common/grpc/service.js"
 import { truncate } from "../../../common/text/truncate.js";
 import type { ControlMethod } from "../../../common/grpc/control-methods.js";
 import type { AuditNotes } from "./audit-notes.js";
-import { hostOf } from "./allowances.js";
-import type { CallerRateLimiter } from "./allowances.js";
-import { requiredClusterOf, isAuditedByGuard, authorizationError } from "./needs.js";
+import { hostOf } from "./rate-limiter.js";
+import type { CallerRateLimiter } from "./rate-limiter.js";
+import { requiredClusterOf, isAuditedByGuard, authorizationError } from "./authorization.js";
 import type { CredentialWatcher } from "./stays.js";
 import { isVisible, within } from "./within.js";
 

@@ -15,7 +15,7 @@ import type { Plain } from "../../../common/wire/plain.js";
 import type { ControlMethod } from "../../../common/grpc/control-methods.js";
 import { GetStatusRequestSchema } from "../../../proto/gen/clusterduck/v1/control_pb.js";
 import type { GetStatusResponseSchema } from "../../../proto/gen/clusterduck/v1/control_pb.js";
-import type { HttpAuth } from "../access/access.js";
+import type { HttpAuth } from "../access/http-auth.js";
 import type { ControlContext, ControlHandlers } from "../context.js";
 import type { Doorkeeper } from "./doorkeeper.js";
 import type { FeedOptions } from "./event-feed.js";

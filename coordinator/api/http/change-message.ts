@@ -10,7 +10,7 @@ import { toPlain } from "../../../common/wire/plain.js";
 import type { Plain } from "../../../common/wire/plain.js";
 import { EventSchema, NodeSchema } from "../../../proto/gen/clusterduck/v1/control_pb.js";
 import type { EventRecord } from "../../state/model.js";
-import { isEventVisible } from "../access/hears-of.js";
+import { isEventVisible } from "../access/event-visibility.js";
 import { within } from "../access/within.js";
 import type { ControlContext } from "../context.js";
 import { eventView } from "../views/event.js";

@@ -1,7 +1,7 @@
 import type { ServerResponse } from "node:http";
 
 import type { Caller } from "../../../common/auth/roles.js";
-import type { CallerRateLimiter } from "../access/allowances.js";
+import type { CallerRateLimiter } from "../access/rate-limiter.js";
 
 /** Counts an answer for whoever gets it: while it is under way, and its bytes. @throws ClusterduckError OVERLOADED */
 export function countAnswer(

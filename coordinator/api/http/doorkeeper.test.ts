@@ -3,7 +3,7 @@ import type { IncomingMessage } from "node:http";
 import { test } from "node:test";
 
 import type { Caller } from "../../../common/auth/roles.js";
-import { authorizationError } from "../access/needs.js";
+import { authorizationError } from "../access/authorization.js";
 import { doorkeeper } from "./doorkeeper.js";
 
 test("an operator of one cluster gets neither what all have in common nor what another one has", () => {

@@ -2,7 +2,7 @@ import type { IncomingMessage } from "node:http";
 
 import type { Caller } from "../../../common/auth/roles.js";
 import type { ControlMethod } from "../../../common/grpc/control-methods.js";
-import type { HttpAuth } from "../access/access.js";
+import type { HttpAuth } from "../access/http-auth.js";
 import { METHOD_TABLE } from "../method-table.js";
 
 /** Who may do what over HTTP. */

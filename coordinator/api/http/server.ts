@@ -20,7 +20,7 @@ import { tlsServerOptions } from "../../../common/tls/material.js";
 import { watchPeerCertificate } from "../../../common/tls/peer-watch.js";
 import type { TlsSource } from "../../../common/tls/source.js";
 import { peerProblemOf } from "../../../common/tls/problems.js";
-import type { HttpAuth } from "../access/access.js";
+import type { HttpAuth } from "../access/http-auth.js";
 import type { ControlContext } from "../context.js";
 import { addApi } from "./api.js";
 import { doorkeeper } from "./doorkeeper.js";

@@ -3,7 +3,7 @@ import type { FastifyInstance } from "fastify";
 
 import type { Caller } from "../../../common/auth/roles.js";
 import { ClusterduckError } from "../../../common/errors.js";
-import type { HttpAuth } from "../access/access.js";
+import type { HttpAuth } from "../access/http-auth.js";
 import { assertKnown } from "./events.js";
 
 /** Much longer than any code or token. */

@@ -3,7 +3,7 @@ import type { FastifyInstance } from "fastify";
 
 import { messageOf } from "../../../common/errors.js";
 import { truncate } from "../../../common/text/truncate.js";
-import type { HttpAuth } from "../access/access.js";
+import type { HttpAuth } from "../access/http-auth.js";
 import { complaintOfForeign } from "./foreign.js";
 import { refusalOf, refuse } from "./refusal.js";
 

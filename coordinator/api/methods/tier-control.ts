@@ -2,7 +2,7 @@ import { createHash, randomBytes } from "node:crypto";
 import type { Clock } from "../../../common/async/clock.js";
 import { ClusterduckError } from "../../../common/errors.js";
 import type { TlsSource } from "../../../common/tls/source.js";
-import { agentAddresses, requireTls } from "../agent-joins.js";
+import { agentAddresses, requireTls } from "../agent-join-service.js";
 import type { IssuedJoinToken, TierControl } from "../context.js";
 import { addsItself } from "../../log/etcd/members.js";
 import type { ReplicatedLog } from "../../log/replicated-log.js";

@@ -1,7 +1,7 @@
 import type { Grant } from "../../../common/auth/roles.js";
 import { NodeRecords } from "../../state/nodes/node-records.js";
 import type { ControlContext } from "../context.js";
-import { isEventVisible } from "./hears-of.js";
+import { isEventVisible } from "./event-visibility.js";
 
 /**
  * Restricts the context to the clusters that a caller may see. Text that covers several clusters, such as the status

@@ -3,7 +3,7 @@ import { test } from "node:test";
 import type { Grant, Role } from "../../../common/auth/roles.js";
 import type { ControlMethod } from "../../../common/grpc/control-methods.js";
 import { ControlService } from "../../../proto/gen/clusterduck/v1/control_pb.js";
-import { requiredClusterOf, isAuditedByGuard, authorizationError } from "./needs.js";
+import { requiredClusterOf, isAuditedByGuard, authorizationError } from "./authorization.js";
 
 const METHODS = ControlService.methods.map(({ localName }) => localName as ControlMethod);
 const forAllClusters = (role: Role): Grant => ({ role, clusters: null });

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { ADMIN_GRANT, GUEST_GRANT } from "../../../common/auth/roles.js";
 import { VirtualClock } from "../../../test/support/virtual-clock.js";
-import { CallerRateLimiter } from "./allowances.js";
+import { CallerRateLimiter } from "./rate-limiter.js";
 
 const guestAt = (from: string) => ({ ...GUEST_GRANT, name: "guest", from });
 const aliceAt = (from: string) => ({ ...ADMIN_GRANT, name: 'client "alice"', from });

@@ -4,7 +4,7 @@ import { test } from "node:test";
 import { fakeReplica } from "../../../test/support/fake-replica.js";
 import { haproxyConfig } from "../../../test/support/haproxy-views.js";
 import type { EventRecord } from "../../state/model.js";
-import { isEventVisible } from "./hears-of.js";
+import { isEventVisible } from "./event-visibility.js";
 
 test("a caller limited to some clusters sees no event that reveals other clusters", () => {
   const configs = [

@@ -8,7 +8,7 @@ import { haproxyConfig } from "../../../test/support/haproxy-views.js";
 import type { ControlContext } from "../context.js";
 import { headlineOf } from "../status/headline.js";
 import { situationOf } from "../status/situation.js";
-import { scopedContext } from "./seen-by.js";
+import { scopedContext } from "./scoped-context.js";
 
 test("the headline mentions only the clusters that the caller may see", () => {
   const context = fakeContext();

@@ -19,7 +19,7 @@ import { assertAccepted } from "../state/context.js";
 import { refusalToCertify } from "../state/agents/joined-agents.js";
 import type { CertifyAgent } from "../state/agents/joined-agents.js";
 import type { StateView } from "../state/model.js";
-import type { CallerRateLimiter } from "./access/allowances.js";
+import type { CallerRateLimiter } from "./access/rate-limiter.js";
 import type { AuditNotes } from "./access/audit-notes.js";
 import { auditCallerOf } from "./access/guard.js";
 
