@@ -3,7 +3,7 @@ import type { Clock } from "../../common/async/clock.js";
 import { openTlsSource } from "../../common/tls/source.js";
 import type { TlsSource } from "../../common/tls/source.js";
 import { VERSION } from "../../common/version.js";
-import { CommitWatch } from "../replica/commit-watch.js";
+import { CommitMonitor } from "../replica/commit-watch.js";
 import { FreeSpaceMonitor } from "../log/embedded/free-space-monitor.js";
 import { openReplica } from "../replica/replica-over-log.js";
 import type { OpenReplica } from "../replica/replica.js";
@@ -74,7 +74,7 @@ export async function openState(options: CoordinatorOptions, closers: Closers): 
     await log.close();
   });
   const steady = steadyClock(clock);
-  const commits = new CommitWatch({ log, clock: steady });
+  const commits = new CommitMonitor({ log, clock: steady });
   closers.add(() => commits.close());
   const space = config.store === null ? new FreeSpaceMonitor(config.dataDir, clock) : null;
   closers.add(() => space?.close());

@@ -5,7 +5,7 @@ import type { CallContext } from "../../common/grpc/service.js";
 import type { Logger } from "../../common/logging/logger.js";
 import type { TlsSource } from "../../common/tls/source.js";
 import type { JoinRequest, JoinResponseSchema } from "../../proto/gen/clusterduck/v1/tier_pb.js";
-import { addsItself } from "../log/etcd/members.js";
+import { selfRegistrationError } from "../log/etcd/members.js";
 import type { ReplicatedLog } from "../log/replicated-log.js";
 import type { Replica } from "../replica/replica.js";
 import type { Founder } from "./bootstrap-protocol.js";
@@ -101,7 +101,7 @@ async function addLearner(
 ): Promise<{ clusterId: string; incarnation: string; members: Founder[]; membershipKey: Uint8Array }> {
   const { replica, log, keeper, logger, clusterId, incarnation } = options;
   // With etcd, members add themselves. Refuse before recording, because a recorded ID can never be reused.
-  if (log.status().storeSilentMs !== undefined) throw addsItself(member.id);
+  if (log.status().storeSilentMs !== undefined) throw selfRegistrationError(member.id);
   const token = tokenText === "" ? null : verifiedTokenFor(options, member, tokenText);
   if (token === null && !options.passphrase.isSet) {
     throw new ClusterduckError(

@@ -56,9 +56,9 @@ export async function openInEtcd(
       onWaiting,
       diskId: tierFile?.diskId ?? null,
       host: networkIdentity(),
-      lifeMs: Math.max(LEASE_MIN_MS, 2 * raft.electionMs),
+      leaseTtlMs: Math.max(LEASE_MIN_MS, 2 * raft.electionMs),
       logger: logger.child("log"),
-      assertFits: (storedId) => {
+      assertTierMatches: (storedId) => {
         if (storedId === null && hasOldLog) throw notMigratedError(id, dataDir);
         if (storedId === null && tierFile?.isInEtcd === true) throw stateMissingError(id, tierFile, etcd);
         if (storedId !== null && tierFile !== null && !["", storedId].includes(tierFile.clusterId))

@@ -10,7 +10,7 @@ import { openSingleMemberLog } from "../log/embedded/open-raft-log.js";
 import { foundingEntry } from "../log/raft/membership.js";
 import { realDisk } from "../log/storage/disk.js";
 import { LogStorage } from "../log/storage/log-storage.js";
-import { beginAgain } from "../offline/recover-quorum.js";
+import { forceNewTier } from "../offline/recover-quorum.js";
 import {
   assertTierFileNotLost,
   beginIncarnation,
@@ -101,7 +101,7 @@ test("a member without tier.json is also refused if its log is compacted or has 
 test("after recover-quorum the only member may start without tier.json", async (t) => {
   const directory = await withLog(t, ["c1", "c2"]);
 
-  await beginAgain({ directory, coordinatorId: "c1", clusterId: "" }, { address: "c1:1", ...environment });
+  await forceNewTier({ directory, coordinatorId: "c1", clusterId: "" }, { address: "c1:1", ...environment });
 
   assert.equal(await assertTierFileNotLost("c1", directory), true);
 });

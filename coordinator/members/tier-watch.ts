@@ -2,7 +2,7 @@ import type { Clock } from "../../common/async/clock.js";
 import { ClusterduckError } from "../../common/errors.js";
 import type { Logger } from "../../common/logging/logger.js";
 import { majorityOf } from "../../common/model/majority.js";
-import type { CommitWatch } from "../replica/commit-watch.js";
+import type { CommitMonitor } from "../replica/commit-watch.js";
 import type { FreeSpaceMonitor } from "../log/embedded/free-space-monitor.js";
 import type { ReplicatedLog } from "../log/replicated-log.js";
 import {
@@ -20,7 +20,7 @@ import type { MemberHealth, SelfReport } from "./tier-health.js";
 export type TierWatchOptions = {
   readonly id: string;
   readonly log: Pick<ReplicatedLog, "leadership" | "onLeadership" | "status">;
-  readonly commits?: Pick<CommitWatch, "trouble">;
+  readonly commits?: Pick<CommitMonitor, "trouble">;
   /** Null if the log is not on this host's disk. */
   readonly space?: Pick<FreeSpaceMonitor, "warning"> | null;
   readonly clock: Clock;

@@ -7,39 +7,39 @@ import { StateMachine } from "../state/machine.js";
 import { confirm } from "./confirm.js";
 
 /**
- * Makes the tier in an etcd begin with a snapshot file. Whoever was a coordinator then still is one.
- * @param dataDir of this host's coordinator, which belongs to that tier from now on.
+ * Restores a snapshot file into etcd. The snapshot's coordinators remain members.
+ * @param dataDir The local coordinator's data directory, which is assigned to the restored tier.
  * @throws ClusterduckError as `readSnapshotFile`, `restoreIntoEtcd` and `confirm`.
  */
-export async function bringIntoEtcd({
+export async function restoreFileIntoEtcd({
   etcd,
   file,
   dataDir,
-  isAgreed,
+  isConfirmed,
 }: {
   readonly etcd: EtcdConfig;
   readonly file: string;
   readonly dataDir: string;
-  readonly isAgreed: boolean;
+  readonly isConfirmed: boolean;
 }): Promise<LogPosition> {
   const { restoreIntoEtcd } = await import("../log/etcd/restore-into-etcd.js");
   const { last, data } = await readSnapshotFile(realDisk, file);
   const machine = new StateMachine();
   await machine.load(data);
   const { clusterId, members } = machine.view;
-  const present = [...members.values()].filter(({ removedAtMs }) => removedAtMs === null);
+  const current = [...members.values()].filter(({ removedAtMs }) => removedAtMs === null);
   const removed = [...members.values()].filter(({ removedAtMs }) => removedAtMs !== null);
   await restoreIntoEtcd({
     etcd,
     snapshot: { last, data },
     clusterId,
-    members: new Map(present.map(({ id, raftAddress, diskId }) => [id, { address: raftAddress, diskId }])),
+    members: new Map(current.map(({ id, raftAddress, diskId }) => [id, { address: raftAddress, diskId }])),
     removed: removed.map(({ id }) => id),
-    confirm: (before) =>
+    confirm: (existingId) =>
       confirm({
-        answer: etcd.prefix,
-        stake: `etcd already holds the state of coordinator tier ${before} at ${etcd.prefix}. The snapshot will replace all of it`,
-        isAgreed,
+        expectedInput: etcd.prefix,
+        warning: `etcd already holds the state of coordinator tier ${existingId} at ${etcd.prefix}. The snapshot will replace all of it`,
+        isConfirmed,
         hint: "Back up the current state first (duckctl snapshot save FILE) and repeat with --yes, or use another prefix",
       }),
   });

@@ -2,21 +2,20 @@ import { createInterface } from "node:readline/promises";
 import { ClusterduckError } from "../../common/errors.js";
 
 /**
- * Has a person type a word before something that cannot be undone.
- * @throws ClusterduckError COMMAND_FAILED for another answer, INVALID_ARGUMENT where nobody can be asked.
+ * Makes the operator type a given text before an irreversible action.
+ * @throws ClusterduckError COMMAND_FAILED for other input, INVALID_ARGUMENT if stdin is not a terminal.
  */
-export async function confirm(question: {
-  /** What is to be typed. */
-  readonly answer: string;
-  /** What is lost, a sentence without its full stop. */
-  readonly stake: string;
-  /** It was said beforehand, with `--yes`. */
-  readonly isAgreed: boolean;
-  /** What helps where nobody can be asked. */
+export async function confirm(prompt: {
+  readonly expectedInput: string;
+  /** The consequence, as a sentence without the final period. */
+  readonly warning: string;
+  /** Set by `--yes`, which skips the prompt. */
+  readonly isConfirmed: boolean;
+  /** The error's hint if stdin is not a terminal. */
   readonly hint: string;
 }): Promise<void> {
-  const { answer, stake, isAgreed, hint } = question;
-  if (isAgreed) return;
+  const { expectedInput, warning, isConfirmed, hint } = prompt;
+  if (isConfirmed) return;
   if (!process.stdin.isTTY)
     throw new ClusterduckError(
       "INVALID_ARGUMENT",
@@ -25,10 +24,10 @@ export async function confirm(question: {
     );
   const lines = createInterface({ input: process.stdin, output: process.stderr });
   try {
-    const given = await lines.question(`${stake}. Type ${answer} to continue: `);
-    if (given.trim() === answer) return;
+    const input = await lines.question(`${warning}. Type ${expectedInput} to continue: `);
+    if (input.trim() === expectedInput) return;
   } finally {
     lines.close();
   }
-  throw new ClusterduckError("COMMAND_FAILED", `Nothing was changed: you did not type "${answer}"`);
+  throw new ClusterduckError("COMMAND_FAILED", `Nothing was changed: you did not type "${expectedInput}"`);
 }

@@ -8,7 +8,7 @@ import { configPathOf } from "../../common/daemon/command-line.js";
 import { EXIT } from "../../common/exit-code.js";
 import { counted } from "../../common/text/plural.js";
 import { formatBytes } from "../../common/text/format-bytes.js";
-import { bringIntoEtcd } from "./bring-into-etcd.js";
+import { restoreFileIntoEtcd } from "./bring-into-etcd.js";
 import { confirm } from "./confirm.js";
 import { readNewestMembers } from "../log/storage/read-directory.js";
 import { readCommandEntry, skipEntry } from "../replica/skipped-entries.js";
@@ -19,7 +19,7 @@ import type { LogReport } from "../log/storage/verify.js";
 import { quoteList } from "../state/state.js";
 import { adoptSnapshotTier, readTierFile } from "../members/tier-file.js";
 
-/** Commands for a coordinator that is stopped: look at its log, look at snapshots, begin again from one. */
+/** Commands for a stopped coordinator: `log verify`, `log skip`, `snapshot inspect` and `snapshot restore`. */
 export function addMaintenanceCommands({ program, io, exit, withCommonFlags }: DaemonCommands): void {
   const log = program.commands.find((command) => command.name() === "log");
   if (log !== undefined) {
@@ -28,12 +28,12 @@ export function addMaintenanceCommands({ program, io, exit, withCommonFlags }: D
       .action(async (_flags: CommonFlags, command: Command) => {
         const { dataDir } = readFileConfig(configPathOf(command)).coordinator;
         const report = await verifyLog(dataDir);
-        const isOfTier = ((await readTierFile(dataDir))?.clusterId ?? "") !== "";
-        io.out(describeLog(report, isOfTier));
+        const belongsToTier = ((await readTierFile(dataDir))?.clusterId ?? "") !== "";
+        io.out(describeLog(report, belongsToTier));
         if (report.damages.length > 0) exit(EXIT.failed);
       });
     withCommonFlags(log.command("skip"))
-      .argument("<index>", "entry number, from the error that stopped the coordinator", readIndex)
+      .argument("<index>", "entry number, from the error that stopped the coordinator", parseIndex)
       .option("--yes", "do not ask for confirmation")
       .description(
         "skip a log entry that no version can read and that prevents the coordinator from starting",
@@ -41,11 +41,11 @@ export function addMaintenanceCommands({ program, io, exit, withCommonFlags }: D
       .action(async (index: number, flags: CommonFlags & { yes?: true }, command: Command) => {
         const { dataDir } = readFileConfig(configPathOf(command)).coordinator;
         const entry = await readCommandEntry(dataDir, index);
-        io.out(`Entry ${index} (term ${entry.term}): ${firstWords(entry.payload)}\n`);
+        io.out(`Entry ${index} (term ${entry.term}): ${printablePreview(entry.payload)}\n`);
         await confirm({
-          answer: String(index),
-          stake: `The change in entry ${index} will not be applied on this coordinator. Skip it on every coordinator, or their states will diverge`,
-          isAgreed: flags.yes === true,
+          expectedInput: String(index),
+          warning: `The change in entry ${index} will not be applied on this coordinator. Skip it on every coordinator, or their states will diverge`,
+          isConfirmed: flags.yes === true,
           hint: "Repeat the command with --yes, on every coordinator",
         });
         await skipEntry(dataDir, entry);
@@ -74,11 +74,11 @@ export function addMaintenanceCommands({ program, io, exit, withCommonFlags }: D
     .action(async (file: string, flags: CommonFlags & { yes?: true }, command: Command) => {
       const { id, dataDir, store } = readFileConfig(configPathOf(command)).coordinator;
       if (store !== null) {
-        const { index, term } = await bringIntoEtcd({
+        const { index, term } = await restoreFileIntoEtcd({
           etcd: store,
           file,
           dataDir,
-          isAgreed: flags.yes === true,
+          isConfirmed: flags.yes === true,
         });
         io.out(`Restored into etcd up to index ${index} (term ${term})\n`);
         return;
@@ -97,54 +97,53 @@ export function addMaintenanceCommands({ program, io, exit, withCommonFlags }: D
     });
 }
 
-function readIndex(text: string): number {
+function parseIndex(text: string): number {
   const index = Number(text);
   if (Number.isSafeInteger(index) && index > 0) return index;
   throw new InvalidArgumentError("Expected an entry number, 1 or greater.");
 }
 
-/** Of a command, as far as it can be shown. */
-function firstWords(payload: Uint8Array): string {
+function printablePreview(payload: Uint8Array): string {
   return Buffer.from(payload.subarray(0, 200))
     .toString("latin1")
     .replaceAll(/[^ -~]/g, "·");
 }
 
 /**
- * Beside a tier that goes on, the restored one would be a second tier under the same name, which proxies obey.
- * @throws ClusterduckError as `confirm`.
+ * Requires confirmation if the tier has other members. If they are still running, the restore causes split brain: a
+ * second tier with the same ID, whose orders the proxies follow.
  */
-async function confirmRestore(id: string, directory: string, isAgreed: boolean): Promise<void> {
-  const tier = await tierIn(directory);
+async function confirmRestore(id: string, directory: string, isConfirmed: boolean): Promise<void> {
+  const tier = await readTierSummary(directory);
   if (tier === null || tier.others?.length === 0) return;
   const others = tier.others === null ? "the other coordinators" : quoteList(tier.others);
   await confirm({
-    answer: id,
-    stake:
+    expectedInput: id,
+    warning:
       `"${directory}" belongs to coordinator "${id}" of coordinator tier ${tier.clusterId}. After the restore it runs without ${others}: the two sides reject each other, ` +
       "and load balancers follow the restored coordinator. If the others still have a quorum, replace this coordinator instead " +
       `(duckctl coordinators remove ${id}, then add a new one). If they are lost, never start them with their old data again`,
-    isAgreed,
+    isConfirmed,
     hint: `Repeat the command with --yes only if you have permanently lost ${others}. If the others still have a quorum, replace this coordinator instead: see docs/how-to/high-availability.md`,
   });
 }
 
-/** Null: of none. `others` null: it cannot be told who they are. */
-async function tierIn(
+/** Null if the directory belongs to no tier. `others` is null if the members cannot be read from the log. */
+async function readTierSummary(
   directory: string,
 ): Promise<{ readonly clusterId: string; readonly others: readonly string[] | null } | null> {
   const file = await readTierFile(directory);
   if (file === null || file.clusterId === "") return null;
   const { clusterId, coordinatorId } = file;
   const members = await readNewestMembers(directory).catch(() => null);
-  const isTold = members !== null && members.length > 0;
+  const areMembersKnown = members !== null && members.length > 0;
   return {
     clusterId,
-    others: isTold ? members.map(({ id }) => id).filter((id) => id !== coordinatorId) : null,
+    others: areMembersKnown ? members.map(({ id }) => id).filter((id) => id !== coordinatorId) : null,
   };
 }
 
-function describeLog(report: LogReport, isOfTier: boolean): string {
+function describeLog(report: LogReport, belongsToTier: boolean): string {
   const lines = [
     `Log in ${report.directory}: coordinator ${report.memberId}, term ${report.term}, last index ${report.last.index}`,
     ...report.segments.map(
@@ -161,7 +160,7 @@ function describeLog(report: LogReport, isOfTier: boolean): string {
           `Torn write at ${report.torn.file}:${report.torn.offset} (never acknowledged; discarded at the next start)`,
         ]),
     ...report.damages.map((damage) => `DAMAGED: ${damage.file} at offset ${damage.offset}: ${damage.found}`),
-    report.damages.length === 0 ? "Intact" : isOfTier ? replaceMemberHint(report) : RESTORE_HINT,
+    report.damages.length === 0 ? "Intact" : belongsToTier ? replaceMemberHint(report) : RESTORE_HINT,
   ];
   return `${lines.join("\n")}\n`;
 }

@@ -8,8 +8,8 @@ import { realDisk } from "../log/storage/disk.js";
 import { LogStorage } from "../log/storage/log-storage.js";
 import { readNewestMembers } from "../log/storage/read-directory.js";
 import { newTierFile, readTierFile, writeTierFile } from "../members/tier-file.js";
-import { assertNotRefuted, assertOneTier, beginAgain, bestOf } from "./recover-quorum.js";
-import type { MemberAnswer, Survivor } from "./recover-quorum.js";
+import { assertQuorumLost, assertOneTier, forceNewTier, bestSurvivor } from "./recover-quorum.js";
+import type { MemberProbe, Survivor } from "./recover-quorum.js";
 
 const survivor = (
   coordinatorId: string,
@@ -26,24 +26,24 @@ const survivor = (
   ...changes,
 });
 
-test("the later last term has the most, then the longer log; the first of equals", () => {
+test("the best survivor has the highest last term, then the longest log, and the first one wins a tie", () => {
   const long = survivor("c1", 3, 900);
   const late = survivor("c2", 4, 100);
   const later = survivor("c3", 4, 101);
 
-  assert.equal(bestOf([long, late])?.coordinatorId, "c2");
-  assert.equal(bestOf([late, later, long])?.coordinatorId, "c3");
-  assert.equal(bestOf([late, { ...late, coordinatorId: "c9" }])?.coordinatorId, "c2");
+  assert.equal(bestSurvivor([long, late])?.coordinatorId, "c2");
+  assert.equal(bestSurvivor([late, later, long])?.coordinatorId, "c3");
+  assert.equal(bestSurvivor([late, { ...late, coordinatorId: "c9" }])?.coordinatorId, "c2");
 });
 
-test("a damaged log is never begun from", () => {
+test("a damaged log is never chosen", () => {
   const damaged = survivor("c1", 9, 900, { problem: "damaged" });
 
-  assert.equal(bestOf([damaged, survivor("c2", 1, 1)])?.coordinatorId, "c2");
-  assert.equal(bestOf([damaged]), null);
+  assert.equal(bestSurvivor([damaged, survivor("c2", 1, 1)])?.coordinatorId, "c2");
+  assert.equal(bestSurvivor([damaged]), null);
 });
 
-test("whoever begins again is alone, of another incarnation, in a term that nobody has come to, and names all it leaves", async (t) => {
+test("recovery leaves one member, in a new incarnation and a much higher term, and lists the lost members", async (t) => {
   const directory = await temporaryFolder(t, "duck-recover-");
   const named = { directory, coordinatorId: "c1", clusterId: "k1" };
   const members = ["c1", "c2", "c3"].map((id) => ({ id, role: "voter" as const, address: `${id}:1` }));
@@ -66,9 +66,9 @@ test("whoever begins again is alone, of another incarnation, in a term that nobo
   await writeTierFile(directory, { ...newTierFile("c1"), clusterId: "k1", hasLog: true });
 
   const options = { address: "c1:1", clock: systemClock, logger: silentLogger };
-  const { last, lost } = await beginAgain(named, options);
+  const { last, lost } = await forceNewTier(named, options);
   const first = await readTierFile(directory);
-  await beginAgain(named, options);
+  await forceNewTier(named, options);
   const second = await readTierFile(directory);
 
   assert.deepEqual([last, lost], [{ index: 3, term: 8 + 2 ** 20 }, ["c2", "c3"]]);
@@ -93,18 +93,18 @@ const MEMBERS = ["c1", "c2", "c3", "c4", "c5"].map((id) => ({
   address: `${id}:1`,
 }));
 
-/** What c2 to c5 say to c1. */
-const answersOf = (...states: readonly MemberAnswer["state"][]): readonly MemberAnswer[] =>
-  MEMBERS.slice(1).map((member, at) => ({ ...member, state: states[at] ?? "silent" }));
+/** The results of c1 probing c2 to c5. */
+const probesOf = (...states: readonly MemberProbe["state"][]): readonly MemberProbe[] =>
+  MEMBERS.slice(1).map((member, at) => ({ ...member, state: states[at] ?? "unreachable" }));
 
-test("a minority that answers, with whoever asks, does not refute that the majority is lost", () => {
-  assert.doesNotThrow(() => assertNotRefuted("c1", MEMBERS, answersOf()));
-  assert.doesNotThrow(() => assertNotRefuted("c1", MEMBERS, answersOf("answers")));
-  assert.doesNotThrow(() => assertNotRefuted("c1", MEMBERS.slice(0, 1), []));
+test("recovery is allowed if the local member and the reachable ones are a minority", () => {
+  assert.doesNotThrow(() => assertQuorumLost("c1", MEMBERS, probesOf()));
+  assert.doesNotThrow(() => assertQuorumLost("c1", MEMBERS, probesOf("answers")));
+  assert.doesNotThrow(() => assertQuorumLost("c1", MEMBERS.slice(0, 1), []));
 });
 
-test("who could form a majority by being started is told who answers, and to start", () => {
-  assert.throws(() => assertNotRefuted("c1", MEMBERS, answersOf("answers", "answers")), {
+test("recovery is refused, naming the reachable members, if starting the local member would restore the quorum", () => {
+  assert.throws(() => assertQuorumLost("c1", MEMBERS, probesOf("answers", "answers")), {
     code: "CONFLICT",
     message:
       /c2 \(c2:1\) and c3 \(c3:1\) are reachable, so the 5 voting coordinators can still form a quorum/,
@@ -112,18 +112,18 @@ test("who could form a majority by being started is told who answers, and to sta
   });
 });
 
-test("learners that answer decide nothing, and whoever is no voter does not count itself", () => {
-  const learners = answersOf("answers", "answers", "answers").map((each) => ({
+test("neither reachable learners nor a local non-voter count toward the quorum", () => {
+  const learners = probesOf("answers", "answers", "answers").map((each) => ({
     ...each,
     role: "learner" as const,
   }));
 
-  assert.doesNotThrow(() => assertNotRefuted("c1", MEMBERS, learners));
-  assert.doesNotThrow(() => assertNotRefuted("c9", MEMBERS, answersOf("answers", "answers")));
+  assert.doesNotThrow(() => assertQuorumLost("c1", MEMBERS, learners));
+  assert.doesNotThrow(() => assertQuorumLost("c9", MEMBERS, probesOf("answers", "answers")));
 });
 
-test("one that says who asks was removed is enough", () => {
-  assert.throws(() => assertNotRefuted("c1", MEMBERS, answersOf("silent", "removed")), {
+test("recovery is refused if any member reports that the local one was removed", () => {
+  assert.throws(() => assertQuorumLost("c1", MEMBERS, probesOf("unreachable", "removed")), {
     code: "CONFLICT",
     message: /c3 \(c3:1\) reports that it was removed/,
     hint: /a new coordinator\.id/,

@@ -1,3 +1,7 @@
+/**
+ * Recovery from a permanent loss of quorum. The survivor with the most up-to-date log becomes the only member. Changes
+ * that were stored only on the lost coordinators are lost.
+ */
 import { resolve } from "node:path";
 import { systemClock } from "../../common/async/clock.js";
 import type { Clock } from "../../common/async/clock.js";
@@ -23,29 +27,26 @@ import type { LocalIdentity } from "../log/transport/peer-auth.js";
 import { decodeEnvelope, encodeEnvelope } from "../log/transport/codec.js";
 import { beginIncarnation, readTierFile } from "../members/tier-file.js";
 
-/**
- * What is left of a coordinator. When a majority is lost for good, the way out is a new beginning from the survivor
- * that has the most. Whatever only the lost ones had acknowledged is gone.
- */
+/** The data directory of a surviving coordinator. */
 export type Survivor = {
   readonly directory: string;
   readonly coordinatorId: string;
   readonly clusterId: string;
-  /** The last term it took part in. */
+  /** Its current Raft term. */
   readonly term: number;
   readonly last: LogPosition;
-  /** Why it cannot be used; null: it can. */
+  /** Why it cannot be used, or null if it can. */
   readonly problem: string | null;
 };
 
-/** Reads what each directory holds, and changes nothing. @throws ClusterduckError DISK_FAILED. */
+/** Read-only. @throws ClusterduckError DISK_FAILED. */
 export async function readSurvivors(directories: readonly string[]): Promise<readonly Survivor[]> {
   const unique = [...new Set(directories.map((directory) => resolve(directory)))];
   return Promise.all(unique.map(readSurvivor));
 }
 
-/** The one whose log holds everything that any of them holds. Null: none can be used. */
-export function bestOf(survivors: readonly Survivor[]): Survivor | null {
+/** The usable survivor with the most up-to-date log (Raft, section 5.4.1), or null if none is usable. */
+export function bestSurvivor(survivors: readonly Survivor[]): Survivor | null {
   const usable = survivors.filter(({ problem }) => problem === null);
   return usable.reduce<Survivor | null>(
     (best, each) => (best === null || !isLogUpToDate(best.last, each.last) ? each : best),
@@ -54,11 +55,11 @@ export function bestOf(survivors: readonly Survivor[]): Survivor | null {
 }
 
 /**
- * Makes a survivor the only member of its tier, which goes on from its log as another incarnation: those who were
- * only cut off, and come back, have no part in it. Nothing is taken away from the log.
- * @throws ClusterduckError LOG_LOCKED while it runs, LOG_CORRUPT, DISK_FULL, DISK_FAILED.
+ * Makes a survivor the only member of its tier, like etcd's --force-new-cluster, and keeps its whole log. The tier gets
+ * a new incarnation, so members that were only partitioned are rejected if they return.
+ * @throws ClusterduckError LOG_LOCKED if the coordinator is running, LOG_CORRUPT, DISK_FULL, DISK_FAILED.
  */
-export async function beginAgain(
+export async function forceNewTier(
   survivor: Pick<Survivor, "directory" | "coordinatorId" | "clusterId">,
   options: { readonly address: string; readonly clock: Clock; readonly logger: Logger },
 ): Promise<{ readonly last: LogPosition; readonly lost: readonly string[] }> {
@@ -74,14 +75,14 @@ export async function beginAgain(
   try {
     const term = termBeyond(storage.hardState.term, storage.last.term);
     const index = storage.last.index + 1;
-    const alone: Membership = [{ id: coordinatorId, role: "voter", address: options.address }];
+    const soleMember: Membership = [{ id: coordinatorId, role: "voter", address: options.address }];
     const members = newestMembers(storage.membership, storage.entries);
     const lost = members.filter(({ id }) => id !== coordinatorId).map(({ id }) => id);
-    // First: who has the new log must not meet those that go on with the old one.
+    // Do this first, so that even after a crash the changed log never meets members that have the old one.
     await beginIncarnation(directory);
     await storage.append({
-      entries: [{ index, term, kind: "members", payload: encodeMembership(alone) }],
-      // What this log holds is all that is left, so all of it counts.
+      entries: [{ index, term, kind: "members", payload: encodeMembership(soleMember) }],
+      // This log is the only one left, so all of its entries count as committed.
       hardState: { term, vote: coordinatorId, commit: index },
     });
     return { last: { index, term }, lost };
@@ -103,7 +104,7 @@ async function readSurvivor(directory: string): Promise<Survivor> {
         : `damaged: ${damage.file} at offset ${damage.offset}`;
   return {
     directory,
-    // A directory that a snapshot was restored into has no file yet.
+    // A directory that a snapshot was restored into has no tier file yet.
     coordinatorId: file?.coordinatorId ?? memberId,
     clusterId: file?.clusterId ?? "",
     term,
@@ -112,7 +113,7 @@ async function readSurvivor(directory: string): Promise<Survivor> {
   };
 }
 
-/** @throws ClusterduckError INVALID_ARGUMENT when the directories are not of one tier. */
+/** @throws ClusterduckError INVALID_ARGUMENT if the directories belong to different tiers. */
 export function assertOneTier(survivors: readonly Survivor[]): void {
   const ids = [...new Set(survivors.flatMap(({ clusterId }) => (clusterId === "" ? [] : [clusterId])))];
   if (ids.length <= 1) return;
@@ -126,33 +127,33 @@ export function assertOneTier(survivors: readonly Survivor[]): void {
 }
 
 /**
- * Whether another member is lost, as whoever begins again without it believes: a coordinator that was removed, or only
- * cut off for a moment, would make a second tier beside the one that lives.
+ * The result of checking whether another member is really lost. Recovering a coordinator that was removed, or only
+ * briefly partitioned, would create a second tier next to the running one.
  */
-export type MemberAnswer = {
+export type MemberProbe = {
   readonly id: string;
   readonly role: Member["role"];
   readonly address: string;
-  /** `silent`: nobody is there, or somebody who will have nothing to do with the one who asks. */
-  readonly state: "answers" | "removed" | "silent";
+  /** `unreachable` includes a peer that rejects the connection or has a different ID. */
+  readonly state: "answers" | "removed" | "unreachable";
 };
 
-/** How long all are waited for together, milliseconds: to take a busy one for lost would begin a second tier. */
-const PATIENCE_MS = 10_000;
+/** Shared by all probes. It is long, because mistaking a busy member for a lost one would cause split brain. */
+const PROBE_TIMEOUT_MS = 10_000;
 
-/** Introduces this member, which does not run, to all others at the same time. Never rejects. */
-export async function askMembers(options: {
+/** Sends a Raft handshake to all other members concurrently, on behalf of this stopped member. Never rejects. */
+export async function probeMembers(options: {
   readonly own: LocalIdentity;
-  /** As this one's log has them. */
+  /** The membership according to the local log. */
   readonly members: Membership;
   readonly tls: TlsSource | null;
-}): Promise<readonly MemberAnswer[]> {
+}): Promise<readonly MemberProbe[]> {
   const { own, members, tls } = options;
   const others = members.filter(({ id, address }) => id !== own.memberId && address !== "");
-  return withDeadline(systemClock, PATIENCE_MS, (signal) =>
+  return withDeadline(systemClock, PROBE_TIMEOUT_MS, (signal) =>
     Promise.all(
       others.map(async ({ id, role, address }) => {
-        const state = await askOne({ id, address }, { own, tls, signal });
+        const state = await probeMember({ id, address }, { own, tls, signal });
         return { id, role, address, state };
       }),
     ),
@@ -160,50 +161,46 @@ export async function askMembers(options: {
 }
 
 /**
- * @throws ClusterduckError CONFLICT when one of them says that the one who asked was removed, or so many answer that
- * with it they are a majority.
+ * @throws ClusterduckError CONFLICT if a member reports that this one was removed, or if this one and the reachable
+ * voters form a quorum.
  */
-export function assertNotRefuted(
-  selfId: string,
-  members: Membership,
-  answers: readonly MemberAnswer[],
-): void {
-  const removing = answers.filter(({ state }) => state === "removed");
-  if (removing.length > 0) {
+export function assertQuorumLost(selfId: string, members: Membership, probes: readonly MemberProbe[]): void {
+  const reportingRemoval = probes.filter(({ state }) => state === "removed");
+  if (reportingRemoval.length > 0) {
     throw new ClusterduckError(
       "CONFLICT",
-      `Cannot recover from "${selfId}": ${namesOf(removing)} ${removing.length === 1 ? "reports" : "report"} that it was removed`,
+      `Cannot recover from "${selfId}": ${namesOf(reportingRemoval)} ${reportingRemoval.length === 1 ? "reports" : "report"} that it was removed`,
       {
         hint: "No recovery is needed. Give this coordinator a new coordinator.id and an empty data directory, and run: duckctl coordinators add NEW_ID. To create a second, separate coordinator tier anyway, use --despite-answers",
       },
     );
   }
   const voters = members.filter(({ role }) => role === "voter");
-  const answering = answers.filter(({ role, state }) => role === "voter" && state === "answers");
-  // The one who asks would answer too, if it ran.
-  const present = answering.length + (voters.some(({ id }) => id === selfId) ? 1 : 0);
-  if (answering.length === 0 || present < majorityOf(voters.length)) return;
+  const reachable = probes.filter(({ role, state }) => role === "voter" && state === "answers");
+  // This member counts too, because the operator can start it.
+  const availableVoters = reachable.length + (voters.some(({ id }) => id === selfId) ? 1 : 0);
+  if (reachable.length === 0 || availableVoters < majorityOf(voters.length)) return;
   throw new ClusterduckError(
     "CONFLICT",
-    `Cannot recover from "${selfId}": ${namesOf(answering)} ${answering.length === 1 ? "is" : "are"} reachable, so the ${counted(voters.length, "voting coordinator")} can still form a quorum`,
+    `Cannot recover from "${selfId}": ${namesOf(reachable)} ${reachable.length === 1 ? "is" : "are"} reachable, so the ${counted(voters.length, "voting coordinator")} can still form a quorum`,
     {
       hint: `No recovery is needed: start "${selfId}" again. To create a second, separate coordinator tier anyway, use --despite-answers`,
     },
   );
 }
 
-async function askOne(
+async function probeMember(
   { id, address }: Pick<Member, "id" | "address">,
   {
     own,
     tls,
     signal,
   }: { readonly own: LocalIdentity; readonly tls: TlsSource | null; readonly signal: AbortSignal },
-): Promise<MemberAnswer["state"]> {
+): Promise<MemberProbe["state"]> {
   const { memberId: from, ...tier } = own;
   const ended = new AbortController();
   const either = AbortSignal.any([signal, ended.signal]);
-  // The stream stays open until the other side has spoken.
+  // Keep the stream open until the peer has responded.
   const frames = async function* () {
     yield { envelope: encodeEnvelope({ ...tier, from, to: id, messages: [] }) };
     await new Promise<void>((resolve) => {
@@ -211,20 +208,20 @@ async function askOne(
       else either.addEventListener("abort", () => resolve(), { once: true });
     });
   };
-  const client = createGrpcClient(RaftService, address, { tls, member: id, connectMs: PATIENCE_MS });
+  const client = createGrpcClient(RaftService, address, { tls, member: id, connectMs: PROBE_TIMEOUT_MS });
   try {
     for await (const { envelope } of client.call.exchange(frames(), { signal: either })) {
-      return decodeEnvelope(envelope).from === id ? "answers" : "silent";
+      return decodeEnvelope(envelope).from === id ? "answers" : "unreachable";
     }
-    return "silent";
+    return "unreachable";
   } catch (thrown) {
-    return thrown instanceof ClusterduckError && isMemberRemovedError(thrown) ? "removed" : "silent";
+    return thrown instanceof ClusterduckError && isMemberRemovedError(thrown) ? "removed" : "unreachable";
   } finally {
     ended.abort();
     client.close();
   }
 }
 
-function namesOf(answers: readonly MemberAnswer[]): string {
-  return answers.map(({ id, address }) => `${id} (${address})`).join(" and ");
+function namesOf(probes: readonly MemberProbe[]): string {
+  return probes.map(({ id, address }) => `${id} (${address})`).join(" and ");
 }

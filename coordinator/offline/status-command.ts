@@ -12,7 +12,7 @@ import { sameHostAddress } from "../members/addresses.js";
 
 const TIMEOUT_MS = 5_000;
 
-/** `duck-coordinator status`: whether the one that the configuration describes runs, and how it is. */
+/** `duck-coordinator status`: queries the local coordinator at the address in the configuration file. */
 export function addStatusCommand({ program, io, exit, withCommonFlags }: DaemonCommands): void {
   withCommonFlags(program.command("status"))
     .description("show the status of the coordinator that uses this configuration file")

@@ -18,14 +18,14 @@ import { confirm } from "./confirm.js";
 import { realDisk } from "../log/storage/disk.js";
 import { readNewestMembers } from "../log/storage/read-directory.js";
 import { parseSegmentFile } from "../log/storage/segment.js";
-import { addsItself } from "../log/etcd/members.js";
+import { selfRegistrationError } from "../log/etcd/members.js";
 import { assertNoUnfinishedRestore } from "../log/storage/restore-snapshot.js";
 import {
-  askMembers,
-  assertNotRefuted,
+  probeMembers,
+  assertQuorumLost,
   assertOneTier,
-  beginAgain,
-  bestOf,
+  forceNewTier,
+  bestSurvivor,
   readSurvivors,
 } from "./recover-quorum.js";
 import type { Survivor } from "./recover-quorum.js";
@@ -40,7 +40,7 @@ const DEFAULT_RAFT_PORT = 9910;
 
 type RecoverFlags = CommonFlags & { readonly yes?: true; readonly despiteAnswers?: true };
 
-/** Commands that make a stopped coordinator a member of a tier. */
+/** Adds `bootstrap` and `recover-quorum`, which set the membership of a stopped coordinator. */
 export function addTierCommands(context: DaemonCommands): void {
   const { program, io, withCommonFlags } = context;
   addRecoverCommand(context);
@@ -55,20 +55,20 @@ export function addTierCommands(context: DaemonCommands): void {
     )
     .action(async (flags: CommonFlags & { expect?: number }, command: Command) => {
       const config = readFileConfig(configPathOf(command)).coordinator;
-      const { file, address, tls, passphrase } = await fresh(config);
+      const { file, address, tls, passphrase } = await prepareNewMember(config);
       if (file.clusterId !== "") {
         io.out(`Coordinator "${config.id}" already belongs to coordinator tier ${file.clusterId}\n`);
         return;
       }
-      const bootstrap = config.raft.bootstrap.filter((place) => place !== address);
-      const founded = await bootstrapTier({
+      const bootstrap = config.raft.bootstrap.filter((peerAddress) => peerAddress !== address);
+      const tier = await bootstrapTier({
         directory: config.dataDir,
         file,
         address,
         listen: config.raft.address,
         bootstrap,
         expect: flags.expect ?? bootstrap.length + 1,
-        // Founding is what was asked for.
+        // The operator asked for a new tier, so never join an existing one.
         join: null,
         shouldLinger: true,
         tls,
@@ -76,11 +76,13 @@ export function addTierCommands(context: DaemonCommands): void {
         version: VERSION,
         clock: systemClock,
         logger: createLogger({ program: "duck-coordinator", level: "error" }),
-        signal: interruption(),
-        onProgress: (words) => io.err(`${words}\n`),
+        signal: abortOnSignal(),
+        onProgress: (message) => io.err(`${message}\n`),
       });
-      const names = founded.founders.map(({ id, address: place }) => `  ${id} at ${place}\n`).join("");
-      io.out(`Bootstrapped coordinator tier ${founded.clusterId}:\n${names}`);
+      const names = tier.founders
+        .map(({ id, address: peerAddress }) => `  ${id} at ${peerAddress}\n`)
+        .join("");
+      io.out(`Bootstrapped coordinator tier ${tier.clusterId}:\n${names}`);
       io.err(`Start this coordinator now: duck-coordinator -d -c ${configPathOf(command)}\n`);
     });
 }
@@ -92,23 +94,23 @@ export async function joinConfigured(
   io: DaemonCommands["io"],
 ): Promise<void> {
   const config = readFileConfig(flags.config).coordinator;
-  const { file, address, tls, passphrase } = await fresh(config);
+  const { file, address, tls, passphrase } = await prepareNewMember(config);
   if (file.clusterId !== "") {
     io.out(`Coordinator "${config.id}" already belongs to coordinator tier ${file.clusterId}\n`);
     return;
   }
   const token = await readTokenOption(flags);
-  if (token === null && !passphrase.isSet) throw nothingToShow(config.id);
+  if (token === null && !passphrase.isSet) throw missingCredentialsError(config.id);
   const { joined, members } = await joinDurably({
     directory: config.dataDir,
     file,
     address,
     version: VERSION,
-    addresses: addresses.map(readAddress),
+    addresses: addresses.map(parseRaftAddress),
     token,
     tls,
     passphrase,
-    signal: interruption(),
+    signal: abortOnSignal(),
   });
   const others = members
     .map(({ id }) => id)
@@ -118,7 +120,7 @@ export async function joinConfigured(
   io.err(`Start it now. It becomes a voter when it has caught up: duck-coordinator -d -c ${flags.config}\n`);
 }
 
-/** The last resort, for a majority that is lost for good. */
+/** The last resort after a permanent loss of quorum. */
 function addRecoverCommand({ program, io, withCommonFlags }: DaemonCommands): void {
   withCommonFlags(program.command("recover-quorum"))
     .argument("[directory...]", "data directories of the other surviving coordinators, or copies of them")
@@ -136,7 +138,7 @@ function addRecoverCommand({ program, io, withCommonFlags }: DaemonCommands): vo
       const survivors = await readSurvivors([config.dataDir, ...others]);
       assertOneTier(survivors);
       io.out(describeSurvivors(survivors));
-      const best = bestOf(survivors);
+      const best = bestSurvivor(survivors);
       const own = survivors[0];
       if (best === null || own === undefined) {
         throw new ClusterduckError("LOG_CORRUPT", "None of these logs is usable", {
@@ -152,15 +154,15 @@ function addRecoverCommand({ program, io, withCommonFlags }: DaemonCommands): vo
           },
         );
       }
-      if (flags.despiteAnswers !== true) await assertLost(config, best);
+      if (flags.despiteAnswers !== true) await assertRecoveryNeeded(config, best);
       await confirm({
-        answer: best.coordinatorId,
-        stake:
+        expectedInput: best.coordinatorId,
+        warning:
           "Changes stored only on the lost coordinators will be lost, and those coordinators must never start with their old data again",
-        isAgreed: flags.yes === true,
+        isConfirmed: flags.yes === true,
         hint: "Check the list of survivors above, then repeat the command with --yes",
       });
-      const { last, lost } = await beginAgain(best, {
+      const { last, lost } = await forceNewTier(best, {
         address,
         clock: systemClock,
         logger: createLogger({ program: "duck-coordinator", level: "error" }),
@@ -175,33 +177,33 @@ function addRecoverCommand({ program, io, withCommonFlags }: DaemonCommands): vo
     });
 }
 
-/** @throws ClusterduckError CONFLICT when the members that the survivor's log names are not lost. */
-async function assertLost(config: CoordinatorConfig, survivor: Survivor): Promise<void> {
+/** @throws ClusterduckError CONFLICT if probing the other members shows that no recovery is needed. */
+async function assertRecoveryNeeded(config: CoordinatorConfig, survivor: Survivor): Promise<void> {
   const members = (await readNewestMembers(survivor.directory)) ?? [];
-  const tls = await tlsOnce(config);
+  const tls = await loadTls(config);
   const { coordinatorId, clusterId, directory } = survivor;
   const incarnation = (await readTierFile(directory))?.incarnation ?? "";
   const own = { memberId: coordinatorId, clusterId, incarnation };
-  assertNotRefuted(coordinatorId, members, await askMembers({ own, members, tls }));
+  assertQuorumLost(coordinatorId, members, await probeMembers({ own, members, tls }));
 }
 
 function describeSurvivors(survivors: readonly Survivor[]): string {
-  const best = bestOf(survivors);
+  const best = bestSurvivor(survivors);
   const lines = survivors.map((each) => {
     const { coordinatorId, directory, term, last, problem } = each;
     const mark = each === best ? "*" : " ";
-    const found = problem ?? `last entry ${last.index} (term ${last.term}), current term ${term}`;
-    return `${mark} ${coordinatorId || "?"} in ${directory}: ${found}\n`;
+    const summary = problem ?? `last entry ${last.index} (term ${last.term}), current term ${term}`;
+    return `${mark} ${coordinatorId || "?"} in ${directory}: ${summary}\n`;
   });
   return `Survivors (* has the newest log):\n${lines.join("")}`;
 }
 
-/** @throws ClusterduckError when the directory or the configuration is not that of a coordinator to be. */
-async function fresh(
+/** Checks that the configuration and the data directory allow a bootstrap or a join, and loads what both need. */
+async function prepareNewMember(
   config: CoordinatorConfig,
 ): Promise<{ file: TierFile; address: string; tls: TlsSource | null; passphrase: TierPassphrase }> {
   const { id, dataDir, raft, store } = config;
-  if (store !== null) throw addsItself(id);
+  if (store !== null) throw selfRegistrationError(id);
   const logger = createLogger({ program: "duck-coordinator", level: "error" });
   if (!raft.isEnabled) {
     throw new ClusterduckError(
@@ -211,43 +213,43 @@ async function fresh(
     );
   }
   await assertNoUnfinishedRestore(realDisk, dataDir);
-  const known = await readTierFile(dataDir);
-  if (known === null) await assertTierFileNotLost(id, dataDir);
+  const existing = await readTierFile(dataDir);
+  if (existing === null) await assertTierFileNotLost(id, dataDir);
   const hasLog = (await realDisk.list(dataDir)).some((file) => parseSegmentFile(file) !== null);
-  if (hasLog && (known === null || known.clusterId === "")) {
+  if (hasLog && (existing === null || existing.clusterId === "")) {
     throw new ClusterduckError("CONFLICT", `"${dataDir}" already holds the log of a standalone coordinator`, {
       hint: "To keep that data, start this coordinator with a raft transport and let the others join it. Otherwise use an empty coordinator.data_dir",
     });
   }
-  const tls = await tlsOnce(config);
+  const tls = await loadTls(config);
   const passphrase = await TierPassphrase.open({
     passphrase: raft.passphrase,
     tls,
     clock: systemClock,
     logger,
   });
-  return { file: known ?? newTierFile(id), address: raftAddressOf(config), tls, passphrase };
+  return { file: existing ?? newTierFile(id), address: raftAddressOf(config), tls, passphrase };
 }
 
-async function tlsOnce({ tls, id }: CoordinatorConfig): Promise<TlsSource | null> {
+async function loadTls({ tls, id }: CoordinatorConfig): Promise<TlsSource | null> {
   if (tls === null) return null;
   const logger = createLogger({ program: "duck-coordinator", level: "error" });
   return readTlsOnce({ config: tls, expected: { role: "member", name: id }, clock: systemClock, logger });
 }
 
-function nothingToShow(id: string): ClusterduckError {
+function missingCredentialsError(id: string): ClusterduckError {
   return new ClusterduckError("INVALID_ARGUMENT", "Cannot join: a join token or a passphrase is required", {
     hint: `Pass the token from \`duckctl tokens create ${id}\` with --token-file or DUCK_JOIN_TOKEN. If the coordinators use a passphrase, set it instead: transports: [{type: raft, passphrase_file: PATH}]`,
   });
 }
 
-export function readAddress(text: string): string {
+export function parseRaftAddress(text: string): string {
   const bare = text.replace(/^(tls|grpcs?):\/\//, "");
-  const isHostAlone = /^([A-Za-z0-9_.-]+|\[[0-9A-Fa-f:.%]+\])$/.test(bare);
-  return canonicalAddress(isHostAlone ? `${bare}:${DEFAULT_RAFT_PORT}` : bare);
+  const hasNoPort = /^([A-Za-z0-9_.-]+|\[[0-9A-Fa-f:.%]+\])$/.test(bare);
+  return canonicalAddress(hasNoPort ? `${bare}:${DEFAULT_RAFT_PORT}` : bare);
 }
 
-function interruption(): AbortSignal {
+function abortOnSignal(): AbortSignal {
   const stopping = new AbortController();
   for (const signal of ["SIGINT", "SIGTERM"] as const) process.once(signal, () => stopping.abort());
   return stopping.signal;

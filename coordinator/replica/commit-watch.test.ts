@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { ClusterduckError } from "../../common/errors.js";
 import { VirtualClock } from "../../test/support/virtual-clock.js";
-import { CommitWatch } from "./commit-watch.js";
+import { CommitMonitor } from "./commit-watch.js";
 
 const PAYLOAD = new Uint8Array([1]);
 const COMMITTED = { index: 1, term: 1 };
@@ -20,7 +20,7 @@ function watched() {
     leadership: () => ({ leaderId: store.leaderId, term: 1, isLeader: true }),
     onLeadership: (callback) => ((store.announce = callback), () => undefined),
   };
-  return { clock, store, watch: new CommitWatch({ log, clock }) };
+  return { clock, store, watch: new CommitMonitor({ log, clock }) };
 }
 
 test("a change that stays pending is reported after three seconds, until it is committed", async () => {

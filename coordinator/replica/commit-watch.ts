@@ -12,23 +12,25 @@ import type { LogPosition, MemberTrouble, ReplicatedLog } from "../log/replicate
 const STALLED_AFTER_MS = 3_000;
 const PROBE_INTERVAL_MS = 1_000;
 
-type CommitWatchOptions = {
+type CommitMonitorOptions = {
   readonly log: Pick<ReplicatedLog, "propose" | "leadership" | "onLeadership">;
   readonly clock: Clock;
 };
 
-export class CommitWatch {
-  readonly #options: CommitWatchOptions;
+export class CommitMonitor {
+  readonly #options: CommitMonitorOptions;
   readonly #unsubscribe: () => void;
   #pendingCount = 0;
-  /** Since when changes have waited without a commit, Unix milliseconds. Null: none has waited or failed since the last commit. */
+  /**
+   * When the current wait for a commit began, in Unix ms. Null if nothing has waited or failed since the last commit.
+   */
   #waitingSinceMs: number | null = null;
   #isStalled = false;
   #lastError: unknown = null;
   #cancelTimer: () => void = () => undefined;
   #isClosed = false;
 
-  constructor(options: CommitWatchOptions) {
+  constructor(options: CommitMonitorOptions) {
     this.#options = options;
     // Time without a leader is reported as such, and does not count against the next leader.
     this.#unsubscribe = options.log.onLeadership(() => this.#restart());
@@ -53,9 +55,9 @@ export class CommitWatch {
     };
   }
 
-  /** As `ReplicatedLog.propose`. */
+  /** Calls `ReplicatedLog.propose`, and tracks the outcome. */
   async propose(payload: Uint8Array): Promise<LogPosition> {
-    // What the log throws synchronously is a fault of the request, or a shutdown.
+    // A synchronous error means an invalid request or a shutdown, so it is not tracked.
     const proposal = this.#options.log.propose(payload);
     this.#pendingCount++;
     if (this.#waitingSinceMs === null) this.#restart();

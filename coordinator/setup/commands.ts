@@ -8,7 +8,7 @@ import type { TokenFlags } from "../../common/daemon/join-token-options.js";
 import { ClusterduckError } from "../../common/errors.js";
 import { isHostName } from "../../common/net/host-name.js";
 import { readTierFile } from "../members/tier-file.js";
-import { joinConfigured, readAddress } from "../offline/tier-commands.js";
+import { joinConfigured, parseRaftAddress } from "../offline/tier-commands.js";
 import { isAgentOnly, readOwnConfig } from "./preflight.js";
 import type * as Setup from "./set-up-host.js";
 
@@ -43,7 +43,7 @@ export function addSetupCommands(context: DaemonCommands): void {
     const isSetup =
       options.some((option) => isGiven(option.attributeName())) ||
       !(isGiven("config") || (await isHandWritten(flags.config)));
-    if (isSetup) await (await setUpHost()).joinHost(addresses.map(readAddress), flags, context);
+    if (isSetup) await (await setUpHost()).joinHost(addresses.map(parseRaftAddress), flags, context);
     else await joinConfigured(addresses, flags, io);
   });
 }

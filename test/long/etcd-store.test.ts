@@ -37,7 +37,7 @@ test(
 test("etcd's keep-alive enforcement does not close the watches of an idle coordinator", async (context) => {
   const { config } = await startEtcd(context);
   // A long lease, so that a busy machine cannot make a keep-alive time out.
-  await openLog(context, config, "c1", { lifeMs: 20_000 });
+  await openLog(context, config, "c1", { leaseTtlMs: 20_000 });
 
   // etcd closes a connection at the fourth ping that follows another within 5 s.
   await delay(10_000);

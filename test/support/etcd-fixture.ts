@@ -90,7 +90,7 @@ export async function openLog(
     address: `${memberId}:9910`,
     diskId: `disk-${memberId}`,
     host: "here",
-    lifeMs: 6_000,
+    leaseTtlMs: 6_000,
     clock: systemClock,
     logger: silentLogger,
     signal: new AbortController().signal,

@@ -83,7 +83,7 @@ async function openInEtcd(etcdEndpoints: readonly string[]): Promise<ReplicatedL
     // The same disk ID after a restart, so that the member does not wait for its previous lease to expire.
     diskId: memberId,
     host: "",
-    lifeMs: 2_000,
+    leaseTtlMs: 2_000,
     clock: systemClock,
     logger: silentLogger,
     signal: new AbortController().signal,

@@ -4,7 +4,7 @@ import { ClusterduckError } from "../../../common/errors.js";
 import type { TlsSource } from "../../../common/tls/source.js";
 import { agentAddresses, requireTls } from "../agent-join-service.js";
 import type { IssuedJoinToken, TierControl } from "../context.js";
-import { addsItself } from "../../log/etcd/members.js";
+import { selfRegistrationError } from "../../log/etcd/members.js";
 import type { ReplicatedLog } from "../../log/replicated-log.js";
 import type { Replica } from "../../replica/replica.js";
 import { assertAccepted } from "../../state/context.js";
@@ -59,7 +59,7 @@ export function tierControl(options: TierControlOptions): TierControl {
 
   const requireNewMember = (id: string): void => {
     requireTransport(log);
-    if (log.status().storeSilentMs !== undefined) throw addsItself(id);
+    if (log.status().storeSilentMs !== undefined) throw selfRegistrationError(id);
     const known = replica.state.members.get(id);
     if (known === undefined) return;
     const what = known.removedAtMs === null ? "is already a member" : "was removed, and IDs cannot be reused";

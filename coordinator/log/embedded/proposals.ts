@@ -14,7 +14,7 @@ const MAX_BATCH_BYTES = 4 * 1024 * 1024;
 
 type Proposal = {
   readonly payload: Uint8Array;
-  readonly madeAtMs: number;
+  readonly createdAtMs: number;
   readonly resolve: (position: LogPosition) => void;
   readonly reject: (error: ClusterduckError) => void;
 };
@@ -67,7 +67,7 @@ export class ProposalQueue {
     }
     this.#pendingBytes += bytes;
     return new Promise((resolve, reject) => {
-      this.#queue.push({ payload, madeAtMs: nowMs, resolve, reject });
+      this.#queue.push({ payload, createdAtMs: nowMs, resolve, reject });
     });
   }
 
@@ -125,7 +125,7 @@ export class ProposalQueue {
   tick(nowMs: number): void {
     this.resume();
     const { timeoutMs } = this.#limits;
-    const isExpired = ({ madeAtMs: createdAtMs }: Proposal): boolean => nowMs - createdAtMs >= timeoutMs;
+    const isExpired = ({ createdAtMs }: Proposal): boolean => nowMs - createdAtMs >= timeoutMs;
     if (this.#queue.some(isExpired)) {
       const expired = this.#queue.filter(isExpired);
       this.#queue = this.#queue.filter((proposal) => !isExpired(proposal));

@@ -5,7 +5,7 @@ import type { RaftCore } from "../raft/core.js";
 import type { ReadOutcome } from "../raft/ready.js";
 
 type Barrier = {
-  readonly askedAtMs: number;
+  readonly createdAtMs: number;
   readonly resolve: (index: number) => void;
   readonly reject: (error: ClusterduckError) => void;
 };
@@ -37,7 +37,7 @@ export class ReadBarriers {
       return Promise.reject(overloadedError(ACTION, `${this.#pending} reads`));
     this.#pending++;
     return new Promise((resolve, reject) => {
-      this.#queue.push({ askedAtMs: nowMs, resolve, reject });
+      this.#queue.push({ createdAtMs: nowMs, resolve, reject });
     });
   }
 
@@ -69,8 +69,7 @@ export class ReadBarriers {
 
   tick(nowMs: number): void {
     this.resume();
-    const isExpired = ({ askedAtMs: createdAtMs }: Barrier): boolean =>
-      nowMs - createdAtMs >= this.#timeoutMs;
+    const isExpired = ({ createdAtMs }: Barrier): boolean => nowMs - createdAtMs >= this.#timeoutMs;
     for (const [sequence, barriers] of this.#inFlight) {
       if (!barriers.some(isExpired)) continue;
       this.#expire(barriers.filter(isExpired));

@@ -7,20 +7,20 @@ import { noLeaderError, outcomeUnknownError, overloadedError } from "../log-erro
 import type { LogPosition } from "../replicated-log.js";
 import type { RequestLimits } from "./connection.js";
 import type { EtcdContext } from "./context.js";
-import { describeFailure, isEtcdError, isRejected } from "./errors.js";
+import { describeEtcdFailure, isEtcdError, hadNoEffect } from "./errors.js";
 import { encodeEntry } from "./known-entries.js";
-import type { KnownEntries } from "./known-entries.js";
-import { isAbsent, isThere, isUnchanged, put } from "./operations.js";
+import type { EntryCache } from "./known-entries.js";
+import { isAbsent, isPresent, isUnchanged, put } from "./operations.js";
 import { writeParts } from "./parts.js";
-import type { Place } from "./parts.js";
+import type { PartsLocation } from "./parts.js";
 
 type AppenderOptions = EtcdContext & {
-  readonly entries: KnownEntries;
-  /** Who leads, as far as is known; null: nobody. */
+  readonly entries: EntryCache;
+  /** The current leader, or null if none is known. */
   readonly leader: () => { readonly term: number; readonly revision: bigint } | null;
-  /** Looks what has become of the log and of the leader. */
-  readonly look: () => Promise<void>;
-  /** An attempt has failed; the next one follows when this resolves. */
+  /** Reads the latest entries and the leader key from etcd. */
+  readonly catchUp: () => Promise<void>;
+  /** Called after a failed attempt. The retry waits for it. */
   readonly onFailed: (thrown: unknown) => Promise<void>;
   /** Why this coordinator cannot renew or get a lease; null if it can. */
   readonly sessionFailure: () => unknown;
@@ -28,13 +28,13 @@ type AppenderOptions = EtcdContext & {
 
 type Proposal = {
   /**
-   * Its sequence numbers, by the request size limit under which it was written. The number names the place of a large
-   * payload, and parts of different sizes must not share a place.
+   * Its sequence number for each request size limit under which it was written. The number is part of the keys of a
+   * large payload, and parts of different sizes must not share keys.
    */
   readonly sequences: Map<number, bigint>;
   readonly payload: Uint8Array;
   readonly cancelDeadline: () => void;
-  /** It may stand in the log: nobody has said that it does not. */
+  /** Whether it may be in the log: it was sent, and is not known to have failed. */
   isSent: boolean;
   readonly resolve: (position: LogPosition) => void;
   readonly reject: (error: ClusterduckError) => void;
@@ -42,21 +42,21 @@ type Proposal = {
 
 const ACTION = "Cannot commit the change";
 const MAX_PENDING_BYTES = 64 * 1024 * 1024;
-/** A payload above this share of the request size limit is stored in parts, beside the log. */
+/** A payload above this share of the request size limit is stored in parts, under separate keys. */
 const INLINE_SHARE = 1 / 4;
 const RETRY_MS = 50;
 /** The pause after "too many requests", so that etcd can catch up. */
 const OVERLOAD_RETRY_MS = 500;
 
 /**
- * Appends what is proposed here, by transactions that hold only under the leader that is known, and only right after
- * the entry that is known as the last. So it does no harm to repeat one whose answer was lost: what counts is whether
- * the proposal is seen in the log.
+ * Appends this coordinator's proposals to the log in etcd. Each transaction requires that the leader key and the last
+ * entry are unchanged, so a retry after a lost response cannot append a duplicate. A proposal resolves when its entry
+ * is seen in the log.
  */
 export class Appender {
   readonly #options: AppenderOptions;
-  /** Names this start of this coordinator. */
-  readonly #writer = randomBytes(8);
+  /** Identifies this run of this coordinator in the entries that it writes. */
+  readonly #writerId = randomBytes(8);
   readonly #wakeup = new Wakeup();
   #queue: Proposal[] = [];
   #sequence = 0n;
@@ -89,19 +89,19 @@ export class Appender {
     });
   }
 
-  /** An entry is in the log. */
-  onTaken(position: LogPosition, { writer, sequence }: StoredEntry): void {
-    if (this.#queue.length === 0 || Buffer.compare(writer, this.#writer) !== 0) return;
+  /** Resolves the proposal that wrote this entry, if it is one of ours. */
+  onEntry(position: LogPosition, { writer, sequence }: StoredEntry): void {
+    if (this.#queue.length === 0 || Buffer.compare(writer, this.#writerId) !== 0) return;
     this.#remove(({ sequences }) => [...sequences.values()].includes(sequence))[0]?.resolve(position);
   }
 
-  /** A snapshot has taken the place of entries that were not seen. */
+  /** Called when a snapshot has replaced entries that this coordinator never read. */
   onSkipped(): void {
     for (const { reject } of this.#remove(({ isSent }) => isSent))
       reject(outcomeUnknownError(ACTION, "its log entry was replaced by a snapshot"));
   }
 
-  /** A leader may be known by now. */
+  /** Call it when a leader may have been elected. */
   wake(): void {
     this.#wakeup.wake();
   }
@@ -118,15 +118,15 @@ export class Appender {
       return isSent
         ? outcomeUnknownError(ACTION, "etcd did not confirm it")
         : noLeaderError(ACTION, timeoutMs);
-    const { message, hint } = describeFailure(cause);
+    const { message, hint } = describeEtcdFailure(cause);
     // NOT_LEADER is how `propose` reports that nothing was written.
     if (!isSent) return new ClusterduckError("NOT_LEADER", `${ACTION}: etcd ${message}`, { cause, hint });
     const unknown = outcomeUnknownError(ACTION, `etcd ${message}`);
     return new ClusterduckError(unknown.code, unknown.message, { cause, hint: `${hint}. ${unknown.hint}` });
   }
 
-  rejectAll(ofUnsent: ClusterduckError, ofSent: ClusterduckError): void {
-    for (const { isSent, reject } of this.#remove(() => true)) reject(isSent ? ofSent : ofUnsent);
+  rejectAll(unsentError: ClusterduckError, sentError: ClusterduckError): void {
+    for (const { isSent, reject } of this.#remove(() => true)) reject(isSent ? sentError : unsentError);
   }
 
   get isEmpty(): boolean {
@@ -152,38 +152,41 @@ export class Appender {
   }
 
   async #append(limits: RequestLimits): Promise<void> {
-    const { client, keys, memberId, entries, leader, look } = this.#options;
-    const led = leader();
+    const { client, keys, memberId, entries, leader, catchUp } = this.#options;
+    const currentLeader = leader();
     const { last, revision } = entries;
     const batch = this.#batch(limits);
-    if (led === null || revision === 0n) return look();
+    if (currentLeader === null || revision === 0n) return catchUp();
     const stored = [];
     for (const [at, proposal] of batch.entries())
-      stored.push(await this.#store(proposal, { index: last.index + 1 + at, term: led.term }, limits));
+      stored.push(
+        await this.#store(proposal, { index: last.index + 1 + at, term: currentLeader.term }, limits),
+      );
     const puts = stored.map((value, at) => ({ key: keys.entry(last.index + 1 + at), value }));
     const unsent = batch.filter(({ isSent }) => !isSent);
     for (const proposal of unsent) proposal.isSent = true;
     const { succeeded, header } = await client
       .transact({
         compare: [
-          isUnchanged(keys.leader, led.revision),
+          isUnchanged(keys.leader, currentLeader.revision),
           isUnchanged(keys.entry(last.index), revision),
           isAbsent(keys.entry(last.index + 1)),
-          isThere(keys.member(memberId)),
+          isPresent(keys.member(memberId)),
         ],
         success: puts.map(({ key, value }) => put(key, value)),
       })
       .catch((thrown: unknown) => {
-        if (isRejected(thrown)) for (const proposal of unsent) proposal.isSent = false;
+        if (hadNoEffect(thrown)) for (const proposal of unsent) proposal.isSent = false;
         throw thrown;
       });
     if (succeeded) {
       const modRevision = header?.revision ?? 0n;
-      entries.take(puts.map((each) => ({ ...each, modRevision })));
+      entries.add(puts.map((each) => ({ ...each, modRevision })));
       return;
     }
-    // Somebody else was quicker, or leads; an earlier attempt of ours may have been, too. None of them can succeed now.
-    await look();
+    // The log or the leader has changed, possibly through an earlier attempt of ours. No earlier attempt can succeed
+    // now, so any proposal that is not in the log after catching up was not written.
+    await catchUp();
     for (const proposal of batch) proposal.isSent = false;
   }
 
@@ -205,19 +208,19 @@ export class Appender {
     const { client, keys } = this.#options;
     const sequence = sequences.get(limits.bytes) ?? ++this.#sequence;
     sequences.set(limits.bytes, sequence);
-    const entry = { term: BigInt(term), writer: this.#writer, sequence, payload, parts: 0 };
+    const entry = { term: BigInt(term), writer: this.#writerId, sequence, payload, parts: 0 };
     if (isInline(payload, limits)) return encodeEntry(entry);
-    const parts = await writeParts(client, keys, largeEntry(index, entry), {
+    const parts = await writeParts(client, keys, largeEntryLocation(index, entry), {
       value: payload,
       partBytes: limits.bytes,
     });
     return encodeEntry({ ...entry, payload: new Uint8Array(), parts });
   }
 
-  #remove(isMeant: (proposal: Proposal) => boolean): readonly Proposal[] {
-    const removed = this.#queue.filter(isMeant);
+  #remove(matches: (proposal: Proposal) => boolean): readonly Proposal[] {
+    const removed = this.#queue.filter(matches);
     if (removed.length === 0) return removed;
-    this.#queue = this.#queue.filter((proposal) => !isMeant(proposal));
+    this.#queue = this.#queue.filter((proposal) => !matches(proposal));
     for (const { payload, cancelDeadline } of removed) {
       cancelDeadline();
       this.#pendingBytes -= payload.length;
@@ -230,10 +233,10 @@ function isInline(payload: Uint8Array, limits: RequestLimits): boolean {
   return payload.length <= limits.bytes * INLINE_SHARE;
 }
 
-/** Where the payload of a large entry lies: coordinators may write theirs for the same index at the same time. */
-export function largeEntry(
+/** The location of a large entry's payload. It includes the writer, because several may compete for one index. */
+export function largeEntryLocation(
   index: number,
   { writer, sequence }: Pick<StoredEntry, "writer" | "sequence">,
-): Place {
+): PartsLocation {
   return ["entries", index, `${Buffer.from(writer).toString("hex")}-${sequence}`];
 }

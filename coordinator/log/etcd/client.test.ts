@@ -7,11 +7,11 @@ import { longTest } from "../../../test/support/effort.js";
 import { openClient, openLog, startEtcd } from "../../../test/support/etcd-fixture.js";
 import { until } from "../../../test/support/until.js";
 import { EtcdClient } from "./client.js";
-import { classify } from "./errors.js";
-import { Keys } from "./keys.js";
+import { classifyEtcdError } from "./errors.js";
+import { EtcdKeys } from "./keys.js";
 import { put } from "./operations.js";
 
-const keys = new Keys("/clusterduck");
+const keys = new EtcdKeys("/clusterduck");
 
 /** A watch that has delivered its first event. */
 async function openWatch(client: EtcdClient) {
@@ -19,7 +19,7 @@ async function openWatch(client: EtcdClient) {
   const watch = client.watch(
     keys.tier,
     header?.revision ?? 0n,
-    { hasDeletes: true },
+    { includeDeletes: true },
     new AbortController().signal,
   );
   await watch.next();
@@ -61,7 +61,7 @@ test("a watch from a compacted revision fails without disturbing the others", as
   const current = await openWatch(client);
   await client.compact((await client.range(keys.tier)).revision);
 
-  const old = client.watch(keys.tier, 1n, { hasDeletes: true }, new AbortController().signal);
+  const old = client.watch(keys.tier, 1n, { includeDeletes: true }, new AbortController().signal);
 
   await assert.rejects(old.next(), { code: "CONFLICT" });
   await client.transact({ success: [put(keys.leader, "c2")] });
@@ -70,9 +70,9 @@ test("a watch from a compacted revision fails without disturbing the others", as
 
 test("a change that an overloaded etcd rejects is reported as not committed, with the cause", async (t) => {
   const { config } = await startEtcd(t);
-  const log = await openLog(t, config, "c1", { timeoutMs: 300, lifeMs: 60_000 });
+  const log = await openLog(t, config, "c1", { timeoutMs: 300, leaseTtlMs: 60_000 });
   t.mock.method(EtcdClient.prototype, "transact", async () => {
-    throw classify(new Error("etcdserver: too many requests"), config);
+    throw classifyEtcdError(new Error("etcdserver: too many requests"), config);
   });
 
   await assert.rejects(log.propose(Buffer.from("a")), {
@@ -82,20 +82,23 @@ test("a change that an overloaded etcd rejects is reported as not committed, wit
   });
 });
 
-longTest("a coordinator stops when etcd returns to a backup, even if no log entry is lost", async (t) => {
-  const { etcd, config, restart } = await startEtcd(t);
-  const backup = temporaryFolder(t);
-  const log = await openLog(t, config, "c1");
-  await restart(() => cpSync(etcd.dataDirectory, backup, { recursive: true }));
-  for (const id of ["c2", "c3"]) await openLog(t, config, id).then((other) => other.close());
-  await log.readBarrier();
-  const reading = log.entries(0, new AbortController().signal)[Symbol.asyncIterator]().next();
-  const hasEnded = assert.rejects(reading, { code: "LOG_CORRUPT", message: /revision fell/ });
+longTest(
+  "a coordinator stops when etcd is restored from a backup, even if no log entry is lost",
+  async (t) => {
+    const { etcd, config, restart } = await startEtcd(t);
+    const backup = temporaryFolder(t);
+    const log = await openLog(t, config, "c1");
+    await restart(() => cpSync(etcd.dataDirectory, backup, { recursive: true }));
+    for (const id of ["c2", "c3"]) await openLog(t, config, id).then((other) => other.close());
+    await log.readBarrier();
+    const reading = log.entries(0, new AbortController().signal)[Symbol.asyncIterator]().next();
+    const hasEnded = assert.rejects(reading, { code: "LOG_CORRUPT", message: /revision fell/ });
 
-  await restart(() => {
-    rmSync(etcd.dataDirectory, { recursive: true });
-    cpSync(backup, etcd.dataDirectory, { recursive: true });
-  });
+    await restart(() => {
+      rmSync(etcd.dataDirectory, { recursive: true });
+      cpSync(backup, etcd.dataDirectory, { recursive: true });
+    });
 
-  await hasEnded;
-});
+    await hasEnded;
+  },
+);

@@ -9,21 +9,21 @@ import type {
   TxnRequestSchema,
   TxnResponse,
 } from "../../../proto/gen/etcd/etcd_pb.js";
-import { CALL_MS, MemberConnection } from "./connection.js";
+import { ETCD_CALL_TIMEOUT_MS, EtcdConnection } from "./connection.js";
 import type { EtcdApi, RequestLimits } from "./connection.js";
-import { Credentials } from "./credentials.js";
-import { classify, EtcdError, isEtcdError } from "./errors.js";
+import { EtcdCredentials } from "./credentials.js";
+import { classifyEtcdError, EtcdError, isEtcdError } from "./errors.js";
 import type { KeyRange } from "./keys.js";
 
 export type EtcdEvent = Event & { readonly kv: KeyValue };
 
-/** Keys in one answer. */
-const PAGE = 500;
+/** Keys per range response. */
+const PAGE_SIZE = 500;
 /** An administrator's script can invalidate several tokens in a row. */
 const TOKEN_ATTEMPTS = 4;
 
-/** `revision`: whoever watches from the one after it on misses nothing. */
-export type Found = { readonly kvs: readonly KeyValue[]; readonly revision: bigint };
+/** A watch that starts at `revision + 1` misses no change. */
+export type RangeResult = { readonly kvs: readonly KeyValue[]; readonly revision: bigint };
 
 /**
  * Uses one etcd member at a time, and moves all calls and watches to the next one when it fails. A call is repeated only
@@ -32,29 +32,29 @@ export type Found = { readonly kvs: readonly KeyValue[]; readonly revision: bigi
  */
 export class EtcdClient {
   readonly #config: EtcdConfig;
-  readonly #credentials: Credentials;
+  readonly #credentials: EtcdCredentials;
   #endpointIndex: number;
-  #connection: MemberConnection;
+  #connection: EtcdConnection;
   /** Members that have failed since the last successful call. */
   #failedMembers = 0;
   #isClosed = false;
 
   constructor(config: EtcdConfig) {
     this.#config = config;
-    this.#credentials = new Credentials(config);
+    this.#credentials = new EtcdCredentials(config);
     this.#endpointIndex = Math.floor(Math.random() * config.endpoints.length);
     this.#connection = this.#connectToNext();
   }
 
-  /** All keys of a range as they are now, in their order. @param limit how many fit into one answer. */
-  async range({ from, to }: KeyRange, limit = PAGE): Promise<Found> {
+  /** Reads all keys in a range, in key order. @param limit Keys per response. */
+  async range({ from, to }: KeyRange, limit = PAGE_SIZE): Promise<RangeResult> {
     const kvs: KeyValue[] = [];
     let [key, revision] = [from, 0n];
     for (;;) {
       const page = await this.#call((api) =>
-        api.range({ key, rangeEnd: to, limit: BigInt(limit) }, { timeoutMs: CALL_MS }),
+        api.range({ key, rangeEnd: to, limit: BigInt(limit) }, { timeoutMs: ETCD_CALL_TIMEOUT_MS }),
       );
-      // What comes into a page after the first one is told again by whoever watches from the first page on.
+      // Use the first page's revision: a watch from there repeats any change that later pages already include.
       if (revision === 0n) revision = page.header?.revision ?? 0n;
       kvs.push(...page.kvs);
       const last = page.kvs.at(-1);
@@ -64,7 +64,7 @@ export class EtcdClient {
   }
 
   transact(request: MessageInitShape<typeof TxnRequestSchema>): Promise<TxnResponse> {
-    return this.#call((api) => api.txn(request, { timeoutMs: CALL_MS }));
+    return this.#call((api) => api.txn(request, { timeoutMs: ETCD_CALL_TIMEOUT_MS }));
   }
 
   /** Repeats `write` with lower limits for as long as etcd rejects one of its transactions as too large. */
@@ -81,55 +81,58 @@ export class EtcdClient {
 
   /** Discards the history before a revision, for all clients of this etcd. */
   async compact(revision: bigint): Promise<void> {
-    await this.#unlessCompacted((api) => api.compact({ revision }, { timeoutMs: CALL_MS }));
+    await this.#unlessCompacted((api) => api.compact({ revision }, { timeoutMs: ETCD_CALL_TIMEOUT_MS }));
   }
 
   /** Whether etcd has discarded a revision. @param key Any key that this user may read. */
   async isCompacted(key: Uint8Array, revision: bigint): Promise<boolean> {
     return (
-      (await this.#unlessCompacted((api) => api.range({ key, revision }, { timeoutMs: CALL_MS }))) === null
+      (await this.#unlessCompacted((api) =>
+        api.range({ key, revision }, { timeoutMs: ETCD_CALL_TIMEOUT_MS }),
+      )) === null
     );
   }
 
-  /** Of the current member. Some etcd versions allow it only to root. */
+  /** The current member's status. Some etcd versions allow this call only for root. */
   status(): Promise<StatusResponse> {
-    return this.#call((api) => api.status({}, { timeoutMs: CALL_MS }));
+    return this.#call((api) => api.status({}, { timeoutMs: ETCD_CALL_TIMEOUT_MS }));
   }
 
-  /** Of the current member, in Prometheus's text format. Rejects with Node's own errors. */
+  /** The current member's metrics, in Prometheus text format. Rejects with Node's errors, not ClusterduckError. */
   metrics(): Promise<string> {
     return this.#connection.metrics();
   }
 
-  /** @param seconds as long as it lives without a sign of life; etcd may make it longer. */
+  /** @param seconds The requested TTL. etcd may grant a longer one. */
   async grantLease(seconds: number): Promise<{ readonly id: bigint; readonly seconds: number }> {
     const granted = await this.#call((api) =>
-      api.leaseGrant({ TTL: BigInt(seconds) }, { timeoutMs: CALL_MS }),
+      api.leaseGrant({ TTL: BigInt(seconds) }, { timeoutMs: ETCD_CALL_TIMEOUT_MS }),
     );
     return { id: granted.ID, seconds: Number(granted.TTL) };
   }
 
-  /** @returns For how many seconds it lives on; 0: it has ended. */
+  /** @returns The renewed TTL in seconds, or 0 if the lease has expired. */
   async keepAlive(id: bigint, timeoutMs: number): Promise<number> {
     return this.#call(async (api) => {
-      for await (const { TTL } of api.leaseKeepAlive(once({ ID: id }), { timeoutMs })) return Number(TTL);
+      for await (const { TTL } of api.leaseKeepAlive(singleRequest({ ID: id }), { timeoutMs }))
+        return Number(TTL);
       throw new ClusterduckError("UNREACHABLE", "etcd did not respond to the lease keep-alive");
     });
   }
 
-  /** What hangs on it ends with it. */
+  /** Also deletes the keys that are attached to the lease. */
   async revokeLease(id: bigint): Promise<void> {
-    await this.#call((api) => api.leaseRevoke({ ID: id }, { timeoutMs: CALL_MS }));
+    await this.#call((api) => api.leaseRevoke({ ID: id }, { timeoutMs: ETCD_CALL_TIMEOUT_MS }));
   }
 
   /**
-   * The changes of a range from a revision on. Throws when `signal` aborts, when etcd has compacted that revision, and
-   * when any call finds that the member has failed.
+   * Yields the changes to a range, starting at `revision`. Throws when `signal` aborts, when etcd has compacted that
+   * revision, or when any call finds that the member has failed.
    */
   async *watch(
     { from, to }: KeyRange,
     revision: bigint,
-    { hasDeletes }: { readonly hasDeletes: boolean },
+    { includeDeletes }: { readonly includeDeletes: boolean },
     signal: AbortSignal,
   ): AsyncGenerator<readonly EtcdEvent[]> {
     signal.throwIfAborted();
@@ -139,7 +142,7 @@ export class EtcdClient {
       rangeEnd: to,
       startRevision: revision,
       fragment: true,
-      filters: hasDeletes ? [] : [WatchCreateRequest_FilterType.NODELETE],
+      filters: includeDeletes ? [] : [WatchCreateRequest_FilterType.NODELETE],
     };
     const request = { requestUnion: { case: "createRequest", value: createRequest } } as const;
     const ended = new AbortController();
@@ -149,7 +152,7 @@ export class EtcdClient {
     try {
       await this.#credentials.ensure(connection.api);
       token = this.#credentials.token;
-      const responses = connection.api.watch(once(request, ended.signal), { signal: ended.signal });
+      const responses = connection.api.watch(singleRequest(request, ended.signal), { signal: ended.signal });
       for await (const { canceled, compactRevision, cancelReason, events } of responses) {
         if (canceled && compactRevision > 0n)
           throw new EtcdError("compacted", `etcd has compacted the revisions before ${compactRevision}`);
@@ -158,7 +161,7 @@ export class EtcdClient {
       }
       throw new ClusterduckError("UNREACHABLE", "etcd closed the watch");
     } catch (thrown) {
-      const error = classify(thrown, this.#config);
+      const error = classifyEtcdError(thrown, this.#config);
       if (!signal.aborted && !this.#credentials.refresh(error, token)) this.#onFailure(connection, error);
       throw error;
     } finally {
@@ -185,7 +188,7 @@ export class EtcdClient {
         this.#failedMembers = 0;
         return response;
       } catch (thrown) {
-        const error = classify(thrown, this.#config);
+        const error = classifyEtcdError(thrown, this.#config);
         if (this.#credentials.refresh(error, token) && attempt < TOKEN_ATTEMPTS) continue;
         this.#onFailure(connection, error);
         throw error;
@@ -203,7 +206,7 @@ export class EtcdClient {
   }
 
   /** Moves to the next member, unless every member would respond in the same way. */
-  #onFailure(connection: MemberConnection, error: unknown): void {
+  #onFailure(connection: EtcdConnection, error: unknown): void {
     if (connection !== this.#connection || this.#isClosed) return;
     if (error instanceof EtcdError && !isEtcdError(error, "overloaded", "staleToken")) return;
     this.#connection = this.#connectToNext();
@@ -213,17 +216,17 @@ export class EtcdClient {
       this.#credentials.forget();
   }
 
-  #connectToNext(): MemberConnection {
+  #connectToNext(): EtcdConnection {
     const { endpoints, tls } = this.#config;
     this.#endpointIndex = (this.#endpointIndex + 1) % endpoints.length;
     const endpoint = endpoints[this.#endpointIndex];
     if (endpoint === undefined) throw new Error("No etcd endpoints are configured");
-    return new MemberConnection(endpoint, tls, () => this.#credentials.token);
+    return new EtcdConnection(endpoint, tls, () => this.#credentials.token);
   }
 }
 
-async function* once<Value>(value: Value, isOver?: AbortSignal): AsyncGenerator<Value> {
+async function* singleRequest<Value>(value: Value, keepOpenUntil?: AbortSignal): AsyncGenerator<Value> {
   yield value;
-  if (isOver === undefined || isOver.aborted) return;
-  await new Promise((resolve) => isOver.addEventListener("abort", resolve, { once: true }));
+  if (keepOpenUntil === undefined || keepOpenUntil.aborted) return;
+  await new Promise((resolve) => keepOpenUntil.addEventListener("abort", resolve, { once: true }));
 }

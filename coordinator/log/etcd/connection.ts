@@ -16,14 +16,13 @@ import { isInlinePem } from "../../../common/tls/material.js";
 import { Auth, KV, Lease, Maintenance, Watch } from "../../../proto/gen/etcd/etcd_pb.js";
 import { isEtcdError } from "./errors.js";
 
-/** The time that an etcd member has to respond. Milliseconds. */
-export const CALL_MS = 3_000;
+export const ETCD_CALL_TIMEOUT_MS = 3_000;
 /**
- * etcd closes a connection that pings more often than every 5 s, or every 2 hours while no call is open. Pings are not
- * needed: the lease keep-alives use the same connection, and detect a dead member sooner. Milliseconds.
+ * Effectively disables pings. etcd closes a connection that pings more often than every 5 s, or every 2 hours while no
+ * call is open. Lease keep-alives use the same connection, and detect a dead member sooner.
  */
-const PING_MS = 3 * 3_600_000;
-/** Many entries may come at once. Bytes. */
+const PING_INTERVAL_MS = 3 * 3_600_000;
+/** One response can hold many entries. */
 const MESSAGE_BYTES_MAX = 256 * 1024 * 1024;
 
 /** What one transaction may hold. `bytes` counts values only. */
@@ -33,7 +32,7 @@ export type RequestLimits = { readonly operations: number; readonly bytes: numbe
 const LIMITS_MAX: RequestLimits = { operations: 100, bytes: 1024 * 1024 };
 const LIMITS_MIN: RequestLimits = { operations: 1, bytes: 4 * 1024 };
 
-/** All services as one, so that they share a connection. Each method still knows its own service. */
+/** Merges the services, so that they share one connection. Each method keeps its own service name. */
 const ETCD_API = {
   ...KV,
   methods: [KV, Lease, Watch, Auth, Maintenance].flatMap(({ methods }) => methods),
@@ -43,7 +42,7 @@ const ETCD_API = {
 export type EtcdApi = GrpcClient<typeof ETCD_API>["call"];
 
 /** The connection to one etcd member, until that member fails. */
-export class MemberConnection {
+export class EtcdConnection {
   readonly #endpoint: string;
   readonly #tls: EtcdConfig["tls"];
   readonly #grpc: GrpcClient<typeof ETCD_API>;
@@ -57,8 +56,8 @@ export class MemberConnection {
     this.#tls = tls;
     this.#grpc = createGrpcClient(ETCD_API, endpoint, {
       messageBytesMax: MESSAGE_BYTES_MAX,
-      keepaliveMs: PING_MS,
-      connectMs: CALL_MS,
+      keepaliveMs: PING_INTERVAL_MS,
+      connectMs: ETCD_CALL_TIMEOUT_MS,
       // With `hasleader`, a member that has lost its quorum rejects calls and cancels watches.
       headers: () => ({ hasleader: "true", ...(token() === "" ? {} : { token: token() }) }),
       ...(tls === null ? {} : { open: (address) => connectTls(address, tls, "h2") }),
@@ -117,7 +116,7 @@ export class MemberConnection {
     const tls = this.#tls;
     const createConnection = () =>
       tls === null ? connectPlain(address) : connectTls(address, tls, "http/1.1");
-    return withDeadline(systemClock, CALL_MS, async (signal) => {
+    return withDeadline(systemClock, ETCD_CALL_TIMEOUT_MS, async (signal) => {
       const response = await new Promise<IncomingMessage>((resolve, reject) => {
         get(`http://${this.#endpoint}/metrics`, { createConnection, signal }, resolve).on("error", reject);
       });

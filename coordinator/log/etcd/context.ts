@@ -1,19 +1,19 @@
 import type { Clock } from "../../../common/async/clock.js";
 import type { Logger } from "../../../common/logging/logger.js";
 import type { EtcdClient } from "./client.js";
-import type { Keys } from "./keys.js";
+import type { EtcdKeys } from "./keys.js";
 import type { TierRecord } from "./tier-record.js";
 
-/** What the components of one coordinator's etcd log have in common. */
+/** The dependencies that all components of the etcd log share. */
 export type EtcdContext = {
   readonly client: EtcdClient;
-  readonly keys: Keys;
+  readonly keys: EtcdKeys;
   /** The local copy of the membership, leader and snapshot keys. It is loaded before the log opens. */
   readonly record: TierRecord;
   readonly memberId: string;
-  /** The TTL of a coordinator's lease. When the leader's lease expires, another coordinator takes over. Milliseconds. */
-  readonly lifeMs: number;
-  /** How long a proposal or a read may wait. Milliseconds. */
+  /** When the leader's lease expires, another coordinator takes over. */
+  readonly leaseTtlMs: number;
+  /** How long a proposal or a read may wait. */
   readonly timeoutMs: number;
   readonly clock: Clock;
   readonly logger: Logger;

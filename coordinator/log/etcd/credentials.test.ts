@@ -11,10 +11,10 @@ import { longTest } from "../../../test/support/effort.js";
 import { openClient, openLog, startEtcd } from "../../../test/support/etcd-fixture.js";
 import { until } from "../../../test/support/until.js";
 import type { EtcdClient } from "./client.js";
-import { Keys } from "./keys.js";
+import { EtcdKeys } from "./keys.js";
 import { put } from "./operations.js";
 
-const keys = new Keys("/clusterduck");
+const keys = new EtcdKeys("/clusterduck");
 
 function jwtFlags(t: TestContext, ttl = "1h"): readonly string[] {
   const file = join(temporaryFolder(t), "jwt.key");
@@ -23,7 +23,12 @@ function jwtFlags(t: TestContext, ttl = "1h"): readonly string[] {
 }
 
 async function firstEvents(client: EtcdClient): Promise<number> {
-  for await (const events of client.watch(keys.tier, 1n, { hasDeletes: true }, new AbortController().signal))
+  for await (const events of client.watch(
+    keys.tier,
+    1n,
+    { includeDeletes: true },
+    new AbortController().signal,
+  ))
     return events.length;
   return 0;
 }
@@ -99,8 +104,8 @@ describe("etcd authentication", { concurrency: true }, () => {
     // The common names are leaf2 and leaf3.
     const config = await addUser("leaf2");
     const named = openClient(t, { ...config, ...secure(), user: null });
-    const stranger = { ...config, ...secure() };
-    const withPassword = openClient(t, stranger);
+    const unknownUser = { ...config, ...secure() };
+    const withPassword = openClient(t, unknownUser);
     await withPassword.range(keys.tier);
 
     await admin("auth/enable");
@@ -109,12 +114,12 @@ describe("etcd authentication", { concurrency: true }, () => {
     for (const client of [named, withPassword])
       assert.ok((await client.transact({ success: [put(keys.leader, "c1")] })).succeeded);
     assert.match(await named.metrics(), /^etcd_server_quota_backend_bytes /m);
-    await assert.rejects(openClient(t, { ...stranger, user: null }).range(keys.tier), {
+    await assert.rejects(openClient(t, { ...unknownUser, user: null }).range(keys.tier), {
       code: "PERMISSION_DENIED",
       hint: /named in the client certificate/,
     });
     await assert.rejects(
-      openClient(t, { ...stranger, tls: { ...stranger.tls, ca: null } }).range(keys.tier),
+      openClient(t, { ...unknownUser, tls: { ...unknownUser.tls, ca: null } }).range(keys.tier),
       {
         hint: /coordinator\.store\.etcd\.tls\.ca/,
       },
@@ -126,7 +131,7 @@ describe("etcd authentication", { concurrency: true }, () => {
       const { admin, addUser, grant, revoke } = await startEtcd(t, { flags: jwtFlags(t) });
       const config = await addUser();
       await admin("auth/enable");
-      const log = await openLog(t, config, "c1", { lifeMs: 2_000, timeoutMs: 1_000 });
+      const log = await openLog(t, config, "c1", { leaseTtlMs: 2_000, timeoutMs: 1_000 });
       const expected =
         cause === "password"
           ? {

@@ -1,17 +1,17 @@
 import { systemClock } from "../../../common/async/clock.js";
 import type { EtcdConfig } from "../../../common/config/model.js";
 import { readSecretFile } from "../../../common/system/secret-file.js";
-import { CALL_MS } from "./connection.js";
+import { ETCD_CALL_TIMEOUT_MS } from "./connection.js";
 import type { EtcdApi } from "./connection.js";
-import { classify, isEtcdError } from "./errors.js";
+import { classifyEtcdError, isEtcdError } from "./errors.js";
 
-/** Each attempt costs etcd a bcrypt comparison, so a rejected password is not sent again sooner. Milliseconds. */
+/** Each attempt costs etcd a bcrypt comparison, so a rejected password is not retried sooner. */
 const REJECTED_RETRY_MS = 2_000;
 
 /** The auth token, which etcd invalidates when it expires, when a member restarts, and when users or roles change. */
-export class Credentials {
+export class EtcdCredentials {
   readonly #config: EtcdConfig;
-  /** Null: a login is due. Empty: etcd's authentication is disabled. */
+  /** Null if a login is needed. Empty if etcd's authentication is disabled. */
   #token: string | null = null;
   #login: { readonly api: EtcdApi; readonly done: Promise<void> } | null = null;
   #rejected: { readonly password: string; readonly atMs: number; readonly error: unknown } | null = null;
@@ -25,7 +25,7 @@ export class Credentials {
     return this.#token ?? "";
   }
 
-  /** Logs in if that is due. Concurrent calls to one member share the login. */
+  /** Logs in if needed. Concurrent calls to one member share the login. */
   async ensure(api: EtcdApi): Promise<void> {
     const { user } = this.#config;
     if (user === null || this.#token !== null) return;
@@ -65,9 +65,9 @@ export class Credentials {
     if (rejected?.password === password && systemClock.monotonicMs() - rejected.atMs < REJECTED_RETRY_MS)
       throw rejected.error;
     try {
-      this.#token = (await api.authenticate({ name, password }, { timeoutMs: CALL_MS })).token;
+      this.#token = (await api.authenticate({ name, password }, { timeoutMs: ETCD_CALL_TIMEOUT_MS })).token;
     } catch (thrown) {
-      const error = classify(thrown, this.#config);
+      const error = classifyEtcdError(thrown, this.#config);
       if (isEtcdError(error, "wrongPassword"))
         this.#rejected = { password, atMs: systemClock.monotonicMs(), error };
       if (!isEtcdError(error, "authDisabled")) throw error;

@@ -1,11 +1,11 @@
 import { LeadershipListeners } from "../leadership-listeners.js";
 import type { Leadership } from "../replicated-log.js";
 import type { EtcdContext } from "./context.js";
-import { isAbsent, isThere, put } from "./operations.js";
-import type { Leader } from "./tier-record.js";
+import { isAbsent, isPresent, put } from "./operations.js";
+import type { LeaderKey } from "./tier-record.js";
 
 type ElectionOptions = EtcdContext & {
-  /** This coordinator's lease. Null: it has no valid one. */
+  /** This coordinator's lease, or null if it has no valid one. */
   readonly lease: () => bigint | null;
   /** Reads all committed entries and the leader key. */
   readonly catchUp: () => Promise<void>;
@@ -15,7 +15,7 @@ type ElectionOptions = EtcdContext & {
 };
 
 /** Leader election. The leader holds the leader key under its lease, and the key's revision determines the term. */
-export class Election {
+export class EtcdElection {
   readonly listeners: LeadershipListeners;
   readonly #options: ElectionOptions;
   /** The revision of the leader key under which this coordinator has read all earlier entries. */
@@ -29,8 +29,8 @@ export class Election {
     this.listeners = new LeadershipListeners(options.logger);
   }
 
-  /** Null: there is no leader, or this coordinator cannot know it. It counts itself only once it has caught up. */
-  leader(): (Leader & { readonly term: number }) | null {
+  /** Null if no leader is known. This coordinator counts as the leader only after it has caught up. */
+  leader(): (LeaderKey & { readonly term: number }) | null {
     const { record, memberId, signal } = this.#options;
     const { leader } = record;
     const lease = this.#options.lease();
@@ -52,14 +52,14 @@ export class Election {
     const { client, keys, record, memberId, catchUp, onFailed, onCampaigned, signal } = this.#options;
     const lease = this.#options.lease();
     if (lease === null || this.#isCampaigning || signal.aborted) return;
-    const isOurs = (holder: Leader): boolean => holder.id === memberId && holder.lease === lease;
+    const isOurs = (holder: LeaderKey): boolean => holder.id === memberId && holder.lease === lease;
     const { leader } = record;
     if (leader !== null && (!isOurs(leader) || leader.revision === this.#caughtUpRevision)) return;
     this.#isCampaigning = true;
     try {
       if (leader === null) {
         await client.transact({
-          compare: [isAbsent(keys.leader), isThere(keys.member(memberId))],
+          compare: [isAbsent(keys.leader), isPresent(keys.member(memberId))],
           success: [put(keys.leader, memberId, lease)],
         });
       }
@@ -83,7 +83,7 @@ export class Election {
     this.listeners.announce(leadership);
   }
 
-  #termOf(leader: Leader | null): number {
+  #termOf(leader: LeaderKey | null): number {
     return (this.#options.record.identity?.termBase ?? 0) + Number(leader?.revision ?? 0n);
   }
 }

@@ -90,12 +90,12 @@ export function isEtcdError(thrown: unknown, ...kinds: readonly EtcdErrorKind[])
 }
 
 /** Whether the request certainly had no effect. */
-export function isRejected(thrown: unknown): boolean {
+export function hadNoEffect(thrown: unknown): boolean {
   return thrown instanceof EtcdError || isUnsent(thrown);
 }
 
-/** Whether etcd rejects all changes until an operator acts. */
-export function isRefusal(thrown: unknown): boolean {
+/** Whether etcd rejects all writes until an operator acts. */
+export function isWriteBlocked(thrown: unknown): boolean {
   return isEtcdError(thrown, "noUser", "wrongPassword", "permissionDenied", "noSpace", "corrupt");
 }
 
@@ -112,7 +112,7 @@ const TRANSPORT_HINTS: Partial<Record<TransportReason, string>> = {
 };
 
 /** Turns the failure of a gRPC call or of a watch into an error whose hint is about etcd. */
-export function classify(thrown: unknown, config: EtcdConfig): unknown {
+export function classifyEtcdError(thrown: unknown, config: EtcdConfig): unknown {
   if (thrown instanceof EtcdError) return thrown;
   if (thrown instanceof TransportError && !thrown.isSent) {
     // The gRPC client's explanations assume that the server is a coordinator.
@@ -128,7 +128,7 @@ export function classify(thrown: unknown, config: EtcdConfig): unknown {
 }
 
 /** The message continues a sentence whose subject is etcd. */
-export function describeFailure(thrown: unknown): MemberProblem {
+export function describeEtcdFailure(thrown: unknown): MemberProblem {
   const { code, hint } = thrown instanceof ClusterduckError ? thrown : {};
   const isLocal = code === "CONFIG_UNREADABLE" || code === "CONFIG_INVALID";
   const state =

@@ -1,4 +1,4 @@
-/** The port over a real etcd (Debian: etcd-server), of one member: faults are in test/long/etcd-store.test.ts. */
+/** Tests against a real single-member etcd (Debian: etcd-server). Faults are in test/long/etcd-store.test.ts. */
 import assert from "node:assert/strict";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -14,8 +14,8 @@ import { concatPieces } from "../../../test/support/snapshots.js";
 import { until } from "../../../test/support/until.js";
 import type { LogEntry, ReplicatedLog } from "../replicated-log.js";
 import { EtcdClient } from "./client.js";
-import { Keys } from "./keys.js";
-import { standIn } from "./known-entries.js";
+import { EtcdKeys } from "./keys.js";
+import { placeholderEntry } from "./known-entries.js";
 import { put, removeAll } from "./operations.js";
 import type { EtcdLogOptions } from "./open-etcd-log.js";
 import { restoreIntoEtcd } from "./restore-into-etcd.js";
@@ -28,11 +28,11 @@ after(() => etcd.close());
 
 let tiers = 0;
 
-/** Coordinators of a tier of their own. */
+/** Opens coordinators under a new key prefix. */
 function newTier(t: TestContext) {
   const config = { endpoints: etcd.endpoints, tls: null, user: null, prefix: `/test-${++tiers}` };
-  const open = (memberId: string, wish: Partial<EtcdLogOptions> = {}): Promise<ReplicatedLog> =>
-    openLog(t, config, memberId, wish);
+  const open = (memberId: string, overrides: Partial<EtcdLogOptions> = {}): Promise<ReplicatedLog> =>
+    openLog(t, config, memberId, overrides);
   return { config, open };
 }
 
@@ -40,7 +40,7 @@ function textsOf(entries: readonly LogEntry[]): readonly string[] {
   return entries.map(({ payload }) => Buffer.from(payload).toString());
 }
 
-test("what two coordinators propose at the same time has one order, and each sees all of it", async (t) => {
+test("concurrent proposals from two coordinators are totally ordered, and both read all of them", async (t) => {
   const { open } = newTier(t);
   const [first, second] = [await open("c1"), await open("c2")];
 
@@ -62,7 +62,7 @@ test("what two coordinators propose at the same time has one order, and each see
 });
 
 longTest(
-  "a snapshot takes the place of entries, large ones too, and a latecomer begins with it",
+  "a snapshot replaces entries, including large ones, and a new coordinator starts from it",
   async (t) => {
     const { config, open } = newTier(t);
     const log = await open("c1");
@@ -83,37 +83,40 @@ longTest(
     await assert.rejects(readEntries(late, 0), { code: "CONFLICT" });
     const client = new EtcdClient(config);
     atEnd(t, () => client.close());
-    const keys = new Keys(config.prefix);
+    const keys = new EtcdKeys(config.prefix);
     assert.equal((await client.range(keys.entriesFrom(0))).kvs.length, 2);
     assert.equal((await client.range(keys.partsBefore("entries", 100))).kvs.length, 0);
   },
 );
 
-longTest("leadership is handed over, and goes on when its holder leaves; terms only grow", async (t) => {
-  const { open } = newTier(t);
-  const [first, second] = [await open("c1"), await open("c2")];
-  const terms = [first.leadership().term];
+longTest(
+  "leadership moves on a transfer and when the leader closes, and the term increases each time",
+  async (t) => {
+    const { open } = newTier(t);
+    const [first, second] = [await open("c1"), await open("c2")];
+    const terms = [first.leadership().term];
 
-  await first.transferLeadership(null);
-  await until(() => second.leadership().isLeader, "the second leads");
-  terms.push(second.leadership().term);
-  assert.equal(first.leadership().isLeader, false);
-  await assert.rejects(first.transferLeadership(null), { code: "NOT_LEADER" });
-  const position = await first.propose(Buffer.from("under the second"));
-  assert.equal(position.term, second.leadership().term);
-  await second.close();
-  await until(() => first.leadership().isLeader, "the first leads again", 5_000);
-  terms.push(first.leadership().term);
+    await first.transferLeadership(null);
+    await until(() => second.leadership().isLeader, "the second leads");
+    terms.push(second.leadership().term);
+    assert.equal(first.leadership().isLeader, false);
+    await assert.rejects(first.transferLeadership(null), { code: "NOT_LEADER" });
+    const position = await first.propose(Buffer.from("under the second"));
+    assert.equal(position.term, second.leadership().term);
+    await second.close();
+    await until(() => first.leadership().isLeader, "the first leads again", 5_000);
+    terms.push(first.leadership().term);
 
-  assert.deepEqual(
-    terms,
-    [...terms].sort((left, right) => left - right),
-  );
-  assert.equal(new Set(terms).size, 3);
-  assert.deepEqual(first.members(), ["c1", "c2"], "one that is gone still counts");
-});
+    assert.deepEqual(
+      terms,
+      [...terms].sort((left, right) => left - right),
+    );
+    assert.equal(new Set(terms).size, 3);
+    assert.deepEqual(first.members(), ["c1", "c2"], "one that is gone still counts");
+  },
+);
 
-longTest("a coordinator that was removed changes nothing more, and does not come back", async (t) => {
+longTest("a removed coordinator can neither commit nor rejoin", async (t) => {
   const { open } = newTier(t);
   const [first, second] = [await open("c1"), await open("c2", { timeoutMs: 1_000 })];
 
@@ -126,7 +129,7 @@ longTest("a coordinator that was removed changes nothing more, and does not come
   assert.deepEqual(await readEntries(first, 0), []);
 });
 
-longTest("an etcd may want certificates, and a password", async (t) => {
+longTest("a coordinator connects to an etcd that requires a client certificate and a password", async (t) => {
   const authority = createAuthority();
   atEnd(t, () => authority.remove());
   const strict = await EtcdTier.start({ size: 1, heartbeatMs: 10, electionMs: 100, authority });
@@ -153,11 +156,11 @@ longTest("an etcd may want certificates, and a password", async (t) => {
   await assert.rejects(open("c2", { etcd: config("wrong") }), { code: "UNAUTHENTICATED" });
 });
 
-longTest("of two that call themselves alike, the second does not start", async (t) => {
+longTest("a second coordinator with the same ID does not start", async (t) => {
   const { open } = newTier(t);
   await open("c1");
 
-  const other = open("c1", { diskId: "another", lifeMs: 300 });
+  const other = open("c1", { diskId: "another", leaseTtlMs: 300 });
 
   await assert.rejects(other, {
     code: "CONFLICT",
@@ -165,24 +168,21 @@ longTest("of two that call themselves alike, the second does not start", async (
   });
 });
 
-longTest(
-  "a coordinator whose tier is taken out of etcd ends, and does not go on with what it knew",
-  async (t) => {
-    const { config, open } = newTier(t);
-    const log = await open("c1");
-    const reading = log.entries(0, new AbortController().signal)[Symbol.asyncIterator]().next();
-    // It may end before the change is answered.
-    const hasEnded = assert.rejects(reading, { code: "LOG_CORRUPT", message: /was replaced or deleted/ });
-    const client = new EtcdClient(config);
-    atEnd(t, () => client.close());
+longTest("a coordinator stops when its tier's keys are deleted from etcd", async (t) => {
+  const { config, open } = newTier(t);
+  const log = await open("c1");
+  const reading = log.entries(0, new AbortController().signal)[Symbol.asyncIterator]().next();
+  // The reader may fail before the transaction returns.
+  const hasEnded = assert.rejects(reading, { code: "LOG_CORRUPT", message: /was replaced or deleted/ });
+  const client = new EtcdClient(config);
+  atEnd(t, () => client.close());
 
-    await client.transact({ success: [removeAll(new Keys(config.prefix).tier)] });
+  await client.transact({ success: [removeAll(new EtcdKeys(config.prefix).tier)] });
 
-    await hasEnded;
-  },
-);
+  await hasEnded;
+});
 
-test("a coordinator whose etcd has gone back in time ends, and does not go on with what it knew", async (t) => {
+test("a coordinator stops when etcd has lost its latest entries", async (t) => {
   const { config, open } = newTier(t);
   const log = await open("c1", { timeoutMs: 300 });
   const writer = await open("c2");
@@ -191,7 +191,7 @@ test("a coordinator whose etcd has gone back in time ends, and does not go on wi
   const client = new EtcdClient(config);
   atEnd(t, () => client.close());
 
-  await client.transact({ success: [removeAll(new Keys(config.prefix).entriesFrom(index))] });
+  await client.transact({ success: [removeAll(new EtcdKeys(config.prefix).entriesFrom(index))] });
 
   await assert.rejects(log.readBarrier(), /etcd has lost log entry 1/);
   const entries = log.entries(index, new AbortController().signal)[Symbol.asyncIterator]();
@@ -204,60 +204,66 @@ test("a coordinator stops when its last entry is replaced by another one", async
   const { index, term } = await log.propose(Buffer.from("after the backup"));
 
   await openClient(t, config).transact({
-    success: [put(new Keys(config.prefix).entry(index), standIn(term))],
+    success: [put(new EtcdKeys(config.prefix).entry(index), placeholderEntry(term))],
   });
 
   await assert.rejects(log.readBarrier(), /etcd has lost log entry 1/);
 });
 
-longTest("while etcd is full nobody leads and all say why; with room they go on", async (t) => {
-  const { open } = newTier(t);
-  const logs = [await open("c1", { timeoutMs: 60_000 }), await open("c2")] as const;
-  const { term } = logs[0].leadership();
-  await etcd.setFull(true);
-  atEnd(t, () => etcd.setFull(false));
+longTest(
+  "while etcd is full, there is no leader and all coordinators report why; they recover once there is space",
+  async (t) => {
+    const { open } = newTier(t);
+    const logs = [await open("c1", { timeoutMs: 60_000 }), await open("c2")] as const;
+    const { term } = logs[0].leadership();
+    await etcd.setFull(true);
+    atEnd(t, () => etcd.setFull(false));
 
-  const waiting = logs[0].propose(Buffer.from("waits for room"));
+    const waiting = logs[0].propose(Buffer.from("waits for room"));
 
-  for (const log of logs) {
-    const { message, hint } = await until(() => log.status().trouble ?? null, "it is told");
-    assert.match(`${message}; ${hint}`, /rejects changes: etcdserver: .*space exceeded.*alarm disarm/);
-    assert.equal(log.leadership().leaderId, null);
-    assert.ok(log.leadership().term >= term);
-  }
-  await etcd.setFull(false);
-  assert.equal((await waiting).index, 1);
-  assert.equal(logs[0].status().trouble, undefined);
-});
+    for (const log of logs) {
+      const { message, hint } = await until(() => log.status().trouble ?? null, "it is told");
+      assert.match(`${message}; ${hint}`, /rejects changes: etcdserver: .*space exceeded.*alarm disarm/);
+      assert.equal(log.leadership().leaderId, null);
+      assert.ok(log.leadership().term >= term);
+    }
+    await etcd.setFull(false);
+    assert.equal((await waiting).index, 1);
+    assert.equal(logs[0].status().trouble, undefined);
+  },
+);
 
-longTest("a tier begins with a snapshot once nobody runs, in a later term", async (t) => {
-  const { config, open } = newTier(t);
-  const before = await open("c1");
-  await before.propose(Buffer.from("forgotten"));
-  const snapshot = { last: { index: 70, term: 3_000_000 }, data: [Buffer.from("state")] };
-  const restore = () =>
-    restoreIntoEtcd({
-      etcd: config,
-      snapshot,
-      clusterId: "tier",
-      removed: ["c9"],
-      members: new Map([["c2", { address: "c2:9910", diskId: "disk-c2" }]]),
-      confirm: async () => undefined,
-    });
-  await assert.rejects(restore(), { code: "CONFLICT", message: /in use by c1/ });
-  await before.close();
+longTest(
+  "a snapshot can be restored only when no coordinator is running, and the log continues in a later term",
+  async (t) => {
+    const { config, open } = newTier(t);
+    const before = await open("c1");
+    await before.propose(Buffer.from("forgotten"));
+    const snapshot = { last: { index: 70, term: 3_000_000 }, data: [Buffer.from("state")] };
+    const restore = () =>
+      restoreIntoEtcd({
+        etcd: config,
+        snapshot,
+        clusterId: "tier",
+        removed: ["c9"],
+        members: new Map([["c2", { address: "c2:9910", diskId: "disk-c2" }]]),
+        confirm: async () => undefined,
+      });
+    await assert.rejects(restore(), { code: "CONFLICT", message: /in use by c1/ });
+    await before.close();
 
-  await restore();
+    await restore();
 
-  const log = await open("c1");
-  const loaded = await log.loadSnapshot();
-  assert.deepEqual(
-    [loaded?.last, await concatPieces(loaded?.data)],
-    [snapshot.last, await concatPieces(snapshot.data)],
-  );
-  assert.deepEqual(log.members(), ["c1", "c2"]);
-  const { index, term } = await log.propose(Buffer.from("next"));
-  assert.equal(index, 71);
-  assert.ok(term > snapshot.last.term);
-  await assert.rejects(open("c9"), { code: "CONFLICT" });
-});
+    const log = await open("c1");
+    const loaded = await log.loadSnapshot();
+    assert.deepEqual(
+      [loaded?.last, await concatPieces(loaded?.data)],
+      [snapshot.last, await concatPieces(snapshot.data)],
+    );
+    assert.deepEqual(log.members(), ["c1", "c2"]);
+    const { index, term } = await log.propose(Buffer.from("next"));
+    assert.equal(index, 71);
+    assert.ok(term > snapshot.last.term);
+    await assert.rejects(open("c9"), { code: "CONFLICT" });
+  },
+);

@@ -15,61 +15,61 @@ import type {
 import type { MembershipChange } from "../raft/membership.js";
 import { Appender } from "./appender.js";
 import type { EtcdContext } from "./context.js";
-import { Election } from "./election.js";
-import { describeFailure, isRefusal } from "./errors.js";
-import { Maintenance } from "./maintenance.js";
+import { EtcdElection } from "./election.js";
+import { describeEtcdFailure, isWriteBlocked } from "./errors.js";
+import { EtcdMaintenance } from "./maintenance.js";
 import { changeMembership, transferLeadership } from "./members.js";
-import { Mirror } from "./mirror.js";
+import { EtcdMirror } from "./mirror.js";
 import { isUnchanged, remove } from "./operations.js";
-import { Session } from "./session.js";
+import { EtcdSession } from "./session.js";
 import { loadSnapshot, saveSnapshot } from "./snapshots.js";
 import { WriteCheck } from "./write-check.js";
 
-type EtcdLogParts = Omit<EtcdContext, "signal"> & {
-  /** The revision at which this start registered the coordinator. Null: it was already a member. */
-  readonly addedAt: bigint | null;
+type EtcdLogDependencies = Omit<EtcdContext, "signal"> & {
+  /** The revision at which this start registered the coordinator, or null if it was already a member. */
+  readonly registeredRevision: bigint | null;
   readonly presence: string;
   /** Whether the leader compacts etcd's history. */
   readonly compacts: boolean;
   readonly onClosed: () => Promise<void>;
 };
 
-/** How long `close` waits for proposals in flight. Milliseconds. */
+/** How long `close` waits for proposals in flight. */
 const CLOSE_GRACE_MS = 500;
 
-/** The `ReplicatedLog` in an etcd that all coordinators share. It connects the components; `openEtcdLog` creates it. */
-export class LogInEtcd implements ReplicatedLog {
-  readonly #context: EtcdLogParts & EtcdContext;
-  readonly #mirror: Mirror;
-  readonly #session: Session;
-  readonly #election: Election;
+/** Implements `ReplicatedLog` on an etcd that all coordinators share. Create it with `openEtcdLog`. */
+export class EtcdLog implements ReplicatedLog {
+  readonly #context: EtcdLogDependencies & EtcdContext;
+  readonly #mirror: EtcdMirror;
+  readonly #session: EtcdSession;
+  readonly #election: EtcdElection;
   readonly #appender: Appender;
-  readonly #maintenance: Maintenance;
+  readonly #maintenance: EtcdMaintenance;
   readonly #writeCheck: WriteCheck;
   readonly #changed: ConditionVariable;
   readonly #stopping = new AbortController();
   readonly #openedAtMs: number;
-  /** By coordinator, since when its presence key is missing. Monotonic milliseconds. */
-  readonly #goneAtMs = new Map<string, number>();
+  /** When each coordinator's presence key was first seen to be missing, by the monotonic clock. */
+  readonly #absentSinceMs = new Map<string, number>();
   #running: readonly Promise<void>[] = [];
   #isClosing = false;
 
-  constructor(parts: EtcdLogParts) {
-    const { client, keys, memberId, clock } = parts;
-    const context = { ...parts, signal: this.#stopping.signal };
+  constructor(dependencies: EtcdLogDependencies) {
+    const { client, keys, memberId, clock } = dependencies;
+    const context = { ...dependencies, signal: this.#stopping.signal };
     const catchUp = (): Promise<void> => this.#mirror.catchUp();
     const onFailed = (thrown: unknown): Promise<void> => this.#releaseLeaseIfRefused(thrown);
     this.#context = context;
     this.#openedAtMs = clock.monotonicMs();
     this.#changed = new ConditionVariable(clock);
-    this.#mirror = new Mirror({
+    this.#mirror = new EtcdMirror({
       ...context,
-      onEntry: (position, entry) => this.#appender.onTaken(position, entry),
+      onEntry: (position, entry) => this.#appender.onEntry(position, entry),
       onSkipped: () => this.#appender.onSkipped(),
       onChange: () => this.#onChange(),
     });
-    this.#session = new Session({ ...context, onBeat: () => this.#onBeat() });
-    this.#election = new Election({
+    this.#session = new EtcdSession({ ...context, onRenewalAttempt: () => this.#onRenewalAttempt() });
+    this.#election = new EtcdElection({
       ...context,
       lease: () => this.#session.lease,
       catchUp,
@@ -80,17 +80,17 @@ export class LogInEtcd implements ReplicatedLog {
       ...context,
       entries: this.#mirror.entries,
       leader: () => this.#election.leader(),
-      look: catchUp,
+      catchUp,
       onFailed,
       sessionFailure: () => this.#session.failure,
     });
-    this.#maintenance = new Maintenance({ ...context, isLeader: () => this.leadership().isLeader });
+    this.#maintenance = new EtcdMaintenance({ ...context, isLeader: () => this.leadership().isLeader });
     this.#writeCheck = new WriteCheck({ client, key: keys.presence(memberId), clock, onRefused: onFailed });
   }
 
   /** Resolves when all committed entries are read, and a leader is known or one lease TTL has passed. */
-  async begin(): Promise<void> {
-    const { signal, lifeMs } = this.#context;
+  async start(): Promise<void> {
+    const { signal, leaseTtlMs } = this.#context;
     await this.#mirror.catchUp();
     this.#running = [
       this.#session.run(signal),
@@ -99,11 +99,11 @@ export class LogInEtcd implements ReplicatedLog {
       this.#writeCheck.run(signal),
       this.#maintenance.run(signal),
     ];
-    await this.#changed.until(() => this.leadership().leaderId !== null, lifeMs);
+    await this.#changed.until(() => this.leadership().leaderId !== null, leaseTtlMs);
   }
 
   propose(payload: Uint8Array): Promise<LogPosition> {
-    this.#refuseWhenStopped("Cannot commit the change");
+    this.#throwIfStopped("Cannot commit the change");
     if (payload.length > MAX_ENTRY_BYTES) {
       throw new ClusterduckError(
         "INVALID_ARGUMENT",
@@ -118,13 +118,13 @@ export class LogInEtcd implements ReplicatedLog {
   }
 
   async readBarrier(): Promise<number> {
-    this.#refuseWhenStopped("Cannot read the latest state");
+    this.#throwIfStopped("Cannot read the latest state");
     try {
       await this.#mirror.catchUp();
     } catch (cause) {
       throw new ClusterduckError("UNREACHABLE", `Cannot read the latest state: ${messageOf(cause)}`, {
         cause,
-        hint: describeFailure(cause).hint,
+        hint: describeEtcdFailure(cause).hint,
       });
     }
     return this.#mirror.entries.last.index;
@@ -152,7 +152,7 @@ export class LogInEtcd implements ReplicatedLog {
 
   status(): LogStatus {
     const { record } = this.#context;
-    const trouble = this.#troubleNow();
+    const trouble = this.#currentTrouble();
     return {
       commitIndex: this.#mirror.entries.last.index,
       firstIndex: (record.snapshot?.index ?? 0) + 1,
@@ -165,25 +165,25 @@ export class LogInEtcd implements ReplicatedLog {
   }
 
   async changeMembership(change: MembershipChange): Promise<void> {
-    this.#refuseWhenStopped(`Cannot ${change.kind} coordinator "${change.id}"`);
+    this.#throwIfStopped(`Cannot ${change.kind} coordinator "${change.id}"`);
     await this.#mirror.catchUp();
     await changeMembership({ ...this.#context, leader: this.#election.leader() }, change);
     await this.#mirror.catchUp();
   }
 
   async transferLeadership(to: string | null): Promise<void> {
-    this.#refuseWhenStopped("Cannot transfer leadership");
+    this.#throwIfStopped("Cannot transfer leadership");
     await this.#mirror.catchUp();
     await transferLeadership({ ...this.#context, leader: this.#election.leader() }, to);
     await this.#mirror.catchUp();
   }
 
   async withdraw(): Promise<void> {
-    const { client, keys, memberId, addedAt, logger } = this.#context;
-    if (addedAt === null) return;
+    const { client, keys, memberId, registeredRevision, logger } = this.#context;
+    if (registeredRevision === null) return;
     const key = keys.member(memberId);
     await client
-      .transact({ compare: [isUnchanged(key, addedAt)], success: [remove(key)] })
+      .transact({ compare: [isUnchanged(key, registeredRevision)], success: [remove(key)] })
       .catch((thrown: unknown) => {
         const hint = `This coordinator stays registered as a voter. Start it again, or remove it: duckctl coordinators remove ${memberId}`;
         logger.warn("etcd.not_withdrawn", { message: messageOf(thrown), hint });
@@ -209,18 +209,18 @@ export class LogInEtcd implements ReplicatedLog {
   }
 
   /**
-   * An etcd that is full, or has revoked the write permission, still renews leases: the status would look healthy while
-   * nothing can be committed. A new lease needs a write, so the session then reports the failure and notices its end.
+   * An etcd that is full, or has revoked the write permission, still renews leases, so the status would look healthy
+   * while nothing can commit. A new lease needs a write, so the session then reports the failure and the recovery.
    */
   async #releaseLeaseIfRefused(thrown: unknown): Promise<void> {
-    if (!isRefusal(thrown)) return;
+    if (!isWriteBlocked(thrown)) return;
     // A lease that cannot be revoked expires.
     await this.#session.end().catch(() => undefined);
     this.#election.announce();
   }
 
-  #onBeat(): void {
-    // The session reports this outage, and its end.
+  #onRenewalAttempt(): void {
+    // The session reports this outage and the recovery.
     if (this.#session.failure !== null) this.#writeCheck.reset();
     this.#onChange();
   }
@@ -228,7 +228,7 @@ export class LogInEtcd implements ReplicatedLog {
   /** The entries, the tier record or the lease may have changed. */
   #onChange(): void {
     this.#mirror.checkIdentity();
-    this.#noteGone();
+    this.#trackAbsentMembers();
     void this.#election.campaign();
     this.#notify();
   }
@@ -239,33 +239,33 @@ export class LogInEtcd implements ReplicatedLog {
     this.#changed.check();
   }
 
-  #noteGone(): void {
+  #trackAbsentMembers(): void {
     const { record, clock } = this.#context;
     for (const { id } of record.members()) {
-      if (record.presence(id) !== null) this.#goneAtMs.delete(id);
-      else if (!this.#goneAtMs.has(id)) this.#goneAtMs.set(id, clock.monotonicMs());
+      if (record.presence(id) !== null) this.#absentSinceMs.delete(id);
+      else if (!this.#absentSinceMs.has(id)) this.#absentSinceMs.set(id, clock.monotonicMs());
     }
   }
 
   #memberStatus(id: string, address: string): MemberStatus {
     const { memberId, clock } = this.#context;
     const isSelf = id === memberId;
-    const goneAtMs = this.#goneAtMs.get(id);
+    const absentSinceMs = this.#absentSinceMs.get(id);
     const member = { id, address, role: "voter" } as const;
-    if (isSelf || goneAtMs === undefined) {
+    if (isSelf || absentSinceMs === undefined) {
       const silentMs = isSelf ? 0 : this.#session.silentMs;
       return { ...member, silentMs, matchIndex: isSelf ? this.#mirror.entries.last.index : null };
     }
-    const awayMs = clock.monotonicMs() - goneAtMs;
-    const wasThere = goneAtMs > this.#openedAtMs;
-    return { ...member, silentMs: wasThere ? awayMs : null, awayMs, matchIndex: null };
+    const awayMs = clock.monotonicMs() - absentSinceMs;
+    const wasPresent = absentSinceMs > this.#openedAtMs;
+    return { ...member, silentMs: wasPresent ? awayMs : null, awayMs, matchIndex: null };
   }
 
-  #troubleNow(): MemberTrouble | null {
+  #currentTrouble(): MemberTrouble | null {
     const failure = this.#session.outage ?? this.#writeCheck.failure;
     if (failure === null) return null;
     const { error, sinceMs } = failure;
-    const { message, hint } = describeFailure(error);
+    const { message, hint } = describeEtcdFailure(error);
     return {
       kind: "etcd-away",
       message: `etcd, which stores the coordinators' state, ${message}`,
@@ -274,7 +274,7 @@ export class LogInEtcd implements ReplicatedLog {
     };
   }
 
-  #refuseWhenStopped(action: string): void {
+  #throwIfStopped(action: string): void {
     if (this.#isClosing) throw stoppingError(action);
   }
 }

@@ -1,15 +1,15 @@
-/** Where a tier's keys lie in etcd. Pure. */
-
-/** From the first key to the first one beyond. */
+/** `from` is inclusive, `to` is exclusive. */
 export type KeyRange = { readonly from: Buffer; readonly to: Buffer };
 
 const INDEX_DIGITS = 16;
 
 /**
- * `PREFIX/log/INDEX`: entries. `PREFIX/tier/…`: who is there, who leads, which snapshot counts: all that is small and
- * watched. `PREFIX/data/…`: what is too large for one value, in parts.
+ * The layout of a tier's keys in etcd:
+ * - `PREFIX/log/INDEX`: log entries.
+ * - `PREFIX/tier/…`: small, watched values: identity, members, presence, leader and current snapshot.
+ * - `PREFIX/data/…`: values that are too large for one key, split into parts.
  */
-export class Keys {
+export class EtcdKeys {
   readonly #prefix: string;
   readonly tier: KeyRange;
   readonly identity: Buffer;
@@ -22,11 +22,11 @@ export class Keys {
 
   constructor(prefix: string) {
     this.#prefix = prefix;
-    this.tier = this.#under("tier/");
+    this.tier = this.#prefixRange("tier/");
     this.identity = this.#key("tier/identity");
     this.leader = this.#key("tier/leader");
     this.snapshot = this.#key("tier/snapshot");
-    this.presences = this.#under("tier/present/");
+    this.presences = this.#prefixRange("tier/present/");
     this.membership = { from: this.leader, to: this.snapshot };
   }
 
@@ -34,7 +34,7 @@ export class Keys {
     return this.#key(`tier/members/${id}`);
   }
 
-  /** There as long as the coordinator lives. */
+  /** Attached to the coordinator's lease, so it exists only while the coordinator runs. */
   presence(id: string): Buffer {
     return this.#key(`tier/present/${id}`);
   }
@@ -44,36 +44,36 @@ export class Keys {
   }
 
   entry(index: number): Buffer {
-    return this.#key(`log/${digits(index)}`);
+    return this.#key(`log/${padIndex(index)}`);
   }
 
   entriesFrom(index: number): KeyRange {
-    return { from: this.entry(index), to: this.#under("log/").to };
+    return { from: this.entry(index), to: this.#prefixRange("log/").to };
   }
 
   entriesBefore(index: number): KeyRange {
-    return { from: this.#under("log/").from, to: this.entry(index) };
+    return { from: this.#prefixRange("log/").from, to: this.entry(index) };
   }
 
   indexOf(entry: Uint8Array): number {
     return Number(Buffer.from(entry).subarray(-INDEX_DIGITS).toString());
   }
 
-  /** Parts of what belongs to an index; `name` tells those apart that several write at the same time. */
+  /** The parts of one value. `name` separates values that are written concurrently for the same index. */
   parts(kind: DataKind, index: number, name: string): KeyRange {
-    return this.#under(`data/${kind}/${digits(index)}/${name}/`);
+    return this.#prefixRange(`data/${kind}/${padIndex(index)}/${name}/`);
   }
 
   part(kind: DataKind, index: number, name: string, number: number): Buffer {
-    return this.#key(`data/${kind}/${digits(index)}/${name}/${String(number).padStart(6, "0")}`);
+    return this.#key(`data/${kind}/${padIndex(index)}/${name}/${String(number).padStart(6, "0")}`);
   }
 
   allParts(kind: DataKind): KeyRange {
-    return this.#under(`data/${kind}/`);
+    return this.#prefixRange(`data/${kind}/`);
   }
 
-  /** All parts of that kind but those of one value. */
-  partsBeside(kind: DataKind, index: number, name: string): readonly KeyRange[] {
+  /** All parts of that kind, except those of one value. */
+  partsExcept(kind: DataKind, index: number, name: string): readonly KeyRange[] {
     const [all, own] = [this.allParts(kind), this.parts(kind, index, name)];
     return [
       { from: all.from, to: own.from },
@@ -82,10 +82,10 @@ export class Keys {
   }
 
   partsBefore(kind: DataKind, index: number): KeyRange {
-    return { from: this.allParts(kind).from, to: this.#key(`data/${kind}/${digits(index)}`) };
+    return { from: this.allParts(kind).from, to: this.#key(`data/${kind}/${padIndex(index)}`) };
   }
 
-  /** What stands behind the last slash. */
+  /** The text after the last slash. */
   nameOf(key: Uint8Array): string {
     const text = Buffer.from(key).toString();
     return text.slice(text.lastIndexOf("/") + 1);
@@ -95,10 +95,10 @@ export class Keys {
     return Buffer.from(`${this.#prefix}/${rest}`);
   }
 
-  #under(rest: string): KeyRange {
+  #prefixRange(rest: string): KeyRange {
     const from = this.#key(rest);
     const to = Buffer.from(from);
-    // All of them end with a slash, and nothing between a slash and the next character begins otherwise.
+    // The end of a prefix range is the prefix with its last byte (always a slash here) incremented.
     to.writeUInt8(to.readUInt8(to.length - 1) + 1, to.length - 1);
     return { from, to };
   }
@@ -106,6 +106,6 @@ export class Keys {
 
 type DataKind = "entries" | "snapshots";
 
-function digits(index: number): string {
+function padIndex(index: number): string {
   return String(index).padStart(INDEX_DIGITS, "0");
 }

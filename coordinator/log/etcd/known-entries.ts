@@ -3,10 +3,10 @@ import { StoredEntrySchema } from "../../../proto/gen/clusterduck/v1/store_pb.js
 import type { StoredEntry } from "../../../proto/gen/clusterduck/v1/store_pb.js";
 import type { KeyValue } from "../../../proto/gen/etcd/etcd_pb.js";
 import type { LogEntry, LogPosition } from "../replicated-log.js";
-import type { Keys } from "./keys.js";
+import type { EtcdKeys } from "./keys.js";
 
-/** Kept in memory from before a snapshot, so that a reader that lags a little does not need all of that. */
-const KEPT_ENTRIES = 10_000;
+/** Entries kept in memory behind a snapshot, so that a slightly lagging reader does not need the whole snapshot. */
+const TRAILING_ENTRIES = 10_000;
 
 export type StoredPayload = Pick<StoredEntry, "term" | "writer" | "sequence" | "payload" | "parts">;
 
@@ -14,33 +14,37 @@ export function encodeEntry(entry: StoredPayload): Uint8Array {
   return toBinary(StoredEntrySchema, create(StoredEntrySchema, entry));
 }
 
-/** In the place of the last entry that a snapshot covers: the next one is appended to it. */
-export function standIn(term: number): Uint8Array {
-  const nothing = new Uint8Array();
-  return encodeEntry({ term: BigInt(term), writer: nothing, sequence: 0n, payload: nothing, parts: 0 });
+/** An empty entry for index 0 or a restored snapshot's last index, because an append compares the previous entry. */
+export function placeholderEntry(term: number): Uint8Array {
+  const empty = new Uint8Array();
+  return encodeEntry({ term: BigInt(term), writer: empty, sequence: 0n, payload: empty, parts: 0 });
 }
 
-/** The newest entries, without a hole, from whichever source they come: each may tell them again. */
-export class KnownEntries {
-  readonly #keys: Keys;
-  readonly #onTaken: (position: LogPosition, entry: StoredEntry) => void;
+/** The latest entries in memory, without gaps. Watches, reads and appends may each deliver the same entry. */
+export class EntryCache {
+  readonly #keys: EtcdKeys;
+  readonly #onEntry: (position: LogPosition, entry: StoredEntry) => void;
   readonly #entries = new Map<number, LogEntry>();
-  /** Those whose payload is elsewhere, by index. */
+  /** Entries whose payload is stored in parts, by index. */
   readonly #large = new Map<number, StoredEntry>();
   #base: number;
   #last: LogPosition;
   #revision = 0n;
   #bytes = 0;
 
-  /** @param last the newest snapshot's. */
-  constructor(keys: Keys, last: LogPosition, onTaken: (position: LogPosition, entry: StoredEntry) => void) {
+  /** @param last The position of the latest snapshot. */
+  constructor(
+    keys: EtcdKeys,
+    last: LogPosition,
+    onEntry: (position: LogPosition, entry: StoredEntry) => void,
+  ) {
     this.#keys = keys;
-    this.#onTaken = onTaken;
+    this.#onEntry = onEntry;
     this.#last = last;
     this.#base = last.index;
   }
 
-  /** Index that the first entry in memory follows. */
+  /** The index just before the first entry in memory. */
   get base(): number {
     return this.#base;
   }
@@ -49,7 +53,7 @@ export class KnownEntries {
     return this.#last;
   }
 
-  /** Of the last entry; 0: not known yet. */
+  /** The etcd revision of the last entry, or 0 if it is not known yet. */
   get revision(): bigint {
     return this.#revision;
   }
@@ -62,14 +66,14 @@ export class KnownEntries {
     return this.#entries.get(index);
   }
 
-  /** Null: its payload is with it. */
+  /** Null if the entry's payload is inline. */
   largeAt(index: number): StoredEntry | null {
     return this.#large.get(index) ?? null;
   }
 
-  /** @returns False: entries before these are missing. */
-  take(found: readonly Pick<KeyValue, "key" | "value" | "modRevision">[]): boolean {
-    for (const { key, value, modRevision } of found) {
+  /** Adds the entries that are new. Returns false if there is a gap before them. */
+  add(kvs: readonly Pick<KeyValue, "key" | "value" | "modRevision">[]): boolean {
+    for (const { key, value, modRevision } of kvs) {
       const index = this.#keys.indexOf(key);
       if (index > this.#last.index + 1) return false;
       if (index === this.#last.index && this.#revision === 0n) this.#revision = modRevision;
@@ -81,25 +85,25 @@ export class KnownEntries {
       this.#bytes += stored.payload.length;
       this.#last = { index, term: entry.term };
       this.#revision = modRevision;
-      this.#onTaken(this.#last, stored);
+      this.#onEntry(this.#last, stored);
     }
     return true;
   }
 
-  /** What came before a snapshot is no longer needed by anybody who keeps up. */
+  /** Discards the entries that the snapshot covers, except the last `TRAILING_ENTRIES`. */
   onSnapshot({ index }: LogPosition): void {
-    this.#forget(Math.min(index, this.#last.index) - KEPT_ENTRIES);
+    this.#discard(Math.min(index, this.#last.index) - TRAILING_ENTRIES);
   }
 
-  /** The entries after the last one are gone: it goes on after a snapshot. */
-  beginAfter(last: LogPosition): void {
-    this.#forget(this.#last.index);
+  /** Discards all entries and continues after a snapshot, because etcd has deleted the next entries. */
+  resetTo(last: LogPosition): void {
+    this.#discard(this.#last.index);
     this.#base = last.index;
     this.#last = last;
     this.#revision = 0n;
   }
 
-  #forget(upTo: number): void {
+  #discard(upTo: number): void {
     for (; this.#base < upTo; this.#base++) {
       const index = this.#base + 1;
       this.#bytes -= this.#entries.get(index)?.payload.length ?? 0;

@@ -9,17 +9,17 @@ import { atEnd } from "../../../test/support/at-end.js";
 import { openClient, openLog, startEtcd } from "../../../test/support/etcd-fixture.js";
 import { until } from "../../../test/support/until.js";
 import type { EtcdClient } from "./client.js";
-import { classify } from "./errors.js";
-import { Keys } from "./keys.js";
-import { Maintenance } from "./maintenance.js";
+import { classifyEtcdError } from "./errors.js";
+import { EtcdKeys } from "./keys.js";
+import { EtcdMaintenance } from "./maintenance.js";
 import { put } from "./operations.js";
 
-const keys = new Keys("/clusterduck");
+const keys = new EtcdKeys("/clusterduck");
 
 /** Runs the tasks every 30 ms. @returns A function that returns the warnings as text. */
 function maintain(t: TestContext, client: EtcdClient, compacts = true): () => string {
   const clock = { ...systemClock, sleep: (_: number, signal?: AbortSignal) => systemClock.sleep(30, signal) };
-  const maintenance = new Maintenance({
+  const maintenance = new EtcdMaintenance({
     client,
     keys,
     compacts,
@@ -65,7 +65,7 @@ test("a denied compaction is a warning until etcd is compacted by other means", 
   );
   if (isAllowed)
     t.mock.method(client, "compact", async () => {
-      throw classify(new Error("etcdserver: permission denied"), config);
+      throw classifyEtcdError(new Error("etcdserver: permission denied"), config);
     });
 
   const warnings = maintain(t, client);

@@ -6,11 +6,11 @@ import { formatBytes } from "../../../common/text/format-bytes.js";
 import type { MemberProblem } from "../replicated-log.js";
 import type { EtcdClient } from "./client.js";
 import { FREE_SPACE_HINT, isEtcdError } from "./errors.js";
-import type { Keys } from "./keys.js";
+import type { EtcdKeys } from "./keys.js";
 
 type MaintenanceOptions = {
   readonly client: EtcdClient;
-  readonly keys: Keys;
+  readonly keys: EtcdKeys;
   /** Whether the leader compacts etcd's history. */
   readonly compacts: boolean;
   readonly isLeader: () => boolean;
@@ -18,7 +18,7 @@ type MaintenanceOptions = {
   readonly logger: Logger;
 };
 
-/** The history that a compaction keeps, as in Kubernetes. Milliseconds. */
+/** How much history a compaction keeps, as in Kubernetes. */
 const HISTORY_MS = 5 * 60_000;
 const SPACE_CHECK_MS = 30_000;
 const QUOTA_WARNING_SHARE = 0.8;
@@ -33,7 +33,7 @@ const COMPACTION_DENIED: MemberProblem = {
 
 type Task = "compaction" | "space";
 
-export class Maintenance {
+export class EtcdMaintenance {
   readonly #options: MaintenanceOptions;
   readonly #warnings = new Map<Task, MemberProblem>();
   /** etcd's revision at the last compaction that succeeded. */

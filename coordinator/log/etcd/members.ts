@@ -1,48 +1,48 @@
+/** Membership changes and leadership transfer for the etcd log. */
 import { ClusterduckError } from "../../../common/errors.js";
 import type { MembershipChange } from "../raft/membership.js";
 import type { EtcdContext } from "./context.js";
-import { isThere, isUnchanged, put, remove } from "./operations.js";
-import type { Leader, Registration } from "./tier-record.js";
+import { isPresent, isUnchanged, put, remove } from "./operations.js";
+import type { LeaderKey, MemberRegistration } from "./tier-record.js";
 
-type TierParts = EtcdContext & {
-  /** Null: no leader is known. */
-  readonly leader: Leader | null;
+type LeaderContext = EtcdContext & {
+  readonly leader: LeaderKey | null;
 };
 
-/** As `ReplicatedLog.changeMembership`. Coordinators add themselves: whoever may write into etcd is one. */
-export async function changeMembership(tier: TierParts, change: MembershipChange): Promise<void> {
-  const { client, keys, record } = tier;
+/** Coordinators register themselves, so adding one is rejected. Write access to the prefix is all they need. */
+export async function changeMembership(context: LeaderContext, change: MembershipChange): Promise<void> {
+  const { client, keys, record } = context;
   const { kind, id } = change;
   const action = `Cannot ${kind} coordinator "${id}"`;
-  const leader = leading(tier, action);
-  if (kind === "add") throw addsItself(id);
+  const leader = requireLeadership(context, action);
+  if (kind === "add") throw selfRegistrationError(id);
   if (kind === "promote" || kind === "demote")
     throw new ClusterduckError(
       "CONFLICT",
       `${action}: when the state is in etcd, every coordinator is a voter`,
     );
-  const known = record.member(id);
-  if (known === null) throw new ClusterduckError("CONFLICT", `${action}: it is not a member`);
+  const registration = record.member(id);
+  if (registration === null) throw new ClusterduckError("CONFLICT", `${action}: it is not a member`);
   if (kind === "remove" && record.members().length === 1)
     throw new ClusterduckError("CONFLICT", `${action}: it is the only coordinator`, {
       hint: "Add another coordinator first",
     });
-  const moved = (address: string): Registration => ({ ...known, address });
+  const withAddress = (address: string): MemberRegistration => ({ ...registration, address });
   const { succeeded } = await client.transact({
-    compare: [isUnchanged(keys.leader, leader.revision), isThere(keys.member(id))],
+    compare: [isUnchanged(keys.leader, leader.revision), isPresent(keys.member(id))],
     success:
       kind === "remove"
         ? [remove(keys.member(id)), remove(keys.presence(id)), put(keys.removed(id), "")]
-        : [put(keys.member(id), JSON.stringify(moved(change.address)))],
+        : [put(keys.member(id), JSON.stringify(withAddress(change.address)))],
   });
-  if (!succeeded) throw notLeader(action);
+  if (!succeeded) throw notLeaderError(action);
 }
 
-/** As `ReplicatedLog.transferLeadership`: it hangs on the other one's life from then on. */
-export async function transferLeadership(tier: TierParts, to: string | null): Promise<void> {
-  const { client, keys, record, memberId } = tier;
+/** Rewrites the leader key with the target's ID, and attaches it to the target's lease. */
+export async function transferLeadership(context: LeaderContext, to: string | null): Promise<void> {
+  const { client, keys, record, memberId } = context;
   const action = "Cannot transfer leadership";
-  const leader = leading(tier, action);
+  const leader = requireLeadership(context, action);
   if (to === memberId)
     throw new ClusterduckError("CONFLICT", `${action} to "${to}": it is already the leader`);
   const others = record.members().filter(({ id }) => id !== memberId && record.presence(id) !== null);
@@ -65,11 +65,10 @@ export async function transferLeadership(tier: TierParts, to: string | null): Pr
     ],
     success: [put(keys.leader, next.id, presence?.lease)],
   });
-  if (!succeeded) throw notLeader(action);
+  if (!succeeded) throw notLeaderError(action);
 }
 
-/** Nobody lets it in. */
-export function addsItself(id: string): ClusterduckError {
+export function selfRegistrationError(id: string): ClusterduckError {
   return new ClusterduckError(
     "CONFLICT",
     `Cannot add coordinator "${id}": when the state is in etcd, a coordinator registers itself at startup`,
@@ -77,12 +76,12 @@ export function addsItself(id: string): ClusterduckError {
   );
 }
 
-function leading({ leader, memberId }: TierParts, action: string): Leader {
-  if (leader?.id !== memberId) throw notLeader(action);
+function requireLeadership({ leader, memberId }: LeaderContext, action: string): LeaderKey {
+  if (leader?.id !== memberId) throw notLeaderError(action);
   return leader;
 }
 
-function notLeader(action: string): ClusterduckError {
+function notLeaderError(action: string): ClusterduckError {
   return new ClusterduckError("NOT_LEADER", `${action}: this coordinator is not the leader`, {
     hint: "Try again in a moment",
   });

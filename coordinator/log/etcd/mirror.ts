@@ -4,10 +4,10 @@ import type { StoredEntry } from "../../../proto/gen/clusterduck/v1/store_pb.js"
 import { CommittedEntries } from "../committed-entries.js";
 import { stoppingError } from "../log-errors.js";
 import type { LogEntry, LogPosition } from "../replicated-log.js";
-import { largeEntry } from "./appender.js";
-import type { Found } from "./client.js";
+import { largeEntryLocation } from "./appender.js";
+import type { RangeResult } from "./client.js";
 import type { EtcdContext } from "./context.js";
-import { KnownEntries } from "./known-entries.js";
+import { EntryCache } from "./known-entries.js";
 import { readParts } from "./parts.js";
 
 type MirrorOptions = EtcdContext & {
@@ -19,12 +19,11 @@ type MirrorOptions = EtcdContext & {
   readonly onChange: () => void;
 };
 
-/** The pause after a failed request. Milliseconds. */
 const RETRY_MS = 200;
 
 /** Keeps the local copies of the log entries and of the tier record up to date, and detects that etcd has lost data. */
-export class Mirror {
-  readonly entries: KnownEntries;
+export class EtcdMirror {
+  readonly entries: EntryCache;
   readonly #options: MirrorOptions;
   readonly #committed: CommittedEntries;
   readonly #identityRevision: bigint;
@@ -36,7 +35,7 @@ export class Mirror {
     this.#options = options;
     this.#identityRevision = record.revisionOf(keys.identity);
     const { index = 0, term = 0 } = record.snapshot ?? {};
-    this.entries = new KnownEntries(keys, { index, term }, (position, entry) => {
+    this.entries = new EntryCache(keys, { index, term }, (position, entry) => {
       this.#committed.advance();
       onEntry(position, entry);
     });
@@ -68,7 +67,7 @@ export class Mirror {
     return this.#nextCatchUp;
   }
 
-  /** As `ReplicatedLog.entries`. */
+  /** Implements `ReplicatedLog.entries`. */
   async *read(afterIndex: number, signal: AbortSignal): AsyncGenerator<LogEntry> {
     const { client, keys } = this.#options;
     for await (const entry of this.#committed.read(afterIndex, signal)) {
@@ -78,7 +77,7 @@ export class Mirror {
         continue;
       }
       const payload = await retryRead(this.#options, () =>
-        readParts(client, keys, largeEntry(entry.index, large), large.parts),
+        readParts(client, keys, largeEntryLocation(entry.index, large), large.parts),
       );
       if (payload === null) {
         await retryRead(this.#options, () => this.catchUp());
@@ -110,14 +109,14 @@ export class Mirror {
       try {
         const [tier, { kvs }] = await Promise.all([client.range(keys.tier), this.#newestEntries()]);
         record.reset(tier);
-        if (this.entries.take(kvs)) break;
+        if (this.entries.add(kvs)) break;
         // Entries are missing, so a snapshot must have replaced them.
         record.reset(await client.range(keys.tier));
         const { snapshot } = record;
         const { index } = this.entries.last;
         if (snapshot === null || snapshot.index <= index)
           throw new ClusterduckError("LOG_CORRUPT", `Log entry ${index + 1} is missing in etcd`);
-        this.entries.beginAfter({ index: snapshot.index, term: snapshot.term });
+        this.entries.resetTo({ index: snapshot.index, term: snapshot.term });
         onSkipped();
       } catch (thrown) {
         if (signal.aborted || expired.aborted) throw thrown;
@@ -128,53 +127,58 @@ export class Mirror {
   }
 
   /**
-   * The entries from the last known one on. The newest entry is never deleted or rewritten, and etcd's revision never
-   * falls, so either means that etcd has lost data.
+   * Reads the entries from the last known one on. The newest entry is never deleted or rewritten, and etcd's revision
+   * never decreases, so either event means that etcd has lost data.
    */
-  async #newestEntries(isSecondRead = false): Promise<Found> {
+  async #newestEntries(isSecondRead = false): Promise<RangeResult> {
     const { client, keys, record } = this.#options;
     const { last, revision } = this.entries;
     const { newestRevision } = record;
-    const found = await client.range(keys.entriesFrom(last.index));
-    const [first] = found.kvs;
+    const result = await client.range(keys.entriesFrom(last.index));
+    const [first] = result.kvs;
     const isRewritten =
       first !== undefined &&
       revision !== 0n &&
       keys.indexOf(first.key) === last.index &&
       first.modRevision !== revision;
     const hasEntry = first !== undefined && !isRewritten;
-    if (hasEntry && found.revision >= newestRevision) return found;
+    if (hasEntry && result.revision >= newestRevision) return result;
     // One stale response, as from a member that was paused, must not stop the coordinator.
     if (!isSecondRead) return this.#newestEntries(true);
-    const lost = new ClusterduckError(
+    const dataLossError = new ClusterduckError(
       "LOG_CORRUPT",
       hasEntry
-        ? `etcd's revision fell from ${newestRevision} to ${found.revision}: etcd was restored from a backup`
+        ? `etcd's revision fell from ${newestRevision} to ${result.revision}: etcd was restored from a backup`
         : `etcd has lost log entry ${last.index}: clusterduck's keys were deleted, or etcd was restored from a backup`,
       { hint: "Stop all coordinators, then restore a snapshot: duck-coordinator snapshot restore FILE" },
     );
-    this.#committed.close(lost);
-    throw lost;
+    this.#committed.close(dataLossError);
+    throw dataLossError;
   }
 
   async #watchEntries(): Promise<void> {
     const { client, keys, signal, onChange } = this.#options;
     const { kvs, revision } = await this.#newestEntries();
-    if (!this.entries.take(kvs)) return this.catchUp();
+    if (!this.entries.add(kvs)) return this.catchUp();
     onChange();
     const range = keys.entriesFrom(0);
-    for await (const events of client.watch(range, revision + 1n, { hasDeletes: false }, signal)) {
-      if (!this.entries.take(events.map(({ kv }) => kv))) return this.catchUp();
+    for await (const events of client.watch(range, revision + 1n, { includeDeletes: false }, signal)) {
+      if (!this.entries.add(events.map(({ kv }) => kv))) return this.catchUp();
       onChange();
     }
   }
 
   async #watchTier(): Promise<void> {
     const { client, keys, record, signal, onChange } = this.#options;
-    const found = await client.range(keys.tier);
-    record.reset(found);
+    const result = await client.range(keys.tier);
+    record.reset(result);
     onChange();
-    for await (const events of client.watch(keys.tier, found.revision + 1n, { hasDeletes: true }, signal)) {
+    for await (const events of client.watch(
+      keys.tier,
+      result.revision + 1n,
+      { includeDeletes: true },
+      signal,
+    )) {
       for (const event of events) record.apply(event);
       if (record.snapshot !== null) this.entries.onSnapshot(record.snapshot);
       onChange();

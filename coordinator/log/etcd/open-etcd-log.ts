@@ -6,10 +6,10 @@ import type { ErrorCode } from "../../../common/errors.js";
 import type { Logger } from "../../../common/logging/logger.js";
 import type { ReplicatedLog } from "../replicated-log.js";
 import { EtcdClient } from "./client.js";
-import { describeFailure } from "./errors.js";
-import { LogInEtcd } from "./etcd-log.js";
-import { Keys } from "./keys.js";
-import { standIn } from "./known-entries.js";
+import { describeEtcdFailure } from "./errors.js";
+import { EtcdLog } from "./etcd-log.js";
+import { EtcdKeys } from "./keys.js";
+import { placeholderEntry } from "./known-entries.js";
 import { isAbsent, isUnchanged, put } from "./operations.js";
 import { finishRestore } from "./restore-into-etcd.js";
 import { ETCD_FORMAT, TierRecord } from "./tier-record.js";
@@ -20,22 +20,22 @@ export type EtcdLogOptions = {
   readonly memberId: string;
   /** Where the other coordinators reach this one. */
   readonly address: string;
-  /** Of its data directory, which nobody else uses; null: a new one, which takes the id that this coordinator had. */
+  /** The ID of this coordinator's data directory. Null for a new directory, which adopts the registered ID. */
   readonly diskId: string | null;
-  /** Where a process of before could run beside this one. */
+  /** With `diskId`, identifies a presence key that an earlier process on this host left behind. */
   readonly host: string;
-  /** Silence after which a coordinator counts as gone, milliseconds. etcd counts in seconds, and from 2 on. */
-  readonly lifeMs: number;
+  /** A coordinator counts as down after this long without a keep-alive. etcd uses whole seconds, at least 2. */
+  readonly leaseTtlMs: number;
   readonly clock: Clock;
   readonly logger: Logger;
   readonly signal: AbortSignal;
-  /** Called when etcd does not answer, and is waited for. */
+  /** Called when startup has to wait because etcd is unavailable. */
   readonly onWaiting: () => void;
-  /** Called with the tier that is there, or null before one is made. Nothing happens when it throws. */
-  readonly assertFits?: (clusterId: string | null) => void;
-  /** Awaited at the log's end. */
+  /** Called with the tier's ID, or with null before a new tier is created. Throwing aborts the open. */
+  readonly assertTierMatches?: (clusterId: string | null) => void;
+  /** Awaited after the log has closed. */
   readonly onClosed?: () => Promise<void>;
-  /** How long a proposal or a read may wait, milliseconds. Default: 10 s. */
+  /** How long a proposal or a read may wait. Default: 10 s. */
   readonly timeoutMs?: number;
 };
 
@@ -47,8 +47,7 @@ export type OpenedEtcdLog = {
 
 const TIMEOUT_MS = 10_000;
 const RETRY_MS = 500;
-/** Waiting does not mend these. */
-const FINAL: ReadonlySet<ErrorCode> = new Set([
+const NON_RETRYABLE_CODES: ReadonlySet<ErrorCode> = new Set([
   "CONFIG_INVALID",
   "CONFIG_UNREADABLE",
   "CONFLICT",
@@ -60,41 +59,43 @@ const FINAL: ReadonlySet<ErrorCode> = new Set([
 ]);
 
 /**
- * Makes this coordinator one of those that keep their state in an etcd, and opens that.
- * @throws ClusterduckError STOPPING; CONFLICT, UNAUTHENTICATED, PERMISSION_DENIED, VERSION_UNSUPPORTED with the remedy.
+ * Registers this coordinator in etcd, creating the tier if there is none, and opens the log.
+ * @throws ClusterduckError STOPPING, CONFLICT, UNAUTHENTICATED, PERMISSION_DENIED, VERSION_UNSUPPORTED.
  */
 export async function openEtcdLog(options: EtcdLogOptions): Promise<OpenedEtcdLog> {
   const { etcd, memberId, clock, logger, signal } = options;
   const client = new EtcdClient(etcd);
-  const keys = new Keys(etcd.prefix);
+  const keys = new EtcdKeys(etcd.prefix);
   const record = new TierRecord(keys);
   try {
-    await patiently(options, async () => {
+    await retryUntilAvailable(options, async () => {
       await finishRestore(client, keys, record);
       if (record.identity === null) {
-        options.assertFits?.(null);
-        await found(client, keys);
+        options.assertTierMatches?.(null);
+        await createTier(client, keys);
         record.reset(await client.range(keys.tier));
       }
-      assertReadable(record.identity);
-      options.assertFits?.(record.identity?.clusterId ?? null);
+      assertFormatSupported(record.identity);
+      options.assertTierMatches?.(record.identity?.clusterId ?? null);
     });
-    const { diskId, addedAt } = await patiently(options, () => register(options, { client, keys, record }));
-    const log = new LogInEtcd({
+    const { diskId, registeredRevision } = await retryUntilAvailable(options, () =>
+      register(options, { client, keys, record }),
+    );
+    const log = new EtcdLog({
       client,
       keys,
       record,
       memberId,
-      addedAt,
+      registeredRevision,
       clock,
       logger,
       presence: presenceOf(options, diskId),
-      lifeMs: options.lifeMs,
+      leaseTtlMs: options.leaseTtlMs,
       compacts: etcd.compacts ?? true,
       onClosed: options.onClosed ?? (async () => undefined),
       timeoutMs: options.timeoutMs ?? TIMEOUT_MS,
     });
-    await patiently(options, () => log.begin());
+    await retryUntilAvailable(options, () => log.start());
     signal.throwIfAborted();
     const clusterId = record.identity?.clusterId ?? "";
     logger.info("log.opened", {
@@ -109,8 +110,8 @@ export async function openEtcdLog(options: EtcdLogOptions): Promise<OpenedEtcdLo
   }
 }
 
-/** Of several that come first together, one makes the tier. */
-async function found(client: EtcdClient, keys: Keys): Promise<void> {
+/** If several coordinators try this concurrently, one succeeds. */
+async function createTier(client: EtcdClient, keys: EtcdKeys): Promise<void> {
   const identity: TierIdentity = {
     format: ETCD_FORMAT,
     clusterId: randomBytes(13).toString("hex"),
@@ -118,16 +119,16 @@ async function found(client: EtcdClient, keys: Keys): Promise<void> {
   };
   await client.transact({
     compare: [isAbsent(keys.identity)],
-    success: [put(keys.identity, JSON.stringify(identity)), put(keys.entry(0), standIn(0))],
+    success: [put(keys.identity, JSON.stringify(identity)), put(keys.entry(0), placeholderEntry(0))],
   });
 }
 
-/** @returns the id of its data directory, and `addedAt` as `EtcdLogParts` has it. */
+/** Writes this coordinator's member key, after any other lease with its ID has ended. */
 async function register(
   options: EtcdLogOptions,
-  tier: { readonly client: EtcdClient; readonly keys: Keys; readonly record: TierRecord },
-): Promise<{ readonly diskId: string; readonly addedAt: bigint | null }> {
-  const { memberId, address, clock, signal, lifeMs } = options;
+  tier: { readonly client: EtcdClient; readonly keys: EtcdKeys; readonly record: TierRecord },
+): Promise<{ readonly diskId: string; readonly registeredRevision: bigint | null }> {
+  const { memberId, address, clock, signal, leaseTtlMs } = options;
   const { client, keys, record } = tier;
   if (record.isRemoved(memberId)) {
     throw new ClusterduckError(
@@ -138,15 +139,15 @@ async function register(
       },
     );
   }
-  const known = record.member(memberId);
-  const diskId = options.diskId ?? known?.diskId ?? randomBytes(16).toString("hex");
-  const waitUntilMs = clock.monotonicMs() + 3 * lifeMs;
+  const existing = record.member(memberId);
+  const diskId = options.diskId ?? existing?.diskId ?? randomBytes(16).toString("hex");
+  const waitUntilMs = clock.monotonicMs() + 3 * leaseTtlMs;
   for (;;) {
-    const there = record.presence(memberId);
-    if (there === null) break;
-    // The directory is ours, so on this host nobody else can be it: this is what a process that died has left behind.
-    if (Buffer.from(there.value).toString() === presenceOf(options, options.diskId ?? "")) {
-      await client.revokeLease(there.lease).catch(() => undefined);
+    const presence = record.presence(memberId);
+    if (presence === null) break;
+    // Same host and data directory, which this process has locked: the key belongs to a process that died.
+    if (Buffer.from(presence.value).toString() === presenceOf(options, options.diskId ?? "")) {
+      await client.revokeLease(presence.lease).catch(() => undefined);
     } else if (clock.monotonicMs() >= waitUntilMs) {
       throw new ClusterduckError(
         "CONFLICT",
@@ -171,15 +172,14 @@ async function register(
   });
   record.reset(await client.range(keys.tier));
   if (!succeeded) return register(options, tier);
-  return { diskId, addedAt: known === null ? record.revisionOf(keys.member(memberId)) : null };
+  return { diskId, registeredRevision: existing === null ? record.revisionOf(keys.member(memberId)) : null };
 }
 
 function presenceOf({ host }: EtcdLogOptions, diskId: string): string {
   return JSON.stringify({ host, diskId });
 }
 
-/** @throws ClusterduckError VERSION_UNSUPPORTED */
-function assertReadable(identity: TierIdentity | null): void {
+function assertFormatSupported(identity: TierIdentity | null): void {
   if (identity === null || identity.format <= ETCD_FORMAT) return;
   throw new ClusterduckError(
     "VERSION_UNSUPPORTED",
@@ -188,21 +188,23 @@ function assertReadable(identity: TierIdentity | null): void {
   );
 }
 
-/** Until etcd answers: without it nothing is known. */
-async function patiently<Answer>(
+/** Retries while etcd is unavailable, because the coordinator cannot start without it. */
+async function retryUntilAvailable<Result>(
   { clock, logger, signal, onWaiting }: EtcdLogOptions,
-  ask: () => Promise<Answer>,
-): Promise<Answer> {
-  let told = "";
+  attempt: () => Promise<Result>,
+): Promise<Result> {
+  let loggedMessage = "";
   for (;;) {
     try {
-      return await ask();
+      return await attempt();
     } catch (thrown) {
-      if (signal.aborted || (thrown instanceof ClusterduckError && FINAL.has(thrown.code))) throw thrown;
-      if (told === "") onWaiting();
+      if (signal.aborted || (thrown instanceof ClusterduckError && NON_RETRYABLE_CODES.has(thrown.code)))
+        throw thrown;
+      if (loggedMessage === "") onWaiting();
       const message = messageOf(thrown);
-      if (message !== told) logger.warn("etcd.waiting", { message, hint: describeFailure(thrown).hint });
-      told = message;
+      if (message !== loggedMessage)
+        logger.warn("etcd.waiting", { message, hint: describeEtcdFailure(thrown).hint });
+      loggedMessage = message;
       await clock.sleep(RETRY_MS, signal);
     }
   }

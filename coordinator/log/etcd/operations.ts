@@ -1,9 +1,9 @@
+/** Builders for the conditions and operations of etcd transactions. */
 import type { MessageInitShape } from "@bufbuild/protobuf";
 import { Compare_CompareResult, Compare_CompareTarget } from "../../../proto/gen/etcd/etcd_pb.js";
 import type { CompareSchema, RequestOpSchema } from "../../../proto/gen/etcd/etcd_pb.js";
 import type { KeyRange } from "./keys.js";
 
-/** What transactions consist of. */
 type Condition = MessageInitShape<typeof CompareSchema>;
 type Operation = MessageInitShape<typeof RequestOpSchema>;
 
@@ -27,12 +27,12 @@ export function isEmpty({ from, to }: KeyRange): Condition {
   return { ...isAbsent(from), rangeEnd: to };
 }
 
-export function isThere(key: Uint8Array): Condition {
+export function isPresent(key: Uint8Array): Condition {
   const targetUnion = { case: "modRevision", value: 0n } as const;
   return { result: Compare_CompareResult.GREATER, target: Compare_CompareTarget.MOD, key, targetUnion };
 }
 
-/** @param revision of its last change; 0: it is not there. */
+/** @param revision The key's expected mod revision. 0 means that the key does not exist. */
 export function isUnchanged(key: Uint8Array, revision: bigint): Condition {
   const targetUnion = { case: "modRevision", value: revision } as const;
   return { result: Compare_CompareResult.EQUAL, target: Compare_CompareTarget.MOD, key, targetUnion };

@@ -1,3 +1,4 @@
+/** Stores values that exceed etcd's request size limit as numbered parts. */
 import { randomBytes } from "node:crypto";
 import { Readable } from "node:stream";
 import { buffer } from "node:stream/consumers";
@@ -5,38 +6,37 @@ import { pipeline } from "node:stream/promises";
 import { createGzip } from "node:zlib";
 import type { LogSnapshot } from "../replicated-log.js";
 import type { EtcdClient } from "./client.js";
-import type { Keys } from "./keys.js";
+import type { EtcdKeys } from "./keys.js";
 import { put } from "./operations.js";
-import type { SnapshotPlace, StoredValue } from "./tier-record.js";
+import type { SnapshotRef, StoredValue } from "./tier-record.js";
 
-const PARTS_AT_ONCE = 16;
+const PARTS_PER_PAGE = 16;
 
-/** Where the parts of one large value lie. */
-export type Place = Parameters<Keys["parts"]>;
+export type PartsLocation = Parameters<EtcdKeys["parts"]>;
 
 /**
- * Writes a value in parts, which count only once another key refers to them. Every attempt at one place must use the
- * same `partBytes`, because a write that timed out can still be applied later.
+ * Writes a value in parts, which take effect only when another key refers to them. Every attempt at one location must
+ * use the same `partBytes`, because a write that timed out can still be applied later.
  * @returns The number of parts.
  */
 export async function writeParts(
   client: EtcdClient,
-  keys: Keys,
-  place: Place,
+  keys: EtcdKeys,
+  location: PartsLocation,
   { value, partBytes }: { readonly value: Uint8Array; readonly partBytes: number },
 ): Promise<number> {
   const count = Math.ceil(value.length / partBytes);
   for (let number = 0; number < count; number++) {
     const part = value.subarray(number * partBytes, (number + 1) * partBytes);
-    await client.transact({ success: [put(keys.part(...place, number), part)] });
+    await client.transact({ success: [put(keys.part(...location, number), part)] });
   }
   return count;
 }
 
-/** Writes a value under a new name, beside the snapshots of `index`. */
+/** Writes a value under a random name, among the snapshot parts of `index`. */
 export function writeValue(
   client: EtcdClient,
-  keys: Keys,
+  keys: EtcdKeys,
   index: number,
   value: Uint8Array,
 ): Promise<StoredValue> {
@@ -46,23 +46,27 @@ export function writeValue(
   });
 }
 
-/** Writes a snapshot beside others. It counts from when `keys.snapshot` has what this resolves to. */
+/** Compresses and writes a snapshot. It becomes current when the result is stored in `keys.snapshot`. */
 export async function writeSnapshot(
   client: EtcdClient,
-  keys: Keys,
+  keys: EtcdKeys,
   { last, data }: LogSnapshot,
-): Promise<SnapshotPlace> {
-  const packed = await pipeline(Readable.from(data, { objectMode: false }), createGzip({ level: 1 }), buffer);
-  return { ...last, ...(await writeValue(client, keys, last.index, packed)) };
+): Promise<SnapshotRef> {
+  const gzipped = await pipeline(
+    Readable.from(data, { objectMode: false }),
+    createGzip({ level: 1 }),
+    buffer,
+  );
+  return { ...last, ...(await writeValue(client, keys, last.index, gzipped)) };
 }
 
-/** Null: a part is missing, as a newer snapshot has taken the place of all that. */
+/** Returns null if a part is missing, which means that a newer snapshot has replaced the value. */
 export async function readParts(
   client: EtcdClient,
-  keys: Keys,
-  place: Place,
+  keys: EtcdKeys,
+  location: PartsLocation,
   count: number,
 ): Promise<Uint8Array | null> {
-  const { kvs } = await client.range(keys.parts(...place), PARTS_AT_ONCE);
+  const { kvs } = await client.range(keys.parts(...location), PARTS_PER_PAGE);
   return kvs.length === count ? Buffer.concat(kvs.map(({ value }) => value)) : null;
 }

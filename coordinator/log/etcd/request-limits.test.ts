@@ -7,12 +7,12 @@ import { ClusterduckError } from "../../../common/errors.js";
 import { openClient, openLog, readEntries, startEtcd } from "../../../test/support/etcd-fixture.js";
 import { concatPieces } from "../../../test/support/snapshots.js";
 import { EtcdClient } from "./client.js";
-import { Keys } from "./keys.js";
+import { EtcdKeys } from "./keys.js";
 import { restoreIntoEtcd } from "./restore-into-etcd.js";
 import { ETCD_FORMAT, RESTORING_FORMAT, TierRecord } from "./tier-record.js";
 
 const LOWEST_LIMITS = ["--max-txn-ops", "8", "--max-request-bytes", "16384"];
-const keys = new Keys("/clusterduck");
+const keys = new EtcdKeys("/clusterduck");
 const STATE = new Uint8Array(randomBytes(50_000));
 const REMOVED = Array.from({ length: 150 }, (_, at) => `old${at}`);
 

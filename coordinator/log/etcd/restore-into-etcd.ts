@@ -3,32 +3,32 @@ import { ClusterduckError } from "../../../common/errors.js";
 import type { LogSnapshot } from "../replicated-log.js";
 import { termBeyond } from "../storage/restore-snapshot.js";
 import { EtcdClient } from "./client.js";
-import { describeFailure } from "./errors.js";
-import { Keys } from "./keys.js";
-import { standIn } from "./known-entries.js";
+import { describeEtcdFailure } from "./errors.js";
+import { EtcdKeys } from "./keys.js";
+import { placeholderEntry } from "./known-entries.js";
 import { isEmpty, isUnchanged, put, removeAll } from "./operations.js";
 import { readParts, writeSnapshot, writeValue } from "./parts.js";
 import { ETCD_FORMAT, RESTORING_FORMAT, TierRecord } from "./tier-record.js";
-import type { Registration, TierIdentity } from "./tier-record.js";
+import type { MemberRegistration, TierIdentity } from "./tier-record.js";
 
 type RestoreOptions = {
   readonly etcd: EtcdConfig;
   readonly snapshot: LogSnapshot;
   readonly clusterId: string;
-  /** Coordinators that count from the beginning, by id: they need not come at once. */
-  readonly members: ReadonlyMap<string, Registration>;
-  /** Ids that nobody may have any more. */
+  /** The initial members, by ID. They are members even before they start. */
+  readonly members: ReadonlyMap<string, MemberRegistration>;
+  /** IDs of removed coordinators, which cannot be reused. */
   readonly removed: readonly string[];
-  /** Awaited before the state of a tier that is there is replaced. */
+  /** Awaited before the state of an existing tier is replaced. */
   readonly confirm: (clusterId: string) => Promise<void>;
 };
 
 type MemberList = {
-  readonly members: readonly (readonly [string, Registration])[];
+  readonly members: readonly (readonly [string, MemberRegistration])[];
   readonly removed: readonly string[];
 };
 
-/** An estimate for the key and value of one member. Bytes. */
+/** An estimate for the key and value of one member. */
 const MEMBER_BYTES = 256;
 
 /**
@@ -40,12 +40,12 @@ export async function restoreIntoEtcd(options: RestoreOptions): Promise<void> {
   const { etcd, snapshot, clusterId, members, removed, confirm } = options;
   const { last } = snapshot;
   const client = new EtcdClient(etcd);
-  const keys = new Keys(etcd.prefix);
+  const keys = new EtcdKeys(etcd.prefix);
   const record = new TierRecord(keys);
   try {
-    const found = await client.range(keys.tier);
-    record.reset(found);
-    const before = record.identity;
+    const tierKeys = await client.range(keys.tier);
+    record.reset(tierKeys);
+    const oldIdentity = record.identity;
     const running = record.members().filter(({ id }) => record.presence(id) !== null);
     if (running.length > 0) {
       const names = running.map(({ id }) => id).join(", ");
@@ -53,10 +53,10 @@ export async function restoreIntoEtcd(options: RestoreOptions): Promise<void> {
         hint: "Stop all coordinators first. A killed coordinator counts as running for a few seconds, until its etcd lease expires",
       });
     }
-    if (before !== null) await confirm(before.clusterId);
-    const place = await writeSnapshot(client, keys, snapshot);
-    // Proxies and agents refuse orders of a term before the one they have seen last.
-    const termBase = termBeyond(last.term, (before?.termBase ?? 0) + Number(found.revision));
+    if (oldIdentity !== null) await confirm(oldIdentity.clusterId);
+    const snapshotRef = await writeSnapshot(client, keys, snapshot);
+    // Proxies and agents reject orders from a lower term than the last one they saw.
+    const termBase = termBeyond(last.term, (oldIdentity?.termBase ?? 0) + Number(tierKeys.revision));
     const list: MemberList = { members: [...members], removed };
     const pendingMembers = await writeValue(client, keys, last.index, Buffer.from(JSON.stringify(list)));
     const identity: TierIdentity = { format: RESTORING_FORMAT, clusterId, termBase, pendingMembers };
@@ -64,13 +64,13 @@ export async function restoreIntoEtcd(options: RestoreOptions): Promise<void> {
       compare: [isUnchanged(keys.identity, record.revisionOf(keys.identity)), isEmpty(keys.presences)],
       success: [
         put(keys.identity, JSON.stringify(identity)),
-        put(keys.snapshot, JSON.stringify(place)),
+        put(keys.snapshot, JSON.stringify(snapshotRef)),
         removeAll(keys.membership),
         removeAll(keys.entriesBefore(last.index)),
-        put(keys.entry(last.index), standIn(last.term)),
+        put(keys.entry(last.index), placeholderEntry(last.term)),
         removeAll(keys.entriesFrom(last.index + 1)),
       ],
-      failure: [place, pendingMembers].map(({ name }) =>
+      failure: [snapshotRef, pendingMembers].map(({ name }) =>
         removeAll(keys.parts("snapshots", last.index, name)),
       ),
     });
@@ -81,7 +81,7 @@ export async function restoreIntoEtcd(options: RestoreOptions): Promise<void> {
         { hint: "Nothing was changed. Stop all coordinators, then try again" },
       );
     await finishRestore(client, keys, record).catch((cause: unknown) => {
-      const { message, hint } = describeFailure(cause);
+      const { message, hint } = describeEtcdFailure(cause);
       throw new ClusterduckError(
         "UNREACHABLE",
         `The snapshot is restored, but the cleanup failed: etcd ${message}`,
@@ -100,7 +100,7 @@ export async function restoreIntoEtcd(options: RestoreOptions): Promise<void> {
  * Writes the member list of a committed restore, if that is still pending, and leaves `record` up to date. It is safe to
  * repeat and to run concurrently, because every transaction requires that the restore is still unfinished.
  */
-export async function finishRestore(client: EtcdClient, keys: Keys, record: TierRecord): Promise<void> {
+export async function finishRestore(client: EtcdClient, keys: EtcdKeys, record: TierRecord): Promise<void> {
   record.reset(await client.range(keys.tier));
   const { identity, snapshot } = record;
   if (identity?.format !== RESTORING_FORMAT || identity.pendingMembers === undefined || snapshot === null)
@@ -131,7 +131,7 @@ export async function finishRestore(client: EtcdClient, keys: Keys, record: Tier
       compare,
       success: [
         put(keys.identity, JSON.stringify({ ...finished, format: ETCD_FORMAT })),
-        ...keys.partsBeside("snapshots", snapshot.index, snapshot.name).map(removeAll),
+        ...keys.partsExcept("snapshots", snapshot.index, snapshot.name).map(removeAll),
         removeAll(keys.allParts("entries")),
       ],
     });

@@ -1,84 +1,86 @@
 import { messageOf } from "../../../common/errors.js";
 import type { EtcdContext } from "./context.js";
-import { describeFailure } from "./errors.js";
-import { isThere, put } from "./operations.js";
+import { describeEtcdFailure } from "./errors.js";
+import { isPresent, put } from "./operations.js";
 import type { EtcdFailure } from "./write-check.js";
 
 type SessionOptions = EtcdContext & {
   /** The value of this coordinator's presence key, which exists as long as its lease. */
   readonly presence: string;
   /** Called after each attempt to renew or get the lease. */
-  readonly onBeat: () => void;
+  readonly onRenewalAttempt: () => void;
 };
 
-/** An outage is reported once etcd has not responded for this long. Milliseconds. */
+/** An outage is reported once etcd has not responded for this long. */
 const OUTAGE_AFTER_MS = 3_000;
-/** Signs of life in one lifetime. */
-const BEATS = 4;
+const RENEWALS_PER_TTL = 4;
 
 /**
- * That this coordinator lives, as etcd and itself see it. A lease ends at etcd only after its holder has stopped to
- * count on it: whoever stood still finds that it is over before it can do anything.
+ * Holds this coordinator's etcd lease and presence key. The local expiry is counted from before each request, so it
+ * comes before etcd's. A process that was paused therefore sees that its lease has expired before it can act.
  */
-export class Session {
+export class EtcdSession {
   readonly #options: SessionOptions;
   #lease = 0n;
-  /** Monotonic milliseconds. */
-  #aliveUntilMs = -Infinity;
-  #heardAtMs: number;
+  /** By the monotonic clock. */
+  #expiresAtMs = -Infinity;
+  #lastResponseAtMs: number;
   #failure: unknown = null;
   #outage: EtcdFailure | null = null;
 
   constructor(options: SessionOptions) {
     this.#options = options;
-    this.#heardAtMs = options.clock.monotonicMs();
+    this.#lastResponseAtMs = options.clock.monotonicMs();
   }
 
-  /** Null: none that can be counted on. */
+  /** Null if there is no lease, or if it may have expired. */
   get lease(): bigint | null {
-    return this.#options.clock.monotonicMs() < this.#aliveUntilMs && this.#lease !== 0n ? this.#lease : null;
+    return this.#options.clock.monotonicMs() < this.#expiresAtMs && this.#lease !== 0n ? this.#lease : null;
   }
 
-  /** Since etcd has answered, milliseconds. */
+  /** Time since the last successful renewal attempt. */
   get silentMs(): number {
-    return this.#options.clock.monotonicMs() - this.#heardAtMs;
+    return this.#options.clock.monotonicMs() - this.#lastResponseAtMs;
   }
 
-  /** Why the last attempt to renew or get the lease failed. Null: it succeeded. */
+  /** Why the last attempt to renew or get the lease failed, or null if it succeeded. */
   get failure(): unknown {
     return this.#failure;
   }
 
-  /** Set while those attempts have failed for long enough to tell the operator. */
+  /** Set while those attempts have failed for long enough to report an outage. */
   get outage(): EtcdFailure | null {
     return this.#outage;
   }
 
   async run(signal: AbortSignal): Promise<void> {
-    const { clock, lifeMs } = this.#options;
+    const { clock, leaseTtlMs } = this.#options;
     while (!signal.aborted) {
       const startedAtMs = clock.monotonicMs();
       try {
-        await this.#beat();
-        this.#heardAtMs = clock.monotonicMs();
-        this.#record(null);
+        await this.#renew();
+        this.#lastResponseAtMs = clock.monotonicMs();
+        this.#recordAttempt(null);
       } catch (thrown) {
-        this.#record(thrown);
+        this.#recordAttempt(thrown);
       }
       const tookMs = clock.monotonicMs() - startedAtMs;
-      await clock.sleep(Math.max(lifeMs / BEATS / 2, lifeMs / BEATS - tookMs), signal);
+      await clock.sleep(
+        Math.max(leaseTtlMs / RENEWALS_PER_TTL / 2, leaseTtlMs / RENEWALS_PER_TTL - tookMs),
+        signal,
+      );
     }
   }
 
-  /** The others need not wait for its end. */
+  /** Revokes the lease, so that the other coordinators need not wait for it to expire. */
   async end(): Promise<void> {
     const lease = this.#lease;
     this.#lease = 0n;
     if (lease !== 0n) await this.#options.client.revokeLease(lease);
   }
 
-  #record(error: unknown): void {
-    const { clock, logger, onBeat } = this.#options;
+  #recordAttempt(error: unknown): void {
+    const { clock, logger, onRenewalAttempt } = this.#options;
     this.#failure = error;
     if (error === null) {
       if (this.#outage !== null) logger.info("etcd.answers");
@@ -87,34 +89,34 @@ export class Session {
       this.#outage = { ...this.#outage, error };
     } else if (this.silentMs >= OUTAGE_AFTER_MS) {
       this.#outage = { error, sinceMs: clock.wallMs() - this.silentMs };
-      logger.error("etcd.away", { message: messageOf(error), hint: describeFailure(error).hint });
+      logger.error("etcd.away", { message: messageOf(error), hint: describeEtcdFailure(error).hint });
     }
-    onBeat();
+    onRenewalAttempt();
   }
 
-  async #beat(): Promise<void> {
-    const { client, clock, lifeMs } = this.#options;
-    const askedAtMs = clock.monotonicMs();
-    const seconds = this.#lease === 0n ? 0 : await client.keepAlive(this.#lease, lifeMs / 2);
+  async #renew(): Promise<void> {
+    const { client, clock, leaseTtlMs } = this.#options;
+    const requestedAtMs = clock.monotonicMs();
+    const seconds = this.#lease === 0n ? 0 : await client.keepAlive(this.#lease, leaseTtlMs / 2);
     if (seconds > 0) {
-      this.#aliveUntilMs = askedAtMs + seconds * 1_000;
+      this.#expiresAtMs = requestedAtMs + seconds * 1_000;
       return;
     }
     this.#lease = 0n;
-    await this.#begin();
+    await this.#acquire();
   }
 
-  /** A coordinator that was removed stays without one. */
-  async #begin(): Promise<void> {
-    const { client, keys, memberId, presence, clock, lifeMs } = this.#options;
-    const askedAtMs = clock.monotonicMs();
-    const { id, seconds } = await client.grantLease(Math.ceil(lifeMs / 1_000));
+  /** A removed coordinator gets no presence key, and does not use the lease. */
+  async #acquire(): Promise<void> {
+    const { client, keys, memberId, presence, clock, leaseTtlMs } = this.#options;
+    const requestedAtMs = clock.monotonicMs();
+    const { id, seconds } = await client.grantLease(Math.ceil(leaseTtlMs / 1_000));
     const { succeeded } = await client.transact({
-      compare: [isThere(keys.member(memberId))],
+      compare: [isPresent(keys.member(memberId))],
       success: [put(keys.presence(memberId), presence, id)],
     });
     if (!succeeded) return;
     this.#lease = id;
-    this.#aliveUntilMs = askedAtMs + seconds * 1_000;
+    this.#expiresAtMs = requestedAtMs + seconds * 1_000;
   }
 }

@@ -2,12 +2,11 @@
 import { createGunzip } from "node:zlib";
 import type { LogSnapshot } from "../replicated-log.js";
 import type { EtcdContext } from "./context.js";
-import type { KnownEntries } from "./known-entries.js";
+import type { EntryCache } from "./known-entries.js";
 import { retryRead } from "./mirror.js";
-import { isThere, isUnchanged, put, removeAll } from "./operations.js";
+import { isPresent, isUnchanged, put, removeAll } from "./operations.js";
 import { readParts, writeSnapshot } from "./parts.js";
 
-/** As `ReplicatedLog.loadSnapshot`. */
 export async function loadSnapshot(context: EtcdContext): Promise<LogSnapshot | null> {
   const { client, keys, record } = context;
   for (;;) {
@@ -23,27 +22,30 @@ export async function loadSnapshot(context: EtcdContext): Promise<LogSnapshot | 
   }
 }
 
-/** As `ReplicatedLog.saveSnapshot`. Deletes the entries and the snapshots that it replaces. */
+/** Also deletes the entries and the snapshots that the new snapshot replaces. */
 export async function saveSnapshot(
   context: EtcdContext,
-  entries: KnownEntries,
+  entries: EntryCache,
   snapshot: LogSnapshot,
 ): Promise<void> {
   const { client, keys, record } = context;
   const { last } = snapshot;
   if (last.index <= (record.snapshot?.index ?? 0)) return;
-  const place = await writeSnapshot(client, keys, snapshot);
+  const snapshotRef = await writeSnapshot(client, keys, snapshot);
   const { succeeded } = await client.transact({
-    compare: [isUnchanged(keys.snapshot, record.revisionOf(keys.snapshot)), isThere(keys.entry(last.index))],
+    compare: [
+      isUnchanged(keys.snapshot, record.revisionOf(keys.snapshot)),
+      isPresent(keys.entry(last.index)),
+    ],
     success: [
-      put(keys.snapshot, JSON.stringify(place)),
+      put(keys.snapshot, JSON.stringify(snapshotRef)),
       // The last entry stays, because the transaction that appends the next one compares its revision.
       removeAll(keys.entriesBefore(last.index)),
       removeAll(keys.partsBefore("entries", last.index + 1)),
       removeAll(keys.partsBefore("snapshots", last.index)),
     ],
     // Another coordinator has saved a snapshot first.
-    failure: [removeAll(keys.parts("snapshots", last.index, place.name))],
+    failure: [removeAll(keys.parts("snapshots", last.index, snapshotRef.name))],
   });
   if (succeeded) entries.onSnapshot(last);
   record.reset(await client.range(keys.tier));

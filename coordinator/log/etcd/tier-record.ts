@@ -1,59 +1,57 @@
 import type { Event, KeyValue } from "../../../proto/gen/etcd/etcd_pb.js";
 import { Event_EventType } from "../../../proto/gen/etcd/etcd_pb.js";
 import type { LogPosition } from "../replicated-log.js";
-import type { Found } from "./client.js";
-import type { Keys } from "./keys.js";
+import type { RangeResult } from "./client.js";
+import type { EtcdKeys } from "./keys.js";
 
-/** Of all that stands in etcd. */
+/** The version of the data layout in etcd. */
 export const ETCD_FORMAT = 1;
 /** The format while a restore is unfinished, so that versions that cannot finish it refuse to start. */
 export const RESTORING_FORMAT = 2;
 
-/** What is said of the tier as a whole, once. */
+/** Stored as JSON in the identity key. */
 export type TierIdentity = {
   readonly format: number;
   readonly clusterId: string;
-  /** Added to the revisions of leaderships, so that terms go on after those of the log that a snapshot was taken of. */
+  /** Added to the leader key's revision to get the term, so that terms keep increasing after a snapshot restore. */
   readonly termBase: number;
   /** Where the member list of an unfinished restore is stored. */
   readonly pendingMembers?: StoredValue;
 };
 
-/** A coordinator that counts, whether it runs or not. */
-export type Registration = { readonly address: string; readonly diskId: string };
+/** Stored as JSON in a member key, which exists whether or not the coordinator is running. */
+export type MemberRegistration = { readonly address: string; readonly diskId: string };
 
-/** A value that is stored in parts, beside the snapshots of its index. */
+/** A reference to a value that is stored among the snapshot parts of its index. */
 export type StoredValue = { readonly name: string; readonly parts: number };
 
-export type SnapshotPlace = LogPosition & StoredValue;
+export type SnapshotRef = LogPosition & StoredValue;
 
-export type Leader = { readonly id: string; readonly revision: bigint; readonly lease: bigint };
+export type LeaderKey = { readonly id: string; readonly revision: bigint; readonly lease: bigint };
 
-/** What etcd says of the tier. Changes may be told twice and in any order: of each key the newest counts. */
+/** A local cache of the `tier/` keys. Updates may repeat or arrive out of order: each key's highest revision wins. */
 export class TierRecord {
-  readonly #keys: Keys;
+  readonly #keys: EtcdKeys;
   readonly #values = new Map<string, KeyValue | null>();
   readonly #revisions = new Map<string, bigint>();
   #newestRevision = 0n;
 
-  constructor(keys: Keys) {
+  constructor(keys: EtcdKeys) {
     this.#keys = keys;
   }
 
-  /** Null: there is no tier yet. */
+  /** Null if no tier has been created yet. */
   get identity(): TierIdentity | null {
     return this.#read<TierIdentity>(this.#keys.identity);
   }
 
-  get leader(): Leader | null {
-    const found = this.#values.get(textOf(this.#keys.leader)) ?? null;
-    return found === null
-      ? null
-      : { id: textOf(found.value), revision: found.modRevision, lease: found.lease };
+  get leader(): LeaderKey | null {
+    const kv = this.#values.get(textOf(this.#keys.leader)) ?? null;
+    return kv === null ? null : { id: textOf(kv.value), revision: kv.modRevision, lease: kv.lease };
   }
 
-  get snapshot(): SnapshotPlace | null {
-    return this.#read<SnapshotPlace>(this.#keys.snapshot);
+  get snapshot(): SnapshotRef | null {
+    return this.#read<SnapshotRef>(this.#keys.snapshot);
   }
 
   /** The highest etcd revision that this record reflects. */
@@ -61,36 +59,36 @@ export class TierRecord {
     return this.#newestRevision;
   }
 
-  /** Of that key; 0: it is not there. */
+  /** The key's mod revision, or 0 if it does not exist. */
   revisionOf(key: Uint8Array): bigint {
     return this.#values.get(textOf(key))?.modRevision ?? 0n;
   }
 
-  /** Sorted by id. */
-  members(): readonly (Registration & { readonly id: string })[] {
-    return this.#under(this.#keys.member("")).map(({ key, value }) => ({
+  /** Sorted by ID. */
+  members(): readonly (MemberRegistration & { readonly id: string })[] {
+    return this.#withPrefix(this.#keys.member("")).map(({ key, value }) => ({
       id: this.#keys.nameOf(key),
-      ...(JSON.parse(textOf(value)) as Registration),
+      ...(JSON.parse(textOf(value)) as MemberRegistration),
     }));
   }
 
-  member(id: string): Registration | null {
-    return this.#read<Registration>(this.#keys.member(id));
+  member(id: string): MemberRegistration | null {
+    return this.#read<MemberRegistration>(this.#keys.member(id));
   }
 
   isRemoved(id: string): boolean {
     return (this.#values.get(textOf(this.#keys.removed(id))) ?? null) !== null;
   }
 
-  /** Null: it does not run, or cannot reach etcd. */
+  /** Null if the coordinator is not running, or cannot reach etcd. */
   presence(id: string): KeyValue | null {
     return this.#values.get(textOf(this.#keys.presence(id))) ?? null;
   }
 
-  /** All keys as they were at a revision. */
-  reset({ kvs, revision }: Found): void {
-    const there = new Set(kvs.map(({ key }) => textOf(key)));
-    for (const key of this.#values.keys()) if (!there.has(key)) this.#set(key, null, revision);
+  /** Applies the result of reading the whole range. Keys that are not in it count as deleted. */
+  reset({ kvs, revision }: RangeResult): void {
+    const existing = new Set(kvs.map(({ key }) => textOf(key)));
+    for (const key of this.#values.keys()) if (!existing.has(key)) this.#set(key, null, revision);
     for (const kv of kvs) this.#set(textOf(kv.key), kv, kv.modRevision);
   }
 
@@ -105,7 +103,7 @@ export class TierRecord {
     this.#values.set(key, value);
   }
 
-  #under(prefix: Uint8Array): readonly KeyValue[] {
+  #withPrefix(prefix: Uint8Array): readonly KeyValue[] {
     const start = textOf(prefix);
     return [...this.#values]
       .flatMap(([key, value]) => (value !== null && key.startsWith(start) ? [value] : []))
@@ -113,8 +111,8 @@ export class TierRecord {
   }
 
   #read<Value>(key: Uint8Array): Value | null {
-    const found = this.#values.get(textOf(key)) ?? null;
-    return found === null ? null : (JSON.parse(textOf(found.value)) as Value);
+    const kv = this.#values.get(textOf(key)) ?? null;
+    return kv === null ? null : (JSON.parse(textOf(kv.value)) as Value);
   }
 }
 

@@ -9,7 +9,7 @@ import { openClient, openLog, startEtcd } from "../../../test/support/etcd-fixtu
 import { until } from "../../../test/support/until.js";
 import type { ReplicatedLog } from "../replicated-log.js";
 import { EtcdClient } from "./client.js";
-import { Keys } from "./keys.js";
+import { EtcdKeys } from "./keys.js";
 
 /** Runs all periodic tasks every 100 ms. */
 function openIdleLog(t: TestContext, config: EtcdConfig): Promise<ReplicatedLog> {
@@ -59,7 +59,7 @@ test("writes that time out while the lease stays alive are reported, and the che
   const { config } = await startEtcd(t);
   const log = await openIdleLog(t, config);
   const client = openClient(t, config);
-  const { tier } = new Keys(config.prefix);
+  const { tier } = new EtcdKeys(config.prefix);
   const before = await client.range(tier);
 
   const stalled = t.mock.method(EtcdClient.prototype, "transact", async () => {

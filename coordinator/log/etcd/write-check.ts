@@ -5,8 +5,8 @@
  */
 import type { Clock } from "../../../common/async/clock.js";
 import type { EtcdClient } from "./client.js";
-import { isRefusal } from "./errors.js";
-import { isAbsent, isThere, put } from "./operations.js";
+import { isWriteBlocked } from "./errors.js";
+import { isAbsent, isPresent, put } from "./operations.js";
 
 type WriteCheckOptions = {
   readonly client: EtcdClient;
@@ -17,13 +17,13 @@ type WriteCheckOptions = {
   readonly onRefused: (thrown: unknown) => Promise<void>;
 };
 
-/** `sinceMs`: Unix milliseconds. */
+/** `sinceMs` is in Unix milliseconds. */
 export type EtcdFailure = { readonly error: unknown; readonly sinceMs: number };
 
 const CHECK_INTERVAL_MS = 3_000;
 const RETRY_MS = 500;
 /** After one failure the client moves to the next member, which may be healthy. */
-const REPORTED_FAILURES = 2;
+const FAILURES_TO_REPORT = 2;
 
 export class WriteCheck {
   readonly #options: WriteCheckOptions;
@@ -35,10 +35,9 @@ export class WriteCheck {
 
   /** A lasting failure other than a refusal, such as a timeout. */
   get failure(): EtcdFailure | null {
-    return this.#failed !== null && this.#failed.count >= REPORTED_FAILURES ? this.#failed : null;
+    return this.#failed !== null && this.#failed.count >= FAILURES_TO_REPORT ? this.#failed : null;
   }
 
-  /** Forgets the failures so far. */
   reset(): void {
     this.#failed = null;
   }
@@ -59,10 +58,10 @@ export class WriteCheck {
     try {
       // The conditions contradict each other, so no key or revision changes. etcd still checks the permission and its
       // alarms, and appends the request to its Raft log.
-      await client.transact({ compare: [isThere(key), isAbsent(key)], success: [put(key, "")] });
+      await client.transact({ compare: [isPresent(key), isAbsent(key)], success: [put(key, "")] });
       this.reset();
     } catch (error) {
-      if (isRefusal(error)) {
+      if (isWriteBlocked(error)) {
         this.reset();
         return onRefused(error);
       }
