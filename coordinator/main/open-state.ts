@@ -3,7 +3,7 @@ import type { Clock } from "../../common/async/clock.js";
 import { openTlsSource } from "../../common/tls/source.js";
 import type { TlsSource } from "../../common/tls/source.js";
 import { VERSION } from "../../common/version.js";
-import { CommitMonitor } from "../replica/commit-watch.js";
+import { CommitMonitor } from "../replica/commit-monitor.js";
 import { FreeSpaceMonitor } from "../log/embedded/free-space-monitor.js";
 import { openReplica } from "../replica/replica-over-log.js";
 import type { OpenReplica } from "../replica/replica.js";

@@ -2,7 +2,7 @@ import type { Clock } from "../../common/async/clock.js";
 import { ClusterduckError } from "../../common/errors.js";
 import type { Logger } from "../../common/logging/logger.js";
 import { majorityOf } from "../../common/model/majority.js";
-import type { CommitMonitor } from "../replica/commit-watch.js";
+import type { CommitMonitor } from "../replica/commit-monitor.js";
 import type { FreeSpaceMonitor } from "../log/embedded/free-space-monitor.js";
 import type { ReplicatedLog } from "../log/replicated-log.js";
 import {

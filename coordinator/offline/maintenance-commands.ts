@@ -8,7 +8,7 @@ import { configPathOf } from "../../common/daemon/command-line.js";
 import { EXIT } from "../../common/exit-code.js";
 import { counted } from "../../common/text/plural.js";
 import { formatBytes } from "../../common/text/format-bytes.js";
-import { restoreFileIntoEtcd } from "./bring-into-etcd.js";
+import { restoreFileIntoEtcd } from "./restore-etcd.js";
 import { confirm } from "./confirm.js";
 import { readNewestMembers } from "../log/storage/read-directory.js";
 import { readCommandEntry, skipEntry } from "../replica/skipped-entries.js";

@@ -15,7 +15,7 @@ import { until } from "../../../test/support/until.js";
 import type { LogEntry, ReplicatedLog } from "../replicated-log.js";
 import { EtcdClient } from "./client.js";
 import { EtcdKeys } from "./keys.js";
-import { placeholderEntry } from "./known-entries.js";
+import { placeholderEntry } from "./entry-cache.js";
 import { put, removeAll } from "./operations.js";
 import type { EtcdLogOptions } from "./open-etcd-log.js";
 import { restoreIntoEtcd } from "./restore-into-etcd.js";

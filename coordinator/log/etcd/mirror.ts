@@ -7,7 +7,7 @@ import type { LogEntry, LogPosition } from "../replicated-log.js";
 import { largeEntryLocation } from "./appender.js";
 import type { RangeResult } from "./client.js";
 import type { EtcdContext } from "./context.js";
-import { EntryCache } from "./known-entries.js";
+import { EntryCache } from "./entry-cache.js";
 import { readParts } from "./parts.js";
 
 type MirrorOptions = EtcdContext & {

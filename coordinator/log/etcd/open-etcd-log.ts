@@ -9,7 +9,7 @@ import { EtcdClient } from "./client.js";
 import { describeEtcdFailure } from "./errors.js";
 import { EtcdLog } from "./etcd-log.js";
 import { EtcdKeys } from "./keys.js";
-import { placeholderEntry } from "./known-entries.js";
+import { placeholderEntry } from "./entry-cache.js";
 import { isAbsent, isUnchanged, put } from "./operations.js";
 import { finishRestore } from "./restore-into-etcd.js";
 import { ETCD_FORMAT, TierRecord } from "./tier-record.js";

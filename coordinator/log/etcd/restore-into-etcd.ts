@@ -5,7 +5,7 @@ import { termBeyond } from "../storage/restore-snapshot.js";
 import { EtcdClient } from "./client.js";
 import { describeEtcdFailure } from "./errors.js";
 import { EtcdKeys } from "./keys.js";
-import { placeholderEntry } from "./known-entries.js";
+import { placeholderEntry } from "./entry-cache.js";
 import { isEmpty, isUnchanged, put, removeAll } from "./operations.js";
 import { readParts, writeSnapshot, writeValue } from "./parts.js";
 import { ETCD_FORMAT, RESTORING_FORMAT, TierRecord } from "./tier-record.js";

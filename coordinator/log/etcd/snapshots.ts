@@ -2,7 +2,7 @@
 import { createGunzip } from "node:zlib";
 import type { LogSnapshot } from "../replicated-log.js";
 import type { EtcdContext } from "./context.js";
-import type { EntryCache } from "./known-entries.js";
+import type { EntryCache } from "./entry-cache.js";
 import { retryRead } from "./mirror.js";
 import { isPresent, isUnchanged, put, removeAll } from "./operations.js";
 import { readParts, writeSnapshot } from "./parts.js";

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { ClusterduckError } from "../../common/errors.js";
 import { VirtualClock } from "../../test/support/virtual-clock.js";
-import { CommitMonitor } from "./commit-watch.js";
+import { CommitMonitor } from "./commit-monitor.js";
 
 const PAYLOAD = new Uint8Array([1]);
 const COMMITTED = { index: 1, term: 1 };
