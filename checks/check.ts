@@ -28,10 +28,7 @@ export type CheckContext = {
   readonly execChecks: Readonly<Record<string, ExecCommandConfig>>;
   /** Paths of the modules in this process's configuration file, keyed by the check's `module` option. */
   readonly extensions: Readonly<Record<string, string>>;
-  /**
-   * Call when the service closes or refuses a connection between runs. The scheduler then runs the check immediately,
-   * subject to a rate limit.
-   */
+  /** Call when the service closes or refuses a connection between runs. Triggers a rate-limited recheck. */
   readonly onConnectionLost: () => void;
 };
 

@@ -26,10 +26,7 @@ type CacheEntry = {
   inFlight: Promise<void> | null;
 };
 
-/**
- * A DNS cache shared by all checks of a process. It keeps the last good response when the resolver fails, so that a DNS
- * outage does not mark services down.
- */
+/** A DNS cache that keeps the last good response, so that a resolver outage does not mark services down. */
 export class DnsCache {
   readonly #entries = new Map<string, CacheEntry>();
   readonly #clock: Clock;

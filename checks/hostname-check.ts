@@ -19,10 +19,7 @@ export class HostnameCheck implements HealthCheck {
   /** The IP address to try first. Empty before the first run. */
   #preferred = "";
 
-  /**
-   * @param name The host name in `context.address`.
-   * @throws ClusterduckError CONFIG_INVALID for options that cannot work on this host.
-   */
+  /** `name` is the host in `context.address`. @throws ClusterduckError CONFIG_INVALID for invalid options. */
   constructor(context: CheckContext, name: string, create: CheckFactory, dns: DnsCache) {
     this.#context = context;
     this.#name = name;

@@ -15,10 +15,7 @@ export type AuthorizationOptions = {
   readonly bearer_token_file?: string | undefined;
 };
 
-/**
- * A secret file is read again when it changes. The returned function rejects with ClusterduckError CONFIG_UNREADABLE
- * while the file is unreadable or empty.
- */
+/** Secret files are reread on change. The result rejects with CONFIG_UNREADABLE if one is empty or unreadable. */
 export function createAuthorization(options: AuthorizationOptions, clock: Clock): AuthorizationSource {
   const { basic_auth: basic, bearer_token_file: tokenFile } = options;
   if (tokenFile !== undefined) {

@@ -41,10 +41,7 @@ export function httpTargetOf(url: string, tls: TlsOption | undefined, address: A
   };
 }
 
-/**
- * A check always connects to the node, whatever host the URL names. An explicit port in the URL is used, because many
- * services have a separate health port.
- */
+/** Always the node's host, but a port in the URL wins, because many services have a separate health port. */
 export function connectAddressOf(url: string, node: Address): Address {
   const port = /^\w+:\/\/[^/?#]*:(\d+)(?:[/?#]|$)/.exec(url)?.[1];
   return port === undefined || node.kind === "unix" ? node : { ...node, port: Number(port) };

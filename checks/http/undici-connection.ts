@@ -9,10 +9,7 @@ import { codeOf, ProtocolError } from "./http-errors.js";
 /** Longer than any server's idle timeout, so that the check notices when the server closes the connection. */
 const IDLE_MAX_MS = 24 * 60 * 60 * 1000;
 
-/**
- * A connection for HTTP/2 or a version negotiated by ALPN. undici is imported on first use, because it costs megabytes
- * of memory and most agents never need it.
- */
+/** HTTP/2 or an ALPN-negotiated version. undici loads lazily: it costs megabytes, and few agents need it. */
 export class UndiciConnection implements HttpConnection {
   readonly #options: ConnectionOptions;
   readonly #closing = new AbortController();

@@ -28,10 +28,7 @@ type Step = {
 
 const REPLY_CHARACTERS_MAX = 120;
 
-/**
- * The Redis check `basic`: pipelines the configured commands, which must all succeed.
- * @throws ClusterduckError CONFIG_INVALID for invalid options.
- */
+/** The Redis check `basic`: pipelined commands that must all succeed. @throws ClusterduckError CONFIG_INVALID */
 export function createBasicCheck(context: CheckContext, clock: Clock = systemClock): HealthCheck {
   const options = parseOptions(basicOptions, context.config);
   const steps = options.commands.map(toStep);

@@ -32,10 +32,7 @@ export class RedisConnectionPool {
     this.#connect = connect;
   }
 
-  /**
-   * Prefers an idle connection, then opens a standby, then replaces an abandoned connection. A late reply makes an
-   * abandoned connection idle again.
-   */
+  /** Takes an idle connection, else opens a standby, else replaces one that is still waiting after a timeout. */
   lend(): ConnectionLease {
     // Fast path, taken thousands of times per second.
     const first = this.#slots[0];

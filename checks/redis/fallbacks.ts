@@ -12,10 +12,7 @@ import {
 import type { RedisReply } from "../../redis/resp/reply-reader.js";
 import { parseRole, roleFromHello, type RedisRole } from "../../redis/role.js";
 
-/**
- * Falls back to PING and the role when the server rejects or redirects a command of the `basic` check. Any other error
- * describes the server itself, and is rethrown.
- */
+/** Falls back to PING and the role if a `basic` command is rejected or redirected. Rethrows other errors. */
 export async function probeWithFallback(
   connection: RedisConnection,
   thrown: unknown,

@@ -20,10 +20,7 @@ const CANARY_TTL_SECONDS = 60;
 /** No realistic `repl-ping-replica-period` is this long, so with a longer `max_lag` it is not queried. */
 const LONG_LAG_MS = 60_000;
 
-/**
- * The Redis check `info`: PING, ROLE and INFO on a persistent connection, and an optional canary write.
- * @throws ClusterduckError CONFIG_INVALID for invalid options.
- */
+/** The Redis check `info`: PING, ROLE, INFO and an optional write. @throws ClusterduckError CONFIG_INVALID */
 export function createInfoCheck(context: CheckContext, clock: Clock = systemClock): HealthCheck {
   const options = parseOptions(infoOptions, context.config);
   const session = new RedisSession(context, options, clock);

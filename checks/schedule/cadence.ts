@@ -30,10 +30,7 @@ export function startCadence(intervalMs: number, nowMs: number, random: Random, 
   return { gridMs, dueMs: gridMs };
 }
 
-/**
- * The time of an extra first run, so that a long interval does not leave a new node unknown. Null if the first
- * scheduled run is soon enough.
- */
+/** The time of an early first run, or null if unneeded. A long interval must not leave a new node unknown. */
 export function firstRunAtMs(cadence: Cadence, nowMs: number, random: Random, spreadMs = 0): number | null {
   const withinMs = Math.max(FIRST_RUN_WITHIN_MS, spreadMs);
   return cadence.dueMs - nowMs > withinMs ? nowMs + random() * withinMs : null;

@@ -50,10 +50,7 @@ function readTcp(path: string): readonly ListenSocket[] {
   }
 }
 
-/**
- * Parses a chunk of the table that starts at the beginning of a line. `isComplete` means that no more listeners follow.
- * `rest` is an incomplete last line.
- */
+/** `text` must start at a line. `isComplete`: no more listeners follow. `rest`: an incomplete last line. */
 export function parseTcpListeners(text: string): {
   readonly listeners: readonly ListenSocket[];
   readonly isComplete: boolean;

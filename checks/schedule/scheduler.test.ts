@@ -507,9 +507,9 @@ test("repeated probes check a node that stays down only at its normal rate", asy
     };
     await runsWithin(4_000);
 
-    const looks = await runsWithin(60_000);
+    const runCount = await runsWithin(60_000);
 
-    assert.ok(looks >= 50 && looks <= 65, `${failureMode}: ${looks} looks in 60 s`);
+    assert.ok(runCount >= 50 && runCount <= 65, `${failureMode}: ${runCount} looks in 60 s`);
     service.resume();
     assert.ok((await runsWithin(4_000)) >= 12, `${failureMode}: its return is looked into`);
   }

@@ -20,10 +20,7 @@ import type { WebSocketSessionOptions } from "./session.js";
 /** One session for the current run and a standby for an overlapping run. */
 const IDLE_MAX = 2;
 
-/**
- * The `websocket` check: runs a flow on a new session, or with `persistent` on one that stays open.
- * @throws ClusterduckError CONFIG_INVALID for invalid options.
- */
+/** The `websocket` check: runs a flow on a new or `persistent` session. @throws ClusterduckError CONFIG_INVALID */
 export function createWebsocketCheck(context: CheckContext, clock: Clock = systemClock): HealthCheck {
   return new WebsocketCheck(context, parseOptions(websocketOptions, context.config), clock);
 }

@@ -149,10 +149,7 @@ function isRemovableWithAgent(node: NodeRecord, state: Pick<StateView, "nodes">)
   return isLocalAddress(node.addr) || (node.state === "down" && !isMostlyDown(state, node.cluster));
 }
 
-/**
- * The state machine has no clock, so the leader ends each expired override with a `setOverlay` of null. All
- * coordinators then end it at the same log entry.
- */
+/** The state machine has no clock, so the leader ends these through the log, at one entry for all members. */
 export function expiredOverlays(
   state: Pick<StateView, "nodes">,
   nowMs: number,

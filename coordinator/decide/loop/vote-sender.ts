@@ -226,10 +226,7 @@ const REPEAT_HEALTHY_MS = 10_000;
 
 type Sent = { readonly digest: string; readonly atMs: number };
 
-/**
- * Deduplicates the votes on one stream. Heartbeats keep unchanged votes valid, so 10,000 healthy nodes cause at most
- * 1,000 votes per second.
- */
+/** Heartbeats keep unchanged votes valid, so 10,000 healthy nodes need at most 1,000 votes per second. */
 export class VoteDeduplicator {
   readonly #sent = new Map<NodeKey, Sent>();
 
