@@ -19,10 +19,7 @@ export type ScheduleStats = {
 export interface Schedule {
   /** Replaces the set of nodes. Unchanged nodes and checks keep their timing, connections and counters. */
   assign(nodes: readonly ScheduledNode[]): void;
-  /**
-   * Checks a node immediately and then at the fast interval for `durationMs`, even if it is not assigned. Used to
-   * confirm a failure that another observer reported.
-   */
+  /** Confirms a suspected failure: checks a node, assigned or not, at the fast interval for `durationMs`. */
   probe(node: ScheduledNode, durationMs: number): void;
   /** Runs one check now on a separate connection, without changing any counters. */
   runOnce(node: ScheduledNode, check: CheckConfig): Promise<Observation>;

@@ -14,10 +14,7 @@ const BUSY: RedisFinding = {
   detail: "timed out while the Redis process was running, probably a slow script or command",
 };
 
-/**
- * Uses the process state of a local Redis to distinguish a slow command from a stopped or hung server. The coordinators
- * decide how long a server may stay busy.
- */
+/** Inspects a local Redis process to distinguish busy from hung. The coordinators limit the busy time. */
 export class LocalProcess {
   readonly #address: Address;
   /** A new connection may reach a restarted server, so the process is looked up once per connection. */
