@@ -11,7 +11,7 @@ import type { NodeRef } from "../common/model/node.js";
 import { Decider } from "../coordinator/decide/decider.js";
 import { nodeChores } from "../coordinator/decide/housekeeping.js";
 import type { DeciderContext, MemberVote } from "../coordinator/decide/context.js";
-import { packPayload, unpackPayload } from "../coordinator/replica/replica-over-log.js";
+import { compressPayload, decompressPayload } from "../coordinator/replica/replica-over-log.js";
 import { AssignmentPlan } from "../coordinator/fleet/assignment.js";
 import { ObserverRing, chooseObservers } from "../coordinator/fleet/observers.js";
 import type { ObserverCandidate } from "../coordinator/fleet/observers.js";
@@ -74,10 +74,10 @@ let nowMs = START_MS;
 
 function commit(command: Command, name = "other"): void {
   const payload = measureTurn(`${name}: encode`, () =>
-    packPayload(encodeCommand({ atMs: nowMs, by: "leader", command })),
+    compressPayload(encodeCommand({ atMs: nowMs, by: "leader", command })),
   );
   measureTurn(`${name}: apply`, () =>
-    machine.apply({ index: machine.view.index + 1, term: 1, payload: unpackPayload(payload) }),
+    machine.apply({ index: machine.view.index + 1, term: 1, payload: decompressPayload(payload) }),
   );
 }
 

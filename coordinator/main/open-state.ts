@@ -7,7 +7,7 @@ import { CommitMonitor } from "../replica/commit-monitor.js";
 import { FreeSpaceMonitor } from "../log/embedded/free-space-monitor.js";
 import { openReplica } from "../replica/replica-over-log.js";
 import type { OpenReplica } from "../replica/replica.js";
-import { readSkipped } from "../replica/skipped-entries.js";
+import { readSkippedEntries } from "../replica/skipped-entries.js";
 import type { ReplicatedLog } from "../log/replicated-log.js";
 import { openLog } from "../members/open-log.js";
 import type { OpenedLog } from "../members/open-log.js";
@@ -84,7 +84,7 @@ export async function openState(options: CoordinatorOptions, closers: Closers): 
     clock: steady,
     logger: logger.child("state"),
     snapshotEntries: config.snapshotEntries,
-    skipped: await readSkipped(config.dataDir),
+    skipped: await readSkippedEntries(config.dataDir),
     onFailure: options.onFailure,
   });
   closers.add(() => replica.close());

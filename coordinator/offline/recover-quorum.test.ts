@@ -99,12 +99,12 @@ const probesOf = (...states: readonly MemberProbe["state"][]): readonly MemberPr
 
 test("recovery is allowed if the local member and the reachable ones are a minority", () => {
   assert.doesNotThrow(() => assertQuorumLost("c1", MEMBERS, probesOf()));
-  assert.doesNotThrow(() => assertQuorumLost("c1", MEMBERS, probesOf("answers")));
+  assert.doesNotThrow(() => assertQuorumLost("c1", MEMBERS, probesOf("reachable")));
   assert.doesNotThrow(() => assertQuorumLost("c1", MEMBERS.slice(0, 1), []));
 });
 
 test("recovery is refused, naming the reachable members, if starting the local member would restore the quorum", () => {
-  assert.throws(() => assertQuorumLost("c1", MEMBERS, probesOf("answers", "answers")), {
+  assert.throws(() => assertQuorumLost("c1", MEMBERS, probesOf("reachable", "reachable")), {
     code: "CONFLICT",
     message:
       /c2 \(c2:1\) and c3 \(c3:1\) are reachable, so the 5 voting coordinators can still form a quorum/,
@@ -113,13 +113,13 @@ test("recovery is refused, naming the reachable members, if starting the local m
 });
 
 test("neither reachable learners nor a local non-voter count toward the quorum", () => {
-  const learners = probesOf("answers", "answers", "answers").map((each) => ({
+  const learners = probesOf("reachable", "reachable", "reachable").map((each) => ({
     ...each,
     role: "learner" as const,
   }));
 
   assert.doesNotThrow(() => assertQuorumLost("c1", MEMBERS, learners));
-  assert.doesNotThrow(() => assertQuorumLost("c9", MEMBERS, probesOf("answers", "answers")));
+  assert.doesNotThrow(() => assertQuorumLost("c9", MEMBERS, probesOf("reachable", "reachable")));
 });
 
 test("recovery is refused if any member reports that the local one was removed", () => {

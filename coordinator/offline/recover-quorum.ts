@@ -135,7 +135,7 @@ export type MemberProbe = {
   readonly role: Member["role"];
   readonly address: string;
   /** `unreachable` includes a peer that rejects the connection or has a different ID. */
-  readonly state: "answers" | "removed" | "unreachable";
+  readonly state: "reachable" | "removed" | "unreachable";
 };
 
 /** Shared by all probes. It is long, because mistaking a busy member for a lost one would cause split brain. */
@@ -176,7 +176,7 @@ export function assertQuorumLost(selfId: string, members: Membership, probes: re
     );
   }
   const voters = members.filter(({ role }) => role === "voter");
-  const reachable = probes.filter(({ role, state }) => role === "voter" && state === "answers");
+  const reachable = probes.filter(({ role, state }) => role === "voter" && state === "reachable");
   // This member counts too, because the operator can start it.
   const availableVoters = reachable.length + (voters.some(({ id }) => id === selfId) ? 1 : 0);
   if (reachable.length === 0 || availableVoters < majorityOf(voters.length)) return;
@@ -211,7 +211,7 @@ async function probeMember(
   const client = createGrpcClient(RaftService, address, { tls, member: id, connectMs: PROBE_TIMEOUT_MS });
   try {
     for await (const { envelope } of client.call.exchange(frames(), { signal: either })) {
-      return decodeEnvelope(envelope).from === id ? "answers" : "unreachable";
+      return decodeEnvelope(envelope).from === id ? "reachable" : "unreachable";
     }
     return "unreachable";
   } catch (thrown) {

@@ -15,10 +15,10 @@ import { encodeCommand } from "../state/codec.js";
 import { StateMachine } from "../state/machine.js";
 import type { ReplicatedLog } from "../log/replicated-log.js";
 import { openSingleMemberLog } from "../log/embedded/open-raft-log.js";
-import { ensureInitialised, openReplica, packPayload, unpackPayload } from "./replica-over-log.js";
+import { ensureInitialised, openReplica, compressPayload, decompressPayload } from "./replica-over-log.js";
 import type { OpenReplica } from "./replica.js";
 
-test("a proposal resolves when it is applied here, with what applying said", async () => {
+test("a proposal resolves with its result once it is applied locally", async () => {
   const { replica } = await open();
   await configure(replica);
 
@@ -30,7 +30,7 @@ test("a proposal resolves when it is applied here, with what applying said", asy
   assert.equal(again.result.isAccepted ? "" : again.result.code, "CONFLICT");
 });
 
-test("every applied entry reaches the listeners in order, also when one of them throws", async () => {
+test("every applied entry reaches the listeners in order, even if one of them throws", async () => {
   const { replica } = await open();
   await configure(replica);
   const seen: number[] = [];
@@ -67,8 +67,8 @@ test("a restart restores the snapshot and the entries after it", async () => {
   assert.equal(again.replica.state.term, 3);
 });
 
-test("those that share a store leave snapshots to the leader, unless none comes", async () => {
-  const { replica, log } = await open({ snapshotEntries: 10, seenAs: followerOfShared });
+test("with a shared store, a follower takes a snapshot only when the leader's is overdue", async () => {
+  const { replica, log } = await open({ snapshotEntries: 10, wrapLog: asSharedStoreFollower });
   await configure(replica);
   for (let at = 1; at <= 12; at++) await replica.propose(addNode(at), "test");
   const { firstIndex } = log.status();
@@ -78,7 +78,7 @@ test("those that share a store leave snapshots to the leader, unless none comes"
   await until(() => log.status().firstIndex > 20, "a snapshot, as the leader saves none");
 });
 
-test("where little happens, a snapshot is taken once a day, with the first entry of the next", async () => {
+test("with few entries, a snapshot is taken at the first entry after a day has passed", async () => {
   let extraMs = 0;
   const clock: Clock = { ...systemClock, monotonicMs: () => systemClock.monotonicMs() + extraMs };
   const { replica, log } = await open({ clock });
@@ -94,7 +94,7 @@ test("where little happens, a snapshot is taken once a day, with the first entry
   await log.close();
 });
 
-test("where the entries in between are gone, another member's snapshot takes their place, and listeners are told", async () => {
+test("a replica loads the snapshot when its next entries are compacted, and notifies the listeners", async () => {
   const other = new StateMachine();
   const last = { index: 1, term: 1 };
   const first = { type: "initialise", clusterId: "t" } as const;
@@ -116,18 +116,18 @@ test("where the entries in between are gone, another member's snapshot takes the
     snapshotEntries: 100,
     onFailure: (error) => assert.fail(String(error)),
   });
-  const told: string[] = [];
+  const notifications: string[] = [];
   replica.onReplaced(() => {
     throw new Error("a listener's mistake");
   });
-  replica.onReplaced(() => told.push(`replaced at ${replica.state.index}`));
-  replica.onApplied(({ position }) => told.push(`applied ${position.index}`));
+  replica.onReplaced(() => notifications.push(`replaced at ${replica.state.index}`));
+  replica.onApplied(({ position }) => notifications.push(`applied ${position.index}`));
 
   isInstalled = true;
-  await until(() => told.length === 2, "both are told");
+  await until(() => notifications.length === 2, "both are told");
   await replica.close();
 
-  assert.deepEqual(told, [`replaced at ${last.index}`, `applied ${last.index + 1}`]);
+  assert.deepEqual(notifications, [`replaced at ${last.index}`, `applied ${last.index + 1}`]);
   assert.equal(replica.state.clusterId, "t");
 });
 
@@ -185,11 +185,11 @@ type Options = {
   readonly clock?: Clock;
   readonly snapshotEntries?: number;
   readonly onFailure?: (error: unknown) => void;
-  /** What the replica is given for the log. */
-  readonly seenAs?: (log: ReplicatedLog) => ReplicatedLog;
+  /** Wraps the log before the replica gets it. */
+  readonly wrapLog?: (log: ReplicatedLog) => ReplicatedLog;
 };
 
-function followerOfShared(log: ReplicatedLog): ReplicatedLog {
+function asSharedStoreFollower(log: ReplicatedLog): ReplicatedLog {
   return {
     propose: (payload) => log.propose(payload),
     entries: (afterIndex, signal) => log.entries(afterIndex, signal),
@@ -222,7 +222,7 @@ async function open(
   opened.push(log);
   const replica = await openReplica({
     ...shared,
-    log: options.seenAs?.(log) ?? log,
+    log: options.wrapLog?.(log) ?? log,
     snapshotEntries: options.snapshotEntries ?? 10_000,
     onFailure: options.onFailure ?? ((error) => assert.fail(String(error))),
   });
@@ -243,12 +243,12 @@ function addNode(at: number) {
   return { type: "addNode", node, attributes: {}, isIdempotent: false } as const;
 }
 
-test("a command comes back as it was, whatever it holds and however large it is", () => {
+test("compression round-trips commands of any content and size", () => {
   fc.assert(
     fc.property(fc.json(), fc.integer({ min: 1, max: 200_000 }), (json, repeats) => {
       const command = Buffer.from(`{"command":[${`${json},`.repeat(Math.ceil(repeats / json.length))}0]}`);
 
-      assert.deepEqual(Buffer.from(unpackPayload(packPayload(command))), command);
+      assert.deepEqual(Buffer.from(decompressPayload(compressPayload(command))), command);
     }),
     runs(30),
   );
@@ -259,6 +259,6 @@ test("small commands stay as they are, and large ones shrink", () => {
   const nodes = Array.from({ length: 5_000 }, (_, at) => ({ addr: `10.1.${at >> 8}.${at & 255}:80` }));
   const large = Buffer.from(JSON.stringify(nodes));
 
-  assert.equal(packPayload(small), small);
-  assert.ok(packPayload(large).length < large.length / 4);
+  assert.equal(compressPayload(small), small);
+  assert.ok(compressPayload(large).length < large.length / 4);
 });

@@ -12,33 +12,33 @@ import { NO_PAYLOAD } from "../log/raft/entry.js";
 import type { LogEntry, LogPosition, ReplicatedLog } from "../log/replicated-log.js";
 import { Snapshotter } from "./replica-snapshots.js";
 import type { AppliedEntry, OpenReplica, Replica } from "./replica.js";
-import { cannotApply } from "./skipped-entries.js";
+import { cannotApplyError } from "./skipped-entries.js";
 
 type ReplicaOptions = {
   readonly log: ReplicatedLog;
-  /** Takes the proposals in place of `log`. */
+  /** Receives the proposals instead of `log`, for example to monitor them. */
   readonly proposer?: Pick<ReplicatedLog, "propose">;
   readonly clock: Clock;
   readonly logger: Logger;
-  /** Entries applied before a snapshot replaces them (`coordinator.snapshotEntries`). */
+  /** The number of applied entries between snapshots (`coordinator.snapshotEntries`). */
   readonly snapshotEntries: number;
-  /** Entries that an operator has left out. */
+  /** Entries that an operator has marked with `duck-coordinator log skip`. */
   readonly skipped?: readonly LogPosition[];
   /**
-   * The replica has stopped for good: the log failed, or an entry cannot be applied by this version. The
-   * process should end; a restart begins from what is durable.
+   * Called when the replica stops permanently, because the log failed or this version cannot apply an entry. The
+   * process should exit. A restart recovers from the durable state.
    */
   readonly onFailure: (error: unknown) => void;
 };
 
-/** After so long with entries others get their turn: many may come at once. Milliseconds. */
-const TURN_MS = 10;
-/** Results kept for proposers that have not learned their index yet; far more than are ever in flight. */
-const MAX_OUTCOMES = 65_536;
+/** A backlog of entries is applied in slices of this length, so that it does not block the event loop. */
+const APPLY_SLICE_MS = 10;
+/** Limit on the results kept for pending proposals. Far more than are ever in flight. */
+const MAX_RESULTS = 65_536;
 
 /**
- * Binds the state machine to a log: restores the newest snapshot, applies every committed entry in order,
- * and answers proposers with what applying said. Resolves when everything committed so far is applied.
+ * Runs the state machine on a log: restores the latest snapshot, applies committed entries in order, and returns each
+ * result to its proposer. Resolves when everything committed so far is applied.
  * @throws ClusterduckError LOG_CORRUPT, VERSION_UNSUPPORTED, DISK_FAILED.
  */
 export async function openReplica(options: ReplicaOptions): Promise<OpenReplica> {
@@ -51,16 +51,16 @@ export async function openReplica(options: ReplicaOptions): Promise<OpenReplica>
   return replica;
 }
 
-/** Gives a new tier its identity; does nothing where it has one. Only the leader can. */
+/** Assigns a new tier its ID, and returns the ID. Idempotent. Call it on the leader. */
 export async function ensureInitialised(replica: Replica): Promise<string> {
   if (replica.state.clusterId === "") {
-    // Two leaders in a row may both try: the first entry counts, and the second is refused.
+    // Two successive leaders may both propose this. The state machine rejects the second entry.
     await replica.propose({ type: "initialise", clusterId: ulid() }, "leader");
   }
   return replica.state.clusterId;
 }
 
-/** Whatever all members know may be used from now on. Only the leader can. */
+/** Raises the feature level to the highest one that all members support. Call it on the leader. */
 export async function raiseFeatureLevel(replica: Replica, version: string, logger: Logger): Promise<void> {
   const { members, featureLevel } = replica.state;
   const level = commonLevel(members);
@@ -84,10 +84,10 @@ class LogReplica implements OpenReplica {
   readonly #listeners = new Set<(applied: AppliedEntry) => void>();
   readonly #replacedListeners = new Set<() => void>();
   readonly #abort = new AbortController();
-  /** Outcomes of entries that were applied before their proposer learned their index. */
-  readonly #outcomes = new Map<number, CommandResult>();
-  #proposing = 0;
-  /** By index, those who wait until it is applied. */
+  /** Results by index. An entry can be applied before its proposer learns the index. */
+  readonly #results = new Map<number, CommandResult>();
+  #pendingProposals = 0;
+  /** Callers that wait for an index to be applied. */
   readonly #waiters: { readonly index: number; readonly wake: (error: Error | null) => void }[] = [];
   #running: Promise<void> = Promise.resolve();
   #failure: Error | null = null;
@@ -110,27 +110,27 @@ class LogReplica implements OpenReplica {
       this.#options.logger.error("replica.failed", { index: this.state.index, error: thrown });
       this.#options.onFailure(thrown);
     };
-    this.#running = this.#run().then(() => this.#stop(stopping()), fail);
-    await this.#applied(commitIndex);
+    this.#running = this.#run().then(() => this.#stop(replicaStoppingError()), fail);
+    await this.#waitUntilApplied(commitIndex);
     hasStarted = true;
   }
 
   async propose(
     ...[command, by, requestId = ""]: Parameters<Replica["propose"]>
   ): ReturnType<Replica["propose"]> {
-    this.#refuseWhenStopped();
+    this.#throwIfStopped();
     const stamped = { atMs: this.#options.clock.wallMs(), by, command };
-    const isNamed = requestId !== "" && allows(this.state, "requestIds");
-    const payload = packPayload(encodeCommand(isNamed ? { ...stamped, requestId } : stamped));
-    this.#proposing++;
+    const hasRequestId = requestId !== "" && allows(this.state, "requestIds");
+    const payload = compressPayload(encodeCommand(hasRequestId ? { ...stamped, requestId } : stamped));
+    this.#pendingProposals++;
     try {
       const { log, proposer = log } = this.#options;
       const position = await proposer.propose(payload);
-      await this.#applied(position.index);
-      const result = this.#outcomes.get(position.index);
-      this.#outcomes.delete(position.index);
+      await this.#waitUntilApplied(position.index);
+      const result = this.#results.get(position.index);
+      this.#results.delete(position.index);
       if (result === undefined) {
-        // A snapshot of another member has brought the state past this entry.
+        // A snapshot from another member replaced this entry before it was applied here.
         throw new ClusterduckError(
           "STOPPING",
           `Log entry ${position.index} is committed, but this coordinator does not know its result`,
@@ -138,8 +138,8 @@ class LogReplica implements OpenReplica {
       }
       return { result, position };
     } finally {
-      this.#proposing--;
-      if (this.#proposing === 0) this.#outcomes.clear();
+      this.#pendingProposals--;
+      if (this.#pendingProposals === 0) this.#results.clear();
     }
   }
 
@@ -154,8 +154,8 @@ class LogReplica implements OpenReplica {
   }
 
   async readBarrier(): Promise<void> {
-    this.#refuseWhenStopped();
-    await this.#applied(await this.#options.log.readBarrier());
+    this.#throwIfStopped();
+    await this.#waitUntilApplied(await this.#options.log.readBarrier());
   }
 
   saveSnapshot(): Promise<void> {
@@ -175,13 +175,13 @@ class LogReplica implements OpenReplica {
         let busyMs = 0;
         for await (const entry of this.#options.log.entries(this.state.index, signal)) {
           const startedAtMs = this.#options.clock.monotonicMs();
-          this.#take(this.#apply(entry), entry.payload.length);
+          this.#publish(this.#apply(entry), entry.payload.length);
           busyMs += this.#options.clock.monotonicMs() - startedAtMs;
-          if (busyMs < TURN_MS) continue;
+          if (busyMs < APPLY_SLICE_MS) continue;
           await nextTurn();
           busyMs = 0;
         }
-        // The log has been closed, or we have.
+        // The log or this replica has been closed.
         return;
       } catch (thrown) {
         if (!(thrown instanceof ClusterduckError && thrown.code === "CONFLICT")) throw thrown;
@@ -190,7 +190,6 @@ class LogReplica implements OpenReplica {
     }
   }
 
-  /** @throws ClusterduckError that names the entry and what helps. */
   #apply({ index, term, payload }: LogEntry): AppliedEntry {
     const { skipped = [], logger } = this.#options;
     if (skipped.some((each) => each.index === index && each.term === term)) {
@@ -198,48 +197,48 @@ class LogReplica implements OpenReplica {
       return this.#machine.apply({ index, term, payload: NO_PAYLOAD });
     }
     try {
-      return this.#machine.apply({ index, term, payload: unpackPayload(payload) });
+      return this.#machine.apply({ index, term, payload: decompressPayload(payload) });
     } catch (thrown) {
-      throw cannotApply(index, thrown);
+      throw cannotApplyError(index, thrown);
     }
   }
 
-  #take(applied: AppliedEntry, bytes: number): void {
+  #publish(applied: AppliedEntry, bytes: number): void {
     const { index } = applied.position;
-    if (this.#proposing > 0) this.#keepOutcome(index, applied.result);
-    for (const listener of this.#listeners) this.#tell(() => listener(applied));
+    if (this.#pendingProposals > 0) this.#storeResult(index, applied.result);
+    for (const listener of this.#listeners) this.#notify(() => listener(applied));
     this.#wake(index);
     this.#snapshotter.onApplied(bytes);
   }
 
-  #tell(listener: () => void): void {
+  #notify(listener: () => void): void {
     try {
       listener();
     } catch (thrown) {
-      // A listener's mistake must not keep the others, or later entries, from being applied.
+      // A listener that throws must not block other listeners or later entries.
       this.#options.logger.error("replica.listener_failed", { index: this.state.index, error: thrown });
     }
   }
 
-  #keepOutcome(index: number, result: CommandResult): void {
-    this.#outcomes.set(index, result);
-    for (const oldest of this.#outcomes.keys()) {
-      if (this.#outcomes.size <= MAX_OUTCOMES) break;
-      this.#outcomes.delete(oldest);
+  #storeResult(index: number, result: CommandResult): void {
+    this.#results.set(index, result);
+    for (const oldest of this.#results.keys()) {
+      if (this.#results.size <= MAX_RESULTS) break;
+      this.#results.delete(oldest);
     }
   }
 
-  /** The entries after our state are gone from the log: its snapshot takes their place. */
+  /** Catches up from the log's snapshot, because the next entries have been compacted. */
   async #loadSnapshot(reason: ClusterduckError): Promise<void> {
     const snapshot = await this.#options.log.loadSnapshot();
     if (snapshot === null || snapshot.last.index <= this.state.index) throw reason;
     await this.#machine.load(snapshot.data);
     this.#options.logger.info("replica.snapshot_loaded", { index: snapshot.last.index });
-    for (const listener of this.#replacedListeners) this.#tell(listener);
+    for (const listener of this.#replacedListeners) this.#notify(listener);
     this.#wake(snapshot.last.index);
   }
 
-  async #applied(index: number): Promise<void> {
+  async #waitUntilApplied(index: number): Promise<void> {
     if (this.state.index >= index) return;
     if (this.#failure !== null) throw this.#failure;
     await new Promise<void>((resolve, reject) => {
@@ -266,7 +265,7 @@ class LogReplica implements OpenReplica {
     for (const { wake } of this.#waiters.splice(0)) wake(error);
   }
 
-  #refuseWhenStopped(): void {
+  #throwIfStopped(): void {
     if (this.#failure === null) return;
     if (this.#failure instanceof ClusterduckError) throw this.#failure;
     throw new ClusterduckError("STOPPING", `The coordinator has stopped: ${messageOf(this.#failure)}`, {
@@ -275,27 +274,27 @@ class LogReplica implements OpenReplica {
   }
 }
 
-function stopping(): ClusterduckError {
+function replicaStoppingError(): ClusterduckError {
   return new ClusterduckError("STOPPING", "The coordinator is stopping");
 }
 
-/** Smaller ones gain too little. Bytes. */
-const PACKED_FROM_BYTES = 64 * 1024;
-/** The first bytes of gzip (RFC 1952), which no command begins with: those are JSON. */
-const MAGIC = [0x1f, 0x8b] as const;
-/** A command that would unpack to more than this is none of ours. Bytes. */
-const UNPACKED_MAX_BYTES = 512 * 1024 * 1024;
+/** Compressing smaller commands gains too little. */
+const COMPRESS_MIN_BYTES = 64 * 1024;
+/** The first bytes of gzip data (RFC 1952). An uncompressed command is JSON, so it never starts with them. */
+const GZIP_MAGIC = [0x1f, 0x8b] as const;
+/** No valid command is larger than this when decompressed. */
+const DECOMPRESSED_MAX_BYTES = 512 * 1024 * 1024;
 
 /**
- * A command as it is put into the log. Of large ones, which hold whole configurations, a tenth or less is
- * sent to the other coordinators and synced to the disks; a configuration as large as a file may be fits into an entry.
+ * Compresses a large command, typically a whole configuration, to a tenth or less. This reduces replication and disk
+ * traffic, and lets the largest allowed configuration fit into one entry.
  */
-export function packPayload(command: Uint8Array): Uint8Array {
-  return command.length < PACKED_FROM_BYTES ? command : gzipSync(command, { level: 1 });
+export function compressPayload(command: Uint8Array): Uint8Array {
+  return command.length < COMPRESS_MIN_BYTES ? command : gzipSync(command, { level: 1 });
 }
 
-/** @throws Error of zlib for what was damaged, which the log's checksums exclude. */
-export function unpackPayload(payload: Uint8Array): Uint8Array {
-  const isPacked = MAGIC.every((byte, at) => payload[at] === byte);
-  return isPacked ? gunzipSync(payload, { maxOutputLength: UNPACKED_MAX_BYTES }) : payload;
+/** @throws Error from zlib for corrupt data, which the log's checksums should rule out. */
+export function decompressPayload(payload: Uint8Array): Uint8Array {
+  const isCompressed = GZIP_MAGIC.every((byte, at) => payload[at] === byte);
+  return isCompressed ? gunzipSync(payload, { maxOutputLength: DECOMPRESSED_MAX_BYTES }) : payload;
 }

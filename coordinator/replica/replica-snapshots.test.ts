@@ -12,7 +12,7 @@ import { realDisk } from "../log/storage/disk.js";
 import { readSnapshotFile } from "../log/storage/snapshot-file.js";
 import { exportSnapshot } from "./replica-snapshots.js";
 
-test("a snapshot that leaves the tier is of one moment, holds all but the join secret, and needs no room on the disk", async (t) => {
+test("an exported snapshot is consistent, omits only the join secret, and needs no disk space", async (t) => {
   const machine = new StateMachine();
   const apply = (command: Command): unknown =>
     machine.apply({
@@ -28,17 +28,17 @@ test("a snapshot that leaves the tier is of one moment, holds all but the join s
     state: machine.view,
     saveSnapshot: () => Promise.reject(new ClusterduckError("DISK_FULL", "full")),
   };
-  const pieces: Uint8Array[] = [];
+  const chunks: Uint8Array[] = [];
 
-  for await (const piece of exportSnapshot(
+  for await (const chunk of exportSnapshot(
     replica,
     { members: () => ["c1"] },
     { memberId: "c1", clock: systemClock },
   ))
-    addToken(`late-${pieces.push(piece)}`);
+    addToken(`late-${chunks.push(chunk)}`);
 
   const path = join(await temporaryFolder(t), "saved");
-  await writeFile(path, pieces);
+  await writeFile(path, chunks);
   const { last, data } = await readSnapshotFile(realDisk, path);
   const restored = new StateMachine();
   await restored.load(data);
@@ -46,5 +46,5 @@ test("a snapshot that leaves the tier is of one moment, holds all but the join s
     [last.index, restored.view.index, [...restored.view.joinTokens.keys()]],
     [2, 2, ["early"]],
   );
-  assert.deepEqual([machine.view.joinSecret, Buffer.concat(pieces).includes("hush")], ["hush", false]);
+  assert.deepEqual([machine.view.joinSecret, Buffer.concat(chunks).includes("hush")], ["hush", false]);
 });

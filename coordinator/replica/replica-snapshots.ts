@@ -9,9 +9,9 @@ import { isDiskFull } from "../log/storage/disk.js";
 import { encodeSnapshot } from "../log/storage/snapshot-file.js";
 import type { OpenReplica } from "./replica.js";
 
-/** Large entries (cuts with many ballots, configurations) call for a snapshot before there are many. */
+/** Large entries (configurations, decisions with many votes) trigger a snapshot before the entry count does. */
 const SNAPSHOT_AFTER_BYTES = 32 * 1024 * 1024;
-/** Where little happens, a restart does not go through the entries of weeks either: this is a day. */
+/** A daily snapshot keeps a quiet tier from replaying weeks of entries at a restart. */
 const SNAPSHOT_AFTER_MS = 24 * 3_600_000;
 
 type SnapshotterOptions = {
@@ -20,7 +20,7 @@ type SnapshotterOptions = {
   readonly snapshotEntries: number;
 };
 
-/** Takes snapshots often enough that the log stays short, without holding up what else this process does. */
+/** Takes snapshots often enough to keep the log short, without blocking the event loop. */
 export class Snapshotter {
   readonly #log: ReplicatedLog;
   readonly #machine: StateMachine;
@@ -47,28 +47,28 @@ export class Snapshotter {
       this.#bytes >= SNAPSHOT_AFTER_BYTES ||
       clock.monotonicMs() - this.#savedAtMs >= SNAPSHOT_AFTER_MS;
     if (!isDue || this.#saving !== null || this.#isLeftToLeader()) return;
-    // A failure of the disk shows in the log itself; for want of space the next entries try again.
+    // The log reports disk failures itself. After a full disk, the snapshot is retried when the next one is due.
     this.save().catch((thrown: unknown) => {
       this.#options.logger.warn("replica.snapshot_failed", { error: messageOf(thrown) });
     });
   }
 
-  /** Those that share a store need one snapshot among them: the leader's, unless it does not come. */
+  /** A shared store needs only the leader's snapshot. A follower takes one only if that is overdue. */
   #isLeftToLeader(): boolean {
     const { firstIndex, storeSilentMs } = this.#log.status();
     if (storeSilentMs === undefined || this.#log.leadership().isLeader) return false;
     const isOverdue = this.#machine.view.index - firstIndex >= 2 * this.#options.snapshotEntries - 1;
-    if (!isOverdue) this.#beginAnew();
+    if (!isOverdue) this.#resetCounters();
     return !isOverdue;
   }
 
-  #beginAnew(): void {
+  #resetCounters(): void {
     this.#entries = 0;
     this.#bytes = 0;
     this.#savedAtMs = this.#options.clock.monotonicMs();
   }
 
-  /** One at a time; whoever asks while one is being taken gets the next. */
+  /** Snapshots never overlap. A call during one waits for it, and then takes another. */
   async save(): Promise<void> {
     while (this.#saving !== null) await this.#saving.catch(() => undefined);
     const saving = this.#save().finally(() => (this.#saving = null));
@@ -85,9 +85,9 @@ export class Snapshotter {
     const { index, term } = this.#machine.view;
     if (index < this.#log.status().firstIndex) return;
     const startedAtMs = clock.monotonicMs();
-    this.#beginAnew();
+    this.#resetCounters();
     let bytes = 0;
-    const data = inTurns(captureSnapshot(this.#machine.view), (piece) => (bytes += piece.length));
+    const data = withoutBlocking(captureSnapshot(this.#machine.view), (chunk) => (bytes += chunk.length));
     await this.#log.saveSnapshot({ last: { index, term }, data });
     const durationMs = Math.round(clock.monotonicMs() - startedAtMs);
     logger.info("replica.snapshot_saved", { index, bytes, durationMs });
@@ -95,15 +95,15 @@ export class Snapshotter {
 }
 
 /**
- * Everything that is committed now as a snapshot file, without what join tokens are signed with: a tier that begins from it
- * makes a secret of its own, and a lost file lets nobody in. Tokens that were open are worth nothing there.
+ * Streams the current state as a snapshot file. The join secret is omitted, so a leaked file cannot be used to sign
+ * join tokens. A restored tier generates a new secret, which invalidates the outstanding tokens.
  */
 export async function* exportSnapshot(
   replica: Pick<OpenReplica, "state" | "saveSnapshot">,
   log: Pick<ReplicatedLog, "members">,
   { memberId, clock }: { readonly memberId: string; readonly clock: Clock },
 ): AsyncGenerator<Uint8Array> {
-  // Who has a full disk needs a copy elsewhere all the more.
+  // A full disk must not prevent the backup.
   await replica.saveSnapshot().catch((thrown: unknown) => {
     if (!isDiskFull(thrown)) throw thrown;
   });
@@ -111,20 +111,20 @@ export async function* exportSnapshot(
   if (index === 0) throw new ClusterduckError("NOT_FOUND", "Cannot save a snapshot: the log is empty");
   yield* encodeSnapshot(
     { clusterId, memberId, last: { index, term }, members: log.members(), createdAtMs: clock.wallMs() },
-    inTurns(captureSnapshot({ ...replica.state, joinSecret: "" })),
+    withoutBlocking(captureSnapshot({ ...replica.state, joinSecret: "" })),
   );
 }
 
-/** Lets others run after each piece. */
-function inTurns(
-  pieces: Iterable<Uint8Array>,
-  onPiece?: (piece: Uint8Array) => void,
+/** Yields to the event loop after each chunk. */
+function withoutBlocking(
+  chunks: Iterable<Uint8Array>,
+  onChunk?: (chunk: Uint8Array) => void,
 ): AsyncIterable<Uint8Array> {
   return {
     async *[Symbol.asyncIterator]() {
-      for (const piece of pieces) {
-        onPiece?.(piece);
-        yield piece;
+      for (const chunk of chunks) {
+        onChunk?.(chunk);
+        yield chunk;
         await nextTurn();
       }
     },

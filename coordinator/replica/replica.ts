@@ -6,39 +6,39 @@ export type AppliedEntry = {
   readonly position: LogPosition;
   readonly command: Command | null;
   readonly result: CommandResult;
-  /** What the entry made happen, in order. */
+  /** The events that applying the entry produced, in order. */
   readonly events: readonly EventRecord[];
 };
 
-/** The replicated state on this member: the one place where commands go in and applied entries come out. */
+/** This coordinator's copy of the replicated state machine (not a Redis replica). All commands go through it. */
 export interface Replica {
   /** A live view: it changes with every applied entry. */
   readonly state: StateView;
   /**
-   * Commits a command and applies it; resolves with what applying said and where. One of a request that was applied
-   * before changes nothing, and says what that one said.
-   * @throws ClusterduckError NOT_LEADER, STOPPING or DISK_FAILED as `ReplicatedLog.propose`.
+   * Commits and applies a command, and resolves with its result and log position. A repeated `requestId` changes
+   * nothing and returns the original result.
+   * @throws ClusterduckError NOT_LEADER, STOPPING or DISK_FAILED, as `ReplicatedLog.propose`.
    */
   propose(
     command: Command,
     by: string,
     requestId?: string,
   ): Promise<{ result: CommandResult; position: LogPosition }>;
-  /** Calls back after every applied entry, in order; the returned function unsubscribes. */
+  /** Calls `callback` after every applied entry, in order. Returns a function that unsubscribes. */
   onApplied(callback: (applied: AppliedEntry) => void): () => void;
   /**
-   * Calls back when another member's snapshot has replaced the state, because the entries in between are no longer
-   * kept anywhere: anything may have changed. The returned function unsubscribes.
+   * Calls `callback` when a snapshot from another member has replaced the state, so anything may have changed. Returns
+   * a function that unsubscribes.
    */
   onReplaced(callback: () => void): () => void;
   /** Resolves once everything acknowledged before this call is applied here. */
   readBarrier(): Promise<void>;
 }
 
-/** As whoever opened it has it. */
+/** A replica with the methods that only its owner uses. */
 export type OpenReplica = Replica & {
-  /** Takes a snapshot now, whatever the number of entries. */
+  /** Takes a snapshot now, even if none is due. */
   readonly saveSnapshot: () => Promise<void>;
-  /** Stops applying. The log stays open: whoever opened it closes it. */
+  /** Stops applying entries. The caller must close the log separately. */
   readonly close: () => Promise<void>;
 };

@@ -1,6 +1,6 @@
 /**
- * Entries that no version can apply, and that an operator has therefore left out: a coordinator that meets one does not
- * start, and would never again. Beside the log, as the log itself is not rewritten.
+ * Log entries that an operator has chosen to skip, because no version can apply them and they prevent startup. The list
+ * is a separate file in the data directory, because the log is never rewritten.
  */
 import { readFile } from "node:fs/promises";
 import { join } from "node:path";
@@ -10,11 +10,11 @@ import { realDisk } from "../log/storage/disk.js";
 import { readDirectory } from "../log/storage/read-directory.js";
 import type { LogEntry, LogPosition } from "../log/replicated-log.js";
 
-const FILE = "skipped-entries.json";
+const SKIPPED_ENTRIES_FILE = "skipped-entries.json";
 
 /** @throws ClusterduckError DISK_FAILED */
-export async function readSkipped(directory: string): Promise<readonly LogPosition[]> {
-  const path = join(directory, FILE);
+export async function readSkippedEntries(directory: string): Promise<readonly LogPosition[]> {
+  const path = join(directory, SKIPPED_ENTRIES_FILE);
   try {
     return JSON.parse(await readFile(path, "utf8")) as readonly LogPosition[];
   } catch (thrown) {
@@ -25,10 +25,10 @@ export async function readSkipped(directory: string): Promise<readonly LogPositi
   }
 }
 
-/** From the next start on, the entry there changes nothing. @throws ClusterduckError DISK_FAILED */
+/** From the next start on, the entry is applied as a no-op. @throws ClusterduckError DISK_FAILED */
 export async function skipEntry(directory: string, { index, term }: LogPosition): Promise<void> {
-  const others = (await readSkipped(directory)).filter((each) => each.index !== index);
-  const path = join(directory, FILE);
+  const others = (await readSkippedEntries(directory)).filter((each) => each.index !== index);
+  const path = join(directory, SKIPPED_ENTRIES_FILE);
   try {
     await writeFileAtomic(path, `${JSON.stringify([...others, { index, term }])}\n`, { mode: 0o600 });
   } catch (thrown) {
@@ -38,7 +38,7 @@ export async function skipEntry(directory: string, { index, term }: LogPosition)
   }
 }
 
-/** @throws ClusterduckError NOT_FOUND where the log has no such command, DISK_FAILED */
+/** @throws ClusterduckError NOT_FOUND if the log has no command at that index, DISK_FAILED */
 export async function readCommandEntry(directory: string, index: number): Promise<LogEntry> {
   const { entries } = (await readDirectory(realDisk, directory)).replay;
   const entry = entries.find((each) => each.index === index);
@@ -53,17 +53,16 @@ export async function readCommandEntry(directory: string, index: number): Promis
   );
 }
 
-/** What a start ends with that cannot apply an entry. */
-export function cannotApply(index: number, thrown: unknown): ClusterduckError {
-  const skip = `Only if no version can read the entry, skip it on every coordinator: duck-coordinator log skip ${index}`;
+export function cannotApplyError(index: number, thrown: unknown): ClusterduckError {
+  const skipHint = `Only if no version can read the entry, skip it on every coordinator: duck-coordinator log skip ${index}`;
   const isNewer = thrown instanceof ClusterduckError && thrown.code === "VERSION_UNSUPPORTED";
   if (isNewer)
     return new ClusterduckError(thrown.code, thrown.message, {
       cause: thrown,
-      hint: `${thrown.hint}. ${skip}`,
+      hint: `${thrown.hint}. ${skipHint}`,
     });
   return new ClusterduckError("LOG_CORRUPT", `Cannot apply log entry ${index}: ${messageOf(thrown)}`, {
     cause: thrown,
-    hint: `Start the version of clusterduck that wrote the entry. ${skip}`,
+    hint: `Start the version of clusterduck that wrote the entry. ${skipHint}`,
   });
 }

@@ -12,7 +12,7 @@ export type Issuer = {
   readonly wallMs: number;
 };
 
-/** Writes the CA, the coordinator's certificate and an admin's, in the layout that `duckctl tls` works on. */
+/** Writes the CA and the coordinator and admin certificates, in the layout that `duckctl tls` uses. */
 export async function writeCertificates(plan: HostPlan, issuer: Issuer, changes: HostChanges): Promise<void> {
   const { tier: cluster, authority, wallMs } = issuer;
   const member = await issueCertificate(authority, {
@@ -25,7 +25,7 @@ export async function writeCertificates(plan: HostPlan, issuer: Issuer, changes:
     hosts: [],
     wallMs,
   });
-  await changes.directory(plan.tlsDir, { mode: 0o755 });
+  await changes.ensureDirectory(plan.tlsDir, { mode: 0o755 });
   for (const [files, pair, isForService] of [
     [authorityFiles(plan.tlsDir), authority, true],
     [tlsFiles(plan, "member"), member, true],

@@ -29,7 +29,7 @@ export function addSetupCommands(context: DaemonCommands): void {
         .argParser((text) => text.split(",").filter((id) => id !== "")),
     );
   for (const option of setupOptions("its only address")) init.addOption(option);
-  init.action(async (flags: Setup.InitFlags) => (await setUpHost()).initHost(flags, context));
+  init.action(async (flags: Setup.InitFlags) => (await loadSetup()).initHost(flags, context));
 
   const join = withJoinToken(withCommonFlags(program.command("join")), "duckctl coordinators add")
     .argument("<address...>", "Raft address (host:port) of an existing coordinator; one is enough")
@@ -43,13 +43,13 @@ export function addSetupCommands(context: DaemonCommands): void {
     const isSetup =
       options.some((option) => isGiven(option.attributeName())) ||
       !(isGiven("config") || (await isHandWritten(flags.config)));
-    if (isSetup) await (await setUpHost()).joinHost(addresses.map(parseRaftAddress), flags, context);
+    if (isSetup) await (await loadSetup()).joinHost(addresses.map(parseRaftAddress), flags, context);
     else await joinConfigured(addresses, flags, io);
   });
 }
 
 /** Loaded on demand: the certificate library is large, and a running coordinator does not need it. */
-function setUpHost(): Promise<typeof Setup> {
+function loadSetup(): Promise<typeof Setup> {
   return import("./set-up-host.js");
 }
 

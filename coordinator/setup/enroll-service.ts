@@ -50,7 +50,7 @@ export function enrollService(options: EnrollOptions): BoundService {
           const token = verifyJoinToken(request.token, replica.state.joinSecret, clock.wallMs());
           const member = decodeMember(request.member);
           assertMayEnroll(replica.state, token, member);
-          // Read first: a missing key must not cost the token.
+          // Read the key first, so that a missing key does not use up the token.
           const authorityKey = await readAuthorityKey(options);
           const join = create(JoinRequestSchema, { member: request.member, token: request.token });
           const joined = await handleJoin(options, join, { ...context, identity: null });
@@ -70,7 +70,7 @@ export function enrollService(options: EnrollOptions): BoundService {
             now: timestampFromMs(tls.wallMs()),
           };
         } catch (thrown) {
-          // Not under the claimed name: the audit log reserves space for each name.
+          // Not logged under the claimed name, which is unverified: the audit log reserves space for each name.
           notes.add({
             by: auditCallerOf({ name: "unknown", from }),
             what: AUDITED_AS,
@@ -85,7 +85,7 @@ export function enrollService(options: EnrollOptions): BoundService {
   );
 }
 
-/** The checks that an ordinary join leaves to the caller's certificate, or does not need. */
+/** Checks that an ordinary join does not need, or covers by verifying the caller's certificate. */
 function assertMayEnroll(state: Pick<StateView, "members">, token: JoinToken, member: RunningMember): void {
   const hint = "Create a token for a new coordinator: duckctl coordinators add NEW_ID";
   if (token.coordinatorId === "")
@@ -94,7 +94,7 @@ function assertMayEnroll(state: Pick<StateView, "members">, token: JoinToken, me
     });
   if (token.coordinatorId !== member.id)
     throw new ClusterduckError("NOT_ADMITTED", `The join token is for coordinator "${token.coordinatorId}"`);
-  // A coordinator reports this address when it starts. From then on, not even its disk ID revives the token.
+  // A coordinator reports this address when it starts. After that, the token is rejected even with the same disk ID.
   if ((state.members.get(member.id)?.agentAddress ?? "") !== "")
     throw new ClusterduckError(
       "NOT_ADMITTED",

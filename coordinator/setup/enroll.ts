@@ -1,3 +1,4 @@
+/** The client side of enrollment: a new coordinator exchanges its join token for membership and the CA key. */
 import { timestampMs } from "@bufbuild/protobuf/wkt";
 import type { Clock } from "../../common/async/clock.js";
 import { ClusterduckError } from "../../common/errors.js";
@@ -12,14 +13,14 @@ import { joinedFile, joiningMemberOf } from "../members/join-tier.js";
 import type { TierFile } from "../members/tier-file.js";
 import type { Issuer } from "./certificates.js";
 
-/** A coordinator, and the pinned CA that it must prove to belong to. */
-export type Contact = { readonly address: string; readonly authority: string };
+/** A coordinator's address, and the pinned CA that must have issued its certificate. */
+export type EnrollTarget = { readonly address: string; readonly authority: string };
 
 const FIRST_CONTACT_TIMEOUT_MS = 10_000;
 const ENROLL_TIMEOUT_MS = 30_000;
 /** Long enough for a leader election. */
 const RETRY_AFTER_MS = [1_000, 2_000, 4_000] as const;
-const TRANSIENT: ReadonlySet<ErrorCode> = new Set([
+const TRANSIENT_CODES: ReadonlySet<ErrorCode> = new Set([
   "UNREACHABLE",
   "TIMED_OUT",
   "NOT_LEADER",
@@ -29,27 +30,30 @@ const TRANSIENT: ReadonlySet<ErrorCode> = new Set([
 ]);
 
 /** Coordinators return these before they commit anything. CONFLICT and DISK_FULL can also come after the commit. */
-const REFUSALS: ReadonlySet<ErrorCode> = new Set(["NOT_ADMITTED", "INVALID_ARGUMENT", "CONFIG_INVALID"]);
+const REFUSAL_CODES: ReadonlySet<ErrorCode> = new Set(["NOT_ADMITTED", "INVALID_ARGUMENT", "CONFIG_INVALID"]);
 
-/** The coordinators have certainly not admitted this host. After any other error, the token may be spent. */
+/** The coordinators have certainly not admitted this host. After any other error, the token may be used up. */
 export class EnrollRefusal extends ClusterduckError {}
 
 /** @param attempt Counts from 0. An earlier attempt may have been committed although its response was lost. */
 export function classifyFailure(thrown: unknown, attempt: number): unknown {
-  if (attempt > 0 || !(thrown instanceof ClusterduckError) || !REFUSALS.has(thrown.code)) return thrown;
+  if (attempt > 0 || !(thrown instanceof ClusterduckError) || !REFUSAL_CODES.has(thrown.code)) return thrown;
   const { code, message, hint } = thrown;
   return new EnrollRefusal(code, message, { cause: thrown, ...(hint === undefined ? {} : { hint }) });
 }
 
 function isTransient(thrown: unknown): boolean {
-  return thrown instanceof ClusterduckError && TRANSIENT.has(thrown.code);
+  return thrown instanceof ClusterduckError && TRANSIENT_CODES.has(thrown.code);
 }
 
 /**
- * Finds the first coordinator that has the pinned CA. Sends no secret.
- * @throws ClusterduckError with the problem of the first address.
+ * Finds the first coordinator that has the pinned CA, without sending any secret. If none has it, throws the first
+ * address's error.
  */
-export async function findContact(addresses: readonly string[], fingerprint: string): Promise<Contact> {
+export async function findEnrollTarget(
+  addresses: readonly string[],
+  fingerprint: string,
+): Promise<EnrollTarget> {
   const problems: unknown[] = [];
   for (const address of addresses) {
     const client = createGrpcClient(EnrollService, address, {
@@ -60,7 +64,7 @@ export async function findContact(addresses: readonly string[], fingerprint: str
       const { authorities } = await client.call.getAuthorities({}, { timeoutMs: FIRST_CONTACT_TIMEOUT_MS });
       return { address, authority: pinnedAuthority(address, authorities, fingerprint).x509.toString() };
     } catch (thrown) {
-      problems.push(explain(thrown, address));
+      problems.push(addJoinHint(thrown, address));
     } finally {
       client.close();
     }
@@ -68,7 +72,7 @@ export async function findContact(addresses: readonly string[], fingerprint: str
   throw problems[0];
 }
 
-function explain(thrown: unknown, address: string): unknown {
+function addJoinHint(thrown: unknown, address: string): unknown {
   if (!(thrown instanceof ClusterduckError)) return thrown;
   if (thrown.cause instanceof ClusterduckError && isUnimplemented(thrown.cause)) {
     return new ClusterduckError(
@@ -93,9 +97,9 @@ export type EnrollRequest = {
   readonly clock: Clock;
 };
 
-/** Spends the token. @throws ClusterduckError with the coordinators' reason. */
+/** Uses up the token. @throws ClusterduckError with the coordinators' reason. */
 export async function enroll(
-  { address, authority }: Contact,
+  { address, authority }: EnrollTarget,
   { token, file, raftAddress, clock }: EnrollRequest,
 ): Promise<{ readonly joined: TierFile; readonly issuer: Issuer }> {
   const member = encodeMember(joiningMemberOf(file, { address: raftAddress, version: VERSION }));

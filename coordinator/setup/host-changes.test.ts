@@ -10,7 +10,7 @@ test("undo() removes what was created and restores what was replaced", async (t)
   const [sample, key] = [join(folder, "sample.yaml"), join(folder, "a", "b", "ca.key")];
   writeFileSync(sample, "before");
   const changes = new HostChanges(null);
-  await changes.directory(join(folder, "a", "b"), { mode: 0o755 });
+  await changes.ensureDirectory(join(folder, "a", "b"), { mode: 0o755 });
   await changes.create(key, "secret", { mode: 0o600 });
   await changes.replace(sample, "after", { mode: 0o640 });
   assert.equal(statSync(sample).mode & 0o777, 0o640);

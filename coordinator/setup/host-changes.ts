@@ -7,34 +7,34 @@ import type { ServiceUser } from "./service-user.js";
 
 type Permissions = {
   readonly mode: number;
-  /** What the service user is to the file, if there is such a user: its owner, or in its group. */
+  /** Makes the service user, if there is one, the file's owner (`owns`) or sets only its group (`reads`). */
   readonly service?: "owns" | "reads" | undefined;
 };
 
-/** Writes files and directories, and can take all of it back. Modes are exact, whatever the umask. */
+/** Creates files and directories, and can undo all of it. Modes are exact, regardless of the umask. */
 export class HostChanges {
   readonly #user: ServiceUser | null;
   readonly #undos: (() => Promise<void>)[] = [];
 
-  /** @param user Null: the coordinator runs as the current user. */
+  /** @param user Null if the coordinator runs as the current user. */
   constructor(user: ServiceUser | null) {
     this.#user = user;
   }
 
-  /** Creates it with its parents. One that exists keeps its permissions. */
-  async directory(path: string, permissions: Permissions): Promise<void> {
+  /** Creates the directory and its parents. An existing directory keeps its permissions. */
+  async ensureDirectory(path: string, permissions: Permissions): Promise<void> {
     if (existsSync(path)) return;
-    await this.directory(dirname(path), { mode: 0o755 });
-    await writing(path, async () => {
+    await this.ensureDirectory(dirname(path), { mode: 0o755 });
+    await wrapWriteErrors(path, async () => {
       await mkdir(path, { mode: permissions.mode });
       this.#undos.push(() => rmdir(path));
-      await this.permit(path, permissions);
+      await this.setPermissions(path, permissions);
     });
   }
 
   /** Fails if the file exists, so that two concurrent setups cannot mix their files. */
   async create(path: string, text: string, permissions: Permissions): Promise<void> {
-    await writing(path, async () => {
+    await wrapWriteErrors(path, async () => {
       const handle = await open(path, "wx", permissions.mode);
       this.#undos.push(() => rm(path, { force: true }));
       try {
@@ -43,7 +43,7 @@ export class HostChanges {
       } finally {
         await handle.close();
       }
-      await this.permit(path, permissions);
+      await this.setPermissions(path, permissions);
     });
   }
 
@@ -52,10 +52,10 @@ export class HostChanges {
     const before = await readPem(path);
     await replaceFile(path, text, permissions.mode);
     this.#undos.push(() => (before === null ? rm(path) : replaceFile(path, before, permissions.mode)));
-    await writing(path, () => this.permit(path, permissions));
+    await wrapWriteErrors(path, () => this.setPermissions(path, permissions));
   }
 
-  async permit(path: string, { mode, service }: Permissions): Promise<void> {
+  async setPermissions(path: string, { mode, service }: Permissions): Promise<void> {
     await chmod(path, mode);
     if (this.#user !== null && service !== undefined)
       await lchown(path, service === "owns" ? this.#user.uid : -1, this.#user.gid);
@@ -67,7 +67,7 @@ export class HostChanges {
   }
 }
 
-async function writing(path: string, write: () => Promise<void>): Promise<void> {
+async function wrapWriteErrors(path: string, write: () => Promise<void>): Promise<void> {
   try {
     await write();
   } catch (cause) {

@@ -10,14 +10,14 @@ import { isLoopbackHost } from "../../common/net/loopback.js";
 import { authorityFiles, leafFiles } from "../../common/tls/files.js";
 
 export type PlanOptions = {
-  /** Left out: the system's directories. */
+  /** Default: the system-wide directories. */
   readonly dir?: string;
   readonly port: number;
   readonly raftPort: number;
   readonly httpPort: number;
 };
 
-/** Where `init` and `join` put things on this host, and where the coordinator listens. All paths are absolute. */
+/** Where `init` and `join` write files, and where the coordinator listens. All paths are absolute. */
 export type HostPlan = {
   readonly id: string;
   /** The name or address under which other hosts reach this one. */
@@ -58,7 +58,10 @@ export function planHost(id: string, host: string, options: PlanOptions): HostPl
   };
 }
 
-/** @throws ClusterduckError INVALID_ARGUMENT unless the choice is obvious. */
+/**
+ * Picks the host's only address, preferring IPv4. @throws ClusterduckError INVALID_ARGUMENT if there is not exactly
+ * one.
+ */
 export function onlyAddress(addresses: readonly string[]): string {
   const v4 = addresses.filter((address) => isIP(address) === 4);
   const [only, ...others] = v4.length > 0 ? v4 : addresses;
@@ -80,7 +83,7 @@ export function tlsFiles({ tlsDir, id }: HostPlan, role: "member" | "client"): T
   return { ca: authorityFiles(tlsDir).cert, ...leafFiles(tlsDir, { role, name }) };
 }
 
-/** @param agentText The file that `duck-agent join` wrote on this host, which is extended; null: there is none. */
+/** @param agentText The file that `duck-agent join` wrote on this host, to extend. Null if there is none. */
 export function configText(plan: HostPlan, agentText: string | null): string {
   const { id, listen } = plan;
   const document: Document = agentText === null ? new Document({}) : editableYaml(agentText);

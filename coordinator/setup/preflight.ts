@@ -19,7 +19,7 @@ const SAMPLES = [
   "/usr/share/doc/clusterduck/examples/clusterduck.yaml",
 ];
 
-/** The text of a configuration file. Null: it is missing, empty, or the untouched sample. */
+/** The text of a configuration file, or null if it is missing, empty or the unmodified sample. */
 export async function readOwnConfig(file: string): Promise<string | null> {
   const text = await readPem(file);
   if (text === null || text.trim() === "") return null;
@@ -62,7 +62,7 @@ async function agentTrusts(text: string, file: string, authority: string): Promi
 }
 
 /**
- * @returns What an interrupted `join` left in the data directory; null if the directory is empty.
+ * @returns The tier file of an interrupted `join`, or null if the data directory is empty.
  * @throws ClusterduckError CONFLICT, DISK_FAILED, INVALID_ARGUMENT, LISTEN_FAILED
  */
 export async function assertHostIsFree(
@@ -71,8 +71,8 @@ export async function assertHostIsFree(
 ): Promise<TierFile | null> {
   const { configFile, tlsDir, dataDir, listen } = plan;
   for (const folder of [dirname(configFile), tlsDir, dataDir]) assertWritable(folder);
-  const known = await readTierFile(dataDir);
-  const unfinished = known?.hasLog === false && known.promised === null ? known : null;
+  const existing = await readTierFile(dataDir);
+  const unfinished = existing?.hasLog === false && existing.promised === null ? existing : null;
   await assertEmpty(dataDir, "the data directory", unfinished === null ? [] : ["tier.json"]);
   await assertEmpty(tlsDir, "the certificate directory", []);
   // An agent with the state of another installation would start, and then refuse to connect.
@@ -80,12 +80,12 @@ export async function assertHostIsFree(
   const ports = Object.values(listen).flatMap(({ port }) => (port === 0 ? [] : [port]));
   if (new Set(ports).size < ports.length)
     throw new ClusterduckError("INVALID_ARGUMENT", "--port, --raft-port and --http-port must be different");
-  for (const [flag, place] of [
+  for (const [flag, listenConfig] of [
     ["--port", listen.grpc],
     ["--raft-port", listen.raft],
     ["--http-port", listen.http],
   ] as const) {
-    await assertCanListen(place).catch((cause: unknown) => {
+    await assertCanListen(listenConfig).catch((cause: unknown) => {
       const hint = `Free the port, or choose another one with ${flag}`;
       throw new ClusterduckError("LISTEN_FAILED", messageOf(cause), { cause, hint });
     });

@@ -8,32 +8,36 @@ import { packageRoot } from "../../common/package-root.js";
 export type ServiceUser = { readonly uid: number; readonly gid: number };
 
 /** As in deploy/systemd/duck-coordinator.service. */
-const NAME = "clusterduck";
+const USER_NAME = "clusterduck";
 
 const run = promisify(execFile);
 
 /**
- * The user that the systemd unit runs the coordinator as. The Debian package creates it; after an npm installation,
- * this does. Null: there is neither systemd nor such a user.
+ * Returns the user that the systemd unit runs the coordinator as, and creates it if needed (the Debian package does
+ * that, npm does not). Null if there is neither systemd nor such a user.
  * @throws ClusterduckError COMMAND_FAILED
  */
 export async function ensureServiceUser(): Promise<ServiceUser | null> {
-  const found = await lookUp();
-  if (found !== null || !canUseSystemd()) return found;
+  const existing = await lookUp();
+  if (existing !== null || !canUseSystemd()) return existing;
   try {
-    await run("systemd-sysusers", [join(packageRoot(), "deploy", "systemd", `${NAME}.sysusers`)]);
+    await run("systemd-sysusers", [join(packageRoot(), "deploy", "systemd", `${USER_NAME}.sysusers`)]);
   } catch (cause) {
-    throw new ClusterduckError("COMMAND_FAILED", `Cannot create the user "${NAME}": ${messageOf(cause)}`, {
-      cause,
-      hint: `Create it, then run this command again: useradd --system --user-group ${NAME}`,
-    });
+    throw new ClusterduckError(
+      "COMMAND_FAILED",
+      `Cannot create the user "${USER_NAME}": ${messageOf(cause)}`,
+      {
+        cause,
+        hint: `Create it, then run this command again: useradd --system --user-group ${USER_NAME}`,
+      },
+    );
   }
   return lookUp();
 }
 
 async function lookUp(): Promise<ServiceUser | null> {
   try {
-    const [, , uid, gid] = (await run("getent", ["passwd", NAME])).stdout.split(":");
+    const [, , uid, gid] = (await run("getent", ["passwd", USER_NAME])).stdout.split(":");
     return { uid: Number(uid), gid: Number(gid) };
   } catch {
     return null;

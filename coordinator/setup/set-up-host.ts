@@ -21,14 +21,21 @@ import { assertCoordinatorId } from "../members/identity.js";
 import { newTierFile, writeTierFile } from "../members/tier-file.js";
 import type { TierFile } from "../members/tier-file.js";
 import { writeCertificates } from "./certificates.js";
-import { EnrollRefusal, enroll, findContact } from "./enroll.js";
+import { EnrollRefusal, enroll, findEnrollTarget } from "./enroll.js";
 import { HostChanges } from "./host-changes.js";
 import { configFileIn, configText, onlyAddress, planHost, publicAddress } from "./host-plan.js";
 import type { HostPlan, PlanOptions } from "./host-plan.js";
 import { assertHostIsFree, assertNoConfig } from "./preflight.js";
 import { ensureServiceUser } from "./service-user.js";
-import { CALL, connectAsAdmin, joinAgent, startService, untilVoter, usesSystemd } from "./start-up.js";
-import type { Control } from "./start-up.js";
+import {
+  SETUP_CALL_OPTIONS,
+  connectAsAdmin,
+  joinAgent,
+  startService,
+  waitUntilVoter,
+  usesSystemd,
+} from "./start-up.js";
+import type { AdminClient } from "./start-up.js";
 
 export type SetupFlags = PlanOptions & {
   readonly host?: string;
@@ -37,8 +44,8 @@ export type SetupFlags = PlanOptions & {
 };
 export type InitFlags = SetupFlags & { readonly id: string; readonly peers: readonly string[] };
 
-/** In certificates, as with `duckctl tls init`. */
-const TIER = "clusterduck";
+/** The tier name in certificates, the same as with `duckctl tls init`. */
+const TIER_NAME = "clusterduck";
 const TOKEN_VALID_MS = 3_600_000;
 
 export async function initHost(flags: InitFlags, context: DaemonCommands): Promise<void> {
@@ -60,25 +67,28 @@ export async function initHost(flags: InitFlags, context: DaemonCommands): Promi
   }
   await changeHost(plan, async (changes) => {
     const wallMs = systemClock.wallMs();
-    const authority = await createAuthority({ cluster: TIER, wallMs });
-    await writeCertificates(plan, { tier: TIER, authority, wallMs }, changes);
+    const authority = await createAuthority({ cluster: TIER_NAME, wallMs });
+    await writeCertificates(plan, { tier: TIER_NAME, authority, wallMs }, changes);
     await changes.replace(plan.configFile, text, { mode: 0o640, service: "reads" });
   });
   io.err(
     `Created coordinator "${id}" at ${plan.host}: configuration in ${plan.configFile}, CA and certificates in ${plan.tlsDir}\n`,
   );
-  const later =
+  const laterSteps =
     peers.length === 0
       ? []
       : [`Print a join command for each other host: ${duckctl(plan)} coordinators add ID`];
-  await bringUp({ plan, flags, later, context }, async (control) => {
+  await startServices({ plan, flags, laterSteps, context }, async (control) => {
     if (peers.length === 0) return;
     io.err(
       `\nRun each command below on a different host, to add ${peers.join(", ")}. Each token works once, for ${formatDuration(TOKEN_VALID_MS)}; keep it secret:\n`,
     );
     const address = publicAddress(plan, "raft");
     for (const peer of peers) {
-      const { token } = await control.createJoinToken({ id: peer, validMs: TOKEN_VALID_MS }, CALL);
+      const { token } = await control.createJoinToken(
+        { id: peer, validMs: TOKEN_VALID_MS },
+        SETUP_CALL_OPTIONS,
+      );
       io.out(`duck-coordinator join ${shellArg(address)} --token ${token}\n`);
     }
   });
@@ -91,40 +101,43 @@ export async function joinHost(
 ): Promise<void> {
   const { token, id, authority } = await coordinatorToken(flags);
   const agentText = await assertNoConfig(configFileIn(flags.dir), authority);
-  const contact = await findContact(addresses, authority);
-  const plan = planHost(id, await ownHost(contact.address, flags.host), flags);
+  const target = await findEnrollTarget(addresses, authority);
+  const plan = planHost(id, await resolveOwnHost(target.address, flags.host), flags);
   const text = checkedConfig(plan, agentText);
   const agent = flags.agent && agentText === null;
   const unfinished = await assertHostIsFree(plan, { hasAgent: agent });
   const file = unfinished?.coordinatorId === id ? unfinished : newTierFile(id);
   await changeHost(plan, async (changes) => {
     const tierFile = join(plan.dataDir, "tier.json");
-    const keep = async (kept: TierFile): Promise<void> => {
-      await writeTierFile(plan.dataDir, kept);
-      await changes.permit(tierFile, { mode: 0o600, service: "owns" });
+    const saveTierFile = async (content: TierFile): Promise<void> => {
+      await writeTierFile(plan.dataDir, content);
+      await changes.setPermissions(tierFile, { mode: 0o600, service: "owns" });
     };
-    await keep(file);
+    await saveTierFile(file);
     try {
       const raftAddress = publicAddress(plan, "raft");
-      const { joined, issuer } = await enroll(contact, { token, file, raftAddress, clock: systemClock });
+      const { joined, issuer } = await enroll(target, { token, file, raftAddress, clock: systemClock });
       await writeCertificates(plan, issuer, changes);
-      await keep(joined);
+      await saveTierFile(joined);
       await changes.replace(plan.configFile, text, { mode: 0o640, service: "reads" });
     } catch (thrown) {
-      // The token may be spent. It then works again only with the disk ID in tier.json, so that file stays.
+      // The token may be used up. A retry then needs the disk ID in tier.json, so that file is kept.
       if (!(thrown instanceof EnrollRefusal)) throw withHint(thrown, "Then run the same join command again");
-      await (unfinished === null ? rm(tierFile) : keep(unfinished));
+      await (unfinished === null ? rm(tierFile) : saveTierFile(unfinished));
       throw thrown;
     }
   });
   context.io.err(
     `Created coordinator "${id}" at ${plan.host}: configuration in ${plan.configFile}, CA and certificates in ${plan.tlsDir}\n`,
   );
-  await bringUp({ plan, flags: { ...flags, agent }, later: [], context }, async (_control, voters) => {
-    const tolerated = Math.floor((voters - 1) / 2);
-    const advice = tolerated === 0 ? "add a third to tolerate a failure" : `${tolerated} can fail`;
-    context.io.out(`Coordinator "${id}" has joined. There are ${counted(voters, "voter")}; ${advice}\n`);
-  });
+  await startServices(
+    { plan, flags: { ...flags, agent }, laterSteps: [], context },
+    async (_control, voters) => {
+      const tolerated = Math.floor((voters - 1) / 2);
+      const advice = tolerated === 0 ? "add a third to tolerate a failure" : `${tolerated} can fail`;
+      context.io.out(`Coordinator "${id}" has joined. There are ${counted(voters, "voter")}; ${advice}\n`);
+    },
+  );
 }
 
 /** @throws ClusterduckError INVALID_ARGUMENT */
@@ -132,7 +145,7 @@ async function coordinatorToken(
   flags: TokenFlags,
 ): Promise<{ readonly token: string; readonly id: string; readonly authority: string }> {
   const token = await readTokenOption(flags);
-  // The services and their triggers must not inherit it.
+  // The services and their triggers must not inherit the token.
   delete process.env[JOIN_TOKEN_VARIABLE];
   const refuse = (
     problem: string,
@@ -150,12 +163,12 @@ async function coordinatorToken(
   return { token, id, authority };
 }
 
-async function ownHost(contact: string, given: string | undefined): Promise<string> {
-  if (given === undefined) return sourceAddressFor(contact);
-  if (!isLoopbackHost(given) || isLoopbackHost(await sourceAddressFor(contact))) return given;
+async function resolveOwnHost(target: string, given: string | undefined): Promise<string> {
+  if (given === undefined) return sourceAddressFor(target);
+  if (!isLoopbackHost(given) || isLoopbackHost(await sourceAddressFor(target))) return given;
   throw new ClusterduckError(
     "INVALID_ARGUMENT",
-    `Cannot join: ${contact} cannot reach this host at the loopback address ${given}`,
+    `Cannot join: ${target} cannot reach this host at the loopback address ${given}`,
     {
       hint: "Omit --host, or pass an address that the other hosts can reach",
     },
@@ -174,8 +187,8 @@ async function changeHost(plan: HostPlan, write: (changes: HostChanges) => Promi
   const isRoot = process.getuid?.() === 0;
   const changes = new HostChanges(plan.isSystemWide && isRoot ? await ensureServiceUser() : null);
   try {
-    await changes.directory(dirname(plan.configFile), { mode: 0o755 });
-    await changes.directory(plan.dataDir, { mode: 0o750, service: "owns" });
+    await changes.ensureDirectory(dirname(plan.configFile), { mode: 0o755 });
+    await changes.ensureDirectory(plan.dataDir, { mode: 0o750, service: "owns" });
     await write(changes);
   } catch (thrown) {
     await changes.undo();
@@ -183,18 +196,18 @@ async function changeHost(plan: HostPlan, write: (changes: HostChanges) => Promi
   }
 }
 
-type BringUp = {
+type StartOptions = {
   readonly plan: HostPlan;
   readonly flags: SetupFlags;
-  /** What the operator has to do if `finish` does not run. */
-  readonly later: readonly string[];
+  /** The manual steps to print if `finish` does not run. */
+  readonly laterSteps: readonly string[];
   readonly context: DaemonCommands;
 };
 
-/** The files are complete by now and stay. Whatever is skipped or fails, the operator is told the remaining steps. */
-async function bringUp(
-  { plan, flags, later, context }: BringUp,
-  finish: (control: Control, voters: number) => Promise<void>,
+/** Starts the services. The files stay in any case. If a step is skipped or fails, prints the remaining steps. */
+async function startServices(
+  { plan, flags, laterSteps, context }: StartOptions,
+  finish: (control: AdminClient, voters: number) => Promise<void>,
 ): Promise<void> {
   const { io } = context;
   const file = plan.isSystemWide ? "" : ` -c ${shellArg(plan.configFile)}`;
@@ -203,7 +216,7 @@ async function bringUp(
   const steps = [
     `Start the coordinator: ${start}`,
     ...(flags.agent ? [`Add this host's agent: ${agent}`] : []),
-    ...later,
+    ...laterSteps,
   ];
   const printSteps = (): void => io.err(`Remaining steps:\n${steps.map((step) => `  ${step}\n`).join("")}`);
   // Under a supervisor the coordinator would stay in the foreground, and nothing after its start would run.
@@ -212,7 +225,7 @@ async function bringUp(
   try {
     await startService(plan, context);
     steps.shift();
-    const voters = await untilVoter(plan, client.call);
+    const voters = await waitUntilVoter(plan, client.call);
     if (flags.agent) {
       await joinAgent(plan, client.call, context);
       steps.shift();

@@ -1,4 +1,4 @@
-/** What `init` and `join` do once the files are written. */
+/** The steps of `init` and `join` after the files are written: start the coordinator and add its agent. */
 import { execFile } from "node:child_process";
 import { join } from "node:path";
 import { promisify } from "node:util";
@@ -19,13 +19,13 @@ import { sameHostAddress } from "../members/addresses.js";
 import { publicAddress, tlsFiles } from "./host-plan.js";
 import type { HostPlan } from "./host-plan.js";
 
-export type Control = ServiceClient<typeof ControlService>;
+export type AdminClient = ServiceClient<typeof ControlService>;
 
-export const CALL = { timeoutMs: 30_000 } as const;
+export const SETUP_CALL_OPTIONS = { timeoutMs: 30_000 } as const;
 const VOTER_TIMEOUT_MS = 60_000;
 const POLL_MS = 200;
-/** It is used immediately. */
-const AGENT_TOKEN_MS = 300_000;
+/** Short, because the token is used immediately. */
+const AGENT_TOKEN_VALID_MS = 300_000;
 
 export function usesSystemd({ isSystemWide }: HostPlan): boolean {
   return isSystemWide && canUseSystemd();
@@ -45,12 +45,12 @@ export async function connectAsAdmin(plan: HostPlan): Promise<GrpcClient<typeof 
 }
 
 /** @returns The number of voters. @throws ClusterduckError TIMED_OUT */
-export async function untilVoter(plan: HostPlan, control: Control): Promise<number> {
+export async function waitUntilVoter(plan: HostPlan, control: AdminClient): Promise<number> {
   const deadlineMs = systemClock.monotonicMs() + VOTER_TIMEOUT_MS;
   let problem = "it has not caught up with the leader";
   while (systemClock.monotonicMs() < deadlineMs) {
     try {
-      const { coordinators, featureLevel } = await control.listCoordinators({}, CALL);
+      const { coordinators, featureLevel } = await control.listCoordinators({}, SETUP_CALL_OPTIONS);
       const voters = coordinators.filter(({ role }) => role !== "learner");
       // The first leader sets the feature level a moment after its election, and tokens for agents need it.
       if (featureLevel > 0 && voters.some(({ id }) => id === plan.id)) return voters.length;
@@ -67,9 +67,12 @@ export async function untilVoter(plan: HostPlan, control: Control): Promise<numb
 }
 
 /** Runs `duck-agent join`, so that this host's agent is like any other. */
-export async function joinAgent(plan: HostPlan, control: Control, { io }: DaemonCommands): Promise<void> {
+export async function joinAgent(plan: HostPlan, control: AdminClient, { io }: DaemonCommands): Promise<void> {
   const agents = { names: plan.id, uses: 1 };
-  const { token } = await control.createJoinToken({ agents, validMs: AGENT_TOKEN_MS }, CALL);
+  const { token } = await control.createJoinToken(
+    { agents, validMs: AGENT_TOKEN_VALID_MS },
+    SETUP_CALL_OPTIONS,
+  );
   // The single executable also selects a program by this path.
   const program = join(packageRoot(), "bin", "duck-agent.js");
   const args = [program, "join", publicAddress(plan, "grpc"), "-c", plan.configFile];
