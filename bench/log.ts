@@ -7,7 +7,7 @@ import { systemClock } from "../common/async/clock.js";
 import { silentLogger } from "../common/logging/logger.js";
 import type { ReplicatedLog } from "../coordinator/log/replicated-log.js";
 import { openSingleMemberLog } from "../coordinator/log/embedded/open-raft-log.js";
-import { openReplica } from "../coordinator/replica/replica-over-log.js";
+import { openReplica } from "../coordinator/replica/log-replica.js";
 import type { Command } from "../coordinator/state/commands.js";
 
 const ENTRY_BYTES = 256;

@@ -11,7 +11,7 @@ import type { NodeRef } from "../common/model/node.js";
 import { Decider } from "../coordinator/decide/decider.js";
 import { nodeChores } from "../coordinator/decide/housekeeping.js";
 import type { DeciderContext, MemberVote } from "../coordinator/decide/context.js";
-import { compressPayload, decompressPayload } from "../coordinator/replica/replica-over-log.js";
+import { compressPayload, decompressPayload } from "../coordinator/replica/log-replica.js";
 import { AssignmentPlan } from "../coordinator/fleet/assignment.js";
 import { ObserverRing, chooseObservers } from "../coordinator/fleet/observers.js";
 import type { ObserverCandidate } from "../coordinator/fleet/observers.js";

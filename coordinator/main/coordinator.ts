@@ -7,7 +7,7 @@ import type { Logger } from "../../common/logging/logger.js";
 import type { NodeRef } from "../../common/model/node.js";
 import { COMMIT, VERSION } from "../../common/version.js";
 import { NodeCertificateWatch } from "../decide/certificate-watch.js";
-import { ensureInitialised, raiseFeatureLevel } from "../replica/replica-over-log.js";
+import { ensureInitialised, raiseFeatureLevel } from "../replica/log-replica.js";
 import type { Replica } from "../replica/replica.js";
 import type { ReplicatedLog } from "../log/replicated-log.js";
 import { watchConditions } from "../members/condition-watch.js";

@@ -5,7 +5,7 @@ import type { TlsSource } from "../../common/tls/source.js";
 import { VERSION } from "../../common/version.js";
 import { CommitMonitor } from "../replica/commit-monitor.js";
 import { FreeSpaceMonitor } from "../log/embedded/free-space-monitor.js";
-import { openReplica } from "../replica/replica-over-log.js";
+import { openReplica } from "../replica/log-replica.js";
 import type { OpenReplica } from "../replica/replica.js";
 import { readSkippedEntries } from "../replica/skipped-entries.js";
 import type { ReplicatedLog } from "../log/replicated-log.js";

@@ -3,7 +3,7 @@ import type { Clock } from "../../common/async/clock.js";
 import { messageOf } from "../../common/errors.js";
 import type { Logger } from "../../common/logging/logger.js";
 import { RAFT_DEFAULTS } from "../log/raft/config.js";
-import { raiseFeatureLevel } from "../replica/replica-over-log.js";
+import { raiseFeatureLevel } from "../replica/log-replica.js";
 import type { Replica } from "../replica/replica.js";
 import type { MemberStatus, ReplicatedLog } from "../log/replicated-log.js";
 import { assertAccepted } from "../state/context.js";

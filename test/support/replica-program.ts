@@ -4,7 +4,7 @@ import { systemClock } from "../../common/async/clock.js";
 import { silentLogger } from "../../common/logging/logger.js";
 import type { NodeAttributes } from "../../common/model/node.js";
 import { openSingleMemberLog } from "../../coordinator/log/embedded/open-raft-log.js";
-import { ensureInitialised, openReplica } from "../../coordinator/replica/replica-over-log.js";
+import { ensureInitialised, openReplica } from "../../coordinator/replica/log-replica.js";
 import { clusterOf } from "./cluster-config.js";
 import type { NodeChange } from "./kill-rounds.js";
 

@@ -15,7 +15,7 @@ import { encodeCommand } from "../state/codec.js";
 import { StateMachine } from "../state/machine.js";
 import type { ReplicatedLog } from "../log/replicated-log.js";
 import { openSingleMemberLog } from "../log/embedded/open-raft-log.js";
-import { ensureInitialised, openReplica, compressPayload, decompressPayload } from "./replica-over-log.js";
+import { ensureInitialised, openReplica, compressPayload, decompressPayload } from "./log-replica.js";
 import type { OpenReplica } from "./replica.js";
 
 test("a proposal resolves with its result once it is applied locally", async () => {
