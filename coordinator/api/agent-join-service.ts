@@ -28,7 +28,7 @@ export type AgentJoinServiceOptions = {
   readonly tls: TlsSource | null;
   /** The address at which agents reach this coordinator. */
   readonly ownAddress: () => string;
-  readonly rateLimiter: Pick<CallerRateLimiter, "request">;
+  readonly rateLimiter: Pick<CallerRateLimiter, "chargeRequest">;
   readonly notes: Pick<AuditNotes, "add">;
   readonly clock: Clock;
 };
@@ -71,13 +71,13 @@ export function agentJoinService(options: AgentJoinServiceOptions): BoundService
     AgentJoinService,
     {
       getTier: async (_request, { who }) => {
-        rateLimiter.request(who);
+        rateLimiter.chargeRequest(who);
         const { material } = requireTls(tls);
         return { tier: material.identity.cluster, authorities: material.ca };
       },
 
       joinAgent: async ({ token: text, agentId, certificate: pem }, { who }) => {
-        rateLimiter.request(who);
+        rateLimiter.chargeRequest(who);
         const { material } = requireTls(tls);
         let token: JoinToken;
         try {
@@ -96,7 +96,7 @@ export function agentJoinService(options: AgentJoinServiceOptions): BoundService
       },
 
       renewAgent: async ({ certificate: pem }, { who, identity, certificate: shown }) => {
-        rateLimiter.request(who);
+        rateLimiter.chargeRequest(who);
         const { material } = requireTls(tls);
         if (identity?.role !== "agent" || shown === undefined) throw notJoinedError();
         if (pem !== "") {

@@ -15,7 +15,7 @@ import { configHistoryMethods } from "./methods/config-history-methods.js";
 import { configMethods } from "./methods/config-methods.js";
 import type { ControlContext, ControlHandlers } from "./context.js";
 import { isEventVisible } from "./access/event-visibility.js";
-import { assertReached, keptSinceMs } from "./events/event-cursor.js";
+import { assertPositionExists, eventsRetainedSinceMs } from "./events/event-cursor.js";
 import { eventStream } from "./events/event-stream.js";
 import { explainClusterMethod } from "./methods/explain-cluster-method.js";
 import { explainMethod } from "./methods/explain-method.js";
@@ -148,8 +148,8 @@ export function controlService(context: ControlContext): BoundService {
       const types = request.types.map(parseEventType);
       const sinceMs = request.sinceTime === undefined ? 0 : timestampMs(request.sinceTime);
       const since = startPositionOf(request);
-      if (since !== null && !request.isStale) assertReached(replica.state, since);
-      const retainedSinceMs = keptSinceMs(replica.state);
+      if (since !== null && !request.isStale) assertPositionExists(replica.state, since);
+      const retainedSinceMs = eventsRetainedSinceMs(replica.state);
       if (sinceMs > 0 && sinceMs < retainedSinceMs) yield { keptSince: timestampFromMs(retainedSinceMs) };
       const query = { since, follow: request.follow, filter: { cluster, types, sinceMs } };
       for await (const event of eventStream(replica, query, signal))

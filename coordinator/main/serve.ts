@@ -142,7 +142,7 @@ export async function startServers(parts: ServerOptions, closers: Closers): Prom
     hasSocket: true,
     isForFleet: true,
     readToken: tokenAuthenticator({ replica, notes, clock }),
-    onSent: (who, bytes) => rateLimiter.sent(who, bytes),
+    onSent: (who, bytes) => rateLimiter.chargeBytes(who, bytes),
   });
   closers.add(() => server.close());
   identity.agentAddress = advertisedAddress({

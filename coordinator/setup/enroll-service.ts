@@ -23,7 +23,7 @@ export type EnrollOptions = JoinHandlerOptions & {
   readonly tls: TlsSource;
   /** Path of the CA's private key. */
   readonly caKey: string;
-  readonly rateLimiter: Pick<CallerRateLimiter, "request">;
+  readonly rateLimiter: Pick<CallerRateLimiter, "chargeRequest">;
   readonly notes: Pick<AuditNotes, "add">;
 };
 
@@ -39,13 +39,13 @@ export function enrollService(options: EnrollOptions): BoundService {
     EnrollService,
     {
       getAuthorities: async (_request, { who }) => {
-        rateLimiter.request(who);
+        rateLimiter.chargeRequest(who);
         return { authorities: tls.material.ca };
       },
 
       enroll: async (request, context) => {
         const { from } = context.who;
-        rateLimiter.request(context.who);
+        rateLimiter.chargeRequest(context.who);
         try {
           const token = verifyJoinToken(request.token, replica.state.joinSecret, clock.wallMs());
           const member = decodeMember(request.member);

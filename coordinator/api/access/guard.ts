@@ -11,16 +11,16 @@ import { hostOf } from "./rate-limiter.js";
 import type { CallerRateLimiter } from "./rate-limiter.js";
 import { requiredClusterOf, isAuditedByGuard, authorizationError } from "./authorization.js";
 import type { CredentialWatcher } from "./stays.js";
-import { isVisible, within } from "./within.js";
+import { isMessageVisible, redact } from "./within.js";
 
 type Init = Record<string, unknown>;
 
 const SUBJECT_CHARS_MAX = 200;
 
 export type GuardOptions = {
-  readonly rateLimiter: Pick<CallerRateLimiter, "request" | "stream">;
+  readonly rateLimiter: Pick<CallerRateLimiter, "chargeRequest" | "openStream">;
   readonly notes: Pick<AuditNotes, "add">;
-  readonly credentialWatcher: Pick<CredentialWatcher, "begin">;
+  readonly credentialWatcher: Pick<CredentialWatcher, "watch">;
 };
 
 /** Wraps the control service with rate limiting, authorization, auditing and response filtering. */
@@ -45,7 +45,7 @@ function guardUnary({ handlers }: BoundService, method: DescMethod, options: Gua
       const what = [name, ...auditSubjectOf(request)].join(" ");
       options.notes.add({ by: auditCallerOf(who), what, why: "", isRefused: false });
     }
-    return within(who, method.output, response);
+    return redact(who, method.output, response);
   };
 }
 
@@ -57,17 +57,17 @@ function guardStream({ handlers }: BoundService, method: DescMethod, options: Gu
     authorize(context, name, request, options);
     if (isAuditedByGuard(name, request))
       options.notes.add({ by: auditCallerOf(who), what: name, why: "", isRefused: false });
-    const closeStream = options.rateLimiter.stream(who);
+    const closeStream = options.rateLimiter.openStream(who);
     const credentialsEnded = new AbortController();
-    const stopWatching = options.credentialWatcher.begin(who, () => credentialsEnded.abort());
+    const stopWatching = options.credentialWatcher.watch(who, () => credentialsEnded.abort());
     const signal = AbortSignal.any([context.signal, credentialsEnded.signal]);
     try {
       for await (const response of handler(request, { ...context, signal })) {
         if (credentialsEnded.signal.aborted) break;
         const [payloadField] = method.output.fields;
         const isScalar = payloadField?.fieldKind !== "message";
-        if (isScalar || isVisible(who, payloadField.message, response[payloadField.localName] as Init))
-          yield within(who, method.output, response);
+        if (isScalar || isMessageVisible(who, payloadField.message, response[payloadField.localName] as Init))
+          yield redact(who, method.output, response);
       }
       if (credentialsEnded.signal.aborted)
         throw new ClusterduckError(
@@ -83,7 +83,7 @@ function guardStream({ handlers }: BoundService, method: DescMethod, options: Gu
 
 function authorize(context: CallContext, name: ControlMethod, request: Message, options: GuardOptions): void {
   const { who, untriedSocket = null } = context;
-  options.rateLimiter.request(who);
+  options.rateLimiter.chargeRequest(who);
   const denial = authorizationError(who, name, requiredClusterOf(name, request));
   if (denial !== null) {
     const what = [name, ...auditSubjectOf(request)].join(" ");

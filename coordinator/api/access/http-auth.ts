@@ -24,7 +24,7 @@ import { ensureTierSecret } from "../../members/tier-secret.js";
 import { callerOfSession } from "./sessions.js";
 import type { Sessions } from "./sessions.js";
 import type { CredentialWatcher } from "./stays.js";
-import { callerOfToken, readToken } from "./tokens.js";
+import { callerOfToken, verifyAccessToken } from "./tokens.js";
 
 /** Authentication and authorization of HTTP requests. */
 export interface HttpAuth {
@@ -33,9 +33,9 @@ export interface HttpAuth {
    * HTTP (loopback only) is a guest.
    * @throws ClusterduckError UNAUTHENTICATED for an invalid token, or for a TLS request without valid credentials.
    */
-  callerOf(request: IncomingMessage): Caller;
+  authenticate(request: IncomingMessage): Caller;
   /** Null if the call is allowed. `cluster` is empty for all clusters, or null for those the caller may see. */
-  refusalOf(caller: Caller, method: ControlMethod, cluster: string | null): ClusterduckError | null;
+  authorizationError(caller: Caller, method: ControlMethod, cluster: string | null): ClusterduckError | null;
   /**
    * Signs in with a code from `duckctl dashboard` or an access token. `cookie` is the whole Set-Cookie header.
    * @throws ClusterduckError UNAUTHENTICATED; OVERLOADED after too many failed attempts.
@@ -49,7 +49,7 @@ export interface HttpAuth {
   readonly rateLimiter: CallerRateLimiter;
   readonly credentialWatcher: CredentialWatcher;
   /** Audits a request that the HTTP layer denies itself, for example because of a foreign Origin. */
-  noteRefusal(denial: {
+  auditDenial(denial: {
     readonly who: string;
     readonly from: string;
     readonly what: string;
@@ -79,7 +79,7 @@ export function tokenAuthenticator({
 }: Pick<HttpAuthOptions, "replica" | "notes" | "clock">): TokenAuthenticator {
   return (token, from) => {
     try {
-      return callerOfToken(readToken(replica.state, token, clock.wallMs()));
+      return callerOfToken(verifyAccessToken(replica.state, token, clock.wallMs()));
     } catch (thrown) {
       notes.add({
         by: auditCallerOf({ name: "unknown", from }),
@@ -102,16 +102,16 @@ export function createHttpAuth(options: HttpAuthOptions): HttpAuth {
     const value = cookieOf(request, sessions.cookieName);
     return value === null ? null : sessions.decodeCookie(value);
   };
-  const auditDenial: HttpAuth["noteRefusal"] = ({ who, from, what, why }) =>
+  const auditDenial: HttpAuth["auditDenial"] = ({ who, from, what, why }) =>
     notes.add({ by: auditCallerOf({ name: who, from }), what, why, isRefused: true });
 
   return {
     rateLimiter,
     credentialWatcher,
-    noteRefusal: auditDenial,
-    refusalOf: (caller, method, cluster) => authorizationError(caller, method, cluster),
+    auditDenial,
+    authorizationError: (caller, method, cluster) => authorizationError(caller, method, cluster),
 
-    callerOf: (request) => {
+    authenticate: (request) => {
       const from = addressOf(request);
       const token = bearerToken(request.headers.authorization);
       if (token !== null) return { ...authenticateToken(token, from), from };

@@ -14,7 +14,7 @@ import { knownToAll } from "../rpc/feature-gate.js";
 import { requireCluster } from "../rpc/lookup.js";
 import { askerOf, proposeFor, proposeOnce } from "../rpc/propose.js";
 import { upToDate } from "../rpc/read-barrier.js";
-import { endOf, idOfHash } from "./tokens.js";
+import { invalidityReason, idOfHash } from "./tokens.js";
 
 type AccessMethods = ControlHandlers<
   "createAccessToken" | "listAccessTokens" | "revokeAccess" | "createSignInCode" | "listAudit"
@@ -114,7 +114,7 @@ function accessTokenView(
     id,
     name,
     grant: { role, clusters: [...(clusters ?? [])] },
-    state: revokedAtMs !== null ? "revoked" : endOf(token, wallMs) === null ? "open" : "expired",
+    state: revokedAtMs !== null ? "revoked" : invalidityReason(token, wallMs) === null ? "open" : "expired",
     madeAt: timestampFromMs(madeAtMs),
     expiresAt: timestampFromMs(expiresAtMs),
     madeBy: by,

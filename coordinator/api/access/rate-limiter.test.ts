@@ -12,34 +12,34 @@ test("a caller is rate limited across all its ports, without affecting other cal
   const clock = new VirtualClock();
   const limiter = new CallerRateLimiter(clock);
 
-  for (let port = 1; port <= 5_000; port++) limiter.request(aliceAt(`10.0.0.1:${port}`));
+  for (let port = 1; port <= 5_000; port++) limiter.chargeRequest(aliceAt(`10.0.0.1:${port}`));
 
-  assert.throws(() => limiter.request(aliceAt("10.0.0.1:9999")), RATE_LIMITED);
-  limiter.request(aliceAt("10.0.0.2:1"));
-  limiter.request(guestAt("10.0.0.1:1"));
+  assert.throws(() => limiter.chargeRequest(aliceAt("10.0.0.1:9999")), RATE_LIMITED);
+  limiter.chargeRequest(aliceAt("10.0.0.2:1"));
+  limiter.chargeRequest(guestAt("10.0.0.1:1"));
   for (let count = 0; count < 9_000; count++)
-    limiter.request({ ...ADMIN_GRANT, name: 'user "root"', from: "" });
+    limiter.chargeRequest({ ...ADMIN_GRANT, name: 'user "root"', from: "" });
   await clock.advance(1_000);
-  limiter.request(aliceAt("10.0.0.1:9999"));
+  limiter.chargeRequest(aliceAt("10.0.0.1:9999"));
 });
 
 test("a guest's burst limit is a tenth of an authenticated caller's", () => {
   const limiter = new CallerRateLimiter(new VirtualClock());
   const guest = guestAt("127.0.0.1:1");
 
-  for (let count = 0; count < 500; count++) limiter.request(guest);
-  assert.throws(() => limiter.request(guest), RATE_LIMITED);
+  for (let count = 0; count < 500; count++) limiter.chargeRequest(guest);
+  assert.throws(() => limiter.chargeRequest(guest), RATE_LIMITED);
 });
 
 test("long-lived streams leave capacity for ordinary responses", () => {
   const limiter = new CallerRateLimiter(new VirtualClock());
   const guest = guestAt("127.0.0.1:1");
 
-  for (let count = 0; count < 150; count++) limiter.stream(guest);
-  assert.throws(() => limiter.stream(guest), RATE_LIMITED);
+  for (let count = 0; count < 150; count++) limiter.openStream(guest);
+  assert.throws(() => limiter.openStream(guest), RATE_LIMITED);
 
-  for (let count = 0; count < 50; count++) limiter.answer(guest);
-  assert.throws(() => limiter.answer(guest), RATE_LIMITED);
+  for (let count = 0; count < 50; count++) limiter.openResponse(guest);
+  assert.throws(() => limiter.openResponse(guest), RATE_LIMITED);
 });
 
 test("response bytes and open streams are limited too", async () => {
@@ -47,15 +47,15 @@ test("response bytes and open streams are limited too", async () => {
   const limiter = new CallerRateLimiter(clock);
   const alice = aliceAt("10.0.0.1:1");
 
-  const closers = Array.from({ length: 1_500 }, () => limiter.stream(alice));
-  assert.throws(() => limiter.stream(alice), RATE_LIMITED);
+  const closers = Array.from({ length: 1_500 }, () => limiter.openStream(alice));
+  assert.throws(() => limiter.openStream(alice), RATE_LIMITED);
   closers[0]?.();
   closers[0]?.();
-  limiter.stream(alice);
-  assert.throws(() => limiter.stream(alice), RATE_LIMITED);
+  limiter.openStream(alice);
+  assert.throws(() => limiter.openStream(alice), RATE_LIMITED);
 
-  limiter.sent(alice, 300 * 1024 * 1024);
-  assert.throws(() => limiter.request(alice), RATE_LIMITED);
+  limiter.chargeBytes(alice, 300 * 1024 * 1024);
+  assert.throws(() => limiter.chargeRequest(alice), RATE_LIMITED);
   await clock.advance(10_000);
-  limiter.request(alice);
+  limiter.chargeRequest(alice);
 });

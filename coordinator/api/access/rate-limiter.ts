@@ -36,7 +36,7 @@ export class CallerRateLimiter {
   }
 
   /** @throws ClusterduckError OVERLOADED */
-  request(caller: Caller): void {
+  chargeRequest(caller: Caller): void {
     const usage = this.#usageOf(caller);
     if (usage === null) return;
     const nowMs = this.#clock.monotonicMs();
@@ -46,12 +46,12 @@ export class CallerRateLimiter {
   }
 
   /** Counts a stream as open until the returned function is called. @throws ClusterduckError OVERLOADED */
-  stream(caller: Caller): () => void {
+  openStream(caller: Caller): () => void {
     return this.#open(caller, STREAMS_SHARE);
   }
 
   /** Like `openStream`, for an ordinary response in flight. */
-  answer(caller: Caller): () => void {
+  openResponse(caller: Caller): () => void {
     return this.#open(caller, 1);
   }
 
@@ -69,7 +69,7 @@ export class CallerRateLimiter {
   }
 
   /** Bytes are charged after they are sent, so exceeding the limit rejects the caller's next request. */
-  sent(caller: Caller, bytes: number): void {
+  chargeBytes(caller: Caller, bytes: number): void {
     this.#usageOf(caller)?.bytes.charge(this.#clock.monotonicMs(), bytes);
   }
 

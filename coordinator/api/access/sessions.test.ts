@@ -9,8 +9,8 @@ import { callerOfToken, idOfHash } from "./tokens.js";
 const ALICE = { name: 'client "alice"', role: "operator", clusters: ["web"] } as const;
 const DAY_MS = 86_400_000;
 
-test("a code lets one browser in, once and within a minute, as who asked for it", async () => {
-  const { sessions, clock } = tier();
+test("a sign-in code works once, within a minute, and carries the grant of its requester", async () => {
+  const { sessions, clock } = setUp();
   const code = sessions.createCode(ALICE);
   const late = sessions.createCode(ALICE);
 
@@ -22,44 +22,44 @@ test("a code lets one browser in, once and within a minute, as who asked for it"
   assert.throws(() => sessions.begin(late), { code: "UNAUTHENTICATED" });
 });
 
-test("every coordinator takes a session, until it ends or is revoked", async () => {
-  const { sessions, clock, state } = tier();
+test("every coordinator accepts a session until it expires or is revoked", async () => {
+  const { sessions, clock, state } = setUp();
   const other = new Sessions({ state, clock });
-  const words = sessions.begin(sessions.createCode(ALICE));
-  const cookie = sessions.encodeCookie(words);
+  const claims = sessions.begin(sessions.createCode(ALICE));
+  const cookie = sessions.encodeCookie(claims);
 
-  assert.deepEqual(other.decodeCookie(cookie), words);
-  state.revokedSessions.set(words.id, { untilMs: Number.MAX_SAFE_INTEGER });
+  assert.deepEqual(other.decodeCookie(cookie), claims);
+  state.revokedSessions.set(claims.id, { untilMs: Number.MAX_SAFE_INTEGER });
   assert.equal(other.decodeCookie(cookie), null);
   state.revokedSessions.clear();
   await clock.advance(DAY_MS / 2 + 1);
   assert.equal(other.decodeCookie(cookie), null);
 });
 
-test("a session that began before the tier had a secret goes on once it has one", () => {
-  const { sessions, state } = tier("");
-  const words = sessions.begin(sessions.createCode(ALICE));
-  const cookie = sessions.encodeCookie(words);
+test("a session created before the shared secret existed stays valid afterwards", () => {
+  const { sessions, state } = setUp("");
+  const claims = sessions.begin(sessions.createCode(ALICE));
+  const cookie = sessions.encodeCookie(claims);
 
   state.joinSecret = "secret";
 
-  assert.deepEqual(sessions.decodeCookie(cookie), words);
+  assert.deepEqual(sessions.decodeCookie(cookie), claims);
 });
 
-test("nobody writes a cookie, or changes one", () => {
-  const { sessions } = tier();
+test("a forged or modified cookie is rejected", () => {
+  const { sessions } = setUp();
   const cookie = sessions.encodeCookie(sessions.begin(sessions.createCode(ALICE)));
   const [text = "", signature = ""] = cookie.split(".");
-  const words = JSON.parse(Buffer.from(text, "base64url").toString()) as object;
-  const forged = Buffer.from(JSON.stringify({ ...words, role: "admin" })).toString("base64url");
+  const claims = JSON.parse(Buffer.from(text, "base64url").toString()) as object;
+  const forged = Buffer.from(JSON.stringify({ ...claims, role: "admin" })).toString("base64url");
 
   for (const bad of [`${forged}.${signature}`, text, `${text}.`, "", ".", `${cookie}AAAA`])
     assert.equal(sessions.decodeCookie(bad), null, bad);
-  assert.equal(tier("another").sessions.decodeCookie(cookie), null);
+  assert.equal(setUp("another").sessions.decodeCookie(cookie), null);
 });
 
-test("a session that was begun with a token, or with a code for its holder, ends with it", () => {
-  const { sessions, state, clock } = tier();
+test("a session ends with its access token, also if it was created with a code requested by that token", () => {
+  const { sessions, state, clock } = setUp();
   const token = "duck_x";
   const hash = createHash("sha256").update(token).digest("hex");
   const record: AccessTokenRecord = {
@@ -75,10 +75,10 @@ test("a session that was begun with a token, or with a code for its holder, ends
   };
   state.accessTokens.set(record.id, record);
 
-  const words = sessions.begin(token);
-  const cookie = sessions.encodeCookie(words);
+  const claims = sessions.begin(token);
+  const cookie = sessions.encodeCookie(claims);
 
-  assert.equal(words.untilMs, clock.wallMs() + 30 * DAY_MS);
+  assert.equal(claims.untilMs, clock.wallMs() + 30 * DAY_MS);
   assert.equal(sessions.decodeCookie(cookie)?.role, "viewer");
   const code = sessions.createCode(callerOfToken(record));
   const another = sessions.encodeCookie(sessions.begin(code));
@@ -89,7 +89,7 @@ test("a session that was begun with a token, or with a code for its holder, ends
   assert.throws(() => sessions.begin(token), { message: /was revoked/ });
 });
 
-function tier(joinSecret = "secret") {
+function setUp(joinSecret = "secret") {
   const clock = new VirtualClock();
   const state = {
     clusterId: "t1",

@@ -5,7 +5,7 @@ import { ClusterduckError } from "../../../common/errors.js";
 import { SESSION_MAX_MS, SESSION_PREFIX } from "../../state/access/tokens.js";
 import type { StateView } from "../../state/model.js";
 import { isExpiredOrRevoked } from "./stays.js";
-import { TOKEN_PREFIX, readToken } from "./tokens.js";
+import { TOKEN_PREFIX, verifyAccessToken } from "./tokens.js";
 
 /** The signed payload of a session cookie. The field names are part of the cookie format. */
 export type SessionClaims = Grant & {
@@ -99,7 +99,7 @@ export class Sessions {
           hint: "duckctl dashboard",
         },
       );
-    const { id: tokenId, name, role, clusters, expiresAtMs } = readToken(state, code, wallMs);
+    const { id: tokenId, name, role, clusters, expiresAtMs } = verifyAccessToken(state, code, wallMs);
     const untilMs = Math.min(expiresAtMs, wallMs + SESSION_MAX_MS);
     return { name: `token "${name}"`, role, clusters, id, untilMs, tokenId };
   }

@@ -10,41 +10,41 @@ import { CredentialWatcher } from "./stays.js";
 const DAY_MS = 86_400_000;
 const PHONE = { name: 'token "phone"', role: "viewer", clusters: null, from: "10.0.0.1:1" } as const;
 
-test("whoever follows something is put out when its token or session expires, and nobody else", async () => {
-  const { stays, state, clock, present, enter } = scene();
+test("a stream ends when its own token or session expires", async () => {
+  const { watcher, state, clock, openStreams, watch } = setUp();
   const untilMs = clock.wallMs() + 40 * DAY_MS;
   state.accessTokens.set("t1", token("t1", untilMs));
-  enter("token", { ...PHONE, tokenId: "t1" });
-  enter("short session", { ...PHONE, session: { id: "session-1", untilMs: clock.wallMs() + 5_000 } });
-  enter("root", { ...PHONE, name: 'user "root"', from: "" });
-  const leave = enter("left", { ...PHONE, tokenId: "t1" });
-  leave();
+  watch("token", { ...PHONE, tokenId: "t1" });
+  watch("short session", { ...PHONE, session: { id: "session-1", untilMs: clock.wallMs() + 5_000 } });
+  watch("root", { ...PHONE, name: 'user "root"', from: "" });
+  const stopWatching = watch("left", { ...PHONE, tokenId: "t1" });
+  stopWatching();
 
   await clock.advance(4_000);
-  assert.deepEqual(present(), ["token", "short session", "root", "left"]);
+  assert.deepEqual(openStreams(), ["token", "short session", "root", "left"]);
   await clock.advance(2_000);
-  assert.deepEqual(present(), ["token", "root", "left"]);
+  assert.deepEqual(openStreams(), ["token", "root", "left"]);
   clock.stall(40 * DAY_MS);
   await clock.advance(1_000);
-  assert.deepEqual(present(), ["root", "left"]);
-  stays.close();
+  assert.deepEqual(openStreams(), ["root", "left"]);
+  watcher.close();
 });
 
-test("whoever follows something is put out at once when its access is revoked", () => {
-  const { stays, state, clock, present, enter, revoke } = scene();
+test("a stream ends immediately when its token or session is revoked", () => {
+  const { watcher, state, clock, openStreams, watch, revoke } = setUp();
   const untilMs = clock.wallMs() + DAY_MS;
   for (const id of ["t1", "t2"]) state.accessTokens.set(id, token(id, untilMs));
-  enter("token", { ...PHONE, tokenId: "t1" });
-  enter("its session", { ...PHONE, tokenId: "t1", session: { id: "session-1", untilMs } });
-  enter("another", { ...PHONE, tokenId: "t2", session: { id: "session-2", untilMs } });
+  watch("token", { ...PHONE, tokenId: "t1" });
+  watch("its session", { ...PHONE, tokenId: "t1", session: { id: "session-1", untilMs } });
+  watch("another", { ...PHONE, tokenId: "t2", session: { id: "session-2", untilMs } });
 
   state.accessTokens.set("t1", { ...token("t1", untilMs), revokedAtMs: 1 });
   revoke("t1");
-  assert.deepEqual(present(), ["another"]);
+  assert.deepEqual(openStreams(), ["another"]);
   state.revokedSessions.set("session-2", { untilMs });
   revoke("session-2");
-  assert.deepEqual(present(), []);
-  stays.close();
+  assert.deepEqual(openStreams(), []);
+  watcher.close();
 });
 
 function token(id: string, expiresAtMs: number): AccessTokenRecord {
@@ -52,7 +52,7 @@ function token(id: string, expiresAtMs: number): AccessTokenRecord {
   return { id, name: "phone", hash: "", by: "", madeAtMs: 0, revokedAtMs: null, expiresAtMs, ...grant };
 }
 
-function scene() {
+function setUp() {
   const clock = new VirtualClock();
   const state = emptyState();
   const listeners = new Set<(applied: AppliedEntry) => void>();
@@ -63,16 +63,16 @@ function scene() {
       return () => void listeners.delete(callback);
     },
   };
-  const stays = new CredentialWatcher({ replica, clock });
-  const there = new Set<string>();
+  const watcher = new CredentialWatcher({ replica, clock });
+  const open = new Set<string>();
   return {
-    stays,
+    watcher,
     state,
     clock,
-    present: () => [...there],
-    enter: (name: string, who: Caller) => {
-      there.add(name);
-      return stays.begin(who, () => there.delete(name));
+    openStreams: () => [...open],
+    watch: (name: string, who: Caller) => {
+      open.add(name);
+      return watcher.watch(who, () => open.delete(name));
     },
     revoke: (id: string) => {
       const command = { type: "revokeAccess", id } as const;

@@ -2,66 +2,64 @@ import type { Caller } from "../../../common/auth/roles.js";
 import type { Clock } from "../../../common/async/clock.js";
 import type { Replica } from "../../replica/replica.js";
 import type { StateView } from "../../state/model.js";
-import { endOf } from "./tokens.js";
+import { invalidityReason } from "./tokens.js";
 
-/** Between two looks at who may stay. Milliseconds. */
-const LOOK_EVERY_MS = 1_000;
+const CHECK_INTERVAL_MS = 1_000;
 
 export type CredentialWatcherOptions = {
   readonly replica: Pick<Replica, "state" | "onApplied">;
   readonly clock: Clock;
 };
 
-/** Those who follow something: each is put out once what let it in has expired, or was taken back. */
+/** Ends open streams whose access token or session has expired or was revoked. */
 export class CredentialWatcher {
   readonly #options: CredentialWatcherOptions;
-  readonly #present = new Map<object, { readonly who: Caller; readonly end: () => void }>();
+  readonly #watched = new Map<object, { readonly who: Caller; readonly onInvalid: () => void }>();
   readonly #unsubscribe: () => void;
-  #cancelLook: (() => void) | null = null;
+  #cancelCheck: (() => void) | null = null;
 
   constructor(options: CredentialWatcherOptions) {
     this.#options = options;
     this.#unsubscribe = options.replica.onApplied(({ command }) => {
-      if (command?.type === "revokeAccess") this.#look();
+      if (command?.type === "revokeAccess") this.#check();
     });
   }
 
-  /** @param end Called once, unless the returned function is called before. */
-  begin(who: Caller, end: () => void): () => void {
-    // Nothing of theirs can end.
+  /** Calls `onInvalid` once when the caller's credentials become invalid. Returns a function that stops watching. */
+  watch(who: Caller, onInvalid: () => void): () => void {
+    // Other kinds of credentials are not rechecked.
     if (who.tokenId === undefined && who.session === undefined) return () => undefined;
     const key = {};
-    this.#present.set(key, { who, end });
-    this.#lookLater();
-    return () => void this.#present.delete(key);
+    this.#watched.set(key, { who, onInvalid });
+    this.#scheduleCheck();
+    return () => void this.#watched.delete(key);
   }
 
   close(): void {
     this.#unsubscribe();
-    this.#cancelLook?.();
+    this.#cancelCheck?.();
   }
 
-  /** Rather than a timer for each end, which may be further away than timers go. */
-  #lookLater(): void {
-    this.#cancelLook ??= this.#options.clock.after(LOOK_EVERY_MS, () => {
-      this.#cancelLook = null;
-      this.#look();
-      if (this.#present.size > 0) this.#lookLater();
+  /** Polls instead of setting a timer per expiry, which can be beyond the maximum timer delay. */
+  #scheduleCheck(): void {
+    this.#cancelCheck ??= this.#options.clock.after(CHECK_INTERVAL_MS, () => {
+      this.#cancelCheck = null;
+      this.#check();
+      if (this.#watched.size > 0) this.#scheduleCheck();
     });
   }
 
-  #look(): void {
+  #check(): void {
     const { replica, clock } = this.#options;
     const wallMs = clock.wallMs();
-    for (const [key, { who, end }] of this.#present) {
+    for (const [key, { who, onInvalid }] of this.#watched) {
       if (!isExpiredOrRevoked(replica.state, who, wallMs)) continue;
-      this.#present.delete(key);
-      end();
+      this.#watched.delete(key);
+      onInvalid();
     }
   }
 }
 
-/** Whether somebody was let in by a token or a session that lets nobody in any more. */
 export function isExpiredOrRevoked(
   { accessTokens, revokedSessions }: Pick<StateView, "accessTokens" | "revokedSessions">,
   { tokenId, session }: Pick<Caller, "tokenId" | "session">,
@@ -70,5 +68,5 @@ export function isExpiredOrRevoked(
   if (session !== undefined && (session.untilMs <= wallMs || revokedSessions.has(session.id))) return true;
   if (tokenId === undefined) return false;
   const token = accessTokens.get(tokenId);
-  return token === undefined || endOf(token, wallMs) !== null;
+  return token === undefined || invalidityReason(token, wallMs) !== null;
 }

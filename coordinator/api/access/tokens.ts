@@ -3,32 +3,32 @@ import type { Caller } from "../../../common/auth/roles.js";
 import { ClusterduckError } from "../../../common/errors.js";
 import type { AccessTokenRecord, StateView } from "../../state/model.js";
 
-/** Tells access tokens from codes, and lets scanners find one that got lost in a repository. */
+/** Distinguishes access tokens from sign-in codes, and lets secret scanners find leaked tokens. */
 export const TOKEN_PREFIX = "duck_";
-/** Characters of a token's hash that name it. */
+/** A token's ID is this many leading characters of its hash. */
 const ID_LENGTH = 12;
 
 export function idOfHash(hash: string): string {
   return hash.slice(0, ID_LENGTH);
 }
 
-/** Whose a token is. @throws ClusterduckError UNAUTHENTICATED with the reason when it lets nobody in. */
-export function readToken(
+/** @throws ClusterduckError UNAUTHENTICATED if the token is unknown, expired or revoked. */
+export function verifyAccessToken(
   { accessTokens }: Pick<StateView, "accessTokens">,
   token: string,
   wallMs: number,
 ): AccessTokenRecord {
   const hash = createHash("sha256").update(token).digest();
-  const found = accessTokens.get(idOfHash(hash.toString("hex")));
-  if (found === undefined || !timingSafeEqual(hash, Buffer.from(found.hash, "hex")))
-    throw denied("Unknown access token");
-  const end = endOf(found, wallMs);
-  if (end === null) return found;
-  throw denied(`Access token "${found.id}" (${found.name}) ${end}`);
+  const record = accessTokens.get(idOfHash(hash.toString("hex")));
+  if (record === undefined || !timingSafeEqual(hash, Buffer.from(record.hash, "hex")))
+    throw unauthenticated("Unknown access token");
+  const reason = invalidityReason(record, wallMs);
+  if (reason === null) return record;
+  throw unauthenticated(`Access token "${record.id}" (${record.name}) ${reason}`);
 }
 
-/** Null: it works. */
-export function endOf(
+/** Null if the token is valid. */
+export function invalidityReason(
   { revokedAtMs, expiresAtMs }: Pick<AccessTokenRecord, "revokedAtMs" | "expiresAtMs">,
   wallMs: number,
 ): string | null {
@@ -40,7 +40,7 @@ export function callerOfToken({ id, name, role, clusters }: AccessTokenRecord): 
   return { name: `token "${name}"`, role, clusters, tokenId: id };
 }
 
-function denied(message: string): ClusterduckError {
+function unauthenticated(message: string): ClusterduckError {
   return new ClusterduckError("UNAUTHENTICATED", message, {
     hint: "Ask an admin for a new token: duckctl access create NAME --role viewer",
   });

@@ -7,29 +7,29 @@ import {
   ListFailoversResponseSchema,
   ListNodesResponseSchema,
 } from "../../../proto/gen/clusterduck/v1/control_pb.js";
-import { within } from "./within.js";
+import { redact } from "./within.js";
 
 const GUEST: Grant = { role: "guest", clusters: null };
-const OF_WEB: Grant = { role: "viewer", clusters: ["web"] };
+const WEB_VIEWER: Grant = { role: "viewer", clusters: ["web"] };
 
-test("guests hear of everything but what may hold secrets, wherever it stands", () => {
-  const answer = {
+test("fields that may hold secrets are removed for guests at every nesting level", () => {
+  const response = {
     node: { cluster: "web", addr: "a:1", attributes: { password: "hush" } },
     runs: [{ id: "r1", cluster: "web", outputTail: "hush", error: "hush", exitCode: 1 }],
     balancers: [{ name: "edge", clusters: ["web"], config: "hush" }],
   };
 
-  const told = within(GUEST, ExplainResponseSchema, answer);
+  const redacted = redact(GUEST, ExplainResponseSchema, response);
 
-  assert.deepEqual(told, {
+  assert.deepEqual(redacted, {
     node: { cluster: "web", addr: "a:1" },
     runs: [{ id: "r1", cluster: "web", exitCode: 1 }],
     balancers: [{ name: "edge", clusters: ["web"] }],
   });
-  assert.equal(within({ role: "viewer", clusters: null }, ExplainResponseSchema, answer), answer);
+  assert.equal(redact({ role: "viewer", clusters: null }, ExplainResponseSchema, response), response);
 });
 
-test("whoever is let in for one cluster hears of no other", () => {
+test("a caller limited to one cluster gets nothing about other clusters", () => {
   const nodes = [
     { cluster: "web", addr: "a:1", attributes: { rack: "7" } },
     { cluster: "shop", addr: "b:1" },
@@ -52,11 +52,11 @@ test("whoever is let in for one cluster hears of no other", () => {
     { id: "7", cluster: "shop" },
     { id: "8", cluster: "web" },
   ];
-  assert.deepEqual(within(OF_WEB, ListNodesResponseSchema, { nodes }), { nodes: nodes.slice(0, 1) });
-  assert.deepEqual(within(OF_WEB, ListFailoversResponseSchema, { failovers }), {
+  assert.deepEqual(redact(WEB_VIEWER, ListNodesResponseSchema, { nodes }), { nodes: nodes.slice(0, 1) });
+  assert.deepEqual(redact(WEB_VIEWER, ListFailoversResponseSchema, { failovers }), {
     failovers: failovers.slice(1),
   });
-  assert.deepEqual(within(OF_WEB, GetStatusResponseSchema, status), {
+  assert.deepEqual(redact(WEB_VIEWER, GetStatusResponseSchema, status), {
     clusters: [{ name: "web" }],
     problems: status.problems.slice(1),
     balancers: [{ name: "edge", clusters: ["web", "shop"] }, status.balancers[1]],

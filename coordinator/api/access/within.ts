@@ -9,42 +9,42 @@ import {
 type Init = Readonly<Record<string, unknown>>;
 
 /**
- * An answer as far as it is for somebody: guests get none of the fields that the contract marks `debug_redact`, which
- * may hold secrets, and whoever is let in for some clusters hears of no others.
+ * Removes from a response what the caller may not see. Guests get no fields marked `debug_redact` in the proto files,
+ * because they may hold secrets. A caller limited to some clusters gets no messages about other clusters.
  */
-export function within(grant: Grant, desc: DescMessage, answer: Init): Init {
-  if (grant.role !== "guest" && grant.clusters === null) return answer;
-  const kept: Record<string, unknown> = {};
+export function redact(grant: Grant, desc: DescMessage, response: Init): Init {
+  if (grant.role !== "guest" && grant.clusters === null) return response;
+  const redacted: Record<string, unknown> = {};
   for (const field of desc.fields) {
-    const value = answer[field.localName];
-    if (value !== undefined && !isHidden(grant, field, answer))
-      kept[field.localName] = part(grant, field, value);
+    const value = response[field.localName];
+    if (value !== undefined && !isHidden(grant, field, response))
+      redacted[field.localName] = redactField(grant, field, value);
   }
-  return kept;
+  return redacted;
 }
 
-function part(grant: Grant, field: DescField, value: unknown): unknown {
-  // Times, and JSON in its own form.
+function redactField(grant: Grant, field: DescField, value: unknown): unknown {
+  // Well-known types (timestamps, JSON structs) have nothing to redact.
   if (field.message?.typeName.startsWith("google.protobuf.") === true) return value;
   if (field.fieldKind === "message" && field.oneof === undefined)
-    return within(grant, field.message, value as Init);
+    return redact(grant, field.message, value as Init);
   if (field.fieldKind !== "list" || field.listKind !== "message") return value;
   const { message } = field;
   return (value as readonly Init[])
-    .filter((each) => isVisible(grant, message, each))
-    .map((each) => within(grant, message, each));
+    .filter((each) => isMessageVisible(grant, message, each))
+    .map((each) => redact(grant, message, each));
 }
 
 function isHidden({ role, clusters }: Grant, field: DescField, { clusters: owners }: Init): boolean {
   if (field.proto.options?.debugRedact !== true) return false;
-  // The text of a proxy's configuration is about all clusters that it serves.
+  // A load balancer's configuration text reveals every cluster that it serves.
   const isShared = field.parent === BalancerSchema && clusters !== null;
   return (
     role === "guest" || (isShared && !(owners as readonly string[]).every((name) => clusters.includes(name)))
   );
 }
 
-/** Where a message tells whose it is, if not in a field `cluster`. Empty: nobody's in particular. */
+/** The clusters that a message belongs to, for types without a `cluster` field. Empty means visible to all. */
 const CLUSTERS_OF = new Map<DescMessage, (message: Init) => readonly string[]>([
   [ClusterSummarySchema, ({ name }) => [String(name)]],
   [BalancerSchema, ({ clusters }) => clusters as readonly string[]],
@@ -54,8 +54,7 @@ const CLUSTERS_OF = new Map<DescMessage, (message: Init) => readonly string[]>([
   ],
 ]);
 
-/** Whether somebody may hear of a message at all. */
-export function isVisible({ clusters }: Grant, desc: DescMessage, message: Init): boolean {
+export function isMessageVisible({ clusters }: Grant, desc: DescMessage, message: Init): boolean {
   if (clusters === null) return true;
   const owners = CLUSTERS_OF.get(desc)?.(message) ?? ownCluster(message);
   return owners.length === 0 || owners.some((name) => clusters.includes(name));

@@ -1,63 +1,66 @@
+/** Finds positions in the retained event history, which is sorted by log index and ordinal. */
 import { ClusterduckError } from "../../../common/errors.js";
 import { isAfter, formatEventPosition } from "../../../common/events/position.js";
 import type { EventPosition } from "../../../common/events/position.js";
 import type { EventRecord, StateView } from "../../state/model.js";
 
-/** Told in one turn, with the rest of their last entry: some milliseconds. */
-const EVENTS_AT_ONCE = 250;
+/** A batch of this size blocks the event loop for a few milliseconds. */
+const BATCH_SIZE = 250;
 
-/** The kept events that come after a place. They are in order, and there may be many. */
-export function eventsAfter(events: readonly EventRecord[], place: EventPosition): readonly EventRecord[] {
-  return events.slice(countUpTo(events, place));
+export function eventsAfter(events: readonly EventRecord[], position: EventPosition): readonly EventRecord[] {
+  return events.slice(countUpTo(events, position));
 }
 
-/** The first of the events, in whole entries: as many as are told in one turn. */
-export function firstEntries(events: readonly EventRecord[]): readonly EventRecord[] {
-  const index = events[EVENTS_AT_ONCE]?.index;
+/** The first `BATCH_SIZE` events, extended to the end of a log entry. */
+export function firstEventBatch(events: readonly EventRecord[]): readonly EventRecord[] {
+  const index = events[BATCH_SIZE]?.index;
   return index === undefined ? events : events.slice(0, countUpTo(events, { index, ordinal: Infinity }));
 }
 
-/** How many of the events do not come after a place. */
-export function countUpTo(events: readonly EventRecord[], place: EventPosition): number {
+/** The number of events at or before `position`, by binary search. */
+export function countUpTo(events: readonly EventRecord[], position: EventPosition): number {
   let from = 0;
   let to = events.length;
   while (from < to) {
     const middle = (from + to) >> 1;
-    if (isAfter(events[middle] as EventRecord, place)) to = middle;
+    if (isAfter(events[middle] as EventRecord, position)) to = middle;
     else from = middle + 1;
   }
   return from;
 }
 
-/** Whoever has read up to a place can go on there. @throws ClusterduckError NOT_FOUND when events after it are gone. */
-export function assertKept(
+/** Checks that a client can resume at `position`. @throws ClusterduckError NOT_FOUND if later events are gone. */
+export function assertEventsRetained(
   { events, eventsLostTo }: Pick<StateView, "events" | "eventsLostTo">,
-  place: EventPosition,
+  position: EventPosition,
   hint = `List the retained events: duckctl events --since ${eventsLostTo}`,
 ): void {
-  const { index, ordinal } = place;
+  const { index, ordinal } = position;
   const [oldest] = events;
-  // Of one entry some may be gone, and others there.
+  // The oldest entry may have lost only some of its events.
   const isNext = oldest?.index === index && oldest.ordinal <= ordinal + 1;
   if (index > eventsLostTo || (index === eventsLostTo && (ordinal === Infinity || isNext))) return;
   const since = oldest === undefined ? "" : ` (${new Date(oldest.atMs).toISOString()})`;
-  const message = `Some events after ${formatEventPosition(place)} have been discarded: the history is complete after log index ${eventsLostTo}${since}`;
+  const message = `Some events after ${formatEventPosition(position)} have been discarded: the history is complete after log index ${eventsLostTo}${since}`;
   throw new ClusterduckError("NOT_FOUND", message, { hint });
 }
 
 /**
- * For a state that is the newest.
- * @throws ClusterduckError NOT_FOUND for a place that the log has not come to: it began anew from an older copy.
+ * Requires an up-to-date state.
+ * @throws ClusterduckError NOT_FOUND if `position` is beyond the end of the log, as after a snapshot restore.
  */
-export function assertReached({ index }: Pick<StateView, "index">, place: EventPosition): void {
-  if (place.index <= index) return;
-  const message = `Event ${formatEventPosition(place)} does not exist: the log ends at index ${index}. The coordinators may have been restored from an older snapshot`;
+export function assertPositionExists({ index }: Pick<StateView, "index">, position: EventPosition): void {
+  if (position.index <= index) return;
+  const message = `Event ${formatEventPosition(position)} does not exist: the log ends at index ${index}. The coordinators may have been restored from an older snapshot`;
   throw new ClusterduckError("NOT_FOUND", message, {
     hint: `List recent events: duckctl events --since 1h`,
   });
 }
 
-/** From this time on no event is missing, Unix milliseconds; 0: all are there. */
-export function keptSinceMs({ events, eventsLostTo }: Pick<StateView, "events" | "eventsLostTo">): number {
+/** Unix milliseconds from which the history is complete, or 0 if no event was ever discarded. */
+export function eventsRetainedSinceMs({
+  events,
+  eventsLostTo,
+}: Pick<StateView, "events" | "eventsLostTo">): number {
   return eventsLostTo === 0 ? 0 : (events[0]?.atMs ?? 0);
 }

@@ -19,7 +19,7 @@ function event(index: number, ordinal = 0, more: Partial<EventRecord> = {}): Eve
   return { index, term: 1, ordinal, type, atMs: 0, cluster: "web", addr: "", message: "", data: {}, ...more };
 }
 
-/** A replica of which only the events and their announcement are used. */
+/** A fake replica with only an event history and its listeners. */
 function replicaWith(past: readonly EventRecord[]) {
   const state = { ...emptyState(), events: [...past] };
   const listeners = new Set<(applied: AppliedEntry) => void>();
@@ -41,7 +41,7 @@ function replicaWith(past: readonly EventRecord[]) {
     for (const listener of listeners)
       listener({ position, command: null, result: { isAccepted: true }, events });
   };
-  /** As a snapshot does it; what came before the first of these is no longer kept. */
+  /** Replaces the history as a snapshot does. Earlier events are lost. */
   const replace = (...events: EventRecord[]): void => {
     state.events.splice(0, Infinity, ...events);
     const [{ index, ordinal } = event(1)] = events;
@@ -63,7 +63,7 @@ async function collect(stream: AsyncIterable<EventRecord>): Promise<readonly Eve
   return all;
 }
 
-test("a stream that does not follow gives the past after an index, and ends", async () => {
+test("without follow, a stream yields the events after an index and ends", async () => {
   const { replica } = replicaWith([event(1), event(2), event(2, 1), event(3)]);
 
   const request = { since: { index: 1, ordinal: Infinity }, follow: false, filter: ALL };
@@ -72,7 +72,7 @@ test("a stream that does not follow gives the past after an index, and ends", as
   assert.deepEqual(names(seen), ["2.0", "2.1", "3.0"]);
 });
 
-test("a stream that follows loses and repeats nothing between the past and what comes", async () => {
+test("with follow, no event is lost or repeated between the history and new events", async () => {
   const { replica, emit, listeners } = replicaWith([event(1), event(2)]);
   const abort = new AbortController();
   const stream = eventStream(replica, { since: null, follow: true, filter: ALL }, abort.signal);
@@ -80,7 +80,7 @@ test("a stream that follows loses and repeats nothing between the past and what 
 
   for await (const each of stream) {
     seen.push(each);
-    // New ones arrive while the past is still being read, and after it.
+    // New events arrive both during and after the replay of the history.
     if (seen.length === 1) emit(event(3), event(3, 1));
     if (seen.length === 4) setImmediate(() => emit(event(4)));
     if (seen.length === 5) abort.abort();
@@ -90,7 +90,7 @@ test("a stream that follows loses and repeats nothing between the past and what 
   assert.equal(listeners.size, 0);
 });
 
-test("a stream goes on over a snapshot with the events that it brought", async () => {
+test("a stream continues with the events from an installed snapshot", async () => {
   const { replica, replace, emit } = replicaWith([event(1), event(2)]);
   const abort = new AbortController();
   const seen: EventRecord[] = [];
@@ -105,7 +105,7 @@ test("a stream goes on over a snapshot with the events that it brought", async (
   assert.deepEqual(names(seen), ["1.0", "2.0", "7.0", "9.0", "10.0"]);
 });
 
-test("a stream gives only the cluster, the types and the time that were asked for", async () => {
+test("a stream filters by cluster, type and time", async () => {
   const { replica } = replicaWith([
     event(1, 0, { cluster: "cache" }),
     event(2, 0, { type: "agent.lost", cluster: "" }),
@@ -122,7 +122,7 @@ test("a stream gives only the cluster, the types and the time that were asked fo
   assert.deepEqual(await read({ sinceMs: 500 }), ["4.0"]);
 });
 
-test("a stream says so when the history has gone on without its reader, and not when what is gone was read", async () => {
+test("a stream fails if unread events were discarded, but not if only read ones were", async () => {
   const { replica, emit, replace } = replicaWith([event(1), event(2)]);
   const { signal } = new AbortController();
   const seen: EventRecord[] = [];
@@ -149,55 +149,55 @@ test("a stream resumes after an event in the middle of an entry", async () => {
   assert.deepEqual(names(seen), ["2.1", "2.2", "3.0"]);
 });
 
-test("whoever goes from one coordinator to another hears all once and in order, or is told that some are gone", async () => {
+test("a client that switches coordinators gets every event once and in order, or an error about the gap", async () => {
   const history = Array.from({ length: 30 }, (_, at) => event(1 + Math.floor(at / 3), at % 3));
   const visit = fc.record({ member: fc.nat(2), entries: fc.nat(4), taken: fc.nat(8) });
   await fc.assert(
-    fc.asyncProperty(fc.array(visit), fc.integer({ min: 4, max: 30 }), async (visits, kept) => {
+    fc.asyncProperty(fc.array(visit), fc.integer({ min: 4, max: 30 }), async (visits, retained) => {
       const applied = [0, 0, 0];
-      const heard: EventRecord[] = [];
+      const received: EventRecord[] = [];
       for (const { member, entries, taken } of visits) {
         const count = Math.min(30, (applied[member] ?? 0) + 3 * entries);
         applied[member] = count;
-        const { replica } = replicaWith(history.slice(Math.max(0, count - kept), count));
-        const eventsLostTo = history[count - kept - 1]?.index ?? 0;
-        const since = heard.at(-1) ?? { index: 0, ordinal: Infinity };
+        const { replica } = replicaWith(history.slice(Math.max(0, count - retained), count));
+        const eventsLostTo = history[count - retained - 1]?.index ?? 0;
+        const since = received.at(-1) ?? { index: 0, ordinal: Infinity };
         const { signal } = new AbortController();
-        const its = { ...replica, state: { ...replica.state, eventsLostTo } };
-        const stream = eventStream(its, { since, follow: false, filter: ALL }, signal);
+        const laggingReplica = { ...replica, state: { ...replica.state, eventsLostTo } };
+        const stream = eventStream(laggingReplica, { since, follow: false, filter: ALL }, signal);
         try {
           for (let at = 0; at < taken; at++) {
             const next = await stream.next();
             if (next.done === true) break;
-            heard.push(next.value);
+            received.push(next.value);
           }
         } catch {
           assert.ok(eventsLostTo >= since.index, "it is not told so in vain");
         }
       }
-      assert.deepEqual(names(heard), names(history.slice(0, heard.length)));
+      assert.deepEqual(names(received), names(history.slice(0, received.length)));
     }),
   );
 });
 
-test("nothing is kept for a reader that has stopped reading", async () => {
+test("no events are buffered for a client that has stopped reading", async () => {
   const { replica, emit } = replicaWith([event(1)]);
   const abort = new AbortController();
   const stream = eventStream(replica, { since: null, follow: true, filter: ALL }, abort.signal);
   await stream.next();
-  const forgotten = new WeakRef(event(2, 0, { message: "x".repeat(1_000) }));
-  emit(forgotten.deref() as EventRecord);
+  const discarded = new WeakRef(event(2, 0, { message: "x".repeat(1_000) }));
+  emit(discarded.deref() as EventRecord);
   (replica.state.events as EventRecord[]).splice(0, Infinity);
 
   await nextTurn();
   collectGarbage();
 
-  assert.equal(forgotten.deref(), undefined);
+  assert.equal(discarded.deref(), undefined);
   abort.abort();
   await stream.return(undefined);
 });
 
-test("leaving a stream stops listening", async () => {
+test("closing a stream removes its listeners", async () => {
   const { replica, listeners } = replicaWith([event(1)]);
   const { signal } = new AbortController();
 

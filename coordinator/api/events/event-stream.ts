@@ -2,21 +2,21 @@ import { matchesEventType } from "../../../common/events/type-filter.js";
 import type { EventPosition } from "../../../common/events/position.js";
 import type { Replica } from "../../replica/replica.js";
 import type { EventRecord } from "../../state/model.js";
-import { assertKept, countUpTo } from "./event-cursor.js";
+import { assertEventsRetained, countUpTo } from "./event-cursor.js";
 
 export type EventFilter = {
-  /** Empty: all clusters. */
+  /** Empty matches all clusters. */
   readonly cluster: string;
-  /** Empty: all types. */
+  /** Empty matches all types. */
   readonly types: readonly string[];
-  /** The earliest, Unix milliseconds. */
+  /** Earliest event time, in Unix milliseconds. */
   readonly sinceMs: number;
 };
 
 /**
- * The kept events after `since` (null: all), then, when asked to follow, each new one once and in order.
- * Nothing waits for a slow reader: each event is taken from the history when its turn comes. Ends when `signal` aborts.
- * @throws ClusterduckError NOT_FOUND when events that it was to tell are no longer kept: the history went on without the reader.
+ * Yields the retained events after `since` (all if null). With `follow`, it then yields each new event once, in order,
+ * until `signal` aborts. Events are read from the history on demand, so nothing is buffered for a slow client.
+ * @throws ClusterduckError NOT_FOUND if events were discarded before the client read them.
  */
 export async function* eventStream(
   replica: Replica,
@@ -24,14 +24,14 @@ export async function* eventStream(
   signal: AbortSignal,
 ): AsyncGenerator<EventRecord> {
   let wake: (() => void) | null = null;
-  const onNews = (): void => wake?.();
-  const subscriptions = request.follow ? [replica.onApplied(onNews), replica.onReplaced(onNews)] : [];
-  signal.addEventListener("abort", onNews, { once: true });
+  const onChange = (): void => wake?.();
+  const subscriptions = request.follow ? [replica.onApplied(onChange), replica.onReplaced(onChange)] : [];
+  signal.addEventListener("abort", onChange, { once: true });
   let last = request.since;
   try {
     while (!signal.aborted) {
       const { events } = replica.state;
-      if (last !== null) assertKept(replica.state, last);
+      if (last !== null) assertEventsRetained(replica.state, last);
       const next = events[last === null ? 0 : countUpTo(events, last)];
       if (next !== undefined) {
         last = next;
@@ -47,7 +47,7 @@ export async function* eventStream(
     }
   } finally {
     for (const unsubscribe of subscriptions) unsubscribe();
-    signal.removeEventListener("abort", onNews);
+    signal.removeEventListener("abort", onChange);
   }
 }
 

@@ -17,15 +17,15 @@ import { GetStatusRequestSchema } from "../../../proto/gen/clusterduck/v1/contro
 import type { GetStatusResponseSchema } from "../../../proto/gen/clusterduck/v1/control_pb.js";
 import type { HttpAuth } from "../access/http-auth.js";
 import type { ControlContext, ControlHandlers } from "../context.js";
-import type { Doorkeeper } from "./doorkeeper.js";
-import type { FeedOptions } from "./event-feed.js";
+import type { HttpAuthorizer } from "./doorkeeper.js";
+import type { EventFeedOptions } from "./event-feed.js";
 import { wantsStream } from "./event-stream.js";
-import { addEvents } from "./events.js";
+import { addEventRoutes } from "./events.js";
 import { limitJsonStructure } from "./json-body.js";
-import { addLog } from "./log.js";
-import { countAnswer } from "./count-answer.js";
-import { isJson } from "./foreign.js";
-import { knownHeaders } from "./known-headers.js";
+import { addLogRoute } from "./log.js";
+import { meterResponse } from "./count-answer.js";
+import { hasJsonContentType } from "./foreign.js";
+import { freshnessHeaders } from "./known-headers.js";
 import { readRequest } from "./read-request.js";
 import { refusalOf, refuse } from "./refusal.js";
 import { ROUTES, methodOf } from "./routes.js";
@@ -34,29 +34,29 @@ import { addSession } from "./session.js";
 import { Turns } from "./turns.js";
 import { refuseUnmatched } from "./unmatched.js";
 
-export type ApiOptions = {
+export type RestApiOptions = {
   readonly context: ControlContext;
-  /** As any member offers it: what only the leader can do is passed on. */
+  /** The control service, including forwarding to the leader. */
   readonly control: BoundService;
-  readonly doorkeeper: Doorkeeper;
+  readonly doorkeeper: HttpAuthorizer;
   readonly access: HttpAuth;
 };
 
-/** In JSON a line's end is two characters, and most others are themselves. */
+/** JSON escaping turns a newline into two characters and leaves most others unchanged. */
 const CONFIG_BYTES_MAX = 2 * CONFIG_LIMITS.fileBytes;
-/** Of all other changes: to read thirty megabytes of brackets takes ten seconds, in which nobody decides. */
+/** Limit for all other bodies. Parsing 30 MB of brackets would block the decision loop for ten seconds. */
 const BODY_BYTES_MAX = 256 * 1024;
 
-/** Everything that duckctl lists, gets, explains and changes, as it prints it with `-o json`. */
-export function addApi(server: FastifyInstance, options: ApiOptions): void {
+/** Adds the REST API. Responses have the same format as `duckctl -o json`. */
+export function addRestApi(server: FastifyInstance, options: RestApiOptions): void {
   const { context, access, doorkeeper } = options;
   server.removeContentTypeParser("text/plain");
   limitJsonStructure(server, BODY_BYTES_MAX);
-  const turns = new Turns();
-  server.addHook("onRequest", async ({ raw }) => turns.take(raw.socket));
+  const queue = new Turns();
+  server.addHook("onRequest", async ({ raw }) => queue.take(raw.socket));
   refuseUnmatched(server);
   addSession(server, access, (raw) => {
-    if (!isJson(raw)) throw notJson(raw);
+    if (!hasJsonContentType(raw)) throw notJsonError(raw);
   });
   for (const route of ROUTES) {
     server.route({
@@ -65,42 +65,42 @@ export function addApi(server: FastifyInstance, options: ApiOptions): void {
       bodyLimit: route.path === "/config" ? CONFIG_BYTES_MAX : BODY_BYTES_MAX,
       onRequest: async ({ raw, params }) => {
         const isChange = route.verb !== "GET";
-        if (isChange && !isJson(raw)) throw notJson(raw);
-        doorkeeper.assertMay(raw, route.method, subjectOf(params));
+        if (isChange && !hasJsonContentType(raw)) throw notJsonError(raw);
+        doorkeeper.authorize(raw, route.method, subjectOf(params));
       },
-      handler: (request, reply) => answer(route, request, reply, options),
+      handler: (request, reply) => handleRoute(route, request, reply, options),
     });
   }
-  const readerOf =
+  const authorizeFor =
     (method: ControlMethod) =>
     (request: FastifyRequest, reply: FastifyReply): Caller => {
       const { cluster } = request.query as { readonly cluster?: unknown };
-      const who = doorkeeper.assertMay(request.raw, method, "", typeof cluster === "string" ? cluster : "");
-      access.rateLimiter.request(who);
-      countAnswer(access.rateLimiter, who, reply.raw, { isStream: wantsStream(request) });
+      const who = doorkeeper.authorize(request.raw, method, "", typeof cluster === "string" ? cluster : "");
+      access.rateLimiter.chargeRequest(who);
+      meterResponse(access.rateLimiter, who, reply.raw, { isStream: wantsStream(request) });
       return who;
     };
   const { credentialWatcher } = access;
-  const status: FeedOptions["status"] = async (clusters) => statusOf(clusters, options);
-  addEvents(server, { context, readerOf: readerOf("watchEvents"), stays: credentialWatcher, status });
-  addLog(server, { stays: credentialWatcher, readerOf: readerOf("watchLog"), tail: context.logTail });
-  let description: string | undefined;
+  const status: EventFeedOptions["status"] = async (clusters) => statusOf(clusters, options);
+  addEventRoutes(server, { context, authorize: authorizeFor("watchEvents"), credentialWatcher, status });
+  addLogRoute(server, { credentialWatcher, authorize: authorizeFor("watchLog"), tail: context.logTail });
+  let openApiJson: string | undefined;
   server.get("/openapi.json", async (_request, reply) => {
     const { openApiOf } = await import("./openapi.js");
-    description ??= JSON.stringify(openApiOf(context.version));
-    return reply.type("application/json").send(description);
+    openApiJson ??= JSON.stringify(openApiOf(context.version));
+    return reply.type("application/json").send(openApiJson);
   });
 }
 
-/** What a path names, for the audit trail. */
+/** The path parameters, as the subject of an audit record. */
 function subjectOf(params: unknown): string {
   return Object.values(params as Readonly<Record<string, string>>).join("/");
 }
 
-/** For all readers of events who may see the same clusters. */
+/** The status, shared by all event subscribers that may see the same clusters. */
 async function statusOf(
   clusters: Grant["clusters"],
-  { control }: ApiOptions,
+  { control }: RestApiOptions,
 ): Promise<MessageInitShape<typeof GetStatusResponseSchema>> {
   const { getStatus } = control.handlers as ControlHandlers<"getStatus">;
   const who = { ...ADMIN_GRANT, clusters, name: "page", from: "" };
@@ -108,11 +108,11 @@ async function statusOf(
   return getStatus(create(GetStatusRequestSchema), { signal, caller: who.name, identity: null, who });
 }
 
-async function answer(
+async function handleRoute(
   route: Route,
   request: FastifyRequest,
   reply: FastifyReply,
-  options: ApiOptions,
+  options: RestApiOptions,
 ): Promise<FastifyReply> {
   const { context } = options;
   const { query, params, body, headers } = request;
@@ -124,20 +124,20 @@ async function answer(
     body: { ...readBody(body), ...(ifMatch === undefined ? {} : { ifRevision: readRevision(ifMatch) }) },
   });
   try {
-    const plain = await callRoute(route, message, options, callOf(request.raw, reply, options));
+    const plain = await callRoute(route, message, options, callContextOf(request.raw, reply, options));
     if (isConfig) reply.header("etag", `"${(plain as { readonly revision: number }).revision}"`);
-    return reply.headers(knownHeaders(context)).type("application/json").send(JSON.stringify(plain));
+    return reply.headers(freshnessHeaders(context)).type("application/json").send(JSON.stringify(plain));
   } catch (thrown) {
-    const isChanged =
+    const isPreconditionFailed =
       ifMatch !== undefined && thrown instanceof ClusterduckError && thrown.code === "CONFLICT";
-    return refuse(reply, isChanged ? refusalOf(thrown, 412) : refusalOf(thrown));
+    return refuse(reply, isPreconditionFailed ? refusalOf(thrown, 412) : refusalOf(thrown));
   }
 }
 
 export async function callRoute(
   route: Route,
   request: Message,
-  { control }: Pick<ApiOptions, "control">,
+  { control }: Pick<RestApiOptions, "control">,
   call: CallContext,
 ): Promise<Plain> {
   const method = methodOf(route);
@@ -154,16 +154,16 @@ export async function callRoute(
   return route.isSingle === true ? ((part as readonly Plain[])[0] ?? null) : part;
 }
 
-export function callOf(
+export function callContextOf(
   raw: IncomingMessage,
   reply: FastifyReply,
-  { access, doorkeeper }: Pick<ApiOptions, "access" | "doorkeeper">,
+  { access, doorkeeper }: Pick<RestApiOptions, "access" | "doorkeeper">,
 ): CallContext {
-  const gone = new AbortController();
-  reply.raw.once("close", () => gone.abort());
-  const who = doorkeeper.callerOf(raw);
-  countAnswer(access.rateLimiter, who, reply.raw);
-  return { signal: gone.signal, caller: describeCaller(who), identity: null, who };
+  const disconnected = new AbortController();
+  reply.raw.once("close", () => disconnected.abort());
+  const who = doorkeeper.authenticate(raw);
+  meterResponse(access.rateLimiter, who, reply.raw);
+  return { signal: disconnected.signal, caller: describeCaller(who), identity: null, who };
 }
 
 function readBody(body: unknown): JsonObject {
@@ -179,7 +179,7 @@ function readRevision(ifMatch: string): string {
   throw new ClusterduckError("INVALID_ARGUMENT", message);
 }
 
-function notJson({ headers }: IncomingMessage): unknown {
+function notJsonError({ headers }: IncomingMessage): unknown {
   const type = headers["content-type"] ?? "none";
   const message = `Invalid content-type ${type}: expected application/json`;
   return Object.assign(new ClusterduckError("INVALID_ARGUMENT", message), { statusCode: 415 });

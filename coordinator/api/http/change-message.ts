@@ -11,21 +11,21 @@ import type { Plain } from "../../../common/wire/plain.js";
 import { EventSchema, NodeSchema } from "../../../proto/gen/clusterduck/v1/control_pb.js";
 import type { EventRecord } from "../../state/model.js";
 import { isEventVisible } from "../access/event-visibility.js";
-import { within } from "../access/within.js";
+import { redact } from "../access/within.js";
 import type { ControlContext } from "../context.js";
 import { eventView } from "../views/event.js";
 import { nodeView } from "../views/node.js";
 
-/** What a reader wants to hear of, and may. */
-export type Wish = Grant & {
-  /** Empty: all. */
+/** The events that a subscriber asks for, and the grant that limits them. */
+export type EventSubscription = Grant & {
+  /** Empty matches all clusters. */
   readonly cluster: string;
-  /** Empty: all. */
+  /** Empty matches all types. */
   readonly types: readonly string[];
 };
 
-/** What one entry of the log has made happen, and how the nodes that it touched stand now. */
-export type Change = {
+/** The events of one log entry, and the current state of the nodes that they affect. */
+export type ChangeMessage = {
   readonly index: number;
   readonly at: string;
   readonly events: readonly Plain[];
@@ -33,52 +33,54 @@ export type Change = {
   readonly removed: readonly NodeRef[];
 };
 
-/** One for each entry of the log: who resumes after half of its events would miss the others. */
-export function changesOf(
+/** One message per log entry: clients resume by log index, so a split entry could lose events. */
+export function changeMessagesOf(
   events: readonly EventRecord[],
-  wish: Wish,
+  subscription: EventSubscription,
   context: ControlContext,
-): readonly Change[] {
-  const { cluster, types } = wish;
-  const wanted = events.filter(
+): readonly ChangeMessage[] {
+  const { cluster, types } = subscription;
+  const matching = events.filter(
     (event) =>
       (cluster === "" || event.cluster === cluster) &&
-      isEventVisible(wish, event, context.replica.state) &&
+      isEventVisible(subscription, event, context.replica.state) &&
       (types.length === 0 || types.some((type) => matchesEventType(event.type, type))),
   );
-  const byIndex = groupBy(wanted, ({ index }) => index);
-  return [...byIndex].map(([index, all]) => changeOf(index, all, wish, context));
+  const byIndex = groupBy(matching, ({ index }) => index);
+  return [...byIndex].map(([index, all]) => changeMessageOf(index, all, subscription, context));
 }
 
-function changeOf(
+function changeMessageOf(
   index: number,
   events: readonly EventRecord[],
   grant: Grant,
   context: ControlContext,
-): Change {
-  const touched = new Map(events.flatMap(touchedBy).map((node) => [nodeKey(node), node]));
+): ChangeMessage {
+  const affected = new Map(events.flatMap(affectedNodes).map((node) => [nodeKey(node), node]));
   const { nodes } = context.replica.state;
-  const there = [...touched.keys()].flatMap((key) => nodes.get(key) ?? []);
+  const existing = [...affected.keys()].flatMap((key) => nodes.get(key) ?? []);
   return {
     index,
     at: new Date(events[0]?.atMs ?? 0).toISOString(),
-    events: events.map((event) => plainFor(grant, EventSchema, eventView(event, context.replica.state))),
-    nodes: there.map((node) => plainFor(grant, NodeSchema, nodeView(node, context))),
-    removed: [...touched].filter(([key]) => !nodes.has(key)).map(([, node]) => node),
+    events: events.map((event) =>
+      toRedactedPlain(grant, EventSchema, eventView(event, context.replica.state)),
+    ),
+    nodes: existing.map((node) => toRedactedPlain(grant, NodeSchema, nodeView(node, context))),
+    removed: [...affected].filter(([key]) => !nodes.has(key)).map(([, node]) => node),
   };
 }
 
-/** As the handlers of the control service answer it, as far as it is for somebody. */
-export function plainFor<Desc extends DescMessage>(
+/** Redacts a view for a caller and converts it to the JSON format of the REST API. */
+export function toRedactedPlain<Desc extends DescMessage>(
   grant: Grant,
   desc: Desc,
   view: MessageInitShape<Desc>,
 ): Plain {
-  const part = within(grant, desc, view);
-  return toPlain(desc, create(desc, part as MessageInitShape<Desc>));
+  const redacted = redact(grant, desc, view);
+  return toPlain(desc, create(desc, redacted as MessageInitShape<Desc>));
 }
 
-function touchedBy({ cluster, addr, data }: EventRecord): readonly NodeRef[] {
+function affectedNodes({ cluster, addr, data }: EventRecord): readonly NodeRef[] {
   const named = ["added", "removed", "changed", "joined", "left"].flatMap((list) => {
     const addrs = data[list];
     return Array.isArray(addrs) ? addrs.filter((each) => typeof each === "string") : [];

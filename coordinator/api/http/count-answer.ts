@@ -3,18 +3,18 @@ import type { ServerResponse } from "node:http";
 import type { Caller } from "../../../common/auth/roles.js";
 import type { CallerRateLimiter } from "../access/rate-limiter.js";
 
-/** Counts an answer for whoever gets it: while it is under way, and its bytes. @throws ClusterduckError OVERLOADED */
-export function countAnswer(
-  allowances: Pick<CallerRateLimiter, "answer" | "stream" | "sent">,
+/** Counts a response as open until it closes, then charges its bytes. @throws ClusterduckError OVERLOADED */
+export function meterResponse(
+  rateLimiter: Pick<CallerRateLimiter, "openResponse" | "openStream" | "chargeBytes">,
   who: Caller,
   response: ServerResponse,
   { isStream = false } = {},
 ): void {
-  const end = isStream ? allowances.stream(who) : allowances.answer(who);
+  const release = isStream ? rateLimiter.openStream(who) : rateLimiter.openResponse(who);
   const { socket } = response;
   const before = socket?.bytesWritten ?? 0;
   response.once("close", () => {
-    end();
-    allowances.sent(who, (socket?.bytesWritten ?? before) - before);
+    release();
+    rateLimiter.chargeBytes(who, (socket?.bytesWritten ?? before) - before);
   });
 }

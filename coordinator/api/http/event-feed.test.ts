@@ -7,19 +7,19 @@ import type { AppliedEntry } from "../../replica/replica.js";
 import type { EventRecord } from "../../state/model.js";
 import { emptyState } from "../../state/state.js";
 import type { ControlContext } from "../context.js";
-import type { Wish } from "./change-message.js";
+import type { EventSubscription } from "./change-message.js";
 import { EventFeed } from "./event-feed.js";
-import type { FeedOptions, Reader } from "./event-feed.js";
+import type { EventFeedOptions, EventSubscriber } from "./event-feed.js";
 
 const ALL = { ...ADMIN_GRANT, cluster: "", types: [] };
 
-test("many readers hear all in order, whoever joins late too, and other work comes between", async () => {
-  const { feed, clock, apply, join } = scene();
-  const readers = Array.from({ length: 5_000 }, () => join(0));
+test("all subscribers, late ones too, get every change in order, and the broadcast yields to other work", async () => {
+  const { feed, clock, apply, join } = setUp();
+  const subscribers = Array.from({ length: 5_000 }, () => join(0));
 
   apply(1);
   await clock.advance(0);
-  const afterOneTurn = readers.filter(({ heard }) => heard().length > 0).length;
+  const afterOneTurn = subscribers.filter(({ received }) => received().length > 0).length;
   apply(2);
   const late = join(1);
   apply(3);
@@ -28,44 +28,47 @@ test("many readers hear all in order, whoever joins late too, and other work com
   await clock.advance(100);
   for (let turn = 0; turn < 40; turn++) await clock.settle();
 
-  assert.ok(afterOneTurn > 0 && afterOneTurn < readers.length, `${afterOneTurn} were written to at once`);
-  for (const { heard } of readers) assert.deepEqual(heard(), [1, 2, 3]);
-  assert.deepEqual(late.heard(), [2, 3]);
+  assert.ok(
+    afterOneTurn > 0 && afterOneTurn < subscribers.length,
+    `${afterOneTurn} were written to in one turn`,
+  );
+  for (const { received } of subscribers) assert.deepEqual(received(), [1, 2, 3]);
+  assert.deepEqual(late.received(), [2, 3]);
   feed.close();
 });
 
-test("a long past is told in turns, and nothing that happens meanwhile is lost or doubled", async () => {
-  const { feed, clock, apply, join } = scene();
+test("a long history is replayed in batches, and no concurrent change is lost or duplicated", async () => {
+  const { feed, clock, apply, join } = setUp();
   const all = Array.from({ length: 1_001 }, (_, at) => at + 1);
   for (const index of all.slice(0, -1)) apply(index);
 
   const late = join(0);
-  const atOnce = late.heard().length;
+  const firstBatchSize = late.received().length;
   apply(1_001);
   for (let turn = 0; turn < 4; turn++) await clock.advance(100);
 
-  assert.ok(atOnce < 500, `${atOnce} were told at once`);
-  assert.deepEqual(late.heard(), all);
+  assert.ok(firstBatchSize < 500, `${firstBatchSize} were sent in the first batch`);
+  assert.deepEqual(late.received(), all);
   feed.close();
 });
 
-test("whoever knows more than this coordinator hears what follows as soon as that is known here", async () => {
-  const { feed, clock, apply, join } = scene();
+test("a subscriber that is ahead of this coordinator gets the next change once it is applied here", async () => {
+  const { feed, clock, apply, join } = setUp();
   const ahead = join(2);
 
   apply(1);
   apply(2);
   await clock.advance(0);
-  assert.deepEqual(ahead.heard(), []);
+  assert.deepEqual(ahead.received(), []);
   apply(3);
   await clock.advance(100);
 
-  assert.deepEqual(ahead.heard(), [3]);
+  assert.deepEqual(ahead.received(), [3]);
   feed.close();
 });
 
-test("readers who may see the same clusters share a status, and others hear nothing of them", async () => {
-  const { feed, clock, join, asked } = scene();
+test("subscribers that may see the same clusters share a status that omits other clusters", async () => {
+  const { feed, clock, join, statusRequests } = setUp();
   const [all, web, viewer] = [
     join(0),
     join(0, { ...ALL, clusters: ["web"] }),
@@ -79,11 +82,11 @@ test("readers who may see the same clusters share a status, and others hear noth
     assert.match(text(), /"headline":"for web"/);
     assert.doesNotMatch(text(), /for all/);
   }
-  assert.deepEqual(asked.slice(-2), ["all", "web"]);
+  assert.deepEqual(statusRequests.slice(-2), ["all", "web"]);
   feed.close();
 });
 
-function scene() {
+function setUp() {
   const clock = new VirtualClock();
   const state = emptyState();
   const listeners: ((applied: AppliedEntry) => void)[] = [];
@@ -97,17 +100,17 @@ function scene() {
   };
   const log = { leadership: () => ({ leaderId: "c1", term: 1 }) };
   const context = { clock, replica, log } as unknown as ControlContext;
-  const asked: string[] = [];
-  const status: FeedOptions["status"] = async (clusters) => {
+  const statusRequests: string[] = [];
+  const status: EventFeedOptions["status"] = async (clusters) => {
     const name = clusters?.join() ?? "all";
-    asked.push(name);
+    statusRequests.push(name);
     return { headline: `for ${name}` };
   };
   const feed = new EventFeed({ context, status });
   return {
     feed,
     clock,
-    asked,
+    statusRequests,
     apply: (index: number): void => {
       const events: EventRecord[] = [
         { index, term: 1, ordinal: 0, type: "config", atMs: 0, cluster: "", addr: "", message: "", data: {} },
@@ -122,17 +125,17 @@ function scene() {
       } as const;
       for (const listener of listeners) listener(applied);
     },
-    join: (sinceIndex: number, wish: Wish = ALL) => {
+    join: (sinceIndex: number, subscription: EventSubscription = ALL) => {
       let text = "";
-      const reader: Reader = {
+      const subscriber: EventSubscriber = {
         write: (chunk) => (text += chunk.toString()),
         writableLength: 0,
-        destroy: () => assert.fail("nobody is slow"),
+        destroy: () => assert.fail("no subscriber is slow"),
       };
-      feed.add(reader, wish, { index: sinceIndex, ordinal: Infinity });
+      feed.add(subscriber, subscription, { index: sinceIndex, ordinal: Infinity });
       return {
         text: () => text,
-        heard: () => [...text.matchAll(/^id: (\d+)$/gm)].map(([, index]) => Number(index)),
+        received: () => [...text.matchAll(/^id: (\d+)$/gm)].map(([, index]) => Number(index)),
       };
     },
   };

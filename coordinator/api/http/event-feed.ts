@@ -6,277 +6,287 @@ import type { EventPosition } from "../../../common/events/position.js";
 import { GetStatusResponseSchema } from "../../../proto/gen/clusterduck/v1/control_pb.js";
 import type { EventRecord } from "../../state/model.js";
 import type { ControlContext } from "../context.js";
-import { eventsAfter, firstEntries } from "../events/event-cursor.js";
-import { changesOf, plainFor } from "./change-message.js";
-import type { Wish } from "./change-message.js";
-import { fingerprintOf } from "./fingerprint.js";
+import { eventsAfter, firstEventBatch } from "../events/event-cursor.js";
+import { changeMessagesOf, toRedactedPlain } from "./change-message.js";
+import type { EventSubscription } from "./change-message.js";
+import { statusFingerprintOf } from "./fingerprint.js";
 
-/** Where a reader's messages go: the part of an HTTP response that matters here. */
-export type Reader = {
+/** The part of an HTTP response that the feed writes to. */
+export type EventSubscriber = {
   write(chunk: Buffer): unknown;
-  /** Bytes that it has not taken yet. */
+  /** Bytes that are buffered but not sent yet. */
   readonly writableLength: number;
   destroy(): unknown;
 };
 
-export type FeedOptions = {
+export type EventFeedOptions = {
   readonly context: ControlContext;
-  /** The answer of `/status` for those who may see these clusters; null: all. */
+  /** Returns the `/status` response for callers that may see these clusters (all if null). */
   readonly status: (clusters: Grant["clusters"]) => Promise<StatusView>;
 };
 
 type StatusView = MessageInitShape<typeof GetStatusResponseSchema>;
 
-const BEAT_MS = 1_000;
-/** Changes that follow each other so closely are sent together: the more there are, the longer it is. Milliseconds. */
-const GATHER_MIN_MS = 16;
-const GATHER_MAX_MS = 128;
-/** Between two looks at the status. Milliseconds. */
+const HEARTBEAT_MS = 1_000;
+/** Changes within this window are sent together. The window grows while changes keep arriving. */
+const COALESCE_MIN_MS = 16;
+const COALESCE_MAX_MS = 128;
+/** Minimum time between two status refreshes. */
 const STATUS_EVERY_MS = 250;
-/** A reader that leaves more than this lying has to come again. Bytes. */
-const WAITING_MAX = 256 * 1024;
+/** A subscriber with more unsent bytes than this is disconnected. */
+const BACKLOG_BYTES_MAX = 256 * 1024;
 
-/** Readers with the same wish, who get the same bytes. */
+/** Subscribers with identical subscriptions, which all get the same bytes. */
 type Channel = {
-  readonly wish: Wish;
-  readonly readers: Map<Reader, Place>;
-  /** Messages that are to be sent next. */
-  waiting: string[];
-  /** Messages sent so far. */
-  sent: number;
+  readonly subscription: EventSubscription;
+  readonly subscribers: Map<EventSubscriber, SubscriberState>;
+  pending: string[];
+  /** Number of messages flushed so far. */
+  flushedCount: number;
   status: { readonly text: string; readonly fingerprint: string };
 };
 
-type Place = {
-  /** Bytes that it may leave lying: a late one has to get through the past before it can be called slow. */
-  readonly lyingMax: number;
-  /** How many of its channel's messages are part of the past that it began with. */
-  readonly begins: number;
+type SubscriberState = {
+  /** Includes the initial replay, so that a new subscriber is not disconnected as slow because of it. */
+  readonly backlogBytesMax: number;
+  /** Sequence number of its first message from the channel. Earlier ones were part of its replay. */
+  readonly firstSequence: number;
 };
 
-/** Written in one go; deciding comes between them. A thousand take some tens of milliseconds. */
-const WRITTEN_AT_ONCE = 50;
+/** Writes per event loop turn, so that decisions run in between. A thousand take tens of milliseconds. */
+const WRITES_PER_TURN = 50;
 
-/** Messages of a channel from the one with number `first` on, and who has still to get them. */
-type Outgoing = {
+/** A channel's messages from sequence number `first` on, and the subscribers that have not got them yet. */
+type Broadcast = {
   readonly first: number;
   readonly texts: readonly string[];
   readonly chunk: Buffer;
-  readonly readers: Channel["readers"];
-  readonly left: Reader[];
+  readonly subscribers: Channel["subscribers"];
+  readonly remaining: EventSubscriber[];
 };
 
 const NO_STATUS: Channel["status"] = { text: "", fingerprint: "" };
 
 /**
- * What happens, for many readers at once: every message is made once, whoever reads it. One that reads too slowly is
- * dropped, and resumes with the last index that it has, here or at another coordinator.
+ * Broadcasts server-sent events. Each message is serialized once per channel, not per subscriber. A slow subscriber is
+ * disconnected, and resumes from its last log index at any coordinator.
  */
 export class EventFeed {
-  readonly #options: FeedOptions;
+  readonly #options: EventFeedOptions;
   readonly #clock: Clock;
   readonly #channels = new Map<string, Channel>();
-  /** They know more than this coordinator does yet. */
-  readonly #ahead = new Map<Reader, { readonly wish: Wish; readonly since: EventPosition }>();
-  /** They are told a long past, in turns. */
-  readonly #behind = new Set<Reader>();
+  /** Subscribers that resume from an index that this coordinator has not applied yet. */
+  readonly #ahead = new Map<
+    EventSubscriber,
+    { readonly subscription: EventSubscription; readonly since: EventPosition }
+  >();
+  /** Subscribers that are replaying a long history in batches. */
+  readonly #behind = new Set<EventSubscriber>();
   readonly #unsubscribe: readonly (() => void)[];
-  readonly #outgoing: Outgoing[] = [];
+  readonly #broadcasts: Broadcast[] = [];
   #newestIndex: number;
-  #sentAtMs = -Infinity;
-  #gatherMs = GATHER_MIN_MS;
-  #cancelSend: (() => void) | null = null;
-  #cancelBeat: () => void;
-  #lookedAtMs = -Infinity;
-  #isLooking = false;
+  #flushedAtMs = -Infinity;
+  #coalesceMs = COALESCE_MIN_MS;
+  #cancelFlush: (() => void) | null = null;
+  #cancelHeartbeat: () => void;
+  #statusRefreshedAtMs = -Infinity;
+  #isRefreshingStatus = false;
 
-  constructor(options: FeedOptions) {
+  constructor(options: EventFeedOptions) {
     const { replica, clock } = options.context;
     this.#options = options;
     this.#clock = clock;
     this.#newestIndex = replica.state.index;
     this.#unsubscribe = [
-      replica.onApplied(({ position, events }) => this.#take(position.index, events)),
-      // Among its events are those of the entries that never came here one by one.
+      replica.onApplied(({ position, events }) => this.#publish(position.index, events)),
+      // A snapshot contains the events of entries that were never applied here individually.
       replica.onReplaced(() => {
         const { index, events } = replica.state;
-        this.#take(index, eventsAfter(events, { index: this.#newestIndex, ordinal: Infinity }));
+        this.#publish(index, eventsAfter(events, { index: this.#newestIndex, ordinal: Infinity }));
       }),
     ];
-    this.#cancelBeat = clock.after(BEAT_MS, () => this.#beat());
+    this.#cancelHeartbeat = clock.after(HEARTBEAT_MS, () => this.#heartbeat());
   }
 
-  get readerCount(): number {
+  get subscriberCount(): number {
     return [...this.#channels.values()].reduce(
-      (sum, { readers }) => sum + readers.size,
+      (sum, { subscribers }) => sum + subscribers.size,
       this.#ahead.size + this.#behind.size,
     );
   }
 
-  /** What comes after a place; the status first, unless that is long ago. Ends with `remove`. */
-  add(reader: Reader, wish: Wish, since: EventPosition): void {
+  /** Sends the status and the changes after `since`, until `remove`. A long history is replayed before the status. */
+  add(subscriber: EventSubscriber, subscription: EventSubscription, since: EventPosition): void {
     const { context } = this.#options;
     if (since.index > this.#newestIndex) {
-      this.#ahead.set(reader, { wish, since });
+      this.#ahead.set(subscriber, { subscription, since });
       return;
     }
     const events = eventsAfter(context.replica.state.events, since);
-    const first = firstEntries(events);
-    const past = changesOf(first, wish, context).map(changeText).join("");
+    const first = firstEventBatch(events);
+    const replay = changeMessagesOf(first, subscription, context).map(changeText).join("");
     if (first.length < events.length) {
-      reader.write(Buffer.from(past));
-      return this.#goOnSoon(reader, wish, first.at(-1)?.index ?? 0);
+      subscriber.write(Buffer.from(replay));
+      return this.#continueReplay(subscriber, subscription, first.at(-1)?.index ?? 0);
     }
-    const key = JSON.stringify(wish);
+    const key = JSON.stringify(subscription);
     const channel = this.#channels.get(key) ?? {
-      wish,
-      readers: new Map<Reader, Place>(),
-      waiting: [],
-      sent: 0,
+      subscription,
+      subscribers: new Map<EventSubscriber, SubscriberState>(),
+      pending: [],
+      flushedCount: 0,
       status: NO_STATUS,
     };
     this.#channels.set(key, channel);
-    const text = Buffer.from(`retry: 1000\n\n${channel.status.text}${this.#beatText()}${past}`);
-    const begins = channel.sent + channel.waiting.length;
-    channel.readers.set(reader, { lyingMax: reader.writableLength + text.length + WAITING_MAX, begins });
-    reader.write(text);
-    if (channel.status === NO_STATUS) void this.#lookAtStatus({ isUrgent: true });
+    const text = Buffer.from(`retry: 1000\n\n${channel.status.text}${this.#heartbeatText()}${replay}`);
+    const firstSequence = channel.flushedCount + channel.pending.length;
+    channel.subscribers.set(subscriber, {
+      backlogBytesMax: subscriber.writableLength + text.length + BACKLOG_BYTES_MAX,
+      firstSequence,
+    });
+    subscriber.write(text);
+    if (channel.status === NO_STATUS) void this.#refreshStatus({ isUrgent: true });
   }
 
-  remove(reader: Reader): void {
-    this.#ahead.delete(reader);
-    this.#behind.delete(reader);
-    for (const [key, { readers }] of this.#channels) {
-      if (readers.delete(reader) && readers.size === 0) this.#channels.delete(key);
+  remove(subscriber: EventSubscriber): void {
+    this.#ahead.delete(subscriber);
+    this.#behind.delete(subscriber);
+    for (const [key, { subscribers }] of this.#channels) {
+      if (subscribers.delete(subscriber) && subscribers.size === 0) this.#channels.delete(key);
     }
   }
 
   close(): void {
     for (const unsubscribe of this.#unsubscribe) unsubscribe();
-    this.#cancelBeat();
-    this.#cancelSend?.();
+    this.#cancelHeartbeat();
+    this.#cancelFlush?.();
   }
 
-  #goOnSoon(reader: Reader, wish: Wish, index: number): void {
-    this.#behind.add(reader);
+  #continueReplay(subscriber: EventSubscriber, subscription: EventSubscription, index: number): void {
+    this.#behind.add(subscriber);
     setImmediate(() => {
-      if (!this.#behind.delete(reader)) return;
-      // It comes again, and is told that something is missing.
-      if (this.#options.context.replica.state.eventsLostTo > index) reader.destroy();
-      else this.add(reader, wish, { index, ordinal: Infinity });
+      if (!this.#behind.delete(subscriber)) return;
+      // The client reconnects, and then gets an error about the discarded events.
+      if (this.#options.context.replica.state.eventsLostTo > index) subscriber.destroy();
+      else this.add(subscriber, subscription, { index, ordinal: Infinity });
     });
   }
 
-  #take(index: number, events: readonly EventRecord[]): void {
+  #publish(index: number, events: readonly EventRecord[]): void {
     this.#newestIndex = index;
     if (events.length > 0) {
       for (const channel of this.#channels.values()) {
-        const changes = changesOf(events, channel.wish, this.#options.context);
-        channel.waiting.push(...changes.map(changeText));
+        const changes = changeMessagesOf(events, channel.subscription, this.#options.context);
+        channel.pending.push(...changes.map(changeText));
       }
     }
-    for (const [reader, { wish, since }] of this.#ahead) {
+    for (const [subscriber, { subscription, since }] of this.#ahead) {
       if (since.index > index) continue;
-      this.#ahead.delete(reader);
-      this.add(reader, wish, since);
+      this.#ahead.delete(subscriber);
+      this.add(subscriber, subscription, since);
     }
-    if (this.#channels.size > 0) this.#sendSoon();
+    if (this.#channels.size > 0) this.#scheduleFlush();
   }
 
-  #sendSoon(): void {
-    if (this.#cancelSend !== null) return;
-    const restMs = Math.max(0, this.#sentAtMs + this.#gatherMs - this.#clock.monotonicMs());
-    this.#gatherMs =
-      restMs > 0 ? Math.min(GATHER_MAX_MS, this.#gatherMs * 2) : Math.max(GATHER_MIN_MS, this.#gatherMs / 2);
-    // Never at once: what the entry means for proxies comes first.
-    this.#cancelSend = this.#clock.after(restMs, () => {
-      this.#cancelSend = null;
-      this.#sentAtMs = this.#clock.monotonicMs();
-      this.#sendIfFree();
-      void this.#lookAtStatus();
+  #scheduleFlush(): void {
+    if (this.#cancelFlush !== null) return;
+    const delayMs = Math.max(0, this.#flushedAtMs + this.#coalesceMs - this.#clock.monotonicMs());
+    this.#coalesceMs =
+      delayMs > 0
+        ? Math.min(COALESCE_MAX_MS, this.#coalesceMs * 2)
+        : Math.max(COALESCE_MIN_MS, this.#coalesceMs / 2);
+    // Never send synchronously: updating the proxies has priority.
+    this.#cancelFlush = this.#clock.after(delayMs, () => {
+      this.#cancelFlush = null;
+      this.#flushedAtMs = this.#clock.monotonicMs();
+      this.#flushIfIdle();
+      void this.#refreshStatus();
     });
   }
 
-  /** What comes while the last message is still being written goes together, after it. */
-  #sendIfFree(): void {
-    if (this.#outgoing.length === 0) this.#send();
+  /** Messages that arrive during a broadcast are sent together after it. */
+  #flushIfIdle(): void {
+    if (this.#broadcasts.length === 0) this.#flush();
   }
 
-  #send(): void {
-    const isBusy = this.#outgoing.length > 0;
+  #flush(): void {
+    const isBusy = this.#broadcasts.length > 0;
     for (const channel of this.#channels.values()) {
-      const { waiting: texts, readers, sent: first } = channel;
+      const { pending: texts, subscribers, flushedCount: first } = channel;
       if (texts.length === 0) continue;
       const chunk = Buffer.from(texts.join(""));
-      this.#outgoing.push({ first, texts, chunk, readers, left: [...readers.keys()] });
-      channel.waiting = [];
-      channel.sent += texts.length;
+      this.#broadcasts.push({ first, texts, chunk, subscribers, remaining: [...subscribers.keys()] });
+      channel.pending = [];
+      channel.flushedCount += texts.length;
     }
     if (!isBusy) this.#write();
   }
 
-  /** In order: whoever waits for one message gets none before it. */
+  /** Writes batches strictly in order, so that no subscriber gets messages out of order. */
   #write(): void {
-    for (let written = 0; written < WRITTEN_AT_ONCE; written++) {
-      while (this.#outgoing[0]?.left.length === 0) this.#outgoing.shift();
-      const [first] = this.#outgoing;
+    for (let written = 0; written < WRITES_PER_TURN; written++) {
+      while (this.#broadcasts[0]?.remaining.length === 0) this.#broadcasts.shift();
+      const [first] = this.#broadcasts;
       if (first === undefined) {
-        if ([...this.#channels.values()].some(({ waiting }) => waiting.length > 0)) this.#sendSoon();
+        if ([...this.#channels.values()].some(({ pending }) => pending.length > 0)) this.#scheduleFlush();
         return;
       }
-      const reader = first.left.pop();
-      const place = reader && first.readers.get(reader);
-      // It may have gone meanwhile.
-      if (reader === undefined || place === undefined) continue;
-      const known = place.begins - first.first;
-      if (reader.writableLength > place.lyingMax) reader.destroy();
-      else reader.write(known > 0 ? Buffer.from(first.texts.slice(known).join("")) : first.chunk);
+      const subscriber = first.remaining.pop();
+      const state = subscriber && first.subscribers.get(subscriber);
+      // The subscriber may have disconnected in the meantime.
+      if (subscriber === undefined || state === undefined) continue;
+      const replayedCount = state.firstSequence - first.first;
+      if (subscriber.writableLength > state.backlogBytesMax) subscriber.destroy();
+      else
+        subscriber.write(
+          replayedCount > 0 ? Buffer.from(first.texts.slice(replayedCount).join("")) : first.chunk,
+        );
     }
     setImmediate(() => this.#write());
   }
 
-  #beat(): void {
-    this.#cancelBeat = this.#clock.after(BEAT_MS, () => this.#beat());
+  #heartbeat(): void {
+    this.#cancelHeartbeat = this.#clock.after(HEARTBEAT_MS, () => this.#heartbeat());
     if (this.#channels.size === 0) return;
-    const text = this.#beatText();
-    // Together with what waits: it is the writing that takes time.
-    for (const channel of this.#channels.values()) channel.waiting.push(text);
-    this.#sendIfFree();
-    void this.#lookAtStatus();
+    const text = this.#heartbeatText();
+    // Send it in one write with the pending messages, because writes are the expensive part.
+    for (const channel of this.#channels.values()) channel.pending.push(text);
+    this.#flushIfIdle();
+    void this.#refreshStatus();
   }
 
-  #beatText(): string {
+  #heartbeatText(): string {
     const { log } = this.#options.context;
     const at = new Date(this.#clock.wallMs()).toISOString();
     return messageText("beat", { at, index: this.#newestIndex, leaderId: log.leadership().leaderId ?? "" });
   }
 
-  /** Sends it when something else than its ages and counters has changed. */
-  async #lookAtStatus({ isUrgent } = { isUrgent: false }): Promise<void> {
+  /** Sends the status if anything other than its ages and counters has changed. */
+  async #refreshStatus({ isUrgent } = { isUrgent: false }): Promise<void> {
     const nowMs = this.#clock.monotonicMs();
-    const isTooSoon = !isUrgent && nowMs - this.#lookedAtMs < STATUS_EVERY_MS;
-    if (this.#isLooking || this.#channels.size === 0 || isTooSoon) return;
-    this.#isLooking = true;
-    this.#lookedAtMs = nowMs;
+    const isTooSoon = !isUrgent && nowMs - this.#statusRefreshedAtMs < STATUS_EVERY_MS;
+    if (this.#isRefreshingStatus || this.#channels.size === 0 || isTooSoon) return;
+    this.#isRefreshingStatus = true;
+    this.#statusRefreshedAtMs = nowMs;
     try {
       const views = new Map<string, StatusView>();
       for (const channel of this.#channels.values()) {
-        const { clusters } = channel.wish;
+        const { clusters } = channel.subscription;
         const key = JSON.stringify(clusters);
         const view = views.get(key) ?? (await this.#options.status(clusters));
         views.set(key, view);
-        const status = plainFor(channel.wish, GetStatusResponseSchema, view);
-        const fingerprint = fingerprintOf(status);
+        const status = toRedactedPlain(channel.subscription, GetStatusResponseSchema, view);
+        const fingerprint = statusFingerprintOf(status);
         if (fingerprint === channel.status.fingerprint) continue;
         channel.status = { fingerprint, text: messageText("status", status) };
-        channel.waiting.push(channel.status.text);
+        channel.pending.push(channel.status.text);
       }
-      // What is about to be sent takes it along.
-      if (this.#cancelSend === null) this.#sendIfFree();
+      // A scheduled flush will include the status.
+      if (this.#cancelFlush === null) this.#flushIfIdle();
     } catch {
-      // The beat goes on, and the next look is a second away.
+      // The next heartbeat retries in a second.
     } finally {
-      this.#isLooking = false;
+      this.#isRefreshingStatus = false;
     }
   }
 }

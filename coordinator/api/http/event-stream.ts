@@ -4,20 +4,23 @@ import type { FastifyReply, FastifyRequest } from "fastify";
 import type { Caller } from "../../../common/auth/roles.js";
 import type { CredentialWatcher } from "../access/stays.js";
 
-/** Else it is JSON. */
+/** True unless the client asks for JSON. */
 export function wantsStream({ headers }: FastifyRequest): boolean {
   return !/^application\/json\b/.test(headers.accept ?? "");
 }
 
-/** Begins a `text/event-stream`: whoever calls writes its messages, until the response closes, as it does when `who` is let in no more. */
+/** Starts a `text/event-stream` response. It is closed when the credentials of `who` expire or are revoked. */
 export function openEventStream(
   { raw: request }: FastifyRequest,
   reply: FastifyReply,
-  { who, stays }: { readonly who: Caller; readonly stays: Pick<CredentialWatcher, "begin"> },
+  {
+    who,
+    credentialWatcher,
+  }: { readonly who: Caller; readonly credentialWatcher: Pick<CredentialWatcher, "watch"> },
 ): ServerResponse {
   reply.hijack();
   const { raw } = reply;
-  // Each message on its way at once, and no frame of its own around it.
+  // Send each message immediately, without chunked encoding.
   request.socket.setNoDelay(true);
   raw.useChunkedEncodingByDefault = false;
   raw.writeHead(200, {
@@ -28,7 +31,7 @@ export function openEventStream(
   });
   raw.once(
     "close",
-    stays.begin(who, () => raw.destroy()),
+    credentialWatcher.watch(who, () => raw.destroy()),
   );
   return raw;
 }

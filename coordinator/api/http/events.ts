@@ -9,98 +9,102 @@ import { nextTurn } from "../../../common/async/next-turn.js";
 import type { EventRecord } from "../../state/model.js";
 import type { CredentialWatcher } from "../access/stays.js";
 import type { ControlContext } from "../context.js";
-import { assertKept, eventsAfter, firstEntries } from "../events/event-cursor.js";
+import { assertEventsRetained, eventsAfter, firstEventBatch } from "../events/event-cursor.js";
 import { lanesOf } from "../status/history.js";
 import { requireCluster } from "../rpc/lookup.js";
-import { changesOf } from "./change-message.js";
-import type { Wish } from "./change-message.js";
+import { changeMessagesOf } from "./change-message.js";
+import type { EventSubscription } from "./change-message.js";
 import { openEventStream, wantsStream } from "./event-stream.js";
 import { EventFeed } from "./event-feed.js";
-import type { FeedOptions } from "./event-feed.js";
-import { knownHeaders } from "./known-headers.js";
+import type { EventFeedOptions } from "./event-feed.js";
+import { freshnessHeaders } from "./known-headers.js";
 import { refusalOf, refuse } from "./refusal.js";
 
 type Query = Readonly<Record<string, string | readonly string[] | undefined>>;
 
-const READERS_MAX = 5_000;
+const SUBSCRIBERS_MAX = 5_000;
 const DAY_MS = 86_400_000;
 
-export type EventsOptions = FeedOptions & {
-  /** @throws ClusterduckError when somebody may not read. */
-  readonly readerOf: (request: FastifyRequest, reply: FastifyReply) => Caller;
-  readonly stays: Pick<CredentialWatcher, "begin">;
+export type EventRoutesOptions = EventFeedOptions & {
+  /** Authorizes and rate limits a request. @throws ClusterduckError if it is denied. */
+  readonly authorize: (request: FastifyRequest, reply: FastifyReply) => Caller;
+  readonly credentialWatcher: Pick<CredentialWatcher, "watch">;
 };
 
-/** What has happened, and what happens. */
-export function addEvents(server: FastifyInstance, options: EventsOptions): void {
-  const { context, readerOf, stays } = options;
+/** Adds `/events` (past and live changes) and `/history` (the timeline of node states). */
+export function addEventRoutes(server: FastifyInstance, options: EventRoutesOptions): void {
+  const { context, authorize, credentialWatcher } = options;
   const feed = new EventFeed(options);
   server.addHook("onClose", async () => feed.close());
 
   server.get("/events", { exposeHeadRoute: false }, async (request, reply) => {
     const query = request.query as Query;
-    assertKnown(query, ["cluster", "type", "since"]);
-    const who = readerOf(request, reply);
-    const wish = readWish(query, context, who);
+    assertKnownParameters(query, ["cluster", "type", "since"]);
+    const who = authorize(request, reply);
+    const subscription = readSubscription(query, context, who);
     const { state } = context.replica;
     const given = request.headers["last-event-id"] ?? query["since"];
     const isStream = wantsStream(request);
-    const from = { index: isStream ? state.index : 0, ordinal: Infinity };
-    const since = given === undefined ? from : readSince(given);
+    const defaultSince = { index: isStream ? state.index : 0, ordinal: Infinity };
+    const since = given === undefined ? defaultSince : readSince(given);
     try {
       if (given !== undefined)
-        assertKept(state, since, "Reload the current state, then subscribe from its index");
-    } catch (gone) {
-      return refuse(reply, refusalOf(gone, 410));
+        assertEventsRetained(state, since, "Reload the current state, then subscribe from its index");
+    } catch (thrown) {
+      return refuse(reply, refusalOf(thrown, 410));
     }
     if (!isStream) {
-      reply.headers(knownHeaders(context)).type("application/json");
-      return reply.send(await changesInTurns(eventsAfter(state.events, since), wish, context));
+      reply.headers(freshnessHeaders(context)).type("application/json");
+      return reply.send(await serializeChanges(eventsAfter(state.events, since), subscription, context));
     }
-    if (feed.readerCount >= READERS_MAX)
+    if (feed.subscriberCount >= SUBSCRIBERS_MAX)
       throw new ClusterduckError(
         "OVERLOADED",
-        `This coordinator has reached its limit of ${READERS_MAX} event streams`,
+        `This coordinator has reached its limit of ${SUBSCRIBERS_MAX} event streams`,
         {
           hint: "Connect to another coordinator",
         },
       );
-    const raw = openEventStream(request, reply, { who, stays });
+    const raw = openEventStream(request, reply, { who, credentialWatcher });
     raw.once("close", () => feed.remove(raw));
-    feed.add(raw, wish, since);
+    feed.add(raw, subscription, since);
     return reply;
   });
 
   server.get("/history", async (request, reply) => {
     const query = request.query as Query;
-    assertKnown(query, ["cluster", "since"]);
-    const { cluster, clusters } = readWish(query, context, readerOf(request, reply));
+    assertKnownParameters(query, ["cluster", "since"]);
+    const { cluster, clusters } = readSubscription(query, context, authorize(request, reply));
     const sinceMs = query["since"] === undefined ? context.clock.wallMs() - DAY_MS : readTime(query["since"]);
     const lanes = lanesOf(context.replica.state, { cluster, sinceMs }).filter(
       (lane) => clusters === null || clusters.includes(lane.cluster),
     );
-    return reply.headers(knownHeaders(context)).type("application/json").send(JSON.stringify(lanes));
+    return reply.headers(freshnessHeaders(context)).type("application/json").send(JSON.stringify(lanes));
   });
 }
 
-/** As a list in JSON. */
-async function changesInTurns(
+/** Builds a JSON array in batches, and yields to the event loop between them. */
+async function serializeChanges(
   events: readonly EventRecord[],
-  wish: Wish,
+  subscription: EventSubscription,
   context: ControlContext,
 ): Promise<string> {
   const texts: string[] = [];
   for (let rest = events; rest.length > 0;) {
-    const first = firstEntries(rest);
-    texts.push(...changesOf(first, wish, context).map((change) => JSON.stringify(change)));
+    const first = firstEventBatch(rest);
+    texts.push(...changeMessagesOf(first, subscription, context).map((change) => JSON.stringify(change)));
     rest = rest.slice(first.length);
     if (rest.length > 0) await nextTurn();
   }
   return `[${texts.join(",")}]`;
 }
 
-/** @throws ClusterduckError NOT_FOUND, INVALID_ARGUMENT that list what there is. */
-function readWish({ cluster = "", type = [] }: Query, { replica }: ControlContext, grant: Grant): Wish {
+/** @throws ClusterduckError NOT_FOUND or INVALID_ARGUMENT, listing the valid values. */
+function readSubscription(
+  { cluster = "", type = [] }: Query,
+  { replica }: ControlContext,
+  grant: Grant,
+): EventSubscription {
   if (typeof cluster !== "string") throw invalid("cluster", cluster, "one cluster name");
   if (cluster !== "") requireCluster(replica.state, cluster);
   const { role, clusters } = grant;
@@ -112,19 +116,19 @@ function readWish({ cluster = "", type = [] }: Query, { replica }: ControlContex
   };
 }
 
-/** @throws ClusterduckError INVALID_ARGUMENT for a parameter that there is not. */
-export function assertKnown(query: Query, names: readonly string[]): void {
-  const strange = Object.keys(query).find((name) => !names.includes(name));
-  if (strange === undefined) return;
+/** @throws ClusterduckError INVALID_ARGUMENT */
+export function assertKnownParameters(query: Query, names: readonly string[]): void {
+  const unknownName = Object.keys(query).find((name) => !names.includes(name));
+  if (unknownName === undefined) return;
   const known = names.length === 0 ? "this endpoint takes no parameters" : `expected ${names.join(", ")}`;
-  const message = `Unknown parameter ${JSON.stringify(strange)}: ${known}`;
+  const message = `Unknown parameter ${JSON.stringify(unknownName)}: ${known}`;
   throw new ClusterduckError("INVALID_ARGUMENT", message);
 }
 
 function readSince(given: string | readonly string[]): EventPosition {
-  const place = typeof given === "string" ? parseEventPosition(given) : null;
-  if (place === null) throw invalid("since", given, "a log index or an event ID");
-  return place;
+  const position = typeof given === "string" ? parseEventPosition(given) : null;
+  if (position === null) throw invalid("since", given, "a log index or an event ID");
+  return position;
 }
 
 function readTime(given: string | readonly string[]): number {

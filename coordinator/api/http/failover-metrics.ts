@@ -76,9 +76,9 @@ function addCounter(registry: Registry, replica: ControlContext["replica"]): voi
     const record = command?.type === "endFailover" ? state.failovers.get(command.id) : undefined;
     if (record === undefined || !result.isAccepted) return;
     const { cluster, kind, outcome } = failoverReport(state, record);
-    const ofCluster = counts.get(cluster) ?? new Map<string, number>();
+    const clusterCounts = counts.get(cluster) ?? new Map<string, number>();
     const key = `${kind} ${outcome}`;
-    counts.set(cluster, ofCluster.set(key, (ofCluster.get(key) ?? 0) + 1));
+    counts.set(cluster, clusterCounts.set(key, (clusterCounts.get(key) ?? 0) + 1));
   });
   registry.registerMetric(
     new Counter({

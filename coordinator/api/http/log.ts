@@ -4,40 +4,43 @@ import type { Caller } from "../../../common/auth/roles.js";
 import type { LogTail } from "../../../common/logging/log-tail.js";
 import type { CredentialWatcher } from "../access/stays.js";
 import { openEventStream, wantsStream } from "./event-stream.js";
-import { assertKnown } from "./events.js";
+import { assertKnownParameters } from "./events.js";
 
-export type LogOptions = {
-  readonly stays: Pick<CredentialWatcher, "begin">;
+export type LogRouteOptions = {
+  readonly credentialWatcher: Pick<CredentialWatcher, "watch">;
   readonly tail: LogTail;
-  /** @throws ClusterduckError when somebody may not read. */
-  readonly readerOf: (request: FastifyRequest, reply: FastifyReply) => Caller;
+  /** Authorizes and rate limits a request. @throws ClusterduckError if it is denied. */
+  readonly authorize: (request: FastifyRequest, reply: FastifyReply) => Caller;
 };
 
-/** Bytes that a slow reader may leave lying, beside the lines that it begins with. */
-const WAITING_MAX = 1_000_000;
+/** A client with more unsent bytes than this, not counting the initial lines, is disconnected. */
+const BACKLOG_BYTES_MAX = 1_000_000;
 
-/** What this coordinator writes in its log: the newest lines, then each new one. It tells of all clusters. */
-export function addLog(server: FastifyInstance, { stays, tail, readerOf }: LogOptions): void {
+/** Adds `/log`: the recent lines of this coordinator's process log, then new ones. They cover all clusters. */
+export function addLogRoute(
+  server: FastifyInstance,
+  { credentialWatcher, tail, authorize }: LogRouteOptions,
+): void {
   server.get("/log", { exposeHeadRoute: false }, async (request, reply) => {
-    assertKnown(request.query as Readonly<Record<string, string>>, []);
-    const who = readerOf(request, reply);
+    assertKnownParameters(request.query as Readonly<Record<string, string>>, []);
+    const who = authorize(request, reply);
     if (!wantsStream(request))
       return reply
         .header("cache-control", "no-store")
         .type("application/json")
         .send(`[${tail.lines.join(",")}]`);
-    const raw = openEventStream(request, reply, { who, stays });
-    const begin = Buffer.from(`retry: 1000\n\n${tail.lines.map(messageOf).join("")}`);
-    raw.write(begin);
-    const end = tail.follow((line) => {
-      if (raw.writableLength > begin.length + WAITING_MAX) raw.destroy();
-      else raw.write(messageOf(line));
+    const raw = openEventStream(request, reply, { who, credentialWatcher });
+    const initial = Buffer.from(`retry: 1000\n\n${tail.lines.map(toSseMessage).join("")}`);
+    raw.write(initial);
+    const unsubscribe = tail.follow((line) => {
+      if (raw.writableLength > initial.length + BACKLOG_BYTES_MAX) raw.destroy();
+      else raw.write(toSseMessage(line));
     });
-    raw.once("close", end);
+    raw.once("close", unsubscribe);
     return reply;
   });
 }
 
-function messageOf(line: string): string {
+function toSseMessage(line: string): string {
   return `data: ${line}\n\n`;
 }

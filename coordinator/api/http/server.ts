@@ -22,8 +22,8 @@ import type { TlsSource } from "../../../common/tls/source.js";
 import { peerProblemOf } from "../../../common/tls/problems.js";
 import type { HttpAuth } from "../access/http-auth.js";
 import type { ControlContext } from "../context.js";
-import { addApi } from "./api.js";
-import { doorkeeper } from "./doorkeeper.js";
+import { addRestApi } from "./api.js";
+import { httpAuthorizer } from "./doorkeeper.js";
 import type { Metrics } from "./metrics.js";
 import { publicCertificate } from "./public-certificate.js";
 import { addPage } from "./page.js";
@@ -104,9 +104,12 @@ export async function startHttpServer(listen: ListenConfig, parts: HttpParts): P
   refuseStrangers(server, parts.access, secure !== null);
   addRoutes(server, parts, secure);
   await addPage(server);
-  await server.register(async (scope) => addApi(scope, { ...parts, doorkeeper: doorkeeper(parts.access) }), {
-    prefix: "/api/v1",
-  });
+  await server.register(
+    async (scope) => addRestApi(scope, { ...parts, doorkeeper: httpAuthorizer(parts.access) }),
+    {
+      prefix: "/api/v1",
+    },
+  );
   const unsubscribe = secure?.onChange((material) =>
     httpsServer?.setSecureContext(tlsServerOptions(material)),
   );

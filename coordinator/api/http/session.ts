@@ -4,7 +4,7 @@ import type { FastifyInstance } from "fastify";
 import type { Caller } from "../../../common/auth/roles.js";
 import { ClusterduckError } from "../../../common/errors.js";
 import type { HttpAuth } from "../access/http-auth.js";
-import { assertKnown } from "./events.js";
+import { assertKnownParameters } from "./events.js";
 
 /** Much longer than any code or token. */
 const BODY_BYTES_MAX = 4_096;
@@ -16,8 +16,8 @@ export function addSession(
   assertIsJson: (request: IncomingMessage) => void,
 ): void {
   server.get("/session", async ({ raw, query }, reply) => {
-    assertKnown(query as Readonly<Record<string, string>>, []);
-    return reply.header("cache-control", "no-store").send(viewOf(access.callerOf(raw)));
+    assertKnownParameters(query as Readonly<Record<string, string>>, []);
+    return reply.header("cache-control", "no-store").send(viewOf(access.authenticate(raw)));
   });
 
   server.post(

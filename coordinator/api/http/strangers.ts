@@ -4,7 +4,7 @@ import type { FastifyInstance } from "fastify";
 import { messageOf } from "../../../common/errors.js";
 import { truncate } from "../../../common/text/truncate.js";
 import type { HttpAuth } from "../access/http-auth.js";
-import { complaintOfForeign } from "./foreign.js";
+import { crossSiteError } from "./foreign.js";
 import { refusalOf, refuse } from "./refusal.js";
 
 /** Of an address in the audit trail, characters. */
@@ -15,11 +15,11 @@ const STRANGE = new Set([405, 415]);
 /** Refuses on the whole port what comes from pages of others, and has it in the audit trail. */
 export function refuseStrangers(
   server: FastifyInstance,
-  access: Pick<HttpAuth, "noteRefusal">,
+  access: Pick<HttpAuth, "auditDenial">,
   isTls: boolean,
 ): void {
   const note = (who: string, { method = "", url = "", socket }: IncomingMessage, why: string): void =>
-    access.noteRefusal({
+    access.auditDenial({
       who,
       from: `${socket.remoteAddress ?? ""}:${socket.remotePort ?? 0}`,
       what: `${method} ${truncate(url, URL_SHOWN)}`,
@@ -31,7 +31,7 @@ export function refuseStrangers(
     return refuse(reply, refusal);
   });
   server.addHook("onRequest", async ({ raw }) => {
-    const complaint = complaintOfForeign(raw, isTls);
+    const complaint = crossSiteError(raw, isTls);
     if (complaint === null) return;
     note("another website", raw, complaint.message);
     throw complaint;
