@@ -16,7 +16,7 @@ import { CallerRateLimiter } from "../api/access/rate-limiter.js";
 import { AuditNotes } from "../api/access/audit-notes.js";
 import { auditCallerOf, guardService } from "../api/access/guard.js";
 import { Sessions } from "../api/access/sessions.js";
-import { CredentialWatcher } from "../api/access/stays.js";
+import { CredentialWatcher } from "../api/access/credential-watcher.js";
 import type { ControlContext } from "../api/context.js";
 import { controlService } from "../api/control-service.js";
 import { sentinelOperations } from "../sentinel/operations.js";

@@ -10,8 +10,8 @@ import type { AuditNotes } from "./audit-notes.js";
 import { hostOf } from "./rate-limiter.js";
 import type { CallerRateLimiter } from "./rate-limiter.js";
 import { requiredClusterOf, isAuditedByGuard, authorizationError } from "./authorization.js";
-import type { CredentialWatcher } from "./stays.js";
-import { isMessageVisible, redact } from "./within.js";
+import type { CredentialWatcher } from "./credential-watcher.js";
+import { isMessageVisible, redact } from "./redact.js";
 
 type Init = Record<string, unknown>;
 

@@ -23,7 +23,7 @@ import { authorizationError } from "./authorization.js";
 import { ensureTierSecret } from "../../members/tier-secret.js";
 import { callerOfSession } from "./sessions.js";
 import type { Sessions } from "./sessions.js";
-import type { CredentialWatcher } from "./stays.js";
+import type { CredentialWatcher } from "./credential-watcher.js";
 import { callerOfToken, verifyAccessToken } from "./tokens.js";
 
 /** Authentication and authorization of HTTP requests. */

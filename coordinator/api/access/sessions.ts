@@ -4,7 +4,7 @@ import type { Clock } from "../../../common/async/clock.js";
 import { ClusterduckError } from "../../../common/errors.js";
 import { SESSION_MAX_MS, SESSION_PREFIX } from "../../state/access/tokens.js";
 import type { StateView } from "../../state/model.js";
-import { isExpiredOrRevoked } from "./stays.js";
+import { isExpiredOrRevoked } from "./credential-watcher.js";
 import { TOKEN_PREFIX, verifyAccessToken } from "./tokens.js";
 
 /** The signed payload of a session cookie. The field names are part of the cookie format. */

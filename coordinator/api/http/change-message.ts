@@ -11,7 +11,7 @@ import type { Plain } from "../../../common/wire/plain.js";
 import { EventSchema, NodeSchema } from "../../../proto/gen/clusterduck/v1/control_pb.js";
 import type { EventRecord } from "../../state/model.js";
 import { isEventVisible } from "../access/event-visibility.js";
-import { redact } from "../access/within.js";
+import { redact } from "../access/redact.js";
 import type { ControlContext } from "../context.js";
 import { eventView } from "../views/event.js";
 import { nodeView } from "../views/node.js";

@@ -9,7 +9,7 @@ import type { ControlContext } from "../context.js";
 import { eventsAfter, firstEventBatch } from "../events/event-cursor.js";
 import { changeMessagesOf, toRedactedPlain } from "./change-message.js";
 import type { EventSubscription } from "./change-message.js";
-import { statusFingerprintOf } from "./fingerprint.js";
+import { statusFingerprintOf } from "./status-fingerprint.js";
 
 /** The part of an HTTP response that the feed writes to. */
 export type EventSubscriber = {

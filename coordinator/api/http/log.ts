@@ -2,8 +2,8 @@ import type { FastifyInstance, FastifyReply, FastifyRequest } from "fastify";
 
 import type { Caller } from "../../../common/auth/roles.js";
 import type { LogTail } from "../../../common/logging/log-tail.js";
-import type { CredentialWatcher } from "../access/stays.js";
-import { openEventStream, wantsStream } from "./event-stream.js";
+import type { CredentialWatcher } from "../access/credential-watcher.js";
+import { openEventStream, wantsStream } from "./server-sent-events.js";
 import { assertKnownParameters } from "./events.js";
 
 export type LogRouteOptions = {

@@ -23,7 +23,7 @@ import { peerProblemOf } from "../../../common/tls/problems.js";
 import type { HttpAuth } from "../access/http-auth.js";
 import type { ControlContext } from "../context.js";
 import { addRestApi } from "./api.js";
-import { httpAuthorizer } from "./doorkeeper.js";
+import { httpAuthorizer } from "./authorizer.js";
 import type { Metrics } from "./metrics.js";
 import { publicCertificate } from "./public-certificate.js";
 import { addPage } from "./page.js";

@@ -4,7 +4,7 @@ import type { FastifyInstance } from "fastify";
 import { messageOf } from "../../../common/errors.js";
 import { truncate } from "../../../common/text/truncate.js";
 import type { HttpAuth } from "../access/http-auth.js";
-import { crossSiteError } from "./foreign.js";
+import { crossSiteError } from "./cross-site.js";
 import { refusalOf, refuse } from "./refusal.js";
 
 /** Of an address in the audit trail, characters. */

@@ -5,7 +5,7 @@ import { VirtualClock } from "../../../test/support/virtual-clock.js";
 import type { AppliedEntry, Replica } from "../../replica/replica.js";
 import type { AccessTokenRecord } from "../../state/model.js";
 import { emptyState } from "../../state/state.js";
-import { CredentialWatcher } from "./stays.js";
+import { CredentialWatcher } from "./credential-watcher.js";
 
 const DAY_MS = 86_400_000;
 const PHONE = { name: 'token "phone"', role: "viewer", clusters: null, from: "10.0.0.1:1" } as const;

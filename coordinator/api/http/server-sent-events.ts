@@ -2,7 +2,7 @@ import type { ServerResponse } from "node:http";
 import type { FastifyReply, FastifyRequest } from "fastify";
 
 import type { Caller } from "../../../common/auth/roles.js";
-import type { CredentialWatcher } from "../access/stays.js";
+import type { CredentialWatcher } from "../access/credential-watcher.js";
 
 /** True unless the client asks for JSON. */
 export function wantsStream({ headers }: FastifyRequest): boolean {

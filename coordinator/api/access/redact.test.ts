@@ -7,7 +7,7 @@ import {
   ListFailoversResponseSchema,
   ListNodesResponseSchema,
 } from "../../../proto/gen/clusterduck/v1/control_pb.js";
-import { redact } from "./within.js";
+import { redact } from "./redact.js";
 
 const GUEST: Grant = { role: "guest", clusters: null };
 const WEB_VIEWER: Grant = { role: "viewer", clusters: ["web"] };

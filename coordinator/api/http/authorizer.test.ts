@@ -4,7 +4,7 @@ import { test } from "node:test";
 
 import type { Caller } from "../../../common/auth/roles.js";
 import { authorizationError } from "../access/authorization.js";
-import { httpAuthorizer } from "./doorkeeper.js";
+import { httpAuthorizer } from "./authorizer.js";
 
 test("an operator of one cluster is denied access to shared resources and to other clusters", () => {
   const who: Caller = { role: "operator", clusters: ["web"], name: "phone", from: "10.0.0.7:1" };
