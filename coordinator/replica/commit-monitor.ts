@@ -21,9 +21,7 @@ export class CommitMonitor {
   readonly #options: CommitMonitorOptions;
   readonly #unsubscribe: () => void;
   #pendingCount = 0;
-  /**
-   * When the current wait for a commit began, in Unix ms. Null if nothing has waited or failed since the last commit.
-   */
+  /** When the wait for a commit began (Unix ms). Null if nothing has waited or failed since the last commit. */
   #waitingSinceMs: number | null = null;
   #isStalled = false;
   #lastError: unknown = null;

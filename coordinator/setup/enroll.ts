@@ -46,14 +46,8 @@ function isTransient(thrown: unknown): boolean {
   return thrown instanceof ClusterduckError && TRANSIENT_CODES.has(thrown.code);
 }
 
-/**
- * Finds the first coordinator that has the pinned CA, without sending any secret. If none has it, throws the first
- * address's error.
- */
-export async function findEnrollTarget(
-  addresses: readonly string[],
-  fingerprint: string,
-): Promise<EnrollTarget> {
+/** Finds the first coordinator that has the pinned CA. Sends no secret. Throws the first error if all fail. */
+export async function findTarget(addresses: readonly string[], fingerprint: string): Promise<EnrollTarget> {
   const problems: unknown[] = [];
   for (const address of addresses) {
     const client = createGrpcClient(EnrollService, address, {

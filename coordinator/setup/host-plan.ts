@@ -58,10 +58,7 @@ export function planHost(id: string, host: string, options: PlanOptions): HostPl
   };
 }
 
-/**
- * Picks the host's only address, preferring IPv4. @throws ClusterduckError INVALID_ARGUMENT if there is not exactly
- * one.
- */
+/** Prefers IPv4. @throws ClusterduckError INVALID_ARGUMENT unless there is exactly one address. */
 export function onlyAddress(addresses: readonly string[]): string {
   const v4 = addresses.filter((address) => isIP(address) === 4);
   const [only, ...others] = v4.length > 0 ? v4 : addresses;

@@ -8,7 +8,7 @@ import { packageRoot } from "../../common/package-root.js";
 export type ServiceUser = { readonly uid: number; readonly gid: number };
 
 /** As in deploy/systemd/duck-coordinator.service. */
-const USER_NAME = "clusterduck";
+const USER = "clusterduck";
 
 const run = promisify(execFile);
 
@@ -21,23 +21,19 @@ export async function ensureServiceUser(): Promise<ServiceUser | null> {
   const existing = await lookUp();
   if (existing !== null || !canUseSystemd()) return existing;
   try {
-    await run("systemd-sysusers", [join(packageRoot(), "deploy", "systemd", `${USER_NAME}.sysusers`)]);
+    await run("systemd-sysusers", [join(packageRoot(), "deploy", "systemd", `${USER}.sysusers`)]);
   } catch (cause) {
-    throw new ClusterduckError(
-      "COMMAND_FAILED",
-      `Cannot create the user "${USER_NAME}": ${messageOf(cause)}`,
-      {
-        cause,
-        hint: `Create it, then run this command again: useradd --system --user-group ${USER_NAME}`,
-      },
-    );
+    throw new ClusterduckError("COMMAND_FAILED", `Cannot create the user "${USER}": ${messageOf(cause)}`, {
+      cause,
+      hint: `Create it, then run this command again: useradd --system --user-group ${USER}`,
+    });
   }
   return lookUp();
 }
 
 async function lookUp(): Promise<ServiceUser | null> {
   try {
-    const [, , uid, gid] = (await run("getent", ["passwd", USER_NAME])).stdout.split(":");
+    const [, , uid, gid] = (await run("getent", ["passwd", USER])).stdout.split(":");
     return { uid: Number(uid), gid: Number(gid) };
   } catch {
     return null;

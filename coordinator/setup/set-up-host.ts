@@ -21,14 +21,14 @@ import { assertCoordinatorId } from "../members/identity.js";
 import { newTierFile, writeTierFile } from "../members/tier-file.js";
 import type { TierFile } from "../members/tier-file.js";
 import { writeCertificates } from "./certificates.js";
-import { EnrollRefusal, enroll, findEnrollTarget } from "./enroll.js";
+import { EnrollRefusal, enroll, findTarget } from "./enroll.js";
 import { HostChanges } from "./host-changes.js";
 import { configFileIn, configText, onlyAddress, planHost, publicAddress } from "./host-plan.js";
 import type { HostPlan, PlanOptions } from "./host-plan.js";
 import { assertHostIsFree, assertNoConfig } from "./preflight.js";
 import { ensureServiceUser } from "./service-user.js";
 import {
-  SETUP_CALL_OPTIONS,
+  ADMIN_CALL,
   connectAsAdmin,
   joinAgent,
   startService,
@@ -78,17 +78,14 @@ export async function initHost(flags: InitFlags, context: DaemonCommands): Promi
     peers.length === 0
       ? []
       : [`Print a join command for each other host: ${duckctl(plan)} coordinators add ID`];
-  await startServices({ plan, flags, laterSteps, context }, async (control) => {
+  await startHost({ plan, flags, laterSteps, context }, async (control) => {
     if (peers.length === 0) return;
     io.err(
       `\nRun each command below on a different host, to add ${peers.join(", ")}. Each token works once, for ${formatDuration(TOKEN_VALID_MS)}; keep it secret:\n`,
     );
     const address = publicAddress(plan, "raft");
     for (const peer of peers) {
-      const { token } = await control.createJoinToken(
-        { id: peer, validMs: TOKEN_VALID_MS },
-        SETUP_CALL_OPTIONS,
-      );
+      const { token } = await control.createJoinToken({ id: peer, validMs: TOKEN_VALID_MS }, ADMIN_CALL);
       io.out(`duck-coordinator join ${shellArg(address)} --token ${token}\n`);
     }
   });
@@ -101,7 +98,7 @@ export async function joinHost(
 ): Promise<void> {
   const { token, id, authority } = await coordinatorToken(flags);
   const agentText = await assertNoConfig(configFileIn(flags.dir), authority);
-  const target = await findEnrollTarget(addresses, authority);
+  const target = await findTarget(addresses, authority);
   const plan = planHost(id, await resolveOwnHost(target.address, flags.host), flags);
   const text = checkedConfig(plan, agentText);
   const agent = flags.agent && agentText === null;
@@ -130,14 +127,11 @@ export async function joinHost(
   context.io.err(
     `Created coordinator "${id}" at ${plan.host}: configuration in ${plan.configFile}, CA and certificates in ${plan.tlsDir}\n`,
   );
-  await startServices(
-    { plan, flags: { ...flags, agent }, laterSteps: [], context },
-    async (_control, voters) => {
-      const tolerated = Math.floor((voters - 1) / 2);
-      const advice = tolerated === 0 ? "add a third to tolerate a failure" : `${tolerated} can fail`;
-      context.io.out(`Coordinator "${id}" has joined. There are ${counted(voters, "voter")}; ${advice}\n`);
-    },
-  );
+  await startHost({ plan, flags: { ...flags, agent }, laterSteps: [], context }, async (_admin, voters) => {
+    const tolerated = Math.floor((voters - 1) / 2);
+    const advice = tolerated === 0 ? "add a third to tolerate a failure" : `${tolerated} can fail`;
+    context.io.out(`Coordinator "${id}" has joined. There are ${counted(voters, "voter")}; ${advice}\n`);
+  });
 }
 
 /** @throws ClusterduckError INVALID_ARGUMENT */
@@ -205,7 +199,7 @@ type StartOptions = {
 };
 
 /** Starts the services. The files stay in any case. If a step is skipped or fails, prints the remaining steps. */
-async function startServices(
+async function startHost(
   { plan, flags, laterSteps, context }: StartOptions,
   finish: (control: AdminClient, voters: number) => Promise<void>,
 ): Promise<void> {

@@ -21,11 +21,11 @@ import type { HostPlan } from "./host-plan.js";
 
 export type AdminClient = ServiceClient<typeof ControlService>;
 
-export const SETUP_CALL_OPTIONS = { timeoutMs: 30_000 } as const;
+export const ADMIN_CALL = { timeoutMs: 30_000 } as const;
 const VOTER_TIMEOUT_MS = 60_000;
 const POLL_MS = 200;
 /** Short, because the token is used immediately. */
-const AGENT_TOKEN_VALID_MS = 300_000;
+const AGENT_TOKEN_TTL_MS = 300_000;
 
 export function usesSystemd({ isSystemWide }: HostPlan): boolean {
   return isSystemWide && canUseSystemd();
@@ -50,7 +50,7 @@ export async function waitUntilVoter(plan: HostPlan, control: AdminClient): Prom
   let problem = "it has not caught up with the leader";
   while (systemClock.monotonicMs() < deadlineMs) {
     try {
-      const { coordinators, featureLevel } = await control.listCoordinators({}, SETUP_CALL_OPTIONS);
+      const { coordinators, featureLevel } = await control.listCoordinators({}, ADMIN_CALL);
       const voters = coordinators.filter(({ role }) => role !== "learner");
       // The first leader sets the feature level a moment after its election, and tokens for agents need it.
       if (featureLevel > 0 && voters.some(({ id }) => id === plan.id)) return voters.length;
@@ -69,10 +69,7 @@ export async function waitUntilVoter(plan: HostPlan, control: AdminClient): Prom
 /** Runs `duck-agent join`, so that this host's agent is like any other. */
 export async function joinAgent(plan: HostPlan, control: AdminClient, { io }: DaemonCommands): Promise<void> {
   const agents = { names: plan.id, uses: 1 };
-  const { token } = await control.createJoinToken(
-    { agents, validMs: AGENT_TOKEN_VALID_MS },
-    SETUP_CALL_OPTIONS,
-  );
+  const { token } = await control.createJoinToken({ agents, validMs: AGENT_TOKEN_TTL_MS }, ADMIN_CALL);
   // The single executable also selects a program by this path.
   const program = join(packageRoot(), "bin", "duck-agent.js");
   const args = [program, "join", publicAddress(plan, "grpc"), "-c", plan.configFile];

@@ -158,10 +158,9 @@ export class Appender {
     const batch = this.#batch(limits);
     if (currentLeader === null || revision === 0n) return catchUp();
     const stored = [];
+    const { term } = currentLeader;
     for (const [at, proposal] of batch.entries())
-      stored.push(
-        await this.#store(proposal, { index: last.index + 1 + at, term: currentLeader.term }, limits),
-      );
+      stored.push(await this.#store(proposal, { index: last.index + 1 + at, term }, limits));
     const puts = stored.map((value, at) => ({ key: keys.entry(last.index + 1 + at), value }));
     const unsent = batch.filter(({ isSent }) => !isSent);
     for (const proposal of unsent) proposal.isSent = true;

@@ -9,7 +9,7 @@ import type {
   TxnRequestSchema,
   TxnResponse,
 } from "../../../proto/gen/etcd/etcd_pb.js";
-import { ETCD_CALL_TIMEOUT_MS, EtcdConnection } from "./connection.js";
+import { ETCD_TIMEOUT_MS, EtcdConnection } from "./connection.js";
 import type { EtcdApi, RequestLimits } from "./connection.js";
 import { EtcdCredentials } from "./credentials.js";
 import { classifyEtcdError, EtcdError, isEtcdError } from "./errors.js";
@@ -52,7 +52,7 @@ export class EtcdClient {
     let [key, revision] = [from, 0n];
     for (;;) {
       const page = await this.#call((api) =>
-        api.range({ key, rangeEnd: to, limit: BigInt(limit) }, { timeoutMs: ETCD_CALL_TIMEOUT_MS }),
+        api.range({ key, rangeEnd: to, limit: BigInt(limit) }, { timeoutMs: ETCD_TIMEOUT_MS }),
       );
       // Use the first page's revision: a watch from there repeats any change that later pages already include.
       if (revision === 0n) revision = page.header?.revision ?? 0n;
@@ -64,7 +64,7 @@ export class EtcdClient {
   }
 
   transact(request: MessageInitShape<typeof TxnRequestSchema>): Promise<TxnResponse> {
-    return this.#call((api) => api.txn(request, { timeoutMs: ETCD_CALL_TIMEOUT_MS }));
+    return this.#call((api) => api.txn(request, { timeoutMs: ETCD_TIMEOUT_MS }));
   }
 
   /** Repeats `write` with lower limits for as long as etcd rejects one of its transactions as too large. */
@@ -81,21 +81,20 @@ export class EtcdClient {
 
   /** Discards the history before a revision, for all clients of this etcd. */
   async compact(revision: bigint): Promise<void> {
-    await this.#unlessCompacted((api) => api.compact({ revision }, { timeoutMs: ETCD_CALL_TIMEOUT_MS }));
+    await this.#unlessCompacted((api) => api.compact({ revision }, { timeoutMs: ETCD_TIMEOUT_MS }));
   }
 
   /** Whether etcd has discarded a revision. @param key Any key that this user may read. */
   async isCompacted(key: Uint8Array, revision: bigint): Promise<boolean> {
     return (
-      (await this.#unlessCompacted((api) =>
-        api.range({ key, revision }, { timeoutMs: ETCD_CALL_TIMEOUT_MS }),
-      )) === null
+      (await this.#unlessCompacted((api) => api.range({ key, revision }, { timeoutMs: ETCD_TIMEOUT_MS }))) ===
+      null
     );
   }
 
   /** The current member's status. Some etcd versions allow this call only for root. */
   status(): Promise<StatusResponse> {
-    return this.#call((api) => api.status({}, { timeoutMs: ETCD_CALL_TIMEOUT_MS }));
+    return this.#call((api) => api.status({}, { timeoutMs: ETCD_TIMEOUT_MS }));
   }
 
   /** The current member's metrics, in Prometheus text format. Rejects with Node's errors, not ClusterduckError. */
@@ -106,7 +105,7 @@ export class EtcdClient {
   /** @param seconds The requested TTL. etcd may grant a longer one. */
   async grantLease(seconds: number): Promise<{ readonly id: bigint; readonly seconds: number }> {
     const granted = await this.#call((api) =>
-      api.leaseGrant({ TTL: BigInt(seconds) }, { timeoutMs: ETCD_CALL_TIMEOUT_MS }),
+      api.leaseGrant({ TTL: BigInt(seconds) }, { timeoutMs: ETCD_TIMEOUT_MS }),
     );
     return { id: granted.ID, seconds: Number(granted.TTL) };
   }
@@ -122,7 +121,7 @@ export class EtcdClient {
 
   /** Also deletes the keys that are attached to the lease. */
   async revokeLease(id: bigint): Promise<void> {
-    await this.#call((api) => api.leaseRevoke({ ID: id }, { timeoutMs: ETCD_CALL_TIMEOUT_MS }));
+    await this.#call((api) => api.leaseRevoke({ ID: id }, { timeoutMs: ETCD_TIMEOUT_MS }));
   }
 
   /**

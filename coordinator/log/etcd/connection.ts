@@ -16,7 +16,7 @@ import { isInlinePem } from "../../../common/tls/material.js";
 import { Auth, KV, Lease, Maintenance, Watch } from "../../../proto/gen/etcd/etcd_pb.js";
 import { isEtcdError } from "./errors.js";
 
-export const ETCD_CALL_TIMEOUT_MS = 3_000;
+export const ETCD_TIMEOUT_MS = 3_000;
 /**
  * Effectively disables pings. etcd closes a connection that pings more often than every 5 s, or every 2 hours while no
  * call is open. Lease keep-alives use the same connection, and detect a dead member sooner.
@@ -57,7 +57,7 @@ export class EtcdConnection {
     this.#grpc = createGrpcClient(ETCD_API, endpoint, {
       messageBytesMax: MESSAGE_BYTES_MAX,
       keepaliveMs: PING_INTERVAL_MS,
-      connectMs: ETCD_CALL_TIMEOUT_MS,
+      connectMs: ETCD_TIMEOUT_MS,
       // With `hasleader`, a member that has lost its quorum rejects calls and cancels watches.
       headers: () => ({ hasleader: "true", ...(token() === "" ? {} : { token: token() }) }),
       ...(tls === null ? {} : { open: (address) => connectTls(address, tls, "h2") }),
@@ -116,7 +116,7 @@ export class EtcdConnection {
     const tls = this.#tls;
     const createConnection = () =>
       tls === null ? connectPlain(address) : connectTls(address, tls, "http/1.1");
-    return withDeadline(systemClock, ETCD_CALL_TIMEOUT_MS, async (signal) => {
+    return withDeadline(systemClock, ETCD_TIMEOUT_MS, async (signal) => {
       const response = await new Promise<IncomingMessage>((resolve, reject) => {
         get(`http://${this.#endpoint}/metrics`, { createConnection, signal }, resolve).on("error", reject);
       });

@@ -1,7 +1,7 @@
 import { systemClock } from "../../../common/async/clock.js";
 import type { EtcdConfig } from "../../../common/config/model.js";
 import { readSecretFile } from "../../../common/system/secret-file.js";
-import { ETCD_CALL_TIMEOUT_MS } from "./connection.js";
+import { ETCD_TIMEOUT_MS } from "./connection.js";
 import type { EtcdApi } from "./connection.js";
 import { classifyEtcdError, isEtcdError } from "./errors.js";
 
@@ -65,7 +65,7 @@ export class EtcdCredentials {
     if (rejected?.password === password && systemClock.monotonicMs() - rejected.atMs < REJECTED_RETRY_MS)
       throw rejected.error;
     try {
-      this.#token = (await api.authenticate({ name, password }, { timeoutMs: ETCD_CALL_TIMEOUT_MS })).token;
+      this.#token = (await api.authenticate({ name, password }, { timeoutMs: ETCD_TIMEOUT_MS })).token;
     } catch (thrown) {
       const error = classifyEtcdError(thrown, this.#config);
       if (isEtcdError(error, "wrongPassword"))

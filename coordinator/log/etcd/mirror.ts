@@ -173,12 +173,8 @@ export class EtcdMirror {
     const result = await client.range(keys.tier);
     record.reset(result);
     onChange();
-    for await (const events of client.watch(
-      keys.tier,
-      result.revision + 1n,
-      { includeDeletes: true },
-      signal,
-    )) {
+    const changes = client.watch(keys.tier, result.revision + 1n, { includeDeletes: true }, signal);
+    for await (const events of changes) {
       for (const event of events) record.apply(event);
       if (record.snapshot !== null) this.entries.onSnapshot(record.snapshot);
       onChange();

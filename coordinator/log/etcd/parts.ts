@@ -52,11 +52,8 @@ export async function writeSnapshot(
   keys: EtcdKeys,
   { last, data }: LogSnapshot,
 ): Promise<SnapshotRef> {
-  const gzipped = await pipeline(
-    Readable.from(data, { objectMode: false }),
-    createGzip({ level: 1 }),
-    buffer,
-  );
+  const source = Readable.from(data, { objectMode: false });
+  const gzipped = await pipeline(source, createGzip({ level: 1 }), buffer);
   return { ...last, ...(await writeValue(client, keys, last.index, gzipped)) };
 }
 
