@@ -12,7 +12,7 @@ import { parseYaml } from "../../common/config/yaml-document.js";
 import { anchorKeysOf } from "../../common/config/yaml-nodes.js";
 import { ClusterduckError, messageOf } from "../../common/errors.js";
 import type { Logger } from "../../common/logging/logger.js";
-import { admitModules } from "../api/methods/admit-modules.js";
+import { validateModules } from "../api/methods/admit-modules.js";
 import { hasHash, configHashOf } from "./file-config.js";
 import type { ConfigFile, ConfigFileSource } from "./file-config.js";
 import type { Replica } from "../replica/replica.js";
@@ -180,7 +180,7 @@ export class ConfigFileSync {
       await actionsKnownToAll({ replica, clock }, next.config.replicated);
     try {
       assertNoNewConflicts(next.config.replicated, replica.state.config.value);
-      await admitModules(this.#options, next.config.replicated);
+      await validateModules(this.#options, next.config.replicated);
     } catch (thrown) {
       if (!(thrown instanceof ClusterduckError) || thrown.code !== "CONFIG_INVALID") throw thrown;
       throw new FileRefused(

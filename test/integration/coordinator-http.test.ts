@@ -12,7 +12,7 @@ import { GUEST_GRANT } from "../../common/auth/roles.js";
 import type { HttpAuth } from "../../coordinator/api/access/http-auth.js";
 import type { ControlContext } from "../../coordinator/api/context.js";
 import { startHttpServer } from "../../coordinator/api/http/server.js";
-import type { HttpParts } from "../../coordinator/api/http/server.js";
+import type { HttpServerOptions } from "../../coordinator/api/http/server.js";
 import { bindService } from "../../common/grpc/service.js";
 import type { ServiceHandlers } from "../../common/grpc/service.js";
 import { ControlService } from "../../proto/gen/clusterduck/v1/control_pb.js";
@@ -224,7 +224,7 @@ test("an address in use fails with a hint that names the setting", async () => {
   taken.close();
 });
 
-function partsOf(context: ControlContext): HttpParts {
+function partsOf(context: ControlContext): HttpServerOptions {
   const control = bindService(ControlService, {} as ServiceHandlers<typeof ControlService>);
   const access = { callerOf: () => ({ ...GUEST_GRANT, name: "guest", from: "" }) } as unknown as HttpAuth;
   const metrics = createMetrics(context);

@@ -27,18 +27,18 @@ import { meterResponse } from "./meter-response.js";
 import { hasJsonContentType } from "./cross-site.js";
 import { freshnessHeaders } from "./freshness-headers.js";
 import { readRequest } from "./read-request.js";
-import { refusalOf, refuse } from "./refusal.js";
+import { toProblemDetails, sendProblem } from "./refusal.js";
 import { ROUTES, methodOf } from "./routes.js";
 import type { Route } from "./routes.js";
-import { addSession } from "./session.js";
-import { Turns } from "./turns.js";
-import { refuseUnmatched } from "./unmatched.js";
+import { addSessionRoutes } from "./session.js";
+import { FairRequestQueue } from "./turns.js";
+import { addFallbackRoute } from "./unmatched.js";
 
 export type RestApiOptions = {
   readonly context: ControlContext;
   /** The control service, including forwarding to the leader. */
   readonly control: BoundService;
-  readonly doorkeeper: HttpAuthorizer;
+  readonly authorizer: HttpAuthorizer;
   readonly access: HttpAuth;
 };
 
@@ -49,13 +49,13 @@ const BODY_BYTES_MAX = 256 * 1024;
 
 /** Adds the REST API. Responses have the same format as `duckctl -o json`. */
 export function addRestApi(server: FastifyInstance, options: RestApiOptions): void {
-  const { context, access, doorkeeper } = options;
+  const { context, access, authorizer } = options;
   server.removeContentTypeParser("text/plain");
   limitJsonStructure(server, BODY_BYTES_MAX);
-  const queue = new Turns();
-  server.addHook("onRequest", async ({ raw }) => queue.take(raw.socket));
-  refuseUnmatched(server);
-  addSession(server, access, (raw) => {
+  const queue = new FairRequestQueue();
+  server.addHook("onRequest", async ({ raw }) => queue.waitForTurn(raw.socket));
+  addFallbackRoute(server);
+  addSessionRoutes(server, access, (raw) => {
     if (!hasJsonContentType(raw)) throw notJsonError(raw);
   });
   for (const route of ROUTES) {
@@ -66,7 +66,7 @@ export function addRestApi(server: FastifyInstance, options: RestApiOptions): vo
       onRequest: async ({ raw, params }) => {
         const isChange = route.verb !== "GET";
         if (isChange && !hasJsonContentType(raw)) throw notJsonError(raw);
-        doorkeeper.authorize(raw, route.method, subjectOf(params));
+        authorizer.authorize(raw, route.method, subjectOf(params));
       },
       handler: (request, reply) => handleRoute(route, request, reply, options),
     });
@@ -75,7 +75,7 @@ export function addRestApi(server: FastifyInstance, options: RestApiOptions): vo
     (method: ControlMethod) =>
     (request: FastifyRequest, reply: FastifyReply): Caller => {
       const { cluster } = request.query as { readonly cluster?: unknown };
-      const who = doorkeeper.authorize(request.raw, method, "", typeof cluster === "string" ? cluster : "");
+      const who = authorizer.authorize(request.raw, method, "", typeof cluster === "string" ? cluster : "");
       access.rateLimiter.chargeRequest(who);
       meterResponse(access.rateLimiter, who, reply.raw, { isStream: wantsStream(request) });
       return who;
@@ -130,7 +130,10 @@ async function handleRoute(
   } catch (thrown) {
     const isPreconditionFailed =
       ifMatch !== undefined && thrown instanceof ClusterduckError && thrown.code === "CONFLICT";
-    return refuse(reply, isPreconditionFailed ? refusalOf(thrown, 412) : refusalOf(thrown));
+    return sendProblem(
+      reply,
+      isPreconditionFailed ? toProblemDetails(thrown, 412) : toProblemDetails(thrown),
+    );
   }
 }
 
@@ -157,11 +160,11 @@ export async function callRoute(
 export function callContextOf(
   raw: IncomingMessage,
   reply: FastifyReply,
-  { access, doorkeeper }: Pick<RestApiOptions, "access" | "doorkeeper">,
+  { access, authorizer }: Pick<RestApiOptions, "access" | "authorizer">,
 ): CallContext {
   const disconnected = new AbortController();
   reply.raw.once("close", () => disconnected.abort());
-  const who = doorkeeper.authenticate(raw);
+  const who = authorizer.authenticate(raw);
   meterResponse(access.rateLimiter, who, reply.raw);
   return { signal: disconnected.signal, caller: describeCaller(who), identity: null, who };
 }

@@ -18,7 +18,7 @@ import { openEventStream, wantsStream } from "./server-sent-events.js";
 import { EventFeed } from "./event-feed.js";
 import type { EventFeedOptions } from "./event-feed.js";
 import { freshnessHeaders } from "./freshness-headers.js";
-import { refusalOf, refuse } from "./refusal.js";
+import { toProblemDetails, sendProblem } from "./refusal.js";
 
 type Query = Readonly<Record<string, string | readonly string[] | undefined>>;
 
@@ -51,7 +51,7 @@ export function addEventRoutes(server: FastifyInstance, options: EventRoutesOpti
       if (given !== undefined)
         assertEventsRetained(state, since, "Reload the current state, then subscribe from its index");
     } catch (thrown) {
-      return refuse(reply, refusalOf(thrown, 410));
+      return sendProblem(reply, toProblemDetails(thrown, 410));
     }
     if (!isStream) {
       reply.headers(freshnessHeaders(context)).type("application/json");

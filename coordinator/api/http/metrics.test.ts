@@ -7,7 +7,7 @@ import { until } from "../../../test/support/until.js";
 import type { ControlContext } from "../context.js";
 import { createMetrics } from "./metrics.js";
 
-test("what was counted for a cluster leaves with it", async () => {
+test("a cluster's counter series are removed with the cluster", async () => {
   const replica = machineReplica(systemClock);
   const { registry } = createMetrics({ replica, version: "1" } as ControlContext);
   const counted = async (): Promise<readonly unknown[]> => {
@@ -42,7 +42,7 @@ test("what was counted for a cluster leaves with it", async () => {
   assert.deepEqual(await counted(), ["web"]);
 });
 
-test("what was counted for a trigger leaves with it, and does not come back with its last run", async () => {
+test("a trigger's counter series are removed with the trigger, and its last run does not recreate them", async () => {
   const replica = machineReplica(systemClock);
   const { registry } = createMetrics({ replica, version: "1" } as ControlContext);
   const counted = async (): Promise<readonly unknown[]> => {

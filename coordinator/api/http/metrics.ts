@@ -16,10 +16,10 @@ export type Metrics = {
   readonly recordReload: (isSuccess: boolean) => void;
 };
 
-/** Numbers for Prometheus: gauges are read from the state at every scrape, counters grow with every applied entry. */
+/** Prometheus metrics. Gauges are read from the state at each scrape; counters follow applied log entries. */
 export function createMetrics(context: ControlContext): Metrics {
   const registry = new Registry();
-  addProcessNumbers(registry, context);
+  addProcessMetrics(registry, context);
   addStateGauges(registry, context);
   addTierGauges(registry, context);
   addDeliveryGauges(registry, context);
@@ -37,12 +37,12 @@ export function createMetrics(context: ControlContext): Metrics {
 
 const NEVER_MS = 1_000_000_000;
 
-/** The library would wake an idle process a hundred times a second to see how late it is; the schedule knows. */
-function addProcessNumbers(registry: Registry, { schedule }: ControlContext): void {
+/** prom-client samples event loop lag 100 times a second, even when idle. Use the scheduler's value instead. */
+function addProcessMetrics(registry: Registry, { schedule }: ControlContext): void {
   collectDefaultMetrics({ register: registry, prefix: PREFIX, eventLoopMonitoringPrecision: NEVER_MS });
   for (const name of ["min", "max", "mean", "stddev", "p50", "p90", "p99"])
     registry.removeSingleMetric(`${PREFIX}nodejs_eventloop_lag_${name}_seconds`);
-  // Sums of others, under names that only counters may have.
+  // These gauges are sums of other metrics, and the suffix `_total` is reserved for counters.
   for (const name of ["handles", "requests", "resources"])
     registry.removeSingleMetric(`${PREFIX}nodejs_active_${name}_total`);
   gauge(
@@ -67,8 +67,8 @@ function addStateGauges(registry: Registry, { replica }: ControlContext): void {
     for (const cluster of Object.keys(replica.state.config.value.clusters)) self.set({ cluster }, 0);
     for (const node of replica.state.nodes.values()) if (isActive(node)) self.inc({ cluster: node.cluster });
   });
-  const held = "Nodes kept in or out of rotation by a safeguard: budget, pace, panic or damping";
-  gauge(registry, "rotation_held", held, ["cluster", "rule"], (self) => {
+  const heldHelp = "Nodes kept in or out of rotation by a safeguard: budget, pace, panic or damping";
+  gauge(registry, "rotation_held", heldHelp, ["cluster", "rule"], (self) => {
     self.reset();
     for (const { cluster, rotation } of replica.state.nodes.values())
       if (isHeld(rotation)) self.inc({ cluster, rule: rotation.rule });
@@ -246,7 +246,7 @@ function addEntryCounters(registry: Registry, { replica }: ControlContext): void
     labelNames: ["cluster", "trigger", "outcome"],
     registers,
   });
-  const cutSize = new Histogram({
+  const decisionSize = new Histogram({
     name: `${PREFIX}cut_transitions`,
     help: "Node state changes per decision",
     buckets: [1, 2, 5, 10, 50, 100, 500],
@@ -256,10 +256,10 @@ function addEntryCounters(registry: Registry, { replica }: ControlContext): void
     if (command === null || !result.isAccepted) return;
     if (command.type === "applyConfig") {
       const { clusters } = replica.state.config.value;
-      for (const counter of [transitions, runs]) void forgetGone(counter, clusters);
+      for (const counter of [transitions, runs]) void removeStaleSeries(counter, clusters);
     }
     if (command.type === "cut") {
-      cutSize.observe(command.transitions.length);
+      decisionSize.observe(command.transitions.length);
       for (const { node, from, to } of command.transitions)
         transitions.inc({ cluster: node.cluster, from, to });
     }
@@ -274,8 +274,8 @@ function addEntryCounters(registry: Registry, { replica }: ControlContext): void
 
 type Clusters = Readonly<Record<string, ClusterConfig>>;
 
-/** What was counted for clusters and triggers that are gone leaves with them: else every name that there ever was is scraped. */
-async function forgetGone(counter: Counter<"cluster" | "trigger">, clusters: Clusters): Promise<void> {
+/** Drops the series of removed clusters and triggers, which would otherwise be exported forever. */
+async function removeStaleSeries(counter: Counter<"cluster" | "trigger">, clusters: Clusters): Promise<void> {
   for (const { labels } of (await counter.get()).values) {
     const [cluster, trigger] = [labels.cluster, labels.trigger].map((label) => label?.toString());
     if (!isConfigured({ cluster, trigger }, clusters)) counter.remove(labels);

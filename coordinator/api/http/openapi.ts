@@ -8,8 +8,8 @@ import { EVENT_TYPES } from "../../../common/events/catalogue.js";
 import { enumWord } from "../../../common/wire/enums.js";
 import { FIELD_ALIASES } from "../../../common/wire/plain.js";
 import { EventSchema, NodeSchema } from "../../../proto/gen/clusterduck/v1/control_pb.js";
-import { mayBeStale, partsOf } from "./read-request.js";
-import { ROUTES, methodOf, pathNames } from "./routes.js";
+import { supportsStaleRead, routeParametersOf } from "./read-request.js";
+import { ROUTES, methodOf, pathParameterNames } from "./routes.js";
 import type { Route } from "./routes.js";
 
 const NODE_REF = { cluster: { type: "string" }, addr: { type: "string" } };
@@ -17,14 +17,14 @@ const TIME = { type: "string", format: "date-time" };
 const PORT = "([1-9][0-9]{0,3}|[1-5][0-9]{4}|6[0-4][0-9]{3}|65[0-4][0-9]{2}|655[0-2][0-9]|6553[0-5])";
 const IPV6 = "(([0-9a-f]{1,4}:){7}|([0-9a-f]{1,4}:){1,6}:|::)[0-9a-f]{1,4}";
 const NAME = "[A-Za-z0-9_]([A-Za-z0-9_.-]{0,251}[A-Za-z0-9_])?";
-/** The spellings of `parseAddress` that we write ourselves. */
+/** The address formats that clusterduck itself writes, a subset of what `parseAddress` accepts. */
 const ADDRESS = `unix:/[A-Za-z0-9_.-][A-Za-z0-9_./-]{0,105}|(${NAME}|\\[${IPV6}\\]):${PORT}`;
-/** Text that is not free. */
-const FORMS: Readonly<Record<string, JsonObject>> = {
+/** Schemas of the parameters that have a restricted format, by name. */
+const PARAMETER_SCHEMAS: Readonly<Record<string, JsonObject>> = {
   addr: { type: "string", pattern: `^(${ADDRESS})$`, examples: ["10.0.0.1:80", "unix:/run/a.sock"] },
   cluster: { type: "string", minLength: 1 },
   attributes: attributesJsonSchema() as JsonObject,
-  // Of agents, coordinators and tokens.
+  // The ID of an agent, a coordinator or a token.
   id: { type: "string", pattern: "^[A-Za-z0-9][A-Za-z0-9._:@-]{0,127}$" },
   durationMs: { type: "integer", minimum: 0, maximum: 366 * 86_400_000 },
   validMs: { type: "integer", minimum: 1_000, maximum: 7 * 86_400_000 },
@@ -43,11 +43,11 @@ const FORMS: Readonly<Record<string, JsonObject>> = {
   reason: { type: "string", maxLength: 500, pattern: "^[^\\x00-\\x1f\\x7f-\\x9f]*$" },
   requestId: { type: "string", pattern: "^[A-Za-z0-9_-]{0,64}$" },
 };
-/** Behind a question mark: empty is all. */
-const WISHES: typeof FORMS = { addr: { type: "string", pattern: `^(${ADDRESS})?$` } };
+/** Query parameters that filter a list. An empty value matches everything. */
+const FILTER_SCHEMAS: typeof PARAMETER_SCHEMAS = { addr: { type: "string", pattern: `^(${ADDRESS})?$` } };
 const INDEX = { type: "integer", minimum: 0, maximum: Number.MAX_SAFE_INTEGER };
 
-/** The description of everything below `/api/v1`, made from the contract between programs and the table of routes. */
+/** Generates the OpenAPI document for `/api/v1` from the protobuf definitions and the route table. */
 export function openApiOf(version: string): JsonObject {
   const schemas = new Map<string, JsonObject>();
   const paths: Record<string, JsonObject> = {};
@@ -62,10 +62,10 @@ export function openApiOf(version: string): JsonObject {
     info: { title: "clusterduck", version, license: { name: "LGPL-3.0-or-later" } },
     servers: [{ url: "/api/v1" }],
     paths,
-    // Without: a guest, where guests may look.
+    // The empty entry allows unauthenticated requests, where guest access is available.
     security: [{}, { token: [] }, { session: [] }],
     components: {
-      schemas: { ...Object.fromEntries(schemas), Refusal: REFUSAL },
+      schemas: { ...Object.fromEntries(schemas), Refusal: PROBLEM_DETAILS },
       securitySchemes: {
         token: {
           type: "http",
@@ -83,7 +83,7 @@ export function openApiOf(version: string): JsonObject {
   };
 }
 
-const REFUSAL: JsonObject = objectOf({
+const PROBLEM_DETAILS: JsonObject = objectOf({
   type: { type: "string" },
   title: { type: "string" },
   status: { type: "integer" },
@@ -94,41 +94,43 @@ const REFUSAL: JsonObject = objectOf({
 
 function operationOf(route: Route, schemas: Map<string, JsonObject>): JsonObject {
   const { output } = methodOf(route);
-  const inPath = pathNames(route);
+  const inPath = pathParameterNames(route);
   const isRead = route.verb === "GET";
-  const parts = partsOf(route).map(({ name, fields }) => {
+  const allParameters = routeParametersOf(route).map(({ name, fields }) => {
     const [field = fields[0]] = fields.slice(-1);
-    const schema = (isRead ? WISHES : FORMS)[name] ?? givenSchema(field);
+    const schema = (isRead ? FILTER_SCHEMAS : PARAMETER_SCHEMAS)[name] ?? requestFieldSchema(field);
     return { name, schema, isInPath: inPath.includes(name) };
   });
-  const parameters = parts
+  const parameters = allParameters
     .filter(({ isInPath }) => isInPath || isRead)
     .map(({ name, schema, isInPath }) => ({
       name,
       in: isInPath ? "path" : "query",
       required: isInPath,
-      schema: isInPath ? (FORMS[name] ?? { type: "string", minLength: 1 }) : schema,
+      schema: isInPath ? (PARAMETER_SCHEMAS[name] ?? { type: "string", minLength: 1 }) : schema,
     }));
   const consistency = {
     name: "consistency",
     in: "query",
     schema: { type: "string", enum: ["stale", "leader"] },
   };
-  const inBody = parts.filter(({ isInPath }) => !isInPath).map(({ name, schema }) => [name, schema]);
+  const inBody = allParameters.filter(({ isInPath }) => !isInPath).map(({ name, schema }) => [name, schema]);
   const body = {
     type: "object",
     properties: Object.fromEntries(inBody) as JsonObject,
     required: [...(route.required ?? [])],
     additionalProperties: false,
   };
-  const answer = output.fields.find(({ localName }) => localName === route.unwrap);
-  const whole = answer === undefined ? refTo(output, schemas) : fieldSchema(answer, schemas);
+  const unwrapped = output.fields.find(({ localName }) => localName === route.unwrap);
+  const responseSchema = unwrapped === undefined ? refTo(output, schemas) : fieldSchema(unwrapped, schemas);
   return {
     operationId: `${route.verb.toLowerCase()}${route.path.replaceAll(/\W(\w)/g, (_, letter: string) => letter.toUpperCase()).replaceAll(/\W/g, "")}`,
     summary: route.summary,
-    parameters: [...parameters, ...(isRead && mayBeStale(route) ? [consistency] : [])],
+    parameters: [...parameters, ...(isRead && supportsStaleRead(route) ? [consistency] : [])],
     ...(isRead ? {} : { requestBody: { required: true, content: { "application/json": { schema: body } } } }),
-    responses: responsesOf(route.isSingle === true ? (whole["items"] as JsonObject) : whole),
+    responses: responsesOf(
+      route.isSingle === true ? (responseSchema["items"] as JsonObject) : responseSchema,
+    ),
   };
 }
 
@@ -142,10 +144,10 @@ function responsesOf(schema: JsonObject): JsonObject {
   return { 200: { description, content: { "application/json": { schema } } }, default: ERROR_RESPONSE };
 }
 
-/** As `toPlain` writes a message. */
+/** Registers a message's schema, in the format of `toPlain`, and returns a reference to it. */
 function refTo(message: DescMessage, schemas: Map<string, JsonObject>): JsonObject {
   if (!schemas.has(message.name)) {
-    // A message may hold itself.
+    // A placeholder, because messages can be recursive.
     schemas.set(message.name, {});
     const fields = Object.fromEntries(
       message.fields.map((field) => [field.localName, fieldSchema(field, schemas)]),
@@ -158,11 +160,11 @@ function refTo(message: DescMessage, schemas: Map<string, JsonObject>): JsonObje
 }
 
 function fieldSchema(field: DescField, schemas: Map<string, JsonObject>): JsonObject {
-  const one = itemSchema(field, schemas);
-  if (field.fieldKind === "list") return { type: "array", items: one };
-  if (field.fieldKind === "map") return { type: "object", additionalProperties: one };
+  const item = itemSchema(field, schemas);
+  if (field.fieldKind === "list") return { type: "array", items: item };
+  if (field.fieldKind === "map") return { type: "object", additionalProperties: item };
   const isOptional = field.fieldKind === "message" || field.proto.proto3Optional;
-  return isOptional ? { anyOf: [one, { type: "null" }] } : one;
+  return isOptional ? { anyOf: [item, { type: "null" }] } : item;
 }
 
 function itemSchema(field: DescField, schemas: Map<string, JsonObject>): JsonObject {
@@ -174,13 +176,12 @@ function itemSchema(field: DescField, schemas: Map<string, JsonObject>): JsonObj
   return refTo(field.message, schemas);
 }
 
-/** As people give it. */
-function givenSchema(field: DescField): JsonObject {
+function requestFieldSchema(field: DescField): JsonObject {
   if (field.message?.typeName === TimestampSchema.typeName) return TIME;
   if (field.message !== undefined) return { type: "object" };
-  const one = scalarSchema(field.scalar);
-  if (field.fieldKind === "list") return { type: "array", items: one };
-  return field.proto.proto3Optional ? { anyOf: [one, { type: "null" }] } : one;
+  const item = scalarSchema(field.scalar);
+  if (field.fieldKind === "list") return { type: "array", items: item };
+  return field.proto.proto3Optional ? { anyOf: [item, { type: "null" }] } : item;
 }
 
 function scalarSchema(scalar: ScalarType | undefined): JsonObject {
@@ -265,8 +266,8 @@ function logOperation(): JsonObject {
   };
 }
 
-/** A message of a stream; its data is the JSON of what a list has. */
-const EVENT: JsonObject = {
+/** One server-sent event. Its `data` is the JSON of one list item. */
+const SSE_MESSAGE: JsonObject = {
   type: "object",
   properties: {
     event: { type: "string" },
@@ -276,21 +277,24 @@ const EVENT: JsonObject = {
   },
 };
 
-/** Who somebody is at the page. */
 function sessionOperations(): JsonObject {
-  const who = objectOf({
+  const caller = objectOf({
     name: { type: "string" },
     role: { type: "string", enum: [...ROLES] },
     clusters: { anyOf: [{ type: "array", items: { type: "string" } }, { type: "null" }] },
   });
   const code = { ...objectOf({ code: { type: "string", minLength: 1 } }), additionalProperties: true };
   return {
-    get: { operationId: "getSession", summary: "Get the current user and role", responses: responsesOf(who) },
+    get: {
+      operationId: "getSession",
+      summary: "Get the current user and role",
+      responses: responsesOf(caller),
+    },
     post: {
       operationId: "postSession",
       summary: "Sign in with an access token or a code from duckctl dashboard; sets a session cookie",
       requestBody: { required: true, content: { "application/json": { schema: code } } },
-      responses: responsesOf(who),
+      responses: responsesOf(caller),
     },
     delete: {
       operationId: "deleteSession",
@@ -303,21 +307,20 @@ function sessionOperations(): JsonObject {
   };
 }
 
-/** One by one as a stream, or as a list. */
 function streamedResponsesOf(item: JsonObject, description: string): JsonObject {
   const schema = { type: "array", items: item };
-  const content = { "application/json": { schema }, "text/event-stream": { schema: EVENT } };
+  const content = { "application/json": { schema }, "text/event-stream": { schema: SSE_MESSAGE } };
   return { 200: { description, content }, default: ERROR_RESPONSE };
 }
 
 function historyOperation(): JsonObject {
-  const standing = objectOf({
+  const stateChange = objectOf({
     at: TIME,
     state: { type: "string" },
     overlay: { type: "string" },
     cutIndex: INDEX,
   });
-  const lane = objectOf({ ...NODE_REF, from: TIME, changes: { type: "array", items: standing } });
+  const lane = objectOf({ ...NODE_REF, from: TIME, changes: { type: "array", items: stateChange } });
   return {
     operationId: "getHistory",
     summary: "Get the state history of all nodes",

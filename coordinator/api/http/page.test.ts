@@ -6,9 +6,9 @@ import { test } from "node:test";
 import { brotliDecompressSync } from "node:zlib";
 import { fastify } from "fastify";
 
-import { addPage } from "./page.js";
+import { addWebUi } from "./page.js";
 
-test("every address of the page is the page, and what it loads may come from nowhere else", async (t) => {
+test("client-side routes get index.html, with a policy that allows only same-origin resources", async (t) => {
   const folder = mkdtempSync(join(tmpdir(), "clusterduck-page-"));
   t.after(() => rmSync(folder, { recursive: true }));
   mkdirSync(join(folder, "assets"));
@@ -16,7 +16,7 @@ test("every address of the page is the page, and what it loads may come from now
   writeFileSync(join(folder, "assets", "program-1.js"), "let it;");
   const server = fastify();
   t.after(() => server.close());
-  await addPage(server, folder);
+  await addWebUi(server, folder);
   const get = (url: string, accept = "*/*") =>
     server.inject({ url, headers: { accept, "accept-encoding": "gzip, br" } });
 

@@ -6,11 +6,11 @@ import { promisify } from "node:util";
 import { brotliCompress, gzip } from "node:zlib";
 import type { FastifyInstance, FastifyReply, FastifyRequest } from "fastify";
 
-/** Beside the built programs. */
+/** The built web UI is next to the bundled programs, or in dist/ when running from source. */
 const FOLDER = import.meta.url.endsWith(".ts") ? "../../../dist/web/" : "./web/";
-export const PAGE_FOLDER = fileURLToPath(new URL(FOLDER, import.meta.url));
+export const WEB_UI_FOLDER = fileURLToPath(new URL(FOLDER, import.meta.url));
 
-const TYPES: Readonly<Record<string, string>> = {
+const CONTENT_TYPES: Readonly<Record<string, string>> = {
   ".html": "text/html; charset=utf-8",
   ".js": "text/javascript; charset=utf-8",
   ".css": "text/css; charset=utf-8",
@@ -18,7 +18,7 @@ const TYPES: Readonly<Record<string, string>> = {
   ".woff2": "font/woff2",
 };
 
-/** Nothing comes from elsewhere, nobody frames it, and no text becomes a program. */
+/** Security headers: same-origin resources only, no framing, and no scripts created from strings. */
 const HEADERS = {
   "content-security-policy": [
     "default-src 'none'",
@@ -35,37 +35,42 @@ const HEADERS = {
   "cross-origin-resource-policy": "same-origin",
 };
 
-/** By the names that browsers ask for them with, the better one first. */
+/** By `Accept-Encoding` name, in order of preference. */
 const COMPRESSORS = { br: promisify(brotliCompress), gzip: promisify(gzip) };
 
-type PageFile = {
+type StaticFile = {
   readonly type: string;
-  readonly isNamedByContent: boolean;
+  readonly isImmutable: boolean;
   readonly plain: Buffer;
-  /** By encoding, as far as it was asked for; null for what is compressed already. */
+  /** A cache by encoding. Null if the file format is already compressed. */
   readonly compressed: Record<string, Promise<Buffer>> | null;
 };
 
 /**
- * Serves the page from memory; whatever else somebody opens is an address of its own. A file is compressed once, for
- * the first who asks: a start does not wait for that.
+ * Serves the web UI from memory. Unknown paths get index.html, for client-side routing. Each file is compressed on its
+ * first request, so that compression does not delay the start.
  */
-export async function addPage(server: FastifyInstance, folder = PAGE_FOLDER): Promise<void> {
-  const files = await readPage(folder);
+export async function addWebUi(server: FastifyInstance, folder = WEB_UI_FOLDER): Promise<void> {
+  const files = await loadFiles(folder);
   server.get("/*", async (request, reply) => {
     const { pathname } = new URL(request.url, "http://localhost");
-    // Only who opens an address asks for HTML: what a page loads is there or is not.
-    const isOpened =
+    // Only a navigation accepts HTML. A missing asset or API path must get a 404.
+    const isNavigation =
       /\btext\/html\b/.test(request.headers.accept ?? "") && !/^\/(api|assets)\//.test(pathname);
-    const file = files.get(pathname) ?? (isOpened || pathname === "/" ? files.get("/index.html") : undefined);
+    const file =
+      files.get(pathname) ?? (isNavigation || pathname === "/" ? files.get("/index.html") : undefined);
     return file === undefined ? reply.callNotFound() : send(file, request, reply);
   });
 }
 
-async function send(file: PageFile, { headers }: FastifyRequest, reply: FastifyReply): Promise<FastifyReply> {
+async function send(
+  file: StaticFile,
+  { headers }: FastifyRequest,
+  reply: FastifyReply,
+): Promise<FastifyReply> {
   const accepted = headers["accept-encoding"];
-  const words = typeof accepted === "string" ? accepted.split(/[\s,;]+/) : [];
-  const [encoding, compress] = Object.entries(COMPRESSORS).find(([name]) => words.includes(name)) ?? [];
+  const encodings = typeof accepted === "string" ? accepted.split(/[\s,;]+/) : [];
+  const [encoding, compress] = Object.entries(COMPRESSORS).find(([name]) => encodings.includes(name)) ?? [];
   let body = file.plain;
   if (encoding !== undefined && compress !== undefined && file.compressed !== null) {
     body = await (file.compressed[encoding] ??= compress(file.plain));
@@ -74,26 +79,26 @@ async function send(file: PageFile, { headers }: FastifyRequest, reply: FastifyR
   return reply
     .headers(HEADERS)
     .header("vary", "accept-encoding")
-    .header("cache-control", file.isNamedByContent ? "public, max-age=31536000, immutable" : "no-cache")
+    .header("cache-control", file.isImmutable ? "public, max-age=31536000, immutable" : "no-cache")
     .type(file.type)
     .send(body);
 }
 
-/** Empty where the page was not built. */
-async function readPage(folder: string): Promise<ReadonlyMap<string, PageFile>> {
+/** Empty if the web UI has not been built. */
+async function loadFiles(folder: string): Promise<ReadonlyMap<string, StaticFile>> {
   const files = (await rawFiles(folder))
-    .filter(([name]) => extname(name) in TYPES)
-    .map(([name, plain]): [string, PageFile] => {
+    .filter(([name]) => extname(name) in CONTENT_TYPES)
+    .map(([name, plain]): [string, StaticFile] => {
       const compressed = extname(name) === ".woff2" ? null : {};
-      const type = TYPES[extname(name)] ?? "";
+      const type = CONTENT_TYPES[extname(name)] ?? "";
       const path = `/${name.replaceAll("\\", "/")}`;
-      return [path, { type, isNamedByContent: path.startsWith("/assets/"), plain, compressed }];
+      return [path, { type, isImmutable: path.startsWith("/assets/"), plain, compressed }];
     });
   return new Map(files);
 }
 
 async function rawFiles(folder: string): Promise<readonly (readonly [string, Buffer])[]> {
-  // The one executable brings them along: scripts/package/executable.ts.
+  // The single executable embeds the files; see scripts/package/executable.ts.
   if (isSea()) {
     const { page } = JSON.parse(getAsset("contents.json", "utf8")) as { page: Record<string, string> };
     return Object.entries(page).map(([name, text]) => [name, Buffer.from(text, "base64")]);

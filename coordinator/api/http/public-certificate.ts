@@ -10,20 +10,21 @@ import { readCertificate } from "../../../common/tls/certificate.js";
 import { tlsServerOptions } from "../../../common/tls/material.js";
 import type { TlsSource } from "../../../common/tls/source.js";
 
-/** Whoever renews certificates every few weeks need tell nobody. Milliseconds. */
-const LOOK_EVERY_MS = 60_000;
+/** The files are reread at most this often, so a renewed certificate needs no reload. */
+const RELOAD_INTERVAL_MS = 60_000;
 
-type Answer = (error: Error | null, context?: SecureContext) => void;
+type SniCallback = (error: Error | null, context?: SecureContext) => void;
 
 export type PublicCertificate = {
-  /** By which people call the page; null: it is for many. */
+  /** The host name of the web UI. Null if the certificate has only wildcard names. */
   readonly name: string | null;
   /** Node's `SNICallback`. */
-  readonly choose: (name: string, answer: Answer) => void;
+  readonly choose: (name: string, callback: SniCallback) => void;
 };
 
 /**
- * Shows browsers that call the page by its public name a certificate that they trust, and everybody else the tier's.
+ * Serves the `http_tls` certificate to clients that request one of its host names by SNI. All others get the
+ * coordinator's own certificate.
  * @throws ClusterduckError CONFIG_UNREADABLE, CONFIG_INVALID
  */
 export async function publicCertificate(
@@ -31,34 +32,34 @@ export async function publicCertificate(
   tls: TlsSource,
   clock: Pick<Clock, "monotonicMs">,
 ): Promise<PublicCertificate> {
-  let current = await read(files, tls);
-  let lookedMs = clock.monotonicMs();
-  const look = async (): Promise<void> => {
-    if (clock.monotonicMs() - lookedMs < LOOK_EVERY_MS) return;
-    lookedMs = clock.monotonicMs();
-    // Two files may not fit for a moment while they are replaced: those from before go on.
-    current = await read(files, tls).catch(() => current);
+  let current = await loadCertificate(files, tls);
+  let loadedAtMs = clock.monotonicMs();
+  const reloadIfDue = async (): Promise<void> => {
+    if (clock.monotonicMs() - loadedAtMs < RELOAD_INTERVAL_MS) return;
+    loadedAtMs = clock.monotonicMs();
+    // The certificate and key may not match while they are being replaced. Keep the previous pair then.
+    current = await loadCertificate(files, tls).catch(() => current);
   };
   const { hosts } = readCertificate(current.certificate);
   return {
     name: hosts.find((host) => !host.startsWith("*")) ?? null,
-    choose: (name, answer) => {
-      void look().then(() => {
-        if (current.certificate.checkHost(name) === undefined) answer(null);
-        else answer(null, current.context);
+    choose: (name, callback) => {
+      void reloadIfDue().then(() => {
+        if (current.certificate.checkHost(name) === undefined) callback(null);
+        else callback(null, current.context);
       });
     },
   };
 }
 
-async function read(
+async function loadCertificate(
   files: Pick<TlsConfig, "cert" | "key">,
   tls: TlsSource,
 ): Promise<{ readonly certificate: X509Certificate; readonly context: SecureContext }> {
-  const [cert, key] = await Promise.all([readPart(files.cert), readPart(files.key)]);
+  const [cert, key] = await Promise.all([readPem(files.cert), readPem(files.key)]);
   try {
     const certificate = new X509Certificate(cert);
-    // People with certificates of the tier may show them here, too.
+    // Client certificates signed by our CA are accepted in this context too.
     return {
       certificate,
       context: createSecureContext({ ...tlsServerOptions(tls.material), cert, key, minVersion: "TLSv1.2" }),
@@ -71,7 +72,7 @@ async function read(
   }
 }
 
-async function readPart(file: string): Promise<string> {
+async function readPem(file: string): Promise<string> {
   try {
     return await readFile(file, "utf8");
   } catch (cause) {

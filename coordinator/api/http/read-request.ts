@@ -2,18 +2,18 @@ import { ScalarType, fromJson } from "@bufbuild/protobuf";
 import type { DescField, DescMessage, JsonObject, JsonValue, Message } from "@bufbuild/protobuf";
 
 import { ClusterduckError, messageOf } from "../../../common/errors.js";
-import { methodOf, pathNames } from "./routes.js";
+import { methodOf, pathParameterNames } from "./routes.js";
 import type { Route } from "./routes.js";
 
-/** A part of a request as people give it: in the path, behind the question mark, or in the body. */
-export type Part = {
+/** A parameter of a REST route, in the path, the query string or the body. */
+export type RouteParameter = {
   readonly name: string;
-  /** Of the message, by name from the outside in. */
+  /** The path to its field in the request message, outermost first. */
   readonly fields: readonly [DescField, ...DescField[]];
 };
 
-/** What a route takes, beside `isStale`, which is for `consistency`, and what its path says alone. */
-export function partsOf(route: Route): readonly Part[] {
+/** Omits the fields that the route fixes, and `isStale`, which is set through `consistency`. */
+export function routeParametersOf(route: Route): readonly RouteParameter[] {
   const { input } = methodOf(route);
   const names = Object.entries(route.aliases ?? {});
   const renamed = names.map(([name, path]) => ({ name, fields: fieldsOf(input, path) }));
@@ -24,39 +24,43 @@ export function partsOf(route: Route): readonly Part[] {
   ]);
   const plain = input.fields
     .filter(({ localName }) => !covered.has(localName))
-    .map((field): Part => ({ name: field.localName, fields: [field] }));
+    .map((field): RouteParameter => ({ name: field.localName, fields: [field] }));
   return [...renamed, ...plain];
 }
 
-/** Whether whoever asks may choose between what this coordinator has and what the leader confirms. */
-export function mayBeStale(route: Route): boolean {
+/** Whether the route offers a choice between a stale local read and one that the leader confirms. */
+export function supportsStaleRead(route: Route): boolean {
   return methodOf(route).input.fields.some(({ localName }) => localName === "isStale");
 }
 
-export type Given = {
+export type HttpRequestInput = {
   readonly path: Readonly<Record<string, string>>;
   readonly query: Readonly<Record<string, string | readonly string[]>>;
   readonly body: JsonObject;
 };
 
-/** @throws ClusterduckError INVALID_ARGUMENT that names the part, and what there is. */
-export function readRequest(route: Route, { path, query, body }: Given): Message {
-  const { consistency = "stale", ...asked } = query;
+/** Builds the protobuf request from an HTTP request. @throws ClusterduckError INVALID_ARGUMENT */
+export function readRequest(route: Route, { path, query, body }: HttpRequestInput): Message {
+  const { consistency = "stale", ...queryParameters } = query;
   if (consistency !== "stale" && consistency !== "leader")
     throw invalid(`Invalid consistency ${JSON.stringify(consistency)}: expected leader or stale`);
-  const parts = partsOf(route);
+  const parameters = routeParametersOf(route);
   const request: JsonObject = { ...route.fixed };
-  if (mayBeStale(route)) request["isStale"] = consistency === "stale";
+  if (supportsStaleRead(route)) request["isStale"] = consistency === "stale";
   const put = (name: string, value: (field: DescField) => JsonValue): void => {
-    const part = parts.find((each) => each.name === name);
-    if (part === undefined) {
-      const known = parts.map((each) => each.name).filter((each) => !pathNames(route).includes(each));
-      const there = known.length === 0 ? "this endpoint takes no parameters" : `expected ${known.join(", ")}`;
-      throw invalid(`Unknown parameter ${JSON.stringify(name)}: ${there}`);
+    const parameter = parameters.find((each) => each.name === name);
+    if (parameter === undefined) {
+      const known = parameters
+        .map((each) => each.name)
+        .filter((each) => !pathParameterNames(route).includes(each));
+      const expectation =
+        known.length === 0 ? "this endpoint takes no parameters" : `expected ${known.join(", ")}`;
+      throw invalid(`Unknown parameter ${JSON.stringify(name)}: ${expectation}`);
     }
-    place(request, part, value);
+    setField(request, parameter, value);
   };
-  for (const [name, value] of Object.entries(asked)) put(name, (field) => readWord(field, name, value));
+  for (const [name, value] of Object.entries(queryParameters))
+    put(name, (field) => parseQueryValue(field, name, value));
   for (const [name, value] of Object.entries(body)) put(name, () => value);
   for (const [name, value] of Object.entries(path)) put(name, () => value);
   try {
@@ -66,15 +70,18 @@ export function readRequest(route: Route, { path, query, body }: Given): Message
   }
 }
 
-function place(request: JsonObject, { fields }: Part, value: (field: DescField) => JsonValue): void {
-  let into = request;
-  for (const field of fields.slice(0, -1)) into = (into[field.jsonName] ??= {}) as JsonObject;
+function setField(
+  request: JsonObject,
+  { fields }: RouteParameter,
+  value: (field: DescField) => JsonValue,
+): void {
+  let parent = request;
+  for (const field of fields.slice(0, -1)) parent = (parent[field.jsonName] ??= {}) as JsonObject;
   const [last] = fields.slice(-1);
-  if (last !== undefined) into[last.jsonName] = value(last);
+  if (last !== undefined) parent[last.jsonName] = value(last);
 }
 
-/** Behind the question mark all is text. */
-function readWord(field: DescField, name: string, value: string | readonly string[]): JsonValue {
+function parseQueryValue(field: DescField, name: string, value: string | readonly string[]): JsonValue {
   if (typeof value !== "string") throw invalid(`Parameter ${JSON.stringify(name)} is given more than once`);
   if (field.scalar !== ScalarType.BOOL) return value;
   if (value !== "true" && value !== "false")
@@ -82,7 +89,7 @@ function readWord(field: DescField, name: string, value: string | readonly strin
   return value === "true";
 }
 
-function fieldsOf(message: DescMessage, path: string): Part["fields"] {
+function fieldsOf(message: DescMessage, path: string): RouteParameter["fields"] {
   const [name, ...rest] = path.split(".");
   const field = message.fields.find(({ localName }) => localName === name);
   if (field === undefined) throw new Error(`${message.typeName} has no field ${path}`);

@@ -2,7 +2,7 @@ import type { ControlContext } from "../context.js";
 
 export type ReadinessCheck = { readonly name: string; readonly isOk: boolean; readonly detail: string };
 
-/** What must hold before a coordinator is worth asking. Proxies do not depend on it: they keep what they have. */
+/** The checks behind `/readyz`. Proxies are unaffected by a failure: they keep their last configuration. */
 export function readinessOf({
   log,
   replica,

@@ -4,15 +4,15 @@ import type { FastifyReply } from "fastify";
 import { ClusterduckError, messageOf } from "../../../common/errors.js";
 import type { ErrorCode } from "../../../common/errors.js";
 
-/** What cannot be answered, after RFC 9457. */
+/** The body of an error response (RFC 9457). */
 export type Refusal = {
   readonly type: "about:blank";
   readonly title: string;
   readonly status: number;
   readonly detail: string;
-  /** One of ours, as duckctl knows them. */
+  /** A clusterduck `ErrorCode`. */
   readonly code: string;
-  /** What would work; may be empty. */
+  /** A suggested fix. May be empty. */
   readonly hint: string;
 };
 
@@ -34,7 +34,7 @@ const STATUSES: Partial<Readonly<Record<ErrorCode, number>>> = {
   DISK_FULL: 507,
 };
 
-export function refusalOf(thrown: unknown, status = statusOf(thrown)): Refusal {
+export function toProblemDetails(thrown: unknown, status = statusOf(thrown)): Refusal {
   const isOurs = thrown instanceof ClusterduckError;
   return {
     type: "about:blank",
@@ -46,11 +46,11 @@ export function refusalOf(thrown: unknown, status = statusOf(thrown)): Refusal {
   };
 }
 
-export function refuse(reply: FastifyReply, refusal: Refusal): FastifyReply {
-  return reply.code(refusal.status).type("application/problem+json").send(JSON.stringify(refusal));
+export function sendProblem(reply: FastifyReply, problem: Refusal): FastifyReply {
+  return reply.code(problem.status).type("application/problem+json").send(JSON.stringify(problem));
 }
 
-/** fastify's own errors (a body that is no JSON, or too large) say theirs. */
+/** Fastify's own errors, such as an invalid or oversized body, carry their status code. */
 function statusOf(thrown: unknown): number {
   const { statusCode } = thrown as { readonly statusCode?: unknown };
   if (typeof statusCode === "number" && statusCode >= 400) return statusCode;

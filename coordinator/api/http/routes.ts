@@ -15,6 +15,6 @@ export function methodOf({ method }: Route): DescMethod {
   return ControlService.method[method];
 }
 
-export function pathNames({ path }: Route): readonly string[] {
+export function pathParameterNames({ path }: Route): readonly string[] {
   return [...path.matchAll(/\{(\w+)\}/g)].map(([, name = ""]) => name);
 }

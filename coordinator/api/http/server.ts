@@ -26,15 +26,15 @@ import { addRestApi } from "./api.js";
 import { httpAuthorizer } from "./authorizer.js";
 import type { Metrics } from "./metrics.js";
 import { publicCertificate } from "./public-certificate.js";
-import { addPage } from "./page.js";
+import { addWebUi } from "./page.js";
 import { readinessOf } from "./readiness.js";
-import { refusalOf, refuse } from "./refusal.js";
-import { refuseStrangers } from "./strangers.js";
-import { UNREADABLE } from "./unreadable.js";
+import { toProblemDetails, sendProblem } from "./refusal.js";
+import { rejectCrossSiteRequests } from "./strangers.js";
+import { MALFORMED_REQUEST_HANDLERS } from "./unreadable.js";
 
 /**
- * Node adds a public certificate to the tier's where their keys are of two kinds, and whichever comes first here is shown. The
- * tier's is never RSA.
+ * If the public certificate and the coordinator's own have different key types, Node offers both, and this order
+ * decides which is presented. RSA comes first, because the coordinator's own is never RSA.
  */
 const PUBLIC_FIRST = {
   honorCipherOrder: true,
@@ -43,34 +43,33 @@ const PUBLIC_FIRST = {
 
 export type HttpServer = {
   readonly address: string;
-  /** Of the certificate that browsers trust; null: there is none. */
+  /** The host name in the `http_tls` certificate, if there is one. */
   readonly publicName: string | null;
   readonly close: () => Promise<void>;
 };
 
-/** A caller that takes longer to shake hands, milliseconds, is gone or means no good. */
 const HANDSHAKE_TIMEOUT_MS = 10_000;
 
-/** What is named in a path: a socket's, at most. Characters. */
-const PARAM_MAX = 500;
+/** Maximum length of a path parameter. The longest is a Unix socket address. */
+const PARAM_CHARS_MAX = 500;
 
-export type HttpParts = {
+export type HttpServerOptions = {
   readonly context: ControlContext;
   readonly metrics: Metrics;
-  /** The control service as any member offers it, to whom it is allowed. */
+  /** The control service, including authorization and forwarding to the leader. */
   readonly control: BoundService;
   readonly access: HttpAuth;
   readonly tls: TlsSource | null;
-  /** For browsers; null: they get the tier's. */
+  /** The certificate for browsers. If null, they get the coordinator's own. */
   readonly publicTls: Pick<TlsConfig, "cert" | "key"> | null;
 };
 
 /**
- * The HTTP side of a coordinator: `/api/v1`, `/livez`, `/readyz[?verbose]`, `/metrics`. On loopback without TLS, so that
- * whatever watches this host needs no certificate; anywhere else with it, and metrics then want one of the tier.
- * @throws ClusterduckError LISTEN_FAILED when the address cannot be had, or is beyond loopback without TLS.
+ * Serves the web UI, `/api/v1`, `/livez`, `/readyz[?verbose]` and `/metrics`. Loopback uses plain HTTP, so local
+ * monitoring needs no certificate. Other addresses use TLS, and `/metrics` then requires a client certificate.
+ * @throws ClusterduckError LISTEN_FAILED if the address cannot be bound, or is not loopback and TLS is missing.
  */
-export async function startHttpServer(listen: ListenConfig, parts: HttpParts): Promise<HttpServer> {
+export async function startHttpServer(listen: ListenConfig, parts: HttpServerOptions): Promise<HttpServer> {
   const { tls, publicTls, context } = parts;
   assertMayListen(listen, tls !== null);
   const secure = isLoopbackHost(listen.host) ? null : tls;
@@ -78,18 +77,18 @@ export async function startHttpServer(listen: ListenConfig, parts: HttpParts): P
   const certificate =
     secure === null || publicTls === null ? null : await publicCertificate(publicTls, secure, context.clock);
   const sni = certificate === null ? {} : { SNICallback: certificate.choose, ...PUBLIC_FIRST };
-  const options = {
+  const fastifyOptions = {
     logger: false,
     forceCloseConnections: true,
-    routerOptions: { maxParamLength: PARAM_MAX },
+    routerOptions: { maxParamLength: PARAM_CHARS_MAX },
     schemaController: { compilersFactory: { buildValidator: noSchemas, buildSerializer: noSchemas } },
-    ...UNREADABLE,
+    ...MALFORMED_REQUEST_HANDLERS,
   } as const;
   const server =
     secure === null
-      ? fastify(options)
+      ? fastify(fastifyOptions)
       : fastify({
-          ...options,
+          ...fastifyOptions,
           serverFactory: (handler: RequestListener): HttpServerOfNode => {
             httpsServer = createServer({ ...httpsOptions(secure), ...sni }, handler);
             httpsServer.on("secureConnection", (socket) => {
@@ -99,13 +98,13 @@ export async function startHttpServer(listen: ListenConfig, parts: HttpParts): P
           },
         });
   limitConnections(server.server, { isLoopback: isLoopbackHost(listen.host) });
-  answerInTurn(server);
-  server.setNotFoundHandler((request, reply) => refuse(reply, refusalOf(nothingAt(request))));
-  refuseStrangers(server, parts.access, secure !== null);
+  serializePipelined(server);
+  server.setNotFoundHandler((request, reply) => sendProblem(reply, toProblemDetails(notFoundError(request))));
+  rejectCrossSiteRequests(server, parts.access, secure !== null);
   addRoutes(server, parts, secure);
-  await addPage(server);
+  await addWebUi(server);
   await server.register(
-    async (scope) => addRestApi(scope, { ...parts, doorkeeper: httpAuthorizer(parts.access) }),
+    async (scope) => addRestApi(scope, { ...parts, authorizer: httpAuthorizer(parts.access) }),
     {
       prefix: "/api/v1",
     },
@@ -126,10 +125,10 @@ export async function startHttpServer(listen: ListenConfig, parts: HttpParts): P
   } catch (thrown) {
     unsubscribe?.();
     await server.close();
-    const isTaken = (thrown as NodeJS.ErrnoException).code === "EADDRINUSE";
+    const isInUse = (thrown as NodeJS.ErrnoException).code === "EADDRINUSE";
     throw new ClusterduckError(
       "LISTEN_FAILED",
-      `Cannot listen on ${listen.host}:${listen.port} (HTTP): ${isTaken ? "the address is in use" : messageOf(thrown)}`,
+      `Cannot listen on ${listen.host}:${listen.port} (HTTP): ${isInUse ? "the address is in use" : messageOf(thrown)}`,
       { cause: thrown, hint: "Set another port with `coordinator: {http: HOST:PORT}`" },
     );
   }
@@ -140,13 +139,16 @@ function noSchemas(): never {
   throw new Error("Routes of this server cannot have JSON schemas");
 }
 
-/** An answer that stands behind another one never hears that its connection has ended: what was begun for it would stay. */
-function answerInTurn(server: FastifyInstance): void {
-  server.addHook("onRequest", (request, { raw }, begin) => {
+/**
+ * Delays a pipelined request until its response owns the socket. A queued response gets no `close` event if the
+ * connection ends, so its resources would leak.
+ */
+function serializePipelined(server: FastifyInstance): void {
+  server.addHook("onRequest", (request, { raw }, done) => {
     if (!admitPipelined(request.raw, raw)) return;
     if (raw.socket === null)
-      raw.once("socket", () => setImmediate(() => request.raw.socket.destroyed || begin()));
-    else begin();
+      raw.once("socket", () => setImmediate(() => request.raw.socket.destroyed || done()));
+    else done();
   });
 }
 
@@ -154,13 +156,17 @@ function httpsOptions(tls: TlsSource) {
   return {
     ...tlsServerOptions(tls.material),
     requestCert: true,
-    // Probes come without; metrics look at it themselves, and can say what is wrong.
+    // Probes have no client certificate. `/metrics` checks it itself, and can explain a rejection.
     rejectUnauthorized: false,
     handshakeTimeout: HANDSHAKE_TIMEOUT_MS,
   };
 }
 
-function addRoutes(server: FastifyInstance, { context, metrics }: HttpParts, tls: TlsSource | null): void {
+function addRoutes(
+  server: FastifyInstance,
+  { context, metrics }: HttpServerOptions,
+  tls: TlsSource | null,
+): void {
   server.get("/livez", async (_request, reply) => reply.type("text/plain").send("ok\n"));
 
   server.get<{ Querystring: { verbose?: string } }>("/readyz", async (request, reply) => {
@@ -177,13 +183,13 @@ function addRoutes(server: FastifyInstance, { context, metrics }: HttpParts, tls
   });
 
   server.get("/metrics", async (request, reply) => {
-    if (tls !== null && !maySeeAll(request, reply, tls)) return reply;
+    if (tls !== null && !authorizeMetrics(request, reply, tls)) return reply;
     return reply.type(metrics.registry.contentType).send(await metrics.registry.metrics());
   });
 }
 
-/** Whether a request comes with a certificate that lets its holder see all clusters; if not, it has been answered. */
-function maySeeAll({ raw }: FastifyRequest, reply: FastifyReply, tls: TlsSource): boolean {
+/** Whether the client certificate grants access to all clusters. If not, sends the error response. */
+function authorizeMetrics({ raw }: FastifyRequest, reply: FastifyReply, tls: TlsSource): boolean {
   const socket = raw.socket as TLSSocket;
   const bytes = (socket.getPeerCertificate() as { readonly raw?: Buffer }).raw;
   const certificate = bytes === undefined ? null : readCertificate(new X509Certificate(bytes));
@@ -212,6 +218,6 @@ function maySeeAll({ raw }: FastifyRequest, reply: FastifyReply, tls: TlsSource)
   return false;
 }
 
-function nothingAt({ url }: FastifyRequest): ClusterduckError {
+function notFoundError({ url }: FastifyRequest): ClusterduckError {
   return new ClusterduckError("NOT_FOUND", `No such path: ${url}`, { hint: "/api/v1/openapi.json" });
 }

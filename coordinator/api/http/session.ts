@@ -9,15 +9,15 @@ import { assertKnownParameters } from "./events.js";
 /** Much longer than any code or token. */
 const BODY_BYTES_MAX = 4_096;
 
-/** Who somebody is at the page, and how they sign in and out. */
-export function addSession(
+/** Adds `/session`: get the current user, sign in and sign out. */
+export function addSessionRoutes(
   server: FastifyInstance,
-  access: HttpAuth,
+  auth: HttpAuth,
   assertIsJson: (request: IncomingMessage) => void,
 ): void {
   server.get("/session", async ({ raw, query }, reply) => {
     assertKnownParameters(query as Readonly<Record<string, string>>, []);
-    return reply.header("cache-control", "no-store").send(viewOf(access.authenticate(raw)));
+    return reply.header("cache-control", "no-store").send(callerView(auth.authenticate(raw)));
   });
 
   server.post(
@@ -30,17 +30,17 @@ export function addSession(
           hint: "Get a code with duckctl dashboard, or an access token with duckctl access create NAME",
         });
       }
-      const { caller, cookie } = await access.signIn(raw, code);
-      return reply.header("set-cookie", cookie).header("cache-control", "no-store").send(viewOf(caller));
+      const { caller, cookie } = await auth.signIn(raw, code);
+      return reply.header("set-cookie", cookie).header("cache-control", "no-store").send(callerView(caller));
     },
   );
 
   server.delete("/session", async ({ raw }, reply) => {
-    const { cookie } = await access.signOut(raw);
+    const { cookie } = await auth.signOut(raw);
     return reply.header("set-cookie", cookie).code(204).send();
   });
 }
 
-function viewOf({ name, role, clusters }: Caller) {
+function callerView({ name, role, clusters }: Caller) {
   return { name, role, clusters };
 }

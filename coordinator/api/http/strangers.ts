@@ -5,35 +5,34 @@ import { messageOf } from "../../../common/errors.js";
 import { truncate } from "../../../common/text/truncate.js";
 import type { HttpAuth } from "../access/http-auth.js";
 import { crossSiteError } from "./cross-site.js";
-import { refusalOf, refuse } from "./refusal.js";
+import { toProblemDetails, sendProblem } from "./refusal.js";
 
-/** Of an address in the audit trail, characters. */
-const URL_SHOWN = 200;
-/** Another method, and another content type: what pages of others can send without asking first. */
-const STRANGE = new Set([405, 415]);
+const AUDITED_URL_CHARS_MAX = 200;
+/** A wrong method or content type may be a cross-site request that avoids the CORS preflight. */
+const SUSPICIOUS_STATUSES = new Set([405, 415]);
 
-/** Refuses on the whole port what comes from pages of others, and has it in the audit trail. */
-export function refuseStrangers(
+/** Rejects cross-site requests on all routes, and records them in the audit log. */
+export function rejectCrossSiteRequests(
   server: FastifyInstance,
-  access: Pick<HttpAuth, "auditDenial">,
+  auth: Pick<HttpAuth, "auditDenial">,
   isTls: boolean,
 ): void {
-  const note = (who: string, { method = "", url = "", socket }: IncomingMessage, why: string): void =>
-    access.auditDenial({
+  const audit = (who: string, { method = "", url = "", socket }: IncomingMessage, why: string): void =>
+    auth.auditDenial({
       who,
       from: `${socket.remoteAddress ?? ""}:${socket.remotePort ?? 0}`,
-      what: `${method} ${truncate(url, URL_SHOWN)}`,
+      what: `${method} ${truncate(url, AUDITED_URL_CHARS_MAX)}`,
       why,
     });
   server.setErrorHandler((thrown, { raw }, reply) => {
-    const refusal = refusalOf(thrown);
-    if (STRANGE.has(refusal.status)) note("unknown client", raw, messageOf(thrown));
-    return refuse(reply, refusal);
+    const problem = toProblemDetails(thrown);
+    if (SUSPICIOUS_STATUSES.has(problem.status)) audit("unknown client", raw, messageOf(thrown));
+    return sendProblem(reply, problem);
   });
   server.addHook("onRequest", async ({ raw }) => {
-    const complaint = crossSiteError(raw, isTls);
-    if (complaint === null) return;
-    note("another website", raw, complaint.message);
-    throw complaint;
+    const error = crossSiteError(raw, isTls);
+    if (error === null) return;
+    audit("another website", raw, error.message);
+    throw error;
   });
 }

@@ -2,22 +2,22 @@ import assert from "node:assert/strict";
 import { setImmediate } from "node:timers/promises";
 import { test } from "node:test";
 
-import { Turns } from "./turns.js";
+import { FairRequestQueue } from "./turns.js";
 
-test("a connection that brings many requests keeps neither others nor the coordinator waiting", async () => {
-  const turns = new Turns();
+test("a connection with many requests blocks neither other connections nor the event loop", async () => {
+  const queue = new FairRequestQueue();
   const [greedy, modest, gone] = [{ destroyed: false }, { destroyed: false }, { destroyed: true }];
-  const begun: string[] = [];
-  const ask = (connection: { destroyed: boolean }, name: string) =>
-    void turns.take(connection).then(() => begun.push(name));
-  for (const name of ["greedy 1", "greedy 2", "greedy 3"]) ask(greedy, name);
-  ask(gone, "gone");
-  ask(modest, "modest");
+  const started: string[] = [];
+  const enqueue = (connection: { destroyed: boolean }, name: string) =>
+    void queue.waitForTurn(connection).then(() => started.push(name));
+  for (const name of ["greedy 1", "greedy 2", "greedy 3"]) enqueue(greedy, name);
+  enqueue(gone, "gone");
+  enqueue(modest, "modest");
 
   const byTurn: string[][] = [];
   for (let turn = 0; turn < 6; turn++) {
     await setImmediate();
-    byTurn.push(begun.splice(0));
+    byTurn.push(started.splice(0));
   }
 
   assert.deepEqual(byTurn.flat(), ["greedy 1", "modest", "greedy 2", "greedy 3"]);

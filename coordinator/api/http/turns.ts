@@ -1,31 +1,30 @@
 import type { Socket } from "node:net";
 
 /**
- * Lets requests be answered one at a time, each connection in its turn, and whatever else the coordinator does in
- * between: a connection may bring a thousand at once, and deciding must not wait for them.
+ * Starts one request per event loop turn, round-robin across connections. A connection can pipeline a thousand
+ * requests, which must not delay other clients or the decision loop.
  */
-export class Turns {
-  /** In the order in which they are served. */
+export class FairRequestQueue {
   readonly #waiting = new Map<Pick<Socket, "destroyed">, (() => void)[]>();
 
-  /** Never, when the connection is gone by then. */
-  take(connection: Pick<Socket, "destroyed">): Promise<void> {
-    return new Promise((begin) => {
+  /** Resolves when the request may start. Never resolves if the connection is closed by then. */
+  waitForTurn(connection: Pick<Socket, "destroyed">): Promise<void> {
+    return new Promise((start) => {
       if (this.#waiting.size === 0) setImmediate(() => this.#next());
-      const own = this.#waiting.get(connection);
-      if (own === undefined) this.#waiting.set(connection, [begin]);
-      else own.push(begin);
+      const queue = this.#waiting.get(connection);
+      if (queue === undefined) this.#waiting.set(connection, [start]);
+      else queue.push(start);
     });
   }
 
   #next(): void {
     const [first] = this.#waiting;
     if (first === undefined) return;
-    const [connection, [begin, ...others]] = first;
+    const [connection, [start, ...others]] = first;
     this.#waiting.delete(connection);
     if (!connection.destroyed) {
       if (others.length > 0) this.#waiting.set(connection, others);
-      begin?.();
+      start?.();
     }
     if (this.#waiting.size > 0) setImmediate(() => this.#next());
   }

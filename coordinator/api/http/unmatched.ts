@@ -9,11 +9,11 @@ const METHODS = ["GET", "POST", "PUT", "PATCH", "DELETE", "OPTIONS", "TRACE", "Q
  * Answers the requests below the server's prefix that match no route: 405 if the path has routes for other methods,
  * otherwise 404. This takes one wildcard route, because a route for each path and method slows down the start.
  */
-export function refuseUnmatched(server: FastifyInstance): void {
+export function addFallbackRoute(server: FastifyInstance): void {
   server.route({
     method: [...METHODS],
     url: "/*",
-    // Before the body is read.
+    // Respond in a hook, before the body is read.
     onRequest: ({ method, url }, reply, done) => {
       const allowed = allowedMethods(server, url);
       if (allowed.length === 0 || allowed.includes(method)) return void reply.callNotFound();

@@ -3,29 +3,29 @@ import type { Socket } from "node:net";
 import type { FastifyReply, FastifyRequest } from "fastify";
 
 import { ClusterduckError } from "../../../common/errors.js";
-import { refusalOf, refuse } from "./refusal.js";
+import { toProblemDetails, sendProblem } from "./refusal.js";
 
-const HEADERS_MAX = "The URL and headers together exceed 16 KiB";
+const HEADERS_TOO_LARGE = "The URL and headers together exceed 16 KiB";
 
-/** What is refused before any path of ours is looked up, by the framework or by Node: it reads as all refusals do. */
-export const UNREADABLE = {
+/** Fastify options that format errors from before routing, Node's included, as problem details. */
+export const MALFORMED_REQUEST_HANDLERS = {
   frameworkErrors: (error: Error, _request: FastifyRequest, reply: FastifyReply): void => {
-    refuse(reply, refusalOf(error));
+    sendProblem(reply, toProblemDetails(error));
   },
   clientErrorHandler: (error: NodeJS.ErrnoException, socket: Socket): void => {
-    if (error.code !== "ECONNRESET" && socket.writable) socket.write(answerTo(error.code));
+    if (error.code !== "ECONNRESET" && socket.writable) socket.write(rawErrorResponse(error.code));
     socket.destroy();
   },
 };
 
-function answerTo(code = ""): string {
-  const [status, words] =
+function rawErrorResponse(code = ""): string {
+  const [status, message] =
     code === "HPE_HEADER_OVERFLOW"
-      ? [431, HEADERS_MAX]
+      ? [431, HEADERS_TOO_LARGE]
       : code === "ERR_HTTP_REQUEST_TIMEOUT"
         ? [408, "Timed out waiting for the request"]
         : [400, `Malformed HTTP request (${code})`];
-  const body = JSON.stringify(refusalOf(new ClusterduckError("INVALID_ARGUMENT", words), status));
+  const body = JSON.stringify(toProblemDetails(new ClusterduckError("INVALID_ARGUMENT", message), status));
   const head = [
     `HTTP/1.1 ${status} ${STATUS_CODES[status] ?? ""}`,
     "content-type: application/problem+json",

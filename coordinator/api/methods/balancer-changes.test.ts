@@ -6,13 +6,13 @@ import { envoyConfig } from "../../../test/support/envoy-golden.js";
 import { fakeReplica, nodeRecord } from "../../../test/support/fake-replica.js";
 import { balancerChanges } from "./balancer-changes.js";
 
-test("an Envoy that is to read files instead of asking has to be started anew", () => {
+test("switching Envoy from ADS to file delivery requires a restart", () => {
   const stateOf = (balancer: BalancerConfig) =>
     fakeReplica([balancer], [nodeRecord("web", "10.0.0.1:80")]).state;
-  const asking = stateOf(envoyConfig());
-  const reading = stateOf(envoyConfig({ mode: "file", deliver: "agents" }));
+  const ads = stateOf(envoyConfig());
+  const file = stateOf(envoyConfig({ mode: "file", deliver: "agents" }));
   const slower = stateOf(envoyConfig({}, { connectTimeoutMs: 9_000 }));
-  const priceOf = (next: typeof asking) => balancerChanges(asking, next, false).map(({ price }) => price);
+  const applyMethodOf = (next: typeof ads) => balancerChanges(ads, next, false).map(({ price }) => price);
 
-  assert.deepEqual([priceOf(reading), priceOf(slower)], [["replaced"], ["runtime"]]);
+  assert.deepEqual([applyMethodOf(file), applyMethodOf(slower)], [["replaced"], ["runtime"]]);
 });

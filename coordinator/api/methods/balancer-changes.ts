@@ -7,7 +7,7 @@ import { renderBalancer } from "../../render/render.js";
 import type { Rendering } from "../../render/rendering.js";
 import type { StateView } from "../../state/model.js";
 
-/** What proxies are told otherwise in one state than in another. Balancers that come or go are no change of theirs. */
+/** Predicts how a change affects each existing load balancer. `price` is how the change would be applied. */
 export function balancerChanges(
   before: StateView,
   after: StateView,
@@ -21,22 +21,22 @@ export function balancerChanges(
     const [old, next] = [renderBalancer(before, former), renderBalancer(after, config)];
     const texts = withText ? { before: textOf(old), after: textOf(next) } : {};
     if (next.kind === "refused") {
-      const isNews = old.kind === "rendered" || old.problems.join() !== next.problems.join();
-      return isNews ? [{ name, type, price: "refused", problems: [...next.problems], ...texts }] : [];
+      const isNewFailure = old.kind === "rendered" || old.problems.join() !== next.problems.join();
+      return isNewFailure ? [{ name, type, price: "refused", problems: [...next.problems], ...texts }] : [];
     }
-    // An Envoy that asks coordinators is started with another file than one that reads what is written for it.
+    // Envoy needs a different bootstrap file for ADS than for file delivery, so it must be restarted.
     const isReplaced = former.type !== type || (former.deliver === "ads") !== (config.deliver === "ads");
     if (isReplaced) return [{ name, type, price: "replaced", ...texts }];
     if (old.kind === "refused") return [{ name, type, price: "reload", ...texts }];
-    const [, patience = ""] = PATIENCE.exec(textOf(old)) ?? [];
+    const [, patience = ""] = DRAIN_TIMEOUT_PATTERN.exec(textOf(old)) ?? [];
     return old.generation === next.generation
       ? []
       : [{ name, type, price: predictApplyMethod(config, old, next), patience, ...texts }];
   });
 }
 
-/** What HAProxy and nginx call the time that their old workers have. */
-const PATIENCE = /^[ \t]*(?:hard-stop-after|worker_shutdown_timeout)\s+([^\s;]+)/m;
+/** The time that HAProxy or nginx gives old workers to finish their connections. */
+const DRAIN_TIMEOUT_PATTERN = /^[ \t]*(?:hard-stop-after|worker_shutdown_timeout)\s+([^\s;]+)/m;
 
 function textOf(rendering: Rendering): string {
   return rendering.kind === "refused" ? "" : displayText(rendering.files);

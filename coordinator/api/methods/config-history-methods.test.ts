@@ -7,15 +7,15 @@ import { CompareConfigsRequestSchema } from "../../../proto/gen/clusterduck/v1/c
 import { configHistoryMethods } from "./config-history-methods.js";
 import type { ControlContext } from "../context.js";
 
-test("comparisons take the reader of configurations one at a time, and not for those who have gone", async () => {
+test("comparisons use the parser one at a time, and cancelled ones skip it", async () => {
   const value = { clusters: {}, balancers: {} };
   const state = { config: { revision: 2, value }, formerConfigs: [{ revision: 1, yaml: "" }] };
-  const gone = new AbortController();
-  let read = 0;
+  const cancellation = new AbortController();
+  let parseCount = 0;
   const parseConfig = async () => {
-    read++;
+    parseCount++;
     await nextTurn();
-    gone.abort();
+    cancellation.abort();
     return { replicated: value };
   };
   const context = { replica: { state, readBarrier: async () => undefined }, parseConfig };
@@ -23,8 +23,8 @@ test("comparisons take the reader of configurations one at a time, and not for t
   const compare = (signal: AbortSignal) =>
     compareConfigs(create(CompareConfigsRequestSchema), { signal } as CallContext);
 
-  await Promise.allSettled(Array.from({ length: 100 }, () => compare(gone.signal)));
+  await Promise.allSettled(Array.from({ length: 100 }, () => compare(cancellation.signal)));
 
-  assert.equal(read, 1);
+  assert.equal(parseCount, 1);
   assert.equal((await compare(new AbortController().signal)).from, 1n);
 });

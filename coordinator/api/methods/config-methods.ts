@@ -15,9 +15,9 @@ import { previewCommand } from "../../state/machine.js";
 import { quoteList } from "../../state/state.js";
 import type { Requester } from "../../state/requests.js";
 import { ensureTierSecret } from "../../members/tier-secret.js";
-import { admitModules } from "./admit-modules.js";
+import { validateModules } from "./admit-modules.js";
 import { balancerChanges } from "./balancer-changes.js";
-import { changeView, keptConfigs, requireConfig } from "./config-history-methods.js";
+import { configChangeView, configRevisions, requireConfig } from "./config-history-methods.js";
 import type { ControlContext, ControlHandlers } from "../context.js";
 import { actionsKnownToAll, knownToAll } from "../rpc/feature-gate.js";
 import { askerOf, once, proposeFor } from "../rpc/propose.js";
@@ -34,18 +34,18 @@ export function configMethods(context: ControlContext): ControlHandlers<"getConf
     },
 
     applyConfig: async (request, call) => {
-      const asker = askerOf(request, call);
+      const requester = askerOf(request, call);
       await replica.readBarrier();
       return once(
         replica,
-        { ...asker, type: "applyConfig" },
+        { ...requester, type: "applyConfig" },
         async (): Promise<MessageInitShape<typeof ApplyConfigResponseSchema>> => {
-          const wish = await wishOf(context, request);
-          const fileName = wish.fileName || "configuration";
-          const parsed = await context.parseConfig(wish.yaml).catch((thrown: unknown) => {
+          const resolved = await resolveRequest(context, request);
+          const fileName = resolved.fileName || "configuration";
+          const parsed = await context.parseConfig(resolved.yaml).catch((thrown: unknown) => {
             throw thrown instanceof ConfigError ? thrown.withFileName(fileName) : thrown;
           });
-          const plan = await apply(context, asker, wish, parsed.replicated);
+          const plan = await apply(context, requester, resolved, parsed.replicated);
           return { ...plan, warnings: formatWarnings(parsed, fileName) };
         },
         ({ index }) => ({ changes: [], revision: BigInt(index), index: BigInt(index), isRepeated: true }),
@@ -54,38 +54,41 @@ export function configMethods(context: ControlContext): ControlHandlers<"getConf
   };
 }
 
-/** The words for secrets are made with the tier's own, which is made when it is first needed. */
+/** Placeholders for secrets are derived from the shared secret, which is created on first use. */
 async function maskKey({ replica, coordinatorId }: ControlContext, yaml: string): Promise<string> {
   const { joinSecret } = replica.state;
   if (maskSecrets(yaml, "") === yaml) return joinSecret;
-  // Without a leader it can be read, though not be applied again as it is.
+  // Without a leader the configuration can still be read, but its placeholders cannot be applied again.
   return ensureTierSecret(replica, coordinatorId);
 }
 
-/** What is to be applied, and why. To be asked once all is known here: what is read has to fit what runs. */
-async function wishOf(context: ControlContext, request: ApplyConfigRequest): Promise<ApplyConfigRequest> {
+/** Resolves a revert or masked secrets to the YAML to apply. Requires a preceding read barrier. */
+async function resolveRequest(
+  context: ControlContext,
+  request: ApplyConfigRequest,
+): Promise<ApplyConfigRequest> {
   const { state } = context.replica;
   const { revertTo } = request;
   const reason = readReason(request);
   if (reason !== "" || revertTo !== undefined)
     await knownToAll(context, "configHistory", "--reason or the configuration history");
   if (revertTo === undefined) {
-    const texts = keptConfigs(state).map(({ yaml }) => yaml);
+    const texts = configRevisions(state).map(({ yaml }) => yaml);
     return { ...request, yaml: unmaskSecrets(request.yaml, texts, state.joinSecret) };
   }
   const { yaml } = requireConfig(state, revertTo);
-  const words = `revert to revision ${revertTo}`;
+  const revertReason = `revert to revision ${revertTo}`;
   return {
     ...request,
     yaml,
     fileName: `revision ${revertTo}`,
-    reason: reason === "" ? words : `${words}: ${reason}`,
+    reason: reason === "" ? revertReason : `${revertReason}: ${reason}`,
   };
 }
 
 async function apply(
   context: ControlContext,
-  asker: Requester,
+  requester: Requester,
   request: ApplyConfigRequest,
   replicated: ReplicatedConfig,
 ): Promise<MessageInitShape<typeof ApplyConfigResponseSchema>> {
@@ -106,21 +109,21 @@ async function apply(
       hint: 'To remove all clusters, apply "clusters: {}"',
     });
   }
-  const changes = diffConfig(before.value, replicated).map(changeView);
+  const changes = diffConfig(before.value, replicated).map(configChangeView);
   const losses = [...configLossesOf(replica.state, replicated)];
   assertNoNewConflicts(replicated, before.value);
-  await admitModules(context, replicated);
+  await validateModules(context, replicated);
   const command = {
     type: "applyConfig",
     config: replicated,
     yaml: withoutPassphrase(request.yaml),
     source: "api",
     fileHash: "",
-    // Nobody may have changed it between the plan and the commit.
+    // Reject the commit if the configuration has changed since the plan was computed.
     ifRevision: before.revision,
     ...(request.reason === "" ? {} : { reason: request.reason }),
   } as const;
-  // To render everything twice takes a while where there are many nodes.
+  // Skip this if possible: rendering everything twice is slow with many nodes.
   const balancers =
     changes.length === 0
       ? []
@@ -131,11 +134,11 @@ async function apply(
   if (request.isDryRun || changes.length === 0)
     return { ...plan, revision: BigInt(before.revision), index: BigInt(replica.state.index) };
   await actionsKnownToAll(context, replicated);
-  const index = await proposeFor(context, asker, command);
+  const index = await proposeFor(context, requester, command);
   return { ...plan, revision: BigInt(replica.state.config.revision), index: BigInt(index) };
 }
 
-/** A pipe that failed, or a file that was never filled. */
+/** A blank configuration usually comes from a failed pipe or an empty file. */
 function isBlank(yaml: string): boolean {
   return yaml.split("\n").every((line) => /^\s*(#|$)/.test(line));
 }
