@@ -12,7 +12,7 @@ import { parseYaml } from "../../common/config/yaml-document.js";
 import { anchorKeysOf } from "../../common/config/yaml-nodes.js";
 import { ClusterduckError, messageOf } from "../../common/errors.js";
 import type { Logger } from "../../common/logging/logger.js";
-import { validateModules } from "../api/methods/admit-modules.js";
+import { validateModules } from "../api/methods/validate-modules.js";
 import { hasHash, configHashOf } from "./file-config.js";
 import type { ConfigFile, ConfigFileSource } from "./file-config.js";
 import type { Replica } from "../replica/replica.js";

@@ -27,11 +27,11 @@ import { meterResponse } from "./meter-response.js";
 import { hasJsonContentType } from "./cross-site.js";
 import { freshnessHeaders } from "./freshness-headers.js";
 import { readRequest } from "./read-request.js";
-import { toProblemDetails, sendProblem } from "./refusal.js";
+import { toProblemDetails, sendProblem } from "./problem-details.js";
 import { ROUTES, methodOf } from "./routes.js";
 import type { Route } from "./routes.js";
 import { addSessionRoutes } from "./session.js";
-import { FairRequestQueue } from "./turns.js";
+import { FairRequestQueue } from "./request-queue.js";
 import { addFallbackRoute } from "./unmatched.js";
 
 export type RestApiOptions = {

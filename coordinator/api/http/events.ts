@@ -18,7 +18,7 @@ import { openEventStream, wantsStream } from "./server-sent-events.js";
 import { EventFeed } from "./event-feed.js";
 import type { EventFeedOptions } from "./event-feed.js";
 import { freshnessHeaders } from "./freshness-headers.js";
-import { toProblemDetails, sendProblem } from "./refusal.js";
+import { toProblemDetails, sendProblem } from "./problem-details.js";
 
 type Query = Readonly<Record<string, string | readonly string[] | undefined>>;
 

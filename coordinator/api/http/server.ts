@@ -26,11 +26,11 @@ import { addRestApi } from "./api.js";
 import { httpAuthorizer } from "./authorizer.js";
 import type { Metrics } from "./metrics.js";
 import { publicCertificate } from "./public-certificate.js";
-import { addWebUi } from "./page.js";
+import { addWebUi } from "./web-ui.js";
 import { readinessOf } from "./readiness.js";
-import { toProblemDetails, sendProblem } from "./refusal.js";
-import { rejectCrossSiteRequests } from "./strangers.js";
-import { MALFORMED_REQUEST_HANDLERS } from "./unreadable.js";
+import { toProblemDetails, sendProblem } from "./problem-details.js";
+import { rejectCrossSiteRequests } from "./cross-site-guard.js";
+import { MALFORMED_REQUEST_HANDLERS } from "./malformed-requests.js";
 
 /**
  * If the public certificate and the coordinator's own have different key types, Node offers both, and this order

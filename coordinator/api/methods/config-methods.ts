@@ -15,7 +15,7 @@ import { previewCommand } from "../../state/machine.js";
 import { quoteList } from "../../state/state.js";
 import type { Requester } from "../../state/requests.js";
 import { ensureTierSecret } from "../../members/tier-secret.js";
-import { validateModules } from "./admit-modules.js";
+import { validateModules } from "./validate-modules.js";
 import { balancerChanges } from "./balancer-changes.js";
 import { configChangeView, configRevisions, requireConfig } from "./config-history-methods.js";
 import type { ControlContext, ControlHandlers } from "../context.js";

@@ -3,7 +3,7 @@ import type { Socket } from "node:net";
 import type { FastifyReply, FastifyRequest } from "fastify";
 
 import { ClusterduckError } from "../../../common/errors.js";
-import { toProblemDetails, sendProblem } from "./refusal.js";
+import { toProblemDetails, sendProblem } from "./problem-details.js";
 
 const HEADERS_TOO_LARGE = "The URL and headers together exceed 16 KiB";
 

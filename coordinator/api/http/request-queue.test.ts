@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { setImmediate } from "node:timers/promises";
 import { test } from "node:test";
 
-import { FairRequestQueue } from "./turns.js";
+import { FairRequestQueue } from "./request-queue.js";
 
 test("a connection with many requests blocks neither other connections nor the event loop", async () => {
   const queue = new FairRequestQueue();

@@ -5,7 +5,7 @@ import { messageOf } from "../../../common/errors.js";
 import { truncate } from "../../../common/text/truncate.js";
 import type { HttpAuth } from "../access/http-auth.js";
 import { crossSiteError } from "./cross-site.js";
-import { toProblemDetails, sendProblem } from "./refusal.js";
+import { toProblemDetails, sendProblem } from "./problem-details.js";
 
 const AUDITED_URL_CHARS_MAX = 200;
 /** A wrong method or content type may be a cross-site request that avoids the CORS preflight. */

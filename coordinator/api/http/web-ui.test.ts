@@ -6,7 +6,7 @@ import { test } from "node:test";
 import { brotliDecompressSync } from "node:zlib";
 import { fastify } from "fastify";
 
-import { addWebUi } from "./page.js";
+import { addWebUi } from "./web-ui.js";
 
 test("client-side routes get index.html, with a policy that allows only same-origin resources", async (t) => {
   const folder = mkdtempSync(join(tmpdir(), "clusterduck-page-"));
