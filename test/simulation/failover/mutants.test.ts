@@ -1,0 +1,23 @@
+import assert from "node:assert/strict";
+import { readFileSync } from "node:fs";
+import { join } from "node:path";
+import { test } from "node:test";
+
+import { ROOT, runNode, withMutatedTree } from "../mutant-tree.js";
+import { MUTANTS, mutate } from "./mutants.js";
+
+test("the text that each mutant replaces occurs exactly once", () => {
+  for (const mutant of MUTANTS) assert.doesNotThrow(() => mutate(mutant));
+});
+
+// If the copy lacked a folder, every scenario would fail to load, and every mutant would count as caught.
+test("the simulation runs and passes in a copy of the tree that has no bug", async () => {
+  const file = "package.json";
+  const unchanged = { file, text: readFileSync(join(ROOT, file), "utf8") };
+
+  const output = await withMutatedTree(unchanged, (folder) =>
+    runNode(folder, ["test/simulation/failover/hunt-program.ts", "1", "1", "1"]),
+  );
+
+  assert.equal(JSON.parse(output).found, undefined);
+});
