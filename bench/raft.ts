@@ -13,8 +13,8 @@ const { numbers, isJson } = readOptions(process.argv.slice(2), { seconds: 5, tri
 const VALUE = "x".repeat(256);
 const DEFAULT_TIMING = { heartbeatMs: 100, electionMs: 1_000 };
 const FAST_TIMING = { heartbeatMs: 10, electionMs: 100 };
-/** After a fault, each surviving member is sent a write at five times this interval. */
-const PROBE_EVERY_MS = 2;
+/** After a fault, each surviving member is sent a write at this interval. */
+const PROBE_EVERY_MS = 10;
 const PROBE_TIMEOUT_MS = 300;
 
 type Timing = typeof DEFAULT_TIMING;
@@ -169,7 +169,7 @@ async function firstWrite(target: Target, beganAtMs: number): Promise<number> {
           },
           () => undefined,
         );
-        await sleep(PROBE_EVERY_MS * 5);
+        await sleep(PROBE_EVERY_MS);
       }
     };
     void probe();
