@@ -160,6 +160,30 @@ test("no regular expression takes super-linear time, since any of them may recei
   assert.deepEqual(violations, []);
 });
 
+test("an exported name is declared in only one source file", () => {
+  const declaration = /^export (?:abstract |async )?(?:type|interface|class|function\*?|const) (\w+)/gm;
+  const filesOfName = new Map<string, Set<string>>();
+  // The extension API is published as one self-contained file, so it repeats the types that it needs.
+  const files = sources.filter(
+    (file) => folderOf(file) !== "" && !isTest(file) && !/^(proto\/|common\/extension\/api\.ts)/.test(file),
+  );
+  for (const file of files) {
+    for (const [, name = ""] of readFileSync(join(ROOT, file), "utf8").matchAll(declaration))
+      filesOfName.set(name, (filesOfName.get(name) ?? new Set<string>()).add(file));
+  }
+
+  assert.deepEqual(
+    [...filesOfName].filter(([, found]) => found.size > 1),
+    [],
+  );
+});
+
+test("no object literal is spread into another only to save lines", () => {
+  const violations = sources.filter((file) => /\.\.\.\{\s/.test(readFileSync(join(ROOT, file), "utf8")));
+
+  assert.deepEqual(violations, []);
+});
+
 function isAllowed({ from, to }: Import): boolean {
   if (/^(test|bench|scripts|examples)\//.test(from) || isTest(from)) return true;
   const exception = Object.entries(EXCEPTIONS).find(([prefix]) => from.startsWith(prefix));
