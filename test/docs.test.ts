@@ -1,9 +1,11 @@
 /** Checks the documentation: its commands run, its configurations load and its links resolve. */
 import assert from "node:assert/strict";
+import { execFile } from "node:child_process";
 import { existsSync, readdirSync, readFileSync } from "node:fs";
 import { dirname, join, relative, resolve } from "node:path";
 import { describe, test } from "node:test";
 import { fileURLToPath } from "node:url";
+import { promisify } from "node:util";
 import { parseDocument } from "yaml";
 
 import { loadConfig } from "../common/config/load.js";
@@ -18,6 +20,7 @@ import { stepsOf } from "./support/docs/steps.js";
 
 const ROOT = fileURLToPath(new URL("..", import.meta.url));
 const PAGES = ["README.md", ...listPages(join(ROOT, "docs"))];
+const DEVELOPER_PAGES = ["CONTRIBUTING.md", "bench/README.md"];
 
 /** The pages that new users read first. The others take minutes, so they are long tests. */
 const INTRO_PAGES = ["README.md", "docs/tutorial.md"];
@@ -34,6 +37,25 @@ describe("pages", { concurrency: 2 }, () => {
     pageTest(`${page}: every command does what the page says`, async (t) => {
       await followPage(t, blocks, page);
     });
+  }
+});
+
+// These commands need the sources, which a page's clone does not have.
+longTest("CONTRIBUTING.md: every command runs tests, and they pass", async () => {
+  // With this variable set, a nested test run reports to the parent test runner instead of printing.
+  const { NODE_TEST_CONTEXT: _, ...env } = process.env;
+  const commands = blocksOf(read("CONTRIBUTING.md"))
+    .flatMap((block) => stepsOf(block))
+    .flatMap((step) => (step.kind === "run" ? [step.command] : []));
+  assert.notEqual(commands.length, 0);
+
+  for (const command of commands) {
+    const { stdout } = await promisify(execFile)("sh", ["-c", command], {
+      cwd: ROOT,
+      env,
+      maxBuffer: 2 ** 26,
+    });
+    assert.match(stdout, /^. pass [1-9]/m, command);
   }
 });
 
@@ -91,7 +113,7 @@ function unquotedVariables(command: string): readonly string[] {
 }
 
 test("every link points to an existing file and heading", () => {
-  const broken = [...PAGES, "CHANGELOG.md", "bench/README.md"].flatMap((page) =>
+  const broken = [...PAGES, ...DEVELOPER_PAGES, "CHANGELOG.md"].flatMap((page) =>
     linksOf(read(page)).flatMap(({ target, lineNumber }) => {
       if (/^(https?|mailto):/.test(target)) return [];
       const [path = "", anchor] = target.split("#");
@@ -103,6 +125,19 @@ test("every link points to an existing file and heading", () => {
   );
 
   assert.deepEqual(broken, []);
+});
+
+test("every source path in the documentation exists", () => {
+  const path =
+    /`((?:agent|appliers|bench|checks|cli|common|coordinator|docs|proto|redis|sentinel|test|triggers|web)\/[\w./-]*)`/g;
+  const missing = [...PAGES, ...DEVELOPER_PAGES].flatMap((page) =>
+    [...read(page).matchAll(path)]
+      .map(([, file = ""]) => file)
+      .filter((file) => !/\bN(AME)?\b/.test(file) && !existsSync(join(ROOT, file)))
+      .map((file) => `${page}: ${file}`),
+  );
+
+  assert.deepEqual(missing, []);
 });
 
 test("the terms that operators search for are in a heading of the right page", () => {

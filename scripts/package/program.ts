@@ -25,6 +25,7 @@ const COMMANDS = ["duck-agent", "duck-coordinator", "duckctl"];
 const DOCUMENTATION = [
   "README.md",
   "CHANGELOG.md",
+  "CONTRIBUTING.md",
   "docs",
   "examples",
   "deploy",
