@@ -16,7 +16,7 @@ import { validateModules } from "../api/methods/validate-modules.js";
 import { hasHash, configHashOf } from "./file-config.js";
 import type { ConfigFile, ConfigFileSource } from "./file-config.js";
 import type { Replica } from "../replica/replica.js";
-import { actionsKnownToAll } from "../api/rpc/feature-gate.js";
+import { requireConfigFeatures } from "../api/rpc/feature-gate.js";
 import { configLossesOf } from "../state/config/apply-config.js";
 import { clusterNodes } from "../state/state.js";
 
@@ -177,7 +177,7 @@ export class ConfigFileSync {
     // At bootstrap (revision 0), wait for the coordinators' feature levels only if a trigger has `run_on`. Until they
     // are known, every trigger would run on the leader.
     if (ifRevision > 0 || triggers.some(({ runOn }) => runOn !== undefined))
-      await actionsKnownToAll({ replica, clock }, next.config.replicated);
+      await requireConfigFeatures({ replica, clock }, next.config.replicated);
     try {
       assertNoNewConflicts(next.config.replicated, replica.state.config.value);
       await validateModules(this.#options, next.config.replicated);

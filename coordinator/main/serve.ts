@@ -107,7 +107,7 @@ export async function startServers(parts: ServerOptions, closers: Closers): Prom
   const forwarding = forwardToLeader(control, {
     ...leaderCalls({ log, clients, clock, watch }),
     id: config.id,
-    knowsRequests: () => allows(replica.state, "requestIds"),
+    deduplicatesRequests: () => allows(replica.state, "requestIds"),
     closeRequest: async (requestId) => {
       await replica.propose({ type: "closeRequest" }, `coordinator:${config.id}`, requestId);
     },

@@ -14,7 +14,7 @@ import type { ReplicatedLog } from "../log/replicated-log.js";
 import { MAX_FRAME_BYTES } from "../log/transport/codec.js";
 import type { Replica } from "../replica/replica.js";
 import { handleJoin } from "../members/join-handler.js";
-import { answerForwarded } from "../api/rpc/forward-to-leader.js";
+import { handleForwarded } from "../api/rpc/forward-to-leader.js";
 import type { Founder, FoundingView } from "../members/bootstrap-protocol.js";
 import { founderOf } from "../members/identity.js";
 import type { EnvoyService } from "../deliver/envoy/service.js";
@@ -126,7 +126,7 @@ export function startTier(options: TierOptions): TierServices {
     TierService,
     {
       report: (requests, context) => receiver.serve(requests, context),
-      forwardCall: answerForwarded(control, log),
+      forwardCall: handleForwarded(control, log),
       introduce: introduceHandler({
         view: () => viewOf(options),
         onView: () => undefined,

@@ -10,7 +10,7 @@ import type {
 } from "../../../proto/gen/clusterduck/v1/control_pb.js";
 import type { AccessTokenRecord, AuditRecord } from "../../state/model.js";
 import type { ControlContext, ControlHandlers } from "../context.js";
-import { knownToAll } from "../rpc/feature-gate.js";
+import { requireFeature } from "../rpc/feature-gate.js";
 import { requireCluster } from "../rpc/lookup.js";
 import { askerOf, proposeFor, proposeOnce } from "../rpc/propose.js";
 import { upToDate } from "../rpc/read-barrier.js";
@@ -33,7 +33,7 @@ export function accessMethods(context: ControlContext): AccessMethods {
   return {
     createAccessToken: async (request, call) => {
       const requester = askerOf(request, call);
-      await knownToAll(context, "access", "access tokens");
+      await requireFeature(context, "access", "access tokens");
       const grant = validateTokenRequest(request, context);
       const { name, hash, validMs } = request;
       const id = idOfHash(hash);
@@ -53,7 +53,7 @@ export function accessMethods(context: ControlContext): AccessMethods {
     },
 
     revokeAccess: async (request, call) => {
-      await knownToAll(context, "access", "access tokens");
+      await requireFeature(context, "access", "access tokens");
       await proposeFor(context, askerOf(request, call), { type: "revokeAccess", id: request.id });
       return { id: request.id };
     },

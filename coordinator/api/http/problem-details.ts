@@ -5,7 +5,7 @@ import { ClusterduckError, messageOf } from "../../../common/errors.js";
 import type { ErrorCode } from "../../../common/errors.js";
 
 /** The body of an error response (RFC 9457). */
-export type Refusal = {
+export type HttpProblem = {
   readonly type: "about:blank";
   readonly title: string;
   readonly status: number;
@@ -34,7 +34,7 @@ const STATUSES: Partial<Readonly<Record<ErrorCode, number>>> = {
   DISK_FULL: 507,
 };
 
-export function toProblemDetails(thrown: unknown, status = statusOf(thrown)): Refusal {
+export function toProblemDetails(thrown: unknown, status = statusOf(thrown)): HttpProblem {
   const isOurs = thrown instanceof ClusterduckError;
   return {
     type: "about:blank",
@@ -46,7 +46,7 @@ export function toProblemDetails(thrown: unknown, status = statusOf(thrown)): Re
   };
 }
 
-export function sendProblem(reply: FastifyReply, problem: Refusal): FastifyReply {
+export function sendProblem(reply: FastifyReply, problem: HttpProblem): FastifyReply {
   return reply.code(problem.status).type("application/problem+json").send(JSON.stringify(problem));
 }
 

@@ -19,7 +19,7 @@ import { validateModules } from "./validate-modules.js";
 import { balancerChanges } from "./balancer-changes.js";
 import { configChangeView, configRevisions, requireConfig } from "./config-history-methods.js";
 import type { ControlContext, ControlHandlers } from "../context.js";
-import { actionsKnownToAll, knownToAll } from "../rpc/feature-gate.js";
+import { requireConfigFeatures, requireFeature } from "../rpc/feature-gate.js";
 import { askerOf, once, proposeFor } from "../rpc/propose.js";
 import { readReason } from "../rpc/read-reason.js";
 import { upToDate } from "../rpc/read-barrier.js";
@@ -71,7 +71,7 @@ async function resolveRequest(
   const { revertTo } = request;
   const reason = readReason(request);
   if (reason !== "" || revertTo !== undefined)
-    await knownToAll(context, "configHistory", "--reason or the configuration history");
+    await requireFeature(context, "configHistory", "--reason or the configuration history");
   if (revertTo === undefined) {
     const texts = configRevisions(state).map(({ yaml }) => yaml);
     return { ...request, yaml: unmaskSecrets(request.yaml, texts, state.joinSecret) };
@@ -133,7 +133,7 @@ async function apply(
   const plan = { changes, losses, balancers };
   if (request.isDryRun || changes.length === 0)
     return { ...plan, revision: BigInt(before.revision), index: BigInt(replica.state.index) };
-  await actionsKnownToAll(context, replicated);
+  await requireConfigFeatures(context, replicated);
   const index = await proposeFor(context, requester, command);
   return { ...plan, revision: BigInt(replica.state.config.revision), index: BigInt(index) };
 }

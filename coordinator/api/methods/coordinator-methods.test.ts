@@ -17,7 +17,7 @@ const OPEN: JoinTokenRecord = {
 };
 const CALL = { caller: "test" } as CallContext;
 
-test("tokens and coordinators are told from the newest state, unless the caller takes what there is", async () => {
+test("tokens and coordinators are listed from the latest state, unless the caller accepts a stale read", async () => {
   const { methods } = lagging();
   const stale = { isStale: true } as const;
   const newest = { isStale: false } as const;
@@ -33,7 +33,7 @@ test("tokens and coordinators are told from the newest state, unless the caller 
   assert.equal(tokens.tokens?.[0]?.state, "revoked");
 });
 
-/** A coordinator that has not heard yet that another one leads, and has revoked a token. */
+/** A coordinator that learns of a new leader and a revoked token only through a read barrier. */
 function lagging() {
   const joinTokens = new Map([[OPEN.id, OPEN]]);
   let leaderId = "c1";

@@ -4,7 +4,7 @@ import { ClusterduckError } from "../../../common/errors.js";
 import type { CreateJoinTokenRequest } from "../../../proto/gen/clusterduck/v1/control_pb.js";
 import { assertCoordinatorId } from "../../members/identity.js";
 import type { ControlContext, ControlHandlers, JoinTokenSubject, IssuedJoinToken } from "../context.js";
-import { knownToAll } from "../rpc/feature-gate.js";
+import { requireFeature } from "../rpc/feature-gate.js";
 import { askerOf, once } from "../rpc/propose.js";
 import { upToDate } from "../rpc/read-barrier.js";
 import { coordinatorViews } from "../views/coordinator.js";
@@ -21,12 +21,12 @@ type CoordinatorMethods = ControlHandlers<
 >;
 
 const TOKEN_MIN_MS = 1_000;
-/** A token that lies around for longer is a key under the doormat. Milliseconds. */
+/** Limits how long a leaked token is useful. */
 const TOKEN_MAX_MS = 7 * 86_400_000;
-/** More hosts at one time take several tokens: one that is stolen lets in no more than it was for. */
+/** Limits how many hosts a stolen token can admit. Larger fleets use several tokens. */
 const USES_MAX = 10_000;
-/** As agents may be called, with `*` for any characters. */
-const NAMES = /^[A-Za-z0-9_.:@*-]{1,128}$/;
+/** An agent name, in which `*` matches any characters. */
+const AGENT_NAME_PATTERN = /^[A-Za-z0-9_.:@*-]{1,128}$/;
 
 export function coordinatorMethods(context: ControlContext): CoordinatorMethods {
   const { tier, log, replica, clock } = context;
@@ -46,16 +46,16 @@ export function coordinatorMethods(context: ControlContext): CoordinatorMethods 
 
     createJoinToken: async (request, call) => {
       const { validMs } = request;
-      const asker = askerOf(request, call);
-      const joiner = joinerOf(request);
-      if ("agents" in joiner) await knownToAll(context, "joinedAgents", "join tokens for agents");
+      const requester = askerOf(request, call);
+      const subject = tokenSubjectOf(request);
+      if ("agents" in subject) await requireFeature(context, "joinedAgents", "join tokens for agents");
       if (!(validMs >= TOKEN_MIN_MS && validMs <= TOKEN_MAX_MS)) {
         throw new ClusterduckError(
           "INVALID_ARGUMENT",
           `Invalid validity ${validMs} ms: expected 1 second to 7 days`,
         );
       }
-      const answer = ({ token, id: tokenId, addresses, expiresAtMs }: IssuedJoinToken) => ({
+      const respond = ({ token, id: tokenId, addresses, expiresAtMs }: IssuedJoinToken) => ({
         token,
         tokenId,
         addresses: [...addresses],
@@ -63,9 +63,9 @@ export function coordinatorMethods(context: ControlContext): CoordinatorMethods 
       });
       return once(
         replica,
-        { ...asker, type: "addJoinToken" },
-        async () => answer(await tier.createJoinToken(joiner, validMs, asker)),
-        () => answer(tier.tokenOf(asker.requestId)),
+        { ...requester, type: "addJoinToken" },
+        async () => respond(await tier.createJoinToken(subject, validMs, requester)),
+        () => respond(tier.tokenOf(requester.requestId)),
       );
     },
 
@@ -78,22 +78,22 @@ export function coordinatorMethods(context: ControlContext): CoordinatorMethods 
       };
     },
 
-    // Idempotent by itself: what was revoked is revoked.
+    // Revoking is idempotent, so it needs no deduplication.
     revokeJoinToken: async (request, call) => ({
       id: await tier.revokeJoinToken(request.id, askerOf(request, call)),
     }),
 
     removeCoordinator: async (request, call) => {
-      const asker = askerOf(request, call);
-      const answer = () => ({ leaderId: log.leadership().leaderId ?? "" });
+      const requester = askerOf(request, call);
+      const respond = () => ({ leaderId: log.leadership().leaderId ?? "" });
       return once(
         replica,
-        { ...asker, type: "removeMember" },
+        { ...requester, type: "removeMember" },
         async () => {
-          await tier.remove(request.id, asker);
-          return answer();
+          await tier.remove(request.id, requester);
+          return respond();
         },
-        answer,
+        respond,
       );
     },
 
@@ -111,14 +111,14 @@ export function coordinatorMethods(context: ControlContext): CoordinatorMethods 
 }
 
 /** @throws ClusterduckError INVALID_ARGUMENT */
-function joinerOf({ id, agents }: CreateJoinTokenRequest): JoinTokenSubject {
+function tokenSubjectOf({ id, agents }: CreateJoinTokenRequest): JoinTokenSubject {
   if (agents === undefined) {
     assertCoordinatorId(id, "coordinator ID");
     return { coordinatorId: id };
   }
   const { names, uses } = agents;
   if (id !== "") throw invalid("a token is either for a coordinator or for agents");
-  if (!NAMES.test(names))
+  if (!AGENT_NAME_PATTERN.test(names))
     throw invalid(
       `${JSON.stringify(names)} is not an agent name or pattern: expected letters, digits or any of _ . : @ - *`,
     );

@@ -12,7 +12,7 @@ import { nodeView } from "../views/node.js";
 
 const EVENTS_SHOWN = 10;
 
-/** What a cluster's state is, who serves, what bends that, and what has changed lately. */
+/** Explains a cluster: its nodes, the safeguards in effect, its load balancers and its recent events. */
 export function explainClusterMethod(context: ControlContext): ControlHandlers["explainCluster"] {
   const { replica } = context;
   return async (request) => {
@@ -38,10 +38,10 @@ export function explainClusterMethod(context: ControlContext): ControlHandlers["
 function protectionsOf(name: string, context: ControlContext): string[] {
   const { replica, log, clock } = context;
   const { state } = replica;
-  const isLed = log.leadership().leaderId !== null;
+  const hasLeader = log.leadership().leaderId !== null;
   const panic = state.panics.get(name);
   return [
-    ...(isLed ? [] : ["No leader is elected, so node states cannot change"]),
+    ...(hasLeader ? [] : ["No leader is elected, so node states cannot change"]),
     ...(panic === undefined ? [] : [`In panic mode since ${formatUtcTime(panic.sinceMs, clock.wallMs())}`]),
     ...poolWords(name, context),
     ...heldProblems(clusterNodes(state, name), context).map(({ message }) => message ?? ""),

@@ -21,7 +21,7 @@ import { upToDate } from "../rpc/read-barrier.js";
 const RUNS_SHOWN = 10;
 const FAILOVERS_SHOWN = 3;
 
-/** Why a node is in the state it is in: evidence, rule, cut, and what followed from it. */
+/** Explains a node's state: the evidence, the rules, the decisions and their effects. */
 export function explainMethod(context: ControlContext): ControlHandlers["explain"] {
   const { replica, knowledge } = context;
   return async (request) => {
@@ -29,14 +29,14 @@ export function explainMethod(context: ControlContext): ControlHandlers["explain
     const { state } = replica;
     const node = requireNode(state, readNodeRef(request.node));
     const ballot = knowledge.ballotOf(node);
-    const served = Object.values(state.config.value.balancers)
+    const balancerNames = Object.values(state.config.value.balancers)
       .filter((balancer) => balancer.clusters.includes(node.cluster))
       .map((balancer) => balancer.name);
     return {
       node: nodeView(node, context),
       ...(ballot === null ? {} : { current: ballotToWire(ballot) }),
-      hold: holdWords(node, context),
-      cuts: cutsOf(node, state).map(cutView),
+      hold: holdReasonText(node, context),
+      cuts: decisionsOf(node, state).map(cutView),
       checks: checkViews(node, context),
       runs: [...state.runs.values()]
         .filter(
@@ -45,7 +45,7 @@ export function explainMethod(context: ControlContext): ControlHandlers["explain
         .slice(0, RUNS_SHOWN)
         .map((run) => runView(run, state)),
       balancers: balancerViews(context, { withConfig: false }).filter((each) =>
-        served.includes(each.name ?? ""),
+        balancerNames.includes(each.name ?? ""),
       ),
       rules: rulesOf(node, state),
       lateProxies: [...lateProxies([node], context)],
@@ -62,8 +62,8 @@ export function explainMethod(context: ControlContext): ControlHandlers["explain
   };
 }
 
-/** What keeps the committed state; empty: nothing. The votes are sent to whoever leads, so only that one can count them. */
-export function holdWords(
+/** Why the committed state is not changing, or empty. Only the leader has the votes to give a full reason. */
+export function holdReasonText(
   node: NodeRecord,
   { log, knowledge }: Pick<ControlContext, "log" | "knowledge">,
 ): string {
@@ -76,17 +76,17 @@ export function holdWords(
     : `this coordinator votes ${verdict}; the leader, ${leaderId}, counts the votes`;
 }
 
-/** Cuts that changed this very node (not an earlier one of the same address), newest first, cut down to it. */
-function cutsOf(node: NodeRecord, state: StateView): StateView["cuts"] {
+/** The node's recent decisions, newest first, without other nodes or an earlier node at the same address. */
+function decisionsOf(node: NodeRecord, state: StateView): StateView["cuts"] {
   return state.cuts
-    .filter((cut) => cut.index > node.epoch)
-    .map((cut) => ({
-      ...cut,
-      transitions: cut.transitions.filter(
+    .filter((decision) => decision.index > node.epoch)
+    .map((decision) => ({
+      ...decision,
+      transitions: decision.transitions.filter(
         (each) => each.node.cluster === node.cluster && each.node.addr === node.addr,
       ),
     }))
-    .filter((cut) => cut.transitions.length > 0)
+    .filter((decision) => decision.transitions.length > 0)
     .slice(-MAX_DECISIONS_PER_NODE)
     .reverse();
 }

@@ -3,7 +3,7 @@ import { Wakeup } from "../../../common/async/wakeup.js";
 import type { Replica } from "../../replica/replica.js";
 import type { FailoverRecord } from "../../state/model.js";
 import type { ControlContext, ControlHandlers } from "../context.js";
-import { knownToAll } from "../rpc/feature-gate.js";
+import { requireFeature } from "../rpc/feature-gate.js";
 import { clusterFilter, readNodeRef, requireNode } from "../rpc/lookup.js";
 import { askerOf, once } from "../rpc/propose.js";
 import { upToDate } from "../rpc/read-barrier.js";
@@ -15,7 +15,7 @@ export function failoverMethods(context: ControlContext): FailoverMethods {
   const { replica, failovers } = context;
   return {
     promoteNode: async (request, call) => {
-      const asker = askerOf(request, call);
+      const requester = askerOf(request, call);
       const node = readNodeRef(request.node);
       await replica.readBarrier();
       if (request.isDryRun) {
@@ -31,26 +31,28 @@ export function failoverMethods(context: ControlContext): FailoverMethods {
           },
         };
       }
-      let refusal: Error | null = null;
+      let firstError: Error | null = null;
       return once(
         replica,
-        { ...asker, type: "beginFailover" },
+        { ...requester, type: "beginFailover" },
         async () => {
           requireNode(replica.state, node);
-          await knownToAll(context, "failovers", "failovers");
-          const record = await failovers.promote(node, asker, request.isForced).catch((thrown: unknown) => {
-            if (thrown instanceof Error) refusal = thrown;
-            throw thrown;
-          });
+          await requireFeature(context, "failovers", "failovers");
+          const record = await failovers
+            .promote(node, requester, request.isForced)
+            .catch((thrown: unknown) => {
+              if (thrown instanceof Error) firstError = thrown;
+              throw thrown;
+            });
           return record === null ? {} : { failover: failoverView(record, context) };
         },
         async ({ index }) => {
-          // Another coordinator may be ending what the one before had begun.
-          const record = await ended(replica, String(index), call.signal);
-          // It began, and came to nothing.
+          // A retry: the new leader may still be finishing the failover that the previous one started.
+          const record = await waitForFailoverEnd(replica, String(index), call.signal);
+          // The failover started, but was aborted.
           if (record?.end?.isDone === false)
             throw (
-              refusal ??
+              firstError ??
               new ClusterduckError("CONFLICT", `The primary was not changed: ${record.end.note}`, {
                 hint: "Try again",
               })
@@ -74,26 +76,26 @@ export function failoverMethods(context: ControlContext): FailoverMethods {
 
     listFailovers: async (request) => {
       await upToDate(replica, request);
-      const isWanted = clusterFilter(replica.state, request.cluster);
-      const wanted = [...replica.state.failovers.values()].filter(({ cluster }) => isWanted(cluster));
-      return { failovers: wanted.reverse().map((record) => failoverView(record, context)) };
+      const matchesCluster = clusterFilter(replica.state, request.cluster);
+      const matching = [...replica.state.failovers.values()].filter(({ cluster }) => matchesCluster(cluster));
+      return { failovers: matching.reverse().map((record) => failoverView(record, context)) };
     },
   };
 }
 
-/** Resolves with a change of a primary that is over, or undefined: it is not known any more. @throws why `signal` aborted. */
-async function ended(
+/** Resolves to undefined if the failover's record is gone. Throws the abort reason if `signal` aborts. */
+async function waitForFailoverEnd(
   replica: Pick<Replica, "state" | "onApplied">,
   id: string,
   signal: AbortSignal,
 ): Promise<FailoverRecord | undefined> {
-  const news = new Wakeup();
-  const unsubscribe = replica.onApplied(() => news.wake());
+  const wakeup = new Wakeup();
+  const unsubscribe = replica.onApplied(() => wakeup.wake());
   try {
     for (;;) {
       const record = replica.state.failovers.get(id);
       if (record?.end !== null) return record;
-      await news.wait(signal);
+      await wakeup.wait(signal);
       signal.throwIfAborted();
     }
   } finally {

@@ -3,27 +3,27 @@ import { drainRefusalText, planDrain } from "../../state/agents/host-drains.js";
 import type { AgentRecord } from "../../state/model.js";
 import { quoteList } from "../../state/state.js";
 import type { ControlContext, ControlHandlers } from "../context.js";
-import { knownToAll } from "../rpc/feature-gate.js";
+import { requireFeature } from "../rpc/feature-gate.js";
 import { askerOf, once, proposeFor } from "../rpc/propose.js";
 import { readEnd, readReason } from "../rpc/read-reason.js";
 import { viewOf } from "../views/host-drain.js";
 
-/** A host is emptied before maintenance, and given back. */
+/** Drains all nodes on an agent's host before maintenance, and undrains them afterwards. */
 export function hostDrainMethods(context: ControlContext): ControlHandlers<"drainAgent" | "undrainAgent"> {
   const { replica, clock } = context;
   return {
     drainAgent: async (request, call) => {
-      const asker = askerOf(request, call);
+      const requester = askerOf(request, call);
       const reason = readReason(request);
       const untilMs = readEnd(request, clock.wallMs());
       await replica.readBarrier();
       return once(
         replica,
-        { ...asker, type: "drainAgent" },
+        { ...requester, type: "drainAgent" },
         async () => {
-          await knownToAll(context, "hostDrains", "host drains");
+          await requireFeature(context, "hostDrains", "host drains");
           const { id: agentId } = requireAgent(context, request.id);
-          const nodes = nodesBeside(context, agentId);
+          const nodes = nodesOnHost(context, agentId);
           const { taken, leading, kept, losses } = planDrain(replica.state, agentId, nodes);
           const plan = {
             id: agentId,
@@ -40,7 +40,7 @@ export function hostDrainMethods(context: ControlContext): ControlHandlers<"drai
               hint: `Add nodes on other hosts first, or drain anyway: duckctl agents drain ${agentId} --force`,
             });
           const command = { type: "drainAgent", agentId, nodes, reason, untilMs, isForced } as const;
-          return { ...plan, losses: [], index: BigInt(await proposeFor(context, asker, command)) };
+          return { ...plan, losses: [], index: BigInt(await proposeFor(context, requester, command)) };
         },
         ({ index }) => ({
           id: requireAgent(context, request.id).id,
@@ -52,17 +52,17 @@ export function hostDrainMethods(context: ControlContext): ControlHandlers<"drai
     },
 
     undrainAgent: async (request, call) => {
-      const asker = askerOf(request, call);
+      const requester = askerOf(request, call);
       await replica.readBarrier();
       return once(
         replica,
-        { ...asker, type: "undrainAgent" },
+        { ...requester, type: "undrainAgent" },
         async () => {
           const { id: agentId } = requireAgent(context, request.id);
           const nodes = [...replica.state.nodes.values()]
             .filter(({ overlay }) => overlay?.host === agentId)
             .map(({ cluster, addr }) => ({ cluster, addr }));
-          const index = await proposeFor(context, asker, { type: "undrainAgent", agentId });
+          const index = await proposeFor(context, requester, { type: "undrainAgent", agentId });
           return { id: agentId, nodes, index: BigInt(index) };
         },
         ({ index }) => ({ id: requireAgent(context, request.id).id, nodes: [], index: BigInt(index) }),
@@ -71,7 +71,7 @@ export function hostDrainMethods(context: ControlContext): ControlHandlers<"drai
   };
 }
 
-/** By its id, or by its host where no other one is. @throws ClusterduckError NOT_FOUND, INVALID_ARGUMENT */
+/** Finds an agent by ID, or by host if that is unambiguous. @throws ClusterduckError NOT_FOUND, INVALID_ARGUMENT */
 function requireAgent({ replica }: ControlContext, name: string): AgentRecord {
   const { agents } = replica.state;
   const [agent, ...more] = agents.has(name)
@@ -90,8 +90,8 @@ function requireAgent({ replica }: ControlContext, name: string): AgentRecord {
   });
 }
 
-/** @throws ClusterduckError UNREACHABLE while it is not known what stands there. */
-function nodesBeside({ replica, fleet }: ControlContext, agentId: string) {
+/** @throws ClusterduckError UNREACHABLE if the agent has no session here, so its local nodes are unknown. */
+function nodesOnHost({ replica, fleet }: ControlContext, agentId: string) {
   if (!fleet.sessions().some(({ id }) => id === agentId))
     throw new ClusterduckError(
       "UNREACHABLE",

@@ -1,20 +1,20 @@
 import { ClusterduckError } from "../../../common/errors.js";
 import type { CallContext } from "../../../common/grpc/service.js";
 import type { ControlContext, ControlHandlers } from "../context.js";
-import { knownToAll } from "../rpc/feature-gate.js";
+import { requireFeature } from "../rpc/feature-gate.js";
 import { requireCluster } from "../rpc/lookup.js";
 import { askerOf, proposeOnce } from "../rpc/propose.js";
 import { upToDate } from "../rpc/read-barrier.js";
 import { incidentView } from "../views/incident.js";
 
-/** Whoever looks after something for longer has forgotten it. Milliseconds. */
-const FOR_MAX_MS = 30 * 86_400_000;
+/** An acknowledgement that lasts longer than this has probably been forgotten. */
+const ACKNOWLEDGE_MAX_MS = 30 * 86_400_000;
 
 export function incidentMethods(
   context: ControlContext,
 ): ControlHandlers<"listIncidents" | "acknowledgeIncident"> {
   const { replica, clock } = context;
-  const answerTo = (id: string, { who }: CallContext) => {
+  const responseFor = (id: string, { who }: CallContext) => {
     const record = replica.state.incidents.get(id);
     const incident = record === undefined ? null : incidentView(replica.state, record, clock.wallMs(), who);
     return incident === null ? {} : { incident };
@@ -24,26 +24,26 @@ export function incidentMethods(
       await upToDate(replica, request);
       const { cluster } = request;
       if (cluster !== "") requireCluster(replica.state, cluster);
-      const wanted = [...replica.state.incidents.values()].filter(
+      const matching = [...replica.state.incidents.values()].filter(
         ({ clusters }) => cluster === "" || clusters.some(({ name }) => name === cluster),
       );
       const nowMs = clock.wallMs();
       return {
-        incidents: wanted.reverse().flatMap((each) => incidentView(replica.state, each, nowMs, who) ?? []),
+        incidents: matching.reverse().flatMap((each) => incidentView(replica.state, each, nowMs, who) ?? []),
       };
     },
 
     acknowledgeIncident: async (request, call) => {
-      const asker = askerOf(request, call);
+      const requester = askerOf(request, call);
       const { id, forMs } = request;
-      if (forMs !== undefined && !(forMs > 0 && forMs <= FOR_MAX_MS)) {
+      if (forMs !== undefined && !(forMs > 0 && forMs <= ACKNOWLEDGE_MAX_MS)) {
         const message = `Cannot acknowledge an incident for ${forMs} ms: expected up to 30 days`;
         throw new ClusterduckError("INVALID_ARGUMENT", message);
       }
-      await knownToAll(context, "incidents", "incidents");
+      await requireFeature(context, "incidents", "incidents");
       const untilMs = forMs === undefined ? null : Math.round(clock.wallMs() + forMs);
-      return proposeOnce(context, asker, { type: "acknowledgeIncident", id, untilMs }, () =>
-        answerTo(id, call),
+      return proposeOnce(context, requester, { type: "acknowledgeIncident", id, untilMs }, () =>
+        responseFor(id, call),
       );
     },
   };

@@ -14,7 +14,7 @@ const KEY = `${NODE.cluster}/${NODE.addr}`;
 const MAINTENANCE: Overlay = { kind: "maintenance", reason: "disk", untilMs: null };
 const CALL = { caller: "test" } as CallContext;
 
-test("a node that another leader has added is removed, although it is not applied here yet", async () => {
+test("a node added under another leader can be removed before that entry is applied here", async () => {
   const { methods, replica } = lagging((nodes) => nodes.set(KEY, nodeRecord(NODE.cluster, NODE.addr)));
 
   await methods.removeNode(removal(), CALL);
@@ -25,7 +25,7 @@ test("a node that another leader has added is removed, although it is not applie
   );
 });
 
-test("what is not there in the newest state either is not found", async () => {
+test("removing a node that is also missing from the latest state fails with NOT_FOUND", async () => {
   const { methods, replica } = lagging(() => undefined);
 
   await assert.rejects(
@@ -36,35 +36,35 @@ test("what is not there in the newest state either is not found", async () => {
   assert.deepEqual(replica.proposed, []);
 });
 
-test("an intent counts as met only when it is met in the newest state", async () => {
+test("an intent is reported as unchanged only if it holds in the latest state", async () => {
   const { methods, replica } = lagging((nodes) =>
     nodes.set(KEY, nodeRecord(NODE.cluster, NODE.addr, { overlay: MAINTENANCE })),
   );
   replica.nodes.set(KEY, nodeRecord(NODE.cluster, NODE.addr));
 
-  const answer = await methods.setNodeIntent(intent("enable"), CALL);
+  const response = await methods.setNodeIntent(intent("enable"), CALL);
 
-  assert.notEqual(answer.isUnchanged, true);
+  assert.notEqual(response.isUnchanged, true);
   assert.deepEqual(replica.proposed, [{ type: "setOverlay", node: NODE, overlay: null }]);
 });
 
-test("an intent leaves alone what somebody else has set meanwhile", async () => {
+test("undrain does not clear a different override that was set concurrently", async () => {
   const { methods, replica } = lagging((nodes) =>
     nodes.set(KEY, nodeRecord(NODE.cluster, NODE.addr, { overlay: MAINTENANCE })),
   );
   const drain: Overlay = { kind: "drain", reason: "", untilMs: null };
   replica.nodes.set(KEY, nodeRecord(NODE.cluster, NODE.addr, { overlay: drain }));
 
-  const answer = await methods.setNodeIntent(intent("undrain"), CALL);
+  const response = await methods.setNodeIntent(intent("undrain"), CALL);
 
-  assert.equal(answer.node?.overlay, "maintenance");
+  assert.equal(response.node?.overlay, "maintenance");
   assert.deepEqual(replica.proposed, []);
 });
 
-test("a node that was added and at once removed by another was added all the same", async () => {
+test("adding a node succeeds even if another caller removes it immediately", async () => {
   const { methods, replica } = lagging(() => undefined);
   const propose = replica.propose.bind(replica);
-  const unlucky: FakeReplica = Object.assign(replica, {
+  const racing: FakeReplica = Object.assign(replica, {
     propose: async (...[command, by]: Parameters<FakeReplica["propose"]>) => {
       replica.nodes.set(KEY, nodeRecord(NODE.cluster, NODE.addr));
       const result = await propose(command, by);
@@ -73,34 +73,37 @@ test("a node that was added and at once removed by another was added all the sam
     },
   });
 
-  const answer = await methods.addNode(
-    { $typeName: "clusterduck.v1.AddNodeRequest", ...named(), isIdempotent: false },
+  const response = await methods.addNode(
+    { $typeName: "clusterduck.v1.AddNodeRequest", ...nodeRequest(), isIdempotent: false },
     CALL,
   );
 
-  assert.equal(answer.node?.addr, NODE.addr);
-  assert.equal(unlucky.nodes.size, 0);
+  assert.equal(response.node?.addr, NODE.addr);
+  assert.equal(racing.nodes.size, 0);
 });
 
-test("nobody can add nodes without end", async () => {
+test("the number of nodes in a cluster is limited", async () => {
   const { methods, replica } = lagging(() => undefined);
   for (let at = 0; at < 10_000; at++)
     replica.nodes.set(String(at), nodeRecord(NODE.cluster, `node-${at}:80`));
 
   await assert.rejects(
     async () =>
-      methods.addNode({ $typeName: "clusterduck.v1.AddNodeRequest", ...named(), isIdempotent: false }, CALL),
+      methods.addNode(
+        { $typeName: "clusterduck.v1.AddNodeRequest", ...nodeRequest(), isIdempotent: false },
+        CALL,
+      ),
     { code: "CONFLICT", message: /already has 10000 nodes/ },
   );
 
   assert.deepEqual(replica.proposed, []);
 });
 
-/** A replica that lacks what `newest` brings, until somebody waits for it. */
-function lagging(newest: (nodes: FakeReplica["nodes"]) => unknown) {
+/** A replica that applies `catchUp` only at a read barrier. */
+function lagging(catchUp: (nodes: FakeReplica["nodes"]) => unknown) {
   const balancer = { name: "b", clusters: [NODE.cluster] };
   const replica = Object.assign(fakeReplica([balancer as never], []), {
-    readBarrier: async () => void newest(replica.nodes),
+    readBarrier: async () => void catchUp(replica.nodes),
   });
   const context = {
     replica,
@@ -111,24 +114,24 @@ function lagging(newest: (nodes: FakeReplica["nodes"]) => unknown) {
   return { methods: nodeMethods(context), replica };
 }
 
-function named() {
+function nodeRequest() {
   return { node: { $typeName: "clusterduck.v1.NodeRef" as const, ...NODE }, requestId: "" };
 }
 
 function removal() {
   return {
     $typeName: "clusterduck.v1.RemoveNodeRequest" as const,
-    ...named(),
+    ...nodeRequest(),
     isForced: false,
     needsConfirmation: false,
   };
 }
 
-function intent(word: string) {
+function intent(name: string) {
   return {
     $typeName: "clusterduck.v1.SetNodeIntentRequest" as const,
-    ...named(),
-    intent: word,
+    ...nodeRequest(),
+    intent: name,
     reason: "",
     durationMs: 0,
   };

@@ -15,7 +15,7 @@ import { foundInNewest, upToDate } from "../rpc/read-barrier.js";
 
 type NodeMethods = ControlHandlers<"listNodes" | "addNode" | "removeNode" | "setNodeIntent">;
 
-/** Overlays that an intent sets, and those that its opposite ends. */
+/** Each intent either sets an override, or clears overrides of certain kinds. */
 const INTENTS: Readonly<
   Record<string, { readonly set: OverlayKind } | { readonly end: readonly OverlayKind[] }>
 > = {
@@ -27,7 +27,7 @@ const INTENTS: Readonly<
   "end-maintenance": { end: ["maintenance"] },
   spare: { set: "spare" },
 };
-/** Of one cluster. Whoever may add nodes could else add them until no coordinator has room for all. */
+/** Per cluster. Without a limit, a caller could add nodes until the coordinators run out of memory. */
 const NODES_MAX = 10_000;
 
 export function nodeMethods(context: ControlContext): NodeMethods {
@@ -40,19 +40,19 @@ export function nodeMethods(context: ControlContext): NodeMethods {
     },
 
     addNode: async (request, call) => {
-      const asker = askerOf(request, call);
+      const requester = askerOf(request, call);
       const node = readNodeRef(request.node);
       const attributes = validateNodeAttributes(request.attributes ?? {});
       const { isIdempotent } = request;
       const command = { type: "addNode", node, attributes, isIdempotent } as const;
-      const answer = ({ index, node: record }: Changed) => ({
+      const respond = ({ index, node: record }: NodeChangeResult) => ({
         node: nodeView(record, context),
         index: BigInt(index),
         isUnchanged: record.epoch !== index,
       });
       return once(
         replica,
-        { ...asker, type: command.type },
+        { ...requester, type: command.type },
         async () => {
           await foundInNewest(replica, () => requireCluster(replica.state, node.cluster));
           const nodes = [...replica.state.nodes.values()];
@@ -65,26 +65,26 @@ export function nodeMethods(context: ControlContext): NodeMethods {
                 hint: "Remove nodes with duckctl nodes remove, or list further nodes in the configuration file",
               },
             );
-          return answer(await proposeOf(context, asker, command));
+          return respond(await proposeNodeChange(context, requester, command));
         },
-        (first) => answer(recalled(context, node, first)),
+        (first) => respond(recordedResult(context, node, first)),
       );
     },
 
     removeNode: async (request, call) => {
-      const asker = askerOf(request, call);
+      const requester = askerOf(request, call);
       const node = readNodeRef(request.node);
       const command = { type: "removeNode", node, reason: "removed by an operator" } as const;
       return once(
         replica,
-        { ...asker, type: command.type },
+        { ...requester, type: command.type },
         async () => {
           await foundInNewest(replica, () => requireNode(replica.state, node));
           return removeAfterSwitchovers(
             context,
             nodeRemoval(context, node),
-            { ...request, by: asker.by },
-            () => proposeFor(context, asker, command),
+            { ...request, by: requester.by },
+            () => proposeFor(context, requester, command),
           );
         },
         ({ index }) => ({ index: BigInt(index) }),
@@ -92,62 +92,62 @@ export function nodeMethods(context: ControlContext): NodeMethods {
     },
 
     setNodeIntent: async (request, call) => {
-      const asker = askerOf(request, call);
+      const requester = askerOf(request, call);
       const node = readNodeRef(request.node);
-      // "It is so already" is an answer that no entry of the log stands for, as is what an intent leaves alone.
+      // An "unchanged" response creates no log entry, so it must be based on the latest state.
       await replica.readBarrier();
-      const answer = ({ index, node: record }: Changed) => ({
+      const respond = ({ index, node: record }: NodeChangeResult) => ({
         node: nodeView(record, context),
         index: BigInt(index),
       });
       return once(
         replica,
-        { ...asker, type: "setOverlay" },
+        { ...requester, type: "setOverlay" },
         async () => {
           const record = requireNode(replica.state, node);
           const overlay = overlayFor(request, record, context.clock.wallMs());
           if (isSameOverlay(overlay, record.overlay)) {
-            return { ...answer({ index: replica.state.index, node: record }), isUnchanged: true };
+            return { ...respond({ index: replica.state.index, node: record }), isUnchanged: true };
           }
-          return answer(await proposeOf(context, asker, { type: "setOverlay", node, overlay }));
+          return respond(await proposeNodeChange(context, requester, { type: "setOverlay", node, overlay }));
         },
-        (first) => answer(recalled(context, node, first)),
+        (first) => respond(recordedResult(context, node, first)),
       );
     },
   };
 }
 
-/** What a change made of a node. */
-type Changed = { readonly index: number; readonly node: NodeRecord };
+/** A node as it was right after the change at log index `index`. */
+type NodeChangeResult = { readonly index: number; readonly node: NodeRecord };
 
-function recalled({ replica }: ControlContext, ref: NodeRef, first: RequestRecord): Changed {
+function recordedResult({ replica }: ControlContext, ref: NodeRef, first: RequestRecord): NodeChangeResult {
   const { index, node } = first;
-  const now = replica.state.nodes.get(nodeKey(ref));
+  const current = replica.state.nodes.get(nodeKey(ref));
   if (node === undefined) return { index, node: requireNode(replica.state, ref) };
-  return { index, node: { ...node, attributes: now?.attributes ?? {} } };
+  return { index, node: { ...node, attributes: current?.attributes ?? {} } };
 }
 
-/** Commits a change of a node, and tells what it made of the node: by now others may have changed or removed it. */
-async function proposeOf(
+/** Returns the node as of this command. Other commands may have changed or removed it before we resume. */
+async function proposeNodeChange(
   context: ControlContext,
-  asker: Requester,
+  requester: Requester,
   command: Extract<Command, { readonly type: "addNode" | "setOverlay" }>,
-): Promise<Changed> {
+): Promise<NodeChangeResult> {
   const { replica } = context;
   const key = nodeKey(command.node);
-  const made = new Map<number, NodeRecord>();
+  const nodeByIndex = new Map<number, NodeRecord>();
   const unsubscribe = replica.onApplied(({ position, command: applied }) => {
-    const isOfNode = applied?.type === "addNode" || applied?.type === "setOverlay";
-    if (!isOfNode || nodeKey(applied.node) !== key) return;
+    const isNodeChange = applied?.type === "addNode" || applied?.type === "setOverlay";
+    if (!isNodeChange || nodeKey(applied.node) !== key) return;
     const record = replica.state.nodes.get(key);
-    if (record !== undefined) made.set(position.index, record);
+    if (record !== undefined) nodeByIndex.set(position.index, record);
   });
   try {
-    const index = await proposeFor(context, asker, command);
-    const node = made.get(index);
+    const index = await proposeFor(context, requester, command);
+    const node = nodeByIndex.get(index);
     if (node !== undefined) return { index, node };
-    const first = replica.state.requests.get(asker.requestId);
-    if (first !== undefined) return recalled(context, command.node, first);
+    const first = replica.state.requests.get(requester.requestId);
+    if (first !== undefined) return recordedResult(context, command.node, first);
     return { index, node: requireNode(replica.state, command.node) };
   } finally {
     unsubscribe();

@@ -9,17 +9,17 @@ import type { NodeRecord } from "../../state/model.js";
 import { currentPrimary } from "../../state/failover/primary.js";
 import { clusterConfig, clusterNodes } from "../../state/state.js";
 import type { ControlContext } from "../context.js";
-import { knownToAll } from "../rpc/feature-gate.js";
+import { requireFeature } from "../rpc/feature-gate.js";
 
 export type Switchover = {
   readonly cluster: string;
   readonly from: string;
-  /** Empty: no replica can take over, for the reason in `problem`. */
+  /** Empty if no replica can take over; `problem` then gives the reason. */
   readonly to: string;
   readonly problem: string;
 };
 
-export type Removal = {
+export type RemovalTarget = {
   /** For messages, such as `agent "a1"`. */
   readonly subject: string;
   /** The working primaries that must be replaced first. */
@@ -28,7 +28,7 @@ export type Removal = {
   readonly affects: (node: NodeRecord) => boolean;
 };
 
-export function agentRemoval(context: ControlContext, agentId: string): Removal {
+export function agentRemoval(context: ControlContext, agentId: string): RemovalTarget {
   const { replica, fleet } = context;
   const { state } = replica;
   const affects = (node: NodeRecord): boolean =>
@@ -44,7 +44,7 @@ export function agentRemoval(context: ControlContext, agentId: string): Removal 
   return { subject: `agent "${agentId}"`, primaries, affects };
 }
 
-export function nodeRemoval(context: ControlContext, node: NodeRef): Removal {
+export function nodeRemoval(context: ControlContext, node: NodeRef): RemovalTarget {
   const isNeeded =
     workingPrimary(context, node.cluster)?.addr === node.addr && hasReplica(context, node.cluster);
   return {
@@ -54,7 +54,7 @@ export function nodeRemoval(context: ControlContext, node: NodeRef): Removal {
   };
 }
 
-/** Undefined: there is none, it is down, or roles are left to another tool. */
+/** Undefined if there is no primary, if it is down, or if another tool manages the roles. */
 function workingPrimary({ replica: { state } }: ControlContext, cluster: string): NodeRecord | undefined {
   if (!managesRoles(clusterConfig(state, cluster))) return undefined;
   const node = currentPrimary(state, cluster)?.node;
@@ -73,7 +73,7 @@ function hasReplica({ replica: { state } }: ControlContext, cluster: string): bo
  */
 export async function removeAfterSwitchovers(
   context: ControlContext,
-  removal: Removal,
+  removal: RemovalTarget,
   request: { readonly isForced: boolean; readonly needsConfirmation: boolean; readonly by: string },
   remove: () => Promise<number>,
 ): Promise<{ index: bigint; switchovers: Switchover[]; isConfirmationNeeded: boolean }> {
@@ -100,7 +100,7 @@ export async function removeAfterSwitchovers(
 
 async function planSwitchover(
   { replica, failovers }: ControlContext,
-  { affects }: Removal,
+  { affects }: RemovalTarget,
   { cluster, addr: from }: NodeRef,
 ): Promise<Switchover> {
   const { wouldPromote, nodes } = await failovers.assess(cluster);
@@ -121,8 +121,8 @@ async function planSwitchover(
 
 async function switchOver(context: ControlContext, planned: Switchover, by: string): Promise<Switchover> {
   try {
-    await knownToAll(context, "failovers", "failovers");
-    // The request's id belongs to the removal.
+    await requireFeature(context, "failovers", "failovers");
+    // The request ID is reserved for the removal itself.
     await context.failovers.promote({ cluster: planned.cluster, addr: planned.to }, { by, requestId: "" });
     return planned;
   } catch (thrown) {

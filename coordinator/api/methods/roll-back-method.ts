@@ -4,16 +4,16 @@ import type { ControlContext, ControlHandlers } from "../context.js";
 import { requireBalancer } from "../rpc/lookup.js";
 import { askerOf, once, proposeFor } from "../rpc/propose.js";
 
-/** Takes a balancer's changed settings back, or (`isUndone`) lets its proxies have them, and watches them no more. */
+/** Rolls back a load balancer's last settings change. `isUndone` instead applies it everywhere, unmonitored. */
 export function rollBackMethod(context: ControlContext): ControlHandlers["rollBackBalancer"] {
   const { replica } = context;
   return async (request, call) => {
     const { name, isUndone } = request;
-    const asker = askerOf(request, call);
+    const requester = askerOf(request, call);
     await replica.readBarrier();
     return once(
       replica,
-      { ...asker, type: "moveRollout" },
+      { ...requester, type: "moveRollout" },
       async () => {
         requireBalancer(replica.state, name);
         const rollout = replica.state.rollouts.get(name);
@@ -25,7 +25,7 @@ export function rollBackMethod(context: ControlContext): ControlHandlers["rollBa
         const step: RolloutStep = isUndone
           ? { kind: "settled" }
           : { kind: "returned", proxy: null, reason: "" };
-        const index = await proposeFor(context, asker, {
+        const index = await proposeFor(context, requester, {
           type: "moveRollout",
           balancer: name,
           revision,

@@ -4,15 +4,15 @@ import type { ControlContext, ControlHandlers } from "../context.js";
 import { readNodeRef, requireCluster, requireNode } from "../rpc/lookup.js";
 import { upToDate } from "../rpc/read-barrier.js";
 
-/** Runs checks now, from this coordinator, on connections of their own; decides nothing. */
+/** Runs a node's checks once from this coordinator, on new connections. The results do not affect its state. */
 export function runCheckMethod(context: ControlContext): ControlHandlers["runCheck"] {
   const { replica, schedule } = context;
   return async (request) => {
     await upToDate(replica, request);
     const node = requireNode(replica.state, readNodeRef(request.node));
     const cluster = requireCluster(replica.state, node.cluster);
-    const wanted = cluster.checks.filter((check) => request.check === "" || check.id === request.check);
-    if (wanted.length === 0) {
+    const checks = cluster.checks.filter((check) => request.check === "" || check.id === request.check);
+    if (checks.length === 0) {
       const names = cluster.checks.map((check) => check.id).join(", ");
       throw new ClusterduckError(
         "NOT_FOUND",
@@ -21,9 +21,9 @@ export function runCheckMethod(context: ControlContext): ControlHandlers["runChe
           : `No check ${JSON.stringify(request.check)} in cluster "${cluster.name}": it has ${names === "" ? "none" : names}`,
       );
     }
-    const scheduled = { node, epoch: node.epoch, clusterType: cluster.type, checks: wanted };
+    const scheduled = { node, epoch: node.epoch, clusterType: cluster.type, checks };
     const observations = await Promise.all(
-      wanted.map(async (check) => {
+      checks.map(async (check) => {
         const observation = await schedule.runOnce(scheduled, check);
         return {
           node: { cluster: node.cluster, addr: node.addr },

@@ -11,31 +11,31 @@ import type { RunRecord, StateView } from "../../state/model.js";
 import { environmentOf, eventJson, eventVariables } from "../../triggers/environment.js";
 import type { ControlContext, ControlHandlers } from "../context.js";
 import { headlineOf } from "../status/headline.js";
-import { knownToAll } from "../rpc/feature-gate.js";
+import { requireFeature } from "../rpc/feature-gate.js";
 import { requireCluster, requireTrigger } from "../rpc/lookup.js";
 import { problemsOf } from "../status/problems.js";
 import { askerOf, once, proposeFor } from "../rpc/propose.js";
 import { situationOf } from "../status/situation.js";
 
-/** People wait for a test, and nobody tries it again for them. Milliseconds. */
+/** Short, because an operator is waiting for the result. A test is not retried. */
 const TEST_MAX_MS = 5_000;
-const TEST_WORDS = "This is a test, not a real event";
+const TEST_MESSAGE = "This is a test, not a real event";
 
-/** Runs a trigger for whoever asks, tells what would run, or tries whether its messages arrive. */
+/** Runs a trigger manually, previews the run, or sends test notifications. */
 export function runTriggerMethod(context: ControlContext): ControlHandlers["runTrigger"] {
   const { replica } = context;
   return async (request, call) => {
-    const asker = askerOf(request, call);
+    const requester = askerOf(request, call);
     await replica.readBarrier();
-    const trigger = configured(replica.state, request);
+    const trigger = requireConfiguredTrigger(replica.state, request);
     const { cluster, id, actions, env, runOn } = trigger;
     const commands = runOn?.kind === "agents" ? runOn.commands.map(describeCommand) : [];
     const command = { type: "runTrigger", cluster, trigger: id } as const;
     const next = previewCommand(replica.state, command);
-    // Where one waits already on a host, it takes the event.
+    // If a run is already queued on a host, the event is merged into that run.
     const run = [...next.runs.values()].findLast(({ eventIndex }) => eventIndex === next.index);
     if (run !== undefined && request.isTest) {
-      const event = `${JSON.stringify({ test: TEST_WORDS, ...(JSON.parse(eventJson(run)) as JsonObject) })}\n`;
+      const event = `${JSON.stringify({ test: TEST_MESSAGE, ...(JSON.parse(eventJson(run)) as JsonObject) })}\n`;
       const tested = actions.map((action) => testAction(action, event, { context, signal: call.signal }));
       return { actions: [...(await Promise.all(tested)), ...commands.map(skipped)], event };
     }
@@ -43,25 +43,25 @@ export function runTriggerMethod(context: ControlContext): ControlHandlers["runT
       const headline = headlineOf(situationOf(context, problemsOf(context)));
       const planned = actions.map((action) => ({
         does: describeAction(action),
-        env: isMessageAction(action) ? {} : shownEnvironment(run, { env }, action, headline),
+        env: isMessageAction(action) ? {} : redactedEnvironment(run, { env }, action, headline),
       }));
       const onAgents = commands.map((does) => ({ does, env: eventVariables(run, headline) }));
       return { actions: [...planned, ...onAgents], event: eventJson(run) };
     }
-    await knownToAll(context, "triggerActions", "manual trigger runs");
+    await requireFeature(context, "triggerActions", "manual trigger runs");
     const hosts = hostsOf(replica.state, trigger);
-    const answer = (index: number) => ({ run: hosts === null ? `${index}.0` : "" });
+    const respond = (index: number) => ({ run: hosts === null ? `${index}.0` : "" });
     return once(
       replica,
-      { ...asker, type: command.type },
-      async () => answer(await proposeFor(context, asker, command)),
-      ({ index }) => answer(index),
+      { ...requester, type: command.type },
+      async () => respond(await proposeFor(context, requester, command)),
+      ({ index }) => respond(index),
     );
   };
 }
 
 /** @throws ClusterduckError NOT_FOUND */
-function configured(
+function requireConfiguredTrigger(
   state: StateView,
   request: { readonly cluster: string; readonly trigger: string },
 ): TriggerConfig & { readonly cluster: string } {
@@ -85,7 +85,7 @@ async function testAction(
   const timeoutMs = Math.min(action.timeoutMs, TEST_MAX_MS);
   const { isSuccess, outputTail, error } = await runAction(
     { ...action, timeoutMs },
-    { key: `test_${ulid()}`, env: { HEADLINE: TEST_WORDS }, input: event, clock: context.clock, signal },
+    { key: `test_${ulid()}`, env: { HEADLINE: TEST_MESSAGE }, input: event, clock: context.clock, signal },
   );
   return { does, outcome: isSuccess ? "succeeded" : "failed", outputTail, error };
 }
@@ -98,17 +98,17 @@ function skipped(does: string): MessageInitShape<typeof TriggerActionSchema> {
   };
 }
 
-/** What the event brings. Anything else may be a secret, of which the name is enough. */
-function shownEnvironment(
+/** Shows the values of the event's variables only. Any other value may be a secret. */
+function redactedEnvironment(
   run: RunRecord,
   trigger: Pick<TriggerConfig, "env">,
   action: ActionConfig,
   headline: string,
 ): Record<string, string> {
-  const plain = "inheritEnv" in action ? { ...action, env: {}, inheritEnv: false } : action;
-  const told = environmentOf(run, { env: {} }, plain, process.env, headline);
+  const withoutEnv = "inheritEnv" in action ? { ...action, env: {}, inheritEnv: false } : action;
+  const eventEnv = environmentOf(run, { env: {} }, withoutEnv, process.env, headline);
   const all = environmentOf(run, trigger, action, process.env, headline);
   return Object.fromEntries(
-    Object.entries(all).map(([name, value]) => [name, told[name] === value ? value : "(hidden)"]),
+    Object.entries(all).map(([name, value]) => [name, eventEnv[name] === value ? value : "(hidden)"]),
   );
 }

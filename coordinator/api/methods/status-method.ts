@@ -11,18 +11,18 @@ import { clusterViews } from "../views/cluster.js";
 import { coordinatorViews } from "../views/coordinator.js";
 import { recentFailoverViews } from "../views/failover.js";
 
-/** Everything at a glance. Answers without a leader too: that is when people ask. */
+/** Returns the overall status. It works without a leader too, because that is when operators need it most. */
 export function statusMethod(context: ControlContext): ControlHandlers["getStatus"] {
   return async (_request, { who }) => {
     const { replica, log, coordinatorId, tier } = context;
     const { state } = replica;
-    // Whoever has begun without a leader knows what was on its disk.
+    // A coordinator that has not reached a leader since its start has only the state from its disk.
     const asOfMs = tier.knownAtMs() ?? state.atMs;
     const { leaderId, term } = log.leadership();
-    const seen = scopedContext(who, context);
-    const problems = problemsOf(seen);
+    const scoped = scopedContext(who, context);
+    const problems = problemsOf(scoped);
     return {
-      headline: headlineOf(situationOf(seen, problems)),
+      headline: headlineOf(situationOf(scoped, problems)),
       clusterId: state.clusterId,
       coordinatorId,
       version: context.version,
@@ -35,7 +35,7 @@ export function statusMethod(context: ControlContext): ControlHandlers["getStatu
       agents: agentViews(context),
       balancers: balancerViews(context, { withConfig: false }),
       problems,
-      recentFailovers: recentFailoverViews(seen),
+      recentFailovers: recentFailoverViews(scoped),
       uptimeSeconds: (context.clock.monotonicMs() - context.startedAtMs) / 1000,
       coordinators: coordinatorViews(context),
       featureLevel: state.featureLevel.level,

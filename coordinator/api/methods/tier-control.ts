@@ -24,18 +24,18 @@ export type TierControlOptions = {
   readonly log: Pick<ReplicatedLog, "leadership" | "status" | "changeMembership" | "transferLeadership">;
   readonly watch: Pick<TierWatch, "members" | "missingSummary" | "noLeaderReport" | "knownAtMs">;
   readonly tls: TlsSource | null;
-  /** Where agents reach this coordinator. */
+  /** The address at which agents reach this coordinator. */
   readonly agentAddress: () => string;
   readonly clock: Clock;
 };
 
 const TOKEN_ID_BYTES = 6;
 
-/** What operators tell the tier about its own members. All but the views is for the leader. */
+/** Membership operations for operators. The methods that change anything run only on the leader. */
 export function tierControl(options: TierControlOptions): TierControl {
   const { id: self, replica, log, watch, tls, clock } = options;
 
-  const requireLead = (): void => {
+  const requireLeader = (): void => {
     const { isLeader, leaderId } = log.leadership();
     if (isLeader) return;
     throw new ClusterduckError(
@@ -60,9 +60,10 @@ export function tierControl(options: TierControlOptions): TierControl {
   const requireNewMember = (id: string): void => {
     requireTransport(log);
     if (log.status().storeSilentMs !== undefined) throw selfRegistrationError(id);
-    const known = replica.state.members.get(id);
-    if (known === undefined) return;
-    const what = known.removedAtMs === null ? "is already a member" : "was removed, and IDs cannot be reused";
+    const existing = replica.state.members.get(id);
+    if (existing === undefined) return;
+    const what =
+      existing.removedAtMs === null ? "is already a member" : "was removed, and IDs cannot be reused";
     throw new ClusterduckError("CONFLICT", `Cannot add coordinator "${id}": it ${what}`, {
       hint: "Give the new coordinator another ID",
     });
@@ -73,10 +74,10 @@ export function tierControl(options: TierControlOptions): TierControl {
     assertAccepted(result);
   };
 
-  const madeToken = (tokenId: string): IssuedJoinToken => {
-    const made = replica.state.joinTokens.get(tokenId);
-    if (made === undefined) throw new ClusterduckError("NOT_FOUND", `No join token "${tokenId}"`);
-    const { id, coordinatorId, expiresAtMs, agents } = made;
+  const issuedToken = (tokenId: string): IssuedJoinToken => {
+    const record = replica.state.joinTokens.get(tokenId);
+    if (record === undefined) throw new ClusterduckError("NOT_FOUND", `No join token "${tokenId}"`);
+    const { id, coordinatorId, expiresAtMs, agents } = record;
     const { clusterId, joinSecret } = replica.state;
     const authority = caFingerprintOf(tls);
     const token = signJoinToken({ id, coordinatorId, clusterId, authority, expiresAtMs }, joinSecret);
@@ -93,52 +94,52 @@ export function tierControl(options: TierControlOptions): TierControl {
     noLeaderReport: () => watch.noLeaderReport(),
     knownAtMs: () => watch.knownAtMs(),
 
-    createJoinToken: async (joiner, validMs, { by, requestId }) => {
-      requireLead();
-      if ("agents" in joiner) requireTls(tls);
-      else requireNewMember(joiner.coordinatorId);
+    createJoinToken: async (subject, validMs, { by, requestId }) => {
+      requireLeader();
+      if ("agents" in subject) requireTls(tls);
+      else requireNewMember(subject.coordinatorId);
       if (replica.state.joinSecret === "") {
         await commit({ type: "setJoinSecret", secret: randomBytes(32).toString("base64url") }, by);
       }
       const tokenId = requestId === "" ? randomBytes(TOKEN_ID_BYTES).toString("hex") : tokenIdOf(requestId);
       const expiresAtMs = Math.round(clock.wallMs() + validMs);
-      const token = { coordinatorId: "", ...joiner, id: tokenId, expiresAtMs };
+      const token = { coordinatorId: "", ...subject, id: tokenId, expiresAtMs };
       await commit({ type: "addJoinToken", token }, by, requestId);
-      return madeToken(tokenId);
+      return issuedToken(tokenId);
     },
 
-    tokenOf: (requestId) => madeToken(tokenIdOf(requestId)),
+    tokenOf: (requestId) => issuedToken(tokenIdOf(requestId)),
 
     revokeJoinToken: async (idOrToken, { by, requestId }) => {
-      requireLead();
+      requireLeader();
       const tokenId = isJoinToken(idOrToken) ? decodeJoinToken(idOrToken).id : idOrToken;
       await commit({ type: "revokeJoinToken", tokenId }, by, requestId);
       return tokenId;
     },
 
     remove: async (id, { by, requestId }) => {
-      requireLead();
+      requireLeader();
       const isMember = log.status().members.some((each) => each.id === id);
       const isRecorded = replica.state.members.get(id)?.removedAtMs === null;
-      // A removal that was interrupted between its two steps.
+      // Finish a removal that was interrupted between its two steps.
       if (!isMember && isRecorded) return commit({ type: "removeMember", memberId: id }, by, requestId);
       requireMember(id);
       if (id === self) {
         await log.transferLeadership(null);
-        // Whoever leads now does it.
+        // This error makes the caller retry at the new leader.
         throw new ClusterduckError("NOT_LEADER", `Coordinator "${self}" has transferred leadership`);
       }
       await removeMember({ log, replica }, id, by, requestId);
     },
 
     promote: async (id) => {
-      requireLead();
+      requireLeader();
       requireMember(id);
       await log.changeMembership({ kind: "promote", id });
     },
 
     transferLeadership: async (to) => {
-      requireLead();
+      requireLeader();
       if (to === self) return;
       if (to !== "") requireMember(to);
       await log.transferLeadership(to === "" ? null : to);
@@ -146,7 +147,7 @@ export function tierControl(options: TierControlOptions): TierControl {
   };
 }
 
-/** A name, no secret: with the same one for a repeated request, its answer is the same token. */
+/** The ID is not secret. Deriving it from the request ID gives a retry the same token. */
 function tokenIdOf(requestId: string): string {
   return createHash("sha256")
     .update(requestId)
@@ -154,7 +155,7 @@ function tokenIdOf(requestId: string): string {
     .slice(0, 2 * TOKEN_ID_BYTES);
 }
 
-/** @throws ClusterduckError CONFLICT where no other coordinator could reach this one. */
+/** @throws ClusterduckError CONFLICT if other coordinators could not reach this one. */
 function requireTransport(log: Pick<ReplicatedLog, "status">): void {
   if (log.status().members.every(({ address }) => address !== "")) return;
   throw new ClusterduckError("CONFLICT", "Cannot add coordinators: this coordinator has no Raft address", {

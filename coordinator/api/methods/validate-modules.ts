@@ -4,7 +4,7 @@ import type { ModuleExport } from "../../../common/extension/messages.js";
 import { callModule } from "../../../common/extension/run-module.js";
 import { inheritedEnvironment } from "../../../common/system/inherited-environment.js";
 import type { ControlContext } from "../context.js";
-import { knownToAll } from "../rpc/feature-gate.js";
+import { requireFeature } from "../rpc/feature-gate.js";
 
 const VALIDATION_TIMEOUT_MS = 30_000;
 const OUTPUT_BYTES = 4 * 1024;
@@ -29,7 +29,7 @@ export async function validateModules(
 ): Promise<void> {
   const uses = usesIn(config, context.extensions);
   if (uses.length === 0) return;
-  await knownToAll(context, "modules", "custom modules");
+  await requireFeature(context, "modules", "custom modules");
   const unchanged = new Set(usesIn(context.replica.state.config.value, context.extensions).map(keyOf));
   const results = await Promise.all(uses.filter((use) => !unchanged.has(keyOf(use))).map(problemsOf));
   const problems = results.flat();

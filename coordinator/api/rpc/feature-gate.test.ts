@@ -4,73 +4,73 @@ import { parseConfigText } from "../../../common/config/load.js";
 import { VirtualClock } from "../../../test/support/virtual-clock.js";
 import { machineReplica } from "../../../test/support/machine-replica.js";
 import { FEATURE_LEVEL } from "../../state/features.js";
-import { actionsKnownToAll, knownToAll } from "./feature-gate.js";
+import { requireConfigFeatures, requireFeature } from "./feature-gate.js";
 
-test("right after the start one waits until the coordinators have told what they know", async () => {
-  const { clock, replica, tell } = await tier();
-  const known = knownToAll({ clock, replica }, "access", "access tokens");
-  clock.after(900, () => void tell(FEATURE_LEVEL));
+test("a call right after the start waits until the coordinators have reported their feature levels", async () => {
+  const { clock, replica, reportLevel } = await setUp();
+  const supported = requireFeature({ clock, replica }, "access", "access tokens");
+  clock.after(900, () => void reportLevel(FEATURE_LEVEL));
 
   await clock.advance(1_000);
 
-  await known;
+  await supported;
 });
 
-test("whoever has to be upgraded is named, and whoever has told nothing is no older one", async () => {
-  const { clock, replica, tell } = await tier();
-  const silent = assert.rejects(knownToAll({ clock, replica }, "access", "access tokens"), {
+test("the error names coordinators that are too old, but does not call a silent one too old", async () => {
+  const { clock, replica, reportLevel } = await setUp();
+  const silent = assert.rejects(requireFeature({ clock, replica }, "access", "access tokens"), {
     code: "UNREACHABLE",
     message: "Cannot use access tokens yet: not all coordinators have reported their feature level",
   });
   await clock.advance(60_000);
   await silent;
 
-  await tell(3);
+  await reportLevel(3);
 
-  await assert.rejects(knownToAll({ clock, replica }, "access", "access tokens"), {
+  await assert.rejects(requireFeature({ clock, replica }, "access", "access tokens"), {
     code: "VERSION_UNSUPPORTED",
     message: 'Cannot use access tokens until all coordinators are upgraded: "c1" runs an older version',
   });
 });
 
 test("shared notifications are refused while a coordinator is too old to keep them and mask their secrets", async () => {
-  const { clock, replica, tell } = await tier();
+  const { clock, replica, reportLevel } = await setUp();
   const { replicated } = parseConfigText("notifications: {chat: {via: slack, url_file: /url}}", "a.yaml", {});
-  await tell(14);
+  await reportLevel(14);
 
-  await assert.rejects(actionsKnownToAll({ clock, replica }, replicated), {
+  await assert.rejects(requireConfigFeatures({ clock, replica }, replicated), {
     code: "VERSION_UNSUPPORTED",
     message: /notifications key .* "c1"/,
   });
   const optOut = parseConfigText("clusters: {web: {type: http, notifications: false}}", "a.yaml", {});
-  await assert.rejects(actionsKnownToAll({ clock, replica }, optOut.replicated), {
+  await assert.rejects(requireConfigFeatures({ clock, replica }, optOut.replicated), {
     code: "VERSION_UNSUPPORTED",
   });
 
-  await tell(FEATURE_LEVEL);
-  await actionsKnownToAll({ clock, replica }, replicated);
+  await reportLevel(FEATURE_LEVEL);
+  await requireConfigFeatures({ clock, replica }, replicated);
 });
 
 test("mail settings that an older coordinator would ignore are refused until it is upgraded", async () => {
-  const { clock, replica, tell } = await tier();
+  const { clock, replica, reportLevel } = await setUp();
   const check = (keys: string): Promise<void> => {
     const text = `notifications: {mail: {via: mail, from: a@b, ${keys}}}`;
-    return actionsKnownToAll({ clock, replica }, parseConfigText(text, "a.yaml", {}).replicated);
+    return requireConfigFeatures({ clock, replica }, parseConfigText(text, "a.yaml", {}).replicated);
   };
-  await tell(16);
+  await reportLevel(16);
 
   await check("to: c@d");
   for (const keys of ["to: c@d, tls: true", "to: root"])
     await assert.rejects(check(keys), { code: "VERSION_UNSUPPORTED", message: /mail receiver/ });
 
-  await tell(FEATURE_LEVEL);
+  await reportLevel(FEATURE_LEVEL);
   await check("to: root, tls: true");
 });
 
 test("process timeouts are refused while a coordinator would ignore them", async () => {
-  const { clock, replica, tell } = await tier();
+  const { clock, replica, reportLevel } = await setUp();
   const balancer = (keys: string): string => `balancers: [{type: nginx, path: /a.conf, ${keys}}]`;
-  await tell(16);
+  await reportLevel(16);
 
   for (const keys of [
     "pool: {start: web, start_timeout: 5m}, min_active_nodes: 1",
@@ -80,7 +80,7 @@ test("process timeouts are refused while a coordinator would ignore them", async
   ]) {
     const { replicated } = parseConfigText(`clusters: {web: {type: http, ${keys}}}`, "a.yaml", {});
     await assert.rejects(
-      actionsKnownToAll({ clock, replica }, replicated),
+      requireConfigFeatures({ clock, replica }, replicated),
       { code: "VERSION_UNSUPPORTED" },
       keys,
     );
@@ -88,36 +88,36 @@ test("process timeouts are refused while a coordinator would ignore them", async
 });
 
 test("a receiver's headers are refused while a coordinator would send without them", async () => {
-  const { clock, replica, tell } = await tier();
+  const { clock, replica, reportLevel } = await setUp();
   const configs = [
     "notifications: {hook: {via: url, url_file: /url, headers: {X-Key: a}}}",
     "clusters: {web: {type: http, triggers: [{do: {type: notify, via: alertmanager, url_file: /url, headers_file: /h}}]}}",
   ].map((yaml) => parseConfigText(yaml, "a.yaml", {}).replicated);
-  await tell(16);
+  await reportLevel(16);
 
   for (const config of configs)
-    await assert.rejects(actionsKnownToAll({ clock, replica }, config), { code: "VERSION_UNSUPPORTED" });
+    await assert.rejects(requireConfigFeatures({ clock, replica }, config), { code: "VERSION_UNSUPPORTED" });
 
-  await tell(FEATURE_LEVEL);
-  for (const config of configs) await actionsKnownToAll({ clock, replica }, config);
+  await reportLevel(FEATURE_LEVEL);
+  for (const config of configs) await requireConfigFeatures({ clock, replica }, config);
 });
 
 test("certificate_expiry_days waits for the upgrade only in the check types that did not have it", async () => {
-  const { clock, replica, tell } = await tier();
+  const { clock, replica, reportLevel } = await setUp();
   const check = (type: string): Promise<void> => {
     const text = `clusters: {db: {type: redis, health_checks: [{type: ${type}, certificate_expiry_days: 7}]}}`;
-    return actionsKnownToAll({ clock, replica }, parseConfigText(text, "a.yaml", {}).replicated);
+    return requireConfigFeatures({ clock, replica }, parseConfigText(text, "a.yaml", {}).replicated);
   };
-  await tell(16);
+  await reportLevel(16);
 
   await check("tcp");
   await assert.rejects(check("basic"), { code: "VERSION_UNSUPPORTED", message: /certificate_expiry_days/ });
 });
 
-async function tier() {
+async function setUp() {
   const clock = new VirtualClock();
   const replica = machineReplica(clock);
-  const tell = async (featureLevel: number): Promise<void> => {
+  const reportLevel = async (featureLevel: number): Promise<void> => {
     const member = {
       id: "c1",
       raftAddress: "",
@@ -131,5 +131,5 @@ async function tier() {
     await replica.propose({ type: "setMember", member }, "coordinator:c1");
     await replica.propose({ type: "raiseFeatureLevel", level: featureLevel, version: "1.0.0" }, "leader");
   };
-  return { clock, replica, tell };
+  return { clock, replica, reportLevel };
 }

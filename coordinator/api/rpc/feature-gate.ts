@@ -12,20 +12,17 @@ import type { Feature } from "../../state/features.js";
 import { quoteList } from "../../state/state.js";
 import type { ControlContext } from "../context.js";
 
-const LOOK_AGAIN_MS = 50;
+const POLL_INTERVAL_MS = 50;
 
 type GatedSetting = readonly [feature: Feature, isUsed: boolean, description: string];
 
-/**
- * Refuses a configuration with settings that an older coordinator would ignore, or record as failed.
- * @throws as `knownToAll`.
- */
-export async function actionsKnownToAll(
+/** Rejects settings that an older coordinator would ignore or fail on. Throws like `requireFeature`. */
+export async function requireConfigFeatures(
   context: Pick<ControlContext, "replica" | "clock">,
   config: ReplicatedConfig,
 ): Promise<void> {
   for (const [feature, isUsed, description] of gatedSettings(config))
-    if (isUsed) await knownToAll(context, feature, description);
+    if (isUsed) await requireFeature(context, feature, description);
 }
 
 /** The settings that need a feature level, in the order in which they are reported. */
@@ -47,7 +44,7 @@ function gatedSettings(config: ReplicatedConfig): readonly GatedSetting[] {
     ],
     [
       "processTimeouts",
-      targets.some(hasNewTimeout),
+      targets.some(hasProcessTimeout),
       "validate_timeout, health_timeout, or reload.timeout without a command",
     ],
     ["sharedNotifications", hasNotifications, "the notifications key"],
@@ -70,7 +67,7 @@ function hasExpiryDays({ type, options }: CheckConfig): boolean {
   return ["basic", "info", "grpc"].includes(type) && "certificate_expiry_days" in options;
 }
 
-function hasNewTimeout({ validateTimeoutMs, healthTimeoutMs, reload }: ProxyTargetConfig): boolean {
+function hasProcessTimeout({ validateTimeoutMs, healthTimeoutMs, reload }: ProxyTargetConfig): boolean {
   const reloadMs = reload.kind === "master" || reload.kind === "pidFile" ? reload.timeoutMs : undefined;
   return (validateTimeoutMs ?? healthTimeoutMs ?? reloadMs) !== undefined;
 }
@@ -81,14 +78,14 @@ function hasRequestOptions(action: ActionConfig): boolean {
 }
 
 /**
- * Waits until something may stand in the log: coordinators that start together are still telling what they know.
- * @param what For whoever reads the refusal, such as "access tokens".
- * @throws ClusterduckError VERSION_UNSUPPORTED that names older coordinators; UNREACHABLE when one has told nothing in time.
+ * Waits until all coordinators support a feature. Right after a start, they may not have reported their levels yet.
+ * @param description Names the feature in the error message, such as "access tokens".
+ * @throws ClusterduckError VERSION_UNSUPPORTED if a coordinator is too old; UNREACHABLE if one does not report.
  */
-export async function knownToAll(
+export async function requireFeature(
   { replica, clock }: Pick<ControlContext, "replica" | "clock">,
   feature: Feature,
-  what: string,
+  description: string,
 ): Promise<void> {
   const deadlineMs = clock.monotonicMs() + ELECTION_WAIT_MS;
   while (!allows(replica.state, feature)) {
@@ -96,15 +93,15 @@ export async function knownToAll(
     if (older.length > 0)
       throw new ClusterduckError(
         "VERSION_UNSUPPORTED",
-        `Cannot use ${what} until all coordinators are upgraded: ${quoteList(older)} ${older.length === 1 ? "runs" : "run"} an older version`,
+        `Cannot use ${description} until all coordinators are upgraded: ${quoteList(older)} ${older.length === 1 ? "runs" : "run"} an older version`,
         { hint: "Upgrade all coordinators; duckctl coordinators list shows their versions" },
       );
     if (clock.monotonicMs() >= deadlineMs)
       throw new ClusterduckError(
         "UNREACHABLE",
-        `Cannot use ${what} yet: not all coordinators have reported their feature level`,
+        `Cannot use ${description} yet: not all coordinators have reported their feature level`,
         { hint: "Try again when duckctl coordinators list shows that all coordinators are responding" },
       );
-    await clock.sleep(LOOK_AGAIN_MS);
+    await clock.sleep(POLL_INTERVAL_MS);
   }
 }

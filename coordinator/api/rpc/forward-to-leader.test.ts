@@ -9,74 +9,74 @@ import { ForwardCallRequestSchema } from "../../../proto/gen/clusterduck/v1/tier
 import type { MemberStatus, ReplicatedLog } from "../../log/replicated-log.js";
 import { ADMIN_GRANT } from "../../../common/auth/roles.js";
 import type { Grant } from "../../../common/auth/roles.js";
-import { answerForwarded } from "./forward-to-leader.js";
+import { handleForwarded } from "./forward-to-leader.js";
 
 const member = (name: string): TlsIdentity => ({ role: "member", name, cluster: "prod" });
 
-test("the leader does what a member passes on, and says on whose behalf", async () => {
-  const { answer, asked } = leader("c1");
+test("the leader executes a forwarded call and records the original caller", async () => {
+  const { handle, callers } = leader("c1");
 
-  await answer(forwarded("addNode"), callBy(member("c2")));
-  await answer(forwarded("addNode"), callBy(null));
+  await handle(forwarded("addNode"), callBy(member("c2")));
+  await handle(forwarded("addNode"), callBy(null));
 
-  assert.deepEqual(asked, ["10.0.0.9:5000 via c2", "10.0.0.9:5000 via c2"]);
+  assert.deepEqual(callers, ["10.0.0.9:5000 via c2", "10.0.0.9:5000 via c2"]);
 });
 
-test("whoever may hear of one cluster hears from the leader of no other", async () => {
-  const { answer, seen } = leader("c1");
+test("a caller's cluster restriction is forwarded to the leader", async () => {
+  const { handle, scopes } = leader("c1");
 
-  await answer({ ...forwarded("addNode"), clusters: ["web"] }, callBy(member("c2")));
-  await answer(forwarded("addNode"), callBy(member("c2")));
+  await handle({ ...forwarded("addNode"), clusters: ["web"] }, callBy(member("c2")));
+  await handle(forwarded("addNode"), callBy(member("c2")));
 
-  assert.deepEqual(seen, [["web"], null]);
+  assert.deepEqual(scopes, [["web"], null]);
 });
 
-test("who passed it on is on record by its certificate, whatever it calls itself", async () => {
-  const { answer, asked } = leader("c1");
+test("the forwarder is recorded by its certificate, not by the name that it claims", async () => {
+  const { handle, callers } = leader("c1");
 
-  await answer({ ...forwarded("addNode"), forwardedBy: "c1" }, callBy(member("c2")));
+  await handle({ ...forwarded("addNode"), forwardedBy: "c1" }, callBy(member("c2")));
 
-  assert.deepEqual(asked, ["10.0.0.9:5000 via c2"]);
+  assert.deepEqual(callers, ["10.0.0.9:5000 via c2"]);
 });
 
-test("a certificate outlives membership: who was removed passes nothing on", async () => {
-  const { answer, asked } = leader("c1");
+test("a removed coordinator cannot forward calls, even with a valid certificate", async () => {
+  const { handle, callers } = leader("c1");
 
-  await assert.rejects(answer(forwarded("addNode"), callBy(member("c3"))), {
+  await assert.rejects(handle(forwarded("addNode"), callBy(member("c3"))), {
     code: "PERMISSION_DENIED",
     message: /member "c3": it is not a member/,
   });
-  assert.deepEqual(asked, []);
+  assert.deepEqual(callers, []);
 });
 
-test("a follower passes nothing further, and nobody gets at what is not for passing on", async () => {
-  await assert.rejects(leader("c2").answer(forwarded("addNode"), callBy(member("c2"))), {
+test("a follower does not forward again, and local methods cannot be forwarded", async () => {
+  await assert.rejects(leader("c2").handle(forwarded("addNode"), callBy(member("c2"))), {
     code: "NOT_LEADER",
   });
-  await assert.rejects(leader("c1").answer(forwarded("saveSnapshot"), callBy(member("c2"))), {
+  await assert.rejects(leader("c1").handle(forwarded("saveSnapshot"), callBy(member("c2"))), {
     code: "INVALID_ARGUMENT",
   });
 });
 
-test("what is no request is refused as that, and is no fault of the leader's", async () => {
-  const { answer, asked } = leader("c1");
+test("a malformed request is rejected with INVALID_ARGUMENT", async () => {
+  const { handle, callers } = leader("c1");
   const request = Buffer.from("ffffffffffffffffffffffff", "hex");
 
-  await assert.rejects(answer({ ...forwarded("addNode"), request }, callBy(member("c2"))), {
+  await assert.rejects(handle({ ...forwarded("addNode"), request }, callBy(member("c2"))), {
     code: "INVALID_ARGUMENT",
     message: "Cannot read a AddNodeRequest: the message is malformed",
   });
-  assert.deepEqual(asked, []);
+  assert.deepEqual(callers, []);
 });
 
-/** Coordinator c1 of a tier of c1 and c2. */
+/** Coordinator c1, whose only peer is c2. */
 function leader(leaderId: string) {
-  const asked: string[] = [];
-  const seen: Grant["clusters"][] = [];
+  const callers: string[] = [];
+  const scopes: Grant["clusters"][] = [];
   const handlers: Partial<ServiceHandlers<typeof ControlService>> = {
     addNode: async (_request, { caller, who }) => {
-      asked.push(caller);
-      seen.push(who.clusters);
+      callers.push(caller);
+      scopes.push(who.clusters);
       return {};
     },
   };
@@ -86,7 +86,7 @@ function leader(leaderId: string) {
     onLeadership: () => () => undefined,
     status: () => ({ commitIndex: 1, firstIndex: 1, bytes: 0, members: ["c1", "c2"].map(memberOf) }),
   };
-  return { answer: answerForwarded(control, log), asked, seen };
+  return { handle: handleForwarded(control, log), callers, scopes };
 }
 
 function forwarded(method: string) {

@@ -16,47 +16,47 @@ import type { LeaderCallOutcome, LeaderCallOptions } from "../../members/with-le
 import { METHOD_TABLE } from "../method-table.js";
 
 type Init = Record<string, unknown>;
-export type Handler = (request: Message, context: CallContext) => Promise<Init>;
+export type UnaryControlHandler = (request: Message, context: CallContext) => Promise<Init>;
 
-/** People ask for the status when something is wrong: then it must come at once. Milliseconds. */
+/** Short, because operators request the status during outages and need a prompt response. */
 const STATUS_TIMEOUT_MS = 1_000;
 
-export type ForwardOptions = LeaderCallOptions & {
+export type LeaderForwardOptions = LeaderCallOptions & {
   readonly id: string;
-  /** Whether the tier recognises a change that comes again by the id of its request. */
-  readonly knowsRequests: () => boolean;
-  /** Keeps attempts of a request that are still under way from doing anything, unless one has. */
+  /** Whether the coordinators deduplicate changes by request ID at the current feature level. */
+  readonly deduplicatesRequests: () => boolean;
+  /** Prevents attempts that are still in flight from taking effect, unless one already has. */
   readonly closeRequest: (requestId: string) => Promise<void>;
 };
 
 /**
- * The control service as any member offers it: what only the leader can do or tell is passed on to it, once,
- * with who asked. `isStale` answers here, whatever this member knows.
+ * Wraps the control service so that changes and leader queries are forwarded to the leader, in one hop and with the
+ * caller's identity. A request with `isStale` is always handled locally.
  */
-export function forwardToLeader(own: BoundService, options: ForwardOptions): BoundService {
-  const handlers = Object.entries(own.handlers).map(([name, handler]) => {
-    if (name === "getStatus") return [name, statusOfTier(handler as Handler, options)];
+export function forwardToLeader(local: BoundService, options: LeaderForwardOptions): BoundService {
+  const handlers = Object.entries(local.handlers).map(([name, handler]) => {
+    if (name === "getStatus") return [name, statusFromLeader(handler as UnaryControlHandler, options)];
     const { kind } = METHOD_TABLE[name as ControlMethod];
     if (kind === "local") return [name, handler];
     const isChange = kind === "change";
     const method = methodOf(name);
-    const forwarded: Handler = (asked, context) => {
-      if ((asked as { readonly isStale?: boolean }).isStale === true)
-        return (handler as Handler)(asked, context);
-      const request: Message & { readonly requestId?: string } = withRequestId(asked);
+    const forwarded: UnaryControlHandler = (original, context) => {
+      if ((original as { readonly isStale?: boolean }).isStale === true)
+        return (handler as UnaryControlHandler)(original, context);
+      const request: Message & { readonly requestId?: string } = withRequestId(original);
       const { requestId } = request;
-      const isRecognised = isChange && requestId !== undefined && options.knowsRequests();
-      // One that has an id already may have been asked of another member before.
-      const mayBeRepeat = requestId === (asked as typeof request).requestId;
+      const isDeduplicated = isChange && requestId !== undefined && options.deduplicatesRequests();
+      // A request that arrived with an ID may already have been sent to another coordinator.
+      const mayBeRetry = requestId === (original as typeof request).requestId;
       return withLeader(options, {
-        local: () => (handler as Handler)(request, context),
-        remote: (leader, signal) => forward(leader, method, request, { ...context, signal }, options.id),
-        isRepeatable: !isChange || isRecognised,
+        local: () => (handler as UnaryControlHandler)(request, context),
+        remote: (leader, signal) => forwardTo(leader, method, request, { ...context, signal }, options.id),
+        isRepeatable: !isChange || isDeduplicated,
         isChange,
-        ...(isRecognised
+        ...(isDeduplicated
           ? {
-              conclude: async (end, wasLost) => {
-                if (wasLost || (mayBeRepeat && leavesNoEntry(end))) await options.closeRequest(requestId);
+              conclude: async (outcome, wasLost) => {
+                if (wasLost || (mayBeRetry && leavesNoEntry(outcome))) await options.closeRequest(requestId);
               },
             }
           : {}),
@@ -66,29 +66,29 @@ export function forwardToLeader(own: BoundService, options: ForwardOptions): Bou
     };
     return [name, forwarded];
   });
-  return { ...own, handlers: Object.fromEntries(handlers) as BoundService["handlers"] };
+  return { ...local, handlers: Object.fromEntries(handlers) as BoundService["handlers"] };
 }
 
-/** What was refused, or found to be so already, may have been so before the log was asked. */
-function leavesNoEntry(end: LeaderCallOutcome<Init>): boolean {
-  if ("answer" in end) return end.answer["isUnchanged"] === true;
-  const { thrown } = end;
+/** A rejected or "unchanged" call may have ended without a log entry, so its request ID is not recorded. */
+function leavesNoEntry(outcome: LeaderCallOutcome<Init>): boolean {
+  if ("answer" in outcome) return outcome.answer["isUnchanged"] === true;
+  const { thrown } = outcome;
   return thrown instanceof ClusterduckError && (thrown.code === "NOT_FOUND" || thrown.code === "CONFLICT");
 }
 
-/** Whoever makes no id of its own asks once, and every attempt of ours to do it has one. */
+/** Adds a request ID if the client sent none, so that this coordinator's own retries are idempotent. */
 function withRequestId(request: Message & { readonly requestId?: string }): Message {
   if (request.requestId !== "") return request;
-  const named: typeof request = { ...request, requestId: randomUUID() };
-  return named;
+  const withId: typeof request = { ...request, requestId: randomUUID() };
+  return withId;
 }
 
 /**
- * The leader's end. Never forwards again: whoever asked looks for the leader anew.
- * @throws ClusterduckError PERMISSION_DENIED, NOT_LEADER, INVALID_ARGUMENT, and whatever the method throws.
+ * Handles a forwarded call on the leader. It never forwards again: on NOT_LEADER, the sender retries.
+ * @throws ClusterduckError PERMISSION_DENIED, NOT_LEADER, INVALID_ARGUMENT, or the method's own errors.
  */
-export function answerForwarded(
-  own: BoundService,
+export function handleForwarded(
+  local: BoundService,
   log: LeaderCallOptions["log"] & Pick<ReplicatedLog, "status">,
 ): (request: ForwardCallRequest, context: CallContext) => Promise<{ response: Uint8Array }> {
   return async ({ method: name, request, caller, forwardedBy, clusters }, context) => {
@@ -98,74 +98,77 @@ export function answerForwarded(
       throw new ClusterduckError("INVALID_ARGUMENT", `Method ${name} cannot be forwarded to the leader`);
     const { isLeader, leaderId } = log.leadership();
     const from = context.identity?.name ?? forwardedBy;
-    // The leader has every member reload its own proxies.
-    const isOwnPart = name === "reloadBalancer" && from === leaderId;
-    if (!isLeader && !isOwnPart) {
+    // The leader tells every coordinator to reload its own proxies.
+    const isReloadFromLeader = name === "reloadBalancer" && from === leaderId;
+    if (!isLeader && !isReloadFromLeader) {
       throw new ClusterduckError(
         "NOT_LEADER",
         `This coordinator is not the leader: ${leaderId === null ? "no leader is elected" : `the leader is ${leaderId}`}`,
       );
     }
-    const handler = own.handlers[name] as Handler;
-    // For the record: who asked is the word of the one that passes it on, but who that is, its certificate says.
-    const asker = `${caller} via ${from}`;
+    const handler = local.handlers[name] as UnaryControlHandler;
+    // For the audit log: the forwarder reports the caller, and its certificate identifies the forwarder.
+    const requester = `${caller} via ${from}`;
     const who = { ...context.who, clusters: clusters.length === 0 ? null : clusters };
-    const answer = await handler(decodeRequest(method.input, request), { ...context, caller: asker, who });
-    return { response: toBinary(method.output, create(method.output, answer)) };
+    const result = await handler(decodeRequest(method.input, request), {
+      ...context,
+      caller: requester,
+      who,
+    });
+    return { response: toBinary(method.output, create(method.output, result)) };
   };
 }
 
-/** The leader's view with this member's own standing; its own view alone when the leader does not answer. */
-function statusOfTier(handler: Handler, options: ForwardOptions): Handler {
+/** Returns the leader's status with this coordinator's own details, or the local status if the leader fails. */
+function statusFromLeader(handler: UnaryControlHandler, options: LeaderForwardOptions): UnaryControlHandler {
   return async (request, context) => {
     const { leaderId, isLeader } = options.log.leadership();
-    const own = (await handler(request, context)) as Partial<GetStatusResponse>;
-    if (isLeader || leaderId === null) return own;
+    const local = (await handler(request, context)) as Partial<GetStatusResponse>;
+    if (isLeader || leaderId === null) return local;
     try {
       const { response } = await options.clients
         .to(leaderId)
         .forwardCall(
-          callOf("getStatus", toBinary(methodOf("getStatus").input, request), context, options.id),
+          forwardRequestOf("getStatus", toBinary(methodOf("getStatus").input, request), context, options.id),
           { signal: context.signal, timeoutMs: STATUS_TIMEOUT_MS },
         );
-      const { coordinatorId, version, appliedIndex, commitIndex, uptimeSeconds } = own;
-      const theirs = fromBinary(GetStatusResponseSchema, response);
-      return { ...theirs, coordinatorId, version, appliedIndex, commitIndex, uptimeSeconds };
+      const { coordinatorId, version, appliedIndex, commitIndex, uptimeSeconds } = local;
+      const leaderStatus = fromBinary(GetStatusResponseSchema, response);
+      return { ...leaderStatus, coordinatorId, version, appliedIndex, commitIndex, uptimeSeconds };
     } catch {
-      // Perhaps it leads no more, and this member has noticed that meanwhile.
-      const late = (await handler(request, context)) as Partial<GetStatusResponse>;
-      if (late.leaderId !== leaderId) return late;
+      // This coordinator may have noticed a leader change in the meantime.
+      const latest = (await handler(request, context)) as Partial<GetStatusResponse>;
+      if (latest.leaderId !== leaderId) return latest;
       const headline = `The leader, ${leaderId}, is not responding. This status is from ${options.id} and may be out of date.`;
-      const silent = {
+      const problem = {
         severity: "error",
         subject: "coordinators",
         message: `The leader, ${leaderId}, is not responding to ${options.id}`,
         hint: "Try again in a moment: if the leader has failed, a new leader is elected",
       };
-      return { ...late, headline, problems: [silent, ...(late.problems ?? [])] };
+      return { ...latest, headline, problems: [problem, ...(latest.problems ?? [])] };
     }
   };
 }
 
-/** Has another member do it. */
-export async function forward(
+export async function forwardTo(
   member: TierCalls,
   method: DescMethod,
   request: Message,
   context: CallContext,
   id: string,
 ): Promise<Init> {
-  const call = callOf(method.localName, toBinary(method.input, request), context, id);
+  const call = forwardRequestOf(method.localName, toBinary(method.input, request), context, id);
   const { response } = await member.forwardCall(call, { signal: context.signal });
   return fromBinary(method.output, response);
 }
 
-function callOf(method: string, request: Uint8Array, context: CallContext, id: string) {
+function forwardRequestOf(method: string, request: Uint8Array, context: CallContext, id: string) {
   const { caller, who } = context;
   return { method, request, caller, forwardedBy: id, clusters: [...(who.clusters ?? [])] };
 }
 
-/** By the name in our code. @throws ClusterduckError INVALID_ARGUMENT */
+/** @throws ClusterduckError INVALID_ARGUMENT */
 function methodOf(localName: string): DescMethod {
   const found = ControlService.methods.find((method) => method.localName === localName);
   if (found !== undefined) return found;

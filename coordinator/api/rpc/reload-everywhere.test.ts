@@ -8,13 +8,13 @@ import { ControlService, ReloadBalancerRequestSchema } from "../../../proto/gen/
 import { ForwardCallRequestSchema } from "../../../proto/gen/clusterduck/v1/tier_pb.js";
 import type { MemberStatus, ReplicatedLog } from "../../log/replicated-log.js";
 import type { MemberClients } from "../../members/member-clients.js";
-import { answerForwarded } from "./forward-to-leader.js";
-import type { Handler } from "./forward-to-leader.js";
+import { handleForwarded } from "./forward-to-leader.js";
+import type { UnaryControlHandler } from "./forward-to-leader.js";
 import { reloadEverywhere } from "./reload-everywhere.js";
 
 test("a reload reaches the proxies of every coordinator that answers", async () => {
   const { reloaded, members } = tier(["c1", "c2", "c3", "c4"], "c2", { dead: "c3" });
-  const reload = members.get("c2")?.control.handlers["reloadBalancer"] as Handler;
+  const reload = members.get("c2")?.control.handlers["reloadBalancer"] as UnaryControlHandler;
 
   await reload(create(ReloadBalancerRequestSchema, { name: "edge" }), CALL);
 
@@ -60,11 +60,11 @@ function tier(ids: readonly string[], leaderId: string, { dead }: { readonly dea
         status: () => ({ commitIndex: 1, firstIndex: 1, bytes: 0, members: ids.map(memberOf) }),
       };
       const control = reloadEverywhere(own, { id, log, clients: { to } });
-      return [id, { control, answer: answerForwarded(control, log) }] as const;
+      return [id, { control, answer: handleForwarded(control, log) }] as const;
     }),
   );
   function to(id: string): ReturnType<MemberClients["to"]> {
-    const forwardCall = async (call: Parameters<ReturnType<typeof answerForwarded>>[0]) => {
+    const forwardCall = async (call: Parameters<ReturnType<typeof handleForwarded>>[0]) => {
       const member = members.get(id);
       if (member === undefined || id === dead) throw new Error("nobody answers");
       return member.answer(create(ForwardCallRequestSchema, call), CALL);

@@ -5,8 +5,8 @@ import type { BoundService, CallContext } from "../../../common/grpc/service.js"
 import { ControlService } from "../../../proto/gen/clusterduck/v1/control_pb.js";
 import type { ReplicatedLog } from "../../log/replicated-log.js";
 import type { MemberClients } from "../../members/member-clients.js";
-import { forward } from "./forward-to-leader.js";
-import type { Handler } from "./forward-to-leader.js";
+import { forwardTo } from "./forward-to-leader.js";
+import type { UnaryControlHandler } from "./forward-to-leader.js";
 
 export type ReloadOptions = {
   readonly id: string;
@@ -19,8 +19,8 @@ const PATIENCE_MS = 1_000;
 
 /** Every coordinator has proxies of its own, beside it or on Envoy's streams: the leader has the others reload theirs too. */
 export function reloadEverywhere(own: BoundService, { id, log, clients }: ReloadOptions): BoundService {
-  const reloadOwn = own.handlers["reloadBalancer"] as Handler;
-  const reloadBalancer: Handler = async (request: Message, context: CallContext) => {
+  const reloadOwn = own.handlers["reloadBalancer"] as UnaryControlHandler;
+  const reloadBalancer: UnaryControlHandler = async (request: Message, context: CallContext) => {
     const answer = await reloadOwn(request, context);
     if (!log.leadership().isLeader) return answer;
     const others = log.status().members.filter((member) => member.id !== id);
@@ -29,7 +29,7 @@ export function reloadEverywhere(own: BoundService, { id, log, clients }: Reload
       const signal = AbortSignal.any([context.signal, expired]);
       return Promise.allSettled(
         others.map(async (member) =>
-          forward(
+          forwardTo(
             clients.to(member.id),
             ControlService.method.reloadBalancer,
             request,
