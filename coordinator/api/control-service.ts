@@ -19,12 +19,12 @@ import { assertPositionExists, eventsRetainedSinceMs } from "./events/event-curs
 import { eventStream } from "./events/event-stream.js";
 import { explainClusterMethod } from "./methods/explain-cluster-method.js";
 import { explainMethod } from "./methods/explain-method.js";
-import { clusterFilter, nodesOf, requireBalancer, requireCluster, requireTrigger } from "./rpc/lookup.js";
+import { clusterFilter, selectNodes, requireBalancer, requireCluster, requireTrigger } from "./rpc/lookup.js";
 import { nodeMethods } from "./methods/node-methods.js";
 import { coordinatorMethods } from "./methods/coordinator-methods.js";
 import { agentRemoval, removeAfterSwitchovers } from "./methods/primary-removal.js";
-import { askerOf, once, proposeFor } from "./rpc/propose.js";
-import { upToDate } from "./rpc/read-barrier.js";
+import { requesterOf, oncePerRequest, proposeFor } from "./rpc/propose.js";
+import { syncUnlessStale } from "./rpc/read-barrier.js";
 import { failoverMethods } from "./methods/failover-methods.js";
 import { hostDrainMethods } from "./methods/host-drain-methods.js";
 import { incidentMethods } from "./methods/incident-methods.js";
@@ -60,18 +60,18 @@ export function controlService(context: ControlContext): BoundService {
     runTrigger: runTriggerMethod(context),
 
     listClusters: async (request) => {
-      await upToDate(replica, request);
+      await syncUnlessStale(replica, request);
       return { clusters: clusterViews(replica.state) };
     },
 
     listChecks: async (request) => {
-      await upToDate(replica, request);
-      const nodes = nodesOf(replica.state, request);
+      await syncUnlessStale(replica, request);
+      const nodes = selectNodes(replica.state, request);
       return { checks: nodes.flatMap((node) => checkViews(node, context)) };
     },
 
     listTriggers: async (request) => {
-      await upToDate(replica, request);
+      await syncUnlessStale(replica, request);
       const matchesCluster = clusterFilter(replica.state, request.cluster);
       const clusters = Object.values(replica.state.config.value.clusters).filter(({ name }) =>
         matchesCluster(name),
@@ -80,7 +80,7 @@ export function controlService(context: ControlContext): BoundService {
     },
 
     listRuns: async (request) => {
-      await upToDate(replica, request);
+      await syncUnlessStale(replica, request);
       const matchesCluster = clusterFilter(replica.state, request.cluster);
       if (request.trigger !== "") requireTrigger(replica.state, request.cluster, request.trigger);
       const runs = [...replica.state.runs.values()].filter(
@@ -91,19 +91,19 @@ export function controlService(context: ControlContext): BoundService {
     },
 
     listAgents: async (request) => {
-      await upToDate(replica, request);
+      await syncUnlessStale(replica, request);
       return { agents: agentViews(context) };
     },
 
     removeAgent: async (request, call) => {
-      const requester = askerOf(request, call);
+      const requester = requesterOf(request, call);
       const command = {
         type: "removeAgent",
         agentId: request.id,
         isForGood: true,
         ...(request.isConnectedToo ? { isConnectedToo: true as const } : {}),
       } as const;
-      return once(
+      return oncePerRequest(
         replica,
         { ...requester, type: command.type },
         async () => {
@@ -119,7 +119,7 @@ export function controlService(context: ControlContext): BoundService {
     },
 
     listBalancers: async (request) => {
-      await upToDate(replica, request);
+      await syncUnlessStale(replica, request);
       if (request.name !== "") requireBalancer(replica.state, request.name);
       const balancers = balancerViews(context, { withConfig: request.withConfig });
       return { balancers: balancers.filter((each) => request.name === "" || each.name === request.name) };
@@ -142,7 +142,7 @@ export function controlService(context: ControlContext): BoundService {
     ...incidentMethods(context),
 
     watchEvents: async function* (request, { signal, who }) {
-      await upToDate(replica, request);
+      await syncUnlessStale(replica, request);
       if (request.cluster !== "") requireCluster(replica.state, request.cluster);
       const { cluster } = request;
       const types = request.types.map(parseEventType);
@@ -163,7 +163,7 @@ export function controlService(context: ControlContext): BoundService {
     },
 
     saveSnapshot: async function* (request) {
-      await upToDate(replica, request);
+      await syncUnlessStale(replica, request);
       for await (const chunk of context.takeSnapshot()) yield { chunk };
     },
   };

@@ -39,7 +39,7 @@ import { problemsOf } from "../api/status/problems.js";
 import { situationOf } from "../api/status/situation.js";
 import { forwardToLeader } from "../api/rpc/forward-to-leader.js";
 import { reloadEverywhere } from "../api/rpc/reload-everywhere.js";
-import { patientReplica } from "../api/rpc/patient-replica.js";
+import { withReadTimeout } from "../api/rpc/patient-replica.js";
 import { MemberClients } from "../members/member-clients.js";
 import { tierControl } from "../api/methods/tier-control.js";
 import { leaderCalls } from "../members/with-leader.js";
@@ -265,7 +265,7 @@ function controlContext(
     startedAtMs: options.clock.monotonicMs(),
     clock,
     log,
-    replica: patientReplica(replica, {
+    replica: withReadTimeout(replica, {
       clock: options.clock,
       hasLeader: () => log.leadership().leaderId !== null,
       noLeader: () => watch.noLeader(),

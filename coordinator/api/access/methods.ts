@@ -12,8 +12,8 @@ import type { AccessTokenRecord, AuditRecord } from "../../state/model.js";
 import type { ControlContext, ControlHandlers } from "../context.js";
 import { requireFeature } from "../rpc/feature-gate.js";
 import { requireCluster } from "../rpc/lookup.js";
-import { askerOf, proposeFor, proposeOnce } from "../rpc/propose.js";
-import { upToDate } from "../rpc/read-barrier.js";
+import { requesterOf, proposeFor, proposeOnce } from "../rpc/propose.js";
+import { syncUnlessStale } from "../rpc/read-barrier.js";
 import { invalidityReason, idOfHash } from "./tokens.js";
 
 type AccessMethods = ControlHandlers<
@@ -32,7 +32,7 @@ export function accessMethods(context: ControlContext): AccessMethods {
   const tokenView = (token: AccessTokenRecord) => accessTokenView(token, clock.wallMs());
   return {
     createAccessToken: async (request, call) => {
-      const requester = askerOf(request, call);
+      const requester = requesterOf(request, call);
       await requireFeature(context, "access", "access tokens");
       const grant = validateTokenRequest(request, context);
       const { name, hash, validMs } = request;
@@ -47,14 +47,14 @@ export function accessMethods(context: ControlContext): AccessMethods {
     },
 
     listAccessTokens: async (request) => {
-      await upToDate(replica, request);
+      await syncUnlessStale(replica, request);
       const tokens = [...replica.state.accessTokens.values()];
       return { tokens: tokens.sort((left, right) => right.madeAtMs - left.madeAtMs).map(tokenView) };
     },
 
     revokeAccess: async (request, call) => {
       await requireFeature(context, "access", "access tokens");
-      await proposeFor(context, askerOf(request, call), { type: "revokeAccess", id: request.id });
+      await proposeFor(context, requesterOf(request, call), { type: "revokeAccess", id: request.id });
       return { id: request.id };
     },
 
@@ -73,7 +73,7 @@ export function accessMethods(context: ControlContext): AccessMethods {
     },
 
     listAudit: async (request) => {
-      await upToDate(replica, request);
+      await syncUnlessStale(replica, request);
       const { audit, refusals } = replica.state;
       const limit = request.limit === 0 ? DEFAULT_AUDIT_LIMIT : request.limit;
       const newest = [...audit.slice(-limit), ...refusals.slice(-limit)].sort(

@@ -10,7 +10,7 @@ import type { EventRecord } from "../../state/model.js";
 import type { CredentialWatcher } from "../access/credential-watcher.js";
 import type { ControlContext } from "../context.js";
 import { assertEventsRetained, eventsAfter, firstEventBatch } from "../events/event-cursor.js";
-import { lanesOf } from "../status/history.js";
+import { nodeTimelinesOf } from "../status/history.js";
 import { requireCluster } from "../rpc/lookup.js";
 import { changeMessagesOf } from "./change-message.js";
 import type { EventSubscription } from "./change-message.js";
@@ -76,10 +76,10 @@ export function addEventRoutes(server: FastifyInstance, options: EventRoutesOpti
     assertKnownParameters(query, ["cluster", "since"]);
     const { cluster, clusters } = readSubscription(query, context, authorize(request, reply));
     const sinceMs = query["since"] === undefined ? context.clock.wallMs() - DAY_MS : readTime(query["since"]);
-    const lanes = lanesOf(context.replica.state, { cluster, sinceMs }).filter(
-      (lane) => clusters === null || clusters.includes(lane.cluster),
+    const timelines = nodeTimelinesOf(context.replica.state, { cluster, sinceMs }).filter(
+      (timeline) => clusters === null || clusters.includes(timeline.cluster),
     );
-    return reply.headers(freshnessHeaders(context)).type("application/json").send(JSON.stringify(lanes));
+    return reply.headers(freshnessHeaders(context)).type("application/json").send(JSON.stringify(timelines));
   });
 }
 

@@ -320,7 +320,7 @@ function historyOperation(): JsonObject {
     overlay: { type: "string" },
     cutIndex: INDEX,
   });
-  const lane = objectOf({ ...NODE_REF, from: TIME, changes: { type: "array", items: stateChange } });
+  const timeline = objectOf({ ...NODE_REF, from: TIME, changes: { type: "array", items: stateChange } });
   return {
     operationId: "getHistory",
     summary: "Get the state history of all nodes",
@@ -328,7 +328,7 @@ function historyOperation(): JsonObject {
       { name: "cluster", in: "query", schema: { type: "string" } },
       { name: "since", in: "query", schema: TIME, description: "Default: 24 hours ago" },
     ],
-    responses: responsesOf({ type: "array", items: lane }),
+    responses: responsesOf({ type: "array", items: timeline }),
   };
 }
 

@@ -6,7 +6,7 @@ import { ConfigError } from "../../../common/config/problem.js";
 import { ClusterduckError } from "../../../common/errors.js";
 import type { FormerConfig, StateView } from "../../state/model.js";
 import type { ControlContext, ControlHandlers } from "../context.js";
-import { upToDate } from "../rpc/read-barrier.js";
+import { syncUnlessStale } from "../rpc/read-barrier.js";
 
 export function configHistoryMethods(
   context: ControlContext,
@@ -16,12 +16,12 @@ export function configHistoryMethods(
   let queueTail: Promise<unknown> = Promise.resolve();
   return {
     listConfigs: async (request) => {
-      await upToDate(replica, request);
+      await syncUnlessStale(replica, request);
       return { revisions: configRevisions(replica.state).map(revisionView) };
     },
 
     compareConfigs: async (request, { signal }) => {
-      await upToDate(replica, request);
+      await syncUnlessStale(replica, request);
       const { state } = replica;
       const to = requireConfig(state, request.to);
       const from = request.from === undefined ? configBefore(state, to) : requireConfig(state, request.from);

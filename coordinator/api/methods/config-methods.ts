@@ -20,23 +20,23 @@ import { balancerChanges } from "./balancer-changes.js";
 import { configChangeView, configRevisions, requireConfig } from "./config-history-methods.js";
 import type { ControlContext, ControlHandlers } from "../context.js";
 import { requireConfigFeatures, requireFeature } from "../rpc/feature-gate.js";
-import { askerOf, once, proposeFor } from "../rpc/propose.js";
+import { requesterOf, oncePerRequest, proposeFor } from "../rpc/propose.js";
 import { readReason } from "../rpc/read-reason.js";
-import { upToDate } from "../rpc/read-barrier.js";
+import { syncUnlessStale } from "../rpc/read-barrier.js";
 
 export function configMethods(context: ControlContext): ControlHandlers<"getConfig" | "applyConfig"> {
   const { replica } = context;
   return {
     getConfig: async (request) => {
-      await upToDate(replica, request);
+      await syncUnlessStale(replica, request);
       const { yaml, revision, source } = requireConfig(replica.state, request.revision);
       return { yaml: maskSecrets(yaml, await maskKey(context, yaml)), revision: BigInt(revision), source };
     },
 
     applyConfig: async (request, call) => {
-      const requester = askerOf(request, call);
+      const requester = requesterOf(request, call);
       await replica.readBarrier();
-      return once(
+      return oncePerRequest(
         replica,
         { ...requester, type: "applyConfig" },
         async (): Promise<MessageInitShape<typeof ApplyConfigResponseSchema>> => {

@@ -5,8 +5,8 @@ import type { CreateJoinTokenRequest } from "../../../proto/gen/clusterduck/v1/c
 import { assertCoordinatorId } from "../../members/identity.js";
 import type { ControlContext, ControlHandlers, JoinTokenSubject, IssuedJoinToken } from "../context.js";
 import { requireFeature } from "../rpc/feature-gate.js";
-import { askerOf, once } from "../rpc/propose.js";
-import { upToDate } from "../rpc/read-barrier.js";
+import { requesterOf, oncePerRequest } from "../rpc/propose.js";
+import { syncUnlessStale } from "../rpc/read-barrier.js";
 import { coordinatorViews } from "../views/coordinator.js";
 import { joinTokenView } from "../views/join-token.js";
 
@@ -32,7 +32,7 @@ export function coordinatorMethods(context: ControlContext): CoordinatorMethods 
   const { tier, log, replica, clock } = context;
   return {
     listCoordinators: async (request) => {
-      await upToDate(replica, request);
+      await syncUnlessStale(replica, request);
       const { leaderId, term } = log.leadership();
       return {
         coordinators: coordinatorViews(context),
@@ -46,7 +46,7 @@ export function coordinatorMethods(context: ControlContext): CoordinatorMethods 
 
     createJoinToken: async (request, call) => {
       const { validMs } = request;
-      const requester = askerOf(request, call);
+      const requester = requesterOf(request, call);
       const subject = tokenSubjectOf(request);
       if ("agents" in subject) await requireFeature(context, "joinedAgents", "join tokens for agents");
       if (!(validMs >= TOKEN_MIN_MS && validMs <= TOKEN_MAX_MS)) {
@@ -61,7 +61,7 @@ export function coordinatorMethods(context: ControlContext): CoordinatorMethods 
         addresses: [...addresses],
         expiresAt: timestampFromMs(expiresAtMs),
       });
-      return once(
+      return oncePerRequest(
         replica,
         { ...requester, type: "addJoinToken" },
         async () => respond(await tier.createJoinToken(subject, validMs, requester)),
@@ -70,7 +70,7 @@ export function coordinatorMethods(context: ControlContext): CoordinatorMethods 
     },
 
     listJoinTokens: async (request) => {
-      await upToDate(replica, request);
+      await syncUnlessStale(replica, request);
       return {
         tokens: [...replica.state.joinTokens.values()]
           .sort((left, right) => right.madeAtMs - left.madeAtMs)
@@ -80,13 +80,13 @@ export function coordinatorMethods(context: ControlContext): CoordinatorMethods 
 
     // Revoking is idempotent, so it needs no deduplication.
     revokeJoinToken: async (request, call) => ({
-      id: await tier.revokeJoinToken(request.id, askerOf(request, call)),
+      id: await tier.revokeJoinToken(request.id, requesterOf(request, call)),
     }),
 
     removeCoordinator: async (request, call) => {
-      const requester = askerOf(request, call);
+      const requester = requesterOf(request, call);
       const respond = () => ({ leaderId: log.leadership().leaderId ?? "" });
-      return once(
+      return oncePerRequest(
         replica,
         { ...requester, type: "removeMember" },
         async () => {

@@ -3,8 +3,8 @@ import type { ControlContext, ControlHandlers } from "../context.js";
 import { clusterNodes } from "../../state/state.js";
 import { nodesInOrder, requireCluster } from "../rpc/lookup.js";
 import { heldProblems } from "../status/node-problems.js";
-import { poolWords } from "../status/pool-text.js";
-import { upToDate } from "../rpc/read-barrier.js";
+import { poolServerTexts } from "../status/pool-text.js";
+import { syncUnlessStale } from "../rpc/read-barrier.js";
 import { balancerViews } from "../views/balancer.js";
 import { clusterViews } from "../views/cluster.js";
 import { eventView } from "../views/event.js";
@@ -16,7 +16,7 @@ const EVENTS_SHOWN = 10;
 export function explainClusterMethod(context: ControlContext): ControlHandlers["explainCluster"] {
   const { replica } = context;
   return async (request) => {
-    await upToDate(replica, request);
+    await syncUnlessStale(replica, request);
     const { state } = replica;
     const { name } = requireCluster(state, request.name);
     const balancers = balancerViews(context, { withConfig: false });
@@ -43,7 +43,7 @@ function protectionsOf(name: string, context: ControlContext): string[] {
   return [
     ...(hasLeader ? [] : ["No leader is elected, so node states cannot change"]),
     ...(panic === undefined ? [] : [`In panic mode since ${formatUtcTime(panic.sinceMs, clock.wallMs())}`]),
-    ...poolWords(name, context),
+    ...poolServerTexts(name, context),
     ...heldProblems(clusterNodes(state, name), context).map(({ message }) => message ?? ""),
   ];
 }

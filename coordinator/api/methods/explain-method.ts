@@ -7,7 +7,7 @@ import type { NodeRecord, StateView } from "../../state/model.js";
 import { allowedRemovals } from "../../state/nodes/removal-budget.js";
 import { protectedNodes } from "../../state/nodes/rotation.js";
 import { clusterNodes } from "../../state/state.js";
-import { lateProxies } from "../status/consequences.js";
+import { laggingProxyNames } from "../status/consequences.js";
 import type { ControlContext, ControlHandlers } from "../context.js";
 import { readNodeRef, requireNode } from "../rpc/lookup.js";
 import { balancerViews } from "../views/balancer.js";
@@ -16,7 +16,7 @@ import { cutView } from "../views/event.js";
 import { failoverView } from "../views/failover.js";
 import { nodeView } from "../views/node.js";
 import { runView } from "../views/run.js";
-import { upToDate } from "../rpc/read-barrier.js";
+import { syncUnlessStale } from "../rpc/read-barrier.js";
 
 const RUNS_SHOWN = 10;
 const FAILOVERS_SHOWN = 3;
@@ -25,7 +25,7 @@ const FAILOVERS_SHOWN = 3;
 export function explainMethod(context: ControlContext): ControlHandlers["explain"] {
   const { replica, knowledge } = context;
   return async (request) => {
-    await upToDate(replica, request);
+    await syncUnlessStale(replica, request);
     const { state } = replica;
     const node = requireNode(state, readNodeRef(request.node));
     const ballot = knowledge.ballotOf(node);
@@ -48,7 +48,7 @@ export function explainMethod(context: ControlContext): ControlHandlers["explain
         balancerNames.includes(each.name ?? ""),
       ),
       rules: rulesOf(node, state),
-      lateProxies: [...lateProxies([node], context)],
+      lateProxies: [...laggingProxyNames([node], context)],
       failovers: [...state.failovers.values()]
         .filter(
           (record) =>

@@ -5,8 +5,8 @@ import type { FailoverRecord } from "../../state/model.js";
 import type { ControlContext, ControlHandlers } from "../context.js";
 import { requireFeature } from "../rpc/feature-gate.js";
 import { clusterFilter, readNodeRef, requireNode } from "../rpc/lookup.js";
-import { askerOf, once } from "../rpc/propose.js";
-import { upToDate } from "../rpc/read-barrier.js";
+import { requesterOf, oncePerRequest } from "../rpc/propose.js";
+import { syncUnlessStale } from "../rpc/read-barrier.js";
 import { failoverView } from "../views/failover.js";
 
 type FailoverMethods = ControlHandlers<"promoteNode" | "resyncNode" | "listFailovers">;
@@ -15,7 +15,7 @@ export function failoverMethods(context: ControlContext): FailoverMethods {
   const { replica, failovers } = context;
   return {
     promoteNode: async (request, call) => {
-      const requester = askerOf(request, call);
+      const requester = requesterOf(request, call);
       const node = readNodeRef(request.node);
       await replica.readBarrier();
       if (request.isDryRun) {
@@ -32,7 +32,7 @@ export function failoverMethods(context: ControlContext): FailoverMethods {
         };
       }
       let firstError: Error | null = null;
-      return once(
+      return oncePerRequest(
         replica,
         { ...requester, type: "beginFailover" },
         async () => {
@@ -68,14 +68,14 @@ export function failoverMethods(context: ControlContext): FailoverMethods {
       requireNode(replica.state, node);
       const { keys, ...result } = await failovers.resync(
         node,
-        askerOf({ requestId: "" }, call),
+        requesterOf({ requestId: "" }, call),
         request.isDryRun,
       );
       return { ...result, keys: BigInt(keys) };
     },
 
     listFailovers: async (request) => {
-      await upToDate(replica, request);
+      await syncUnlessStale(replica, request);
       const matchesCluster = clusterFilter(replica.state, request.cluster);
       const matching = [...replica.state.failovers.values()].filter(({ cluster }) => matchesCluster(cluster));
       return { failovers: matching.reverse().map((record) => failoverView(record, context)) };

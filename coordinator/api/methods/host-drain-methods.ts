@@ -4,8 +4,8 @@ import type { AgentRecord } from "../../state/model.js";
 import { quoteList } from "../../state/state.js";
 import type { ControlContext, ControlHandlers } from "../context.js";
 import { requireFeature } from "../rpc/feature-gate.js";
-import { askerOf, once, proposeFor } from "../rpc/propose.js";
-import { readEnd, readReason } from "../rpc/read-reason.js";
+import { requesterOf, oncePerRequest, proposeFor } from "../rpc/propose.js";
+import { readExpiry, readReason } from "../rpc/read-reason.js";
 import { viewOf } from "../views/host-drain.js";
 
 /** Drains all nodes on an agent's host before maintenance, and undrains them afterwards. */
@@ -13,11 +13,11 @@ export function hostDrainMethods(context: ControlContext): ControlHandlers<"drai
   const { replica, clock } = context;
   return {
     drainAgent: async (request, call) => {
-      const requester = askerOf(request, call);
+      const requester = requesterOf(request, call);
       const reason = readReason(request);
-      const untilMs = readEnd(request, clock.wallMs());
+      const untilMs = readExpiry(request, clock.wallMs());
       await replica.readBarrier();
-      return once(
+      return oncePerRequest(
         replica,
         { ...requester, type: "drainAgent" },
         async () => {
@@ -52,9 +52,9 @@ export function hostDrainMethods(context: ControlContext): ControlHandlers<"drai
     },
 
     undrainAgent: async (request, call) => {
-      const requester = askerOf(request, call);
+      const requester = requesterOf(request, call);
       await replica.readBarrier();
-      return once(
+      return oncePerRequest(
         replica,
         { ...requester, type: "undrainAgent" },
         async () => {

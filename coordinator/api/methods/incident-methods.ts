@@ -3,8 +3,8 @@ import type { CallContext } from "../../../common/grpc/service.js";
 import type { ControlContext, ControlHandlers } from "../context.js";
 import { requireFeature } from "../rpc/feature-gate.js";
 import { requireCluster } from "../rpc/lookup.js";
-import { askerOf, proposeOnce } from "../rpc/propose.js";
-import { upToDate } from "../rpc/read-barrier.js";
+import { requesterOf, proposeOnce } from "../rpc/propose.js";
+import { syncUnlessStale } from "../rpc/read-barrier.js";
 import { incidentView } from "../views/incident.js";
 
 /** An acknowledgement that lasts longer than this has probably been forgotten. */
@@ -21,7 +21,7 @@ export function incidentMethods(
   };
   return {
     listIncidents: async (request, { who }) => {
-      await upToDate(replica, request);
+      await syncUnlessStale(replica, request);
       const { cluster } = request;
       if (cluster !== "") requireCluster(replica.state, cluster);
       const matching = [...replica.state.incidents.values()].filter(
@@ -34,7 +34,7 @@ export function incidentMethods(
     },
 
     acknowledgeIncident: async (request, call) => {
-      const requester = askerOf(request, call);
+      const requester = requesterOf(request, call);
       const { id, forMs } = request;
       if (forMs !== undefined && !(forMs > 0 && forMs <= ACKNOWLEDGE_MAX_MS)) {
         const message = `Cannot acknowledge an incident for ${forMs} ms: expected up to 30 days`;

@@ -6,12 +6,12 @@ import type { Command } from "../../state/commands.js";
 import type { NodeRecord, RequestRecord } from "../../state/model.js";
 import type { Requester } from "../../state/requests.js";
 import type { ControlContext, ControlHandlers } from "../context.js";
-import { nodesOf, readNodeRef, requireCluster, requireNode } from "../rpc/lookup.js";
+import { selectNodes, readNodeRef, requireCluster, requireNode } from "../rpc/lookup.js";
 import { nodeRemoval, removeAfterSwitchovers } from "./primary-removal.js";
-import { askerOf, once, proposeFor } from "../rpc/propose.js";
-import { readEnd, readReason } from "../rpc/read-reason.js";
+import { requesterOf, oncePerRequest, proposeFor } from "../rpc/propose.js";
+import { readExpiry, readReason } from "../rpc/read-reason.js";
 import { nodeView } from "../views/node.js";
-import { foundInNewest, upToDate } from "../rpc/read-barrier.js";
+import { lookUpWithBarrier, syncUnlessStale } from "../rpc/read-barrier.js";
 
 type NodeMethods = ControlHandlers<"listNodes" | "addNode" | "removeNode" | "setNodeIntent">;
 
@@ -34,13 +34,13 @@ export function nodeMethods(context: ControlContext): NodeMethods {
   const { replica } = context;
   return {
     listNodes: async (request) => {
-      await upToDate(replica, request);
-      const nodes = nodesOf(replica.state, request);
+      await syncUnlessStale(replica, request);
+      const nodes = selectNodes(replica.state, request);
       return { nodes: nodes.map((node) => nodeView(node, context)), index: BigInt(replica.state.index) };
     },
 
     addNode: async (request, call) => {
-      const requester = askerOf(request, call);
+      const requester = requesterOf(request, call);
       const node = readNodeRef(request.node);
       const attributes = validateNodeAttributes(request.attributes ?? {});
       const { isIdempotent } = request;
@@ -50,11 +50,11 @@ export function nodeMethods(context: ControlContext): NodeMethods {
         index: BigInt(index),
         isUnchanged: record.epoch !== index,
       });
-      return once(
+      return oncePerRequest(
         replica,
         { ...requester, type: command.type },
         async () => {
-          await foundInNewest(replica, () => requireCluster(replica.state, node.cluster));
+          await lookUpWithBarrier(replica, () => requireCluster(replica.state, node.cluster));
           const nodes = [...replica.state.nodes.values()];
           const { length } = nodes.filter(({ cluster }) => cluster === node.cluster);
           if (length >= NODES_MAX)
@@ -72,14 +72,14 @@ export function nodeMethods(context: ControlContext): NodeMethods {
     },
 
     removeNode: async (request, call) => {
-      const requester = askerOf(request, call);
+      const requester = requesterOf(request, call);
       const node = readNodeRef(request.node);
       const command = { type: "removeNode", node, reason: "removed by an operator" } as const;
-      return once(
+      return oncePerRequest(
         replica,
         { ...requester, type: command.type },
         async () => {
-          await foundInNewest(replica, () => requireNode(replica.state, node));
+          await lookUpWithBarrier(replica, () => requireNode(replica.state, node));
           return removeAfterSwitchovers(
             context,
             nodeRemoval(context, node),
@@ -92,7 +92,7 @@ export function nodeMethods(context: ControlContext): NodeMethods {
     },
 
     setNodeIntent: async (request, call) => {
-      const requester = askerOf(request, call);
+      const requester = requesterOf(request, call);
       const node = readNodeRef(request.node);
       // An "unchanged" response creates no log entry, so it must be based on the latest state.
       await replica.readBarrier();
@@ -100,7 +100,7 @@ export function nodeMethods(context: ControlContext): NodeMethods {
         node: nodeView(record, context),
         index: BigInt(index),
       });
-      return once(
+      return oncePerRequest(
         replica,
         { ...requester, type: "setOverlay" },
         async () => {
@@ -170,7 +170,7 @@ function overlayFor(
       `Unknown intent ${JSON.stringify(request.intent)}: expected one of ${Object.keys(INTENTS).join(", ")}`,
     );
   }
-  const untilMs = readEnd(request, nowMs);
+  const untilMs = readExpiry(request, nowMs);
   const reason = readReason(request);
   if ("end" in intent) {
     return record.overlay !== null && intent.end.includes(record.overlay.kind) ? null : record.overlay;

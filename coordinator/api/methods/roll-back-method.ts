@@ -2,16 +2,16 @@ import { ClusterduckError } from "../../../common/errors.js";
 import type { RolloutStep } from "../../state/proxies/rollouts.js";
 import type { ControlContext, ControlHandlers } from "../context.js";
 import { requireBalancer } from "../rpc/lookup.js";
-import { askerOf, once, proposeFor } from "../rpc/propose.js";
+import { requesterOf, oncePerRequest, proposeFor } from "../rpc/propose.js";
 
 /** Rolls back a load balancer's last settings change. `isUndone` instead applies it everywhere, unmonitored. */
 export function rollBackMethod(context: ControlContext): ControlHandlers["rollBackBalancer"] {
   const { replica } = context;
   return async (request, call) => {
     const { name, isUndone } = request;
-    const requester = askerOf(request, call);
+    const requester = requesterOf(request, call);
     await replica.readBarrier();
-    return once(
+    return oncePerRequest(
       replica,
       { ...requester, type: "moveRollout" },
       async () => {

@@ -2,13 +2,13 @@ import { ClusterduckError } from "../../../common/errors.js";
 import { outcomeToWire } from "../../../common/wire/observation.js";
 import type { ControlContext, ControlHandlers } from "../context.js";
 import { readNodeRef, requireCluster, requireNode } from "../rpc/lookup.js";
-import { upToDate } from "../rpc/read-barrier.js";
+import { syncUnlessStale } from "../rpc/read-barrier.js";
 
 /** Runs a node's checks once from this coordinator, on new connections. The results do not affect its state. */
 export function runCheckMethod(context: ControlContext): ControlHandlers["runCheck"] {
   const { replica, schedule } = context;
   return async (request) => {
-    await upToDate(replica, request);
+    await syncUnlessStale(replica, request);
     const node = requireNode(replica.state, readNodeRef(request.node));
     const cluster = requireCluster(replica.state, node.cluster);
     const checks = cluster.checks.filter((check) => request.check === "" || check.id === request.check);

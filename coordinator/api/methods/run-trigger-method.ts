@@ -14,7 +14,7 @@ import { headlineOf } from "../status/headline.js";
 import { requireFeature } from "../rpc/feature-gate.js";
 import { requireCluster, requireTrigger } from "../rpc/lookup.js";
 import { problemsOf } from "../status/problems.js";
-import { askerOf, once, proposeFor } from "../rpc/propose.js";
+import { requesterOf, oncePerRequest, proposeFor } from "../rpc/propose.js";
 import { situationOf } from "../status/situation.js";
 
 /** Short, because an operator is waiting for the result. A test is not retried. */
@@ -25,7 +25,7 @@ const TEST_MESSAGE = "This is a test, not a real event";
 export function runTriggerMethod(context: ControlContext): ControlHandlers["runTrigger"] {
   const { replica } = context;
   return async (request, call) => {
-    const requester = askerOf(request, call);
+    const requester = requesterOf(request, call);
     await replica.readBarrier();
     const trigger = requireConfiguredTrigger(replica.state, request);
     const { cluster, id, actions, env, runOn } = trigger;
@@ -51,7 +51,7 @@ export function runTriggerMethod(context: ControlContext): ControlHandlers["runT
     await requireFeature(context, "triggerActions", "manual trigger runs");
     const hosts = hostsOf(replica.state, trigger);
     const respond = (index: number) => ({ run: hosts === null ? `${index}.0` : "" });
-    return once(
+    return oncePerRequest(
       replica,
       { ...requester, type: command.type },
       async () => respond(await proposeFor(context, requester, command)),

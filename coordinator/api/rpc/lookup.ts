@@ -1,3 +1,4 @@
+/** Looks up the objects that requests name. A NOT_FOUND error lists or suggests the existing names. */
 import { closestMatch } from "../../../common/config/suggest.js";
 import type { ClusterConfig } from "../../../common/config/model.js";
 import { ClusterduckError } from "../../../common/errors.js";
@@ -7,10 +8,8 @@ import type { NodeRef } from "../../../common/model/node.js";
 import { commaList } from "../../../common/text/name-list.js";
 import type { NodeRecord, StateView } from "../../state/model.js";
 
-/** Names listed in an error; more than these would hide the message. */
 const NAMES_SHOWN = 5;
 
-/** @throws ClusterduckError NOT_FOUND that lists the clusters there are. */
 export function requireCluster(state: StateView, name: string): ClusterConfig {
   const { clusters } = state.config.value;
   const cluster = Object.hasOwn(clusters, name) ? clusters[name] : undefined;
@@ -22,16 +21,13 @@ export function requireCluster(state: StateView, name: string): ClusterConfig {
   );
 }
 
-/** The filter of a list request: an empty name matches every cluster. @throws as `requireCluster`. */
+/** The filter of a list request: an empty name matches every cluster. @throws ClusterduckError NOT_FOUND */
 export function clusterFilter(state: StateView, name: string): (cluster: string) => boolean {
   if (name !== "") requireCluster(state, name);
   return (cluster) => name === "" || cluster === name;
 }
 
-/**
- * Reads a node's name as a request gives it.
- * @throws ClusterduckError INVALID_ARGUMENT for a missing part or an address that cannot be one.
- */
+/** Validates a node reference and normalizes its address. @throws ClusterduckError INVALID_ARGUMENT */
 export function readNodeRef(node: NodeRef | undefined): NodeRef {
   if (node === undefined || node.cluster === "" || node.addr === "") {
     throw new ClusterduckError(
@@ -42,7 +38,6 @@ export function readNodeRef(node: NodeRef | undefined): NodeRef {
   return { cluster: node.cluster, addr: canonicalAddress(node.addr) };
 }
 
-/** @throws ClusterduckError NOT_FOUND that lists the nodes there are. */
 export function requireNode(state: StateView, node: NodeRef): NodeRecord {
   const found = state.nodes.get(nodeKey(node));
   if (found !== undefined) return found;
@@ -64,18 +59,15 @@ export function nodesInOrder(state: Pick<StateView, "nodes">, cluster: string): 
     .sort((left, right) => compareText(left.cluster, right.cluster) || compareText(left.addr, right.addr));
 }
 
-/**
- * Those of a cluster, or of all; with an address the one that has it, or without a cluster whoever has it anywhere.
- * @throws ClusterduckError NOT_FOUND, INVALID_ARGUMENT
- */
-export function nodesOf(state: StateView, { cluster, addr }: NodeRef): readonly NodeRecord[] {
+/** Selects nodes by cluster and address; empty matches all. @throws ClusterduckError NOT_FOUND, INVALID_ARGUMENT */
+export function selectNodes(state: StateView, { cluster, addr }: NodeRef): readonly NodeRecord[] {
   if (cluster !== "" && addr !== "") return [requireNode(state, readNodeRef({ cluster, addr }))];
   if (cluster !== "") requireCluster(state, cluster);
   const wanted = addr === "" ? "" : nodeAddress(addr);
   return nodesInOrder(state, cluster).filter((node) => wanted === "" || node.addr === wanted);
 }
 
-/** @throws ClusterduckError NOT_FOUND for a trigger that is neither configured nor has runs that are kept. */
+/** Also accepts a removed trigger that still has runs in the history. */
 export function requireTrigger(state: StateView, cluster: string, trigger: string): void {
   const clusters = Object.values(state.config.value.clusters).filter(
     (each) => cluster === "" || each.name === cluster,
@@ -93,7 +85,6 @@ export function requireTrigger(state: StateView, cluster: string, trigger: strin
   );
 }
 
-/** @throws ClusterduckError NOT_FOUND that lists the balancers there are. */
 export function requireBalancer(state: StateView, name: string): void {
   const { balancers } = state.config.value;
   if (Object.hasOwn(balancers, name)) return;
@@ -109,18 +100,18 @@ function compareText(left: string, right: string): number {
 }
 
 function alternatives(wanted: string, names: readonly string[], noun: string): string {
-  const meant = closestMatch(wanted, names);
-  if (meant !== null) return `did you mean ${JSON.stringify(meant)}?`;
-  const some = names.length === 1 ? `the only ${noun} is` : `the ${noun}s are`;
+  const suggestion = closestMatch(wanted, names);
+  if (suggestion !== null) return `did you mean ${JSON.stringify(suggestion)}?`;
+  const prefix = names.length === 1 ? `the only ${noun} is` : `the ${noun}s are`;
   return listNames(
     names,
     noun === "trigger" ? "no triggers are configured" : `the configuration has no ${noun}s`,
-    some,
+    prefix,
   );
 }
 
-function listNames(names: readonly string[], none: string, some: string): string {
-  if (names.length === 0) return none;
+function listNames(names: readonly string[], emptyText: string, prefix: string): string {
+  if (names.length === 0) return emptyText;
   const quoted = names.toSorted().map((name) => JSON.stringify(name));
-  return `${some} ${commaList(quoted, NAMES_SHOWN)}`;
+  return `${prefix} ${commaList(quoted, NAMES_SHOWN)}`;
 }

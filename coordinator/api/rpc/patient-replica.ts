@@ -3,25 +3,22 @@ import { ClusterduckError } from "../../../common/errors.js";
 import type { Replica } from "../../replica/replica.js";
 import { ELECTION_WAIT_MS } from "../../members/with-leader.js";
 
-const LOOK_AGAIN_MS = 100;
+const POLL_INTERVAL_MS = 100;
 
-/**
- * The replica as people read it: a read that no leader confirms fails soon, and says who is missing.
- * @param noLeader what is known then.
- */
-export function patientReplica(
+/** Wraps a replica so that its read barrier times out, with an error that names the unreachable coordinators. */
+export function withReadTimeout(
   replica: Replica,
   options: {
     readonly clock: Clock;
     readonly hasLeader: () => boolean;
     readonly noLeader: () => ClusterduckError;
-    /** Whether waiting for a leader does not help. */
+    /** If true, the read fails immediately, because no leader can be elected. */
     readonly isQuorumLost: () => boolean;
   },
 ): Replica {
   const { clock, hasLeader, noLeader, isQuorumLost } = options;
   return {
-    // Live, as the replica itself is.
+    // A getter, so that it always returns the current state.
     get state() {
       return replica.state;
     },
@@ -32,19 +29,19 @@ export function patientReplica(
       const deadlineMs = clock.monotonicMs() + ELECTION_WAIT_MS;
       let stopWaiting = (): void => undefined;
       const gaveUp = new Promise<"gaveUp">((resolve) => {
-        const look = (): void => {
+        const poll = (): void => {
           if (clock.monotonicMs() >= deadlineMs || isQuorumLost()) resolve("gaveUp");
-          else stopWaiting = clock.after(LOOK_AGAIN_MS, look);
+          else stopWaiting = clock.after(POLL_INTERVAL_MS, poll);
         };
-        look();
+        poll();
       });
       try {
         const first = await Promise.race([replica.readBarrier(), gaveUp]);
         if (first !== "gaveUp") return;
       } catch (thrown) {
-        const isAway =
+        const isLeaderUnavailable =
           thrown instanceof ClusterduckError && ["NOT_LEADER", "UNREACHABLE"].includes(thrown.code);
-        if (!isAway) throw thrown;
+        if (!isLeaderUnavailable) throw thrown;
       } finally {
         stopWaiting();
       }

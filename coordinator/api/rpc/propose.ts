@@ -9,7 +9,7 @@ import type { Requester } from "../../state/requests.js";
 const REQUEST_ID = /^[\w-]{0,64}$/;
 
 /** @throws ClusterduckError INVALID_ARGUMENT */
-export function askerOf(
+export function requesterOf(
   { requestId }: { readonly requestId: string },
   { caller }: { readonly caller: string },
 ): Requester {
@@ -21,8 +21,8 @@ export function askerOf(
 }
 
 /**
- * Commits a command for a caller and returns its index: that of the first one of this request.
- * @throws ClusterduckError with the state machine's reason when it refused, or the log's.
+ * Commits a command and returns its log index. For a retry, that is the index of the first attempt.
+ * @throws ClusterduckError if the state machine rejects the command or the log cannot commit it.
  */
 export async function proposeFor(
   { replica }: { readonly replica: Replica },
@@ -35,42 +35,42 @@ export async function proposeFor(
 }
 
 /**
- * Makes a change, or tells what became of it when this request has made it before. Whoever asks again does so because
- * the first answer was lost: what stands in the way of the change by now may be that very change.
- * @throws ClusterduckError what `make` throws, or what the first one was refused with.
+ * Makes a change idempotent: runs `execute`, or `replay` if the request ID is already recorded. The ID is checked again
+ * after a failure, because the cause may be an earlier attempt of the same request.
+ * @throws ClusterduckError from `execute`, or the error that rejected the first attempt.
  */
-export async function once<Answer>(
+export async function oncePerRequest<Result>(
   replica: Pick<Replica, "state">,
   request: { readonly requestId: string; readonly type: Command["type"] },
-  make: () => Promise<Answer>,
-  recall: (first: RequestRecord) => Answer | Promise<Answer>,
-): Promise<Answer> {
+  execute: () => Promise<Result>,
+  replay: (first: RequestRecord) => Result | Promise<Result>,
+): Promise<Result> {
   const { requestId, type } = request;
-  const repeated = (): Answer | Promise<Answer> | null => {
+  const replayIfRecorded = (): Result | Promise<Result> | null => {
     const first = replica.state.requests.get(requestId);
     const result = resultOfDuplicate(replica.state, requestId, type);
     if (first === undefined || result === null) return null;
     assertAccepted(result);
-    return recall(first);
+    return replay(first);
   };
-  const known = repeated();
-  if (known !== null) return known;
+  const recorded = replayIfRecorded();
+  if (recorded !== null) return recorded;
   try {
-    return await make();
+    return await execute();
   } catch (thrown) {
-    const late = repeated();
-    if (late === null) throw thrown;
-    return late;
+    const recordedLater = replayIfRecorded();
+    if (recordedLater === null) throw thrown;
+    return recordedLater;
   }
 }
 
 /** Commits a command once per request ID. `respond` builds the response, for the first request and for a repeat. */
 export function proposeOnce<Response>(
   context: { readonly replica: Replica },
-  asker: Requester,
+  requester: Requester,
   command: Command,
   respond: () => Response,
 ): Promise<Response> {
-  const propose = () => proposeFor(context, asker, command).then(respond);
-  return once(context.replica, { ...asker, type: command.type }, propose, respond);
+  const propose = () => proposeFor(context, requester, command).then(respond);
+  return oncePerRequest(context.replica, { ...requester, type: command.type }, propose, respond);
 }

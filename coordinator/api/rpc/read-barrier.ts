@@ -1,8 +1,8 @@
 import { ClusterduckError } from "../../../common/errors.js";
 import type { Replica } from "../../replica/replica.js";
 
-/** Waits until everything acknowledged before is applied here, unless the caller takes what there is. */
-export async function upToDate(
+/** Waits until all acknowledged writes are applied here, unless the caller accepts a stale read. */
+export async function syncUnlessStale(
   replica: Pick<Replica, "readBarrier">,
   request: { readonly isStale: boolean },
 ): Promise<void> {
@@ -10,19 +10,18 @@ export async function upToDate(
 }
 
 /**
- * Looks something up for a change. That it is not there is believed only of the newest state: a leader may have
- * taken over a moment ago, or have been replaced without knowing it, and lack what was acknowledged elsewhere.
- * @throws what `look` throws then, and as `readBarrier`.
+ * Runs a lookup for a change, and repeats it after a read barrier if it throws NOT_FOUND. A leader that was just
+ * elected, or was replaced without knowing it, may not have applied all acknowledged writes.
  */
-export async function foundInNewest<Found>(
+export async function lookUpWithBarrier<Found>(
   replica: Pick<Replica, "readBarrier">,
-  look: () => Found,
+  lookUp: () => Found,
 ): Promise<Found> {
   try {
-    return look();
+    return lookUp();
   } catch (thrown) {
     if (!(thrown instanceof ClusterduckError && thrown.code === "NOT_FOUND")) throw thrown;
   }
   await replica.readBarrier();
-  return look();
+  return lookUp();
 }

@@ -1,10 +1,9 @@
 import { ClusterduckError } from "../../../common/errors.js";
 
-/** A year: longer ones are mistakes. Milliseconds. */
 const DURATION_MAX_MS = 366 * 86_400_000;
 const REASON_MAX_CHARS = 500;
 
-/** Why somebody changes something, as it was given. @throws ClusterduckError INVALID_ARGUMENT */
+/** Validates the operator's reason for a change. @throws ClusterduckError INVALID_ARGUMENT */
 export function readReason({ reason }: { readonly reason: string }): string {
   if (reason.length <= REASON_MAX_CHARS && !/\p{Cc}/u.test(reason)) return reason;
   throw new ClusterduckError(
@@ -13,8 +12,8 @@ export function readReason({ reason }: { readonly reason: string }): string {
   );
 }
 
-/** When it ends by itself, Unix milliseconds; null: never. @throws ClusterduckError INVALID_ARGUMENT */
-export function readEnd({ durationMs }: { readonly durationMs: number }, nowMs: number): number | null {
+/** The expiry in Unix milliseconds, or null for a duration of 0. @throws ClusterduckError INVALID_ARGUMENT */
+export function readExpiry({ durationMs }: { readonly durationMs: number }, nowMs: number): number | null {
   if (durationMs >= 0 && durationMs <= DURATION_MAX_MS)
     return durationMs === 0 ? null : Math.round(nowMs + durationMs);
   throw new ClusterduckError("INVALID_ARGUMENT", `Invalid duration ${durationMs} ms: expected 0 to 1 year`);

@@ -12,8 +12,8 @@ import { handleForwarded } from "./forward-to-leader.js";
 import type { UnaryControlHandler } from "./forward-to-leader.js";
 import { reloadEverywhere } from "./reload-everywhere.js";
 
-test("a reload reaches the proxies of every coordinator that answers", async () => {
-  const { reloaded, members } = tier(["c1", "c2", "c3", "c4"], "c2", { dead: "c3" });
+test("a reload reaches the proxies of every reachable coordinator", async () => {
+  const { reloaded, members } = setUp(["c1", "c2", "c3", "c4"], "c2", { dead: "c3" });
   const reload = members.get("c2")?.control.handlers["reloadBalancer"] as UnaryControlHandler;
 
   await reload(create(ReloadBalancerRequestSchema, { name: "edge" }), CALL);
@@ -21,15 +21,15 @@ test("a reload reaches the proxies of every coordinator that answers", async () 
   assert.deepEqual(reloaded.sort(), ["c1 edge", "c2 edge", "c4 edge"]);
 });
 
-test("a member that does not lead reloads for nobody but its leader", async () => {
-  const { reloaded, members } = tier(["c1", "c2", "c3"], "c2", {});
+test("a follower accepts a forwarded reload only from its leader", async () => {
+  const { reloaded, members } = setUp(["c1", "c2", "c3"], "c2", {});
   const request = toBinary(
     ReloadBalancerRequestSchema,
     create(ReloadBalancerRequestSchema, { name: "edge" }),
   );
-  const call = { method: "reloadBalancer", request, caller: "somebody", forwardedBy: "c3" };
+  const call = { method: "reloadBalancer", request, caller: "alice", forwardedBy: "c3" };
 
-  await assert.rejects(async () => members.get("c1")?.answer(create(ForwardCallRequestSchema, call), CALL), {
+  await assert.rejects(async () => members.get("c1")?.handle(create(ForwardCallRequestSchema, call), CALL), {
     code: "NOT_LEADER",
   });
   assert.deepEqual(reloaded, []);
@@ -39,11 +39,11 @@ const CALL: CallContext = {
   signal: new AbortController().signal,
   caller: "127.0.0.1:9",
   identity: null,
-  who: { ...ADMIN_GRANT, name: "somebody", from: "127.0.0.1:9" },
+  who: { ...ADMIN_GRANT, name: "alice", from: "127.0.0.1:9" },
 };
 
-/** Coordinators that call each other, and what was reloaded where. */
-function tier(ids: readonly string[], leaderId: string, { dead }: { readonly dead?: string }) {
+/** Coordinators that call each other in memory. `reloaded` records each reload. */
+function setUp(ids: readonly string[], leaderId: string, { dead }: { readonly dead?: string }) {
   const reloaded: string[] = [];
   const members = new Map(
     ids.map((id) => {
@@ -60,14 +60,14 @@ function tier(ids: readonly string[], leaderId: string, { dead }: { readonly dea
         status: () => ({ commitIndex: 1, firstIndex: 1, bytes: 0, members: ids.map(memberOf) }),
       };
       const control = reloadEverywhere(own, { id, log, clients: { to } });
-      return [id, { control, answer: handleForwarded(control, log) }] as const;
+      return [id, { control, handle: handleForwarded(control, log) }] as const;
     }),
   );
   function to(id: string): ReturnType<MemberClients["to"]> {
     const forwardCall = async (call: Parameters<ReturnType<typeof handleForwarded>>[0]) => {
       const member = members.get(id);
-      if (member === undefined || id === dead) throw new Error("nobody answers");
-      return member.answer(create(ForwardCallRequestSchema, call), CALL);
+      if (member === undefined || id === dead) throw new Error("unreachable");
+      return member.handle(create(ForwardCallRequestSchema, call), CALL);
     };
     return { forwardCall } as unknown as ReturnType<MemberClients["to"]>;
   }

@@ -8,24 +8,27 @@ import type { MemberClients } from "../../members/member-clients.js";
 import { forwardTo } from "./forward-to-leader.js";
 import type { UnaryControlHandler } from "./forward-to-leader.js";
 
-export type ReloadOptions = {
+export type ReloadFanOutOptions = {
   readonly id: string;
   readonly log: Pick<ReplicatedLog, "leadership" | "status">;
   readonly clients: Pick<MemberClients, "to">;
 };
 
-/** Somebody waits for the answer, and a member that does not give one may be dead. Milliseconds. */
-const PATIENCE_MS = 1_000;
+/** Short, because an operator is waiting and a silent coordinator may be dead. */
+const FAN_OUT_TIMEOUT_MS = 1_000;
 
-/** Every coordinator has proxies of its own, beside it or on Envoy's streams: the leader has the others reload theirs too. */
-export function reloadEverywhere(own: BoundService, { id, log, clients }: ReloadOptions): BoundService {
-  const reloadOwn = own.handlers["reloadBalancer"] as UnaryControlHandler;
+/** Each coordinator has its own local proxies and Envoy streams, so the leader fans a reload out to all of them. */
+export function reloadEverywhere(
+  local: BoundService,
+  { id, log, clients }: ReloadFanOutOptions,
+): BoundService {
+  const reloadLocal = local.handlers["reloadBalancer"] as UnaryControlHandler;
   const reloadBalancer: UnaryControlHandler = async (request: Message, context: CallContext) => {
-    const answer = await reloadOwn(request, context);
-    if (!log.leadership().isLeader) return answer;
+    const response = await reloadLocal(request, context);
+    if (!log.leadership().isLeader) return response;
     const others = log.status().members.filter((member) => member.id !== id);
-    // Whoever cannot be told has its Envoys asked again by itself, every half a minute.
-    await withDeadline(systemClock, PATIENCE_MS, (expired) => {
+    // Failures are ignored: each coordinator also polls its own Envoys every 30 seconds.
+    await withDeadline(systemClock, FAN_OUT_TIMEOUT_MS, (expired) => {
       const signal = AbortSignal.any([context.signal, expired]);
       return Promise.allSettled(
         others.map(async (member) =>
@@ -39,7 +42,7 @@ export function reloadEverywhere(own: BoundService, { id, log, clients }: Reload
         ),
       );
     });
-    return answer;
+    return response;
   };
-  return { ...own, handlers: { ...own.handlers, reloadBalancer } };
+  return { ...local, handlers: { ...local.handlers, reloadBalancer } };
 }

@@ -8,7 +8,7 @@ import { certificateProblems } from "./certificate-problems.js";
 
 const DAY_MS = 86_400_000;
 
-test("the status tells of agents' and other coordinators' certificates that end", () => {
+test("the status reports expiring certificates of agents and other coordinators", () => {
   const ending = { kind: "ending", coordinator: "", endsAtMs: 13 * DAY_MS } as const;
   const conditions: readonly ConditionRecord[] = [
     { ...ending, certificate: 'member "c1"', coordinator: "c1" },

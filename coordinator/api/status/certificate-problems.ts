@@ -4,9 +4,9 @@ import { isRenewalDue } from "../../../common/tls/renewal.js";
 import { RENEW_COMMAND } from "../../../common/tls/problems.js";
 import type { ControlContext, Problem } from "../context.js";
 
-/** Certificates that end soon, or have: whichever coordinator is asked tells of all. */
+/** Reports expiring and expired certificates of all coordinators and agents. */
 export function certificateProblems(context: ControlContext): Problem[] {
-  return [...ownProblems(context), ...othersProblems(context)];
+  return [...ownProblems(context), ...peerProblems(context)];
 }
 
 function ownProblems({ tls, coordinatorId }: ControlContext): Problem[] {
@@ -16,7 +16,7 @@ function ownProblems({ tls, coordinatorId }: ControlContext): Problem[] {
   const subject = `coordinator ${coordinatorId}`;
   const now = new Date(wallMs).toISOString();
   const certificates = [own, ...authorities];
-  // A renewed certificate would start even later. One problem, because the clock is the cause for all of them.
+  // The clock is the common cause, so report one problem. Renewing would not help: it starts even later.
   const early = certificates.find((certificate) => validityAt(certificate, wallMs) === "notYetValid");
   if (early !== undefined) {
     const start = new Date(early.notBeforeMs).toISOString();
@@ -30,13 +30,13 @@ function ownProblems({ tls, coordinatorId }: ControlContext): Problem[] {
       const { severity, message } = expiry(describeCertificate(certificate), certificate.notAfterMs, wallMs);
       const hint = certificate.isAuthority ? `${RENEW_COMMAND} --authority` : RENEW_COMMAND;
       if (severity === "warning") return { severity, subject, message, hint };
-      // A clock that is ahead looks the same.
+      // A clock that runs ahead has the same symptom.
       return { severity, subject, message: `${message}; the coordinator's clock shows ${now}`, hint };
     });
 }
 
-/** Of agents and of the other coordinators, as the log has them. */
-function othersProblems({ replica, coordinatorId, clock }: ControlContext): Problem[] {
+/** The certificates of agents and other coordinators, from the replicated state. */
+function peerProblems({ replica, coordinatorId, clock }: ControlContext): Problem[] {
   const { conditions, joinedAgents } = replica.state;
   return [...conditions.values()].flatMap((condition): Problem[] => {
     if (condition.kind !== "ending") return [];
@@ -56,12 +56,12 @@ function othersProblems({ replica, coordinatorId, clock }: ControlContext): Prob
 }
 
 function expiry(
-  whose: string,
+  owner: string,
   endsAtMs: number,
   wallMs: number,
 ): Pick<Problem, "severity"> & { readonly message: string } {
   const span = formatRoughDuration(Math.abs(endsAtMs - wallMs));
   return endsAtMs <= wallMs
-    ? { severity: "error", message: `The certificate of ${whose} expired ${span} ago` }
-    : { severity: "warning", message: `The certificate of ${whose} expires in ${span}` };
+    ? { severity: "error", message: `The certificate of ${owner} expired ${span} ago` }
+    : { severity: "warning", message: `The certificate of ${owner} expires in ${span}` };
 }

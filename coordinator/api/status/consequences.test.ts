@@ -4,20 +4,20 @@ import { test } from "node:test";
 import type { NodeRecord } from "../../state/model.js";
 import type { ProxySyncStatus } from "../../deliver/sync-status.js";
 import { nodeRecord } from "../../../test/support/fake-replica.js";
-import { consequenceOfLag, lateProxies, trafficWords } from "./consequences.js";
+import { consequenceOfLag, laggingProxyNames, trafficText } from "./consequences.js";
 import type { ControlContext } from "../context.js";
 
 const NOW_MS = 1_000_000;
-const TAKEN = { wantedGeneration: "g2", appliedGeneration: "g2" };
+const APPLIED = { wantedGeneration: "g2", appliedGeneration: "g2" };
 
-function lostAgo(ms: number): NodeRecord {
+function nodeDownFor(ms: number): NodeRecord {
   const rotation = { place: "out", rule: "certain", sinceMs: NOW_MS - ms } as const;
   return nodeRecord("web", "10.0.0.1:80", { state: "down", rotation });
 }
 
-/** What the list of problems, the headline and `explain` say of one node behind one proxy. */
-function told(node: NodeRecord, line: Partial<ProxySyncStatus>): readonly unknown[] {
-  const proxy = { target: "local", lagMs: 0, ...TAKEN, ...line } as ProxySyncStatus;
+/** What the problem list, the headline and `explain` report for one node behind one proxy. */
+function reports(node: NodeRecord, status: Partial<ProxySyncStatus>): readonly unknown[] {
+  const proxy = { target: "local", lagMs: 0, ...APPLIED, ...status } as ProxySyncStatus;
   const context = {
     replica: {
       state: {
@@ -30,9 +30,9 @@ function told(node: NodeRecord, line: Partial<ProxySyncStatus>): readonly unknow
     clock: { wallMs: () => NOW_MS },
   } as unknown as ControlContext;
   return [
-    trafficWords([node], context),
+    trafficText([node], context),
     consequenceOfLag("edge", proxy, context),
-    lateProxies([node], context),
+    laggingProxyNames([node], context),
   ];
 }
 
@@ -41,18 +41,18 @@ const MAY_SEND = [
   "It may still send requests to 10.0.0.1:80",
   ["the proxy of edge"],
 ];
-const LEAVES_OUT = ["The load balancer has taken it out of rotation", "", []];
+const REMOVED = ["The load balancer has taken it out of rotation", "", []];
 
-test("a proxy that stands still may send to whom it has lost since, in every place alike", () => {
-  assert.deepEqual(told(lostAgo(5_000), { state: "behind", lagMs: 8_000 }), MAY_SEND);
+test("all reports agree that a stalled proxy may still send to a node that failed during the stall", () => {
+  assert.deepEqual(reports(nodeDownFor(5_000), { state: "behind", lagMs: 8_000 }), MAY_SEND);
   assert.deepEqual(
-    told(lostAgo(5_000), { state: "behind", lagMs: 5_000, appliedGeneration: "g1" }),
+    reports(nodeDownFor(5_000), { state: "behind", lagMs: 5_000, appliedGeneration: "g1" }),
     MAY_SEND,
   );
 });
 
-test("a proxy that has taken a node's leave sends it nothing, whatever became of the proxy later", () => {
-  assert.deepEqual(told(lostAgo(5_000), { state: "converged" }), LEAVES_OUT);
-  assert.deepEqual(told(lostAgo(60_000), { state: "behind", lagMs: 8_000 }), LEAVES_OUT);
-  assert.deepEqual(told(lostAgo(60_000), { state: "unreachable" }), LEAVES_OUT);
+test("a proxy that has confirmed a node's removal is not reported for it, even if it fails later", () => {
+  assert.deepEqual(reports(nodeDownFor(5_000), { state: "converged" }), REMOVED);
+  assert.deepEqual(reports(nodeDownFor(60_000), { state: "behind", lagMs: 8_000 }), REMOVED);
+  assert.deepEqual(reports(nodeDownFor(60_000), { state: "unreachable" }), REMOVED);
 });

@@ -2,29 +2,29 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 
 import { headlineOf } from "./headline.js";
-import type { ClusterStanding, Situation } from "./headline.js";
+import type { ClusterHealth, HeadlineInput } from "./headline.js";
 
 const NOW_MS = Date.parse("2026-03-05T03:10:00Z");
 const MINUTE_MS = 60_000;
 
-const WEB: ClusterStanding = {
+const WEB: ClusterHealth = {
   name: "web",
   nodes: 12,
-  judged: 12,
+  assessed: 12,
   healthy: 12,
   lost: 0,
   lacksPrimary: false,
   setAside: 0,
   loss: null,
 };
-const SESSIONS: ClusterStanding = {
+const SESSIONS: ClusterHealth = {
   ...WEB,
   name: "sessions",
   nodes: 3,
-  judged: 3,
+  assessed: 3,
   healthy: 3,
 };
-const CALM: Situation = {
+const HEALTHY: HeadlineInput = {
   nowMs: NOW_MS,
   leaderless: null,
   clusters: [WEB, SESSIONS],
@@ -32,27 +32,27 @@ const CALM: Situation = {
   subjects: [],
   changedAtMs: NOW_MS - 276 * MINUTE_MS,
   missing: [],
-  isMajorityAway: false,
+  isQuorumLost: false,
 };
-const gone = (name: string, minutesAgo = 3) => ({ name, sinceMs: NOW_MS - minutesAgo * MINUTE_MS });
+const failed = (name: string, minutesAgo = 3) => ({ name, sinceMs: NOW_MS - minutesAgo * MINUTE_MS });
 const LOSS = {
-  nodes: [gone("10.0.4.27:8080")],
+  nodes: [failed("10.0.4.27:8080")],
   state: "down",
   consequence: "Both proxies have taken it out of rotation",
 };
-const LATE = {
+const LAGGING = {
   name: "edge-2",
   sinceMs: NOW_MS - 2 * MINUTE_MS,
   consequence: "It may still send requests to 10.0.4.27:8080",
 };
 
-const situations: readonly (readonly [string, Partial<Situation>, string])[] = [
-  ["calm", {}, "All 15 nodes are healthy. Nothing has changed for 4 h 36 min."],
+const situations: readonly (readonly [string, Partial<HeadlineInput>, string])[] = [
+  ["a healthy installation", {}, "All 15 nodes are healthy. Nothing has changed for 4 h 36 min."],
   ["a change a moment ago", { changedAtMs: NOW_MS - 1_000 }, "All 15 nodes are healthy."],
-  ["nothing supervised", { clusters: [] }, "No clusters are configured."],
+  ["an empty configuration", { clusters: [] }, "No clusters are configured."],
   [
     "a start",
-    { clusters: [{ ...WEB, judged: 4, healthy: 4, lost: 8 }] },
+    { clusters: [{ ...WEB, assessed: 4, healthy: 4, lost: 8 }] },
     "4 of 12 nodes checked, 8 unknown.",
   ],
   [
@@ -65,10 +65,10 @@ const situations: readonly (readonly [string, Partial<Situation>, string])[] = [
           healthy: 2,
           lost: 1,
           lacksPrimary: true,
-          loss: { ...LOSS, nodes: [gone("10.0.3.11:6379")] },
+          loss: { ...LOSS, nodes: [failed("10.0.3.11:6379")] },
         },
       ],
-      lateProxies: [LATE],
+      lateProxies: [LAGGING],
     },
     "2 of 3 nodes of sessions are healthy. No primary is available. 10.0.3.11:6379 has been down since 03:07:00 UTC. Both proxies have taken it out of rotation. Also affected: web.",
   ],
@@ -94,25 +94,25 @@ const situations: readonly (readonly [string, Partial<Situation>, string])[] = [
   ],
   [
     "a proxy that is behind",
-    { clusters: [{ ...WEB, healthy: 11, lost: 1 }], lateProxies: [LATE] },
+    { clusters: [{ ...WEB, healthy: 11, lost: 1 }], lateProxies: [LAGGING] },
     "Load balancer edge-2 has been out of sync since 03:08:00 UTC. It may still send requests to 10.0.4.27:8080.",
   ],
   [
     "several proxies behind",
-    { lateProxies: [LATE, { ...LATE, name: "edge-3" }] },
+    { lateProxies: [LAGGING, { ...LAGGING, name: "edge-3" }] },
     "Load balancers out of sync: edge-2 and edge-3.",
   ],
   [
     "a host that is behind with two balancers",
-    { lateProxies: [{ ...LATE, sinceMs: LATE.sinceMs + 1_000, consequence: "" }, LATE] },
+    { lateProxies: [{ ...LAGGING, sinceMs: LAGGING.sinceMs + 1_000, consequence: "" }, LAGGING] },
     "Load balancer edge-2 has been out of sync since 03:08:00 UTC. It may still send requests to 10.0.4.27:8080.",
   ],
   [
     "several proxies on the coordinator's host behind",
     {
       lateProxies: [
-        { ...LATE, name: "the proxy of edge" },
-        { ...LATE, name: "the proxy of shop" },
+        { ...LAGGING, name: "the proxy of edge" },
+        { ...LAGGING, name: "the proxy of shop" },
       ],
     },
     "Load balancers out of sync: the proxy of edge and the proxy of shop.",
@@ -122,7 +122,7 @@ const situations: readonly (readonly [string, Partial<Situation>, string])[] = [
     {
       clusters: [
         { ...WEB, healthy: 11, lost: 1 },
-        { ...SESSIONS, healthy: 2, lost: 1, loss: { ...LOSS, nodes: [gone("10.0.3.11:6379")] } },
+        { ...SESSIONS, healthy: 2, lost: 1, loss: { ...LOSS, nodes: [failed("10.0.3.11:6379")] } },
       ],
     },
     "2 of 3 nodes of sessions are healthy. 10.0.3.11:6379 has been down since 03:07:00 UTC. Both proxies have taken it out of rotation. Also affected: web.",
@@ -146,29 +146,33 @@ const situations: readonly (readonly [string, Partial<Situation>, string])[] = [
     "No healthy nodes in web and sessions.",
   ],
   [
-    "nodes that came and went",
+    "flapping nodes",
     {
       clusters: [
         {
           ...WEB,
           healthy: 10,
           lost: 2,
-          loss: { ...LOSS, nodes: [gone("a:1"), gone("b:1")], state: "flapping" },
+          loss: { ...LOSS, nodes: [failed("a:1"), failed("b:1")], state: "flapping" },
         },
       ],
     },
     "10 of 12 nodes of web are healthy. a:1 and b:1 have been flapping since 03:07:00 UTC. Both proxies have taken it out of rotation.",
   ],
   [
-    "nodes that went one after the other",
-    { clusters: [{ ...WEB, healthy: 10, lost: 2, loss: { ...LOSS, nodes: [gone("b:1", 2), gone("a:1")] } }] },
+    "nodes that failed at different times",
+    {
+      clusters: [
+        { ...WEB, healthy: 10, lost: 2, loss: { ...LOSS, nodes: [failed("b:1", 2), failed("a:1")] } },
+      ],
+    },
     "10 of 12 nodes of web are healthy. a:1 (since 03:07:00 UTC) and b:1 are down. Both proxies have taken it out of rotation.",
   ],
   [
     "clusters that were lost one after the other, each with its last node",
     {
       clusters: [
-        { ...WEB, healthy: 0, lost: 12, loss: { ...LOSS, nodes: [gone("a:1", 9), gone("b:1", 2)] } },
+        { ...WEB, healthy: 0, lost: 12, loss: { ...LOSS, nodes: [failed("a:1", 9), failed("b:1", 2)] } },
         { ...SESSIONS, healthy: 0, lost: 3, loss: LOSS },
       ],
     },
@@ -176,7 +180,7 @@ const situations: readonly (readonly [string, Partial<Situation>, string])[] = [
   ],
   [
     "a cluster that is set aside as a whole",
-    { clusters: [{ ...WEB, nodes: 0, judged: 0, healthy: 0, setAside: 12 }, SESSIONS] },
+    { clusters: [{ ...WEB, nodes: 0, assessed: 0, healthy: 0, setAside: 12 }, SESSIONS] },
     "All nodes of web are set aside.",
   ],
   [
@@ -185,28 +189,28 @@ const situations: readonly (readonly [string, Partial<Situation>, string])[] = [
     "11 of 12 nodes are healthy, but node web/a:1 needs attention.",
   ],
   [
-    "a node that somebody drains",
-    { clusters: [{ ...WEB, nodes: 11, judged: 11, healthy: 11, setAside: 1 }], changedAtMs: NOW_MS },
+    "a drained node",
+    { clusters: [{ ...WEB, nodes: 11, assessed: 11, healthy: 11, setAside: 1 }], changedAtMs: NOW_MS },
     "All 11 nodes are healthy, 1 more is set aside.",
   ],
   [
     "a coordinator that is gone",
-    { missing: [gone("c2", 1)], subjects: ["coordinators"] },
+    { missing: [failed("c2", 1)], subjects: ["coordinators"] },
     "All 15 nodes are healthy. Coordinator c2 has been unreachable since 03:09:00 UTC.",
   ],
   [
-    "coordinators that went one after the other",
-    { missing: [gone("c2", 1), gone("c3", 2)], subjects: ["coordinators"] },
+    "coordinators that failed at different times",
+    { missing: [failed("c2", 1), failed("c3", 2)], subjects: ["coordinators"] },
     "All 15 nodes are healthy. Coordinators c3 (since 03:08:00 UTC) and c2 are unreachable.",
   ],
   [
     "a coordinator with a full disk, and one that is gone",
-    { missing: [gone("c3"), { ...gone("c2"), trouble: "disk-full" }] },
+    { missing: [failed("c3"), { ...failed("c2"), trouble: "disk-full" }] },
     "All 15 nodes are healthy. Coordinator c2 has a full disk. Coordinator c3 has been unreachable since 03:07:00 UTC.",
   ],
   [
     "a fault that only a newer version knows",
-    { missing: [{ ...gone("c2"), trouble: "read-only" }] },
+    { missing: [{ ...failed("c2"), trouble: "read-only" }] },
     "All 15 nodes are healthy. Coordinator c2 cannot write its log (read-only).",
   ],
   [
@@ -216,7 +220,7 @@ const situations: readonly (readonly [string, Partial<Situation>, string])[] = [
   ],
   [
     "a leader without a majority",
-    { missing: [gone("c2"), gone("c3")], isMajorityAway: true },
+    { missing: [failed("c2"), failed("c3")], isQuorumLost: true },
     "Coordinators c2 and c3 have been unreachable since 03:07:00 UTC. Without a quorum, failed nodes cannot be marked down.",
   ],
   [
@@ -225,14 +229,14 @@ const situations: readonly (readonly [string, Partial<Situation>, string])[] = [
     "A leader election is in progress. Load balancers keep their current configuration.",
   ],
   [
-    "something beside the nodes",
+    "problems that are not about nodes",
     { subjects: ["agent web-27", "trigger web/tell"] },
     "All 15 nodes are healthy, but agent web-27 and trigger web/tell need attention.",
   ],
 ];
 
 for (const [name, changes, expected] of situations) {
-  test(`the headline of ${name}`, () => {
-    assert.equal(headlineOf({ ...CALM, ...changes }), expected);
+  test(`the headline describes ${name}`, () => {
+    assert.equal(headlineOf({ ...HEALTHY, ...changes }), expected);
   });
 }

@@ -1,6 +1,6 @@
 /**
- * How things stand in a sentence that can be read out on the phone, the same on the page, in `duckctl status` and for
- * pagers. The worst comes first, and the rest is left to the list of problems. Pure.
+ * Builds the headline: a short summary of the worst current problem, shared by the web UI, `duckctl status` and
+ * notifications. Other problems appear only in the problem list. Pure; all times are Unix milliseconds.
  */
 import { formatSpan } from "../../../common/text/duration.js";
 import { describeCounts } from "../../../common/display/node-counts.js";
@@ -9,167 +9,165 @@ import { counted } from "../../../common/text/plural.js";
 import { andList } from "../../../common/text/name-list.js";
 import { formatUtcTime } from "../../../common/text/time-format.js";
 
-export type Situation = {
-  /** Unix milliseconds. */
+export type HeadlineInput = {
   readonly nowMs: number;
-  /** Null: somebody leads. */
+  /** Null if there is a leader. */
   readonly leaderless: {
-    /** Coordinators that take no part, this one included; empty: an election is in progress. */
-    readonly missing: readonly Omit<Absent, "sinceMs">[];
-    /** Those of them that are reachable, but one side rejects the other: after a removal, for example. */
+    /** Unavailable coordinators, possibly including this one. Empty if an election is in progress. */
+    readonly missing: readonly Omit<UnavailableCoordinator, "sinceMs">[];
+    /** The missing ones that are reachable but whose connections are rejected, for example after a removal. */
     readonly rejecting?: readonly string[];
-    /** Unix milliseconds; null: nobody has led since this coordinator began. */
+    /** Null if there has been no leader since this coordinator started. */
     readonly sinceMs: number | null;
   } | null;
   /** The leader, if it cannot commit changes. */
-  readonly stalledLeader?: Gone[number] | undefined;
-  /** Coordinators that do not answer while others decide. */
-  readonly missing: readonly Absent[];
-  /** With the state in etcd somebody leads even so. */
-  readonly isMajorityAway: boolean;
-  readonly clusters: readonly ClusterStanding[];
-  readonly lateProxies: readonly LateProxy[];
-  /** What else needs a person: what it is about, worst first. */
+  readonly stalledLeader?: TimedFailures[number] | undefined;
+  /** Coordinators that are unavailable although there is a leader. */
+  readonly missing: readonly UnavailableCoordinator[];
+  /** With etcd as the store, there can be a leader without a quorum of coordinators. */
+  readonly isQuorumLost: boolean;
+  readonly clusters: readonly ClusterHealth[];
+  readonly lateProxies: readonly LaggingProxy[];
+  /** The subjects of the other problems, most severe first. */
   readonly subjects: readonly string[];
-  /** When a node or what is done about one changed last, Unix milliseconds; null: not as far as is known. */
+  /** When a node's state or its handling last changed. Null if no change is known. */
   readonly changedAtMs: number | null;
 };
 
-export type ClusterStanding = NodeCounts & {
+export type ClusterHealth = NodeCounts & {
   readonly name: string;
-  /** Nodes with a first state, and nodes that stayed unknown for longer than a start takes. */
-  readonly judged: number;
+  /** Nodes that have had a first state, or have stayed unknown for longer than a normal start. */
+  readonly assessed: number;
   /** Nodes that are not healthy, without those that were healthy when they were last checked. */
   readonly lost: number;
   /** The nodes have roles, and no primary is up. */
   readonly lacksPrimary: boolean;
-  /** Null: no node is lost. */
-  readonly loss: Loss | null;
+  /** Null if no node is lost. */
+  readonly loss: NodeLoss | null;
 };
 
-/** What went, and when each did. */
-export type Gone = readonly { readonly name: string; /** Unix milliseconds. */ readonly sinceMs: number }[];
+export type TimedFailures = readonly { readonly name: string; readonly sinceMs: number }[];
 
-/** A coordinator that takes no part. `trouble`: the kind of fault that it reports; left out: it is unreachable. */
-export type Absent = Gone[number] & { readonly trouble?: string | undefined };
+/** An unavailable coordinator. `trouble` is the fault that it reports; without one, it is unreachable. */
+export type UnavailableCoordinator = TimedFailures[number] & { readonly trouble?: string | undefined };
 
-export type Loss = {
-  readonly nodes: Gone;
+export type NodeLoss = {
+  readonly nodes: TimedFailures;
   /** "down", "degraded", "unhealthy" for a mix, or "flapping" while flap damping keeps them out. */
   readonly state: string;
-  /** What was done about it, as sentences without the last full stop; empty: nothing. */
+  /** The effects, as sentences without the final full stop. May be empty. */
   readonly consequence: string;
 };
 
-export type LateProxy = {
+export type LaggingProxy = {
   readonly name: string;
-  /** Unix milliseconds. */
   readonly sinceMs: number;
   readonly consequence: string;
 };
 
-/** Younger news are told as what is: "nothing changed for 3 s" calms nobody. Milliseconds. */
-const CALM_AFTER_MS = 60_000;
+/** The time since the last change is mentioned only above this: "nothing has changed for 3 s" is not reassuring. */
+const STABLE_AFTER_MS = 60_000;
 
-const TROUBLES: Readonly<Record<string, string>> = {
+const FAULT_TEXTS: Readonly<Record<string, string>> = {
   "disk-full": "has a full disk",
   "disk-slow": "has a slow or stalled disk",
   "etcd-away": "cannot use etcd",
   "cannot-commit": "cannot commit changes",
 };
 
-export function headlineOf(situation: Situation): string {
-  const known = situation.clusters.filter(
-    ({ nodes, setAside, judged }) => nodes + setAside > 0 && nodes === judged,
+export function headlineOf(input: HeadlineInput): string {
+  const known = input.clusters.filter(
+    ({ nodes, setAside, assessed }) => nodes + setAside > 0 && nodes === assessed,
   );
   return (
-    leaderlessWords(situation) ??
-    stalledWords(situation) ??
-    minorityWords(situation) ??
-    outageWords(known, situation) ??
-    primaryWords(known, situation) ??
-    lateWords(situation) ??
-    lossWords(known, situation) ??
-    listeningWords(situation) ??
-    calmWords(situation)
+    leaderlessText(input) ??
+    stalledLeaderText(input) ??
+    quorumLostText(input) ??
+    outageText(known, input) ??
+    noPrimaryText(known, input) ??
+    laggingProxyText(input) ??
+    partialLossText(known, input) ??
+    startupText(input) ??
+    healthyText(input)
   );
 }
 
-function leaderlessWords({ leaderless, nowMs }: Situation): string | null {
+function leaderlessText({ leaderless, nowMs }: HeadlineInput): string | null {
   if (leaderless === null) return null;
   const { missing, rejecting = [], sinceMs } = leaderless;
-  const kept = "Load balancers keep their current configuration.";
-  if (missing.length === 0) return `A leader election is in progress. ${kept}`;
-  // The time is that of the leader's loss: a coordinator may have been unreachable long before.
+  const reassurance = "Load balancers keep their current configuration.";
+  if (missing.length === 0) return `A leader election is in progress. ${reassurance}`;
+  // This is when the leader was lost. A coordinator may have been unreachable for much longer.
   const what = sinceMs === null ? "No leader is elected" : `No leader since ${formatUtcTime(sinceMs, nowMs)}`;
   const rejected =
     rejecting.length === 0
       ? ""
       : `Connections between this coordinator and ${andList(rejecting)} are rejected.`;
-  const why = absenceWords(
+  const why = unavailableText(
     missing.filter(({ name }) => !rejecting.includes(name)),
-    (gone) => `${andList(gone.map(({ name }) => name))} ${gone.length === 1 ? "is" : "are"} unreachable`,
+    (failures) =>
+      `${andList(failures.map(({ name }) => name))} ${failures.length === 1 ? "is" : "are"} unreachable`,
   );
-  return [`${what}.`, rejected, why, kept].filter((each) => each !== "").join(" ");
+  return [`${what}.`, rejected, why, reassurance].filter((each) => each !== "").join(" ");
 }
 
-function stalledWords({ stalledLeader, nowMs }: Situation): string | null {
+function stalledLeaderText({ stalledLeader, nowMs }: HeadlineInput): string | null {
   if (stalledLeader === undefined) return null;
   const { name, sinceMs } = stalledLeader;
   return `The leader, ${name}, has been unable to commit changes since ${formatUtcTime(sinceMs, nowMs)}. Node states may be out of date, and no failover is possible.`;
 }
 
-function minorityWords({ isMajorityAway, missing, nowMs }: Situation): string | null {
-  if (!isMajorityAway) return null;
-  return `${absenceWords(missing, (gone) => goneWords(gone, "unreachable", nowMs))} Without a quorum, failed nodes cannot be marked down.`;
+function quorumLostText({ isQuorumLost, missing, nowMs }: HeadlineInput): string | null {
+  if (!isQuorumLost) return null;
+  return `${unavailableText(missing, (failures) => failuresText(failures, "unreachable", nowMs))} Without a quorum, failed nodes cannot be marked down.`;
 }
 
 /** A coordinator that reports a fault is reachable, so the sentence names the fault. */
-function absenceWords<Item extends Omit<Absent, "sinceMs">>(
-  absent: readonly Item[],
+function unavailableText<Item extends Omit<UnavailableCoordinator, "sinceMs">>(
+  coordinators: readonly Item[],
   describeUnreachable: (unreachable: readonly Item[]) => string,
 ): string {
-  const sentences = absent.flatMap(({ name, trouble }) =>
+  const sentences = coordinators.flatMap(({ name, trouble }) =>
     trouble === undefined
       ? []
-      : [`Coordinator ${name} ${TROUBLES[trouble] ?? `cannot write its log (${trouble})`}.`],
+      : [`Coordinator ${name} ${FAULT_TEXTS[trouble] ?? `cannot write its log (${trouble})`}.`],
   );
-  const unreachable = absent.filter(({ trouble }) => trouble === undefined);
+  const unreachable = coordinators.filter(({ trouble }) => trouble === undefined);
   const who = unreachable.length === 1 ? "Coordinator" : "Coordinators";
   if (unreachable.length > 0) sentences.push(`${who} ${describeUnreachable(unreachable)}.`);
   return sentences.join(" ");
 }
 
-function outageWords(clusters: readonly ClusterStanding[], { nowMs }: Situation): string | null {
+function outageText(clusters: readonly ClusterHealth[], { nowMs }: HeadlineInput): string | null {
   const dead = clusters.filter(({ nodes, lost }) => lost === nodes);
   if (dead.length === 0) return null;
   const all = andList(dead.map(({ name }) => name));
   const others = alsoAffected(clusters, dead);
   if (dead.every(({ nodes }) => nodes === 0)) return `All nodes of ${all} are set aside.${others}`;
-  // An outage begins with the loss of the last node. A cluster that was set aside as a whole has no such time.
-  const gone = dead.flatMap(({ name, loss }) =>
+  // An outage starts when the last node fails. A cluster whose nodes are all set aside has no such time.
+  const failures = dead.flatMap(({ name, loss }) =>
     loss === null ? [] : [{ name, sinceMs: Math.max(...loss.nodes.map(({ sinceMs }) => sinceMs)) }],
   );
-  if (gone.length < dead.length) return `No healthy nodes in ${all}.${others}`;
-  const { names, since, isAtOnce } = goneSince(gone, nowMs);
-  return `No healthy nodes in ${names}${isAtOnce ? ` since ${since}` : ""}.${others}`;
+  if (failures.length < dead.length) return `No healthy nodes in ${all}.${others}`;
+  const { names, since, isSimultaneous } = failuresSince(failures, nowMs);
+  return `No healthy nodes in ${names}${isSimultaneous ? ` since ${since}` : ""}.${others}`;
 }
 
 /** The affected clusters that the headline has not named. */
-function alsoAffected(clusters: readonly ClusterStanding[], named: readonly ClusterStanding[]): string {
+function alsoAffected(clusters: readonly ClusterHealth[], named: readonly ClusterHealth[]): string {
   const others = clusters.filter((each) => (each.lost > 0 || each.lacksPrimary) && !named.includes(each));
   return others.length === 0 ? "" : ` Also affected: ${andList(others.map(({ name }) => name))}.`;
 }
 
-function primaryWords(known: readonly ClusterStanding[], situation: Situation): string | null {
+function noPrimaryText(known: readonly ClusterHealth[], input: HeadlineInput): string | null {
   const found = known.find(({ lacksPrimary }) => lacksPrimary);
   if (found === undefined) return null;
-  return `${describeCounts(found, found.name)}. No primary is available.${lostWords(found, situation)}${alsoAffected(known, [found])}`;
+  return `${describeCounts(found, found.name)}. No primary is available.${lostNodesText(found, input)}${alsoAffected(known, [found])}`;
 }
 
-function lateWords({ lateProxies, nowMs }: Situation): string | null {
-  // A host may have proxies of several balancers.
-  const byName = new Map<string, LateProxy>();
+function laggingProxyText({ lateProxies, nowMs }: HeadlineInput): string | null {
+  // A host may run proxies of several load balancers.
+  const byName = new Map<string, LaggingProxy>();
   for (const proxy of lateProxies) {
     const known = byName.get(proxy.name);
     if (known === undefined || proxy.sinceMs < known.sinceMs) byName.set(proxy.name, proxy);
@@ -181,54 +179,54 @@ function lateWords({ lateProxies, nowMs }: Situation): string | null {
   return `Load balancer ${name} has been out of sync since ${formatUtcTime(sinceMs, nowMs)}.${sentence(consequence)}`;
 }
 
-function lossWords(known: readonly ClusterStanding[], situation: Situation): string | null {
-  const share = ({ lost, nodes }: ClusterStanding): number => lost / nodes;
+function partialLossText(known: readonly ClusterHealth[], input: HeadlineInput): string | null {
+  const share = ({ lost, nodes }: ClusterHealth): number => lost / nodes;
   const [worst, ...more] = known
     .filter(({ lost }) => lost > 0)
     .sort((left, right) => share(right) - share(left));
   if (worst === undefined) return null;
-  return `${describeCounts(worst, worst.name)}.${lostWords(worst, situation)}${alsoAffected(more, [])}`;
+  return `${describeCounts(worst, worst.name)}.${lostNodesText(worst, input)}${alsoAffected(more, [])}`;
 }
 
-/** Who is missed, since when, and what was done about it. */
-function lostWords({ loss }: ClusterStanding, { nowMs }: Situation): string {
+/** Names the lost nodes, when they failed, and the effects. */
+function lostNodesText({ loss }: ClusterHealth, { nowMs }: HeadlineInput): string {
   if (loss === null) return "";
   const { nodes, state, consequence } = loss;
-  return ` ${goneWords(nodes, state, nowMs)}.${sentence(consequence)}`;
+  return ` ${failuresText(nodes, state, nowMs)}.${sentence(consequence)}`;
 }
 
 /** `a has been down since 03:07:00 UTC`, or `a (since 03:07:00 UTC) and b are down` if b failed later. */
-function goneWords(gone: Gone, state: string, nowMs: number): string {
-  const { names, since, isAtOnce } = goneSince(gone, nowMs);
-  if (!isAtOnce) return `${names} are ${state}`;
-  return `${names} ${gone.length === 1 ? "has" : "have"} been ${state} since ${since}`;
+function failuresText(failures: TimedFailures, state: string, nowMs: number): string {
+  const { names, since, isSimultaneous } = failuresSince(failures, nowMs);
+  if (!isSimultaneous) return `${names} are ${state}`;
+  return `${names} ${failures.length === 1 ? "has" : "have"} been ${state} since ${since}`;
 }
 
 /** Oldest first. If the times differ, the first name carries its time. */
-function goneSince(
-  gone: Gone,
+function failuresSince(
+  failures: TimedFailures,
   nowMs: number,
-): { readonly names: string; readonly since: string; readonly isAtOnce: boolean } {
-  const inOrder = [...gone].sort((left, right) => left.sinceMs - right.sinceMs);
+): { readonly names: string; readonly since: string; readonly isSimultaneous: boolean } {
+  const inOrder = [...failures].sort((left, right) => left.sinceMs - right.sinceMs);
   const times = inOrder.map(({ sinceMs }) => formatUtcTime(sinceMs, nowMs));
   const [since = ""] = times;
-  const isAtOnce = since === times.at(-1);
-  const names = inOrder.map(({ name }, at) => (at > 0 || isAtOnce ? name : `${name} (since ${since})`));
-  return { names: andList(names), since, isAtOnce };
+  const isSimultaneous = since === times.at(-1);
+  const names = inOrder.map(({ name }, at) => (at > 0 || isSimultaneous ? name : `${name} (since ${since})`));
+  return { names: andList(names), since, isSimultaneous };
 }
 
-function sentence(words: string): string {
-  return words === "" ? "" : ` ${words}.`;
+function sentence(text: string): string {
+  return text === "" ? "" : ` ${text}.`;
 }
 
-function listeningWords({ clusters }: Situation): string | null {
+function startupText({ clusters }: HeadlineInput): string | null {
   const nodes = total(clusters, "nodes");
-  const judged = total(clusters, "judged");
+  const judged = total(clusters, "assessed");
   if (clusters.length === 0) return "No clusters are configured.";
   return judged < nodes ? `${judged} of ${counted(nodes, "node")} checked, ${nodes - judged} unknown.` : null;
 }
 
-function calmWords({ clusters, missing, subjects, changedAtMs, nowMs }: Situation): string {
+function healthyText({ clusters, missing, subjects, changedAtMs, nowMs }: HeadlineInput): string {
   const nodes = total(clusters, "nodes");
   const all = describeCounts({
     nodes,
@@ -236,13 +234,13 @@ function calmWords({ clusters, missing, subjects, changedAtMs, nowMs }: Situatio
     setAside: total(clusters, "setAside"),
   });
   if (missing.length > 0)
-    return `${all}. ${absenceWords(missing, (gone) => goneWords(gone, "unreachable", nowMs))}`;
+    return `${all}. ${unavailableText(missing, (failures) => failuresText(failures, "unreachable", nowMs))}`;
   if (subjects.length > 0)
     return `${all}, but ${andList(subjects)} ${subjects.length === 1 ? "needs" : "need"} attention.`;
-  const calmMs = changedAtMs === null || nodes === 0 ? 0 : nowMs - changedAtMs;
-  return calmMs < CALM_AFTER_MS ? `${all}.` : `${all}. Nothing has changed for ${formatSpan(calmMs)}.`;
+  const stableMs = changedAtMs === null || nodes === 0 ? 0 : nowMs - changedAtMs;
+  return stableMs < STABLE_AFTER_MS ? `${all}.` : `${all}. Nothing has changed for ${formatSpan(stableMs)}.`;
 }
 
-function total(clusters: readonly ClusterStanding[], what: keyof NodeCounts | "judged"): number {
+function total(clusters: readonly ClusterHealth[], what: keyof NodeCounts | "assessed"): number {
   return clusters.reduce((sum, cluster) => sum + cluster[what], 0);
 }

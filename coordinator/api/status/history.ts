@@ -5,41 +5,41 @@ import type { EventRecord, NodeRecord, StateView } from "../../state/model.js";
 import { countUpTo } from "../events/event-cursor.js";
 import { nodesInOrder } from "../rpc/lookup.js";
 
-/** How a node stood over a while, for a line that people see at a glance. Times in ISO 8601. */
-export type Lane = {
+/** One node's state history, for the timeline of the web UI. Times are in ISO 8601. */
+export type NodeTimeline = {
   readonly cluster: string;
   readonly addr: string;
-  /** Before this nothing is known. */
+  /** The start of the known history. */
   readonly from: string;
-  /** Oldest first; the first one is how it stood at `from`. */
-  readonly changes: readonly Standing[];
+  /** Oldest first. The first entry is the state at `from`. */
+  readonly changes: readonly NodeTimelineEntry[];
 };
 
-export type Standing = {
+export type NodeTimelineEntry = {
   readonly at: string;
   readonly state: string;
-  /** Empty: none. */
+  /** Empty if there is no override. */
   readonly overlay: string;
-  /** Of the cut that set the state; 0: it is no longer known, or there was none. */
+  /** Log index of the decision that set the state, or 0 if there is none or it is unknown. */
   readonly cutIndex: number;
 };
 
-/** From the kept events. `sinceMs`: Unix milliseconds; an empty cluster means all. */
-export function lanesOf(
+/** Built from the retained events. An empty `cluster` means all; `sinceMs` is in Unix milliseconds. */
+export function nodeTimelinesOf(
   state: Pick<StateView, "nodes" | "events">,
   { cluster, sinceMs }: { readonly cluster: string; readonly sinceMs: number },
-): readonly Lane[] {
+): readonly NodeTimeline[] {
   const changes = state.events.filter((event) => event.type === "state" || event.type === "overlay");
   const events = groupBy(changes, nodeKey);
   return nodesInOrder(state, cluster).map((node) => {
-    // Before its epoch another node had this address.
-    const own = (events.get(nodeKey(node)) ?? []).filter(({ index }) => index >= node.epoch);
+    // Events from before the epoch belong to an earlier node at the same address.
+    const nodeEvents = (events.get(nodeKey(node)) ?? []).filter(({ index }) => index >= node.epoch);
     const fromMs = Math.max(sinceMs, knownSinceMs(node, state.events));
     return {
       cluster: node.cluster,
       addr: node.addr,
       from: iso(fromMs),
-      changes: standings(node, own, fromMs),
+      changes: timelineEntries(node, nodeEvents, fromMs),
     };
   });
 }
@@ -49,25 +49,29 @@ function knownSinceMs(node: NodeRecord, events: readonly EventRecord[]): number 
   return Math.min(node.sinceMs, added?.atMs ?? node.sinceMs);
 }
 
-function standings(node: NodeRecord, events: readonly EventRecord[], fromMs: number): readonly Standing[] {
+function timelineEntries(
+  node: NodeRecord,
+  events: readonly EventRecord[],
+  fromMs: number,
+): readonly NodeTimelineEntry[] {
   const later = events.filter(({ atMs }) => atMs > fromMs);
   const before = events.findLast(({ type, atMs }) => type === "state" && atMs <= fromMs);
   const firstState = later.find(({ type }) => type === "state");
   const firstOverlay = later.find(({ type }) => type === "overlay");
-  let now: Standing = {
+  let current: NodeTimelineEntry = {
     at: iso(fromMs),
     state: firstState === undefined ? node.state : String(firstState.data["from"]),
     overlay: firstOverlay === undefined ? (node.overlay?.kind ?? "") : kindOf(firstOverlay.data["before"]),
     cutIndex: before?.index ?? (firstState === undefined ? node.cutIndex : 0),
   };
-  const all = [now];
+  const all = [current];
   for (const { type, index, atMs, data } of later) {
     const change =
       type === "state"
         ? { state: String(data["to"]), cutIndex: index }
         : { overlay: kindOf(data["overlay"]) };
-    now = { ...now, ...change, at: iso(atMs) };
-    all.push(now);
+    current = { ...current, ...change, at: iso(atMs) };
+    all.push(current);
   }
   return all;
 }

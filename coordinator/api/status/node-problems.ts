@@ -16,18 +16,17 @@ import { rotationWords } from "./rotation-text.js";
 import { routedRole } from "./routed-role.js";
 import { causeOf as seenCause } from "../views/node.js";
 
-/** Nodes that are named before the rest is only counted. */
-const NAMED_MAX = 3;
+const LISTED_NODES_MAX = 3;
 
 /**
- * What is wrong with nodes, and where what is done about it is not what their state asks for. Nodes with the same
- * trouble are one line: five hundred that die together are one problem.
+ * Reports unhealthy nodes, and nodes whose rotation does not match their state. Nodes with the same cause are grouped,
+ * so 500 nodes that fail together are one problem.
  */
 export function nodeProblems(context: ControlContext): Problem[] {
   const { config, nodes: all } = context.replica.state;
-  // In one pass: there may be thousands of nodes in hundreds of clusters.
+  // Group in one pass: there may be thousands of nodes in hundreds of clusters.
   const groups = groupBy(all.values(), ({ cluster }) => cluster);
-  // Where a balancer has no node at all, it says so itself.
+  // A load balancer without any nodes reports that as its own problem.
   const needed = new Set(
     Object.values(config.value.balancers)
       .filter(({ mayBeEmpty, clusters }) => !mayBeEmpty && clusters.some((name) => groups.has(name)))
@@ -40,18 +39,18 @@ export function nodeProblems(context: ControlContext): Problem[] {
     return [
       ...outageProblems(cluster, nodes, context),
       ...(CLUSTER_TYPES[cluster.type].hasFailover ? failoverProblems(cluster, context) : []),
-      ...(cluster.failover === "auto" ? [] : primaryProblems(cluster, inUse)),
+      ...(cluster.failover === "auto" ? [] : splitBrainProblems(cluster, inUse)),
       ...readinessProblems(cluster, context),
       ...replicaProblems(inUse, context),
       ...heldProblems(nodes, context),
       ...stateProblems(inUse, context),
-      ...unjudgedProblems(inUse, context),
-      ...warnings(nodes, context),
+      ...inconclusiveProblems(inUse, context),
+      ...warningProblems(nodes, context),
     ];
   });
 }
 
-/** What would keep an automatic failover from working. */
+/** Problems that would prevent an automatic failover. */
 function readinessProblems({ name, failover }: ClusterConfig, { readiness }: ControlContext): Problem[] {
   if (failover !== "auto") return [];
   return readiness.problemsOf(name).map(({ message, hint }) => ({
@@ -74,7 +73,7 @@ function emptyProblem({ name }: ClusterConfig): Problem {
   };
 }
 
-/** Nobody gets the traffic of its users. */
+/** Reports a cluster that has no node in rotation. */
 function outageProblems(
   { name, failover }: ClusterConfig,
   nodes: readonly NodeRecord[],
@@ -82,7 +81,7 @@ function outageProblems(
 ): Problem[] {
   if (nodes.some(isActive) || !nodes.some(isAssessed)) return [];
   const isSetAside = nodes.every((node) => node.overlay !== null);
-  const successor = heirOf(nodes);
+  const successor = successorOf(nodes);
   const primary = nodes.find((node) => routedRole(context.replica.state, node) === "primary");
   const message = isSetAside
     ? `No nodes in rotation: ${nodes.length === 1 ? "its only node was" : `all ${nodes.length} nodes were`} set aside`
@@ -102,28 +101,28 @@ function outageProblems(
   return [{ severity: "error", subject: `cluster ${name}`, message, hint }];
 }
 
-/** A replica that could lead in the place of a dead primary. */
-function heirOf(nodes: readonly NodeRecord[]): NodeRecord | undefined {
-  const isHeadless = nodes.every(({ role, state }) => role !== "primary" || state === "down");
-  return isHeadless ? nodes.find(({ role, state }) => role === "replica" && state !== "down") : undefined;
+/** A replica that could replace a dead primary. */
+function successorOf(nodes: readonly NodeRecord[]): NodeRecord | undefined {
+  const lacksPrimary = nodes.every(({ role, state }) => role !== "primary" || state === "down");
+  return lacksPrimary ? nodes.find(({ role, state }) => role === "replica" && state !== "down") : undefined;
 }
 
-/** Where others follow a primary, or checks ask for it, two of them would each take part of the writes. */
-function primaryProblems({ name, type, checks }: ClusterConfig, nodes: readonly NodeRecord[]): Problem[] {
+/** Detects split brain. Several primaries are a problem only if there are replicas or a check requires a role. */
+function splitBrainProblems({ name, type, checks }: ClusterConfig, nodes: readonly NodeRecord[]): Problem[] {
   const isReplicated =
     checks.some(({ options }) => "require_role" in options) || nodes.some(({ role }) => role === "replica");
-  const isOneWanted = CLUSTER_TYPES[type].hasRoles && isReplicated;
+  const expectsOnePrimary = CLUSTER_TYPES[type].hasRoles && isReplicated;
   const primaries = nodes.filter((node) => node.role === "primary" && node.state === "healthy");
-  if (!isOneWanted || primaries.length < 2) return [];
-  const message = `Split brain: ${primaries.length} nodes are primaries (${named(primaries)}). Writes to one never reach the others`;
+  if (!expectsOnePrimary || primaries.length < 2) return [];
+  const message = `Split brain: ${primaries.length} nodes are primaries (${listAddresses(primaries)}). Writes to one never reach the others`;
   const hint = "Compare their data, then make all but one a replica with REPLICAOF";
   return [{ severity: "error", subject: `cluster ${name}`, message, hint }];
 }
 
-/** In rotation though they are bad, or out though they are well. */
+/** Nodes that a safeguard keeps in rotation although unhealthy, or out of rotation although healthy. */
 export function heldProblems(nodes: readonly NodeRecord[], context: ControlContext): Problem[] {
   const held = nodes.filter(({ rotation, state }) => isHeld(rotation) && state !== "unknown");
-  const isServed = nodes.some((node) => isActive(node) && heldStateOf(node) === "healthy");
+  const hasHealthyActive = nodes.some((node) => isActive(node) && heldStateOf(node) === "healthy");
   const total = nodeCounts(nodes).nodes;
   const groups = groupBy(held, ({ rotation, state }) => `${rotation.rule} ${state}`);
   return [...groups.values()].map((group) => {
@@ -133,8 +132,8 @@ export function heldProblems(nodes: readonly NodeRecord[], context: ControlConte
     const subject = `${group.length} of ${counted(total, "node")} of ${cluster} ${isOne ? "is" : "are"} ${isServing ? "in" : "out of"} rotation`;
     const but = `although ${isOne ? "it is" : "they are"} ${state}`;
     return {
-      // Those that wait for their turn leave within moments, if there are others.
-      severity: isServing && !(rotation.rule === "pace" && isServed) ? "error" : "warning",
+      // Paced nodes leave rotation within moments, provided that healthy nodes remain.
+      severity: isServing && !(rotation.rule === "pace" && hasHealthyActive) ? "error" : "warning",
       subject: `cluster ${cluster}`,
       message: `${subject} ${but}: ${rotationWords(group[0], context)}`,
       hint: `duckctl nodes list ${cluster}`,
@@ -143,61 +142,61 @@ export function heldProblems(nodes: readonly NodeRecord[], context: ControlConte
 }
 
 function stateProblems(nodes: readonly NodeRecord[], context: ControlContext): Problem[] {
-  const bad = nodes.filter((node) => node.state !== "healthy");
-  // "connect ECONNREFUSED 10.0.0.1:80" is the same trouble at another address.
-  const shared = (node: NodeRecord): string =>
+  const unhealthy = nodes.filter((node) => node.state !== "healthy");
+  // Mask the address, so that "connect ECONNREFUSED 10.0.0.1:80" groups with the same error on other nodes.
+  const maskedCause = (node: NodeRecord): string =>
     causeOf(node, context).text.replaceAll(node.addr, "its address");
-  const groups = groupBy(bad, (node) => `${node.state} ${shared(node)}`);
+  const groups = groupBy(unhealthy, (node) => `${node.state} ${maskedCause(node)}`);
   return [...groups.values()].map((group) => {
     const [first] = group;
-    const { text, isRefused } = causeOf(first, context);
-    const severity = first.state === "down" || isRefused ? "error" : "warning";
-    const told = {
+    const { text, isAuthFailure } = causeOf(first, context);
+    const severity = first.state === "down" || isAuthFailure ? "error" : "warning";
+    const details = {
       consequence: consequenceOfState(group, context),
       since: timestampFromMs(Math.min(...group.map(({ sinceMs }) => sinceMs))),
     };
     if (group.length === 1) {
       const hint = `duckctl explain ${first.cluster} ${first.addr}`;
       const subject = `node ${first.cluster}/${first.addr}`;
-      return { severity, subject, message: `${first.state}: ${text}`, hint, ...told };
+      return { severity, subject, message: `${first.state}: ${text}`, hint, ...details };
     }
-    const message = `${counted(group.length, "node")} are ${first.state}: ${shared(first)} (${named(group)})`;
+    const message = `${counted(group.length, "node")} are ${first.state}: ${maskedCause(first)} (${listAddresses(group)})`;
     return {
       severity,
       subject: `cluster ${first.cluster}`,
       message,
       hint: `duckctl nodes list ${first.cluster}`,
-      ...told,
+      ...details,
     };
   });
 }
 
-/** Whom nobody can judge, observers say why: a password that is refused is for a person to mend. */
-function causeOf(node: NodeRecord, { knowledge }: ControlContext): { text: string; isRefused: boolean } {
-  if (node.state !== "unknown") return { text: formatCause(node.cause), isRefused: false };
+/** For an unknown node, uses the inconclusive check's reason. An authentication failure needs an operator. */
+function causeOf(node: NodeRecord, { knowledge }: ControlContext): { text: string; isAuthFailure: boolean } {
+  if (node.state !== "unknown") return { text: formatCause(node.cause), isAuthFailure: false };
   const evidence = knowledge.evidenceOf(node).find(({ outcome }) => outcome === "inconclusive");
-  if (evidence === undefined) return { text: seenCause(node, { knowledge }), isRefused: false };
+  if (evidence === undefined) return { text: seenCause(node, { knowledge }), isAuthFailure: false };
   const { check, detail, reason } = evidence;
-  return { text: `check ${check} is inconclusive: ${detail || reason}`, isRefused: reason === "auth" };
+  return { text: `check ${check} is inconclusive: ${detail || reason}`, isAuthFailure: reason === "auth" };
 }
 
-/** Held as they were, because a check can no longer tell: after a changed password, for example. */
-function unjudgedProblems(nodes: readonly NodeRecord[], { knowledge }: ControlContext): Problem[] {
+/** Nodes that keep their last state because a check is inconclusive, for example after a password change. */
+function inconclusiveProblems(nodes: readonly NodeRecord[], { knowledge }: ControlContext): Problem[] {
   return nodes.flatMap((node) => {
     const evidence = node.state === "unknown" ? [] : knowledge.evidenceOf(node);
-    const judging = new Set(
+    const conclusiveChecks = new Set(
       evidence.filter(({ outcome }) => outcome !== "inconclusive").map(({ check }) => check),
     );
-    const mute = evidence.find(({ check }) => !judging.has(check));
-    if (mute === undefined) return [];
-    const message = `check ${mute.check} is inconclusive, so the node stays ${node.state}: ${mute.detail || mute.reason}`;
+    const inconclusive = evidence.find(({ check }) => !conclusiveChecks.has(check));
+    if (inconclusive === undefined) return [];
+    const message = `check ${inconclusive.check} is inconclusive, so the node stays ${node.state}: ${inconclusive.detail || inconclusive.reason}`;
     const hint = `duckctl explain ${node.cluster} ${node.addr}`;
     return [{ severity: "warning", subject: `node ${node.cluster}/${node.addr}`, message, hint }];
   });
 }
 
-/** The same word on several nodes is one line, as with their states. */
-function warnings(nodes: readonly NodeRecord[], { knowledge }: ControlContext): Problem[] {
+/** Identical warnings on several nodes are grouped into one problem. */
+function warningProblems(nodes: readonly NodeRecord[], { knowledge }: ControlContext): Problem[] {
   const warned = nodes.flatMap((node) => knowledge.warningsOf(node).map((message) => ({ node, message })));
   const groups = groupBy(warned, ({ message }) => message);
   return [...groups.values()].map((group) => {
@@ -205,12 +204,12 @@ function warnings(nodes: readonly NodeRecord[], { knowledge }: ControlContext): 
     const { cluster, addr } = node;
     const hint = `duckctl explain ${cluster} ${addr}`;
     if (group.length === 1) return { severity: "warning", subject: `node ${cluster}/${addr}`, message, hint };
-    const who = named(group.map((each) => each.node));
-    return { severity: "warning", subject: `cluster ${cluster}`, message: `${message} (${who})`, hint };
+    const addresses = listAddresses(group.map((each) => each.node));
+    return { severity: "warning", subject: `cluster ${cluster}`, message: `${message} (${addresses})`, hint };
   });
 }
 
-function named(nodes: readonly NodeRecord[]): string {
+function listAddresses(nodes: readonly NodeRecord[]): string {
   const addrs = nodes.map(({ addr }) => addr);
-  return commaList(addrs, NAMED_MAX);
+  return commaList(addrs, LISTED_NODES_MAX);
 }

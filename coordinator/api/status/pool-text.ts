@@ -1,4 +1,4 @@
-/** What people are told of the servers that agents start because clusters need more nodes. */
+/** Status texts and problems for pools: the servers that agents start to keep a cluster at its minimum size. */
 import type { ClusterConfig } from "../../../common/config/model.js";
 import { counted } from "../../../common/text/plural.js";
 import { formatUtcTime } from "../../../common/text/time-format.js";
@@ -8,7 +8,7 @@ import { poolAgents, failedServersOf, poolServersOf, poolCapacity } from "../../
 import { quoteList, sparesMissing } from "../../state/state.js";
 import type { ControlContext, Problem } from "../context.js";
 
-const WORDS: Readonly<Record<PoolServerRecord["phase"], string>> = {
+const PHASE_LABELS: Readonly<Record<PoolServerRecord["phase"], string>> = {
   starting: "starting",
   serving: "running",
   missing: "unavailable",
@@ -16,18 +16,18 @@ const WORDS: Readonly<Record<PoolServerRecord["phase"], string>> = {
   failed: "failed",
 };
 
-/** What is under way: no node tells of that. */
-export function poolWords(name: string, { replica, clock }: ControlContext): readonly string[] {
+/** Describes the pool servers that are not running normally, which the node list does not show. */
+export function poolServerTexts(name: string, { replica, clock }: ControlContext): readonly string[] {
   return poolServersOf(replica.state, name).flatMap(({ agentId, command, phase, addr, sinceMs }) => {
     if (phase === "serving") return [];
     const what = addr === "" ? command : `${command} at ${addr}`;
     return [
-      `Server ${what} on agent "${agentId}": ${WORDS[phase]} since ${formatUtcTime(sinceMs, clock.wallMs())}`,
+      `Server ${what} on agent "${agentId}": ${PHASE_LABELS[phase]} since ${formatUtcTime(sinceMs, clock.wallMs())}`,
     ];
   });
 }
 
-/** A cluster has fewer nodes than it wants, and what is done about it. Those that are not well are told of one by one. */
+/** Reports clusters with too few nodes or spares. Unhealthy nodes are reported separately. */
 export function poolProblems(context: ControlContext): readonly Problem[] {
   const { state } = context.replica;
   return Object.values(state.config.value.clusters).flatMap((cluster): readonly Problem[] => {
@@ -39,8 +39,9 @@ export function poolProblems(context: ControlContext): readonly Problem[] {
       const starting = servers.filter(({ server }) => server.phase === "starting").length;
       if (have - starting >= wanted) return [];
       const severity = have - spare < minActiveNodes ? "error" : "warning";
-      const help = starting > 0 ? `starting ${counted(starting, "server")}` : obstacle(name, pool, context);
-      const message = `The pool has ${have - starting} of ${counted(wanted, "required node")}: ${help}`;
+      const progress =
+        starting > 0 ? `starting ${counted(starting, "server")}` : startBlocker(name, pool, context);
+      const message = `The pool has ${have - starting} of ${counted(wanted, "required node")}: ${progress}`;
       return [{ severity, subject, message, hint }];
     }
     const lacking = sparesMissing(state, name);
@@ -50,8 +51,8 @@ export function poolProblems(context: ControlContext): readonly Problem[] {
   });
 }
 
-/** Why none is being started. */
-function obstacle(
+/** Explains why no server is being started. */
+function startBlocker(
   cluster: string,
   { start, maxPerAgent }: NonNullable<ClusterConfig["pool"]>,
   { replica, fleet }: ControlContext,
@@ -59,12 +60,12 @@ function obstacle(
   if (!allows(replica.state, "pools"))
     return "no servers are started until all coordinators are upgraded to support pools";
   const servers = poolServersOf(replica.state, cluster);
-  const able = poolAgents(replica.state, fleet.sessions(), cluster);
-  if (able.length === 0)
+  const agents = poolAgents(replica.state, fleet.sessions(), cluster);
+  if (agents.length === 0)
     return `no agent can start a server. An agent must be connected, not drained, allowed to add nodes to this cluster, and have a command "${start}" with ports in its configuration file`;
   const countOn = (id: string): number => servers.filter(({ agentId }) => agentId === id).length;
-  if (able.every(({ id }) => countOn(id) >= maxPerAgent))
-    return `max_per_agent (${maxPerAgent}) is reached on ${quoteList(able.map(({ id }) => id))}`;
+  if (agents.every(({ id }) => countOn(id) >= maxPerAgent))
+    return `max_per_agent (${maxPerAgent}) is reached on ${quoteList(agents.map(({ id }) => id))}`;
   const failed = failedServersOf(replica.state, cluster).at(-1);
   return failed === undefined
     ? "a server will be started shortly"

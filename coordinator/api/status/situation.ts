@@ -4,18 +4,18 @@ import type { ProxySyncStatus } from "../../deliver/sync-status.js";
 import type { NodeRecord } from "../../state/model.js";
 import { heldStateOf, isAssessed, clusterNodes, nodeCounts } from "../../state/state.js";
 import { floorToSecond } from "../../../common/text/time-format.js";
-import { consequenceOfLag, trafficWords } from "./consequences.js";
+import { consequenceOfLag, trafficText } from "./consequences.js";
 import { isMajorityMissing } from "../../members/tier-health.js";
 import type { MemberHealth } from "../../members/tier-health.js";
 import type { ControlContext, Problem } from "../context.js";
-import type { Absent, ClusterStanding, Loss, Situation } from "./headline.js";
+import type { UnavailableCoordinator, ClusterHealth, NodeLoss, HeadlineInput } from "./headline.js";
 
 /** Whom nobody could judge in this time is not being listened to any more, but a problem. Milliseconds. */
 const LISTENING_MS = 60_000;
 const CHANGES: ReadonlySet<EventType> = new Set(["state", "nodes", "active", "overlay", "config", "panic"]);
 
 /** What the headline is made of. */
-export function situationOf(context: ControlContext, problems: readonly Problem[]): Situation {
+export function situationOf(context: ControlContext, problems: readonly Problem[]): HeadlineInput {
   const { clock, log, replica, tier, balancers } = context;
   const nowMs = clock.wallMs();
   const { config, events } = replica.state;
@@ -33,7 +33,7 @@ export function situationOf(context: ControlContext, problems: readonly Problem[
         : null,
     stalledLeader: log.leadership().isLeader ? ownTrouble(members)[0] : undefined,
     missing,
-    isMajorityAway:
+    isQuorumLost:
       missing.length > 0 && isMajorityMissing(members) && log.status().storeSilentMs !== undefined,
     clusters: Object.values(config.value.clusters).map((cluster) => {
       const nodes = clusterNodes(replica.state, cluster.name);
@@ -65,19 +65,19 @@ export function standingOf(
   { name }: Pick<ClusterConfig, "name">,
   all: readonly NodeRecord[],
   nowMs: number,
-): Omit<ClusterStanding, "loss"> {
+): Omit<ClusterHealth, "loss"> {
   const nodes = all.filter(({ overlay }) => overlay === null);
   const hasPrimary = nodes.some((node) => node.role === "primary" && heldStateOf(node) !== "down");
   return {
     name,
     ...nodeCounts(all),
-    judged: nodes.filter((node) => isAssessed(node) || nowMs - node.sinceMs > LISTENING_MS).length,
+    assessed: nodes.filter((node) => isAssessed(node) || nowMs - node.sinceMs > LISTENING_MS).length,
     lost: nodes.filter(isLost).length,
     lacksPrimary: nodes.some(({ role }) => role !== null) && !hasPrimary,
   };
 }
 
-function lossOf(all: readonly NodeRecord[], context: ControlContext): Loss | null {
+function lossOf(all: readonly NodeRecord[], context: ControlContext): NodeLoss | null {
   const [first, ...others] = all.filter((node) => node.overlay === null && isLost(node));
   if (first === undefined) return null;
   const nodes = [first, ...others] as const;
@@ -86,7 +86,7 @@ function lossOf(all: readonly NodeRecord[], context: ControlContext): Loss | nul
   return {
     nodes: nodes.map((node) => ({ name: node.addr, sinceMs: lostSinceMs(node) })),
     state: others.every((node) => stateOf(node) === stateOf(first)) ? stateOf(first) : "unhealthy",
-    consequence: trafficWords(nodes, context),
+    consequence: trafficText(nodes, context),
   };
 }
 
@@ -96,7 +96,10 @@ function lostSinceMs({ rotation, sinceMs }: NodeRecord): number {
 }
 
 /** The coordinators whose log does not respond, and since when. */
-export function missingOf(members: readonly MemberHealth[], nowMs: number): readonly Absent[] {
+export function missingOf(
+  members: readonly MemberHealth[],
+  nowMs: number,
+): readonly UnavailableCoordinator[] {
   return members
     .filter(({ state }) => state === "missing")
     .map(({ id, silentMs, trouble }) => ({
@@ -107,7 +110,7 @@ export function missingOf(members: readonly MemberHealth[], nowMs: number): read
 }
 
 /** This coordinator, if it cannot write its log. It never counts itself as missing. */
-function ownTrouble(members: readonly MemberHealth[]): readonly Absent[] {
+function ownTrouble(members: readonly MemberHealth[]): readonly UnavailableCoordinator[] {
   return members.flatMap(({ id, isSelf, trouble }) =>
     isSelf && trouble !== undefined ? [{ name: id, sinceMs: trouble.sinceMs, trouble: trouble.kind }] : [],
   );

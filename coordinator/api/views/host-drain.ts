@@ -8,7 +8,7 @@ import { toUint64 } from "../../../common/wire/values.js";
 import type { DrainedNodeSchema, HostDrainSchema } from "../../../proto/gen/clusterduck/v1/control_pb.js";
 import { serverName } from "../../render/haproxy/server-line.js";
 import type { HostDrain, NodeRecord } from "../../state/model.js";
-import { lateProxies } from "../status/consequences.js";
+import { laggingProxyNames } from "../status/consequences.js";
 import type { ControlContext } from "../context.js";
 
 type DrainedNode = MessageInitShape<typeof DrainedNodeSchema>;
@@ -38,7 +38,7 @@ export function hostDrainView(
 }
 
 function takenView(node: NodeRecord, context: ControlContext): DrainedNode {
-  const late = lateProxies([node], context);
+  const late = laggingProxyNames([node], context);
   const { clock } = context;
   const settledMs = clock.monotonicMs() - (clock.wallMs() - node.rotation.sinceMs) + SETTLED_MS;
   const told = toldOf(node, context);
