@@ -39,7 +39,7 @@ import { problemsOf } from "../api/status/problems.js";
 import { situationOf } from "../api/status/situation.js";
 import { forwardToLeader } from "../api/rpc/forward-to-leader.js";
 import { reloadEverywhere } from "../api/rpc/reload-everywhere.js";
-import { withReadTimeout } from "../api/rpc/patient-replica.js";
+import { withReadTimeout } from "../api/rpc/read-timeout.js";
 import { MemberClients } from "../members/member-clients.js";
 import { tierControl } from "../api/methods/tier-control.js";
 import { leaderCalls } from "../members/with-leader.js";

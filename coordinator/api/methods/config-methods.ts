@@ -21,7 +21,7 @@ import { configChangeView, configRevisions, requireConfig } from "./config-histo
 import type { ControlContext, ControlHandlers } from "../context.js";
 import { requireConfigFeatures, requireFeature } from "../rpc/feature-gate.js";
 import { requesterOf, oncePerRequest, proposeFor } from "../rpc/propose.js";
-import { readReason } from "../rpc/read-reason.js";
+import { readReason } from "../rpc/reason-and-expiry.js";
 import { syncUnlessStale } from "../rpc/read-barrier.js";
 
 export function configMethods(context: ControlContext): ControlHandlers<"getConfig" | "applyConfig"> {

@@ -5,7 +5,7 @@ import { quoteList } from "../../state/state.js";
 import type { ControlContext, ControlHandlers } from "../context.js";
 import { requireFeature } from "../rpc/feature-gate.js";
 import { requesterOf, oncePerRequest, proposeFor } from "../rpc/propose.js";
-import { readExpiry, readReason } from "../rpc/read-reason.js";
+import { readExpiry, readReason } from "../rpc/reason-and-expiry.js";
 import { viewOf } from "../views/host-drain.js";
 
 /** Drains all nodes on an agent's host before maintenance, and undrains them afterwards. */

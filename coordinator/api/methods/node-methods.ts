@@ -9,7 +9,7 @@ import type { ControlContext, ControlHandlers } from "../context.js";
 import { selectNodes, readNodeRef, requireCluster, requireNode } from "../rpc/lookup.js";
 import { nodeRemoval, removeAfterSwitchovers } from "./primary-removal.js";
 import { requesterOf, oncePerRequest, proposeFor } from "../rpc/propose.js";
-import { readExpiry, readReason } from "../rpc/read-reason.js";
+import { readExpiry, readReason } from "../rpc/reason-and-expiry.js";
 import { nodeView } from "../views/node.js";
 import { lookUpWithBarrier, syncUnlessStale } from "../rpc/read-barrier.js";
 
