@@ -35,8 +35,8 @@ import type { CoordinatorOptions } from "./options.js";
 import { StreamWorkers, defaultWorkerCount } from "../fleet/workers/stream-workers.js";
 import { allows } from "../state/features.js";
 import { headlineOf } from "../api/status/headline.js";
-import { problemsOf } from "../api/status/problems.js";
-import { situationOf } from "../api/status/situation.js";
+import { statusProblemsOf } from "../api/status/problems.js";
+import { headlineInputOf } from "../api/status/situation.js";
 import { forwardToLeader } from "../api/rpc/forward-to-leader.js";
 import { reloadEverywhere } from "../api/rpc/reload-everywhere.js";
 import { withReadTimeout } from "../api/rpc/read-timeout.js";
@@ -205,7 +205,7 @@ function cachedHeadline(context: ControlContext): RunningServers["headline"] {
   return (afterIndex) => {
     const atMs = context.clock.monotonicMs();
     if (last.index < afterIndex || atMs - last.atMs > HEADLINE_CACHE_MS) {
-      const text = headlineOf(situationOf(context, problemsOf(context)));
+      const text = headlineOf(headlineInputOf(context, statusProblemsOf(context)));
       last = { index: context.replica.state.index, atMs, text };
     }
     return last.text;

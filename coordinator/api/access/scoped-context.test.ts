@@ -7,13 +7,13 @@ import { fakeReplica, nodeRecord } from "../../../test/support/fake-replica.js";
 import { haproxyConfig } from "../../../test/support/haproxy-views.js";
 import type { ControlContext } from "../context.js";
 import { headlineOf } from "../status/headline.js";
-import { situationOf } from "../status/situation.js";
+import { headlineInputOf } from "../status/situation.js";
 import { scopedContext } from "./scoped-context.js";
 
 test("the headline mentions only the clusters that the caller may see", () => {
   const context = fakeContext();
   const headlineFor = (clusters: Grant["clusters"]): string =>
-    headlineOf(situationOf(scopedContext({ clusters }, context), []));
+    headlineOf(headlineInputOf(scopedContext({ clusters }, context), []));
 
   assert.match(headlineFor(null), /^No healthy nodes in shop since/);
   assert.match(headlineFor(["web"]), /^1 of 2 nodes of web is healthy\. web-2:80 has been down since/);

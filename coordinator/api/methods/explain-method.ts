@@ -12,7 +12,7 @@ import type { ControlContext, ControlHandlers } from "../context.js";
 import { readNodeRef, requireNode } from "../rpc/lookup.js";
 import { balancerViews } from "../views/balancer.js";
 import { checkViews } from "../views/check.js";
-import { cutView } from "../views/event.js";
+import { decisionView } from "../views/event.js";
 import { failoverView } from "../views/failover.js";
 import { nodeView } from "../views/node.js";
 import { runView } from "../views/run.js";
@@ -36,7 +36,7 @@ export function explainMethod(context: ControlContext): ControlHandlers["explain
       node: nodeView(node, context),
       ...(ballot === null ? {} : { current: ballotToWire(ballot) }),
       hold: holdReasonText(node, context),
-      cuts: decisionsOf(node, state).map(cutView),
+      cuts: decisionsOf(node, state).map(decisionView),
       checks: checkViews(node, context),
       runs: [...state.runs.values()]
         .filter(

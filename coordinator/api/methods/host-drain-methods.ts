@@ -6,7 +6,7 @@ import type { ControlContext, ControlHandlers } from "../context.js";
 import { requireFeature } from "../rpc/feature-gate.js";
 import { requesterOf, oncePerRequest, proposeFor } from "../rpc/propose.js";
 import { readExpiry, readReason } from "../rpc/reason-and-expiry.js";
-import { viewOf } from "../views/host-drain.js";
+import { drainedNodeView } from "../views/host-drain.js";
 
 /** Drains all nodes on an agent's host before maintenance, and undrains them afterwards. */
 export function hostDrainMethods(context: ControlContext): ControlHandlers<"drainAgent" | "undrainAgent"> {
@@ -28,9 +28,11 @@ export function hostDrainMethods(context: ControlContext): ControlHandlers<"drai
           const plan = {
             id: agentId,
             nodes: [
-              ...leading.map((node) => viewOf(node, "leads")),
-              ...taken.map((node) => viewOf(node, "draining")),
-              ...kept.map((node) => viewOf(node, "kept", `already has an override (${node.overlay?.kind})`)),
+              ...leading.map((node) => drainedNodeView(node, "leads")),
+              ...taken.map((node) => drainedNodeView(node, "draining")),
+              ...kept.map((node) =>
+                drainedNodeView(node, "kept", `already has an override (${node.overlay?.kind})`),
+              ),
             ],
           };
           if (request.isDryRun) return { ...plan, losses: [...losses], index: BigInt(replica.state.index) };

@@ -13,9 +13,9 @@ import type { ControlContext, ControlHandlers } from "../context.js";
 import { headlineOf } from "../status/headline.js";
 import { requireFeature } from "../rpc/feature-gate.js";
 import { requireCluster, requireTrigger } from "../rpc/lookup.js";
-import { problemsOf } from "../status/problems.js";
+import { statusProblemsOf } from "../status/problems.js";
 import { requesterOf, oncePerRequest, proposeFor } from "../rpc/propose.js";
-import { situationOf } from "../status/situation.js";
+import { headlineInputOf } from "../status/situation.js";
 
 /** Short, because an operator is waiting for the result. A test is not retried. */
 const TEST_MAX_MS = 5_000;
@@ -40,7 +40,7 @@ export function runTriggerMethod(context: ControlContext): ControlHandlers["runT
       return { actions: [...(await Promise.all(tested)), ...commands.map(skipped)], event };
     }
     if (run !== undefined && request.isDryRun) {
-      const headline = headlineOf(situationOf(context, problemsOf(context)));
+      const headline = headlineOf(headlineInputOf(context, statusProblemsOf(context)));
       const planned = actions.map((action) => ({
         does: describeAction(action),
         env: isMessageAction(action) ? {} : redactedEnvironment(run, { env }, action, headline),

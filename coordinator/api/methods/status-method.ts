@@ -3,8 +3,8 @@ import { timestampFromMs } from "@bufbuild/protobuf/wkt";
 import { scopedContext } from "../access/scoped-context.js";
 import type { ControlContext, ControlHandlers } from "../context.js";
 import { headlineOf } from "../status/headline.js";
-import { problemsOf } from "../status/problems.js";
-import { situationOf } from "../status/situation.js";
+import { statusProblemsOf } from "../status/problems.js";
+import { headlineInputOf } from "../status/situation.js";
 import { agentViews } from "../views/agent.js";
 import { balancerViews } from "../views/balancer.js";
 import { clusterViews } from "../views/cluster.js";
@@ -20,9 +20,9 @@ export function statusMethod(context: ControlContext): ControlHandlers["getStatu
     const asOfMs = tier.knownAtMs() ?? state.atMs;
     const { leaderId, term } = log.leadership();
     const scoped = scopedContext(who, context);
-    const problems = problemsOf(scoped);
+    const problems = statusProblemsOf(scoped);
     return {
-      headline: headlineOf(situationOf(scoped, problems)),
+      headline: headlineOf(headlineInputOf(scoped, problems)),
       clusterId: state.clusterId,
       coordinatorId,
       version: context.version,

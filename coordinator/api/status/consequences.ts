@@ -4,7 +4,7 @@ import type { ProxySyncStatus } from "../../deliver/sync-status.js";
 import type { NodeRecord, RunRecord } from "../../state/model.js";
 import { isActive } from "../../state/state.js";
 import type { ControlContext } from "../context.js";
-import { rotationWords } from "./rotation-text.js";
+import { rotationReasonText } from "./rotation-text.js";
 import { routedRole } from "./routed-role.js";
 
 /** A rotation change is sent to the proxies within this time. */
@@ -32,7 +32,7 @@ export function trafficText(nodes: readonly [NodeRecord, ...NodeRecord[]], conte
     return `Clients that ask for the primary are still routed to ${nodes.length === 1 ? "it" : primary.addr}`;
   const active = nodes.filter(isActive);
   if (active.length === 0) return outOfRotationText(nodes, context);
-  const reason = rotationWords(active[0] ?? first, context);
+  const reason = rotationReasonText(active[0] ?? first, context);
   const which =
     active.length === nodes.length
       ? "Still"
@@ -54,7 +54,7 @@ function outOfRotationText(nodes: readonly [NodeRecord, ...NodeRecord[]], contex
     : `${proxies.length === 2 ? "Both" : `All ${proxies.length}`} proxies have taken ${them} out of rotation`;
 }
 
-type NamedProxy = { readonly name: string; readonly line: ProxySyncStatus };
+type NamedProxy = { readonly name: string; readonly status: ProxySyncStatus };
 
 function proxiesOf(
   cluster: string,
@@ -65,7 +65,7 @@ function proxiesOf(
     .balancers()
     .filter(({ name }) => configs[name]?.clusters.includes(cluster) === true)
     .flatMap(({ name, proxies }) =>
-      proxies.map((status) => ({ name: proxyName(name, status.target), line: status })),
+      proxies.map((status) => ({ name: proxyName(name, status.target), status })),
     );
 }
 
@@ -75,7 +75,7 @@ export function laggingProxyNames(
   context: Pick<ControlContext, "replica" | "balancers" | "clock">,
 ): readonly string[] {
   const nowMs = context.clock.wallMs();
-  const lagging = proxiesOf(nodes[0].cluster, context).filter(({ line: status }) =>
+  const lagging = proxiesOf(nodes[0].cluster, context).filter(({ status }) =>
     nodes.some((node) => maySendTo(node, status, nowMs)),
   );
   return [...new Set(lagging.map(({ name }) => name))];

@@ -12,9 +12,9 @@ import { heldStateOf, isActive, isAssessed, nodeCounts } from "../../state/state
 import { consequenceOfState } from "./consequences.js";
 import type { ControlContext, Problem } from "../context.js";
 import { failoverProblems, replicaProblems } from "./role-problems.js";
-import { rotationWords } from "./rotation-text.js";
+import { rotationReasonText } from "./rotation-text.js";
 import { routedRole } from "./routed-role.js";
-import { causeOf as seenCause } from "../views/node.js";
+import { currentCauseOf as seenCause } from "../views/node.js";
 
 const LISTED_NODES_MAX = 3;
 
@@ -135,7 +135,7 @@ export function heldProblems(nodes: readonly NodeRecord[], context: ControlConte
       // Paced nodes leave rotation within moments, provided that healthy nodes remain.
       severity: isServing && !(rotation.rule === "pace" && hasHealthyActive) ? "error" : "warning",
       subject: `cluster ${cluster}`,
-      message: `${subject} ${but}: ${rotationWords(group[0], context)}`,
+      message: `${subject} ${but}: ${rotationReasonText(group[0], context)}`,
       hint: `duckctl nodes list ${cluster}`,
     };
   });

@@ -33,7 +33,7 @@ test("a failed run stops being a problem when its trigger or cluster is removed"
   assert.deepEqual(messagesOf(failed, {}), []);
 });
 
-test("a receiver that succeeded does not hide another one of its trigger that failed", () => {
+test("a successful receiver does not hide a failed receiver of the same trigger", () => {
   const action = { type: "notify", via: "slack", url_file: "/url", timeoutMs: 1, retries: 0 } as const;
   const withActions = (count: number): Record<string, ClusterConfig> => ({
     web: clusterOf({

@@ -20,35 +20,35 @@ import { certificateProblems } from "./certificate-problems.js";
 import { movedHostProblems } from "./moved-hosts.js";
 import { nodeProblems } from "./node-problems.js";
 import { poolProblems } from "./pool-text.js";
-import { missingOf } from "./situation.js";
+import { unavailableCoordinatorsOf } from "./situation.js";
 
-/** Whatever needs a person, worst first, each with a command that helps. */
-export function problemsOf(context: ControlContext): Problem[] {
-  const found = [
+/** Every problem that needs an operator's attention, errors first, each with a hint. */
+export function statusProblemsOf(context: ControlContext): Problem[] {
+  const problems = [
     ...leadershipProblems(context),
     ...memberProblems(context),
     ...fileProblems(context),
-    ...placeProblems(context),
+    ...uncheckableNodeProblems(context),
     ...nodeProblems(context),
-    ...context.balancers.balancers().flatMap((line) => balancerProblems(line, context)),
+    ...context.balancers.balancers().flatMap((status) => balancerProblems(status, context)),
     ...conflictProblems(context),
     ...rollbackProblems(context),
     ...agentProblems(context),
     ...movedHostProblems(context),
     ...drainProblems(context),
-    ...waitingProblems(context),
+    ...pendingNodeProblems(context),
     ...poolProblems(context),
     ...runProblems(context),
     ...resendProblems(context),
-    ...doubtProblems(context),
+    ...overloadProblems(context),
     ...certificateProblems(context),
   ];
-  return found.sort(
-    (left, right) => Number(left.severity === "warning") - Number(right.severity === "warning"),
+  return problems.sort(
+    (remaining, right) => Number(remaining.severity === "warning") - Number(right.severity === "warning"),
   );
 }
 
-/** With the state in etcd one coordinator suffices to lead, but not to judge. */
+/** With etcd as the store, one coordinator can be the leader, but too few coordinators vote on node states. */
 const NO_MAJORITY = {
   severity: "error",
   consequence: "Failed nodes stay in rotation, unless their cluster's quorum is less than a majority",
@@ -58,48 +58,50 @@ const NO_MAJORITY = {
 function leadershipProblems({ log, tier, clock }: ControlContext): Problem[] {
   const subject = "coordinators";
   if (log.leadership().leaderId === null) {
-    return [{ severity: "error", subject, ...tier.noLeaderReport(), ...sinceOf(tier.knownAtMs()) }];
+    return [{ severity: "error", subject, ...tier.noLeaderReport(), ...sinceField(tier.knownAtMs()) }];
   }
   const members = tier.members();
   const missing = tier.missingSummary();
   const voters = members.filter(({ role }) => role === "voter");
-  const spare = voters.length - majorityOf(voters.length);
+  const tolerated = voters.length - majorityOf(voters.length);
   const lost = voters.filter(({ state }) => state === "missing");
   const hint = "duckctl coordinators list";
-  const found: Problem[] = [];
+  const problems: Problem[] = [];
   if (missing !== "") {
-    const left = spare - lost.length;
-    const isOutvoted = left < 0 && log.status().storeSilentMs !== undefined;
+    const remaining = tolerated - lost.length;
+    const lacksVotingQuorum = remaining < 0 && log.status().storeSilentMs !== undefined;
     const consequence =
-      left <= 0
+      remaining <= 0
         ? "If one more coordinator fails, quorum is lost"
-        : `The coordinators tolerate ${counted(left, "more failure")}`;
-    const since = sinceOf(Math.min(...missingOf(members, clock.wallMs()).map(({ sinceMs }) => sinceMs)));
-    found.push({
+        : `The coordinators tolerate ${counted(remaining, "more failure")}`;
+    const since = sinceField(
+      Math.min(...unavailableCoordinatorsOf(members, clock.wallMs()).map(({ sinceMs }) => sinceMs)),
+    );
+    problems.push({
       severity: "warning",
       subject,
       message: missing,
       hint,
       consequence,
       ...since,
-      ...(isOutvoted ? NO_MAJORITY : {}),
+      ...(lacksVotingQuorum ? NO_MAJORITY : {}),
     });
   }
   if (voters.length > 0 && voters.length % 2 === 0) {
     const message = `${voters.length} voting coordinators tolerate no more failures than ${voters.length - 1}`;
-    found.push({
+    problems.push({
       severity: "warning",
       subject,
       message,
       hint: "Add or remove one coordinator to get an odd number",
     });
   }
-  return found;
+  return problems;
 }
 
-/** What is wrong with single coordinators. Two tiers under one name are an error: both would steer the proxies. */
+/** Problems of individual coordinators. A peer from another installation is an error: both would update proxies. */
 function memberProblems({ log, tier }: ControlContext): Problem[] {
-  const strangers = (log.status().strangers ?? []).map(({ id, problem }): Problem => ({
+  const foreignPeers = (log.status().strangers ?? []).map(({ id, problem }): Problem => ({
     severity: "error",
     subject: `coordinator ${id}`,
     ...problem,
@@ -107,32 +109,32 @@ function memberProblems({ log, tier }: ControlContext): Problem[] {
   const all = tier.members();
   const { isLeader, leaderId } = log.leadership();
   const { answering, needed } = quorumStatusOf(all);
-  // Others do not hear from all.
-  const isStopped = isLeader && answering < needed;
+  // Only the leader is in contact with all coordinators.
+  const isQuorumLost = isLeader && answering < needed;
   const members = all.flatMap(({ id, isSelf, problem, trouble, warning }): Problem[] => {
     const subject = `coordinator ${id}`;
-    const told: Problem[] = problem === undefined ? [] : [{ severity: "warning", subject, ...problem }];
+    const reported: Problem[] = problem === undefined ? [] : [{ severity: "warning", subject, ...problem }];
     if (warning !== undefined) {
       const { message, hint, sinceMs } = warning;
       const consequence = "When the disk is full, the coordinator cannot commit changes";
-      told.push({ severity: "warning", subject, message, hint, consequence, ...sinceOf(sinceMs) });
+      reported.push({ severity: "warning", subject, message, hint, consequence, ...sinceField(sinceMs) });
     }
-    // Without a leader, why there is none says it already.
-    if (trouble === undefined || (isSelf && leaderId === null)) return told;
+    // If there is no leader, the no-leader report already includes this coordinator's fault.
+    if (trouble === undefined || (isSelf && leaderId === null)) return reported;
     const { message, hint, sinceMs } = trouble;
-    const severity = isStopped || id === leaderId ? "error" : "warning";
-    return [{ severity, subject, message, hint, ...sinceOf(sinceMs) }, ...told];
+    const severity = isQuorumLost || id === leaderId ? "error" : "warning";
+    return [{ severity, subject, message, hint, ...sinceField(sinceMs) }, ...reported];
   });
   const store = (log.status().storeWarnings ?? []).map((warning): Problem => ({
     severity: "warning",
     subject: "etcd",
     ...warning,
   }));
-  return [...strangers, ...members, ...store];
+  return [...foreignPeers, ...members, ...store];
 }
 
-/** A loopback address in the configuration means each coordinator's own host: with several, nobody's. */
-function placeProblems({ replica, fleet }: ControlContext): Problem[] {
+/** With several coordinators, a loopback address is ambiguous, so only an agent can check such a node. */
+function uncheckableNodeProblems({ replica, fleet }: ControlContext): Problem[] {
   return [...replica.state.nodes.values()]
     .filter((node) => fleet.localAgentOf(node) === null && !fleet.canReach(node))
     .map((node) => ({
@@ -144,7 +146,7 @@ function placeProblems({ replica, fleet }: ControlContext): Problem[] {
     }));
 }
 
-/** What a host's file says is not what runs there, and nobody is told by the host itself. */
+/** Reports rejected configuration files, which would otherwise show only in the log of their host. */
 function fileProblems({ fileTroubles, fleet, clock, replica }: ControlContext): Problem[] {
   const ofAgents = fleet
     .sessions()
@@ -153,7 +155,7 @@ function fileProblems({ fileTroubles, fleet, clock, replica }: ControlContext): 
   return [...ofCoordinators, ...ofAgents].flatMap(([subject, trouble]): Problem[] => {
     if (trouble === null) return [];
     const { message, hint, sinceMs } = trouble;
-    const since = sinceOf(clock.wallMs() - (clock.monotonicMs() - sinceMs));
+    const since = sinceField(clock.wallMs() - (clock.monotonicMs() - sinceMs));
     const consequence =
       replica.state.config.revision === 0
         ? "No clusters or load balancers are configured until the file is fixed and reloaded"
@@ -185,15 +187,15 @@ function balancerProblems(
   }));
   const failed = proxies
     .filter(({ state }) => state !== "converged" && state !== "pending")
-    .map((line): Problem => ({
+    .map((status): Problem => ({
       severity: "error",
-      subject: `balancer ${name} at ${line.target}`,
-      message: lagWords(line),
+      subject: `balancer ${name} at ${status.target}`,
+      message: lagText(status),
       hint,
-      consequence: consequenceOfLag(name, line, context),
-      ...(line.lagMs === 0 ? {} : sinceOf(context.clock.wallMs() - line.lagMs)),
+      consequence: consequenceOfLag(name, status, context),
+      ...(status.lagMs === 0 ? {} : sinceField(context.clock.wallMs() - status.lagMs)),
     }));
-  const unwell = proxies.flatMap(({ target, health }): Problem[] =>
+  const unhealthy = proxies.flatMap(({ target, health }): Problem[] =>
     health === null || health.problem === ""
       ? []
       : [
@@ -205,7 +207,7 @@ function balancerProblems(
           },
         ],
   );
-  const lonely = proxies.flatMap(({ target, health }): Problem[] => {
+  const unreachableServers = proxies.flatMap(({ target, health }): Problem[] => {
     const servers = health?.unanswered ?? [];
     if (servers.length === 0) return [];
     const message = `The proxy gets no response from ${quoteList(servers)}, although ${servers.length === 1 ? "it is" : "they are"} in rotation`;
@@ -214,30 +216,29 @@ function balancerProblems(
     return [{ severity: "error", subject: `balancer ${name} at ${target}`, message, hint: help }];
   });
   const isIdle = unclaimed !== "" && wantedGeneration !== "";
-  const asksItself = context.replica.state.config.value.balancers[name]?.deliver === "ads";
+  const usesAds = context.replica.state.config.value.balancers[name]?.deliver === "ads";
   const idle: Problem = {
     severity: "warning",
     subject: `balancer ${name}`,
     message: unclaimed,
-    hint: asksItself
+    hint: usesAds
       ? `duckctl balancers bootstrap ${name} prints a bootstrap file for Envoy`
       : "Add the load balancer to `proxies` of the agent on the proxy's host, or change the labels",
   };
-  return [...refused, ...failed, ...unwell, ...lonely, ...(isIdle ? [idle] : [])];
+  return [...refused, ...failed, ...unhealthy, ...unreachableServers, ...(isIdle ? [idle] : [])];
 }
 
-function lagWords({ state, error }: ProxySyncStatus): string {
-  const words =
+function lagText({ state, error }: ProxySyncStatus): string {
+  const detail =
     error === "" && state === "behind" ? "the proxy has not confirmed the latest configuration" : error;
-  return words === "" ? state : `${state}: ${words}`;
+  return detail === "" ? state : `${state}: ${detail}`;
 }
 
-/** Unix milliseconds; null: not known. */
-function sinceOf(atMs: number | null): Pick<Problem, "since"> {
+function sinceField(atMs: number | null): Pick<Problem, "since"> {
   return atMs === null ? {} : { since: timestampFromMs(floorToSecond(atMs)) };
 }
 
-/** Only a configuration that an older version accepted can have these. */
+/** Only a configuration that an older version accepted can have conflicts. */
 export function conflictProblems({ replica }: Pick<ControlContext, "replica">): Problem[] {
   return balancerConflicts(replica.state.config.value).map(({ balancer, message, hint }) => ({
     severity: "error",
@@ -247,12 +248,12 @@ export function conflictProblems({ replica }: Pick<ControlContext, "replica">): 
   }));
 }
 
-/** Somebody took settings back, and the configuration still has them. */
+/** Settings that an operator rolled back but that are still in the configuration. */
 function rollbackProblems({ replica }: ControlContext): Problem[] {
   return [...replica.state.rollouts.values()]
     .filter(({ phase, reason }) => phase === "returned" && reason === "")
     .map(({ balancer, revision, atMs }) => ({
-      ...sinceOf(atMs),
+      ...sinceField(atMs),
       severity: "warning",
       subject: `balancer ${balancer}`,
       message: `An operator rolled back the settings of revision ${revision}, but the configuration still contains them`,
@@ -263,7 +264,7 @@ function rollbackProblems({ replica }: ControlContext): Problem[] {
 function agentProblems({ replica }: ControlContext): Problem[] {
   return (
     [...replica.state.agents.values()]
-      // Whoever empties a host is about to switch it off.
+      // A drained host is expected to be shut down.
       .filter((agent) => agent.state === "lost" && agent.drain === undefined)
       .map((agent) => ({
         severity: "warning",
@@ -271,7 +272,7 @@ function agentProblems({ replica }: ControlContext): Problem[] {
         message: `The agent on host ${agent.host} is disconnected`,
         hint: "duckctl agents list",
         consequence: "The coordinators check its nodes if they can reach them",
-        ...sinceOf(agent.sinceMs),
+        ...sinceField(agent.sinceMs),
       }))
   );
 }
@@ -286,14 +287,14 @@ function drainProblems({ replica }: ControlContext): Problem[] {
             subject: `agent ${id}`,
             message: `Cannot drain the host: ${node} is still the primary: ${why}`,
             hint: `To cancel the drain: duckctl agents undrain ${id}`,
-            ...sinceOf(drain?.sinceMs ?? null),
+            ...sinceField(drain?.sinceMs ?? null),
           },
     ),
   );
 }
 
-/** Nodes that an agent declares and that are not taken. */
-function waitingProblems({ replica, declarations }: ControlContext): Problem[] {
+/** Nodes that an agent declares but that cannot be added. */
+function pendingNodeProblems({ replica, declarations }: ControlContext): Problem[] {
   return [...replica.state.agents.keys()].flatMap((id): Problem[] => {
     return [...groupByObstacle(declarations.waitingOf(id))].map(([obstacle, nodes]) => ({
       severity: "warning",
@@ -303,10 +304,10 @@ function waitingProblems({ replica, declarations }: ControlContext): Problem[] {
   });
 }
 
-/** Fewer are a hiccup. To wait for the last one would hide for a quarter of an hour that nobody is told anything. */
-const FAILED_ATTEMPTS_TOLD = 3;
+/** Fewer failures may be transient. Waiting for the last retry would hide undelivered notifications for 15 min. */
+const REPORT_AFTER_ATTEMPTS = 3;
 
-/** One for each trigger, on however many hosts its newest run has failed, or one keeps failing. */
+/** One problem per trigger whose latest run has failed or keeps failing, on any number of hosts. */
 export function runProblems({ replica }: Pick<ControlContext, "replica">): Problem[] {
   const byTrigger = new Map<string, { readonly run: RunRecord; readonly hosts: string[] }>();
   const failed = currentRuns(replica.state)
@@ -316,8 +317,8 @@ export function runProblems({ replica }: Pick<ControlContext, "replica">): Probl
     .filter(({ outcome }) => outcome === "failed");
   const failing = [...openRuns(replica.state.runs)].filter(
     ({ outcome, attempts }) =>
-      (outcome === "pending" && attempts >= FAILED_ATTEMPTS_TOLD) ||
-      (outcome === "started" && attempts > FAILED_ATTEMPTS_TOLD),
+      (outcome === "pending" && attempts >= REPORT_AFTER_ATTEMPTS) ||
+      (outcome === "started" && attempts > REPORT_AFTER_ATTEMPTS),
   );
   for (const run of [...failed, ...failing]) {
     // Runs outlive their trigger, and no later run could clear the failure of a removed one.
@@ -336,7 +337,7 @@ export function runProblems({ replica }: Pick<ControlContext, "replica">): Probl
       run.error === "" ? "" : `: ${run.error}`,
     ].join(""),
     hint: `duckctl triggers runs ${run.cluster} ${run.trigger}`,
-    ...sinceOf(run.finishedAtMs),
+    ...sinceField(run.finishedAtMs),
   }));
 }
 
@@ -347,11 +348,11 @@ function resendProblems({ alerts }: ControlContext): Problem[] {
     message: `Cannot resend alerts to Alertmanager: ${error}`,
     hint: `duckctl triggers test ${cluster}/${trigger}`,
     consequence: "Alertmanager resolves an alert that it has not received for 5 minutes",
-    ...sinceOf(sinceMs),
+    ...sinceField(sinceMs),
   }));
 }
 
-function doubtProblems({ fleet, schedule, coordinatorId }: ControlContext): Problem[] {
+function overloadProblems({ fleet, schedule, coordinatorId }: ControlContext): Problem[] {
   const own = { subject: `coordinator ${coordinatorId}`, doubt: schedule.selfDoubt() };
   const agents = fleet
     .sessions()
@@ -359,7 +360,7 @@ function doubtProblems({ fleet, schedule, coordinatorId }: ControlContext): Prob
     .map((each) => ({ subject: `agent ${each.id}`, doubt: each.selfDoubt }));
   return (
     [own, ...agents]
-      // Before that it only is more patient, as `duckctl agents list` shows.
+      // At lower levels the observer only extends its timeouts, which `duckctl agents list` shows.
       .filter(({ doubt }) => doubt.level >= ABSTAIN_LEVEL)
       .map(({ subject, doubt }) => ({
         severity: "warning",

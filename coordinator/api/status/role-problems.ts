@@ -1,27 +1,27 @@
 import type { ClusterConfig } from "../../../common/config/model.js";
 import type { NodeRecord } from "../../state/model.js";
 import type { ControlContext, Problem } from "../context.js";
-import { oddityOf } from "./role-text.js";
+import { roleAnomalyOf } from "./role-text.js";
 
-/** Where failover waits for the operator, with the reason and the choices. */
+/** Failovers that are waiting for an operator, with the reason and the options. */
 export function failoverProblems({ name }: ClusterConfig, { failovers }: ControlContext): Problem[] {
   return failovers
     .problemsOf(name)
     .map((problem) => ({ ...problem, severity: "error", subject: `cluster ${name}` }));
 }
 
-/** Replicas that get their data from elsewhere than from the primary: a failover would pass them by. */
+/** Replicas that do not replicate directly from the primary. A failover would skip them. */
 export function replicaProblems(nodes: readonly NodeRecord[], context: ControlContext): Problem[] {
   return nodes.flatMap((node): Problem[] => {
-    const oddity = node.role === "replica" ? oddityOf(node, context) : null;
-    if (oddity === null || oddity.remedy === "") return [];
+    const anomaly = node.role === "replica" ? roleAnomalyOf(node, context) : null;
+    if (anomaly === null || anomaly.remedy === "") return [];
     const subject = `node ${node.cluster}/${node.addr}`;
     return [
       {
         severity: "warning",
         subject,
-        message: `Misconfigured: it is a replica ${oddity.words}`,
-        hint: oddity.remedy,
+        message: `Misconfigured: it is a replica ${anomaly.text}`,
+        hint: anomaly.remedy,
       },
     ];
   });

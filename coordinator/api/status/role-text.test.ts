@@ -5,7 +5,7 @@ import { fakeReplica, nodeRecord } from "../../../test/support/fake-replica.js";
 import type { Facts } from "../../../common/model/observation.js";
 import type { NodeRecord } from "../../state/model.js";
 import type { ControlContext } from "../context.js";
-import { oddityOf } from "./role-text.js";
+import { roleAnomalyOf } from "./role-text.js";
 
 const PRIMARY: Facts = {
   role: "primary",
@@ -14,11 +14,14 @@ const PRIMARY: Facts = {
 };
 const REPLICA: Facts = { role: "replica", master_replid: "x", link: "connected", primary: "10.0.0.1:1" };
 
-/** What `b:1` is beside the primary `a:1` and the replica `c:1`. */
-function wordsOf(facts: Facts, primary: Facts = PRIMARY, more: Partial<NodeRecord> = {}): string {
-  const facted: Readonly<Record<string, Facts>> = { "a:1": primary, "b:1": facts, "c:1": REPLICA };
+/** Describes `b:1` in a cluster with the primary `a:1` and the replica `c:1`. */
+function describe(facts: Facts, primary: Facts = PRIMARY, more: Partial<NodeRecord> = {}): string {
+  const factsByAddr: Readonly<Record<string, Facts>> = { "a:1": primary, "b:1": facts, "c:1": REPLICA };
   const node = (addr: string, ip: string) =>
-    nodeRecord("cache", addr, { ip, role: facted[addr]?.["role"] === "primary" ? "primary" : "replica" });
+    nodeRecord("cache", addr, {
+      ip,
+      role: factsByAddr[addr]?.["role"] === "primary" ? "primary" : "replica",
+    });
   const nodes = [
     node("a:1", "10.0.0.1"),
     { ...node("b:1", "10.0.0.2"), ...more },
@@ -29,41 +32,41 @@ function wordsOf(facts: Facts, primary: Facts = PRIMARY, more: Partial<NodeRecor
   const end = { atMs: 0, isDone: true, note: "", pauseMs: null };
   const context = {
     replica: { ...replica, state: { ...replica.state, failovers: new Map([["1", { ...chosen, end }]]) } },
-    knowledge: { factsOf: ({ addr }: { addr: string }) => facted[addr] ?? {} },
+    knowledge: { factsOf: ({ addr }: { addr: string }) => factsByAddr[addr] ?? {} },
   } as unknown as ControlContext;
-  const { words = "", remedy = "" } = oddityOf(nodes[1], context) ?? {};
-  return remedy === "" ? words : `${words}: ${remedy}`;
+  const { text = "", remedy = "" } = roleAnomalyOf(nodes[1], context) ?? {};
+  return remedy === "" ? text : `${text}: ${remedy}`;
 }
 
-test("a replica that follows as it should is nothing to speak of", () => {
-  assert.equal(wordsOf(REPLICA), "");
-  assert.equal(wordsOf({ ...REPLICA, primary: "another-name:1" }), "", "the data are the same");
+test("a correctly configured replica has no anomaly", () => {
+  assert.equal(describe(REPLICA), "");
+  assert.equal(describe({ ...REPLICA, primary: "another-name:1" }), "", "the data are the same");
 });
 
-test("a replica that is not in sync tells what it lacks", () => {
+test("a replica that is not in sync reports its lag or link state", () => {
   const lagging = { ...PRIMARY, replica_lag_bytes: "10.0.0.2:1=2100000 10.0.0.3:1=0" };
-  assert.equal(wordsOf(REPLICA, lagging), "2.1 MB behind");
+  assert.equal(describe(REPLICA, lagging), "2.1 MB behind");
   const lost = { ...REPLICA, link: "connect" };
-  assert.equal(wordsOf({ ...lost, lag_seconds: "75" }), "disconnected from 10.0.0.1:1 for 1 min 15 s");
-  assert.equal(wordsOf(lost), "waiting for the first sync from 10.0.0.1:1");
-  assert.equal(wordsOf({ ...lost, link: "sync" }), "in a full sync from 10.0.0.1:1");
+  assert.equal(describe({ ...lost, lag_seconds: "75" }), "disconnected from 10.0.0.1:1 for 1 min 15 s");
+  assert.equal(describe(lost), "waiting for the first sync from 10.0.0.1:1");
+  assert.equal(describe({ ...lost, link: "sync" }), "in a full sync from 10.0.0.1:1");
 });
 
-test("a replica of a stranger or of another replica is named, with the command that mends it", () => {
-  const mend = "redis-cli -h b -p 1 REPLICAOF a 1";
+test("a replica of a foreign server or of another replica is reported with a command that fixes it", () => {
+  const fix = "redis-cli -h b -p 1 REPLICAOF a 1";
   assert.equal(
-    wordsOf({ ...REPLICA, primary: "10.0.0.9:1", master_replid: "y" }),
-    `of 10.0.0.9:1, which is not in this cluster: ${mend}`,
+    describe({ ...REPLICA, primary: "10.0.0.9:1", master_replid: "y" }),
+    `of 10.0.0.9:1, which is not in this cluster: ${fix}`,
   );
   assert.equal(
-    wordsOf({ ...REPLICA, primary: "10.0.0.3:1" }),
-    `of 10.0.0.3:1, which is a replica itself: ${mend}`,
+    describe({ ...REPLICA, primary: "10.0.0.3:1" }),
+    `of 10.0.0.3:1, which is a replica itself: ${fix}`,
   );
 });
 
-test("a second primary is told with what mends it, and a silent one as what it was", () => {
-  assert.equal(wordsOf(PRIMARY), "in addition to a:1: redis-cli -h b -p 1 REPLICAOF a 1");
-  assert.equal(wordsOf(PRIMARY, PRIMARY, { state: "down" }), "replaced by a:1");
+test("a second primary is reported with a fix, and one that is down as replaced", () => {
+  assert.equal(describe(PRIMARY), "in addition to a:1: redis-cli -h b -p 1 REPLICAOF a 1");
+  assert.equal(describe(PRIMARY, PRIMARY, { state: "down" }), "replaced by a:1");
   const dead = { state: "down", isConclusive: true, role: "primary" } as const;
-  assert.equal(wordsOf(PRIMARY, PRIMARY, dead), "replaced by a:1");
+  assert.equal(describe(PRIMARY, PRIMARY, dead), "replaced by a:1");
 });

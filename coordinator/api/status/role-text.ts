@@ -1,4 +1,4 @@
-/** What a Redis server is beyond "primary" or "replica", for somebody who has just been woken. */
+/** Describes what is unusual about a Redis server's role or replication, for the on-call engineer. */
 import { formatSpan } from "../../../common/text/duration.js";
 import { formatAddress, parseAddress } from "../../../common/model/address.js";
 import { nodeKey } from "../../../common/model/node.js";
@@ -10,76 +10,76 @@ import type { NodeRecord } from "../../state/model.js";
 import { clusterNodes, heldStateOf } from "../../state/state.js";
 import type { ControlContext } from "../context.js";
 
-export type Oddity = {
-  /** What follows "primary" or "replica". */
-  readonly words: string;
-  /** A command that mends it; empty: it passes, or is told of as the node's state. */
+export type RoleAnomaly = {
+  /** A phrase that is shown after "primary" or "replica". */
+  readonly text: string;
+  /** A command that fixes it. Empty if it is transient or is already reported as the node's state. */
   readonly remedy: string;
 };
 
-/** A replica that lacks less is as good as in sync: so much is under way at any moment. */
-const BEHIND_BYTES = 64 * 1_024;
+/** A smaller lag counts as in sync, because this much is normally in flight. */
+const LAG_THRESHOLD_BYTES = 64 * 1_024;
 
-type Around = Pick<ControlContext, "replica" | "knowledge">;
+type Context = Pick<ControlContext, "replica" | "knowledge">;
 
-/** Null: it is what it should be, or nobody can tell. */
-export function oddityOf(node: NodeRecord, context: Around): Oddity | null {
+/** Null if nothing is unusual, or if there is too little information. */
+export function roleAnomalyOf(node: NodeRecord, context: Context): RoleAnomaly | null {
   if (heldStateOf(node) === "down" && node.isConclusive)
-    return node.role === "primary" ? besideAnother(node, context) : null;
+    return node.role === "primary" ? extraPrimaryAnomaly(node, context) : null;
   const facts = context.knowledge.factsOf(node);
   if (facts["role"] === "primary") {
     if (isForeignNode(context.replica.state, node))
-      return { words: "a primary with its own data", remedy: "" };
-    return besideAnother(node, context);
+      return { text: "a primary with its own data", remedy: "" };
+    return extraPrimaryAnomaly(node, context);
   }
   if (facts["role"] !== "replica" || facts["primary"] === undefined) return null;
-  if (facts["primary"] === FENCE_ADDR) return { words: "fenced", remedy: "" };
-  if (node.role === "primary") return { words: `becoming a replica of ${facts["primary"]}`, remedy: "" };
-  return ofReplica(node, facts, facts["primary"], context);
+  if (facts["primary"] === FENCE_ADDR) return { text: "fenced", remedy: "" };
+  if (node.role === "primary") return { text: `becoming a replica of ${facts["primary"]}`, remedy: "" };
+  return replicaAnomaly(node, facts, facts["primary"], context);
 }
 
-function besideAnother(node: NodeRecord, { replica: { state } }: Around): Oddity | null {
+function extraPrimaryAnomaly(node: NodeRecord, { replica: { state } }: Context): RoleAnomaly | null {
   const { cluster, addr } = node;
   const chosen = primaryRecord(state, cluster)?.to;
-  const leader = chosen === undefined ? undefined : state.nodes.get(nodeKey({ cluster, addr: chosen }));
-  if (leader === undefined || leader.addr === addr || leader.role !== "primary") return null;
-  if (heldStateOf(node) === "down") return { words: `replaced by ${leader.addr}`, remedy: "" };
-  return { words: `in addition to ${leader.addr}`, remedy: follow(addr, leader.addr) };
+  const primary = chosen === undefined ? undefined : state.nodes.get(nodeKey({ cluster, addr: chosen }));
+  if (primary === undefined || primary.addr === addr || primary.role !== "primary") return null;
+  if (heldStateOf(node) === "down") return { text: `replaced by ${primary.addr}`, remedy: "" };
+  return { text: `in addition to ${primary.addr}`, remedy: replicaOfCommand(addr, primary.addr) };
 }
 
-function ofReplica(
+function replicaAnomaly(
   node: NodeRecord,
   facts: Facts,
   from: string,
-  { replica, knowledge }: Around,
-): Oddity | null {
+  { replica, knowledge }: Context,
+): RoleAnomaly | null {
   const { addr, cluster } = node;
   const { state } = replica;
-  // Only where something is unusual: there may be thousands of nodes.
+  // Computed lazily, because there may be thousands of nodes.
   const others = (): readonly NodeRecord[] => clusterNodes(state, cluster).filter((other) => other !== node);
   const source =
-    state.nodes.get(nodeKey({ cluster, addr: from })) ?? others().find((other) => isAt(other, from));
-  const odd = (words: string): Oddity => {
-    const leader = others().find((other) => other.role === "primary" && heldStateOf(other) !== "down");
-    return { words, remedy: leader === undefined ? "" : follow(addr, leader.addr) };
+    state.nodes.get(nodeKey({ cluster, addr: from })) ?? others().find((other) => hasAddress(other, from));
+  const misconfigured = (text: string): RoleAnomaly => {
+    const primary = others().find((other) => other.role === "primary" && heldStateOf(other) !== "down");
+    return { text, remedy: primary === undefined ? "" : replicaOfCommand(addr, primary.addr) };
   };
   if (source === undefined) {
-    // Servers may know each other by names that clusterduck does not.
+    // The replica may know its primary under another name, so compare replication IDs.
     const isOurs = others().some(
       (other) =>
         other.role === "primary" && knowledge.factsOf(other)["master_replid"] === facts["master_replid"],
     );
-    if (!isOurs) return odd(`of ${from}, which is not in this cluster`);
+    if (!isOurs) return misconfigured(`of ${from}, which is not in this cluster`);
   }
-  const given = source === undefined ? {} : knowledge.factsOf(source);
-  if (source?.role === "replica" && given["role"] === "replica")
-    return odd(`of ${from}, which is a replica itself`);
-  if (facts["link"] !== "connected") return { words: withoutLink(facts, from), remedy: "" };
-  const bytes = lackedBytes(node, facts, given);
-  return bytes < BEHIND_BYTES ? null : { words: `${sizeWords(bytes)} behind`, remedy: "" };
+  const sourceFacts = source === undefined ? {} : knowledge.factsOf(source);
+  if (source?.role === "replica" && sourceFacts["role"] === "replica")
+    return misconfigured(`of ${from}, which is a replica itself`);
+  if (facts["link"] !== "connected") return { text: linkDownText(facts, from), remedy: "" };
+  const bytes = lagBytes(node, facts, sourceFacts);
+  return bytes < LAG_THRESHOLD_BYTES ? null : { text: `${formatSize(bytes)} behind`, remedy: "" };
 }
 
-function withoutLink(facts: Facts, from: string): string {
+function linkDownText(facts: Facts, from: string): string {
   if (facts["master_sync_in_progress"] === "1" || facts["link"] === "sync")
     return `in a full sync from ${from}`;
   const seconds = Number(facts["lag_seconds"]);
@@ -88,28 +88,27 @@ function withoutLink(facts: Facts, from: string): string {
     : `waiting for the first sync from ${from}`;
 }
 
-/** The primary has both numbers from one moment; the replica knows only what it has received and not applied. */
-function lackedBytes(node: NodeRecord, facts: Facts, primary: Facts): number {
-  const told = (primary["replica_lag_bytes"] ?? "")
+/** Prefers the primary's figure, which compares both offsets at one instant. The replica knows only its apply lag. */
+function lagBytes(node: NodeRecord, facts: Facts, primary: Facts): number {
+  const reported = (primary["replica_lag_bytes"] ?? "")
     .split(" ")
     .map((each) => each.split("="))
-    .find(([addr = ""]) => addr !== "" && isAt(node, addr));
-  return Number(told?.[1] ?? facts["lag_bytes"] ?? 0);
+    .find(([addr = ""]) => addr !== "" && hasAddress(node, addr));
+  return Number(reported?.[1] ?? facts["lag_bytes"] ?? 0);
 }
 
-function isAt({ addr, ip }: NodeRecord, place: string): boolean {
-  if (addr === place) return true;
+function hasAddress({ addr, ip }: NodeRecord, target: string): boolean {
+  if (addr === target) return true;
   const address = parseAddress(addr);
-  return ip !== undefined && address.kind === "tcp" && place === formatAddress({ ...address, host: ip });
+  return ip !== undefined && address.kind === "tcp" && target === formatAddress({ ...address, host: ip });
 }
 
-function sizeWords(bytes: number): string {
+function formatSize(bytes: number): string {
   return bytes < 1_000_000 ? `${Math.round(bytes / 1_000)} kB` : `${(bytes / 1_000_000).toFixed(1)} MB`;
 }
 
-/** As somebody would type it. */
-function follow(addr: string, primary: string): string {
-  return `${redisCli(addr)} REPLICAOF ${placeOf(primary)}`;
+function replicaOfCommand(addr: string, primary: string): string {
+  return `${redisCli(addr)} REPLICAOF ${hostAndPort(primary)}`;
 }
 
 export function redisCli(addr: string): string {
@@ -119,7 +118,7 @@ export function redisCli(addr: string): string {
     : `redis-cli -s ${address.path}`;
 }
 
-function placeOf(addr: string): string {
+function hostAndPort(addr: string): string {
   const address = parseAddress(addr);
   return address.kind === "tcp" ? `${address.host} ${address.port}` : addr;
 }

@@ -5,8 +5,8 @@ import type { NodeRecord } from "../../state/model.js";
 import { clusterConfig } from "../../state/state.js";
 import type { ControlContext } from "../context.js";
 
-/** Why a node is in rotation or out of it, for people; empty where its state says it all. */
-export function rotationWords(
+/** Explains why a node is in or out of rotation. Empty if its state is explanation enough. */
+export function rotationReasonText(
   node: NodeRecord,
   { replica, clock }: Pick<ControlContext, "replica" | "clock">,
 ): string {
@@ -36,7 +36,7 @@ export function rotationWords(
     case "panic":
       return "the cluster is in panic mode, which keeps all nodes in rotation unless their failure is conclusive";
     case "damping":
-      // A moment, not a while: people may read it later.
+      // An absolute time, because the text may be read later.
       return `it is flapping; flap damping ends by ${formatUtcTime(returnAtMs(node.damping), clock.wallMs())}`;
     default:
       return assertNever(rule);

@@ -10,21 +10,28 @@ import type { MemberHealth } from "../../members/tier-health.js";
 import type { ControlContext, Problem } from "../context.js";
 import type { UnavailableCoordinator, ClusterHealth, NodeLoss, HeadlineInput } from "./headline.js";
 
-/** Whom nobody could judge in this time is not being listened to any more, but a problem. Milliseconds. */
-const LISTENING_MS = 60_000;
-const CHANGES: ReadonlySet<EventType> = new Set(["state", "nodes", "active", "overlay", "config", "panic"]);
+/** A node that is still unknown after this time counts as a problem, not as starting up. */
+const STARTUP_GRACE_MS = 60_000;
+const CHANGE_EVENT_TYPES: ReadonlySet<EventType> = new Set([
+  "state",
+  "nodes",
+  "active",
+  "overlay",
+  "config",
+  "panic",
+]);
 
-/** What the headline is made of. */
-export function situationOf(context: ControlContext, problems: readonly Problem[]): HeadlineInput {
+/** Collects the input of `headlineOf`. */
+export function headlineInputOf(context: ControlContext, problems: readonly Problem[]): HeadlineInput {
   const { clock, log, replica, tier, balancers } = context;
   const nowMs = clock.wallMs();
   const { config, events } = replica.state;
   const members = tier.members();
-  const missing = missingOf(members, nowMs);
+  const missing = unavailableCoordinatorsOf(members, nowMs);
   const rejecting = members
     .filter(({ state, problem }) => state === "missing" && problem !== undefined)
     .map(({ id }) => id);
-  const lastChange = events.findLast(({ type }) => CHANGES.has(type)) ?? events[0];
+  const lastChange = events.findLast(({ type }) => CHANGE_EVENT_TYPES.has(type)) ?? events[0];
   return {
     nowMs,
     leaderless:
@@ -37,13 +44,13 @@ export function situationOf(context: ControlContext, problems: readonly Problem[
       missing.length > 0 && isMajorityMissing(members) && log.status().storeSilentMs !== undefined,
     clusters: Object.values(config.value.clusters).map((cluster) => {
       const nodes = clusterNodes(replica.state, cluster.name);
-      return { ...standingOf(cluster, nodes, nowMs), loss: lossOf(nodes, context) };
+      return { ...clusterHealthOf(cluster, nodes, nowMs), loss: lossOf(nodes, context) };
     }),
     lateProxies: balancers.balancers().flatMap(({ name, proxies }) =>
-      proxies.filter(isLate).map((line) => ({
-        name: balancerAt(name, line.target),
-        sinceMs: floorToSecond(nowMs - line.lagMs),
-        consequence: consequenceOfLag(name, line, context),
+      proxies.filter(isProxyLagging).map((status) => ({
+        name: balancerAt(name, status.target),
+        sinceMs: floorToSecond(nowMs - status.lagMs),
+        consequence: consequenceOfLag(name, status, context),
       })),
     ),
     subjects: [...new Set(problems.map(({ subject = "" }) => subject))],
@@ -56,12 +63,12 @@ function balancerAt(balancer: string, target: string): string {
   return target === "local" ? balancer : `${balancer} on ${target.replace(/^local@/, "")}`;
 }
 
-/** One that nobody hears from may have all that it should: that needs a look, and is not behind. */
-export function isLate({ state, lagMs }: Pick<ProxySyncStatus, "state" | "lagMs">): boolean {
+/** An unreachable proxy may still have the latest configuration. It is a problem, but it is not lagging. */
+export function isProxyLagging({ state, lagMs }: Pick<ProxySyncStatus, "state" | "lagMs">): boolean {
   return state !== "converged" && state !== "pending" && lagMs > 0;
 }
 
-export function standingOf(
+export function clusterHealthOf(
   { name }: Pick<ClusterConfig, "name">,
   all: readonly NodeRecord[],
   nowMs: number,
@@ -71,7 +78,7 @@ export function standingOf(
   return {
     name,
     ...nodeCounts(all),
-    assessed: nodes.filter((node) => isAssessed(node) || nowMs - node.sinceMs > LISTENING_MS).length,
+    assessed: nodes.filter((node) => isAssessed(node) || nowMs - node.sinceMs > STARTUP_GRACE_MS).length,
     lost: nodes.filter(isLost).length,
     lacksPrimary: nodes.some(({ role }) => role !== null) && !hasPrimary,
   };
@@ -90,13 +97,13 @@ function lossOf(all: readonly NodeRecord[], context: ControlContext): NodeLoss |
   };
 }
 
-/** One that is kept out has been well again since, and without traffic for longer. */
+/** A damped node has recovered since, so use the earlier time at which it left rotation. */
 function lostSinceMs({ rotation, sinceMs }: NodeRecord): number {
   return rotation.rule === "damping" ? rotation.sinceMs : sinceMs;
 }
 
 /** The coordinators whose log does not respond, and since when. */
-export function missingOf(
+export function unavailableCoordinatorsOf(
   members: readonly MemberHealth[],
   nowMs: number,
 ): readonly UnavailableCoordinator[] {

@@ -9,7 +9,7 @@ import type { ControlContext } from "../context.js";
 import { nodesAtFormerAddresses } from "../status/moved-hosts.js";
 import { hostDrainView } from "./host-drain.js";
 
-/** Every agent: what is committed of it, and how this coordinator hears it now. */
+/** Combines each agent's committed record with its live session at this coordinator. */
 export function agentViews(context: ControlContext): MessageInitShape<typeof AgentSchema>[] {
   const { replica, fleet } = context;
   const sessions = new Map(fleet.sessions().map((session) => [session.id, session]));
@@ -42,8 +42,8 @@ function agentView(
   },
   context: ControlContext,
 ): MessageInitShape<typeof AgentSchema> {
-  // How busy it was when it was last heard says nothing of now.
-  const doubt = agent.state === "lost" ? undefined : session?.selfDoubt;
+  // A lost agent's last reported overload is stale.
+  const overload = agent.state === "lost" ? undefined : session?.selfDoubt;
   return {
     ...(agent.drain === undefined ? {} : { drain: hostDrainView(agent.id, agent.drain, context) }),
     id: agent.id,
@@ -54,8 +54,8 @@ function agentView(
     state: agent.state,
     since: timestampFromMs(agent.sinceMs),
     nodes,
-    selfDoubt: doubt?.level ?? 0,
-    selfDoubtCause: doubt?.cause ?? "",
+    selfDoubt: overload?.level ?? 0,
+    selfDoubtCause: overload?.cause ?? "",
     ...(session?.isConnected !== true || session.certificate === undefined
       ? {}
       : { certificateEnds: timestampFromMs(session.certificate.notAfterMs) }),

@@ -8,7 +8,7 @@ import { proxyHealthToWire } from "../../../common/wire/proxy-health.js";
 import type { ProxySyncStatus } from "../../deliver/sync-status.js";
 import type { ControlContext } from "../context.js";
 
-/** Every balancer of the configuration with the convergence ledger's lines for its proxies. */
+/** Every configured load balancer, with the sync status of its proxies. */
 export function balancerViews(
   context: ControlContext,
   options: { withConfig: boolean },
@@ -25,7 +25,7 @@ export function balancerViews(
       proxies: (status?.proxies ?? []).map((proxy) => ({
         target: proxy.target,
         wanted: proxy.wantedGeneration,
-        acknowledged: takenGeneration(proxy),
+        acknowledged: acknowledgedGeneration(proxy),
         observed: proxy.observedGeneration,
         state: proxy.state,
         error: proxy.error,
@@ -47,9 +47,9 @@ export function balancerViews(
   });
 }
 
-/** What is written for a proxy that does not run, or that fails to read it, nobody has taken. */
-function takenGeneration(line: ProxySyncStatus): string {
-  const { state, appliedGeneration, wantedGeneration, observedGeneration } = line;
+/** A file that was written does not count as acknowledged if the proxy is not running or failed to load it. */
+function acknowledgedGeneration(status: ProxySyncStatus): string {
+  const { state, appliedGeneration, wantedGeneration, observedGeneration } = status;
   const isOnlyWritten = (state === "failed" || state === "drifted") && appliedGeneration === wantedGeneration;
   return isOnlyWritten ? observedGeneration : appliedGeneration;
 }

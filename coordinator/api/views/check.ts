@@ -6,7 +6,7 @@ import type { CheckStatusSchema } from "../../../proto/gen/clusterduck/v1/contro
 import type { NodeRecord } from "../../state/model.js";
 import type { ControlContext } from "../context.js";
 
-/** Every check of a node, as each observer saw it last. */
+/** Every check of a node, with each observer's latest observation. */
 export function checkViews(
   node: NodeRecord,
   context: ControlContext,

@@ -10,8 +10,8 @@ import { clusterViews } from "./cluster.js";
 
 const ADDR = "10.0.0.1:80";
 
-/** A tier with one node that went through the given states. */
-function tierWith(...states: readonly NodeState[]): StateMachine {
+/** A state machine with one node that went through the given states. */
+function machineWith(...states: readonly NodeState[]): StateMachine {
   const machine = new StateMachine();
   let index = 0;
   const apply = (command: Command): void => {
@@ -35,13 +35,13 @@ function tierWith(...states: readonly NodeState[]): StateMachine {
 }
 
 test("a node that became unknown still counts as active, as it still gets traffic", () => {
-  const [cluster] = clusterViews(tierWith("healthy", "unknown").view);
+  const [cluster] = clusterViews(machineWith("healthy", "unknown").view);
 
   assert.deepEqual([cluster?.unknown, cluster?.healthy, cluster?.active], [1, 0, 1]);
 });
 
 test("a node that was down before it became unknown does not count as active", () => {
-  const [cluster] = clusterViews(tierWith("down", "unknown").view);
+  const [cluster] = clusterViews(machineWith("down", "unknown").view);
 
   assert.deepEqual([cluster?.unknown, cluster?.active], [1, 0]);
 });

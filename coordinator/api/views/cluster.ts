@@ -5,7 +5,6 @@ import type { ClusterSummarySchema } from "../../../proto/gen/clusterduck/v1/con
 import { clusterNodes, isActive } from "../../state/state.js";
 import type { NodeRecord, StateView } from "../../state/model.js";
 
-/** Every cluster with its nodes counted. */
 export function clusterViews(state: StateView): MessageInitShape<typeof ClusterSummarySchema>[] {
   return Object.values(state.config.value.clusters).map((cluster) =>
     clusterView(cluster, clusterNodes(state, cluster.name), state),

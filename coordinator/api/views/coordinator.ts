@@ -6,24 +6,24 @@ import { FEATURE_LEVEL } from "../../state/features.js";
 import { isImpaired } from "../../members/tier-health.js";
 import type { ControlContext } from "../context.js";
 
-/** Every coordinator that is a member of the log, as this one sees it. */
+/** Every member of the replicated log, as this coordinator sees it. */
 export function coordinatorViews(context: ControlContext): MessageInitShape<typeof CoordinatorSchema>[] {
   const { log, replica, clock, tier } = context;
   const { leaderId } = log.leadership();
   return tier.members().map((member) => {
     const { id, role, address, isSelf, state, unheardMs, matchIndex, problem, trouble, warning } = member;
-    // It may lead others, should those that this one does not hear hear each other.
+    // Its role is unknown: it may be the leader on the other side of a partition.
     const isSilent = leaderId === null && state !== "answers";
-    const known = replica.state.members.get(id);
-    const told = isSelf ? context.address : (known?.agentAddress ?? "");
+    const record = replica.state.members.get(id);
+    const agentAddress = isSelf ? context.address : (record?.agentAddress ?? "");
     return {
       id,
-      address: told,
+      address: agentAddress,
       role: id === leaderId ? "leader" : role === "learner" ? "learner" : isSilent ? "voter" : "follower",
-      raftAddress: known?.raftAddress ?? address,
-      httpAddress: known?.httpAddress ?? "",
-      version: isSelf ? context.version : (known?.version ?? ""),
-      featureLevel: isSelf ? FEATURE_LEVEL : (known?.featureLevel ?? 0),
+      raftAddress: record?.raftAddress ?? address,
+      httpAddress: record?.httpAddress ?? "",
+      version: isSelf ? context.version : (record?.version ?? ""),
+      featureLevel: isSelf ? FEATURE_LEVEL : (record?.featureLevel ?? 0),
       state: trouble !== undefined && isImpaired(member) ? trouble.kind : state,
       problem: [trouble, warning, problem]
         .flatMap((each) => (each === undefined ? [] : [`${each.message}. ${each.hint}`]))

@@ -25,12 +25,12 @@ export function eventView(
   };
 }
 
-export function cutView(cut: DecisionRecord): MessageInitShape<typeof CutSchema> {
+export function decisionView(decision: DecisionRecord): MessageInitShape<typeof CutSchema> {
   return {
-    index: BigInt(cut.index),
-    term: BigInt(cut.term),
-    decidedAt: timestampFromMs(cut.atMs),
-    transitions: cut.transitions.map((transition) => ({
+    index: BigInt(decision.index),
+    term: BigInt(decision.term),
+    decidedAt: timestampFromMs(decision.atMs),
+    transitions: decision.transitions.map((transition) => ({
       node: transition.node,
       from: nodeStateToWire(transition.from),
       to: nodeStateToWire(transition.to),

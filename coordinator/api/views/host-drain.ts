@@ -13,10 +13,10 @@ import type { ControlContext } from "../context.js";
 
 type DrainedNode = MessageInitShape<typeof DrainedNodeSchema>;
 
-/** So long after a node was taken proxies may not have told of it yet. Milliseconds. */
+/** Proxies' connection counts are trusted only from this long after a node has left rotation. */
 const SETTLED_MS = 3_000;
 
-/** How far the host of an agent is emptied. Only the leader hears what proxies say. */
+/** The progress of a host drain. Only the leader receives the proxies' reports. */
 export function hostDrainView(
   agentId: string,
   { by, reason, sinceMs, untilMs, waiting }: HostDrain,
@@ -24,8 +24,8 @@ export function hostDrainView(
 ): MessageInitShape<typeof HostDrainSchema> {
   const nodes = [...context.replica.state.nodes.values()].flatMap((node): DrainedNode[] => {
     const problem = waiting[nodeKey(node)];
-    if (problem !== undefined) return [viewOf(node, "leads", problem)];
-    return node.overlay?.host === agentId ? [takenView(node, context)] : [];
+    if (problem !== undefined) return [drainedNodeView(node, "leads", problem)];
+    return node.overlay?.host === agentId ? [drainProgressView(node, context)] : [];
   });
   return {
     by: by.replace(/^api:/, ""),
@@ -37,25 +37,25 @@ export function hostDrainView(
   };
 }
 
-function takenView(node: NodeRecord, context: ControlContext): DrainedNode {
-  const late = laggingProxyNames([node], context);
+function drainProgressView(node: NodeRecord, context: ControlContext): DrainedNode {
+  const lagging = laggingProxyNames([node], context);
   const { clock } = context;
   const settledMs = clock.monotonicMs() - (clock.wallMs() - node.rotation.sinceMs) + SETTLED_MS;
-  const told = toldOf(node, context);
-  const connections = told.reduce((sum, { count }) => sum + count, 0);
-  const isKnown = clock.monotonicMs() >= settledMs && told.every(({ askedMs }) => askedMs >= settledMs);
+  const reports = connectionReports(node, context);
+  const connections = reports.reduce((sum, { count }) => sum + count, 0);
+  const isKnown = clock.monotonicMs() >= settledMs && reports.every(({ askedMs }) => askedMs >= settledMs);
   return {
-    ...viewOf(
+    ...drainedNodeView(
       node,
-      isKnown && late.length === 0 && connections === 0 ? "empty" : "draining",
-      late.length === 0 ? "" : `${andList(late)} may still send requests to it`,
+      isKnown && lagging.length === 0 && connections === 0 ? "empty" : "draining",
+      lagging.length === 0 ? "" : `${andList(lagging)} may still send requests to it`,
     ),
-    ...(told.length === 0 ? {} : { connections: toUint64(connections) }),
+    ...(reports.length === 0 ? {} : { connections: toUint64(connections) }),
   };
 }
 
-/** What each proxy that can tell has told of the connections to a node, and when it was asked. */
-function toldOf(
+/** The open connections to a node, from each proxy that reports them, and when the proxy was queried. */
+function connectionReports(
   { cluster, addr }: NodeRecord,
   { replica, balancers }: Pick<ControlContext, "replica" | "balancers">,
 ): readonly { readonly count: number; readonly askedMs: number }[] {
@@ -68,6 +68,6 @@ function toldOf(
     .map(({ connections, askedMs }) => ({ count: connections[name] ?? 0, askedMs }));
 }
 
-export function viewOf({ cluster, addr }: NodeRecord, state: string, problem = ""): DrainedNode {
+export function drainedNodeView({ cluster, addr }: NodeRecord, state: string, problem = ""): DrainedNode {
   return { cluster, addr, state, problem };
 }

@@ -6,7 +6,7 @@ import type { IncidentSchema } from "../../../proto/gen/clusterduck/v1/control_p
 import { affectedClusters } from "../../state/triggers/incidents.js";
 import type { IncidentRecord, StateView } from "../../state/model.js";
 
-/** An incident as far as it is about clusters that somebody may see; null: about none of them. */
+/** An incident, restricted to the clusters that the caller may see. Null if none of them is affected. */
 export function incidentView(
   state: StateView,
   record: IncidentRecord,
@@ -18,16 +18,16 @@ export function incidentView(
   if (first === undefined) return null;
   const clusters = [first, ...others] as const;
   const { id, openedAtMs, wellSinceMs, closedAtMs, acknowledged, news } = record;
-  const told = { id, sinceMs: openedAtMs, untilMs: wellSinceMs, clusters, acknowledged };
+  const summary = { id, sinceMs: openedAtMs, untilMs: wellSinceMs, clusters, acknowledged };
   // The record holds the worst point, but an open incident is described as it is now.
   const [affected, ...more] = wellSinceMs === null ? affectedClusters(state, record).filter(isVisible) : [];
   const { text } = incidentText(
     affected === undefined
-      ? { ...told, phase: "over" }
-      : { ...told, phase: "opened", clusters: [affected, ...more] },
+      ? { ...summary, phase: "over" }
+      : { ...summary, phase: "opened", clusters: [affected, ...more] },
     nowMs,
   );
-  const isHeld = acknowledged !== null && (acknowledged.untilMs ?? Infinity) > nowMs;
+  const isAcknowledged = acknowledged !== null && (acknowledged.untilMs ?? Infinity) > nowMs;
   return {
     id,
     clusters: clusters.map(({ name }) => name),
@@ -35,8 +35,8 @@ export function incidentView(
     began: timestampFromMs(openedAtMs),
     ...(wellSinceMs === null ? {} : { ended: timestampFromMs(wellSinceMs) }),
     text,
-    ...(isHeld ? { acknowledgedBy: callerName(acknowledged.by) } : {}),
-    ...(isHeld && acknowledged.untilMs !== null
+    ...(isAcknowledged ? { acknowledgedBy: callerName(acknowledged.by) } : {}),
+    ...(isAcknowledged && acknowledged.untilMs !== null
       ? { acknowledgedUntil: timestampFromMs(acknowledged.untilMs) }
       : {}),
     news: news.map(({ atMs, phase, triggers }) => ({

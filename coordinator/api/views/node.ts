@@ -7,11 +7,11 @@ import { returnAtMs } from "../../state/nodes/damping.js";
 import { isActive } from "../../state/state.js";
 import type { NodeRecord } from "../../state/model.js";
 import type { ControlContext } from "../context.js";
-import { oddityOf } from "../status/role-text.js";
-import { rotationWords } from "../status/rotation-text.js";
+import { roleAnomalyOf } from "../status/role-text.js";
+import { rotationReasonText } from "../status/rotation-text.js";
 import { routedRole } from "../status/routed-role.js";
 
-/** One node as tools see it: what is committed, and what was last seen of it. */
+/** A node's committed record, with its latest observations. */
 export function nodeView(node: NodeRecord, context: ControlContext): MessageInitShape<typeof NodeSchema> {
   const evidence = context.knowledge.evidenceOf(node);
   const latencies = evidence.filter((each) => each.outcome === "passed").map((each) => each.latencyMs);
@@ -19,7 +19,7 @@ export function nodeView(node: NodeRecord, context: ControlContext): MessageInit
     cluster: node.cluster,
     addr: node.addr,
     state: nodeStateToWire(node.state),
-    cause: causeOf(node, context),
+    cause: currentCauseOf(node, context),
     since: timestampFromMs(node.sinceMs),
     cutIndex: BigInt(node.cutIndex),
     active: isActive(node),
@@ -34,16 +34,16 @@ export function nodeView(node: NodeRecord, context: ControlContext): MessageInit
     agent: context.fleet.localAgentOf(node) ?? "",
     rotation: node.rotation.place,
     rotationRule: node.overlay?.kind ?? node.rotation.rule,
-    rotationReason: rotationWords(node, context),
+    rotationReason: rotationReasonText(node, context),
     rotationSince: timestampFromMs(node.rotation.sinceMs),
     ...(node.rotation.rule === "damping" ? { rotationUntil: timestampFromMs(returnAtMs(node.damping)) } : {}),
     role: node.role ?? "",
     routedRole: routedRole(context.replica.state, node) ?? "",
-    roleNote: oddityOf(node, context)?.words ?? "",
+    roleNote: roleAnomalyOf(node, context)?.text ?? "",
   };
 }
 
-/** While nobody can decide, the cause is what this coordinator makes of the observers' words now. */
-export function causeOf(node: NodeRecord, { knowledge }: Pick<ControlContext, "knowledge">): string {
+/** For an unknown node, the cause is the rule behind this coordinator's current verdict, if there is one. */
+export function currentCauseOf(node: NodeRecord, { knowledge }: Pick<ControlContext, "knowledge">): string {
   return node.state === "unknown" ? (knowledge.ballotOf(node)?.rule ?? node.cause) : node.cause;
 }

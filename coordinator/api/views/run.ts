@@ -9,12 +9,11 @@ import { currentRuns } from "../../state/triggers/host-runs.js";
 import { runHostName } from "../../state/triggers/run-records.js";
 import { coordinatorOf } from "../../triggers/run-owners.js";
 
-/** One execution of a trigger. */
 export function runView(
   run: RunRecord,
   { agents }: Pick<StateView, "agents">,
 ): MessageInitShape<typeof RunSchema> {
-  const isAway =
+  const isAgentLost =
     run.outcome === "pending" && run.host?.kind === "agent" && agents.get(run.host.id)?.state === "lost";
   return {
     id: run.id,
@@ -29,22 +28,22 @@ export function runView(
     ...(run.exitCode === null ? {} : { exitCode: run.exitCode }),
     signal: run.signal ?? "",
     outputTail: run.outputTail,
-    error: isAway
+    error: isAgentLost
       ? "The agent is disconnected; it runs the trigger with the latest state when it reconnects"
       : run.error,
     attempts: run.attempts,
-    host: placeOf(run),
+    host: hostText(run),
   };
 }
 
-/** In words; empty while nobody knows. */
-function placeOf({ host, startedBy }: RunRecord): string {
+/** Where the run executes. Empty if that is not known yet. */
+function hostText({ host, startedBy }: RunRecord): string {
   if (host !== undefined) return runHostName(host);
   const id = coordinatorOf(startedBy);
   return id === undefined ? "" : runHostName({ kind: "coordinator", id });
 }
 
-/** Every trigger of some clusters, with how its newest run went. */
+/** The triggers of some clusters, with the outcome of each one's latest run. */
 export function triggerViews(
   clusters: readonly ClusterConfig[],
   state: StateView,
@@ -54,7 +53,7 @@ export function triggerViews(
     const key = `${run.cluster}/${run.trigger}`;
     runs.set(key, { count: (runs.get(key)?.count ?? 0) + 1, last: run });
   }
-  // Of many hosts the one that most needs a look stands for all.
+  // If a trigger runs on several hosts, show the most urgent outcome.
   for (const run of currentRuns(state)) {
     const known = runs.get(`${run.cluster}/${run.trigger}`);
     if (known !== undefined && URGENCY[run.outcome] > URGENCY[known.last.outcome]) known.last = run;
