@@ -36,7 +36,7 @@ import { StreamWorkers, defaultWorkerCount } from "../fleet/workers/stream-worke
 import { allows } from "../state/features.js";
 import { headlineOf } from "../api/status/headline.js";
 import { statusProblemsOf } from "../api/status/problems.js";
-import { headlineInputOf } from "../api/status/situation.js";
+import { headlineInputOf } from "../api/status/headline-input.js";
 import { forwardToLeader } from "../api/rpc/forward-to-leader.js";
 import { reloadEverywhere } from "../api/rpc/reload-everywhere.js";
 import { withReadTimeout } from "../api/rpc/read-timeout.js";

@@ -7,7 +7,7 @@ import { fakeReplica, nodeRecord } from "../../../test/support/fake-replica.js";
 import { haproxyConfig } from "../../../test/support/haproxy-views.js";
 import type { ControlContext } from "../context.js";
 import { headlineOf } from "../status/headline.js";
-import { headlineInputOf } from "../status/situation.js";
+import { headlineInputOf } from "../status/headline-input.js";
 import { scopedContext } from "./scoped-context.js";
 
 test("the headline mentions only the clusters that the caller may see", () => {

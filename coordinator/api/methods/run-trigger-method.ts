@@ -15,7 +15,7 @@ import { requireFeature } from "../rpc/feature-gate.js";
 import { requireCluster, requireTrigger } from "../rpc/lookup.js";
 import { statusProblemsOf } from "../status/problems.js";
 import { requesterOf, oncePerRequest, proposeFor } from "../rpc/propose.js";
-import { headlineInputOf } from "../status/situation.js";
+import { headlineInputOf } from "../status/headline-input.js";
 
 /** Short, because an operator is waiting for the result. A test is not retried. */
 const TEST_MAX_MS = 5_000;

@@ -20,7 +20,7 @@ import { certificateProblems } from "./certificate-problems.js";
 import { movedHostProblems } from "./moved-hosts.js";
 import { nodeProblems } from "./node-problems.js";
 import { poolProblems } from "./pool-text.js";
-import { unavailableCoordinatorsOf } from "./situation.js";
+import { unavailableCoordinatorsOf } from "./headline-input.js";
 
 /** Every problem that needs an operator's attention, errors first, each with a hint. */
 export function statusProblemsOf(context: ControlContext): Problem[] {

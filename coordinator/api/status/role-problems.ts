@@ -1,7 +1,7 @@
 import type { ClusterConfig } from "../../../common/config/model.js";
 import type { NodeRecord } from "../../state/model.js";
 import type { ControlContext, Problem } from "../context.js";
-import { roleAnomalyOf } from "./role-text.js";
+import { roleAnomalyOf } from "./role-anomaly.js";
 
 /** Failovers that are waiting for an operator, with the reason and the options. */
 export function failoverProblems({ name }: ClusterConfig, { failovers }: ControlContext): Problem[] {

@@ -7,7 +7,7 @@ import { returnAtMs } from "../../state/nodes/damping.js";
 import { isActive } from "../../state/state.js";
 import type { NodeRecord } from "../../state/model.js";
 import type { ControlContext } from "../context.js";
-import { roleAnomalyOf } from "../status/role-text.js";
+import { roleAnomalyOf } from "../status/role-anomaly.js";
 import { rotationReasonText } from "../status/rotation-text.js";
 import { routedRole } from "../status/routed-role.js";
 

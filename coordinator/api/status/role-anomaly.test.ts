@@ -5,7 +5,7 @@ import { fakeReplica, nodeRecord } from "../../../test/support/fake-replica.js";
 import type { Facts } from "../../../common/model/observation.js";
 import type { NodeRecord } from "../../state/model.js";
 import type { ControlContext } from "../context.js";
-import { roleAnomalyOf } from "./role-text.js";
+import { roleAnomalyOf } from "./role-anomaly.js";
 
 const PRIMARY: Facts = {
   role: "primary",

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 
 import { nodeRecord } from "../../../test/support/fake-replica.js";
-import { isProxyLagging, clusterHealthOf } from "./situation.js";
+import { isProxyLagging, clusterHealthOf } from "./headline-input.js";
 
 const WEB = { name: "web" } as const;
 const MAINTENANCE = { kind: "maintenance", reason: "", untilMs: null } as const;
