@@ -18,6 +18,7 @@ const KILL_AFTER_MS = 1_000;
 /** Safety limit as a multiple of the check's timeout, in case the caller's signal never aborts. */
 const RUN_TIMEOUTS_MAX = 10;
 const TIMED_OUT = "the command timed out (the limit is the check's timeout)";
+const ABORTED: CommandOutcome = { kind: "aborted", output: "", durationMs: 0 };
 
 /**
  * The `exec` check: runs a local command. As in Consul, exit code 0 passes, 1 is degraded and any other fails. The
@@ -46,12 +47,12 @@ async function execute(
   command: ExecCommandConfig,
   context: CheckContext,
   signal: AbortSignal,
-): Promise<CommandOutcome | "aborted" | Error> {
+): Promise<CommandOutcome | Error> {
   const [file, ...args] = command.command;
   if (file === undefined) return new ClusterduckError("CONFIG_INVALID", "the command is empty");
   try {
     const account = command.user === null ? {} : await lookUpUser(command.user);
-    if (signal.aborted) return "aborted";
+    if (signal.aborted) return ABORTED;
     const outcome = runCommand({
       file,
       args,
@@ -71,9 +72,9 @@ async function execute(
 }
 
 /** Resolves when `signal` aborts. Removes its listener when `outcome` settles. */
-function whenAborted(signal: AbortSignal, outcome: Promise<unknown>): Promise<"aborted"> {
+function whenAborted(signal: AbortSignal, outcome: Promise<unknown>): Promise<CommandOutcome> {
   return new Promise((resolve) => {
-    const onAbort = (): void => resolve("aborted");
+    const onAbort = (): void => resolve(ABORTED);
     if (signal.aborted) onAbort();
     signal.addEventListener("abort", onAbort, { once: true });
     void outcome.finally(() => signal.removeEventListener("abort", onAbort));
@@ -95,17 +96,9 @@ function environment(
   };
 }
 
-function toObservation(result: CommandOutcome | "aborted" | Error, latencyMs: number): Observation {
+function toObservation(result: CommandOutcome | Error, latencyMs: number): Observation {
   if (result instanceof Error) {
     return { outcome: "inconclusive", reason: "internal", detail: messageOf(result), latencyMs };
-  }
-  if (result === "aborted") {
-    return {
-      outcome: "failed",
-      reason: "timedOut",
-      detail: TIMED_OUT,
-      latencyMs,
-    };
   }
   const output = result.output.trim();
   const withOutput = (text: string): string => (output === "" ? text : `${text}: ${output}`);

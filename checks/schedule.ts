@@ -25,6 +25,7 @@ export interface Schedule {
   runOnce(node: ScheduledNode, check: CheckConfig): Promise<Observation>;
   /** The latest report of every check, however old. Sent first to a newly connected coordinator. */
   latest(): readonly ObservationReport[];
+  /** How overloaded this observer is. A higher level extends the timeouts of its checks. */
   selfDoubt(): ObserverOverload;
   stats(): ScheduleStats;
   close(): void;

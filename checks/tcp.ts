@@ -2,24 +2,16 @@ import { connect, type Socket } from "node:net";
 import { connect as connectTls, TLSSocket } from "node:tls";
 import { systemClock, type Clock } from "../common/async/clock.js";
 import { tcpOptions, type TcpOptions } from "../common/config/checks/tcp.js";
-import type { Address } from "../common/model/address.js";
+import { connectOptionsOf, type Address } from "../common/model/address.js";
 import type { Observation, CheckReason } from "../common/model/observation.js";
 import { CertificateCheck } from "./certificate.js";
 import type { HealthCheck, CheckContext } from "./check.js";
 import { parseOptions } from "./parse-options.js";
-import { reasonOfError } from "./socket-errors.js";
+import { observationOfError } from "./socket-errors.js";
 import { runConversation, tcpStepsOf, type ConversationEnd, type TcpStep } from "./tcp-conversation.js";
 import { certificateExpiryMs, loadClientTls, type ClientTlsOptions } from "../common/tls/client-options.js";
 
-type Result =
-  | { readonly kind: "passed"; readonly certificateEndMs: number | null }
-  | {
-      readonly kind: "failed";
-      readonly reason: CheckReason;
-      readonly detail: string;
-      readonly isConnectionLost: boolean;
-    }
-  | { readonly kind: "observerFault"; readonly reason: CheckReason; readonly detail: string };
+const CONNECT_TIMED_OUT = "timed out while connecting";
 
 /**
  * The `tcp` check: connects, and runs `send` and `expect` or a `flow` if configured. Without `expect` it only proves
@@ -53,13 +45,10 @@ class TcpCheck implements HealthCheck {
     const startedAtMs = this.#clock.monotonicMs();
     if (this.#certificate.takeReconnect()) this.#takeIdle()?.destroy();
     const reused = this.#takeIdle();
-    let result = await this.#attempt(reused, signal);
+    const observation = await this.#attempt(reused, signal, startedAtMs);
     // The server may have closed the reused connection, so retry once on a new one.
-    if (reused !== null && result.kind === "failed" && result.isConnectionLost && !signal.aborted) {
-      result = await this.#attempt(null, signal);
-    }
-    const observation = toObservation(result, this.#clock.monotonicMs() - startedAtMs);
-    return this.#certificate.apply(observation, result.kind === "passed" ? result.certificateEndMs : null);
+    const shouldRetry = reused !== null && isConnectionLost(observation) && !signal.aborted;
+    return shouldRetry ? await this.#attempt(null, signal, startedAtMs) : observation;
   }
 
   close(): void {
@@ -69,7 +58,7 @@ class TcpCheck implements HealthCheck {
   }
 
   /** Uses `reused`, or opens a connection if that is null. Never rejects. */
-  async #attempt(reused: Socket | null, signal: AbortSignal): Promise<Result> {
+  async #attempt(reused: Socket | null, signal: AbortSignal, startedAtMs: number): Promise<Observation> {
     let socket = reused;
     const onAbort = (): void => {
       socket?.destroy();
@@ -78,47 +67,49 @@ class TcpCheck implements HealthCheck {
     try {
       if (socket === null) {
         const tls = await loadClientTls(this.#options.tls, this.#context.address);
-        if (signal.aborted || this.#isClosed) return timedOut("timed out while connecting");
+        if (signal.aborted || this.#isClosed)
+          return this.#failure("timedOut", CONNECT_TIMED_OUT, startedAtMs);
         socket = open(this.#context.reach, tls);
         this.#track(socket);
         const error = await waitForConnect(socket);
-        if (signal.aborted) return timedOut("timed out while connecting");
-        if (error !== null) return resultOfError(error);
+        if (signal.aborted) return this.#failure("timedOut", CONNECT_TIMED_OUT, startedAtMs);
+        if (error !== null) return this.#failureOfError(error, startedAtMs);
       }
       const end = await runConversation(socket, this.#steps);
-      if (end.kind !== "done" && signal.aborted) return timedOut(this.#timeoutDetail(end));
-      return this.#evaluate(end, socket);
+      if (end.kind !== "done" && signal.aborted)
+        return this.#failure("timedOut", timeoutDetail(end), startedAtMs);
+      return this.#evaluate(end, socket, startedAtMs);
     } catch (thrown) {
-      return resultOfError(thrown);
+      return this.#failureOfError(thrown, startedAtMs);
     } finally {
       signal.removeEventListener("abort", onAbort);
     }
   }
 
-  #evaluate(end: ConversationEnd, socket: Socket): Result {
+  #evaluate(end: ConversationEnd, socket: Socket, startedAtMs: number): Observation {
     switch (end.kind) {
       case "done": {
         const certificateEndMs =
           socket instanceof TLSSocket ? certificateExpiryMs(socket.getPeerCertificate()) : null;
         this.#keepOrClose(socket);
-        return { kind: "passed", certificateEndMs };
+        const latencyMs = this.#clock.monotonicMs() - startedAtMs;
+        return this.#certificate.apply({ outcome: "passed", latencyMs }, certificateEndMs);
       }
       case "error":
-        return resultOfError(end.error);
+        return this.#failureOfError(end.error, startedAtMs);
       case "closed":
       case "mismatch":
         socket.destroy();
-        return {
-          kind: "failed",
-          reason: end.kind,
-          detail: end.detail,
-          isConnectionLost: end.kind === "closed",
-        };
+        return this.#failure(end.kind, end.detail, startedAtMs);
     }
   }
 
-  #timeoutDetail(end: ConversationEnd): string {
-    return "detail" in end ? `${end.detail} before the timeout` : "timed out waiting for a response";
+  #failure(reason: CheckReason, detail: string, startedAtMs: number): Observation {
+    return { outcome: "failed", reason, detail, latencyMs: this.#clock.monotonicMs() - startedAtMs };
+  }
+
+  #failureOfError(error: unknown, startedAtMs: number): Observation {
+    return observationOfError(error, this.#clock.monotonicMs() - startedAtMs);
   }
 
   #takeIdle(): Socket | null {
@@ -151,8 +142,7 @@ class TcpCheck implements HealthCheck {
 }
 
 function open(address: Address, tls: ClientTlsOptions | undefined): Socket {
-  const endpoint =
-    address.kind === "tcp" ? { host: address.host, port: address.port } : { path: address.path };
+  const endpoint = connectOptionsOf(address);
   return tls === undefined ? connect(endpoint) : connectTls({ ...endpoint, ...tls });
 }
 
@@ -171,23 +161,12 @@ function waitForConnect(socket: Socket): Promise<Error | null> {
   });
 }
 
-function resultOfError(error: unknown): Result {
-  const { reason, detail, isObserverFault } = reasonOfError(error);
-  if (isObserverFault) return { kind: "observerFault", reason, detail };
-  return { kind: "failed", reason, detail, isConnectionLost: reason === "reset" || reason === "closed" };
+function timeoutDetail(end: ConversationEnd): string {
+  return "detail" in end ? `${end.detail} before the timeout` : "timed out waiting for a response";
 }
 
-function timedOut(detail: string): Result {
-  return { kind: "failed", reason: "timedOut", detail, isConnectionLost: false };
-}
-
-function toObservation(result: Result, latencyMs: number): Observation {
-  switch (result.kind) {
-    case "passed":
-      return { outcome: "passed", latencyMs };
-    case "failed":
-      return { outcome: "failed", reason: result.reason, detail: result.detail, latencyMs };
-    case "observerFault":
-      return { outcome: "inconclusive", reason: result.reason, detail: result.detail, latencyMs };
-  }
+function isConnectionLost(observation: Observation): boolean {
+  return (
+    observation.outcome === "failed" && (observation.reason === "reset" || observation.reason === "closed")
+  );
 }

@@ -1,7 +1,7 @@
 import { once } from "node:events";
 import { connect } from "node:tls";
 import type { TLSSocket } from "node:tls";
-import type { Address } from "../../common/model/address.js";
+import { connectOptionsOf, type Address } from "../../common/model/address.js";
 import { certificateExpiryMs } from "../../common/tls/client-options.js";
 import type { ClientTlsOptions } from "../../common/tls/client-options.js";
 
@@ -14,10 +14,10 @@ export async function peekCertificate(
   tls: ClientTlsOptions,
   signal: AbortSignal,
 ): Promise<number | null> {
-  const where = address.kind === "tcp" ? { host: address.host, port: address.port } : { path: address.path };
   let socket: TLSSocket | undefined;
   try {
-    socket = connect({ ...where, ...tls, ALPNProtocols: ["h2"] }).on("error", () => undefined);
+    socket = connect({ ...connectOptionsOf(address), ...tls, ALPNProtocols: ["h2"] });
+    socket.on("error", () => undefined);
     await once(socket, "secureConnect", { signal });
     return certificateExpiryMs(socket.getPeerCertificate());
   } catch {

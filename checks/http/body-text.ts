@@ -1,5 +1,6 @@
 import { brotliDecompressSync, constants, gunzipSync, inflateRawSync, inflateSync } from "node:zlib";
 import type { HttpResponseHead } from "./exchange.js";
+import { codeOf } from "./http-errors.js";
 
 export type BodyText =
   | { readonly kind: "text"; readonly text: string; readonly isTruncated: boolean }
@@ -33,7 +34,8 @@ export function decodeBody(
     try {
       body = decode(body, maxBytes * EXPANSION_MAX);
     } catch (thrown) {
-      if (!isTooLarge(thrown)) break; // The header is wrong, so use the body as it is.
+      // Any other error means that the header is wrong, so use the body as it is.
+      if (codeOf(thrown) !== "ERR_BUFFER_TOO_LARGE") break;
       return { kind: "text", text: "", isTruncated: true };
     }
   }
@@ -63,10 +65,6 @@ const DECODERS: Readonly<Record<string, Decoder>> = {
   br: (body, maxOutputLength) =>
     brotliDecompressSync(body, { maxOutputLength, finishFlush: constants.BROTLI_OPERATION_FLUSH }),
 };
-
-function isTooLarge(thrown: unknown): boolean {
-  return thrown instanceof Error && "code" in thrown && thrown.code === "ERR_BUFFER_TOO_LARGE";
-}
 
 /**
  * Valid UTF-8 is read as UTF-8, because servers often declare one character set for all files. The fallbacks are the

@@ -2,7 +2,7 @@ import { connect as connectPlain } from "node:net";
 import type { Socket } from "node:net";
 import { checkServerIdentity, connect as connectTls } from "node:tls";
 import type { TlsOption } from "../../common/config/checks/common-options.js";
-import type { Address } from "../../common/model/address.js";
+import { connectOptionsOf, type Address } from "../../common/model/address.js";
 import { sharedReads } from "../../common/net/shared-reads.js";
 import { certificateExpiryMs, loadClientTls } from "../../common/tls/client-options.js";
 import { sniOf } from "./target.js";
@@ -34,8 +34,7 @@ export async function dial(
   onBytes: ((bytes: Buffer) => void) | null = null,
 ): Promise<DialResult> {
   const { address, target } = options;
-  const endpoint =
-    address.kind === "unix" ? { path: address.path } : { host: address.host, port: address.port };
+  const endpoint = connectOptionsOf(address);
   if (!target.isTls) {
     const socket = connectPlain(onBytes === null ? endpoint : { ...endpoint, onread: sharedReads(onBytes) });
     socket.setNoDelay(true);

@@ -137,15 +137,20 @@ function problemOfBody(text: string, expected: BodyExpectation): string | null {
     const where = text.length > SEARCHED_CHARACTERS ? ` in its first ${SEARCHED_CHARACTERS} characters` : "";
     return `${actual}, expected it to match ${quote(regex.source)}${where}`;
   }
-  return json.length === 0 ? null : problemOfJson(text, json);
+  return json.length === 0 ? null : problemOfJson("body", text, json);
 }
 
-function problemOfJson(text: string, matchers: readonly JsonMatcher[]): string | null {
+/** Describes why `text` is not JSON or fails a matcher, calling it `subject`. Null if it matches. */
+export function problemOfJson(
+  subject: string,
+  text: string,
+  matchers: readonly JsonMatcher[],
+): string | null {
   let document: unknown;
   try {
     document = JSON.parse(text);
   } catch (thrown) {
-    return `body ${quote(text)} is not JSON: ${messageOf(thrown).slice(0, 120)}`;
+    return `${subject} ${quote(text)} is not JSON: ${messageOf(thrown).slice(0, 120)}`;
   }
   for (const matcher of matchers) {
     const mismatch = jsonMismatch(document, matcher);
@@ -155,7 +160,7 @@ function problemOfJson(text: string, matchers: readonly JsonMatcher[]): string |
 }
 
 /** Quotes untrusted text for a message, truncated to 80 characters. */
-function quote(text: string): string {
+export function quote(text: string): string {
   return JSON.stringify(text.length > 80 ? `${text.slice(0, 79)}…` : text);
 }
 

@@ -192,7 +192,7 @@ class HttpCheck implements HealthCheck {
       const next = redirectedTarget(target, location);
       if (next === null) return exchange;
       target = next;
-      request = { ...request, ...redirectedMethod(request, status), path: next.path };
+      request = redirectedRequest(request, status, next.path);
     }
   }
 
@@ -257,12 +257,9 @@ function isRedirect(status: number): boolean {
 }
 
 /** Like a browser, switches to GET without a body after a 303, or after a 301 or 302 in response to POST. */
-function redirectedMethod(
-  request: { readonly method: string; readonly body: string | null },
-  status: number,
-): { readonly method: string; readonly body: string | null } {
+function redirectedRequest(request: HttpRequest, status: number, path: string): HttpRequest {
   const becomesGet = status === 303 ? request.method !== "HEAD" : status <= 302 && request.method === "POST";
-  return becomesGet ? { method: "GET", body: null } : { method: request.method, body: request.body };
+  return becomesGet ? { ...request, path, method: "GET", body: null } : { ...request, path };
 }
 
 function headersOf(options: HttpOptions, target: HttpTarget): Readonly<Record<string, string>> {

@@ -21,8 +21,8 @@ export class Http1Connection implements HttpConnection {
   #connecting: AbortController | null = null;
   #socket: Socket | null = null;
   #pending: PendingRequest | null = null;
-  #responseCount = 0;
-  #connectCount = 0;
+  responseCount = 0;
+  connectCount = 0;
   /** When the server's Keep-Alive timeout expires, in monotonic milliseconds. Null if it sent none. */
   #keepAliveUntilMs: number | null = null;
   certificateEndMs: number | null = null;
@@ -31,21 +31,13 @@ export class Http1Connection implements HttpConnection {
     this.#options = options;
   }
 
-  get connectCount(): number {
-    return this.#connectCount;
-  }
-
-  get responseCount(): number {
-    return this.#responseCount;
-  }
-
   exchange(request: HttpRequest, limits: BodyLimits, signal: AbortSignal): Promise<ExchangeResult> {
     return new Promise((resolve) => {
       const abort = abortHandlerOf(signal);
       const state = new ExchangeState(limits, (exchange) => {
         abort.handle = null;
         this.#pending = null;
-        if (exchange.kind === "answered") this.#responseCount++;
+        if (exchange.kind === "answered") this.responseCount++;
         else this.#destroySocket();
         const isIncomplete =
           exchange.kind === "aborted" || (exchange.kind === "answered" && exchange.isTruncated);
@@ -102,8 +94,8 @@ export class Http1Connection implements HttpConnection {
   }
 
   async #connect(): Promise<Socket> {
-    this.#connectCount++;
-    this.#responseCount = 0;
+    this.connectCount++;
+    this.responseCount = 0;
     this.#keepAliveUntilMs = null;
     // Lets the callback ignore data from a socket that has been replaced.
     let current: Socket | null = null;
@@ -153,7 +145,7 @@ export class Http1Connection implements HttpConnection {
   #onIdleLoss(): void {
     if (this.#socket === null) return;
     this.#destroySocket();
-    if (!this.isClosed && !this.#isKeepAliveExpiring()) this.#options.onLost(this.#responseCount);
+    if (!this.isClosed && !this.#isKeepAliveExpiring()) this.#options.onLost(this.responseCount);
   }
 
   #isKeepAliveExpiring(): boolean {

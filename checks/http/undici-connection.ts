@@ -16,8 +16,8 @@ export class UndiciConnection implements HttpConnection {
   #client: Client | null = null;
   #socket: Socket | null = null;
   #isBusy = false;
-  #responseCount = 0;
-  #connectCount = 0;
+  responseCount = 0;
+  connectCount = 0;
   certificateEndMs: number | null = null;
 
   constructor(options: ConnectionOptions) {
@@ -26,14 +26,6 @@ export class UndiciConnection implements HttpConnection {
 
   get isClosed(): boolean {
     return this.#closing.signal.aborted;
-  }
-
-  get connectCount(): number {
-    return this.#connectCount;
-  }
-
-  get responseCount(): number {
-    return this.#responseCount;
   }
 
   async exchange(request: HttpRequest, limits: BodyLimits, signal: AbortSignal): Promise<ExchangeResult> {
@@ -58,7 +50,7 @@ export class UndiciConnection implements HttpConnection {
       }
     });
     this.#isBusy = false;
-    if (result.kind === "answered") this.#responseCount++;
+    if (result.kind === "answered") this.responseCount++;
     if (result.kind === "aborted" || (result.kind === "answered" && result.isTruncated)) this.close();
     return result;
   }
@@ -96,17 +88,17 @@ export class UndiciConnection implements HttpConnection {
     client.on("disconnect", (_origin, _targets, error) => {
       // UND_ERR_INFO means that undici closed it: after the Keep-Alive timeout or `Connection: close`.
       if (this.#isBusy || this.isClosed || codeOf(error) === "UND_ERR_INFO") return;
-      onLost(this.#responseCount);
+      onLost(this.responseCount);
     });
     if (this.isClosed) client.destroy().catch(() => undefined);
     return client;
   }
 
   async #connect(): Promise<Socket> {
-    this.#connectCount++;
+    this.connectCount++;
     const { socket, certificateEndMs } = await this.#options.dial(this.#closing.signal, null);
     this.#socket = socket;
-    this.#responseCount = 0;
+    this.responseCount = 0;
     this.certificateEndMs = certificateEndMs;
     if (this.#options.version !== "2") return socket;
     if (!this.#options.isTls) return Object.assign(socket, { alpnProtocol: "h2" });

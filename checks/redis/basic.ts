@@ -44,7 +44,7 @@ export function createBasicCheck(context: CheckContext, clock: Clock = systemClo
     );
   const probeWithPauseDetection = (connection: RedisConnection): Promise<RedisFinding> =>
     detectWritePause({
-      answer: probe(connection).then(assumePrimary),
+      write: probe(connection).then(assumePrimary),
       session,
       clock,
       timeoutMs: context.config.timeoutMs,

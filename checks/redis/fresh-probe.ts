@@ -14,42 +14,36 @@ export type FreshProbeFailure = {
   readonly detail: string;
 };
 
+type FreshProbeOptions = {
+  readonly createConnection: () => RedisConnection;
+  readonly clock: Clock;
+  readonly timeoutMs: number;
+  /** Called when a new connection is refused. */
+  readonly onLost: () => void;
+  /** Called when a new connection opens without a handshake warning. */
+  readonly onHealthy: () => void;
+};
+
 /**
  * Periodically tests whether Redis still accepts new connections, to detect a full backlog, a client limit or a closed
  * listener. Probes run in the background. A failure shows from the next run until a new connection works.
  */
 export class RedisFreshProbe {
-  readonly #make: () => RedisConnection;
-  readonly #clock: Clock;
-  readonly #timeoutMs: number;
-  readonly #onLost: () => void;
-  readonly #onHealthy: () => void;
+  readonly #options: FreshProbeOptions;
   #current: RedisConnection | null = null;
   #runs = 0;
   #failureCount = 0;
   #failure: FreshProbeFailure | null = null;
   #isClosed = false;
-
-  constructor(options: {
-    make: () => RedisConnection;
-    clock: Clock;
-    timeoutMs: number;
-    onLost: () => void;
-    /** Called when a new connection opens without a handshake warning. */
-    onHealthy: () => void;
-  }) {
-    this.#make = options.make;
-    this.#clock = options.clock;
-    this.#timeoutMs = options.timeoutMs;
-    this.#onLost = options.onLost;
-    this.#onHealthy = options.onHealthy;
-  }
-
   /** The handshake warning of the last successful probe, if any. */
   warning: string | null = null;
 
   /** When the certificate on the newest connection expires, in Unix milliseconds. Older connections miss a renewal. */
   certificateEndMs: number | null = null;
+
+  constructor(options: FreshProbeOptions) {
+    this.#options = options;
+  }
 
   get failure(): FreshProbeFailure | null {
     return this.#failure;
@@ -78,10 +72,11 @@ export class RedisFreshProbe {
 
   /** Never rejects. */
   async #probe(): Promise<void> {
-    const connection = this.#make();
+    const { createConnection, clock, timeoutMs, onHealthy } = this.#options;
+    const connection = createConnection();
     this.#current = connection;
     let hasTimedOut = false;
-    const cancel = this.#clock.deadline(this.#timeoutMs, () => {
+    const cancel = clock.deadline(timeoutMs, () => {
       hasTimedOut = true;
       connection.destroy();
     });
@@ -90,10 +85,10 @@ export class RedisFreshProbe {
       await connection.open();
       this.warning = connection.warning;
       this.certificateEndMs = connection.certificateEndMs;
-      if (this.warning === null) this.#onHealthy();
+      if (this.warning === null) onHealthy();
       this.#record(null);
     } catch (thrown) {
-      if (!this.#isClosed) this.#onFailure(hasTimedOut ? timedOut(this.#timeoutMs) : findingOfError(thrown));
+      if (!this.#isClosed) this.#onFailure(hasTimedOut ? timedOut(timeoutMs) : findingOfError(thrown));
     } finally {
       cancel();
       connection.destroy();
@@ -107,7 +102,7 @@ export class RedisFreshProbe {
     if (wasAccepted) return this.#record(null);
     const { reason, detail } = finding;
     this.#record({ outcome: "degraded", reason, detail: `a new connection failed: ${detail}` });
-    if (reason === "refused") this.#onLost();
+    if (reason === "refused") this.#options.onLost();
   }
 
   #record(failure: FreshProbeFailure | null): void {

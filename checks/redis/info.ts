@@ -37,9 +37,9 @@ export function createInfoCheck(context: CheckContext, clock: Clock = systemCloc
     if (finding.outcome !== "passed" || options.canary === undefined || finding.facts?.role !== "primary") {
       return { ...finding, facts };
     }
-    const answer = writeCanary(connection, options.canary, finding);
-    const guarded = await detectWritePause({ answer, session, clock, timeoutMs: context.config.timeoutMs });
-    return { ...guarded, facts };
+    const write = writeCanary(connection, options.canary, finding);
+    const written = await detectWritePause({ write, session, clock, timeoutMs: context.config.timeoutMs });
+    return { ...written, facts };
   };
   return {
     run: (signal) => session.run(signal, probe),

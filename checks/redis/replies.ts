@@ -74,10 +74,6 @@ export function isClusterRedirect(thrown: unknown): boolean {
   return thrown instanceof ReplyError && /^(MOVED|ASK|TRYAGAIN) /.test(thrown.message);
 }
 
-function isReadOnly(message: string): boolean {
-  return message.startsWith("READONLY");
-}
-
 /** The finding for a healthy server in a role that the check does not want. `why` is shown to operators. */
 export function standbyFinding(facts: Facts, why: string): RedisFinding {
   return { outcome: "passed", facts: { ...facts, standby: why } };
@@ -86,7 +82,7 @@ export function standbyFinding(facts: Facts, why: string): RedisFinding {
 /** Classifies any error thrown by a Redis command. */
 export function findingOfError(thrown: unknown): RedisFinding {
   if (thrown instanceof ReplyError) {
-    if (isReadOnly(thrown.message))
+    if (thrown.message.startsWith("READONLY"))
       return standbyFinding({ role: "replica" }, `it rejects writes (${thrown.message})`);
     return { ...classifyErrorReply(thrown.message), detail: messageOf(thrown) };
   }

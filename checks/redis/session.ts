@@ -57,7 +57,7 @@ export class RedisSession {
       }
     };
     this.#freshProbe = new RedisFreshProbe({
-      make: () => new RedisConnection(load, () => undefined),
+      createConnection: () => new RedisConnection(load, () => undefined),
       clock,
       timeoutMs: context.config.timeoutMs,
       onLost,

@@ -10,9 +10,9 @@ async function outcomeWhenWritten(writtenMs: number): Promise<string> {
   const clock = new VirtualClock();
   const connection = { open: async () => undefined, send: () => clock.sleep(900) };
   const session = { lend: () => ({ connection, release: () => undefined }) } as unknown as RedisSession;
-  const answer = clock.sleep(writtenMs).then(() => ({ outcome: "passed" }) as const);
+  const write = clock.sleep(writtenMs).then(() => ({ outcome: "passed" }) as const);
 
-  const finding = detectWritePause({ answer, session, clock, timeoutMs: 2_000 });
+  const finding = detectWritePause({ write, session, clock, timeoutMs: 2_000 });
   await clock.advance(2_000);
 
   return (await finding).outcome;

@@ -27,20 +27,21 @@ export function isWriteCommand(name: string): boolean {
  * reply is overdue, a PING on another connection distinguishes the two.
  */
 export async function detectWritePause(options: {
-  readonly answer: Promise<RedisFinding>;
+  /** The result of the commands in flight, which include a write. */
+  readonly write: Promise<RedisFinding>;
   readonly session: RedisSession;
   readonly clock: Clock;
   readonly timeoutMs: number;
 }): Promise<RedisFinding> {
-  const { answer, session, clock, timeoutMs } = options;
+  const { write, session, clock, timeoutMs } = options;
   const settled = new AbortController();
   const concludeAtMs = clock.monotonicMs() + timeoutMs * CONCLUDE_AT;
   const paused = async (): Promise<RedisFinding> => {
     await clock.sleep(timeoutMs * PING_AT, settled.signal);
-    if (settled.signal.aborted) return answer;
-    if (!(await respondsToPing(session))) return answer;
+    if (settled.signal.aborted) return write;
+    if (!(await respondsToPing(session))) return write;
     const waitMs = Math.max(timeoutMs * GRACE_AFTER_PING, concludeAtMs - clock.monotonicMs());
-    const finding = await raceDeadline(clock, waitMs, answer, null);
+    const finding = await raceDeadline(clock, waitMs, write, null);
     if (finding !== null) return finding;
     return {
       outcome: "degraded",
@@ -49,7 +50,7 @@ export async function detectWritePause(options: {
     };
   };
   try {
-    return await Promise.race([answer, paused()]);
+    return await Promise.race([write, paused()]);
   } finally {
     settled.abort();
   }

@@ -2,7 +2,7 @@ import type { Clock } from "../../common/async/clock.js";
 import type { CheckConfig } from "../../common/config/model.js";
 import { nodeKey, type NodeKey, type NodeRef } from "../../common/model/node.js";
 import type { Observation, ObservationReport } from "../../common/model/observation.js";
-import type { ProcessEvidence } from "./process-evidence.js";
+import type { ProcessEvidence } from "./process-watcher.js";
 import { extendStreak, NO_STREAK, outcomeClass, type Streak } from "./streak.js";
 import { isSuspicious, isUrgent, mayBeExit } from "./watch-rules.js";
 
@@ -10,7 +10,7 @@ export type ReporterHost = {
   readonly clock: Clock;
   emit(key: NodeKey, report: ObservationReport, isUrgent: boolean, nowMs: number): void;
   /** Whether the local process that listens on `addr` still runs. */
-  evidence(addr: string): { readonly state: ProcessEvidence; readonly detail: string };
+  evidence(addr: string): ProcessEvidence;
   /** The check has started to pass, so another process may be listening on `addr`. */
   onAlive(addr: string): void;
 };

@@ -2,20 +2,17 @@
 const STEPS = 8;
 const SMALLEST_MS = 0.125;
 const BUCKETS = 160;
+const WINDOW_SECONDS = 10;
 
 /** Percentiles of recent durations in constant memory, from a ring with one histogram per second. */
 export class RecentHistogram {
-  readonly #seconds: readonly Uint32Array[];
-  readonly #stamps: number[];
-
-  constructor(windowSeconds = 10) {
-    this.#seconds = Array.from({ length: windowSeconds }, () => new Uint32Array(BUCKETS));
-    this.#stamps = Array.from({ length: windowSeconds }, () => -1);
-  }
+  readonly #seconds = Array.from({ length: WINDOW_SECONDS }, () => new Uint32Array(BUCKETS));
+  /** The second that each histogram belongs to. */
+  readonly #stamps = Array.from({ length: WINDOW_SECONDS }, () => -1);
 
   add(valueMs: number, nowMs: number): void {
     const second = Math.floor(nowMs / 1_000);
-    const slot = second % this.#seconds.length;
+    const slot = second % WINDOW_SECONDS;
     const counts = this.#seconds[slot] as Uint32Array;
     if (this.#stamps[slot] !== second) {
       counts.fill(0);
@@ -27,7 +24,7 @@ export class RecentHistogram {
 
   /** The value in milliseconds that `share` (0 to 1) of the samples do not exceed. 0 without samples. */
   percentile(share: number, nowMs: number): number {
-    const oldest = Math.floor(nowMs / 1_000) - this.#seconds.length + 1;
+    const oldest = Math.floor(nowMs / 1_000) - WINDOW_SECONDS + 1;
     const fresh = this.#seconds.filter((_, slot) => (this.#stamps[slot] ?? -1) >= oldest);
     let total = 0;
     for (const counts of fresh) for (const count of counts) total += count;

@@ -1,5 +1,5 @@
 import { readFileSync } from "node:fs";
-import { systemClock, type Clock } from "../../common/async/clock.js";
+import { systemClock } from "../../common/async/clock.js";
 import { openLoopbackCanary } from "./loopback-canary.js";
 import type { OverloadSignals } from "./overload.js";
 
@@ -15,11 +15,10 @@ export interface HostLoadSource {
 const PRESSURE_FILE = "/proc/pressure/cpu";
 
 /** Samples this host's CPU pressure and loopback round-trip time. */
-export function createHostLoadSource(options: { readonly clock?: Clock } = {}): HostLoadSource {
-  const clock = options.clock ?? systemClock;
-  const canary = openLoopbackCanary(() => clock.monotonicMs());
+export function createHostLoadSource(): HostLoadSource {
+  const canary = openLoopbackCanary(() => systemClock.monotonicMs());
   return {
-    sample: () => ({ cpuPressure: readCpuPressure(), canaryMs: canary.sample(clock.monotonicMs()) }),
+    sample: () => ({ cpuPressure: readCpuPressure(), canaryMs: canary.sample(systemClock.monotonicMs()) }),
     close: () => canary.close(),
   };
 }

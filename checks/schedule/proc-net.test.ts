@@ -58,9 +58,9 @@ test("parseStat() handles a process name that looks like fields, and detects an 
     `${state} 1 2 3 0 -1 ${flags} 0 0 0 0 0 0 0 0 20 0 1 0 987654 1 2`;
 
   assert.deepEqual(parseStat(`42 (a) R 1 (b) ${fields("S", 0x40_00_00)}`), {
-    isEnding: false,
+    isExiting: false,
     startTicks: 987_654,
   });
-  assert.equal(parseStat(`42 (redis) ${fields("Z", 0)}`).isEnding, true);
-  assert.equal(parseStat(`42 (redis) ${fields("R", 0x4)}`).isEnding, true);
+  assert.equal(parseStat(`42 (redis) ${fields("Z", 0)}`).isExiting, true);
+  assert.equal(parseStat(`42 (redis) ${fields("R", 0x4)}`).isExiting, true);
 });

@@ -4,8 +4,12 @@ import { setImmediate as nextTurn } from "node:timers/promises";
 /** Identifies a process even if its PID is reused later. */
 export type ProcessIdentity = {
   readonly pid: number;
-  /** Start time in clock ticks since boot. */ readonly startTicks: number;
+  /** Start time in clock ticks since boot. */
+  readonly startTicks: number;
 };
+
+/** `isForeign` marks a process in another network namespace, whose ports are not this host's. */
+type SocketHolder = ProcessIdentity & { readonly isForeign: boolean };
 
 /** The kernel's PF_EXITING flag: the process is exiting but not yet a zombie. */
 const EXITING = 0x4;
@@ -13,7 +17,7 @@ const EXITING = 0x4;
 const SLICE_MS = 2;
 
 /** Null if the process does not exist. Throws if its status is unreadable. */
-function readStat(pid: number): { readonly isEnding: boolean; readonly startTicks: number } | null {
+function readStat(pid: number): { readonly isExiting: boolean; readonly startTicks: number } | null {
   let text: string;
   try {
     text = readFileSync(`/proc/${pid}/stat`, "latin1");
@@ -26,33 +30,30 @@ function readStat(pid: number): { readonly isEnding: boolean; readonly startTick
 }
 
 /** Parses /proc/PID/stat. The process name may contain anything, so fields are counted from its end. */
-export function parseStat(text: string): { readonly isEnding: boolean; readonly startTicks: number } {
+export function parseStat(text: string): { readonly isExiting: boolean; readonly startTicks: number } {
   const fields = text.slice(text.lastIndexOf(")") + 2).split(" ");
   const state = fields[0] ?? "";
-  const isEnding = state === "Z" || state === "X" || state === "x" || (Number(fields[6]) & EXITING) !== 0;
-  return { isEnding, startTicks: Number(fields[19]) };
+  const isExiting = state === "Z" || state === "X" || state === "x" || (Number(fields[6]) & EXITING) !== 0;
+  return { isExiting, startTicks: Number(fields[19]) };
 }
 
 /** Whether the process is gone, exiting or a zombie, or its PID was reused. False if that is unreadable. */
 export function hasExited(process: ProcessIdentity): boolean {
   try {
     const stat = readStat(process.pid);
-    return stat === null || stat.isEnding || stat.startTicks !== process.startTicks;
+    return stat === null || stat.isExiting || stat.startTicks !== process.startTicks;
   } catch {
     return false;
   }
 }
 
-/**
- * Finds the processes that hold these sockets, by inode. Scans all accessible processes in short slices. `isForeign`
- * marks a process in another network namespace, whose ports are not this host's.
- */
+/** Finds the processes that hold these sockets, by inode. Scans all accessible processes in short slices. */
 export async function findSocketHolders(
   inodes: ReadonlySet<string>,
   signal: AbortSignal,
   pids: readonly string[] = tryReadDir("/proc"),
-): Promise<ReadonlyMap<string, readonly (ProcessIdentity & { readonly isForeign: boolean })[]>> {
-  const holders = new Map<string, (ProcessIdentity & { readonly isForeign: boolean })[]>();
+): Promise<ReadonlyMap<string, readonly SocketHolder[]>> {
+  const holders = new Map<string, SocketHolder[]>();
   const ownNetwork = tryReadLink("/proc/self/ns/net");
   let sliceEndMs = performance.now() + SLICE_MS;
   for (const pid of pids) {
@@ -74,10 +75,7 @@ export async function findSocketHolders(
   return holders;
 }
 
-function describeHolder(
-  pid: number,
-  ownNetwork: string | null,
-): (ProcessIdentity & { readonly isForeign: boolean }) | null {
+function describeHolder(pid: number, ownNetwork: string | null): SocketHolder | null {
   try {
     const stat = readStat(pid);
     if (stat === null) return null;

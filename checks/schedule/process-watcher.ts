@@ -1,6 +1,7 @@
 import { lookup } from "node:dns/promises";
 import { isIP } from "node:net";
-import { systemClock, type Clock } from "../../common/async/clock.js";
+import { systemClock } from "../../common/async/clock.js";
+import { groupBy } from "../../common/group-by.js";
 import { parseAddress, type Address } from "../../common/model/address.js";
 import { isLocalHost, readLocalHosts } from "./local-hosts.js";
 import {
@@ -11,16 +12,20 @@ import {
   type ListenerMatch,
 } from "./proc-net.js";
 import { findSocketHolders, hasExited, type ProcessIdentity } from "./proc-pid.js";
-import type { ProcessEvidence, ProcessWatcher } from "./process-evidence.js";
 
-export type ProcessWatcherOptions = {
-  readonly clock?: Clock;
-  /** Minimum time between two scans of all processes. */
-  readonly scanGapMs?: number;
-  /** How often all addresses are scanned again without a trigger. */
-  readonly refreshMs?: number;
+export type ProcessEvidence = {
+  /**
+   * exited: every process known to serve the address has exited, and nothing is listening on it.
+   * running: one of them is alive, or another is listening. unknown: remote, or no permission to inspect it.
+   */
+  readonly state: "exited" | "running" | "unknown";
+  readonly detail: string;
 };
-export const PROCESS_WATCHER_DEFAULTS = { scanGapMs: 1_000, refreshMs: 300_000 };
+
+/** The default minimum time between two scans of all processes. */
+const SCAN_GAP_MS = 1_000;
+/** How often all addresses are scanned again without a trigger. */
+const REFRESH_MS = 300_000;
 
 type WatchedAddress = {
   readonly address: Address;
@@ -35,14 +40,8 @@ type WatchedAddress = {
  * reads only the listening sockets and one line per process. Without privileges, only processes of the same user are
  * visible, and others give no evidence.
  */
-export function createProcessWatcher(options: ProcessWatcherOptions = {}): ProcessWatcher {
-  return new ProcWatcher(options);
-}
-
-class ProcWatcher implements ProcessWatcher {
-  readonly #clock: Clock;
+export class ProcessWatcher {
   readonly #scanGapMs: number;
-  readonly #refreshMs: number;
   readonly #watched = new Map<string, WatchedAddress>();
   readonly #toScan = new Set<string>();
   readonly #stop = new AbortController();
@@ -52,12 +51,11 @@ class ProcWatcher implements ProcessWatcher {
   #scannedMs = -Infinity;
   #cancelTimer: (() => void) | null = null;
 
-  constructor(options: ProcessWatcherOptions) {
-    this.#clock = options.clock ?? systemClock;
-    this.#scanGapMs = options.scanGapMs ?? PROCESS_WATCHER_DEFAULTS.scanGapMs;
-    this.#refreshMs = options.refreshMs ?? PROCESS_WATCHER_DEFAULTS.refreshMs;
+  constructor({ scanGapMs = SCAN_GAP_MS } = {}) {
+    this.#scanGapMs = scanGapMs;
   }
 
+  /** Replaces the set of addresses, given in canonical form. Their processes are looked up in the background. */
   watch(addresses: readonly string[]): void {
     const wanted = new Set(addresses);
     for (const addr of this.#watched.keys()) if (!wanted.has(addr)) this.#watched.delete(addr);
@@ -69,14 +67,15 @@ class ProcWatcher implements ProcessWatcher {
     this.#scheduleScan();
   }
 
+  /** Looks up the process again. Call when the service recovers, because it may have restarted. */
   relearn(address: string): void {
-    const watched = this.#watched.get(address);
-    if (watched === undefined) return;
+    if (!this.#watched.has(address)) return;
     this.#toScan.add(address);
     this.#scheduleScan();
   }
 
-  evidence(address: string): { readonly state: ProcessEvidence; readonly detail: string } {
+  /** Synchronously reads a few small files in /proc. Calls in the same tick share the list of sockets. */
+  evidence(address: string): ProcessEvidence {
     const watched = this.#watched.get(address);
     if (watched === undefined || watched.match === null)
       return { state: "unknown", detail: "not on this host" };
@@ -109,7 +108,7 @@ class ProcWatcher implements ProcessWatcher {
   #listenersByPort(): ReadonlyMap<number, readonly ListenSocket[]> {
     if (this.#listeners === null) {
       const hasUnix = [...this.#watched.values()].some(({ address }) => address.kind === "unix");
-      this.#listeners = byPort(readListeners(hasUnix));
+      this.#listeners = groupBy(readListeners(hasUnix), ({ port }) => port);
       setImmediate(() => (this.#listeners = null));
     }
     return this.#listeners;
@@ -117,10 +116,10 @@ class ProcWatcher implements ProcessWatcher {
 
   #scheduleScan(): void {
     if (this.#isScanning || this.#stop.signal.aborted || this.#watched.size === 0) return;
-    const waitMs = this.#toScan.size > 0 ? this.#scanGapMs : this.#refreshMs;
-    const dueMs = Math.max(0, this.#scannedMs + waitMs - this.#clock.monotonicMs());
+    const waitMs = this.#toScan.size > 0 ? this.#scanGapMs : REFRESH_MS;
+    const dueMs = Math.max(0, this.#scannedMs + waitMs - systemClock.monotonicMs());
     this.#cancelTimer?.();
-    this.#cancelTimer = this.#clock.after(dueMs, () => void this.#scan());
+    this.#cancelTimer = systemClock.after(dueMs, () => void this.#scan());
   }
 
   async #scan(): Promise<void> {
@@ -133,7 +132,7 @@ class ProcWatcher implements ProcessWatcher {
       await this.#findServers(wanted);
     } finally {
       this.#isScanning = false;
-      this.#scannedMs = this.#clock.monotonicMs();
+      this.#scannedMs = systemClock.monotonicMs();
       this.#scheduleScan();
     }
   }
@@ -170,16 +169,6 @@ class ProcWatcher implements ProcessWatcher {
     const ips = address.host === "localhost" ? ["127.0.0.1", "::1"] : await resolve(address.host);
     return ips.every((ip) => isLocalHost(ip, local)) ? listenerMatchOf(address, ips) : null;
   }
-}
-
-function byPort(listeners: readonly ListenSocket[]): ReadonlyMap<number, readonly ListenSocket[]> {
-  const ports = new Map<number, ListenSocket[]>();
-  for (const listener of listeners) {
-    const known = ports.get(listener.port);
-    if (known === undefined) ports.set(listener.port, [listener]);
-    else known.push(listener);
-  }
-  return ports;
 }
 
 async function resolve(host: string): Promise<readonly string[]> {

@@ -30,7 +30,6 @@ export class Run {
   /** Set while the run is overdue: continues its deadline when the wheel entry is due. */
   onStep: (() => void) | null = null;
   readonly #controller = new AbortController();
-  #hasExpired = false;
 
   constructor(owner: RunOwner, startedMs: number, timeoutMs: number) {
     this.owner = owner;
@@ -59,13 +58,12 @@ export class Run {
 
   /** Aborts the check's signal. Its result still goes to the owner unless the stage is "over". */
   abort(): void {
-    this.#hasExpired = true;
     this.#controller.abort();
   }
 
   /** An aborted run cannot be reused: its signal is spent, and its check may still settle. */
   get isReusable(): boolean {
-    return !this.#hasExpired;
+    return !this.#controller.signal.aborted;
   }
 
   reuse(startedMs: number, timeoutMs: number): void {

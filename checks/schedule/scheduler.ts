@@ -1,9 +1,10 @@
+import { isDeepStrictEqual } from "node:util";
 import { systemClock, type Clock } from "../../common/async/clock.js";
 import type { CheckConfig, ExecCommandConfig } from "../../common/config/model.js";
 import { afterPendingInput } from "../../common/async/deadline.js";
 import { parseAddress } from "../../common/model/address.js";
 import type { Address } from "../../common/model/address.js";
-import { nodeKey } from "../../common/model/node.js";
+import { nodeKey, type NodeRef } from "../../common/model/node.js";
 import type { Observation, ObservationReport } from "../../common/model/observation.js";
 import type { Random } from "../../common/async/random.js";
 import type { HealthCheck, CheckContext } from "../check.js";
@@ -13,13 +14,11 @@ import { RecentHistogram } from "./histogram.js";
 import { addressHostOf, isLocalHost, readLocalHosts } from "./local-hosts.js";
 import { MassLossDetector, type RemoteTarget } from "./mass-loss.js";
 import { runCheckOnce } from "./run-once.js";
-import type { ProcessWatcher } from "./process-evidence.js";
-import { createProcessWatcher } from "./process-watcher.js";
+import { ProcessWatcher } from "./process-watcher.js";
 import { ReportBatch } from "./report-batch.js";
 import { NO_OVERLOAD, nextOverload, type OverloadRules } from "./overload.js";
 import { createHostLoadSource, type HostLoadSource } from "./host-load.js";
-import { Watch, type WatchHost } from "./watch.js";
-import { isSameCheck, watchKey } from "./watch-key.js";
+import { Watch, type WatchHost, type WatchTarget } from "./watch.js";
 import { TimingWheel, wheelEntry } from "./wheel.js";
 
 export type ScheduleOptions = {
@@ -86,16 +85,12 @@ class WheelSchedule implements Schedule {
   constructor(options: ScheduleOptions) {
     const { clock, random, onReports, afterReads = afterPendingInput } = options;
     const isReal = clock === systemClock;
+    const { processWatcher = isReal ? new ProcessWatcher() : null } = options;
+    const { hostLoadSource = isReal ? createHostLoadSource() : null } = options;
     this.#options = options;
     this.#clock = clock;
-    this.#processes =
-      options.processWatcher === undefined && isReal
-        ? createProcessWatcher()
-        : (options.processWatcher ?? null);
-    this.#hostLoad =
-      options.hostLoadSource === undefined && isReal
-        ? createHostLoadSource()
-        : (options.hostLoadSource ?? null);
+    this.#processes = processWatcher;
+    this.#hostLoad = hostLoadSource;
     this.#wheel = new TimingWheel(clock, (lateMs) => {
       if (lateMs > STALL_MS) this.#stalls += 1;
     });
@@ -233,7 +228,7 @@ class WheelSchedule implements Schedule {
     this.#processes?.watch([...addresses]);
   }
 
-  // Starts the timers for overload detection if they are not running.
+  /** Starts the timers for overload detection if they are not running. */
 
   #startSampling(): void {
     if (this.#loopSample.tick !== -1 || this.#watches.size === 0) return;
@@ -262,4 +257,21 @@ class WheelSchedule implements Schedule {
     if (this.#watches.size > 0 || this.#overload.level > 0)
       this.#wheel.set(this.#overloadUpdate, nowMs + OVERLOAD_UPDATE_MS);
   }
+}
+
+/** Identifies one check of one node. None of the parts can contain a line break. */
+function watchKey(target: { readonly node: NodeRef; readonly epoch: number }, check: CheckConfig): string {
+  return `${target.node.cluster}\n${target.node.addr}\n${target.epoch}\n${check.id}`;
+}
+
+/** Whether a watch can keep its check and connections under the new configuration. */
+function isSameCheck(target: WatchTarget, node: ScheduledNode, check: CheckConfig): boolean {
+  const { config } = target;
+  if (target.clusterType !== node.clusterType) return false;
+  if (config === check) return true;
+  return (
+    config.type === check.type &&
+    config.timeoutMs === check.timeoutMs &&
+    isDeepStrictEqual(config.options, check.options)
+  );
 }

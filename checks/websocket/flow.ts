@@ -1,8 +1,8 @@
 import type { WebsocketOptions } from "../../common/config/checks/websocket.js";
-import { messageOf } from "../../common/errors.js";
-import { compileJsonMatcher, jsonMismatch } from "../../common/text/json-match.js";
+import { compileJsonMatcher } from "../../common/text/json-match.js";
 import type { CheckReason } from "../../common/model/observation.js";
 import { Pattern } from "../../common/text/pattern.js";
+import { problemOfJson, quote } from "../http/expectation.js";
 
 /** The compiled send/expect steps of a WebSocket check. This file is a pure state machine that runs them. */
 export type Flow = {
@@ -12,8 +12,7 @@ export type Flow = {
 };
 
 type Step =
-  | { readonly kind: "send"; readonly text: string }
-  | { readonly kind: "ping" }
+  | FlowEffect
   | {
       readonly kind: "expect";
       /** Describes how a message differs from the expected one. Null if it matches. */
@@ -58,7 +57,7 @@ function compileStep(step: WebsocketOptions["flow"][number]): Step {
     return {
       kind: "expect",
       isSkipping: step.expect_json.skip_forward,
-      mismatch: (message) => jsonProblem(message, matchers),
+      mismatch: (message) => problemOfJson("message", message, matchers),
     };
   }
   const { expect } = step;
@@ -142,29 +141,8 @@ function proceed(flow: Flow, from: FlowState): FlowUpdate {
   }
 }
 
-function jsonProblem(
-  message: string,
-  matchers: readonly ReturnType<typeof compileJsonMatcher>[],
-): string | null {
-  let document: unknown;
-  try {
-    document = JSON.parse(message);
-  } catch (thrown) {
-    return `message ${quote(message)} is not JSON: ${messageOf(thrown).slice(0, 120)}`;
-  }
-  for (const matcher of matchers) {
-    const mismatch = jsonMismatch(document, matcher);
-    if (mismatch !== null) return mismatch;
-  }
-  return null;
-}
-
 function containsProblem(message: string, part: string): string | null {
   return message.includes(part)
     ? null
     : `message is ${quote(message)}, expected it to contain ${quote(part)}`;
-}
-
-function quote(text: string): string {
-  return JSON.stringify(text.length > 80 ? `${text.slice(0, 79)}…` : text);
 }

@@ -64,6 +64,11 @@ export function formatAddress(address: Address): string {
   return address.host.includes(":") ? `[${address.host}]:${address.port}` : `${address.host}:${address.port}`;
 }
 
+/** The options for `net.connect` and `tls.connect` that select an address. */
+export function connectOptionsOf(address: Address): { host: string; port: number } | { path: string } {
+  return address.kind === "tcp" ? { host: address.host, port: address.port } : { path: address.path };
+}
+
 /** Normalizes an address, so that equivalent spellings compare equal. */
 export function canonicalAddress(text: string): string {
   return formatAddress(parseAddress(text));

@@ -6,8 +6,7 @@ import { connect, createServer, type AddressInfo, type Socket } from "node:net";
 import { afterEach, test } from "node:test";
 import type { HealthCheck, CheckContext } from "../../checks/check.js";
 import { createSchedule, type ScheduleOptions } from "../../checks/schedule/scheduler.js";
-import { createProcessWatcher } from "../../checks/schedule/process-watcher.js";
-import type { ProcessWatcher } from "../../checks/schedule/process-evidence.js";
+import { ProcessWatcher } from "../../checks/schedule/process-watcher.js";
 import { createHostLoadSource } from "../../checks/schedule/host-load.js";
 import { OVERLOAD_DEFAULTS } from "../../checks/schedule/overload.js";
 import { systemClock } from "../../common/async/clock.js";
@@ -163,7 +162,7 @@ function nodeAt(addr: string, over = {}): ScheduledNode {
 
 /** Returns a process watcher that has found the process listening on `addr`. */
 async function watcherFor(addr: string): Promise<ProcessWatcher> {
-  const watcher = createProcessWatcher({ scanGapMs: 50 });
+  const watcher = new ProcessWatcher({ scanGapMs: 50 });
   cleanups.push(() => watcher.close());
   watcher.watch([addr]);
   await until(() => watcher.evidence(addr).state === "running", `the process behind ${addr} is known`);
