@@ -13,17 +13,20 @@ export type NodeCertificates = {
 
 export function certificatesOf(evidence: readonly Evidence[]): NodeCertificates {
   const counted = evidence.filter(isCounted);
-  const answered = new Set(counted.filter(sawCertificate).map(({ check }) => check.id));
+  const checksWithCertificate = new Set(counted.filter(sawCertificate).map(({ check }) => check.id));
   const seen = counted.flatMap(({ check, memory }) => {
     // A node that is down keeps its last certificate, so that it does not count as renewed.
-    const facts = answered.has(check.id) ? memory.report.observation.facts : memory.facts;
+    const facts = checksWithCertificate.has(check.id) ? memory.report.observation.facts : memory.facts;
     const endsAtMs = Date.parse(facts?.[EXPIRY_FACT] ?? "");
     const days = (check.options["certificate_expiry_days"] ?? EXPIRY_WARNING_DAYS) as ExpiryDays;
     const isEnabled = typeof days === "number" ? days > 0 : days.warn + days.degrade > 0;
     return isEnabled && !Number.isNaN(endsAtMs) ? [{ endsAtMs, days }] : [];
   });
   const withTls = evidence.filter(({ check }) => usesTls(check));
-  return { seen, isComplete: withTls.length > 0 && withTls.every(({ check }) => answered.has(check.id)) };
+  return {
+    seen,
+    isComplete: withTls.length > 0 && withTls.every(({ check }) => checksWithCertificate.has(check.id)),
+  };
 }
 
 function sawCertificate({ memory }: Evidence): boolean {

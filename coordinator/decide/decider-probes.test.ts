@@ -12,8 +12,8 @@ import {
 import { Decider } from "./decider.js";
 
 const AGENT = "a1";
-const ABSTAINING = { level: 5, cause: "event loop late by 80 ms" };
-const NOT_OVERLOADED = { level: 0, cause: "" };
+const ABSTAINING = { level: 5 };
+const NOT_OVERLOADED = { level: 0 };
 const PROBE_MS = 5_000;
 
 /** A decider whose only agent is connected and abstains. */

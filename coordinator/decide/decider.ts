@@ -91,8 +91,8 @@ export class Decider {
     }
   }
 
-  heartbeat(observer: string, overload: Pick<ObserverOverload, "level" | "cause">): void {
-    if (this.#store.setOverload(observer, overload.level, overload.cause)) this.#markNodesOf(observer);
+  heartbeat(observer: string, overload: Pick<ObserverOverload, "level">): void {
+    if (this.#store.setOverload(observer, overload.level)) this.#markNodesOf(observer);
   }
 
   observerConnected(observer: string, bootId: string, nowMs: number): void {

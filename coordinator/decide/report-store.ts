@@ -12,7 +12,6 @@ export type ObserverState = {
   readonly sinceMs: number;
   /** 0 (not overloaded) to 8. From `ABSTAIN_LEVEL` on, the observer's timeouts do not count. */
   readonly overloadLevel: number;
-  readonly overloadCause: string;
 };
 
 /** One observer's latest report on one check, with a summary of the earlier ones. */
@@ -42,7 +41,6 @@ const UNKNOWN_OBSERVER: ObserverState = {
   isConnected: false,
   sinceMs: Number.NEGATIVE_INFINITY,
   overloadLevel: 0,
-  overloadCause: "",
 };
 
 type ByObserver = Map<string, Map<string, CheckHistory>>;
@@ -73,25 +71,25 @@ export class ReportStore {
 
   /** A new boot ID means that the observer restarted, which makes its earlier reports unverified. */
   onConnected(observer: string, bootId: string, nowMs: number): void {
-    const before = this.#observers.get(observer) ?? UNKNOWN_OBSERVER;
+    const before = this.observer(observer);
     const isRestarted = before.bootId !== "" && before.bootId !== bootId;
     if (before.isConnected && !isRestarted) return;
-    const overload = isRestarted ? { overloadLevel: 0, overloadCause: "" } : {};
-    this.#observers.set(observer, { ...before, ...overload, bootId, isConnected: true, sinceMs: nowMs });
+    const overloadLevel = isRestarted ? 0 : before.overloadLevel;
+    this.#observers.set(observer, { bootId, isConnected: true, sinceMs: nowMs, overloadLevel });
     if (isRestarted) this.#markUnverified(observer);
   }
 
   onDisconnected(observer: string, nowMs: number): void {
-    const before = this.#observers.get(observer) ?? UNKNOWN_OBSERVER;
+    const before = this.observer(observer);
     this.#observers.set(observer, { ...before, isConnected: false, sinceMs: nowMs });
   }
 
   /** Returns whether the level changed, which can change verdicts. */
-  setOverload(observer: string, level: number, cause: string): boolean {
-    const before = this.#observers.get(observer) ?? UNKNOWN_OBSERVER;
-    if (before.overloadLevel === level && before.overloadCause === cause) return false;
-    this.#observers.set(observer, { ...before, overloadLevel: level, overloadCause: cause });
-    return before.overloadLevel !== level;
+  setOverload(observer: string, level: number): boolean {
+    const before = this.observer(observer);
+    if (before.overloadLevel === level) return false;
+    this.#observers.set(observer, { ...before, overloadLevel: level });
+    return true;
   }
 
   observer(id: string): ObserverState {

@@ -68,7 +68,7 @@ export function tally(
     );
   }
   const informed = votes.filter((vote) => vote.isInformed).length;
-  if (informed < downQuorum("majority", memberCount)) {
+  if (informed < majorityOf(memberCount)) {
     return {
       kind: "silent",
       summary: `recent check results on only ${informed} of ${counted(memberCount, "coordinator")}`,

@@ -53,7 +53,7 @@ function evidence(observers: readonly Observed[]): readonly Evidence[] {
         aReport(NODE, observed.sees, takenAtMs, { check: check.id, consecutive: run, ...more }),
       );
     }
-    if (observed.overloadLevel !== undefined) store.setOverload(observer, observed.overloadLevel, "busy");
+    if (observed.overloadLevel !== undefined) store.setOverload(observer, observed.overloadLevel);
     if (observed.isDisconnected === true) store.onDisconnected(observer, NOW_MS);
     const memory = store.of("web/10.0.0.1:80").get(observer)?.get(check.id);
     assert.ok(memory);

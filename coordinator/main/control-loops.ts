@@ -3,8 +3,7 @@ import { createAppliers } from "../../appliers/registry.js";
 import { createHealthCheck } from "../../checks/registry.js";
 import type { Schedule } from "../../checks/schedule.js";
 import { createSchedule } from "../../checks/schedule/scheduler.js";
-import { startDecisionLoop } from "../decide/loop/decision-loop.js";
-import type { DecisionLoop } from "../decide/loop/decision-loop.js";
+import { DecisionLoop } from "../decide/loop/decision-loop.js";
 import { startDelivery } from "../deliver/delivery.js";
 import type { Delivery } from "../deliver/delivery.js";
 import { EnvoyService } from "../deliver/envoy/service.js";
@@ -83,7 +82,7 @@ export function startControlLoops(parts: ControlLoopOptions, closers: Closers): 
     onReports: (reports) => decisions?.ownReports(reports),
   });
   closers.add(() => schedule.close());
-  const loop = startDecisionLoop({
+  const loop = new DecisionLoop({
     coordinatorId: config.id,
     replica,
     fleet,

@@ -77,10 +77,6 @@ export interface TierServices {
   fileTroubles(): ReadonlyMap<string, FileTrouble>;
   /** On the leader, the state of the other coordinators' local proxies. */
   localProxies(): ReadonlyMap<string, ReportedProxies>;
-  /** The round-trip time of a heartbeat to the leader. Null if there is no measurement. */
-  roundTripMs(): number | null;
-  /** Call this when an address of this coordinator has changed. */
-  introduceAgain(): void;
   close(): void;
 }
 
@@ -146,8 +142,6 @@ export function startTier(options: TierOptions): TierServices {
     presenceOf: (member) => receiver.presenceOf(member),
     fileTroubles: () => receiver.fileTroubles(),
     localProxies: () => receiver.localProxies(),
-    roundTripMs: () => sender.roundTripMs,
-    introduceAgain: () => sender.reopen(),
     close: () => {
       sender.close();
       keeper.close();

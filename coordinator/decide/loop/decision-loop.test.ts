@@ -7,8 +7,7 @@ import type { Observation } from "../../../common/model/observation.js";
 import { VirtualClock } from "../../../test/support/virtual-clock.js";
 import { PASSED, TIMED_OUT, aCluster, aNode, aReport } from "../../../test/support/decision-fixtures.js";
 import type { AgentSession, Fleet, FleetListener } from "../../fleet/fleet.js";
-import { startDecisionLoop } from "./decision-loop.js";
-import type { DecisionLoop } from "./decision-loop.js";
+import { DecisionLoop } from "./decision-loop.js";
 import type { AppliedEntry, Replica } from "../../replica/replica.js";
 import { encodeCommand } from "../../state/codec.js";
 import type { Command } from "../../state/commands.js";
@@ -43,7 +42,7 @@ class Fixture {
     const nodes = addrs.map((addr) => ({ addr, attributes: {}, isDisabled: false, isSpare: false }));
     const config = { clusters: { web: aCluster({ nodes }) }, balancers: {} };
     this.commit({ type: "applyConfig", config, yaml: "", source: "file", fileHash: "1", ifRevision: null });
-    this.loop = startDecisionLoop({
+    this.loop = new DecisionLoop({
       coordinatorId: "c1",
       replica: this.#replica(),
       fleet: this.#fleet(),

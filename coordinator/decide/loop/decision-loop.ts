@@ -17,7 +17,6 @@ import { certificatesOf } from "../certificates.js";
 import type { NodeCertificates } from "../certificates.js";
 import { ballotEvidence, explain, factsOf, warningsOf } from "../explain.js";
 import type { NodeExplanation } from "../explain.js";
-import type { Verdict } from "../verdict.js";
 import { coordinatorObserverId } from "../context.js";
 import type { MemberVote, DeciderTime } from "../context.js";
 import type { Leadership, ReplicatedLog } from "../../log/replicated-log.js";
@@ -41,29 +40,6 @@ export type DecisionLoopOptions = {
   readonly onVoted?: (nodes: readonly NodeRef[]) => void;
 };
 
-export interface DecisionLoop {
-  /** Receives the reports of this coordinator's own checks, timed by its monotonic clock. */
-  ownReports(reports: readonly ObservationReport[]): void;
-  /** This coordinator's latest vote on a node, if it has one. */
-  ownVote(node: NodeRef): MemberVote | null;
-  readonly memberVotes: MemberVotes;
-  /** Null if the node does not exist. */
-  explain(node: NodeRef): NodeExplanation | null;
-  verdictOf(node: NodeRef): Verdict | null;
-  /** This coordinator's vote in the form that a decision stores. Null if the node does not exist. */
-  ballotOf(node: NodeRef): Ballot | null;
-  /** Why the committed state does not follow the verdict. Empty if they agree. */
-  holdOf(node: NodeRef): string;
-  /** Every observer's latest report on every check, nearest observer first. */
-  evidenceOf(node: NodeRef): readonly BallotEvidence[];
-  factsOf(node: NodeRef): Facts;
-  warningsOf(node: NodeRef): readonly string[];
-  certificatesOf(node: NodeRef): NodeCertificates;
-  /** Checks these nodes immediately, from their local agents and from this coordinator. */
-  checkNow(nodes: readonly NodeRef[]): void;
-  close(): void;
-}
-
 /** Receives the votes of the other coordinators while this one is the leader. */
 export type MemberVotes = {
   vote(node: NodeRef, vote: MemberVote): void;
@@ -78,11 +54,8 @@ const DECISION_RETRY_MS = 250;
 /** Limits the nodes listed in a decision's log message, to keep it readable. */
 const LOGGED_NODES_MAX = 20;
 
-export function startDecisionLoop(options: DecisionLoopOptions): DecisionLoop {
-  return new RunningLoop(options);
-}
-
-class RunningLoop implements DecisionLoop {
+/** Runs from its construction until `close()`. */
+export class DecisionLoop {
   readonly #options: DecisionLoopOptions;
   readonly #observerId: string;
   readonly #decider: Decider;
@@ -122,10 +95,12 @@ class RunningLoop implements DecisionLoop {
     this.#wakeAt(startedAtMs);
   }
 
+  /** Receives the reports of this coordinator's own checks, timed by its monotonic clock. */
   ownReports(reports: readonly ObservationReport[]): void {
     this.#reports(this.#observerId, reports);
   }
 
+  /** This coordinator's latest vote on a node, if it has one. */
   ownVote(node: NodeRef): MemberVote | null {
     return this.#decider.ownVote(node);
   }
@@ -142,24 +117,24 @@ class RunningLoop implements DecisionLoop {
     },
   };
 
+  /** Null if the node does not exist. */
   explain(node: NodeRef): NodeExplanation | null {
     const evaluation = this.#evaluate(node);
     return evaluation === null ? null : explain(evaluation);
   }
 
-  verdictOf(node: NodeRef): Verdict | null {
-    return this.#evaluate(node)?.verdict ?? null;
-  }
-
+  /** This coordinator's vote in the form that a decision stores. Null if the node does not exist. */
   ballotOf(node: NodeRef): Ballot | null {
     const votes = this.#evaluate(node)?.votes ?? [];
     return votes.find((vote) => vote.ballot.voter === this.#options.coordinatorId)?.ballot ?? null;
   }
 
+  /** Why the committed state does not follow the verdict. Empty if they agree. */
   holdOf(node: NodeRef): string {
     return this.explain(node)?.hold ?? "";
   }
 
+  /** Every observer's latest report on every check, nearest observer first. */
   evidenceOf(node: NodeRef): readonly BallotEvidence[] {
     return ballotEvidence(this.#evidence(node));
   }
@@ -176,6 +151,7 @@ class RunningLoop implements DecisionLoop {
     return certificatesOf(this.#evidence(node));
   }
 
+  /** Checks these nodes immediately, from their local agents and from this coordinator. */
   checkNow(nodes: readonly NodeRef[]): void {
     for (const node of nodes) this.#checks.recheck(node);
   }
@@ -304,6 +280,7 @@ class RunningLoop implements DecisionLoop {
     return agent === null ? "" : (replica.state.agents.get(agent)?.zone ?? "");
   }
 
+  /** The decider uses only `nowMs`, but each read of the wall time also re-anchors it (see `leaderTime`). */
   #now(): DeciderTime {
     return { nowMs: this.#nowMs(), leaderNowMs: this.#options.clock.wallMs() };
   }

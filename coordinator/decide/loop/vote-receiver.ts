@@ -8,6 +8,7 @@ import type { Logger } from "../../../common/logging/logger.js";
 import { fromUint64, invalidMessage } from "../../../common/wire/values.js";
 import type {
   LocalProxy,
+  ReportHeartbeat,
   ReportOpening,
   ReportRequest,
   ReportResponseSchema,
@@ -32,6 +33,7 @@ type VoteReceiverOptions = {
 };
 
 type Response = MessageInitShape<typeof ReportResponseSchema>;
+type VoteSession = { readonly member: RunningMember; readonly stream: symbol; readonly term: number };
 
 /** The state of a member's vote stream. `sinceMs` is monotonic. */
 export type MemberPresence = {
@@ -94,8 +96,7 @@ export class VoteReceiver {
 
   async *serve(requests: AsyncIterable<ReportRequest>, context: CallContext): AsyncGenerator<Response> {
     const { votes, logger } = this.#options;
-    let session: { readonly member: RunningMember; readonly stream: symbol; readonly term: number } | null =
-      null;
+    let session: VoteSession | null = null;
     try {
       for await (const { message } of requests) {
         if (session === null) {
@@ -115,17 +116,7 @@ export class VoteReceiver {
           }
         } else if (message.case === "heartbeat") {
           votes.renew(id);
-          this.#reports.set(id, {
-            report: decodeSelfReport(message.value),
-            atMs: this.#options.clock.monotonicMs(),
-          });
-          const fileProblem = decodeFileTrouble(message.value.fileTrouble, this.#options.clock.monotonicMs());
-          if (fileProblem === null) this.#fileTroubles.delete(id);
-          else this.#fileTroubles.set(id, fileProblem);
-          const { envoys, localProxies } = message.value;
-          this.#localProxies.set(id, { proxies: localProxies, atMs: this.#options.clock.monotonicMs() });
-          if (envoys === undefined) this.#envoys.delete(id);
-          else this.#envoys.set(id, envoys.names);
+          this.#recordHeartbeat(id, message.value);
           yield { message: { case: "heartbeat", value: { sequence: message.value.sequence } } };
         }
       }
@@ -144,11 +135,19 @@ export class VoteReceiver {
     }
   }
 
+  #recordHeartbeat(id: string, heartbeat: ReportHeartbeat): void {
+    const atMs = this.#options.clock.monotonicMs();
+    this.#reports.set(id, { report: decodeSelfReport(heartbeat), atMs });
+    const fileTrouble = decodeFileTrouble(heartbeat.fileTrouble, atMs);
+    if (fileTrouble === null) this.#fileTroubles.delete(id);
+    else this.#fileTroubles.set(id, fileTrouble);
+    this.#localProxies.set(id, { proxies: heartbeat.localProxies, atMs });
+    if (heartbeat.envoys === undefined) this.#envoys.delete(id);
+    else this.#envoys.set(id, heartbeat.envoys.names);
+  }
+
   /** @throws ClusterduckError if the sender is not a member, or this coordinator is not the leader of its term. */
-  async #open(
-    opening: ReportOpening,
-    context: CallContext,
-  ): Promise<{ member: RunningMember; stream: symbol; term: number }> {
+  async #open(opening: ReportOpening, context: CallContext): Promise<VoteSession> {
     const { id, log, state, votes, clock, logger, admit } = this.#options;
     const member = decodeMember(opening.member);
     assertCertifiedAs(member.id, context.identity);
@@ -182,11 +181,7 @@ export class VoteReceiver {
     return { member, stream, term };
   }
 
-  #assertCurrent(session: {
-    readonly member: RunningMember;
-    readonly stream: symbol;
-    readonly term: number;
-  }): void {
+  #assertCurrent(session: VoteSession): void {
     assertIsLeader(this.#options, session.term);
     if (this.#streams.get(session.member.id) === session.stream) return;
     throw new ClusterduckError("CONFLICT", `Coordinator "${session.member.id}" has opened a newer stream`);

@@ -9,7 +9,7 @@ import { nodeKey } from "../../../common/model/node.js";
 import type { NodeKey, NodeRef } from "../../../common/model/node.js";
 import { toUint64 } from "../../../common/wire/values.js";
 import type { LocalProxySchema, ReportRequestSchema } from "../../../proto/gen/clusterduck/v1/tier_pb.js";
-import type { Leadership, ReplicatedLog } from "../../log/replicated-log.js";
+import type { ReplicatedLog } from "../../log/replicated-log.js";
 import { encodeMember } from "../../members/identity.js";
 import type { RunningMember } from "../../members/identity.js";
 import type { MemberClients } from "../../members/member-clients.js";
@@ -55,7 +55,6 @@ export class VoteSender {
   #cancelRetry: () => void = () => undefined;
   /** Suppresses repeated log messages for the same failure. */
   #lastFailure = "";
-  #roundTripMs: number | null = null;
 
   constructor(options: VoteSenderOptions) {
     this.#options = options;
@@ -68,16 +67,6 @@ export class VoteSender {
     for (const node of nodes) this.#stream?.offer(node);
   }
 
-  /** Reopens the stream, so that the leader learns a changed address. */
-  reopen(): void {
-    this.#stream?.end(new ClusterduckError("STOPPING", "The stream is being reopened"));
-  }
-
-  /** The round-trip time of the latest heartbeat. Null while there is no stream or no measurement. */
-  get roundTripMs(): number | null {
-    return this.#stream === null ? null : this.#roundTripMs;
-  }
-
   close(): void {
     this.#closing.abort();
     this.#unsubscribe();
@@ -86,31 +75,27 @@ export class VoteSender {
   }
 
   #connectToLeader(): void {
-    const leadership = this.#options.log.leadership();
-    const { leaderId, term, isLeader } = leadership;
+    const { leaderId, term, isLeader } = this.#options.log.leadership();
     const isSame = this.#stream?.leaderId === leaderId && this.#stream.term === term;
     if (this.#closing.signal.aborted || (isSame && !isLeader)) return;
     this.#cancelRetry();
     this.#stream?.end(new ClusterduckError("NOT_LEADER", "The leader has changed"));
     this.#stream = null;
     if (isLeader || leaderId === null) return;
-    void this.#run({ ...leadership, leaderId });
+    void this.#run(leaderId, term);
   }
 
   /** Never rejects. */
-  async #run({ leaderId, term }: Leadership & { readonly leaderId: string }): Promise<void> {
+  async #run(leaderId: string, term: number): Promise<void> {
     const { clock, logger, clients } = this.#options;
     const stream = new VoteStream(this.#options, leaderId, term);
     this.#stream = stream;
     try {
       const responses = clients.to(leaderId).report(stream.requests(), { signal: stream.signal });
       for await (const { message } of responses) {
-        if (message.case === "welcome") {
-          this.#lastFailure = "";
-          stream.onWelcome();
-        } else if (message.case === "heartbeat") {
-          this.#roundTripMs = stream.answered(Number(message.value.sequence)) ?? this.#roundTripMs;
-        }
+        if (message.case !== "welcome") continue;
+        this.#lastFailure = "";
+        stream.onWelcome();
       }
     } catch (thrown) {
       if (stream !== this.#stream) return;
@@ -140,7 +125,6 @@ class VoteStream {
   readonly #sendHeartbeat = this.#outbox.addFlag(() => this.#heartbeat());
   readonly #sendVotes = this.#outbox.addLane(() => this.#votes());
   #heartbeats = 0;
-  #sentAtMs = 0;
   #cancelTimer: () => void = () => undefined;
 
   constructor(options: VoteSenderOptions, leaderId: string, term: number) {
@@ -176,11 +160,6 @@ class VoteStream {
     this.#sendVotes();
   }
 
-  /** The round-trip time of the latest heartbeat, or null if `sequence` is an older one. */
-  answered(sequence: number): number | null {
-    return sequence === this.#heartbeats ? this.#options.clock.monotonicMs() - this.#sentAtMs : null;
-  }
-
   end(error: ClusterduckError): void {
     this.#cancelTimer();
     if (!this.signal.aborted) this.#controller.abort(error);
@@ -196,11 +175,10 @@ class VoteStream {
 
   #heartbeat(): Request {
     this.#heartbeats++;
-    this.#sentAtMs = this.#options.clock.monotonicMs();
     const value = {
       sequence: toUint64(this.#heartbeats),
       ...encodeSelfReport(this.#options.report()),
-      ...encodeFileTrouble(this.#options.fileTrouble(), this.#sentAtMs),
+      ...encodeFileTrouble(this.#options.fileTrouble(), this.#options.clock.monotonicMs()),
       envoys: { names: [...this.#options.envoys()] },
       localProxies: [...this.#options.localProxies()],
     };

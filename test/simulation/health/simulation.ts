@@ -193,7 +193,7 @@ export class HealthSimulation {
   setOverload(observer: string, level: number): void {
     this.#overloadLevels.set(observer, level);
     const id = observer === "own" ? coordinatorObserverId(COORDINATOR_ID) : observer;
-    this.#input(() => this.#decider.heartbeat(id, { level, cause: "simulated" }));
+    this.#input(() => this.#decider.heartbeat(id, { level }));
   }
 
   /** Stalls the coordinator's process. On resuming, its timers fire before it reads the queued input. */
