@@ -68,7 +68,7 @@ export class ProcessWatcher {
   }
 
   /** Looks up the process again. Call when the service recovers, because it may have restarted. */
-  relearn(address: string): void {
+  rescan(address: string): void {
     if (!this.#watched.has(address)) return;
     this.#toScan.add(address);
     this.#scheduleScan();
@@ -85,7 +85,7 @@ export class ProcessWatcher {
     const { match } = watched;
     const pids = watched.servers.map(({ pid }) => pid).join(", ");
     if (this.#listenersOf(match).length > 0) {
-      this.relearn(address);
+      this.rescan(address);
       return { state: "running", detail: `process ${pids} exited, and another process is listening` };
     }
     return { state: "exited", detail: `process ${pids} exited, and nothing is listening` };

@@ -646,7 +646,7 @@ test("a process exit is reported as soon as it is detected, and is cleared when 
   let state: "exited" | "running" = "running";
   const processWatcher = {
     watch: () => {},
-    relearn: () => {},
+    rescan: () => {},
     evidence: () => ({ state, detail: "process 7 exited, and nothing is listening" }),
     close: () => {},
   };

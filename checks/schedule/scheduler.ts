@@ -107,7 +107,7 @@ class WheelSchedule implements Schedule {
       },
       evidence: (addr) =>
         this.#processes?.evidence(addr) ?? { state: "unknown", detail: "process monitoring is off" },
-      onAlive: (addr) => this.#processes?.relearn(addr),
+      onAlive: (addr) => this.#processes?.rescan(addr),
       onRun: () => (this.#runs += 1),
       onLateness: (lateMs, nowMs) => this.#lateness.add(lateMs, nowMs),
       onFinished: (watch) => this.#remove(watch),

@@ -101,7 +101,7 @@ test("a node that is down keeps its last certificate, unless another observer se
     ({
       check,
       status: observation === refused ? "failing" : "passing",
-      memory: { report: { observation }, facts },
+      history: { report: { observation }, facts },
     }) as unknown as Evidence;
   const down = evidence(refused, passed(1_000).facts);
 

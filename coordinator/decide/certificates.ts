@@ -14,9 +14,9 @@ export type NodeCertificates = {
 export function certificatesOf(evidence: readonly Evidence[]): NodeCertificates {
   const counted = evidence.filter(isCounted);
   const checksWithCertificate = new Set(counted.filter(sawCertificate).map(({ check }) => check.id));
-  const seen = counted.flatMap(({ check, memory }) => {
+  const seen = counted.flatMap(({ check, history }) => {
     // A node that is down keeps its last certificate, so that it does not count as renewed.
-    const facts = checksWithCertificate.has(check.id) ? memory.report.observation.facts : memory.facts;
+    const facts = checksWithCertificate.has(check.id) ? history.report.observation.facts : history.facts;
     const endsAtMs = Date.parse(facts?.[EXPIRY_FACT] ?? "");
     const days = (check.options["certificate_expiry_days"] ?? EXPIRY_WARNING_DAYS) as ExpiryDays;
     const isEnabled = typeof days === "number" ? days > 0 : days.warn + days.degrade > 0;
@@ -29,8 +29,8 @@ export function certificatesOf(evidence: readonly Evidence[]): NodeCertificates 
   };
 }
 
-function sawCertificate({ memory }: Evidence): boolean {
-  const { outcome, facts } = memory.report.observation;
+function sawCertificate({ history }: Evidence): boolean {
+  const { outcome, facts } = history.report.observation;
   return outcome === "passed" || facts?.[EXPIRY_FACT] !== undefined;
 }
 

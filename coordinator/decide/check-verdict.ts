@@ -99,7 +99,7 @@ function evaluateWithoutReports(input: CheckInput): CheckVerdict {
 }
 
 function whyInconclusive(evidence: Evidence): string {
-  const { observation } = evidence.memory.report;
+  const { observation } = evidence.history.report;
   return observation.outcome === "inconclusive" && observation.reason === "auth"
     ? `the server rejected the credentials of the check (${observation.detail}); correct \`password\` or the user's permissions`
     : `the check is inconclusive for every observer: ${formatCause(describeProblem(evidence))}`;
@@ -129,9 +129,9 @@ function whyIgnored(last: Evidence): string {
 function evaluateBusy(input: CheckInput): CheckVerdict | null {
   const { local, own, context } = input;
   const nearest = local === null || local.isOverdue ? own : local;
-  if (nearest === null || nearest.memory.busySinceMs === null) return null;
+  if (nearest === null || nearest.history.busySinceMs === null) return null;
   const observer = nearest === local ? `agent ${nearest.observer}` : "coordinator probe";
-  if (nearest.memory.report.takenAtMs - nearest.memory.busySinceMs > context.busyTimeoutMs) {
+  if (nearest.history.report.takenAtMs - nearest.history.busySinceMs > context.busyTimeoutMs) {
     const rule = `${observer}: busy for more than ${context.busyTimeoutMs / 1_000} s (failover_policy.busy_timeout)`;
     return down(input, rule, nearest);
   }
@@ -171,7 +171,7 @@ function evaluateLocalFailure(input: CheckInput, local: Evidence): CheckVerdict 
       }
       return down(input, `${failure}; coordinator probe: ${streakText(own)}`, local);
     case "suspect":
-      return wait(own.memory.report.consecutive);
+      return wait(own.history.report.consecutive);
     case "settling":
       return hold(input, `${failure}; coordinator probe: ${streakText(own)}`, true, local);
     default: {
@@ -253,7 +253,7 @@ function evaluateRemote(input: CheckInput): CheckVerdict {
 
 /** Whether `evidence` predates the current streak of `other`, and so does not contradict it. */
 function isBefore(evidence: Evidence, other: Evidence): boolean {
-  return evidence.memory.report.takenAtMs < other.memory.sinceMs + ORDER_SLACK_MS;
+  return evidence.history.report.takenAtMs < other.history.sinceMs + ORDER_SLACK_MS;
 }
 
 function ifDegraded(evidence: Evidence): Evidence | null {
@@ -262,9 +262,9 @@ function ifDegraded(evidence: Evidence): Evidence | null {
 
 /** "failed 3 times in a row" or "failed once (threshold 3)". Names no node state, as operators grep for those. */
 export function streakText(evidence: Evidence): string {
-  const { outcome } = evidence.memory.report.observation;
+  const { outcome } = evidence.history.report.observation;
   const needed = outcome === "passed" ? evidence.check.rise : evidence.check.fall;
-  const streak = outcome === "failed" ? evidence.memory.report.consecutive : evidence.memory.sameOutcome;
+  const streak = outcome === "failed" ? evidence.history.report.consecutive : evidence.history.sameOutcome;
   const text = `${outcome} ${streak === 1 ? "once" : `${streak} times in a row`}`;
   if (streak >= needed || outcome === "inconclusive") return text;
   return `${text} (threshold ${needed})`;
@@ -272,7 +272,7 @@ export function streakText(evidence: Evidence): string {
 
 /** For example "basic: refused (connect ECONNREFUSED)". Empty if the check passed. */
 export function describeProblem(evidence: Evidence): string {
-  const { observation } = evidence.memory.report;
+  const { observation } = evidence.history.report;
   if (observation.outcome === "passed") return "";
   return `${evidence.check.id}: ${observation.reason}${observation.detail === "" ? "" : ` (${observation.detail})`}`;
 }

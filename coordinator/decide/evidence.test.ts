@@ -18,10 +18,10 @@ function seenAt(
     knowledge.onConnected(observer, "boot", 0);
     const observation = { ...(answer === "answered" ? PASSED : TIMED_OUT), facts: { ip } };
     knowledge.receive(observer, aReport(aNode(1), observation, 1_000));
-    const memory = knowledge.of("web/10.0.0.1:80").get(observer)?.get("http");
-    return memory === undefined
+    const history = knowledge.of("web/10.0.0.1:80").get(observer)?.get("http");
+    return history === undefined
       ? []
-      : [toEvidence({ observer, role, memory }, aCheck(), knowledge.observer(observer), 1_100)];
+      : [toEvidence({ observer, role, history }, aCheck(), knowledge.observer(observer), 1_100)];
   });
 }
 
@@ -51,9 +51,9 @@ test("a stale report does not override current evidence from another observer", 
       "a1",
       aReport(aNode(1), { outcome: "passed", latencyMs: 1, facts, warnings: [warning] }, 1_000),
     );
-    const memory = knowledge.of("web/10.0.0.1:80").get("a1")?.get("http");
-    assert.ok(memory !== undefined);
-    return toEvidence({ observer: "a1", role, memory }, aCheck(), knowledge.observer("a1"), nowMs);
+    const history = knowledge.of("web/10.0.0.1:80").get("a1")?.get("http");
+    assert.ok(history !== undefined);
+    return toEvidence({ observer: "a1", role, history }, aCheck(), knowledge.observer("a1"), nowMs);
   };
   const past = seen("local", { role: "replica", primary: "10.0.0.2:80" }, "it has an old password", 600_000);
   const now = seen("own", { role: "primary" }, "its disk is almost full", 1_100);

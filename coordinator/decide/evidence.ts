@@ -36,7 +36,7 @@ export type Evidence = {
   readonly observer: string;
   readonly role: ObserverRole;
   readonly check: CheckConfig;
-  readonly memory: CheckHistory;
+  readonly history: CheckHistory;
   readonly status: EvidenceStatus;
   /** Time since the run ended. */
   readonly ageMs: number;
@@ -52,23 +52,23 @@ export function overdueMs(check: CheckConfig, overloadLevel: number): number {
 }
 
 export function toEvidence(
-  source: { readonly observer: string; readonly role: ObserverRole; readonly memory: CheckHistory },
+  source: { readonly observer: string; readonly role: ObserverRole; readonly history: CheckHistory },
   check: CheckConfig,
   observer: ObserverState,
   nowMs: number,
 ): Evidence {
-  const ageMs = Math.max(0, nowMs - source.memory.report.takenAtMs);
+  const ageMs = Math.max(0, nowMs - source.history.report.takenAtMs);
   const isFresh = ageMs <= freshnessMs(check, observer.overloadLevel);
   return {
     // No object spread: this runs for every report on every node, and a spread costs several times as much.
     observer: source.observer,
     role: source.role,
-    memory: source.memory,
+    history: source.history,
     check,
     ageMs,
-    status: statusOf(source.memory, check, observer, isFresh),
+    status: statusOf(source.history, check, observer, isFresh),
     isOverdue: ageMs > overdueMs(check, observer.overloadLevel),
-    isWeak: observer.overloadLevel > 0 && isSilence(source.memory.report.observation),
+    isWeak: observer.overloadLevel > 0 && isSilence(source.history.report.observation),
   };
 }
 
@@ -85,12 +85,12 @@ export function isResponding(evidence: Evidence): boolean {
 const REFUSALS_NEEDED = 2;
 
 export function isRefused(evidence: Evidence): boolean {
-  return isCounted(evidence) && evidence.memory.report.refusals >= REFUSALS_NEEDED;
+  return isCounted(evidence) && evidence.history.report.refusals >= REFUSALS_NEEDED;
 }
 
 /** Converts evidence to the form that is stored in the replicated log. */
 export function toBallotEvidence(evidence: Evidence): BallotEvidence {
-  const { report, exitedAtMs } = evidence.memory;
+  const { report, exitedAtMs } = evidence.history;
   const { observation } = report;
   const isPassed = observation.outcome === "passed";
   return {
@@ -109,24 +109,24 @@ export function toBallotEvidence(evidence: Evidence): BallotEvidence {
 }
 
 function statusOf(
-  memory: CheckHistory,
+  history: CheckHistory,
   check: CheckConfig,
   observer: ObserverState,
   isFresh: boolean,
 ): EvidenceStatus {
-  if (!memory.isVerified) return "unverified";
+  if (!history.isVerified) return "unverified";
   if (!isFresh) return "stale";
-  if (observer.overloadLevel >= ABSTAIN_LEVEL && isSilence(memory.report.observation)) return "abstaining";
+  if (observer.overloadLevel >= ABSTAIN_LEVEL && isSilence(history.report.observation)) return "abstaining";
   if (!observer.isConnected) return "disconnected";
-  switch (memory.report.observation.outcome) {
+  switch (history.report.observation.outcome) {
     case "inconclusive":
       return "inconclusive";
     case "failed":
-      return memory.report.consecutive >= check.fall ? "failing" : "suspect";
+      return history.report.consecutive >= check.fall ? "failing" : "suspect";
     case "degraded":
-      return memory.sameOutcome >= check.fall ? "degraded" : "settling";
+      return history.sameOutcome >= check.fall ? "degraded" : "settling";
     case "passed":
-      return memory.sameOutcome >= check.rise ? "passing" : "settling";
+      return history.sameOutcome >= check.rise ? "passing" : "settling";
   }
 }
 
@@ -152,12 +152,13 @@ export function nearestFirst(evidence: readonly Evidence[]): readonly Evidence[]
 export function roleOf(evidence: readonly Evidence[]): { role: NodeRole | null; standby: string } {
   const byCheck = new Map<string, Evidence>();
   for (const each of nearestFirst(currentEvidence(evidence))) {
-    if (each.memory.facts["role"] !== undefined && !byCheck.has(each.check.id))
+    if (each.history.facts["role"] !== undefined && !byCheck.has(each.check.id))
       byCheck.set(each.check.id, each);
   }
   const reported = [...byCheck.values()];
-  const role = (reported.find(({ check }) => check.type === "info") ?? reported[0])?.memory.facts["role"];
-  const standby = reported.map(({ memory }) => memory.facts["standby"] ?? "").find((why) => why !== "") ?? "";
+  const role = (reported.find(({ check }) => check.type === "info") ?? reported[0])?.history.facts["role"];
+  const standby =
+    reported.map(({ history }) => history.facts["standby"] ?? "").find((why) => why !== "") ?? "";
   return { role: role === "primary" || role === "replica" ? role : null, standby };
 }
 
@@ -169,7 +170,7 @@ export function roleOf(evidence: readonly Evidence[]): { role: NodeRole | null; 
 export function chooseNodeIp(evidence: readonly Evidence[], known: string | undefined): string | undefined {
   const reported = nearestFirst(evidence)
     .filter(isResponding)
-    .flatMap(({ memory }) => memory.facts["ip"] ?? []);
+    .flatMap(({ history }) => history.facts["ip"] ?? []);
   const routable = reported.filter((ip) => !isLoopbackHost(ip));
   const candidates = routable.length > 0 ? routable : reported;
   return known !== undefined && candidates.includes(known) ? known : (candidates[0] ?? known);

@@ -53,13 +53,13 @@ export function ballotEvidence(evidence: readonly Evidence[]): readonly BallotEv
 export function factsOf(evidence: readonly Evidence[]): Facts {
   return Object.assign(
     {},
-    ...[...nearestFirst(currentEvidence(evidence))].reverse().map((each) => each.memory.facts),
+    ...[...nearestFirst(currentEvidence(evidence))].reverse().map((each) => each.history.facts),
   ) as Facts;
 }
 
 export function warningsOf(evidence: readonly Evidence[]): readonly string[] {
-  const warnings = currentEvidence(evidence).flatMap(({ memory }) => {
-    const { observation } = memory.report;
+  const warnings = currentEvidence(evidence).flatMap(({ history }) => {
+    const { observation } = history.report;
     return "warnings" in observation ? (observation.warnings ?? []) : [];
   });
   return [...new Set(warnings)];

@@ -79,9 +79,9 @@ export class NodeEvaluator {
       const role = this.#roleOf(id, agent);
       const observer = this.#reports.observer(id);
       for (const check of checks) {
-        const memory = byCheck.get(check.id);
-        if (memory !== undefined)
-          found.push(toEvidence({ observer: id, role, memory }, check, observer, nowMs));
+        const history = byCheck.get(check.id);
+        if (history !== undefined)
+          found.push(toEvidence({ observer: id, role, history }, check, observer, nowMs));
       }
     }
     return found;

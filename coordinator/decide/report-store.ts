@@ -143,7 +143,7 @@ export class ReportStore {
 
   #markUnverified(observer: string): void {
     for (const byCheck of this.#byObserver.of(observer).values()) {
-      for (const [check, memory] of byCheck) byCheck.set(check, { ...memory, isVerified: false });
+      for (const [check, history] of byCheck) byCheck.set(check, { ...history, isVerified: false });
     }
   }
 }

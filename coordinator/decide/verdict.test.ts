@@ -55,9 +55,9 @@ function evidence(observers: readonly Observed[]): readonly Evidence[] {
     }
     if (observed.overloadLevel !== undefined) store.setOverload(observer, observed.overloadLevel);
     if (observed.isDisconnected === true) store.onDisconnected(observer, NOW_MS);
-    const memory = store.of("web/10.0.0.1:80").get(observer)?.get(check.id);
-    assert.ok(memory);
-    return toEvidence({ observer, role: observed.role, memory }, check, store.observer(observer), NOW_MS);
+    const history = store.of("web/10.0.0.1:80").get(observer)?.get(check.id);
+    assert.ok(history);
+    return toEvidence({ observer, role: observed.role, history }, check, store.observer(observer), NOW_MS);
   });
 }
 

@@ -84,22 +84,22 @@ export function evaluateNode(evidence: readonly Evidence[], context: VerdictCont
 function conclusiveFailure(evidence: readonly Evidence[]): { rule: string; cause: string } | null {
   const lastResponseMs = evidence
     .filter(isResponding)
-    .reduce((latest, each) => Math.max(latest, each.memory.report.takenAtMs), Number.NEGATIVE_INFINITY);
+    .reduce((latest, each) => Math.max(latest, each.history.report.takenAtMs), Number.NEGATIVE_INFINITY);
   const exited = evidence.find(
-    ({ role, status, memory }) =>
+    ({ role, status, history }) =>
       // A peer may have seen its own local process, at an address that several hosts share.
       role !== "peer" &&
       status !== "stale" &&
       status !== "unverified" &&
-      memory.exitedAtMs !== null &&
-      memory.exitedAtMs >= lastResponseMs,
+      history.exitedAtMs !== null &&
+      history.exitedAtMs >= lastResponseMs,
   );
   if (exited !== undefined) {
     const rule = `the process exited and its port is closed, reported by ${exited.observer}`;
     return { rule, cause: "its process has exited" };
   }
   const refused = evidence.filter(
-    (each) => isRefused(each) && (each.memory.refusedSinceMs ?? lastResponseMs) > lastResponseMs,
+    (each) => isRefused(each) && (each.history.refusedSinceMs ?? lastResponseMs) > lastResponseMs,
   );
   const local = refused.find((each) => each.role === "local");
   const remotes = new Set(refused.filter((each) => each.role !== "local").map((each) => each.observer));

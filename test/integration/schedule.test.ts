@@ -205,7 +205,7 @@ test(
 
     const second = await start(ECHO, port);
     assert.equal(watcher.evidence(addr).state, "running");
-    watcher.relearn(addr);
+    watcher.rescan(addr);
     await until(
       () => watcher.evidence(addr).detail === `process ${second.child.pid} is running`,
       "the new process is known",
