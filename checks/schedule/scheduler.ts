@@ -229,7 +229,6 @@ class WheelSchedule implements Schedule {
   }
 
   /** Starts the timers for overload detection if they are not running. */
-
   #startSampling(): void {
     if (this.#loopSample.tick !== -1 || this.#watches.size === 0) return;
     const nowMs = this.#clock.monotonicMs();
