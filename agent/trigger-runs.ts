@@ -5,12 +5,12 @@ import { join } from "node:path";
 import writeFileAtomic from "write-file-atomic";
 import type { Clock } from "../common/async/clock.js";
 import type { AgentCommandConfig, ShellAction } from "../common/config/model.js";
-import { identifyProcess } from "../common/process/processes.js";
+import { bootId } from "../common/process/processes.js";
 import { messageOf } from "../common/errors.js";
 import { pickVariables } from "../common/system/inherited-environment.js";
 import type { Logger } from "../common/logging/logger.js";
 import { shellQuote } from "../common/text/shell-quote.js";
-import { ALWAYS_PASSED, EMPTY_OUTCOME } from "../triggers/actions/action.js";
+import { ALWAYS_PASSED, EMPTY_OUTCOME, failedOutcome } from "../triggers/actions/action.js";
 import type { ActionOutcome } from "../triggers/actions/action.js";
 import { RunKeeper } from "../triggers/keeper.js";
 import type { RunAttempt } from "../triggers/run-notes.js";
@@ -35,19 +35,20 @@ type TriggerRunsOptions = {
   readonly clock: Clock;
   readonly logger: Logger;
   /** Runs the commands. Default: a `RunKeeper`, which starts real processes. */
-  readonly keeping?: Pick<RunKeeper, "run" | "inherited" | "forget" | "leave">;
+  readonly keeper?: Pick<RunKeeper, "run" | "inherited" | "forget" | "detach">;
   /** Records which runs were started. Default: a file in `dir`. */
   readonly startedRuns?: DurableText;
 };
 
-/** The latest run of one trigger. `start` and `boot` are stored. */
-type LatestRun = {
+/** The latest run of one trigger, as it is stored. */
+type StoredRun = {
   readonly start: RunStart;
   /** The host's boot ID when the run started. Run notes survive a process crash, but not a host crash. */
   readonly boot: string;
-  /** Null if this agent process does not know the outcome yet. */
-  readonly outcome: ActionOutcome | null;
 };
+
+/** `outcome` is null if this agent process does not know it yet. */
+type LatestRun = StoredRun & { readonly outcome: ActionOutcome | null };
 
 const FILE = "begun.json";
 
@@ -58,9 +59,9 @@ const FILE = "begun.json";
  */
 export class TriggerRuns {
   readonly #options: TriggerRunsOptions;
-  readonly #keeper: NonNullable<TriggerRunsOptions["keeping"]>;
+  readonly #keeper: NonNullable<TriggerRunsOptions["keeper"]>;
   readonly #startedRuns: DurableText;
-  readonly #boot = identifyProcess(process.pid)?.boot ?? "";
+  readonly #boot = bootId();
   /** By trigger. */
   readonly #latestRuns = new Map<string, LatestRun>();
   readonly #inFlight = new Set<string>();
@@ -71,17 +72,14 @@ export class TriggerRuns {
 
   constructor(options: TriggerRunsOptions) {
     this.#options = options;
-    this.#keeper = options.keeping ?? new RunKeeper(options);
+    this.#keeper = options.keeper ?? new RunKeeper(options);
     this.#startedRuns = options.startedRuns ?? durableTextIn(options.dir);
   }
 
   /** Must be called before the first order is handled. */
   async load(): Promise<void> {
     try {
-      const known = JSON.parse((await this.#startedRuns.read()) ?? "[]") as readonly Omit<
-        LatestRun,
-        "outcome"
-      >[];
+      const known = JSON.parse((await this.#startedRuns.read()) ?? "[]") as readonly StoredRun[];
       for (const { start, boot } of known)
         this.#latestRuns.set(start.trigger, { start, boot, outcome: null });
     } catch (thrown) {
@@ -118,7 +116,7 @@ export class TriggerRuns {
   /** Running commands continue. */
   close(): void {
     this.#closing.abort();
-    this.#keeper.leave();
+    this.#keeper.detach();
   }
 
   /** Never rejects. */
@@ -131,7 +129,7 @@ export class TriggerRuns {
         if (inherited.kind === "stillRunning") return EMPTY_OUTCOME;
         // The previous agent died before the command started, unless a host crash lost the run's note.
         if (latest.boot !== this.#boot)
-          return failed("The host restarted while the command was running; its result is unknown");
+          return failedOutcome("The host restarted while the command was running; its result is unknown");
       } else {
         this.#latestRuns.set(start.trigger, { start, boot: this.#boot, outcome: null });
         await this.#save();
@@ -139,30 +137,23 @@ export class TriggerRuns {
       }
       return await this.#run(order);
     } catch (thrown) {
-      return failed(`Cannot run the command: ${messageOf(thrown)}`);
+      return failedOutcome(`Cannot run the command: ${messageOf(thrown)}`);
     }
   }
 
-  #run({ start, commands: names, env, input }: RunOrder): Promise<ActionOutcome> {
+  async #run({ start, commands: names, env, input }: RunOrder): Promise<ActionOutcome> {
     const commands = this.#options.commands();
     const unknown = names.find((name) => !Object.hasOwn(commands, name));
     if (unknown !== undefined) {
       const known = Object.keys(commands).sort().join(", ") || "none";
-      return Promise.resolve(
-        failed(`agent.commands on this host has no command "${unknown}" (available: ${known})`),
-      );
+      return failedOutcome(`agent.commands on this host has no command "${unknown}" (available: ${known})`);
     }
     const baseEnv = { ...pickVariables(this.#options.env, ALWAYS_PASSED), ...allowedVariablesOf(env) };
     const actions = names.flatMap((name) => {
       const command = commands[name];
-      return command === undefined
-        ? []
-        : [
-            {
-              action: { ...shellActionOf(command), timeoutSetting: `agent.commands.${name}.timeout` },
-              env: { ...baseEnv, ...command.env },
-            },
-          ];
+      if (command === undefined) return [];
+      const action = { ...shellActionOf(command), timeoutSetting: `agent.commands.${name}.timeout` };
+      return [{ action, env: { ...baseEnv, ...command.env } }];
     });
     const attempt = attemptOf(start);
     const key = `run_${attempt.id}_${start.index}`;
@@ -203,8 +194,4 @@ function attemptOf({ trigger, atMs, index }: RunStart): RunAttempt {
 function shellActionOf({ command, cwd, user, timeoutMs }: AgentCommandConfig): ShellAction {
   const commands = [`exec ${command.map(shellQuote).join(" ")}`];
   return { type: "shell", commands, cwd, env: {}, inheritEnv: false, timeoutMs, user, retries: 0 };
-}
-
-function failed(error: string): ActionOutcome {
-  return { ...EMPTY_OUTCOME, isSuccess: false, error };
 }

@@ -12,14 +12,10 @@ import { KEEPER_SLACK_MS } from "./keeper.js";
 import { runAction } from "./run-action.js";
 import { appendRunNote, claimOrder } from "./run-notes.js";
 import type { RunNote } from "./run-notes.js";
-import { EMPTY_OUTCOME } from "./actions/action.js";
+import { EMPTY_OUTCOME, failedOutcome } from "./actions/action.js";
 import type { ActionOutcome } from "./actions/action.js";
 
-const WITHDRAWN: ActionOutcome = {
-  ...EMPTY_OUTCOME,
-  isSuccess: false,
-  error: "The run was not started: its record on disk was removed",
-};
+const WITHDRAWN = failedOutcome("The run was not started: its record on disk was removed");
 /** The part of the run's limit that is reserved for delivering the run here and for killing its commands. */
 const LIMIT_MARGIN_MS = (2 / 3) * KEEPER_SLACK_MS;
 const inFlight = new Map<string, AbortController>();

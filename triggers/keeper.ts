@@ -9,7 +9,7 @@ import { exitOf, forkHelper } from "../common/process/child.js";
 import type { FromKeeper, KeeperRun, ToKeeper } from "./keeper-messages.js";
 import { killRunGroup, readRunNote, RunNotes } from "./run-notes.js";
 import type { RunAttempt, RunNote } from "./run-notes.js";
-import { EMPTY_OUTCOME } from "./actions/action.js";
+import { failedOutcome } from "./actions/action.js";
 import type { ActionOutcome } from "./actions/action.js";
 
 const PROGRAM = import.meta.url.endsWith(".ts") ? "./keeper-program.ts" : "./duck-trigger-keeper.js";
@@ -77,7 +77,7 @@ export class RunKeeper {
         : await this.#writeOrder(run, runLimitMs(work.actions.map(({ action }) => action)));
       return await this.#dispatch(child, { path, note, ...work }, signal);
     } catch (thrown) {
-      return failed(`Cannot run the command: ${messageOf(thrown)}`);
+      return failedOutcome(`Cannot run the command: ${messageOf(thrown)}`);
     }
   }
 
@@ -120,11 +120,11 @@ export class RunKeeper {
   }
 
   /** Lets runs in flight continue without this process. The next daemon reads their outcomes from the notes. */
-  leave(): void {
+  detach(): void {
     const child = this.#child;
     this.#child = null;
     // Settling them cancels their timers.
-    for (const settle of this.#pending.values()) settle(failed(DETACHED));
+    for (const settle of this.#pending.values()) settle(failedOutcome(DETACHED));
     if (child?.connected === true) child.disconnect();
     child?.unref();
   }
@@ -148,7 +148,7 @@ export class RunKeeper {
     };
     return new Promise((resolve) => {
       if (this.#child !== child) {
-        resolve(failed(KEEPER_GONE));
+        resolve(failedOutcome(KEEPER_GONE));
         return;
       }
       const kill = (): void => void child.kill("SIGKILL");
@@ -191,7 +191,7 @@ export class RunKeeper {
     }
     for (const [path, settle] of [...this.#pending]) {
       const note = readRunNote(path);
-      settle(note === null ? failed(KEEPER_GONE) : (note.outcome ?? killOrphan(note)));
+      settle(note === null ? failedOutcome(KEEPER_GONE) : (note.outcome ?? killOrphan(note)));
     }
   }
 }
@@ -210,9 +210,5 @@ const KEEPER_GONE_AT_START =
 /** Kills the command of a dead keeper, because nothing would enforce its timeout. */
 function killOrphan(note: RunNote): ActionOutcome {
   killRunGroup(note);
-  return failed(note.group === null ? KEEPER_GONE_AT_START : KEEPER_GONE);
-}
-
-function failed(error: string): ActionOutcome {
-  return { ...EMPTY_OUTCOME, isSuccess: false, error };
+  return failedOutcome(note.group === null ? KEEPER_GONE_AT_START : KEEPER_GONE);
 }

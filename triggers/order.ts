@@ -1,5 +1,6 @@
 import type { MessageInitShape } from "@bufbuild/protobuf";
 import { fromName, fromText, fromUint64, invalidMessage, toUint64 } from "../common/wire/values.js";
+import { pickVariables } from "../common/system/inherited-environment.js";
 import type {
   RunEnded,
   RunEndedSchema,
@@ -55,9 +56,7 @@ const ALLOWED_VARIABLES = [
 ] as const;
 
 export function allowedVariablesOf(env: Readonly<Record<string, string>>): Record<string, string> {
-  return Object.fromEntries(
-    ALLOWED_VARIABLES.flatMap((name) => (env[name] === undefined ? [] : [[name, env[name]] as const])),
-  );
+  return pickVariables(env, ALLOWED_VARIABLES);
 }
 
 /** Negative if `one` started first. Time takes precedence, because indexes restart after the log is lost. */

@@ -2,7 +2,7 @@ import { appendFileSync, existsSync, readdirSync, readFileSync, renameSync, rmSy
 import { mkdir, unlink, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { signalGroups } from "../common/process/process-group.js";
-import { identifyProcess, isRunning } from "../common/process/processes.js";
+import { identifyProcess, isRunning, bootId } from "../common/process/processes.js";
 import type { ProcessId } from "../common/process/processes.js";
 import type { ActionOutcome } from "./actions/action.js";
 
@@ -62,7 +62,7 @@ export class RunNotes {
     succeeds(() => renameSync(orderPathOf(path), withdrawnPathOf(path)));
     const withdrawn = this.find(run) === null ? readRunNote(withdrawnPathOf(path)) : null;
     // After a host crash the files may be stale, so only a note from this boot counts.
-    return withdrawn !== null && matchesAttempt(withdrawn, run) && withdrawn.keeper.boot === currentBootId();
+    return withdrawn !== null && matchesAttempt(withdrawn, run) && withdrawn.keeper.boot === bootId();
   }
 
   /** The note of exactly this attempt, or null. */
@@ -156,10 +156,6 @@ export function killRunGroup({ group }: RunNote): void {
   if (group === null) return;
   const now = identifyProcess(group.pid);
   // The group leader may have exited first. The group's ID is not reused while the group exists.
-  const isOurs = now === null ? group.boot === currentBootId() : isRunning(group);
+  const isOurs = now === null ? group.boot === bootId() : isRunning(group);
   if (isOurs) signalGroups([group.pid], "SIGKILL");
-}
-
-function currentBootId(): string {
-  return identifyProcess(process.pid)?.boot ?? "";
 }

@@ -93,7 +93,8 @@ export function warnIfInit(logger: Logger): void {
   });
 }
 
-function bootId(): string {
+/** Changes whenever the host boots. Empty without /proc. */
+export function bootId(): string {
   boot ||= readText("/proc/sys/kernel/random/boot_id").trim();
   return boot;
 }

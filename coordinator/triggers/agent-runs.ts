@@ -1,7 +1,7 @@
 import type { Clock } from "../../common/async/clock.js";
 import { messageOf } from "../../common/errors.js";
 import type { Logger } from "../../common/logging/logger.js";
-import { EMPTY_OUTCOME } from "../../triggers/actions/action.js";
+import { failedOutcome } from "../../triggers/actions/action.js";
 import type { ActionOutcome } from "../../triggers/actions/action.js";
 import { compareStarts } from "../../triggers/order.js";
 import type { RunEnd, RunStart } from "../../triggers/order.js";
@@ -108,7 +108,7 @@ export class AgentRunDispatcher {
     const commands = runOn?.kind === "agents" ? runOn.commands.map(({ name }) => name) : [];
     const error = dispatchError(run, session, commands);
     if (error !== null) {
-      void this.#finish(run, { ...EMPTY_OUTCOME, isSuccess: false, error });
+      void this.#finish(run, failedOutcome(error));
       return;
     }
     const isSent = fleet.run(session.id, {

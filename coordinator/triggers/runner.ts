@@ -39,7 +39,7 @@ const LOST_OUTCOME: ActionOutcome = {
 };
 
 /** Runs commands in processes that outlive the coordinator, and saves their outcomes. */
-export type RunKeeping = Pick<RunKeeper, "prepare" | "run" | "inherited" | "forget" | "keepOnly" | "close">;
+export type Keeper = Pick<RunKeeper, "prepare" | "run" | "inherited" | "forget" | "keepOnly" | "close">;
 
 export type TriggerRunnerOptions = {
   readonly replica: Replica;
@@ -57,7 +57,7 @@ export type TriggerRunnerOptions = {
   /** The directory for the state files of runs in progress on this host. */
   readonly dir: string;
   /** Defaults to real processes on this host. */
-  readonly keeping?: RunKeeping | undefined;
+  readonly keeper?: Keeper | undefined;
 };
 
 export type TriggerRunner = {
@@ -79,7 +79,7 @@ type ActiveRun = { readonly settled: Promise<void>; readonly cost: RunCost; read
 export function startTriggerRunner(options: TriggerRunnerOptions): TriggerRunner {
   const { replica, clock, logger } = options;
   const executing = new Map<string, ActiveRun>();
-  const keeper = options.keeping ?? new RunKeeper({ dir: options.dir, clock, logger });
+  const keeper = options.keeper ?? new RunKeeper({ dir: options.dir, clock, logger });
   /** Kills running commands. */
   const abort = new AbortController();
   /** Stops waiting for commands inherited from an earlier process. */

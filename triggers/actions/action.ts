@@ -33,6 +33,11 @@ export const EMPTY_OUTCOME: ActionOutcome = {
   error: "",
 };
 
+/** A failure without an exit code or output. */
+export function failedOutcome(error: string): ActionOutcome {
+  return { ...EMPTY_OUTCOME, isSuccess: false, error };
+}
+
 export type ActionContext = {
   /** An idempotency key: the same for all attempts of this action for this event. Letters, digits, `_` and `-`. */
   readonly key: string;

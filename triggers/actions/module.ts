@@ -2,7 +2,7 @@ import type { JsonValue, ModuleAction } from "../../common/config/model.js";
 import { messageOf } from "../../common/errors.js";
 import { callModule } from "../../common/extension/run-module.js";
 import { lookUpUser } from "../../common/system/users.js";
-import { EMPTY_OUTCOME, OUTPUT_TAIL_BYTES } from "./action.js";
+import { OUTPUT_TAIL_BYTES, failedOutcome } from "./action.js";
 import type { ActionContext, ActionOutcome } from "./action.js";
 
 /** Runs the `action` export of a user's JavaScript module on the event. */
@@ -36,6 +36,6 @@ export async function runModuleAction(action: ModuleAction, context: ActionConte
       error: isSuccess ? "" : `Module ${JSON.stringify(action.path)} failed: ${answer.error}`,
     };
   } catch (thrown) {
-    return { ...EMPTY_OUTCOME, isSuccess: false, error: messageOf(thrown) };
+    return failedOutcome(messageOf(thrown));
   }
 }

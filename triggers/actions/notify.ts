@@ -5,7 +5,7 @@ import { bodiesFor } from "../notices/bodies.js";
 import { sendMail } from "../notices/mail.js";
 import { noticeOf } from "../notices/notice.js";
 import type { Notice } from "../notices/notice.js";
-import { EMPTY_OUTCOME } from "./action.js";
+import { EMPTY_OUTCOME, failedOutcome } from "./action.js";
 import type { ActionContext, ActionOutcome } from "./action.js";
 import { postAlerts } from "./alertmanager.js";
 import { requestTo, secretOf } from "./receiver.js";
@@ -22,7 +22,7 @@ export async function runNotify(action: NotifyAction, context: ActionContext): P
         : await post(action, notice, context);
     return { ...outcome, outputTail: `${outcome.outputTail}\n${notice.text}`.trimStart() };
   } catch (thrown) {
-    return { ...EMPTY_OUTCOME, isSuccess: false, outputTail: notice.text, error: messageOf(thrown) };
+    return { ...failedOutcome(messageOf(thrown)), outputTail: notice.text };
   }
 }
 

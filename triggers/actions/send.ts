@@ -8,7 +8,7 @@ import { messageOf } from "../../common/errors.js";
 import { OutputTail } from "../../common/process/output-tail.js";
 import { loadClientTls } from "../../common/tls/client-options.js";
 import type { ReceiverRefusal } from "../notices/refusals.js";
-import { EMPTY_OUTCOME, OUTPUT_TAIL_BYTES } from "./action.js";
+import { EMPTY_OUTCOME, OUTPUT_TAIL_BYTES, failedOutcome } from "./action.js";
 import type { ActionContext, ActionOutcome } from "./action.js";
 import { percentDecode, originOf, withoutSecrets } from "./without-secrets.js";
 import type { SentRequest } from "./without-secrets.js";
@@ -49,7 +49,7 @@ export async function postMessage(
   return (await postWithResponse(message, context)).outcome;
 }
 
-/** Like `send`, and also returns the response if there was one. */
+/** Like `postMessage`, and also returns the response if there was one. */
 export async function postWithResponse(
   original: HttpMessage,
   { clock, signal }: Pick<ActionContext, "clock" | "signal">,
@@ -76,7 +76,7 @@ export async function postWithResponse(
     };
     const waitMs = retryAfter(reply.headers, response.dateMs ?? clock.wallMs());
     return {
-      outcome: outcomeOf(response, { to: origin, waitMs, refusal: message.refusalIn?.(text) ?? null }),
+      outcome: outcomeOf(response, { origin, waitMs, refusal: message.refusalIn?.(text) ?? null }),
       response,
     };
   } catch (thrown) {
@@ -85,7 +85,7 @@ export async function postWithResponse(
       : timeout.signal.aborted
         ? `${origin} did not respond within the timeout of ${formatDuration(message.timeoutMs)}`
         : `Cannot reach ${origin}: ${withoutSecrets(messageOf(thrown), message)}`;
-    return { outcome: { ...EMPTY_OUTCOME, isSuccess: false, error }, response: null };
+    return { outcome: failedOutcome(error), response: null };
   } finally {
     cancel();
     void dispatcher?.destroy().catch(() => undefined);
@@ -140,18 +140,16 @@ async function readTail(body: AsyncIterable<Buffer>): Promise<string> {
 function outcomeOf(
   { status, text }: Response,
   {
-    to: origin,
+    origin,
     waitMs,
     refusal,
-  }: { readonly to: string; readonly waitMs: number; readonly refusal: ReceiverRefusal | null },
+  }: { readonly origin: string; readonly waitMs: number; readonly refusal: ReceiverRefusal | null },
 ): ActionOutcome {
   const statusLine = `${status} ${STATUS_CODES[status] ?? ""}`.trim();
   const outputTail = `${statusLine}\n${text}`.trimEnd();
   const failure = (code: number, detail: string): ActionOutcome => ({
-    ...EMPTY_OUTCOME,
-    isSuccess: false,
+    ...failedOutcome(`${origin} returned ${statusLine}${detail}`),
     outputTail,
-    error: `${origin} returned ${statusLine}${detail}`,
     retryAfterMs: code >= 500 || RETRYABLE_STATUSES.has(code) ? waitMs : null,
   });
   if (status >= 400) return failure(status, "");

@@ -6,7 +6,7 @@ import { runCommand } from "../../common/process/run-command.js";
 import type { CommandOutcome } from "../../common/process/run-command.js";
 import { lookUpUser } from "../../common/system/users.js";
 import { messageOf } from "../../common/errors.js";
-import { OUTPUT_TAIL_BYTES } from "./action.js";
+import { OUTPUT_TAIL_BYTES, failedOutcome } from "./action.js";
 import type { ActionContext, ActionOutcome } from "./action.js";
 
 /** Runs the commands in order, each in its own shell, until one fails. They share the action's timeout. */
@@ -15,7 +15,7 @@ export async function runShell(action: ShellAction, context: ActionContext): Pro
   try {
     identity = action.user === null ? null : await lookUpUser(action.user);
   } catch (thrown) {
-    return { isSuccess: false, exitCode: null, signal: null, outputTail: "", error: messageOf(thrown) };
+    return failedOutcome(messageOf(thrown));
   }
   const deadlineMs = context.clock.monotonicMs() + action.timeoutMs;
   let output = "";

@@ -4,7 +4,7 @@ import type { WebhookAction } from "../../common/config/model.js";
 import { messageOf } from "../../common/errors.js";
 import { readSecretFile } from "../../common/system/secret-file.js";
 import { VERSION } from "../../common/version.js";
-import { EMPTY_OUTCOME } from "./action.js";
+import { failedOutcome } from "./action.js";
 import type { ActionContext, ActionOutcome } from "./action.js";
 import { postMessage } from "./send.js";
 
@@ -17,7 +17,7 @@ export async function runWebhook(action: WebhookAction, context: ActionContext):
   try {
     secrets = await secretsOf(action);
   } catch (thrown) {
-    return { ...EMPTY_OUTCOME, isSuccess: false, error: messageOf(thrown) };
+    return failedOutcome(messageOf(thrown));
   }
   const body = context.input.trimEnd();
   const timestamp = String(Math.floor(context.clock.wallMs() / 1_000));

@@ -3,7 +3,8 @@ import { mailServerOf } from "../../common/config/schema/mail.js";
 import { formatDuration } from "../../common/text/duration.js";
 import { formatAddress } from "../../common/model/address.js";
 import type { RecipientResult } from "../../common/model/recipient.js";
-import { EMPTY_OUTCOME } from "../actions/action.js";
+import { groupBy } from "../../common/group-by.js";
+import { EMPTY_OUTCOME, failedOutcome } from "../actions/action.js";
 import type { ActionContext, ActionOutcome } from "../actions/action.js";
 import { describeSmtpFailure, isPermanent, sanitizeSmtpText } from "./mail-errors.js";
 import { composeMail } from "./mail-message.js";
@@ -63,7 +64,7 @@ export async function sendMail(
   } catch (thrown) {
     const cause = (stop.signal.aborted ? stop.signal.reason : thrown) as SmtpError;
     const error = `Cannot send mail through ${serverOf(action)}: ${describeSmtpFailure(cause, action, password)}`;
-    return { ...EMPTY_OUTCOME, isSuccess: false, error };
+    return failedOutcome(error);
   } finally {
     cancelTimeout();
     signal.removeEventListener("abort", onShutdown);
@@ -92,19 +93,16 @@ function outcomeOf(
   );
   const failures = [...refused, ...deferred];
   if (failures.length === 0) return EMPTY_OUTCOME;
-  const byReason = [...new Set(failures.map(({ reason }) => reason))].map((reason) => {
-    const addresses = failures.filter((each) => each.reason === reason).map(({ address }) => address);
-    return `to ${addresses.join(", ")}: ${reason}`;
-  });
+  const byReason = [...groupBy(failures, ({ reason }) => reason)].map(
+    ([reason, group]) => `to ${group.map(({ address }) => address).join(", ")}: ${reason}`,
+  );
   const accepted = settled.length - refused.length;
   const total = settled.length + deferred.length;
   const details = byReason.join("; ").slice(0, ERROR_MAX_CHARACTERS);
   const summary = accepted === 0 ? "" : `. The server accepted it for ${accepted} of ${total} recipients`;
   return {
-    ...EMPTY_OUTCOME,
-    isSuccess: false,
+    ...failedOutcome(`Cannot send mail through ${serverOf(settings)} ${details}${summary}`),
     isPartial: accepted > 0,
-    error: `Cannot send mail through ${serverOf(settings)} ${details}${summary}`,
     ...(deferred.length === 0 ? { retryAfterMs: null } : {}),
   };
 }

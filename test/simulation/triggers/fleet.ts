@@ -142,7 +142,7 @@ export class TriggerAgent {
       logger: silentLogger,
       commands: () => ({ [ALLOWED_COMMAND]: command }),
       onEnded: (end) => this.#onEnded(this, end),
-      keeping: this.#host.keeping(process),
+      keeper: this.#host.keeper(process),
       startedRuns: {
         read: async () => this.#startedRunsFile,
         write: async (text) => {

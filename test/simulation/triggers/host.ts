@@ -1,6 +1,6 @@
 import type { Clock } from "../../../common/async/clock.js";
 import type { Random } from "../../../common/async/random.js";
-import type { RunKeeping } from "../../../coordinator/triggers/runner.js";
+import type { Keeper } from "../../../coordinator/triggers/runner.js";
 import { EMPTY_OUTCOME } from "../../../triggers/actions/action.js";
 import type { ActionOutcome } from "../../../triggers/actions/action.js";
 import type { RunAttempt } from "../../../triggers/run-notes.js";
@@ -32,7 +32,7 @@ export class SimulatedHost {
   }
 
   /** The interface to the supervisor for one daemon process. */
-  keeping(process: SimulatedProcess): RunKeeping & { readonly leave: () => void } {
+  keeper(process: SimulatedProcess): Keeper & { readonly detach: () => void } {
     const [orders, records] = [this.#orders, this.#records];
     const order = async (run: RunAttempt): Promise<void> => {
       await process.sleep(this.#random() * 5);
@@ -82,7 +82,7 @@ export class SimulatedHost {
           for (const name of known.keys()) if (!kept.has(name)) known.delete(name);
       },
       close: async () => undefined,
-      leave: () => undefined,
+      detach: () => undefined,
     };
   }
 

@@ -185,7 +185,7 @@ class TriggerWorld {
           leadingMs: process.monotonicMs() - leaderSinceMs,
           nowMs: process.monotonicMs(),
         }),
-      keeping: this.#hosts.get(member)?.keeping(process),
+      keeper: this.#hosts.get(member)?.keeper(process),
     });
     const agentRuns = new AgentRunDispatcher({
       replica,
