@@ -61,6 +61,20 @@ function describeNonError(thrown: unknown): string {
   return String(details || code || `an object with ${Object.keys(thrown).join(", ")}`);
 }
 
+/** Whether an error has this code: a system's, such as ENOENT, or an `ErrorCode`. */
+export function hasCode(thrown: unknown, code: string): boolean {
+  return thrown instanceof Error && "code" in thrown && thrown.code === code;
+}
+
+/** The result of the synchronous `attempt`, or `fallback` if it throws. Only for errors whose cause does not matter. */
+export function tryOr<Result>(attempt: () => Result, fallback: Result): Result {
+  try {
+    return attempt();
+  } catch {
+    return fallback;
+  }
+}
+
 /** Makes the compiler check that a switch is exhaustive. */
 export function assertNever(value: never): never {
   throw new Error(`Unexpected value: ${JSON.stringify(value)}`);

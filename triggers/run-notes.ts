@@ -4,6 +4,7 @@ import { join } from "node:path";
 import { signalGroups } from "../common/process/process-group.js";
 import { identifyProcess, isRunning, bootId } from "../common/process/processes.js";
 import type { ProcessId } from "../common/process/processes.js";
+import { tryOr } from "../common/errors.js";
 import type { ActionOutcome } from "./actions/action.js";
 
 /** The fields of a run's record that identify one attempt. */
@@ -99,7 +100,8 @@ export function claimOrder(path: string): boolean {
 
 /** The last valid line of a note. Null if the file is missing, or was corrupted by a power failure. */
 export function readRunNote(path: string): RunNote | null {
-  for (const line of linesOf(path).reverse()) {
+  const lines = tryOr(() => readFileSync(path, "utf8").split("\n"), []);
+  for (const line of lines.reverse()) {
     try {
       return JSON.parse(line) as RunNote;
     } catch {
@@ -116,14 +118,6 @@ export function appendRunNote(path: string, note: RunNote): void {
 
 function lineOf(note: RunNote): string {
   return `${JSON.stringify(note)}\n`;
-}
-
-function linesOf(path: string): string[] {
-  try {
-    return readFileSync(path, "utf8").split("\n");
-  } catch {
-    return [];
-  }
 }
 
 function orderPathOf(path: string): string {

@@ -5,7 +5,7 @@ import type { Socket } from "node:net";
 import type { Clock } from "../../common/async/clock.js";
 import type { ListenConfig } from "../../common/config/model.js";
 import { parseDuration } from "../../common/text/duration.js";
-import { ClusterduckError, messageOf } from "../../common/errors.js";
+import { ClusterduckError, messageOf, tryOr } from "../../common/errors.js";
 import { limitConnections } from "../../common/net/connection-limit.js";
 import { isLoopbackHost } from "../../common/net/loopback.js";
 import { isRebindSafeHost } from "../../common/net/dns-rebinding.js";
@@ -137,11 +137,7 @@ function waitForChange(
 
 function clusterNameIn(path: string): string | null {
   const [, encoded] = /^\/v1\/clusters\/([^/]+)\/nodes$/.exec(path) ?? [];
-  try {
-    return encoded === undefined ? null : decodeURIComponent(encoded);
-  } catch {
-    return null;
-  }
+  return encoded === undefined ? null : tryOr(() => decodeURIComponent(encoded), null);
 }
 
 function send(response: ServerResponse, { status, body, index }: JsonResponse): void {

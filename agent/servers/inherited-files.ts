@@ -2,6 +2,7 @@
 import { closeSync, constants, lstatSync, openSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { openFileOf } from "../../common/process/processes.js";
+import { tryOr } from "../../common/errors.js";
 
 /** Shell scripts and Node.js reuse or close the low numbers. */
 const MARKER_FD = 41;
@@ -37,11 +38,7 @@ export function holdsMarker(pid: number, marker: string): boolean {
  * whereas a shell opens /dev/null read-only for `command &`. The mode of the link in /proc shows the difference.
  */
 export function isInForeground(pid: number): boolean {
-  try {
-    return (lstatSync(`/proc/${pid}/fd/0`).mode & constants.S_IWUSR) !== 0;
-  } catch {
-    return false;
-  }
+  return tryOr(() => (lstatSync(`/proc/${pid}/fd/0`).mode & constants.S_IWUSR) !== 0, false);
 }
 
 function openMarker(path: string): number | "ignore" {

@@ -5,7 +5,7 @@ import { readProcessRecord, writeProcessRecord } from "../../common/process/proc
 import { claimPidFile } from "../../common/daemon/pid-file.js";
 import type { PidFile } from "../../common/daemon/pid-file.js";
 import type { ProcessId } from "../../common/process/processes.js";
-import { ClusterduckError } from "../../common/errors.js";
+import { ClusterduckError, tryOr } from "../../common/errors.js";
 import type { PoolOrder } from "../../common/model/pool.js";
 
 /** The record on disk of a supervised server. The agent declares the server as a node from it. */
@@ -69,12 +69,7 @@ export class ServerNotes {
   }
 
   all(): readonly ServerNote[] {
-    let names: readonly string[];
-    try {
-      names = readdirSync(this.dir);
-    } catch {
-      return [];
-    }
+    const names = tryOr(() => readdirSync(this.dir), []);
     const notes = names.filter((name) => name.endsWith(".json")).sort();
     return notes.flatMap((name) => this.read(name.slice(0, -".json".length)) ?? []);
   }

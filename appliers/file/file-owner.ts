@@ -5,7 +5,7 @@ import * as z from "zod";
 
 import type { Clock } from "../../common/async/clock.js";
 import { identifyProcess, isRunning } from "../../common/process/processes.js";
-import { hasCode } from "./replace-file.js";
+import { hasCode } from "../../common/errors.js";
 
 /** The content of a claim file: the process that manages a file, and its state directory. */
 const ownerSchema = z.object({

@@ -1,7 +1,7 @@
 import { open, readFile, readlink, realpath, rename, stat, unlink } from "node:fs/promises";
 import { basename, dirname, join, resolve } from "node:path";
 
-import { ClusterduckError, messageOf } from "../../common/errors.js";
+import { ClusterduckError, messageOf, hasCode } from "../../common/errors.js";
 import { copyExtendedAttributes, copyOwner } from "./file-attributes.js";
 import { decodeFile, encodeFile } from "./file-bytes.js";
 import { isBindMounted } from "./bind-mount.js";
@@ -160,8 +160,4 @@ function hintFor(path: string, thrown: unknown): string {
   if (hasCode(thrown, "ENOENT") || hasCode(thrown, "ENOTDIR"))
     return `; create the directory "${dirname(path)}", or change the path`;
   return hasCode(thrown, "ENOSPC") ? "; free up disk space" : "";
-}
-
-export function hasCode(thrown: unknown, code: string): boolean {
-  return thrown instanceof Error && "code" in thrown && thrown.code === code;
 }

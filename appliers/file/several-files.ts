@@ -2,13 +2,12 @@ import { copyFile, link, mkdir, open, rm, symlink, unlink } from "node:fs/promis
 import { basename, dirname, join } from "node:path";
 import * as z from "zod";
 
-import { ClusterduckError, messageOf } from "../../common/errors.js";
+import { ClusterduckError, messageOf, hasCode } from "../../common/errors.js";
 import { joinTexts, splitTexts } from "../../common/model/file-texts.js";
 import { copyExtendedAttributes } from "./file-attributes.js";
 import { parseStateFile, writeStateFile } from "./applier-state.js";
 import {
   toWriteError,
-  hasCode,
   moveOver,
   readOrNull,
   resolveLinks,

@@ -3,8 +3,8 @@ import { readFile, realpath, stat } from "node:fs/promises";
 import { resolve } from "node:path";
 
 import { runCommand } from "../../common/process/run-command.js";
+import { hasCode } from "../../common/errors.js";
 import type { Validation } from "../file/driver.js";
-import { hasCode } from "../file/replace-file.js";
 import { describeCommandTimeout, validateTimeoutOf } from "../file/user-command.js";
 import type { RejectedServers } from "./rejected-servers.js";
 import { launchContextOf } from "./launch-context.js";

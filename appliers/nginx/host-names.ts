@@ -4,7 +4,7 @@ import { isIP } from "node:net";
 
 import { systemClock } from "../../common/async/clock.js";
 import { raceDeadline } from "../../common/async/deadline.js";
-import { hasCode } from "../file/replace-file.js";
+import { hasCode } from "../../common/errors.js";
 
 /*
  * nginx rejects its whole configuration if one server's host name does not resolve. Such a line is commented out behind

@@ -1,7 +1,7 @@
 import { open, stat } from "node:fs/promises";
 import type { FileHandle } from "node:fs/promises";
 import type { Clock } from "../async/clock.js";
-import { ClusterduckError, messageOf } from "../errors.js";
+import { ClusterduckError, messageOf, hasCode } from "../errors.js";
 
 const POLL_INTERVAL_MS = 200;
 const CHUNK_BYTES = 65_536;
@@ -105,7 +105,7 @@ async function openIfExists(path: string): Promise<FileHandle | null> {
   try {
     return await open(path, "r");
   } catch (cause) {
-    if (cause instanceof Error && "code" in cause && cause.code === "ENOENT") return null;
+    if (hasCode(cause, "ENOENT")) return null;
     throw new ClusterduckError("NOT_FOUND", `Cannot read log "${path}": ${messageOf(cause)}`, { cause });
   }
 }

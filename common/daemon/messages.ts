@@ -1,3 +1,4 @@
+import { tryOr } from "../errors.js";
 import type { ProcessEnvironment } from "./environment.js";
 
 /*
@@ -22,8 +23,8 @@ export type DaemonMessage =
 
 /** Returns null if the variable is unset or invalid. */
 export function readDaemonRole(env: ProcessEnvironment): DaemonRole | null {
-  const value = parseJson(env[ROLE_VARIABLE]);
-  const { role, program, pidFile, logs } = value;
+  const value = tryOr<unknown>(() => JSON.parse(env[ROLE_VARIABLE] ?? "null"), null);
+  const { role, program, pidFile, logs } = asRecord(value);
   const isRole = role === "watchdog" || role === "child";
   if (!isRole || typeof program !== "string" || typeof pidFile !== "string") return null;
   // A watchdog of an older version passes no `logs`.
@@ -35,14 +36,6 @@ export function parseDaemonMessage(value: unknown): DaemonMessage | null {
   if (kind === "ready") return { kind };
   const isFailure = kind === "failed" && typeof text === "string" && typeof exitCode === "number";
   return isFailure ? { kind, text, exitCode } : null;
-}
-
-function parseJson(text: string | undefined): Readonly<Record<string, unknown>> {
-  try {
-    return asRecord(JSON.parse(text ?? "null"));
-  } catch {
-    return {};
-  }
 }
 
 function asRecord(value: unknown): Readonly<Record<string, unknown>> {

@@ -1,6 +1,6 @@
 import { linkSync, mkdirSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { dirname } from "node:path";
-import { ClusterduckError, messageOf } from "../errors.js";
+import { ClusterduckError, messageOf, hasCode } from "../errors.js";
 import { irregularFile } from "../system/irregular-file.js";
 import { identifyProcess, isRunning } from "../process/processes.js";
 import type { ProcessId } from "../process/processes.js";
@@ -56,7 +56,7 @@ function readText(path: string): string | null {
   try {
     return readFileSync(path, "utf8");
   } catch (thrown) {
-    if (isCode(thrown, "ENOENT")) return null;
+    if (hasCode(thrown, "ENOENT")) return null;
     throw new ClusterduckError("DISK_FAILED", `Cannot read pid file "${path}": ${messageOf(thrown)}`, {
       cause: thrown,
     });
@@ -107,7 +107,7 @@ function linkNew(tempPath: string, path: string): boolean {
     linkSync(tempPath, path);
     return true;
   } catch (thrown) {
-    if (isCode(thrown, "EEXIST")) return false;
+    if (hasCode(thrown, "EEXIST")) return false;
     throw thrown;
   }
 }
@@ -149,10 +149,6 @@ function removeQuietly(path: string): void {
   } catch {
     // There is no file to remove.
   }
-}
-
-function isCode(thrown: unknown, code: string): boolean {
-  return thrown instanceof Error && "code" in thrown && thrown.code === code;
 }
 
 function format({ pid, start, boot }: ProcessId): string {

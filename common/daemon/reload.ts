@@ -7,7 +7,7 @@ import { systemClock } from "../async/clock.js";
 import { withDeadline } from "../async/deadline.js";
 import { formatDuration } from "../text/duration.js";
 import type { ErrorCode } from "../errors.js";
-import { ClusterduckError, messageOf } from "../errors.js";
+import { ClusterduckError, messageOf, tryOr } from "../errors.js";
 import { identifyProcess, isRunning } from "../process/processes.js";
 import type { ProcessId } from "../process/processes.js";
 
@@ -155,9 +155,5 @@ function readResponse(path: string): ReloadResponse | null {
 
 /** Returns null if the file is missing or incomplete. */
 function readJson(path: string): unknown {
-  try {
-    return JSON.parse(readFileSync(path, "utf8"));
-  } catch {
-    return null;
-  }
+  return tryOr<unknown>(() => JSON.parse(readFileSync(path, "utf8")), null);
 }

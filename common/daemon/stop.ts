@@ -1,7 +1,7 @@
 import { statSync } from "node:fs";
 import { systemClock as clock } from "../async/clock.js";
 import { formatDuration } from "../text/duration.js";
-import { ClusterduckError, messageOf } from "../errors.js";
+import { ClusterduckError, messageOf, hasCode } from "../errors.js";
 import { readPidFile, removeStalePidFile } from "./pid-file.js";
 import { waitForExit } from "../process/process-group.js";
 import { identifyProcess, isRunning, uidOf } from "../process/processes.js";
@@ -98,7 +98,7 @@ export function signalDaemon(program: string, pid: number, name: "SIGTERM" | "SI
     process.kill(pid, name);
   } catch (cause) {
     // The process has exited since it was checked.
-    if (cause instanceof Error && "code" in cause && cause.code === "ESRCH") return;
+    if (hasCode(cause, "ESRCH")) return;
     throw new ClusterduckError(
       "COMMAND_FAILED",
       `Cannot send ${name} to ${program}, process ${pid}: ${messageOf(cause)}`,

@@ -1,7 +1,7 @@
 /** Converts between ClusterduckError and gRPC statuses. */
 import type { IncomingHttpHeaders } from "node:http2";
 import type { ErrorCode } from "../errors.js";
-import { ClusterduckError, messageOf } from "../errors.js";
+import { ClusterduckError, messageOf, tryOr } from "../errors.js";
 import { TransportError, transportReason } from "./transport-error.js";
 
 /** Source: https://github.com/grpc/grpc/blob/master/doc/statuscodes.md */
@@ -83,11 +83,12 @@ export function statusFromError(error: ClusterduckError): {
 export function statusFromHeaders(headers: IncomingHttpHeaders): GrpcStatus | null {
   const code = textOf(headers["grpc-status"]);
   if (code === null) return null;
+  const message = textOf(headers["grpc-message"]) ?? "";
   const own = textOf(headers[CODE_KEY]);
   const hint = textOf(headers[HINT_KEY]);
   return {
     code: CODES[Number(code)] ?? "UNKNOWN",
-    details: percentDecode(textOf(headers["grpc-message"]) ?? ""),
+    details: tryOr(() => decodeURIComponent(message), message),
     own:
       own !== null && Object.hasOwn(CODE_OF, own)
         ? { code: own as ErrorCode, hint: hint === null ? null : Buffer.from(hint, "base64").toString() }
@@ -97,14 +98,6 @@ export function statusFromHeaders(headers: IncomingHttpHeaders): GrpcStatus | nu
 
 function textOf(header: string | string[] | undefined): string | null {
   return typeof header === "string" ? header : null;
-}
-
-function percentDecode(text: string): string {
-  try {
-    return decodeURIComponent(text);
-  } catch {
-    return text;
-  }
 }
 
 /**

@@ -1,5 +1,6 @@
 import { readFileSync } from "node:fs";
 import type { Server, Socket } from "node:net";
+import { tryOr } from "../errors.js";
 import { counted } from "../text/plural.js";
 
 /** The assumed open file limit if /proc is unavailable. */
@@ -67,10 +68,6 @@ export function limitConnections(
 }
 
 function openFilesMax(): number {
-  try {
-    const [, soft] = /^Max open files\s+(\d+)/m.exec(readFileSync("/proc/self/limits", "utf8")) ?? [];
-    return Number(soft ?? DEFAULT_OPEN_FILES_MAX);
-  } catch {
-    return DEFAULT_OPEN_FILES_MAX;
-  }
+  const limits = tryOr(() => readFileSync("/proc/self/limits", "utf8"), "");
+  return Number(/^Max open files\s+(\d+)/m.exec(limits)?.[1] ?? DEFAULT_OPEN_FILES_MAX);
 }

@@ -1,6 +1,7 @@
 import { createHash } from "node:crypto";
 import { readFileSync, readlinkSync } from "node:fs";
 import { hostname, networkInterfaces } from "node:os";
+import { tryOr } from "../errors.js";
 
 const MACHINE_ID_FILES = ["/etc/machine-id", "/var/lib/dbus/machine-id"];
 
@@ -39,9 +40,5 @@ function machineId(): string {
 
 /** "net:[4026531840]" on Linux; empty elsewhere. */
 export function networkNamespace(): string {
-  try {
-    return readlinkSync("/proc/self/ns/net");
-  } catch {
-    return "";
-  }
+  return tryOr(() => readlinkSync("/proc/self/ns/net"), "");
 }

@@ -4,7 +4,7 @@
  */
 import { accessSync, chmodSync, constants, lstatSync, mkdirSync, readFileSync, statSync } from "node:fs";
 import { join } from "node:path";
-import { ClusterduckError, messageOf } from "../errors.js";
+import { ClusterduckError, messageOf, tryOr } from "../errors.js";
 import { formatAddress } from "../model/address.js";
 import type { Address } from "../model/address.js";
 import { isLoopbackHost } from "./loopback.js";
@@ -137,9 +137,5 @@ const LISTENING_FLAGS = "00010000";
 
 /** Empty if the system has no such file. */
 function readProcTable(table: string): string {
-  try {
-    return readFileSync(table, "latin1");
-  } catch {
-    return "";
-  }
+  return tryOr(() => readFileSync(table, "latin1"), "");
 }

@@ -5,6 +5,7 @@
  */
 import { linkSync, lstatSync, rmSync } from "node:fs";
 import type { BigIntStats } from "node:fs";
+import { tryOr } from "../errors.js";
 import { networkNamespace } from "./host-identity.js";
 
 /** Null on systems without network namespaces. */
@@ -47,9 +48,5 @@ function markOf(path: string): string | null {
 }
 
 function statOf(path: string): BigIntStats | null {
-  try {
-    return lstatSync(path, { bigint: true });
-  } catch {
-    return null;
-  }
+  return tryOr(() => lstatSync(path, { bigint: true }), null);
 }

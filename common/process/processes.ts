@@ -1,5 +1,6 @@
 import { readdirSync, readFileSync, readlinkSync } from "node:fs";
 import { basename } from "node:path";
+import { hasCode, tryOr } from "../errors.js";
 import type { Logger } from "../logging/logger.js";
 
 /** Identifies a process despite pid reuse, by its start time and boot id. Both are empty without /proc. */
@@ -58,7 +59,7 @@ export function readProcess(pid: number): ProcessInfo | null {
 
 /** All processes except zombies. Empty without /proc. */
 export function listProcesses(): readonly ProcessInfo[] {
-  return readNames("/proc")
+  return tryOr(() => readdirSync("/proc"), [])
     .flatMap((name) => (/^\d+$/.test(name) ? (readProcess(Number(name)) ?? []) : []))
     .filter(({ isZombie }) => !isZombie);
 }
@@ -125,31 +126,15 @@ function exists(pid: number): boolean {
     return true;
   } catch (thrown) {
     // EPERM means that it exists and belongs to another user.
-    return thrown instanceof Error && "code" in thrown && thrown.code === "EPERM";
-  }
-}
-
-function readNames(folder: string): readonly string[] {
-  try {
-    return readdirSync(folder);
-  } catch {
-    return [];
+    return hasCode(thrown, "EPERM");
   }
 }
 
 function readLink(path: string): string {
-  try {
-    return readlinkSync(path);
-  } catch {
-    return "";
-  }
+  return tryOr(() => readlinkSync(path), "");
 }
 
 /** Synchronous, because /proc files never block. Empty if the file is missing. */
 function readText(path: string): string {
-  try {
-    return readFileSync(path, "utf8");
-  } catch {
-    return "";
-  }
+  return tryOr(() => readFileSync(path, "utf8"), "");
 }

@@ -7,7 +7,7 @@ import type { Readable, Writable } from "node:stream";
 import { systemClock } from "../async/clock.js";
 import { signalGroups, stopGroups } from "./process-group.js";
 import { withoutServiceManager } from "../daemon/systemd.js";
-import { messageOf } from "../errors.js";
+import { messageOf, tryOr } from "../errors.js";
 import { OutputTail } from "./output-tail.js";
 
 export type CommandRequest = {
@@ -54,16 +54,8 @@ type Child = ChildProcessByStdio<Writable, Readable, Readable>;
 
 /** `spawn` reports a missing working directory as a missing program. */
 function describeSpawnError({ cwd }: CommandRequest, error: Error): string {
-  const isFolder = cwd === undefined || isDirectory(cwd);
+  const isFolder = cwd === undefined || tryOr(() => statSync(cwd).isDirectory(), false);
   return isFolder ? messageOf(error) : `its working directory "${cwd}" does not exist`;
-}
-
-function isDirectory(path: string): boolean {
-  try {
-    return statSync(path).isDirectory();
-  } catch {
-    return false;
-  }
 }
 
 /** Runs a command in its own process group, so that a timeout also stops its children. Never rejects. */

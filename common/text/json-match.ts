@@ -1,5 +1,5 @@
 import { isDeepStrictEqual } from "node:util";
-import { messageOf } from "../errors.js";
+import { messageOf, tryOr } from "../errors.js";
 import { Pattern } from "./pattern.js";
 
 /**
@@ -51,11 +51,7 @@ export function parseJsonPath(path: string): readonly (string | number)[] | null
 }
 
 function unquote(quoted: string): string {
-  try {
-    return String(JSON.parse(quoted));
-  } catch {
-    return quoted.slice(1, -1);
-  }
+  return tryOr(() => String(JSON.parse(quoted)), quoted.slice(1, -1));
 }
 
 /** Validates and compiles a condition. `exists` takes no value, or `false` to require absence. @throws Error */

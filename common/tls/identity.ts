@@ -1,3 +1,4 @@
+import { tryOr } from "../errors.js";
 import { ROLES } from "../auth/roles.js";
 import type { Grant } from "../auth/roles.js";
 
@@ -54,7 +55,7 @@ export function parseIdentityUri(uri: string): TlsIdentity | null {
   const [path = "", query] = uri.slice(SCHEME.length).split("?");
   const [cluster = "", role = "", encoded = "", ...rest] = path.split("/");
   if (rest.length > 0 || !isTierName(cluster) || !isTlsRole(role)) return null;
-  const name = decode(encoded);
+  const name = tryOr(() => decodeURIComponent(encoded), null);
   if (name === null || !isTlsName(name)) return null;
   const grant = query === undefined ? undefined : parseGrant(query);
   if (grant === null || (grant !== undefined && !isGrantAllowed(role, grant))) return null;
@@ -84,12 +85,4 @@ export function identityOfUris(uris: readonly string[]): TlsIdentity | null {
 /** `agent "a1"` */
 export function describeIdentity({ role, name }: Pick<TlsIdentity, "role" | "name">): string {
   return `${role} "${name}"`;
-}
-
-function decode(text: string): string | null {
-  try {
-    return decodeURIComponent(text);
-  } catch {
-    return null;
-  }
 }

@@ -1,3 +1,5 @@
+import { tryOr } from "../../common/errors.js";
+
 /** The parts of a request that may contain secrets. */
 export type SentRequest = {
   readonly url: string;
@@ -37,9 +39,5 @@ export function withoutSecrets(text: string, { url, headers, secrets = [] }: Sen
 
 /** Returns text with invalid percent-encoding unchanged. */
 export function percentDecode(word: string): string {
-  try {
-    return decodeURIComponent(word);
-  } catch {
-    return word;
-  }
+  return tryOr(() => decodeURIComponent(word), word);
 }
