@@ -1,4 +1,4 @@
-import { mkdir, open, readFile } from "node:fs/promises";
+import { mkdir, readFile } from "node:fs/promises";
 import { join } from "node:path";
 import writeFileAtomic from "write-file-atomic";
 import * as z from "zod";
@@ -8,6 +8,7 @@ import type { AddressHistory } from "./address-history.js";
 import type { StoredServices } from "./discovery/known-services.js";
 import { CONFIG_DEFAULTS } from "../common/config/defaults.js";
 import type { CheckType, ClusterType } from "../common/config/model.js";
+import { syncDirectory } from "../common/system/sync-directory.js";
 import type { FencingMemory } from "./fencing/memory.js";
 import { NO_PRIMARIES } from "./primaries-cache.js";
 import type { StoredPrimaries } from "./primaries-cache.js";
@@ -234,24 +235,14 @@ export class StateStore {
     const write = async () => {
       try {
         await writeFileAtomic(path, text, { mode: 0o640 });
-        await syncStateDirectory(this.#dir);
+        await syncDirectory(this.#dir);
       } catch (cause) {
         throw new ClusterduckError("DISK_FAILED", `Cannot write "${path}"`, { cause });
       }
     };
-    const written = this.#lastWrite.then(write, write);
+    const written = this.#lastWrite.then(write);
     // A failure is reported to this caller and does not block the next write.
     this.#lastWrite = written.catch(() => undefined);
     return written;
-  }
-}
-
-/** Syncs a directory, so that a rename in it survives a power failure. */
-export async function syncStateDirectory(dir: string): Promise<void> {
-  const handle = await open(dir, "r");
-  try {
-    await handle.sync();
-  } finally {
-    await handle.close();
   }
 }

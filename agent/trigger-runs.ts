@@ -10,13 +10,13 @@ import { messageOf } from "../common/errors.js";
 import { pickVariables } from "../common/system/inherited-environment.js";
 import type { Logger } from "../common/logging/logger.js";
 import { shellQuote } from "../common/text/shell-quote.js";
+import { syncDirectory } from "../common/system/sync-directory.js";
 import { ALWAYS_PASSED, EMPTY_OUTCOME, failedOutcome } from "../triggers/actions/action.js";
 import type { ActionOutcome } from "../triggers/actions/action.js";
 import { RunKeeper } from "../triggers/keeper.js";
 import type { RunAttempt } from "../triggers/run-notes.js";
 import { compareStarts, allowedVariablesOf } from "../triggers/order.js";
 import type { RunEnd, RunOrder, RunStart } from "../triggers/order.js";
-import { syncStateDirectory } from "./state-store.js";
 
 /** A text file that survives a host crash. */
 export type DurableText = {
@@ -179,7 +179,7 @@ function durableTextIn(dir: string): DurableText {
     write: async (text) => {
       await mkdir(dir, { recursive: true, mode: 0o750 });
       await writeFileAtomic(path, text, { mode: 0o600 });
-      await syncStateDirectory(dir);
+      await syncDirectory(dir);
     },
   };
 }

@@ -1,8 +1,9 @@
 import type { Clock } from "../common/async/clock.js";
-import { DAY_MS, EXPIRY_FACT, EXPIRY_WARNING_DAYS, isExpiring } from "../common/model/node-certificate.js";
+import { EXPIRY_FACT, EXPIRY_WARNING_DAYS, isExpiring } from "../common/model/node-certificate.js";
 import type { ExpiryDays } from "../common/model/node-certificate.js";
 import type { Facts, Observation } from "../common/model/observation.js";
 import { counted } from "../common/text/plural.js";
+import { DAY_MS } from "../common/text/duration.js";
 
 /** How often to reconnect near expiry: an open connection still shows the old certificate after a renewal. */
 const RECONNECT_EVERY_MS = 30_000;

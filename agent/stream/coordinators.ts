@@ -2,6 +2,7 @@ import { isDeepStrictEqual } from "node:util";
 import type { Welcome } from "../../proto/gen/clusterduck/v1/agent_pb.js";
 import type { Logger } from "../../common/logging/logger.js";
 import type { ObservationReport } from "../../common/model/observation.js";
+import { untilAborted } from "../../common/async/any-signal.js";
 import type { CoordinatorStream } from "./stream.js";
 
 export type CoordinatorStreamsOptions = {
@@ -76,10 +77,7 @@ export class CoordinatorStreams {
   async run(signal: AbortSignal): Promise<void> {
     this.#signal = signal;
     for (const entry of this.#entries.values()) this.#start(entry);
-    await new Promise<void>((resolve) => {
-      if (signal.aborted) resolve();
-      signal.addEventListener("abort", () => resolve(), { once: true });
-    });
+    await untilAborted(signal);
     await Promise.all([...this.#entries.values()].map(({ running }) => running));
   }
 

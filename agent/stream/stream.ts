@@ -21,7 +21,7 @@ import type { TlsSource } from "../../common/tls/source.js";
 import { decodeScheduledNode } from "../../common/wire/assignment.js";
 import { decodePoolOrders } from "../../common/wire/pool.js";
 import { fromDuration, fromUint64, toUint64 } from "../../common/wire/values.js";
-import { withAnySignal } from "../../common/async/any-signal.js";
+import { withAnySignal, untilAborted } from "../../common/async/any-signal.js";
 import { NO_SERVICES } from "../../common/model/services.js";
 import type { Services } from "../../common/model/services.js";
 import { decodeServices, servicesDigest } from "../../common/wire/services.js";
@@ -230,7 +230,7 @@ export class CoordinatorStream {
     for (const outcome of this.#unsent) session.sendApplyOutcome(outcome);
     this.#unsent = [];
     const reading = this.#read(session, signal);
-    const ended = await Promise.race([reading, aborted(reconnect)]);
+    const ended = await Promise.race([reading, untilAborted(reconnect)]);
     if (ended === null) this.#unsent = session.supersede();
     return ended;
   }
@@ -343,13 +343,6 @@ export class CoordinatorStream {
       cause: thrown,
     });
   }
-}
-
-function aborted(signal: AbortSignal): Promise<null> {
-  return new Promise((resolve) => {
-    if (signal.aborted) resolve(null);
-    else signal.addEventListener("abort", () => resolve(null), { once: true });
-  });
 }
 
 /** Whether the coordinator rejected the agent, so that a quick retry would not help. */

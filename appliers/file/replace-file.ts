@@ -2,6 +2,7 @@ import { open, readFile, readlink, realpath, rename, stat, unlink } from "node:f
 import { basename, dirname, join, resolve } from "node:path";
 
 import { ClusterduckError, messageOf, hasCode } from "../../common/errors.js";
+import { syncDirectory } from "../../common/system/sync-directory.js";
 import { copyExtendedAttributes, copyOwner } from "./file-attributes.js";
 import { decodeFile, encodeFile } from "./file-bytes.js";
 import { isBindMounted } from "./bind-mount.js";
@@ -133,15 +134,6 @@ async function writeInPlace(path: string, bytes: Buffer): Promise<void> {
     await file.sync();
   } finally {
     await file.close();
-  }
-}
-
-export async function syncDirectory(path: string): Promise<void> {
-  const directory = await open(path, "r");
-  try {
-    await directory.sync();
-  } finally {
-    await directory.close();
   }
 }
 

@@ -4,16 +4,10 @@ import * as z from "zod";
 
 import { ClusterduckError, messageOf, hasCode } from "../../common/errors.js";
 import { joinTexts, splitTexts } from "../../common/model/file-texts.js";
+import { syncDirectory } from "../../common/system/sync-directory.js";
 import { copyExtendedAttributes } from "./file-attributes.js";
 import { parseStateFile, writeStateFile } from "./applier-state.js";
-import {
-  toWriteError,
-  moveOver,
-  readOrNull,
-  resolveLinks,
-  stageFile,
-  syncDirectory,
-} from "./replace-file.js";
+import { toWriteError, moveOver, readOrNull, resolveLinks, stageFile } from "./replace-file.js";
 import type { StagedFile } from "./replace-file.js";
 
 /*

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { getEventListeners } from "node:events";
 import { test } from "node:test";
-import { withAnySignal } from "./any-signal.js";
+import { withAnySignal, untilAborted } from "./any-signal.js";
 
 test("the work is aborted with the reason of the first aborted signal, and no listener remains", async () => {
   const [longLived, shortLived] = [new AbortController(), new AbortController()];
@@ -19,4 +19,14 @@ test("the work is aborted with the reason of the first aborted signal, and no li
     await withAnySignal([longLived.signal, shortLived.signal], async ({ aborted }) => aborted),
     true,
   );
+});
+
+test("untilAborted() resolves after the abort, also if that came first", async () => {
+  const stopping = new AbortController();
+  const early = untilAborted(stopping.signal);
+  assert.equal(await Promise.race([early, Promise.resolve("waiting")]), "waiting");
+
+  stopping.abort();
+
+  assert.deepEqual(await Promise.all([early, untilAborted(stopping.signal)]), [null, null]);
 });

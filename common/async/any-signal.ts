@@ -16,3 +16,11 @@ export async function withAnySignal<Result>(
     for (const signal of signals) signal.removeEventListener("abort", abort);
   }
 }
+
+/** Resolves when `signal` aborts, or immediately if it already has. */
+export function untilAborted(signal: AbortSignal): Promise<null> {
+  return new Promise((resolve) => {
+    if (signal.aborted) resolve(null);
+    else signal.addEventListener("abort", () => resolve(null), { once: true });
+  });
+}

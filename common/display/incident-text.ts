@@ -1,4 +1,5 @@
 /** The wording of an incident, shared by notifications, events, trigger variables and `duckctl incidents`. */
+import { groupBy } from "../group-by.js";
 import { formatCause } from "./cause-text.js";
 import { formatSpan } from "../text/duration.js";
 import type { AffectedCluster, IncidentReport, UnhealthyNode } from "../model/incident.js";
@@ -127,15 +128,10 @@ function failedNodes(
   { name, lost, examples }: AffectedCluster,
   [is, are]: readonly [string, string],
 ): string {
-  const addrsByCondition = new Map<string, readonly string[]>();
-  for (const node of examples) {
-    const condition = conditionOf(node);
-    addrsByCondition.set(condition, [...(addrsByCondition.get(condition) ?? []), node.addr]);
-  }
-  const clauses = [...addrsByCondition].map(
-    ([condition, addrs], at) =>
-      `${shortList(addrs)}${at === 0 ? ` in ${name}` : ""} ${addrs.length === 1 ? is : are} ${condition}`,
-  );
+  const clauses = [...groupBy(examples, conditionOf)].map(([condition, nodes], at) => {
+    const addrs = shortList(nodes.map(({ addr }) => addr));
+    return `${addrs}${at === 0 ? ` in ${name}` : ""} ${nodes.length === 1 ? is : are} ${condition}`;
+  });
   const more = lost - examples.length;
   if (more > 0) clauses.push(`${counted(more, `more node ${is}`, `more nodes ${are}`)} unhealthy`);
   return clauses.join("; ");

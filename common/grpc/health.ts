@@ -1,5 +1,4 @@
-import { once } from "node:events";
-
+import { untilAborted } from "../async/any-signal.js";
 import {
   Health,
   HealthCheckResponse_ServingStatus as ServingStatus,
@@ -19,7 +18,7 @@ export function healthService(services: readonly BoundService[]): BoundService {
     },
     watch: async function* ({ service }, { signal }) {
       yield names.includes(service) ? serving : { status: ServingStatus.SERVICE_UNKNOWN };
-      if (!signal.aborted) await once(signal, "abort");
+      await untilAborted(signal);
     },
     list: async () => ({ statuses: Object.fromEntries(names.map((name) => [name, serving])) }),
   });

@@ -1,6 +1,7 @@
 import { setMaxListeners } from "node:events";
 import { Server, ServerCredentials, logVerbosity, setLogVerbosity } from "@grpc/grpc-js";
 import type { UntypedHandleCall } from "@grpc/grpc-js";
+import { formatAddress } from "../model/address.js";
 import type { ListenConfig } from "../config/model.js";
 import { ClusterduckError, messageOf } from "../errors.js";
 import type { Logger } from "../logging/logger.js";
@@ -121,7 +122,7 @@ export async function createGrpcServer(options: GrpcServerOptions): Promise<Grpc
     server.forceShutdown();
     throw thrown;
   }
-  const address = hostPort(listen.host, port);
+  const address = formatAddress({ kind: "tcp", host: listen.host, port });
   return {
     address,
     port,
@@ -221,7 +222,7 @@ async function bindTls(listener: TlsListener, { host, port }: ListenConfig): Pro
     return await listener.listen({ host, port });
   } catch (thrown) {
     listener.close();
-    throw listenError(hostPort(host, port), thrown instanceof Error ? thrown : new Error(String(thrown)));
+    throw listenError({ host, port }, thrown instanceof Error ? thrown : new Error(String(thrown)));
   }
 }
 
@@ -237,16 +238,17 @@ export async function assertCanListen(listen: ListenConfig): Promise<void> {
 }
 
 function bind(server: Server, listen: ListenConfig): Promise<number> {
-  const address = hostPort(listen.host, listen.port);
+  const address = formatAddress({ kind: "tcp", ...listen });
   return new Promise((resolve, reject) => {
     server.bindAsync(address, ServerCredentials.createInsecure(), (error, port) => {
       if (error === null) resolve(port);
-      else reject(listenError(address, error));
+      else reject(listenError(listen, error));
     });
   });
 }
 
-function listenError(address: string, cause: Error): ClusterduckError {
+function listenError(listen: ListenConfig, cause: Error): ClusterduckError {
+  const address = formatAddress({ kind: "tcp", ...listen });
   // grpc-js reports the system's error code only inside its message.
   const code = (cause as NodeJS.ErrnoException).code ?? cause.message;
   const [why, hint] = /EADDRINUSE/.test(code)
@@ -257,10 +259,6 @@ function listenError(address: string, cause: Error): ClusterduckError {
         ? ["this host does not have that address", "Configure an address of this host"]
         : [messageOf(cause), "Configure another address"];
   return new ClusterduckError("LISTEN_FAILED", `Cannot listen on ${address}: ${why}`, { cause, hint });
-}
-
-function hostPort(host: string, port: number): string {
-  return host.includes(":") ? `[${host}]:${port}` : `${host}:${port}`;
 }
 
 /** grpc-js prints errors that are also logged as events. Silence it unless GRPC_VERBOSITY is set. */

@@ -1,3 +1,5 @@
+import { Wakeup } from "../async/wakeup.js";
+
 /** The limit for all lines together, in characters. A line that lists thousands of nodes is long. */
 const SIZE_MAX = 1_000_000;
 const LINES_MAX = 500;
@@ -25,17 +27,16 @@ export class LogTail {
   /** Yields the buffered lines, then new ones, until `signal` aborts or the reader falls too far behind. */
   async *read(signal: AbortSignal): AsyncGenerator<string> {
     const queue = [...this.#lines];
-    let wake: () => void = () => undefined;
+    const wakeup = new Wakeup();
     const unsubscribe = this.follow((line) => {
       queue.push(line);
-      wake();
+      wakeup.wake();
     });
-    signal.addEventListener("abort", () => wake(), { once: true });
     try {
       while (!signal.aborted && queue.length <= 2 * LINES_MAX) {
         const line = queue.shift();
         if (line !== undefined) yield line;
-        else await new Promise<void>((resolve) => (wake = resolve));
+        else await wakeup.wait(signal);
       }
     } finally {
       unsubscribe();

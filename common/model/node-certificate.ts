@@ -1,4 +1,5 @@
 /** The TLS certificates that health checks see on nodes. */
+import { DAY_MS } from "../text/duration.js";
 
 /** The fact in which a check reports when the node's certificate expires, in ISO 8601. */
 export const EXPIRY_FACT = "certificate_expires";
@@ -7,8 +8,6 @@ export const EXPIRY_WARNING_DAYS = 14;
 
 /** A check's `certificate_expiry_days`. A plain number only warns, and 0 disables the warning. */
 export type ExpiryDays = number | { readonly warn: number; readonly degrade: number };
-
-export const DAY_MS = 86_400_000;
 
 /** Whether a certificate is within the warning or degradation period. Times are Unix milliseconds. */
 export function isExpiring(endMs: number, days: ExpiryDays, wallMs: number): boolean {

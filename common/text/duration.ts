@@ -6,7 +6,8 @@ export type DurationLimits = {
   readonly maxMs: number;
 };
 
-const [SECOND_MS, MINUTE_MS, HOUR_MS, DAY_MS] = [1_000, 60_000, 3_600_000, 86_400_000];
+const [SECOND_MS, MINUTE_MS, HOUR_MS] = [1_000, 60_000, 3_600_000];
+export const DAY_MS = 24 * HOUR_MS;
 const UNITS = [
   { ms: DAY_MS, compact: "d", spaced: " day" },
   { ms: HOUR_MS, compact: "h", spaced: " h" },

@@ -15,7 +15,7 @@ import {
   X509CertificateGenerator,
 } from "@peculiar/x509";
 import type { Extension, JsonGeneralName, JsonName } from "@peculiar/x509";
-import { formatDuration, formatRoughDuration } from "../text/duration.js";
+import { formatDuration, formatRoughDuration, DAY_MS } from "../text/duration.js";
 import { ClusterduckError } from "../errors.js";
 import { SELF_SIGNED_LIFETIME_MS } from "./renewal.js";
 import type { TlsIdentity, TlsRole } from "./identity.js";
@@ -24,7 +24,6 @@ import { identityUri } from "./identity.js";
 /** A certificate and its key, both in PEM form. */
 export type KeyPair = { readonly cert: string; readonly key: string };
 
-const DAY_MS = 86_400_000;
 /** Ten years, because replacing a CA affects every host, and its key never leaves the issuing host. */
 export const AUTHORITY_LIFETIME_MS = 3_650 * DAY_MS;
 /** Thirteen months, so that a yearly renewal is never late. */

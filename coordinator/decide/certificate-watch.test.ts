@@ -1,8 +1,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { parseConfigText } from "../../common/config/load.js";
-import { DAY_MS, EXPIRY_FACT } from "../../common/model/node-certificate.js";
+import { EXPIRY_FACT } from "../../common/model/node-certificate.js";
 import type { Observation } from "../../common/model/observation.js";
+import { DAY_MS } from "../../common/text/duration.js";
 import { IncidentTier } from "../../test/support/incident-tier.js";
 import { NodeCertificateWatch } from "./certificate-watch.js";
 import { certificatesOf } from "./certificates.js";

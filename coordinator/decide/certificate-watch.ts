@@ -1,7 +1,8 @@
 import { CONFIG_DEFAULTS } from "../../common/config/defaults.js";
-import { DAY_MS, isExpiring } from "../../common/model/node-certificate.js";
+import { isExpiring } from "../../common/model/node-certificate.js";
 import { nodeKey } from "../../common/model/node.js";
 import type { NodeRef } from "../../common/model/node.js";
+import { DAY_MS } from "../../common/text/duration.js";
 import { usesTls } from "./certificates.js";
 import type { NodeCertificates } from "./certificates.js";
 import type { Command } from "../state/commands.js";

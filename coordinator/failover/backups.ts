@@ -5,6 +5,7 @@ import type { Clock } from "../../common/async/clock.js";
 import type { CheckConfig, FailoverPolicy } from "../../common/config/model.js";
 import type { Logger } from "../../common/logging/logger.js";
 import type { NodeRef } from "../../common/model/node.js";
+import { syncDirectory } from "../../common/system/sync-directory.js";
 import { endpointLoader } from "../../redis/endpoint.js";
 import { exportDataset } from "../../redis/export-dataset.js";
 import { ConnectionError } from "../../redis/resp/connection-error.js";
@@ -47,7 +48,7 @@ export function backupsIn(dataDir: string, coordinator: string, clock: Clock, lo
     try {
       const bytes = await write(partial, folder, request, clock);
       await rename(partial, path);
-      await syncFolder(folder);
+      await syncDirectory(folder);
       const older = (await readdir(folder))
         .filter((name) => name.endsWith(`-${kind}.rdb`) && join(folder, name) !== path)
         .sort();
@@ -93,9 +94,4 @@ async function write(path: string, folder: string, request: BackupRequest, clock
     connection.destroy();
     await file.close();
   }
-}
-
-async function syncFolder(folder: string): Promise<void> {
-  const handle = await open(folder, "r");
-  await handle.sync().finally(() => handle.close());
 }

@@ -12,6 +12,7 @@ import type { Logger } from "../../common/logging/logger.js";
 import { majorityOf } from "../../common/model/majority.js";
 import { counted } from "../../common/text/plural.js";
 import type { TlsSource } from "../../common/tls/source.js";
+import { untilAborted } from "../../common/async/any-signal.js";
 import { RaftService } from "../../proto/gen/clusterduck/v1/raft_pb.js";
 import { isLogUpToDate } from "../log/raft/entry.js";
 import { encodeMembership } from "../log/raft/membership.js";
@@ -203,10 +204,7 @@ async function probeMember(
   // Keep the stream open until the peer has responded.
   const frames = async function* () {
     yield { envelope: encodeEnvelope({ ...tier, from, to: id, messages: [] }) };
-    await new Promise<void>((resolve) => {
-      if (either.aborted) resolve();
-      else either.addEventListener("abort", () => resolve(), { once: true });
-    });
+    await untilAborted(either);
   };
   const client = createGrpcClient(RaftService, address, { tls, member: id, connectMs: PROBE_TIMEOUT_MS });
   try {

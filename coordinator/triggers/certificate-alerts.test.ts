@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { parseConfigText } from "../../common/config/load.js";
-import { DAY_MS } from "../../common/model/node-certificate.js";
+import { DAY_MS } from "../../common/text/duration.js";
 import { IncidentTier } from "../../test/support/incident-tier.js";
 import type { NodeCertificateCondition } from "../state/model.js";
 import { dueAlerts } from "./due-alerts.js";

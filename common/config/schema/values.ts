@@ -1,5 +1,5 @@
 import * as z from "zod";
-import { formatDuration, parseDuration } from "../../text/duration.js";
+import { formatDuration, parseDuration, DAY_MS } from "../../text/duration.js";
 import type { DurationLimits } from "../../text/duration.js";
 import { messageOf } from "../../errors.js";
 import { canonicalAddress, nodeAddress } from "../../model/address.js";
@@ -7,8 +7,6 @@ import type { ListenConfig, PortRange } from "../model.js";
 import { hints } from "./hints.js";
 
 /* Schemas of single values that several sections share. */
-
-const DAY_MS = 86_400_000;
 
 /** A number of milliseconds or a text such as `1m30s`. Produces milliseconds. */
 export function duration(limits: Partial<DurationLimits> = {}) {

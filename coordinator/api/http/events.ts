@@ -6,6 +6,7 @@ import { parseEventType } from "../../../common/events/type-filter.js";
 import { parseEventPosition } from "../../../common/events/position.js";
 import type { EventPosition } from "../../../common/events/position.js";
 import { nextTurn } from "../../../common/async/next-turn.js";
+import { DAY_MS } from "../../../common/text/duration.js";
 import type { EventRecord } from "../../state/model.js";
 import type { CredentialWatcher } from "../access/credential-watcher.js";
 import type { ControlContext } from "../context.js";
@@ -23,7 +24,6 @@ import { toProblemDetails, sendProblem } from "./problem-details.js";
 type Query = Readonly<Record<string, string | readonly string[] | undefined>>;
 
 const SUBSCRIBERS_MAX = 5_000;
-const DAY_MS = 86_400_000;
 
 export type EventRoutesOptions = EventFeedOptions & {
   /** Authorizes and rate limits a request. @throws ClusterduckError if it is denied. */
