@@ -7,8 +7,7 @@ import type { ListenConfig } from "../../common/config/model.js";
 import { parseDuration } from "../../common/text/duration.js";
 import { ClusterduckError, messageOf, tryOr } from "../../common/errors.js";
 import { limitConnections } from "../../common/net/connection-limit.js";
-import { isLoopbackHost } from "../../common/net/loopback.js";
-import { isRebindSafeHost } from "../../common/net/dns-rebinding.js";
+import { isLoopbackHost, isRebindSafeHost } from "../../common/net/loopback.js";
 import { admitPipelined } from "../../common/net/pipelining.js";
 import type { KnownServices, ServiceRole } from "./known-services.js";
 

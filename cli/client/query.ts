@@ -2,7 +2,7 @@ import { systemClock } from "../../common/async/clock.js";
 import { raceDeadline } from "../../common/async/deadline.js";
 import { ClusterduckError } from "../../common/errors.js";
 import type { CallOptions } from "../../common/grpc/service.js";
-import { isUnsent } from "../../common/grpc/unsent.js";
+import { isUnsent } from "../../common/grpc/transport-error.js";
 import { isTransientError, isNoLeaderError } from "./reconnect.js";
 import { startCallDeadline } from "./deadline.js";
 

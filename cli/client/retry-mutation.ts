@@ -2,8 +2,7 @@ import { ulid } from "ulid";
 
 import { ClusterduckError, messageOf } from "../../common/errors.js";
 import type { CallOptions } from "../../common/grpc/service.js";
-import { TransportError } from "../../common/grpc/transport-error.js";
-import { isUnsent } from "../../common/grpc/unsent.js";
+import { TransportError, isUnsent } from "../../common/grpc/transport-error.js";
 import { RESPONSE_GRACE_MS } from "./query.js";
 import { pause, isNoLeaderError } from "./reconnect.js";
 import { startCallDeadline } from "./deadline.js";

@@ -1,4 +1,4 @@
-import type { ProcessEnvironment } from "./environment.js";
+import type { ProcessEnvironment } from "../system/inherited-environment.js";
 
 /** A supervisor that restarts this process, which makes starting a watchdog unnecessary. */
 export type ExternalSupervisor = "systemd" | "container" | "watchdog";

@@ -1,5 +1,5 @@
+import type { ProcessEnvironment } from "../system/inherited-environment.js";
 import { tryOr } from "../errors.js";
-import type { ProcessEnvironment } from "./environment.js";
 
 /*
  * A background daemon involves three processes: the launcher that the user ran, the watchdog that it starts, and the

@@ -1,9 +1,9 @@
 import { execFile } from "node:child_process";
+import type { ProcessEnvironment } from "../system/inherited-environment.js";
 import type { Clock } from "../async/clock.js";
 import { systemClock } from "../async/clock.js";
 import { messageOf } from "../errors.js";
 import type { Logger } from "../logging/logger.js";
-import type { ProcessEnvironment } from "./environment.js";
 
 const NOTIFY_TIMEOUT_MS = 5_000;
 

@@ -1,5 +1,5 @@
 import { fileURLToPath } from "node:url";
-import { childExecArgv } from "../process/child-exec-argv.js";
+import { childExecArgv } from "../process/child.js";
 import { runCommand } from "../process/run-command.js";
 import type { CommandOutcome, CommandRequest } from "../process/run-command.js";
 import type { ModuleResult, ModuleCall, FromModule, ToModule } from "./messages.js";

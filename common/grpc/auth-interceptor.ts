@@ -7,13 +7,12 @@ import type { TlsView } from "../tls/source.js";
 import { authorise } from "./authorise.js";
 import { tokenOf } from "./caller.js";
 import type { TokenAuthenticator, CallTransport } from "./caller.js";
-import { callerCertificate } from "./caller-identity.js";
 import type { BufferLimiter } from "./buffer-limiter.js";
 import { daemonRefusal, untriedSocket } from "./plain-port.js";
 import type { BoundService } from "./service.js";
 import { methodPath } from "./service.js";
 import { RefusalLog } from "./refusal-log.js";
-import { grpcStatus } from "./serve-call.js";
+import { grpcStatus, callerCertificate } from "./serve-call.js";
 
 export type AuthInterceptorOptions = {
   readonly logger: Logger;

@@ -7,6 +7,7 @@ import { test } from "node:test";
 import type { TestContext } from "node:test";
 import { Client, Metadata, credentials, status } from "@grpc/grpc-js";
 import { create } from "@bufbuild/protobuf";
+import { isUnsent } from "./transport-error.js";
 import { AgentService } from "../../proto/gen/clusterduck/v1/agent_pb.js";
 import type { ConnectRequest } from "../../proto/gen/clusterduck/v1/agent_pb.js";
 import { ControlService, WatchEventsResponseSchema } from "../../proto/gen/clusterduck/v1/control_pb.js";
@@ -21,7 +22,6 @@ import { createGrpcServer } from "./server.js";
 import type { CallContext, ServiceHandlers } from "./service.js";
 import { bindService } from "./service.js";
 import { isServerError } from "./status.js";
-import { isUnsent } from "./unsent.js";
 
 type ControlHandlers = ServiceHandlers<typeof ControlService>;
 

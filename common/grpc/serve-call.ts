@@ -14,14 +14,14 @@ import type {
 import type { DescMethod, DescService, Message } from "@bufbuild/protobuf";
 import { ClusterduckError, messageOf } from "../errors.js";
 import type { Logger } from "../logging/logger.js";
-import { isSelfSigned } from "../tls/certificate.js";
+import { isSelfSigned, parsePeerCertificate } from "../tls/certificate.js";
+import type { Certificate } from "../tls/certificate.js";
 import { GUEST_GRANT, describeCaller } from "../auth/roles.js";
 import type { Caller } from "../auth/roles.js";
 import { encodeResponse, encodeInSlices } from "./encode-response.js";
 import { USER_KEY, callerWithoutToken, tokenOf } from "./caller.js";
 import type { TokenAuthenticator, CallTransport } from "./caller.js";
 import { untriedSocket } from "./plain-port.js";
-import { callerCertificate } from "./caller-identity.js";
 import type { BufferLimiter } from "./buffer-limiter.js";
 import type { CallContext } from "./service.js";
 import { methodPath } from "./service.js";
@@ -245,4 +245,12 @@ function asBuffer(bytes: Uint8Array): Buffer {
 
 function asBytes(buffer: Buffer): Uint8Array {
   return buffer;
+}
+
+/** The caller's verified certificate, or null without TLS. */
+export function callerCertificate(
+  call: Pick<ServerUnaryCall<Bytes, Bytes>, "getAuthContext">,
+): Certificate | null {
+  const raw = call.getAuthContext().sslPeerCertificate?.raw;
+  return raw === undefined ? null : parsePeerCertificate(raw);
 }

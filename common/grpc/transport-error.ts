@@ -83,3 +83,8 @@ export function transportReason(thrown: unknown): TransportReason {
   const { code = "" } = thrown instanceof Error ? (thrown as NodeJS.ErrnoException) : {};
   return REASONS[code] ?? "other";
 }
+
+/** Whether a call certainly did not reach the server. Such a call can be repeated elsewhere, even if it is a change. */
+export function isUnsent(thrown: unknown): boolean {
+  return thrown instanceof TransportError && !thrown.isSent;
+}

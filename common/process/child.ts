@@ -1,6 +1,5 @@
 import { fork } from "node:child_process";
 import type { ChildProcess, ForkOptions } from "node:child_process";
-import { childExecArgv } from "./child-exec-argv.js";
 
 export type ChildExit = {
   readonly code: number | null;
@@ -28,4 +27,9 @@ export function exitOf(child: ChildProcess): Promise<ChildExit> {
         resolve({ code: 1, signal: null, cause: error.message, spawnError: error });
     });
   });
+}
+
+/** The Node.js options for a child process: this process's, without the debugger, whose port is in use. */
+export function childExecArgv(): string[] {
+  return process.execArgv.filter((option) => !option.startsWith("--inspect"));
 }

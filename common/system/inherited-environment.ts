@@ -1,4 +1,5 @@
-type Environment = Readonly<Record<string, string | undefined>>;
+/** The type of `process.env`, passed as an argument so that tests can replace it. */
+export type ProcessEnvironment = Readonly<Record<string, string | undefined>>;
 
 /** The variables that a user's check inherits. An allowlist keeps tokens and passwords out. */
 const INHERITED = ["PATH", "HOME", "LANG", "LC_ALL", "TZ", "TMPDIR"] as const;
@@ -8,7 +9,7 @@ export function inheritedEnvironment(): Record<string, string> {
 }
 
 /** Omits variables that are not set. */
-export function pickVariables(env: Environment, names: readonly string[]): Record<string, string> {
+export function pickVariables(env: ProcessEnvironment, names: readonly string[]): Record<string, string> {
   const pairs = names.flatMap((name) => {
     const value = env[name];
     return value === undefined ? [] : [[name, value] as const];

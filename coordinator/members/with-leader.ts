@@ -1,7 +1,6 @@
 import type { Clock } from "../../common/async/clock.js";
 import { ClusterduckError, messageOf } from "../../common/errors.js";
-import { TransportError } from "../../common/grpc/transport-error.js";
-import { isUnsent } from "../../common/grpc/unsent.js";
+import { TransportError, isUnsent } from "../../common/grpc/transport-error.js";
 import type { Leadership, ReplicatedLog } from "../log/replicated-log.js";
 import type { TierCalls, MemberClients } from "./member-clients.js";
 import type { TierWatch } from "./tier-watch.js";

@@ -1,7 +1,7 @@
 import type { IncomingMessage } from "node:http";
 
 import { ClusterduckError } from "../../../common/errors.js";
-import { isRebindSafeHost } from "../../../common/net/dns-rebinding.js";
+import { isRebindSafeHost } from "../../../common/net/loopback.js";
 
 /**
  * Protects against CSRF and DNS rebinding. Returns null if the request is allowed. A browser never sends another site's

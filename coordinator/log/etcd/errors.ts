@@ -5,9 +5,8 @@
 import type { EtcdConfig } from "../../../common/config/model.js";
 import { ClusterduckError, messageOf } from "../../../common/errors.js";
 import type { ErrorCode } from "../../../common/errors.js";
-import { TransportError } from "../../../common/grpc/transport-error.js";
+import { TransportError, isUnsent } from "../../../common/grpc/transport-error.js";
 import type { TransportReason } from "../../../common/grpc/transport-error.js";
-import { isUnsent } from "../../../common/grpc/unsent.js";
 import type { MemberProblem } from "../replicated-log.js";
 
 type Rule = {
