@@ -1,9 +1,10 @@
 import { randomUUID } from "node:crypto";
 import { hostname } from "node:os";
+import type { MessageInitShape } from "@bufbuild/protobuf";
 import type { AgentConfig } from "../common/config/model.js";
 import { updateTimeoutOf } from "../common/config/update-timeout.js";
-import type { NodeRef } from "../common/model/node.js";
 import { networkIdentity } from "../common/net/host-identity.js";
+import type { HelloSchema } from "../proto/gen/clusterduck/v1/agent_pb.js";
 import type { AddressHistory } from "./address-history.js";
 import type { ProxyState } from "./proxies/bundle-dispatcher.js";
 
@@ -23,27 +24,9 @@ export function agentIdentity(config: AgentConfig, version: string): AgentIdenti
 }
 
 /** The part of the hello message that is the same for all coordinators. Each stream adds its own fields. */
-export type HelloFields = {
-  agentId: string;
-  bootId: string;
-  host: string;
-  zone: string;
-  labels: Record<string, string>;
-  version: string;
-  nodes: { node: NodeRef; attributes: Record<string, string | number | boolean> }[];
-  proxies: (ProxyState & { updateTimeoutMs?: number })[];
-  addresses: string[];
-  formerAddresses: string[];
-  networkIdentity: string;
-  execChecks: string[];
-  /** The installation ID. Empty until a coordinator has welcomed the agent. */
-  clusterId: string;
-  answersSentinel: boolean;
-  commands: string[];
-  serverCommands: string[];
-  answersDiscovery: boolean;
-};
+export type HelloFields = MessageInitShape<typeof HelloSchema>;
 
+/** @param clusterId The installation ID. Empty until a coordinator has welcomed the agent. */
 export function buildHello(
   identity: AgentIdentity,
   config: AgentConfig,

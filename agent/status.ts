@@ -1,9 +1,9 @@
 import { createServer, request } from "node:http";
-import type { Server } from "node:http";
 import { open, rm } from "node:fs/promises";
 import type { FileHandle } from "node:fs/promises";
 import { join } from "node:path";
 import { once } from "node:events";
+import { json } from "node:stream/consumers";
 import type { ScheduleStats, ObserverOverload } from "../checks/schedule.js";
 import { systemClock } from "../common/async/clock.js";
 import { withDeadline } from "../common/async/deadline.js";
@@ -67,7 +67,8 @@ export async function serveStatus(
   }
   return {
     close: async () => {
-      await closeServer(server);
+      server.closeAllConnections();
+      await new Promise((resolve) => server.close(resolve));
       await folder.close();
     },
   };
@@ -97,9 +98,7 @@ export async function readStatus(stateDir: string): Promise<AgentStatus> {
       const outgoing = request({ socketPath, path: "/status", signal });
       outgoing.end();
       const [response] = (await once(outgoing, "response")) as [AsyncIterable<Buffer>];
-      const chunks: Buffer[] = [];
-      for await (const chunk of response) chunks.push(chunk);
-      return JSON.parse(Buffer.concat(chunks).toString()) as AgentStatus;
+      return (await json(response)) as AgentStatus;
     });
   } catch (cause) {
     throw new ClusterduckError(
@@ -113,9 +112,4 @@ export async function readStatus(stateDir: string): Promise<AgentStatus> {
   } finally {
     await folder?.close();
   }
-}
-
-async function closeServer(server: Server): Promise<void> {
-  server.closeAllConnections();
-  await new Promise<void>((resolve) => server.close(() => resolve()));
 }

@@ -44,8 +44,8 @@ export async function serveDiscovery(options: Options): Promise<readonly { close
   try {
     servers.push(
       await listen("http", config.http, options, async (listener) => {
-        const { serveDiscoveryHttp: serveHttp } = await import("./http-server.js");
-        return serveHttp(listener, { services, clock });
+        const { serveDiscoveryHttp } = await import("./http-server.js");
+        return serveDiscoveryHttp(listener, { services, clock });
       }),
     );
   } catch (thrown) {

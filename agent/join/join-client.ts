@@ -65,7 +65,7 @@ export async function hasJoined({ addresses, agentId, files, clock }: AgentJoinO
  */
 export async function requestAgentJoin(options: AgentJoinOptions, token: string): Promise<readonly string[]> {
   const { addresses, clock, random } = options;
-  const { authority, coordinatorId } = decodeJoinToken(token);
+  const { coordinatorId } = decodeJoinToken(token);
   if (coordinatorId !== "") {
     throw new ClusterduckError(
       "INVALID_ARGUMENT",
@@ -79,7 +79,7 @@ export async function requestAgentJoin(options: AgentJoinOptions, token: string)
     let lastError: unknown = null;
     for (const address of addresses) {
       try {
-        return await joinAt(address, { ...options, token, authority });
+        return await joinAt(address, options, token);
       } catch (thrown) {
         if (!isRetryable(thrown)) throw thrown;
         lastError = thrown;
@@ -95,19 +95,10 @@ function isRetryable(thrown: unknown): boolean {
   return code === "UNREACHABLE" || code === "TIMED_OUT" || code === "OVERLOADED" || code === "NOT_LEADER";
 }
 
-/** @param authority The CA fingerprint that the token pins. */
-async function joinAt(
-  address: string,
-  {
-    agentId,
-    files,
-    clock,
-    token,
-    authority,
-  }: AgentJoinOptions & { readonly token: string; readonly authority: string },
-): Promise<readonly string[]> {
-  const { tier, trusted } = await fetchPinnedCa(address, authority);
-  const own = await pendingCertificate({ agentId, tier, files, clock });
+async function joinAt(address: string, options: AgentJoinOptions, token: string): Promise<readonly string[]> {
+  const { agentId, files } = options;
+  const { tier, trusted } = await fetchPinnedCa(address, decodeJoinToken(token).authority);
+  const own = await pendingCertificate(options, tier);
   const client = createGrpcClient(AgentJoinService, address, { authority: trusted.x509.toString() });
   try {
     const request = { token, agentId, certificate: own.cert };
@@ -141,14 +132,8 @@ async function fetchPinnedCa(
 }
 
 /** Saved before the request, so that a retry after a lost response uses the same certificate and keeps the name. */
-async function pendingCertificate({
-  agentId,
-  tier,
-  files,
-  clock,
-}: Pick<AgentJoinOptions, "agentId" | "files" | "clock"> & {
-  readonly tier: string;
-}): Promise<OwnCertificate> {
+async function pendingCertificate(options: AgentJoinOptions, tier: string): Promise<OwnCertificate> {
+  const { agentId, files, clock } = options;
   const file = pendingFile(files);
   const identity = { role: "agent", name: agentId, cluster: tier } as const;
   const saved = await readOwnCertificate(file);

@@ -18,6 +18,7 @@ import { sourceAddressFor } from "../../common/net/source-address.js";
 import { systemRandom } from "../../common/async/random.js";
 import { readPem, replaceFile } from "../../common/tls/files.js";
 import { requestAgentJoin, hasJoined } from "./join-client.js";
+import type { AgentJoinOptions } from "./join-client.js";
 import { withJoinSettings } from "./joined-config.js";
 import { joinedTlsFiles } from "./own-certificate.js";
 
@@ -80,10 +81,7 @@ async function makeStateDir(stateDir: string): Promise<void> {
   }
 }
 
-async function joinWithToken(
-  options: Parameters<typeof requestAgentJoin>[0],
-  flags: TokenFlags,
-): Promise<readonly string[]> {
+async function joinWithToken(options: AgentJoinOptions, flags: TokenFlags): Promise<readonly string[]> {
   const token = await readTokenOption(flags);
   if (token !== null) return requestAgentJoin(options, token);
   const name = options.agentId === hostname() ? "" : ` ${options.agentId}`;

@@ -25,8 +25,8 @@ export function joinedTlsFiles(stateDir: string): TlsConfig {
 
 export async function makeOwnCertificate(identity: TlsIdentity, wallMs: number): Promise<OwnCertificate> {
   // Imported lazily, because it is needed only every few weeks.
-  const { createSelfSigned: createOwnCertificate } = await import("../../common/tls/issue.js");
-  const { cert, key } = await createOwnCertificate(identity, { wallMs });
+  const { createSelfSigned } = await import("../../common/tls/issue.js");
+  const { cert, key } = await createSelfSigned(identity, { wallMs });
   return parseOwnCertificate(`${cert}${key}`);
 }
 

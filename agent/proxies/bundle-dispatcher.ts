@@ -81,13 +81,13 @@ export class BundleDispatcher {
       const observed = await applier.observe();
       // The proxy may have been updated or removed in the meantime.
       if (this.#states.get(balancer) !== before || this.#inFlight.has(balancer)) continue;
-      const isSame =
+      // An empty generation means that the proxy cannot be queried. The previous one has been reported already.
+      const expected = ["", before.appliedGeneration, before.observedGeneration];
+      const isUnchanged =
         observed.error === "" &&
         observed.appliedGeneration === before.appliedGeneration &&
-        (observed.observedGeneration === "" || observed.observedGeneration === before.appliedGeneration);
-      const isReported =
-        observed.error === before.error && observed.observedGeneration === before.observedGeneration;
-      if (isSame || (isReported && observed.appliedGeneration === before.appliedGeneration)) continue;
+        expected.includes(observed.observedGeneration);
+      if (isUnchanged) continue;
       this.#states.set(balancer, { ...before, ...observed });
       this.#options.logger.warn("proxy.drifted", {
         balancer,
@@ -169,8 +169,8 @@ export class BundleDispatcher {
     try {
       const outcome = await applier.apply(bundle, signal);
       this.#log(balancer, outcome.error, outcome);
-      this.#states.set(bundle.balancer, {
-        balancer: bundle.balancer,
+      this.#states.set(balancer, {
+        balancer,
         kind: bundle.kind,
         appliedGeneration: outcome.appliedGeneration,
         observedGeneration: outcome.observedGeneration,
@@ -181,10 +181,7 @@ export class BundleDispatcher {
       // An applier may throw when the agent stops.
       if (signal.aborted) return;
       this.#log(balancer, messageOf(thrown), { balancer, error: thrown });
-      this.#options.onOutcome({
-        ...refusalOf(bundle, messageOf(thrown)),
-        ...this.#generations(bundle.balancer),
-      });
+      this.#reportRefusal(bundle, messageOf(thrown));
     } finally {
       const left = (this.#inFlight.get(balancer) ?? 1) - 1;
       if (left > 0) this.#inFlight.set(balancer, left);
@@ -208,30 +205,23 @@ export class BundleDispatcher {
   #refuse(bundle: BundleHeader, why: string): void {
     const error = `Cannot apply generation ${bundle.generation} to load balancer "${bundle.balancer}": ${why}`;
     this.#options.logger.warn("proxy.apply_refused", { balancer: bundle.balancer, why });
-    this.#options.onOutcome({ ...refusalOf(bundle, error), ...this.#generations(bundle.balancer) });
+    this.#reportRefusal(bundle, error);
   }
 
-  #generations(balancer: string): Pick<ApplyOutcome, "appliedGeneration" | "observedGeneration"> {
+  #reportRefusal({ balancer, generation, fencing }: BundleHeader, error: string): void {
     const state = this.#states.get(balancer);
-    return {
+    this.#options.onOutcome({
+      balancer,
+      wantedGeneration: generation,
       appliedGeneration: state?.appliedGeneration ?? "",
       observedGeneration: state?.observedGeneration ?? "",
-    };
+      error,
+      warnings: [],
+      method: "refused",
+      durationMs: 0,
+      fencing,
+    });
   }
-}
-
-function refusalOf(bundle: BundleHeader, error: string): ApplyOutcome {
-  return {
-    balancer: bundle.balancer,
-    wantedGeneration: bundle.generation,
-    appliedGeneration: "",
-    observedGeneration: "",
-    error,
-    warnings: [],
-    method: "refused",
-    durationMs: 0,
-    fencing: bundle.fencing,
-  };
 }
 
 function formatToken(fencing: FencingToken): string {

@@ -14,7 +14,7 @@ export type ServerNote = {
   readonly name: string;
   readonly cluster: string;
   readonly addr: string;
-  /** The supervisor process, which restarts the server. */
+  /** The duck-agent process that supervises the server. Not the trigger keeper. */
   readonly keeper: ProcessId;
   /** Null between two starts. */
   readonly server: ProcessId | null;

@@ -10,6 +10,7 @@ import type {
 import type { ScheduledNode } from "../../checks/schedule.js";
 import type { Clock } from "../../common/async/clock.js";
 import { ClusterduckError, messageOf } from "../../common/errors.js";
+import type { ErrorCode } from "../../common/errors.js";
 import { createGrpcClient } from "../../common/grpc/client.js";
 import type { Logger } from "../../common/logging/logger.js";
 import type { ApplyOutcome } from "../../common/model/delivery.js";
@@ -116,6 +117,15 @@ export const RECONNECT_BACKOFF = { firstMs: 200, maxMs: 10_000, jitter: [0, 1] }
 /** A coordinator that refused this agent will probably refuse it again. */
 const REFUSED_BACKOFF = { ...RECONNECT_BACKOFF, firstMs: 5_000, maxMs: 60_000 };
 
+/** With these errors the coordinator has rejected the agent. */
+const REFUSAL_CODES: ReadonlySet<ErrorCode> = new Set([
+  "VERSION_UNSUPPORTED",
+  "INVALID_ARGUMENT",
+  "CONFLICT",
+  "UNAUTHENTICATED",
+  "PERMISSION_DENIED",
+]);
+
 type SessionEnd = { readonly error: ClusterduckError; readonly wasWelcomed: boolean };
 
 /** Keeps a stream to one coordinator open. Unacknowledged reports survive reconnects. */
@@ -193,7 +203,7 @@ export class CoordinatorStream {
       if (ended === null) continue;
       const lastedMs = clock.monotonicMs() - startedMs;
       const wasRefused = this.#isRefused;
-      this.#isRefused = isRefusal(ended.error);
+      this.#isRefused = REFUSAL_CODES.has(ended.error.code);
       // The backoff restarts when the kind of failure changes: a starting coordinator may refuse once.
       const hasKindChanged = wasRefused !== this.#isRefused;
       const isFirst = hasKindChanged || (ended.wasWelcomed && lastedMs >= STABLE_AFTER_MS);
@@ -342,19 +352,5 @@ export class CoordinatorStream {
     return new ClusterduckError("UNREACHABLE", `Connection to ${address} failed: ${messageOf(thrown)}`, {
       cause: thrown,
     });
-  }
-}
-
-/** Whether the coordinator rejected the agent, so that a quick retry would not help. */
-function isRefusal(error: ClusterduckError): boolean {
-  switch (error.code) {
-    case "VERSION_UNSUPPORTED":
-    case "INVALID_ARGUMENT":
-    case "CONFLICT":
-    case "UNAUTHENTICATED":
-    case "PERMISSION_DENIED":
-      return true;
-    default:
-      return false;
   }
 }

@@ -23,7 +23,7 @@ export type LaunchRequest = {
   readonly readyTimeoutMs: number;
 };
 
-export type LaunchResult = { readonly pid: number; readonly stdoutLog: string; readonly stderrLog: string };
+export type LaunchResult = { readonly pid: number; readonly stderrLog: string };
 
 /** The daemon exited before it was ready. The launcher exits with the same code. */
 export class LaunchFailed extends ClusterduckError {
@@ -57,11 +57,7 @@ export async function launchDaemon(request: LaunchRequest): Promise<LaunchResult
     await untilReady(watchdog, request, logs);
     if (watchdog.connected) watchdog.disconnect();
     watchdog.unref();
-    return {
-      pid: watchdog.pid ?? 0,
-      stdoutLog: logFilePath(logDir, program, "stdout"),
-      stderrLog: logFilePath(logDir, program, "stderr"),
-    };
+    return { pid: watchdog.pid ?? 0, stderrLog: logFilePath(logDir, program, "stderr") };
   } finally {
     logs.close();
   }

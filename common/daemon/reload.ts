@@ -2,7 +2,6 @@ import { randomBytes } from "node:crypto";
 import { readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 
-import type { Clock } from "../async/clock.js";
 import { systemClock } from "../async/clock.js";
 import { withDeadline } from "../async/deadline.js";
 import { formatDuration } from "../text/duration.js";
@@ -35,7 +34,6 @@ export type ReloadRequest = ReloadConsent & {
   /** Sends SIGHUP to the daemon. */
   readonly signal: () => void;
   readonly timeoutMs: number;
-  readonly clock?: Clock;
 };
 
 /**
@@ -43,18 +41,13 @@ export type ReloadRequest = ReloadConsent & {
  * @throws ClusterduckError the daemon's own error if it refused, TIMED_OUT, or NOT_RUNNING if it exited.
  */
 export async function requestReload(request: ReloadRequest): Promise<readonly string[]> {
-  const { program, stateDir, timeoutMs, clock = systemClock } = request;
+  const { program, stateDir, timeoutMs } = request;
   const id = randomBytes(8).toString("hex");
   const requestFile = join(stateDir, `reload-${id}.ask`);
-  const result = join(stateDir, `reload-${id}.answer`);
+  const responseFile = join(stateDir, `reload-${id}.answer`);
   try {
-    writeFileSync(
-      requestFile,
-      JSON.stringify({ isAgreed: request.isAgreed, asker: identifyProcess(process.pid) }),
-      {
-        mode: 0o644,
-      },
-    );
+    const content = { isAgreed: request.isAgreed, asker: identifyProcess(process.pid) };
+    writeFileSync(requestFile, JSON.stringify(content), { mode: 0o644 });
   } catch (cause) {
     throw new ClusterduckError(
       "COMMAND_FAILED",
@@ -67,11 +60,11 @@ export async function requestReload(request: ReloadRequest): Promise<readonly st
   }
   try {
     request.signal();
-    return await withDeadline(clock, timeoutMs, async (expired) => {
+    return await withDeadline(systemClock, timeoutMs, async (expired) => {
       for (;;) {
         // Check this first: the daemon may respond just before it exits.
         const isAlive = isRunning(request.process);
-        const response = readResponse(result);
+        const response = readJson(responseFile) as ReloadResponse | null;
         if (response?.kind === "done") return response.remarks;
         if (response !== null) {
           const { code, message, hint } = response;
@@ -91,11 +84,11 @@ export async function requestReload(request: ReloadRequest): Promise<readonly st
             },
           );
         }
-        await clock.sleep(POLL_INTERVAL_MS);
+        await systemClock.sleep(POLL_INTERVAL_MS);
       }
     });
   } finally {
-    for (const file of [requestFile, result]) rmSync(file, { force: true });
+    for (const file of [requestFile, responseFile]) rmSync(file, { force: true });
   }
 }
 
@@ -147,10 +140,6 @@ function writeResponse(path: string, result: ReloadResponse): void {
   } catch {
     // Probably a full disk. The command times out, and the log has the outcome.
   }
-}
-
-function readResponse(path: string): ReloadResponse | null {
-  return readJson(path) as ReloadResponse | null;
 }
 
 /** Returns null if the file is missing or incomplete. */

@@ -1,8 +1,7 @@
-import type { Clock } from "../async/clock.js";
 import { systemClock } from "../async/clock.js";
 import { ClusterduckError } from "../errors.js";
 import type { Logger } from "../logging/logger.js";
-import { parseDaemonMessage, readDaemonRole, ROLE_VARIABLE } from "./messages.js";
+import { readDaemonRole, ROLE_VARIABLE } from "./messages.js";
 import type { DaemonMessage } from "./messages.js";
 import { claimPidFile } from "./pid-file.js";
 import type { PidFile } from "./pid-file.js";
@@ -32,7 +31,6 @@ export type ServiceOptions = {
    * `reload` command, and the callback must log it itself.
    */
   readonly onReload: (options: ReloadConsent) => Promise<readonly string[]>;
-  readonly clock?: Clock;
 };
 
 /** A daemon's lifecycle: pid file, signals, and readiness reports to systemd or the watchdog. */
@@ -53,13 +51,11 @@ export function initService(options: ServiceOptions): Service {
   // Child processes must not inherit the role.
   delete process.env[ROLE_VARIABLE];
   warnIfInit(logger);
-  const clock = options.clock ?? systemClock;
   const closing = new AbortController();
-  let isClosed = false;
   let pidFile: PidFile | null =
     role === null && options.pidFile !== null ? claimPidFile(options.pidFile, program) : null;
   const onOrphaned = () => {
-    if (isClosed || role === null) return;
+    if (closing.signal.aborted || role === null) return;
     // Keep running without a watchdog, and take over the pid file so that `stop` finds this process.
     logger.error("daemon.watchdog_lost", { pidFile: role.pidFile });
     void takeOverPidFile(role.pidFile);
@@ -70,7 +66,7 @@ export function initService(options: ServiceOptions): Service {
     process.channel?.unref();
   }
   let reloading = Promise.resolve();
-  const manager = createServiceManager({ logger, clock });
+  const manager = createServiceManager({ logger });
   const stopListening = handleSignals({
     onStop: (signal) => {
       void manager.stopping(options.stopWithinMs);
@@ -83,12 +79,12 @@ export function initService(options: ServiceOptions): Service {
   });
   return {
     ready: async (status) => {
-      notifyWatchdog({ kind: "ready" });
+      // Without a callback, a send to a dead watchdog would be an uncaught error.
+      if (role !== null) process.send?.({ kind: "ready" } satisfies DaemonMessage, () => undefined);
       await manager.ready(status);
     },
     close: async () => {
-      if (isClosed) return;
-      isClosed = true;
+      if (closing.signal.aborted) return;
       closing.abort();
       stopListening();
       manager.close();
@@ -100,20 +96,20 @@ export function initService(options: ServiceOptions): Service {
 
   /** Retries, because a dying watchdog closes its IPC channel before its pid file becomes stale. */
   async function takeOverPidFile(path: string): Promise<void> {
-    const deadlineMs = clock.monotonicMs() + INHERIT_TIMEOUT_MS;
+    const deadlineMs = systemClock.monotonicMs() + INHERIT_TIMEOUT_MS;
     for (;;) {
       try {
         pidFile = claimPidFile(path, program);
         return;
       } catch (error) {
         const isHeld = error instanceof ClusterduckError && error.code === "ALREADY_RUNNING";
-        if (!isHeld || clock.monotonicMs() >= deadlineMs) {
+        if (!isHeld || systemClock.monotonicMs() >= deadlineMs) {
           logger.error("daemon.pid_file_lost", { error });
           return;
         }
       }
-      await clock.sleep(INHERIT_RETRY_MS, closing.signal);
-      if (isClosed) return;
+      await systemClock.sleep(INHERIT_RETRY_MS, closing.signal);
+      if (closing.signal.aborted) return;
     }
   }
 
@@ -123,11 +119,5 @@ export function initService(options: ServiceOptions): Service {
     await handleReloadRequests(options.stateDir(), options.onReload);
     // systemd waits for this even if the new configuration was rejected.
     await manager.ready();
-  }
-
-  function notifyWatchdog(message: DaemonMessage): void {
-    if (role === null || process.send === undefined || parseDaemonMessage(message) === null) return;
-    // Without a callback, a send to a dead watchdog would be an uncaught error.
-    process.send(message, () => undefined);
   }
 }

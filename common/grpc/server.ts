@@ -143,7 +143,7 @@ export async function createGrpcServer(options: GrpcServerOptions): Promise<Grpc
 export type RelayServer = Pick<TlsListener, "take"> & { close(): Promise<void> };
 
 type RelayOptions = Pick<ServerOptions, "services" | "messageBytesMax" | "onCall"> &
-  Pick<TlsListenOptions, "tls" | "logger" | "vouchFor" | "inquire">;
+  Pick<TlsListenOptions, "tls" | "logger" | "vouchFor" | "prepareVouch">;
 
 /** A server for connections that another process has accepted. It authenticates callers in the same way. */
 export function createRelayServer(options: RelayOptions): RelayServer {

@@ -50,7 +50,7 @@ export type TlsListenOptions = {
   readonly vouchFor: VouchCheck;
   readonly isForFleet: boolean;
   /** Loads the data that `vouchFor` needs for this certificate, if that is asynchronous. */
-  readonly inquire?: (certificate: CertificateSummary) => Promise<void>;
+  readonly prepareVouch?: (certificate: CertificateSummary) => Promise<void>;
   readonly streams?: StreamOffloader | undefined;
   readonly tls: TlsView;
   readonly logger: Logger;
@@ -69,7 +69,7 @@ const CLOSE_AFTER_REFUSAL_MS = 500;
  * a bad certificate is accepted briefly so that its calls fail with an explanation, which a TLS alert cannot carry.
  */
 export function createTlsListener(server: Server, options: TlsListenOptions): TlsListener {
-  const { tls, logger, vouchFor, inquire, streams } = options;
+  const { tls, logger, vouchFor, prepareVouch, streams } = options;
   const injector = server.createConnectionInjector(ServerCredentials.createInsecure());
   const refusals = new Map<string, Refusal>();
   const refusalLog = new RefusalLog(logger);
@@ -114,7 +114,7 @@ export function createTlsListener(server: Server, options: TlsListenOptions): Tl
     sockets.add(socket);
     socket.once("close", () => sockets.delete(socket)).on("error", () => undefined);
     const certificate = socket.authorized ? null : certificateOf(socket);
-    if (certificate !== null && inquire !== undefined) await inquire(certificate);
+    if (certificate !== null && prepareVouch !== undefined) await prepareVouch(certificate);
     if (socket.destroyed) return;
     const isVouchedFor = certificate !== null && vouchFor(certificate);
     // grpc-js trusts this flag.
@@ -146,12 +146,10 @@ export function createTlsListener(server: Server, options: TlsListenOptions): Tl
         isAdmitted = isTimerFinal = true;
         clearTimeout(timer);
       };
-      const from = socket.remoteAddress ?? "";
-      const destroy = (): void => void socket.destroy();
       refusals.set(peer, {
         error: refusal.error,
-        from,
-        destroyConnections: destroy,
+        from: socket.remoteAddress ?? "",
+        evict: () => socket.destroy(),
         closeSoon,
         admit,
         isAdmitted: () => isAdmitted,
@@ -161,7 +159,7 @@ export function createTlsListener(server: Server, options: TlsListenOptions): Tl
         refusals.delete(peer);
       });
       const waiting = [...refusals.values()].filter((each) => !each.isAdmitted());
-      if (waiting.length > UNAUTHENTICATED_MAX) chooseEviction(waiting)?.destroyConnections();
+      if (waiting.length > UNAUTHENTICATED_MAX) chooseEviction(waiting)?.evict();
     }
     injector.injectConnection(socket);
   };
@@ -204,7 +202,7 @@ type Refusal = {
   readonly error: ClusterduckError;
   /** The peer's IP address. */
   readonly from: string;
-  readonly destroyConnections: () => void;
+  readonly evict: () => void;
   readonly closeSoon: () => void;
   readonly admit: () => void;
   readonly isAdmitted: () => boolean;

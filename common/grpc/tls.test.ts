@@ -42,7 +42,7 @@ async function start(t: TestContext, config: TlsConfig, role: TlsRole = "member"
   const logger = createLogger({
     program: "test",
     write: (line) => void lines.push(line),
-    isForPeople: false,
+    isTextFormat: false,
   });
   const seen: Seen = { context: null };
   const answer = async (_request: unknown, context: CallContext) => {

@@ -127,7 +127,7 @@ test("a level above info silences info, except in loggers that DEBUG selects", (
 });
 
 test("a text line stays on one line whatever its fields contain", () => {
-  const { logger, lines } = record({ isForPeople: true, hasColours: false });
+  const { logger, lines } = record({ isTextFormat: true, hasColours: false });
 
   logger.child("health").warn("node.state_changed", { node: "[::1]:80", detail: 'a "b"\n\u001b[31mred' });
 

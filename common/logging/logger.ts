@@ -35,7 +35,7 @@ export type LoggerOptions = {
   /** Takes whole lines, each with its newline. Default: stderr. */
   readonly write?: (line: string) => void;
   /** Write text instead of JSON. Default: DUCK_LOG_FORMAT, or else whether stderr is a terminal. */
-  readonly isForPeople?: boolean;
+  readonly isTextFormat?: boolean;
   /** Colours in text lines. Default: detected from the terminal and NO_COLOR. */
   readonly hasColours?: boolean;
 };
@@ -51,7 +51,7 @@ const RESERVED = new Set(["level", "time", "program", "part", "event"]);
  */
 export function createLogger(options: LoggerOptions): Logger {
   const isTerminal = options.write === undefined && process.stderr.isTTY;
-  const isForPeople = options.isForPeople ?? (options.write === undefined && wantsText(isTerminal));
+  const isTextFormat = options.isTextFormat ?? (options.write === undefined && wantsText(isTerminal));
   const hasColours = options.hasColours ?? (isTerminal && process.stderr.hasColors());
   const write = options.write ?? stderrWriter();
   const tail = new LogTail();
@@ -64,7 +64,7 @@ export function createLogger(options: LoggerOptions): Logger {
     },
     {
       write: (line) => {
-        write(isForPeople ? formatLogLine(line, hasColours) : line);
+        write(isTextFormat ? formatLogLine(line, hasColours) : line);
         tail.add(line);
       },
     },

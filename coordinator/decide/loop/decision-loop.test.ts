@@ -60,7 +60,7 @@ class Fixture {
       logger: createLogger({
         program: "test",
         write: (line) => void this.logged.push(JSON.parse(line) as Record<string, unknown>),
-        isForPeople: false,
+        isTextFormat: false,
       }),
     });
   }

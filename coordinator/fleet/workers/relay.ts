@@ -100,7 +100,7 @@ export class StreamRelay {
       messageBytesMax,
       logger: forwardingLogger((...line) => this.#batcher.add(["log", ...line])),
       vouchFor: ({ fingerprint }) => this.#trustedFingerprints.has(fingerprint),
-      inquire: (certificate) => this.#inquire(certificate),
+      prepareVouch: (certificate) => this.#prepareVouch(certificate),
       onCall: (call) => this.#relay(call),
     });
     this.#batcher.add(["ready"]);
@@ -114,7 +114,7 @@ export class StreamRelay {
     this.#server?.take(socket);
   }
 
-  #inquire({ identity, fingerprint, notBeforeMs, notAfterMs }: CertificateSummary): Promise<void> {
+  #prepareVouch({ identity, fingerprint, notBeforeMs, notAfterMs }: CertificateSummary): Promise<void> {
     const waiting = this.#inquiries.get(fingerprint) ?? [];
     this.#inquiries.set(fingerprint, waiting);
     this.#batcher.add(["inquiry", { identity, fingerprint, notBeforeMs, notAfterMs }]);

@@ -171,7 +171,7 @@ test("an unreadable local snapshot is not reread at every heartbeat, and is sent
   const events: string[] = [];
   const logger = createLogger({
     program: "test",
-    isForPeople: false,
+    isTextFormat: false,
     write: (line) => void events.push(line),
   });
   const tier = await openTier(context, 1, { logger });
