@@ -42,7 +42,7 @@ export function agentChores(
   awaySinceMs: (agentId: string) => number,
   nowMs: number,
 ): readonly Chore[] {
-  const areGuardsKnown = allows(state, "knownGuards");
+  const areGuardsKnown = allows(state, "storedFencing");
   const found = sessions
     .filter((agent) => agent.isConnected && !isRecorded(state, agent))
     .map((each): Chore => {
@@ -176,7 +176,7 @@ function isRecorded(state: Pick<StateView, "agents" | "featureLevel">, agent: Ag
     sameLabels(record.labels, agent.labels) &&
     sameEntries(record.proxies, agent.proxies) &&
     sameEntries(record.commands ?? [], agent.commands ?? []) &&
-    (!allows(state, "knownGuards") || sameEntries(record.guards ?? [], agent.guards ?? record.guards ?? []))
+    (!allows(state, "storedFencing") || sameEntries(record.guards ?? [], agent.guards ?? record.guards ?? []))
   );
 }
 

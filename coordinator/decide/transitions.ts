@@ -39,7 +39,7 @@ export function desiredChange(
   const isAnotherPrimary =
     reported.role === "primary" && record.role === null && isForeignNode(state, record);
   const { role, standby } = isAnotherPrimary ? ANOTHER_PRIMARY : reported;
-  const followsIp = (to === "healthy" || to === "degraded") && allows(state, "places");
+  const followsIp = (to === "healthy" || to === "degraded") && allows(state, "resolvedIps");
   const ip = followsIp ? chooseNodeIp(evidence, record.ip) : record.ip;
   // A transition can set a role but cannot clear it, so a change to no role would be proposed forever.
   return { to, isConclusive, role: role ?? record.role, standby, ip };

@@ -92,7 +92,7 @@ export class ClusterObserver {
     const wallMs = clock.wallMs();
     const view: ClusterView = {
       name: cluster,
-      mode: mode === "auto" && !allows(state, "formation") ? "manual" : mode,
+      mode: mode === "auto" && !allows(state, "bootstrap") ? "manual" : mode,
       policy: failoverPolicyOf(state, cluster),
       nowMs: clock.monotonicMs(),
       wallMs,

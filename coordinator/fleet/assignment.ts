@@ -71,7 +71,7 @@ export class AssignmentPlan {
   onStateChange(applied: Pick<AppliedEntry, "command" | "events"> | null): readonly string[] | "all" {
     const { command, events = [] } = applied ?? {};
     if (command != null && !definitionOf(command).updates.observers) return [];
-    if (command?.type === "beginFailover" && allows(this.#replica.state, "keptPrimaries")) return [];
+    if (command?.type === "beginFailover" && allows(this.#replica.state, "keptPrimaryRecord")) return [];
     if (command?.type === "agentFound" || command?.type === "agentLost") {
       this.#updateLostByLeader(command.type === "agentFound" ? command.agent.id : command.agentId);
       return [];

@@ -220,8 +220,8 @@ function startTriggers(
           ownershipOf: (run) => {
             const nowMs = clock.monotonicMs();
             const presenceOf = (other: string) => tier()?.presenceOf(other);
-            const leadingMs = watch.leadershipMs();
-            return ownerOfRun(run, { ownId: id, isLeader: isLeader(), presenceOf, leadingMs, nowMs });
+            const leadershipMs = watch.leadershipMs();
+            return ownerOfRun(run, { ownId: id, isLeader: isLeader(), presenceOf, leadershipMs, nowMs });
           },
         }),
     clock,

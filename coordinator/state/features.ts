@@ -20,29 +20,29 @@ export const SINCE = {
   /** Nodes store a role and a rotation, and the rotation can change when a delay expires. */
   rotation: 2,
   /** Proxies that have been disconnected for a long time are removed from the state. */
-  forgottenProxies: 3,
+  prunedProxies: 3,
   /** A load balancer's previous settings are kept for a rollback. */
   rollouts: 3,
   /** Access tokens and the audit log. */
   access: 4,
   /** Nodes store the IP address that their host name resolves to. */
-  places: 4,
+  resolvedIps: 4,
   /** The state records changes of each cluster's primary. */
   failovers: 5,
   /** Pending runs are limited in number, and finished runs are pruned. */
   boundedRuns: 6,
   /** The total size of a cluster's finished runs is limited, and unusable tokens are evicted for new ones. */
-  madeRoom: 7,
+  runAndTokenEviction: 7,
   /** Rejected commands go to `refusals`, repeats are merged, and one caller cannot evict another's records. */
-  fairTrail: 8,
+  fairAuditLog: 8,
   /** Redis servers accept writes only while their local agent holds a lease. All coordinators must support it. */
   leases: 9,
   /** Clusters with `failover: auto` have a committed primary, and record which nodes have joined replication. */
-  formation: 9,
+  bootstrap: 9,
   /** Failovers record their steps and their data loss. */
   failoverSteps: 9,
   /** The state records which Redis servers each agent can fence, so it is known before the agent connects. */
-  knownGuards: 10,
+  storedFencing: 10,
   /** Failures at about the same time are grouped into incidents, which fire triggers. */
   incidents: 10,
   /** Triggers have action types other than shell commands, and can be run manually. */
@@ -70,13 +70,13 @@ export const SINCE = {
   /** Triggers can fire on a change of the primary. */
   primaryTriggers: 12,
   /** The record that names a cluster's current primary is never evicted from the failover history. */
-  keptPrimaries: 13,
+  keptPrimaryRecord: 13,
   /** An incident starts when a node goes down, not at an earlier degradation that had already recovered. */
-  incidentDeaths: 13,
+  incidentStartAtDown: 13,
   /** The event of a `primary` trigger lists the new primary among the active addresses. */
   primaryAddrs: 13,
   /** Decisions that `explain` cannot show are pruned. */
-  forgottenEvidence: 14,
+  prunedDecisions: 14,
   /** The record of a Redis primary holds replication evidence, the reason for the change, and dataset backups. */
   replicationEvidence: 15,
   /** The primary of a cluster with automatic failover returns to rotation without flap damping. */

@@ -27,7 +27,7 @@ export function applyFeatureLevel(
     return refused("CONFLICT", `Cannot raise the feature level to ${level}: upgrade ${names} first`);
   }
   if (!allows(state, "rotation") && level >= SINCE.rotation) initRotations(context);
-  if (!allows(state, "formation") && level >= SINCE.formation) markJoinedNodes(context);
+  if (!allows(state, "bootstrap") && level >= SINCE.bootstrap) markJoinedNodes(context);
   if (!allows(state, "configHistory") && level >= SINCE.configHistory) backfillConfigOrigin(context);
   state.featureLevel = { level, version };
   return ACCEPTED;

@@ -7,16 +7,16 @@ const LEADER: OwnersView = {
   ownId: "c1",
   isLeader: true,
   presenceOf: () => undefined,
-  leadingMs: 200_000,
+  leadershipMs: 200_000,
   nowMs: 300_000,
 };
 const runStartedBy = (startedBy: string): { startedBy: string; limitMs: number } => ({
   startedBy,
   limitMs: 45_000,
 });
-const withPresence = (isConnected: boolean, sinceMs: number, leadingMs = 200_000): OwnersView => ({
+const withPresence = (isConnected: boolean, sinceMs: number, leadershipMs = 200_000): OwnersView => ({
   ...LEADER,
-  leadingMs,
+  leadershipMs,
   presenceOf: (id) => (id === "c2" ? { bootId: "b", isConnected, sinceMs } : undefined),
 });
 
@@ -38,9 +38,9 @@ test("a run whose coordinator is disconnected is lost once its time limit has pa
 test("a new leader counts a coordinator's absence only from its own election", () => {
   const run = runStartedBy("coordinator:c2#b1");
 
-  assert.equal(ownerOfRun(run, { ...LEADER, leadingMs: 40_000 }), "elsewhere");
+  assert.equal(ownerOfRun(run, { ...LEADER, leadershipMs: 40_000 }), "elsewhere");
   assert.equal(ownerOfRun(run, withPresence(false, 0, 40_000)), "elsewhere");
-  assert.equal(ownerOfRun(run, { ...LEADER, leadingMs: 50_000 }), "lost");
+  assert.equal(ownerOfRun(run, { ...LEADER, leadershipMs: 50_000 }), "lost");
 });
 
 test("a run that a standalone coordinator started belongs to the leader", () => {

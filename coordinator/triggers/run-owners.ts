@@ -11,7 +11,7 @@ export type OwnersView = {
   /** The connection status of another coordinator. Known only on the leader. */
   readonly presenceOf: (id: string) => MemberPresence | undefined;
   /** How long this coordinator has been the leader. It has no connection status from before that. */
-  readonly leadingMs: number;
+  readonly leadershipMs: number;
   readonly nowMs: number;
 };
 
@@ -34,7 +34,7 @@ export function ownerOfRun(run: Pick<RunRecord, "startedBy" | "limitMs">, view: 
   const presence = view.presenceOf(ownerId);
   if (presence?.isConnected === true) return "elsewhere";
   const absentMs = Math.min(
-    view.leadingMs,
+    view.leadershipMs,
     presence === undefined ? Infinity : view.nowMs - presence.sinceMs,
   );
   return absentMs < (run.limitMs ?? DEFAULT_LIMIT_MS) ? "elsewhere" : "lost";

@@ -24,12 +24,12 @@ export function hostDrainMethods(context: ControlContext): ControlHandlers<"drai
           await requireFeature(context, "hostDrains", "host drains");
           const { id: agentId } = requireAgent(context, request.id);
           const nodes = nodesOnHost(context, agentId);
-          const { taken, leading, kept, losses } = planDrain(replica.state, agentId, nodes);
+          const { drained, primaries, kept, losses } = planDrain(replica.state, agentId, nodes);
           const plan = {
             id: agentId,
             nodes: [
-              ...leading.map((node) => drainedNodeView(node, "leads")),
-              ...taken.map((node) => drainedNodeView(node, "draining")),
+              ...primaries.map((node) => drainedNodeView(node, "leads")),
+              ...drained.map((node) => drainedNodeView(node, "draining")),
               ...kept.map((node) =>
                 drainedNodeView(node, "kept", `already has an override (${node.overlay?.kind})`),
               ),

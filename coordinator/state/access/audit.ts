@@ -48,7 +48,7 @@ export function audit(
     isRefused,
     count: 1,
   };
-  if (isRefused && allows(state, "fairTrail")) addRefusal(state.refusals, record);
+  if (isRefused && allows(state, "fairAuditLog")) addRefusal(state.refusals, record);
   else state.audit.push(record);
   trimAuditLog(state);
 }
@@ -69,7 +69,7 @@ function addRefusal(refusals: AuditRecord[], record: AuditRecord): void {
 
 function trimAuditLog(state: State): void {
   const { audit: changes, refusals } = state;
-  if (allows(state, "fairTrail")) {
+  if (allows(state, "fairAuditLog")) {
     trimFairly(changes, MAX_AUDIT, auditActorOf);
     trimFairly(refusals, MAX_REFUSALS, auditActorOf);
   }

@@ -38,7 +38,7 @@ export function addJoinToken(context: ApplyContext, { token }: AddJoinTokenComma
   for (const { id, expiresAtMs } of state.joinTokens.values())
     if (expiresAtMs + KEPT_MS <= atMs) state.joinTokens.delete(id);
   const isEvictable = ({ end, expiresAtMs: untilMs }: JoinTokenRecord): boolean =>
-    allows(state, "madeRoom") && (end !== null || untilMs <= atMs);
+    allows(state, "runAndTokenEviction") && (end !== null || untilMs <= atMs);
   if (!tryReserve(state.joinTokens, TOKENS_MAX, isEvictable))
     return refused(
       "CONFLICT",
@@ -84,7 +84,7 @@ export function revokeJoinToken(context: ApplyContext, { tokenId }: RevokeJoinTo
 }
 
 /** Rejects a coordinator's join token, or returns null. The same coordinator may retry after a lost response. */
-export function tokenRefusal(
+export function coordinatorTokenRefusal(
   { state, atMs }: ApplyContext,
   id: string,
   member: Pick<MemberRecord, "id" | "diskId">,
@@ -110,7 +110,7 @@ export function tokenRefusal(
   return null;
 }
 
-/** Call this only after `tokenRefusal` returned null. */
+/** Call this only after `coordinatorTokenRefusal` returned null. */
 export function redeemJoinToken({ state, atMs, by }: ApplyContext, id: string): void {
   const token = state.joinTokens.get(id);
   if (token?.end === null) state.joinTokens.set(id, { ...token, end: { kind: "used", atMs, by } });

@@ -22,7 +22,7 @@ export function addAccessToken(context: ApplyContext, { token }: AddAccessTokenC
   for (const { id, expiresAtMs } of accessTokens.values())
     if (expiresAtMs + KEPT_MS <= atMs) accessTokens.delete(id);
   const isEvictable = ({ expiresAtMs, revokedAtMs }: AccessTokenRecord): boolean =>
-    allows(state, "madeRoom") && (revokedAtMs !== null || expiresAtMs <= atMs);
+    allows(state, "runAndTokenEviction") && (revokedAtMs !== null || expiresAtMs <= atMs);
   if (!tryReserve(accessTokens, TOKENS_MAX, isEvictable))
     return refused(
       "CONFLICT",

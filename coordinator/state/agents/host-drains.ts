@@ -17,9 +17,9 @@ type DrainState = Pick<StateView, "nodes" | "agents" | "config">;
 
 export type DrainPlan = {
   /** Nodes that are drained immediately. */
-  readonly taken: readonly NodeRecord[];
+  readonly drained: readonly NodeRecord[];
   /** Primaries that need a switchover first. */
-  readonly leading: readonly NodeRecord[];
+  readonly primaries: readonly NodeRecord[];
   /** Nodes that already have another override, and keep it. */
   readonly kept: readonly NodeRecord[];
   /** Descriptions of the outages that the drain would cause. */
@@ -31,8 +31,8 @@ export function planDrain(state: DrainState, agentId: string, nodes: readonly No
   const present = nodes.flatMap((node) => state.nodes.get(nodeKey(node)) ?? []);
   const hasOtherOverlay = ({ overlay }: NodeRecord): boolean => overlay !== null && overlay.host !== agentId;
   const leavingKeys = new Set([...present.map(nodeKey), ...pendingSwitchovers(state)]);
-  const taken: NodeRecord[] = [];
-  const leading: NodeRecord[] = [];
+  const drained: NodeRecord[] = [];
+  const primaries: NodeRecord[] = [];
   const lost = new Map<string, string[]>();
   for (const node of present.filter((each) => !hasOtherOverlay(each))) {
     const cluster = clusterNodes(state, node.cluster);
@@ -41,10 +41,10 @@ export function planDrain(state: DrainState, agentId: string, nodes: readonly No
     const isPrimary =
       node.role === "primary" && node.overlay === null && cluster.some(({ role }) => role === "replica");
     if (isPrimary && managesRoles(clusterConfig(state, node.cluster)) && others.some(isPromotable)) {
-      leading.push(node);
+      primaries.push(node);
       continue;
     }
-    taken.push(node);
+    drained.push(node);
     if (!isActive(node) || (!isPrimary && others.some((each) => canServe(state, each)))) continue;
     const problem = isPrimary
       ? "would have no primary: no replica on another host can take over from"
@@ -53,7 +53,7 @@ export function planDrain(state: DrainState, agentId: string, nodes: readonly No
     lost.set(key, [...(lost.get(key) ?? []), node.addr]);
   }
   const losses = [...lost].map(([problem, addrs]) => `${problem} ${addrs.join(", ")}`);
-  return { taken, leading, kept: present.filter(hasOtherOverlay), losses };
+  return { drained, primaries, kept: present.filter(hasOtherOverlay), losses };
 }
 
 function isPromotable(node: NodeRecord): boolean {
@@ -97,14 +97,14 @@ export function drainAgent(
   if (agent === undefined) return refused("NOT_FOUND", `Agent "${agentId}" not found`);
   if (untilMs !== null && untilMs <= atMs)
     return refused("INVALID_ARGUMENT", `Cannot drain agent "${agentId}": the end time is in the past`);
-  const { taken, leading, losses } = planDrain(state, agentId, nodes);
+  const { drained, primaries, losses } = planDrain(state, agentId, nodes);
   // Checked in the state machine, because other hosts may be drained concurrently.
   if (losses.length > 0 && !isForced) return refused("CONFLICT", drainRefusalText(agentId, losses));
-  const waiting = Object.fromEntries(leading.map((node) => [nodeKey(node), ""]));
+  const waiting = Object.fromEntries(primaries.map((node) => [nodeKey(node), ""]));
   const drain: HostDrain = { sinceMs: agent.drain?.sinceMs ?? atMs, by, reason, untilMs, waiting };
   state.agents.set(agentId, { ...agent, drain });
-  for (const node of taken) setNodeOverlay(context, node, hostOverlay({ ...agent, drain }), reason);
-  const all = [...taken, ...leading].map(nodeKey).sort();
+  for (const node of drained) setNodeOverlay(context, node, hostOverlay({ ...agent, drain }), reason);
+  const all = [...drained, ...primaries].map(nodeKey).sort();
   const why = reason === "" ? "" : `: ${reason}`;
   context.emit({
     type: "agent.drained",
@@ -166,9 +166,9 @@ export function undrainAgent(
     return refused("CONFLICT", `The drain of agent "${agentId}" now has a different end time`);
   const { drain: _ended, ...rest } = agent;
   state.agents.set(agentId, rest);
-  const taken = [...state.nodes.values()].filter(({ overlay }) => overlay?.host === agentId);
-  for (const node of taken) setNodeOverlay(context, node, null, "");
-  const nodes = taken.map(nodeKey).sort();
+  const drained = [...state.nodes.values()].filter(({ overlay }) => overlay?.host === agentId);
+  for (const node of drained) setNodeOverlay(context, node, null, "");
+  const nodes = drained.map(nodeKey).sort();
   context.emit({
     type: "agent.undrained",
     message: `The drain of agent "${agentId}" has ended (nodes enabled: ${quoteList(nodes)})`,

@@ -59,7 +59,7 @@ export function refusalToCertify(
     return isTooSoon ? `Agent "${agentId}" has already renewed its certificate in the last 24 hours` : null;
   }
   return (
-    tokenRefusal(state.joinTokens.get(shown.token), agentId, atMs) ??
+    agentTokenRefusal(state.joinTokens.get(shown.token), agentId, atMs) ??
     nameRefusal(state, agentId, existing.length > 0)
   );
 }
@@ -68,7 +68,7 @@ function hasFingerprint(certificates: readonly AgentCertificate[], wanted: strin
   return certificates.some(({ fingerprint }) => fingerprint === wanted);
 }
 
-function tokenRefusal(token: JoinTokenRecord | undefined, agentId: string, atMs: number): string | null {
+function agentTokenRefusal(token: JoinTokenRecord | undefined, agentId: string, atMs: number): string | null {
   if (token?.agents === undefined) return `The coordinators do not know this join token: ${HINT}`;
   const { end, expiresAtMs, agents } = token;
   if (end?.kind === "revoked")

@@ -31,7 +31,7 @@ export function isForeignNode(
   { cluster, addr, hasJoined }: NodeRecord,
 ): boolean {
   if (hasJoined === true || clusterConfig(state, cluster)?.failover !== "auto") return false;
-  return allows(state, "formation") && (primaryRecord(state, cluster)?.to ?? addr) !== addr;
+  return allows(state, "bootstrap") && (primaryRecord(state, cluster)?.to ?? addr) !== addr;
 }
 
 /** A cluster has at most one failover in progress. */
@@ -78,7 +78,7 @@ function lostPrimary({ state }: ApplyContext, cluster: string, to: string): stri
 function trimHistory(state: ApplyContext["state"]): void {
   const finished = [...state.failovers.values()].filter(({ end }) => end !== null);
   const currentIds = new Map<string, string>();
-  if (allows(state, "keptPrimaries"))
+  if (allows(state, "keptPrimaryRecord"))
     for (const { id, cluster, end } of finished)
       if (end?.isDone === true && clusterConfig(state, cluster) !== undefined) currentIds.set(cluster, id);
   const history = finished.filter(({ id, cluster }) => currentIds.get(cluster) !== id);
@@ -109,7 +109,7 @@ export function endFailover(
   };
   state.failovers.set(id, record);
   const primary = state.nodes.get(nodeKey({ cluster, addr: to }));
-  if (end.isDone && primary !== undefined && allows(state, "formation"))
+  if (end.isDone && primary !== undefined && allows(state, "bootstrap"))
     context.replaceNode({ ...primary, hasJoined: true });
   reportEnd(context, record, { end, isNewPrimary });
   return ACCEPTED;

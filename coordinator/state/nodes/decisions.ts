@@ -46,7 +46,7 @@ export function applyDecision(context: ApplyContext, command: DecisionCommand): 
 
 /** Prunes the transitions that `explain` does not show: those of removed nodes, and all but the newest of the rest. */
 export function pruneDecisions({ state }: ApplyContext): void {
-  if (!allows(state, "forgottenEvidence")) return;
+  if (!allows(state, "prunedDecisions")) return;
   const counts = new Map<NodeRecord, number>();
   const isShown = (transition: Transition): boolean => {
     const node = state.nodes.get(nodeKey(transition.node));
@@ -89,7 +89,7 @@ function applyTransition(context: ApplyContext, node: NodeRecord, transition: Tr
     sinceMs: hasChanged ? context.atMs : node.sinceMs,
     cutIndex: context.index,
     role,
-    ...(role === "replica" && allows(context.state, "formation") ? { hasJoined: true } : {}),
+    ...(role === "replica" && allows(context.state, "bootstrap") ? { hasJoined: true } : {}),
     standby,
     zone,
     ...(ip === undefined ? {} : { ip }),

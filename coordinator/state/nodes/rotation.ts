@@ -39,7 +39,7 @@ export function dueRotations(state: RotationState, name: string, atMs: number): 
   const inputs: RotationInputs = {
     cluster,
     isInPanic: state.panics.has(name),
-    primary: cluster.failover === "auto" && allows(state, "formation") ? primaryOf(state, name) : undefined,
+    primary: cluster.failover === "auto" && allows(state, "bootstrap") ? primaryOf(state, name) : undefined,
     undamped: cluster.failover === "auto" && allows(state, "undampedPrimary") ? primaryOf(state, name) : null,
     hasReplicas: nodes.some(({ role }) => role === "replica"),
     takeBudget: (node) => {

@@ -43,7 +43,7 @@ export function recordDelivery(context: ApplyContext, { delivery }: RecordDelive
     const message = `${proxy} is in sync (generation ${appliedGeneration.slice(0, 12)})`;
     context.emit({ type: "delivery.converged", message, data });
   }
-  if (allows(context.state, "forgottenProxies")) pruneDisconnected(context);
+  if (allows(context.state, "prunedProxies")) pruneDisconnected(context);
   return ACCEPTED;
 }
 

@@ -76,7 +76,7 @@ export function noteOutage(
     data: {
       from: new Date(fromMs).toISOString(),
       until: new Date(leader.sinceMs).toISOString(),
-      missing: missing.map(dataOf),
+      missing: missing.map(absenceData),
     },
   });
   return ACCEPTED;
@@ -88,7 +88,7 @@ export function isOutage({ leader, events }: Pick<StateView, "leader" | "events"
   return !events.some(({ atMs }) => atMs > fromMs + IN_FLIGHT_GRACE_MS && atMs < leader.sinceMs);
 }
 
-function dataOf({ id, fromMs, untilMs }: Absence) {
+function absenceData({ id, fromMs, untilMs }: Absence) {
   const until = untilMs === null ? null : new Date(untilMs).toISOString();
   return { coordinator: id, from: new Date(fromMs).toISOString(), until };
 }

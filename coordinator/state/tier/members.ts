@@ -3,7 +3,7 @@ import { forgetConditionsOf } from "./conditions.js";
 import { ACCEPTED, refused } from "../context.js";
 import type { ApplyContext } from "../context.js";
 import { levelRefusal } from "../features.js";
-import { redeemJoinToken, tokenRefusal } from "../access/join-tokens.js";
+import { redeemJoinToken, coordinatorTokenRefusal } from "../access/join-tokens.js";
 import type { CommandResult, JoinTokenRecord, MemberRecord } from "../model.js";
 import { quoteList } from "../state.js";
 
@@ -25,7 +25,7 @@ export function setMember(
   const existing = state.members.get(member.id);
   const refusal =
     levelRefusal(context, member) ??
-    (token === undefined ? null : tokenRefusal(context, token.id, member, existing)) ??
+    (token === undefined ? null : coordinatorTokenRefusal(context, token.id, member, existing)) ??
     (existing === undefined ? null : refusalOf(existing, member, isLeader === true));
   if (refusal !== null) return refusal;
   if (token !== undefined) redeemJoinToken(context, token.id);

@@ -142,7 +142,8 @@ function advance(
   const [first = before.clusters[0], ...others] = before.clusters.map((worst, at) => worseOf(worst, now[at]));
   // A switchover briefly degrades the replicas. A node that goes down soon after must not inherit that start time.
   const hadRecovered = before.news.length === 0 && before.wellSinceMs !== null && now.some(hasDownNode);
-  const isFirstDown = allows(state, "incidentDeaths") && hadRecovered && !before.clusters.some(hasDownNode);
+  const isFirstDown =
+    allows(state, "incidentStartAtDown") && hadRecovered && !before.clusters.some(hasDownNode);
   // A replica is down during its first sync. Restart only once, or alternating failures would never be reported.
   const isRestart =
     allows(state, "incidentRestarts") &&
@@ -415,9 +416,9 @@ function sharesNode(left: readonly AffectedCluster[], right: readonly AffectedCl
 const FULL_OUTAGE = 3;
 
 /** 0: healthy. 1: fewer than half of the nodes have failed. 2: half or more. 3: all nodes, or there is no primary. */
-function severityOf(casualty: AffectedCluster): number {
-  const { nodes, lost, lacksPrimary } = casualty;
-  if (!isAffected(casualty)) return 0;
+function severityOf(health: AffectedCluster): number {
+  const { nodes, lost, lacksPrimary } = health;
+  if (!isAffected(health)) return 0;
   if (lost === nodes || lacksPrimary) return FULL_OUTAGE;
   return lost * 2 < nodes ? 1 : 2;
 }

@@ -100,7 +100,9 @@ function closeRun(context: ApplyContext, { recipients: _settled, ...run }: RunRe
   const { id, cluster, trigger, outcome, exitCode, signal, attempts, error } = run;
   const host = run.host === undefined ? null : runHostName(run.host);
   context.state.runs.set(id, allows(context.state, "boundedRuns") ? withoutAddrs(run) : run);
-  const maxSize = allows(context.state, "madeRoom") ? MAX_FINISHED_RUNS_SIZE_PER_CLUSTER : Infinity;
+  const maxSize = allows(context.state, "runAndTokenEviction")
+    ? MAX_FINISHED_RUNS_SIZE_PER_CLUSTER
+    : Infinity;
   context.state.runs.dropOldest(cluster, MAX_FINISHED_RUNS_PER_CLUSTER, maxSize);
   context.emit({
     type: "run.finished",

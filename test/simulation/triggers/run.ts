@@ -182,7 +182,7 @@ class TriggerWorld {
           ownId: id,
           isLeader: isLeader(),
           presenceOf,
-          leadingMs: process.monotonicMs() - leaderSinceMs,
+          leadershipMs: process.monotonicMs() - leaderSinceMs,
           nowMs: process.monotonicMs(),
         }),
       keeper: this.#hosts.get(member)?.keeper(process),
