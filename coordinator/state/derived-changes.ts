@@ -1,10 +1,11 @@
 import { counted } from "../../common/text/plural.js";
+import { describeDifference } from "./config/config-history.js";
 import type { ClusterChange, ApplyContext } from "./context.js";
 import { updateIncidents } from "./triggers/incidents.js";
 import { allows } from "./features.js";
 import { setNodeOverlay } from "./nodes/nodes.js";
 import { dueRotations, protectedNodes } from "./nodes/rotation.js";
-import { activeAddrs, clusterConfig, clusterNodes, heldStateOf, quoteList, sparesMissing } from "./state.js";
+import { activeAddrs, clusterConfig, clusterNodes, heldStateOf, sparesMissing } from "./state.js";
 import { createRuns } from "./triggers/create-runs.js";
 import type { Firing } from "./triggers/create-runs.js";
 
@@ -65,11 +66,7 @@ function emitNodesEvent(context: ApplyContext, cluster: string, change: ClusterC
   const added = [...change.added].sort();
   const removed = [...change.removed].sort();
   const changed = [...change.changed].sort();
-  const parts = [
-    added.length > 0 ? `added ${quoteList(added)}` : "",
-    removed.length > 0 ? `removed ${quoteList(removed)}` : "",
-    changed.length > 0 ? `changed ${quoteList(changed)}` : "",
-  ].filter((part) => part !== "");
+  const parts = describeDifference({ added, removed, changed });
   if (parts.length === 0) return false;
   const data = { added, removed, changed, by: context.by };
   context.emit({ type: "nodes", cluster, message: parts.join("; "), data });
@@ -85,10 +82,7 @@ function emitActiveEvent(context: ApplyContext, cluster: string, change: Cluster
   const joined = moved.filter((addr) => wasActive.get(addr) === false);
   const left = moved.filter((addr) => wasActive.get(addr) === true);
   const active = activeAddrs(context.state, cluster);
-  const parts = [
-    joined.length > 0 ? `added ${quoteList(joined)}` : "",
-    left.length > 0 ? `removed ${quoteList(left)}` : "",
-  ].filter((part) => part !== "");
+  const parts = describeDifference({ added: joined, removed: left, changed: [] });
   const message = `${counted(active.length, "node")} in rotation; ${parts.join("; ")}`;
   context.emit({ type: "active", cluster, message, data: { active, joined, left } });
   return true;

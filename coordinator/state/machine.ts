@@ -13,7 +13,7 @@ import { resultOfDuplicate, rememberRequest } from "./requests.js";
 import { RunRecords } from "./triggers/run-records.js";
 import { pruneRunsOfRemovedClusters } from "./triggers/runs.js";
 import { applyDerivedChanges } from "./derived-changes.js";
-import { encodeState, StateDecoder } from "./snapshot.js";
+import { copyOf, encodeState, StateDecoder } from "./snapshot.js";
 import { emptyState } from "./state.js";
 import type { State } from "./state.js";
 
@@ -99,36 +99,9 @@ export function captureSnapshot(state: StateView): Iterable<Uint8Array> {
 /** A dry run: returns the state that a command would produce, and leaves `state` unchanged. */
 export function previewCommand(state: StateView, command: Command): StateView {
   const machine = new StateMachine();
-  Object.assign(machine.view, copyOf(state), { nodes: NodeRecords.from(state.nodes) });
+  const indexed = { nodes: NodeRecords.from(state.nodes), runs: new RunRecords(state.runs) };
+  Object.assign(machine.view, copyOf(state), indexed);
   const { index, term, atMs } = state;
   machine.apply({ index: index + 1, term, payload: encodeCommand({ atMs, by: "preview", command }) });
   return machine.view;
-}
-
-/** Records are immutable, so it is enough to copy the collections. */
-function copyOf(state: StateView): State {
-  return {
-    ...state,
-    formerConfigs: [...state.formerConfigs],
-    nodes: new Map(state.nodes),
-    agents: new Map(state.agents),
-    panics: new Map(state.panics),
-    events: [...state.events],
-    cuts: [...state.cuts],
-    runs: new RunRecords(state.runs),
-    deliveries: new Map(state.deliveries),
-    rollouts: new Map(state.rollouts),
-    failovers: new Map(state.failovers),
-    incidents: new Map(state.incidents),
-    poolServers: new Map(state.poolServers),
-    members: new Map(state.members),
-    joinTokens: new Map(state.joinTokens),
-    joinedAgents: new Map(state.joinedAgents),
-    accessTokens: new Map(state.accessTokens),
-    revokedSessions: new Map(state.revokedSessions),
-    audit: [...state.audit],
-    refusals: [...state.refusals],
-    requests: new Map(state.requests),
-    conditions: new Map(state.conditions),
-  };
 }

@@ -2,7 +2,7 @@ import { ClusterduckError, messageOf } from "../../common/errors.js";
 import { counted } from "../../common/text/plural.js";
 import { allows, assertLevelSupported } from "./features.js";
 import { asStored, migrateConfig, migrateRecord } from "./migrate.js";
-import type { FeatureLevel, LeaderRecord, RunRecord, TriggerEventData } from "./model.js";
+import type { RunRecord, StateView, TriggerEventData } from "./model.js";
 import { emptyState } from "./state.js";
 import type { State } from "./state.js";
 
@@ -17,6 +17,7 @@ const VERSION = 1;
 const CHUNK_SIZE = 256 * 1024;
 
 const NEWLINE = 10;
+/** The collections of the state, in the order in which a snapshot holds them. */
 const MAPS = [
   "nodes",
   "agents",
@@ -37,8 +38,15 @@ const MAPS = [
 ] as const;
 const LISTS = ["formerConfigs", "events", "cuts", "audit", "refusals"] as const;
 
+/** Records are immutable, so it is enough to copy the collections. The copied maps have no indexes. */
+export function copyOf(state: StateView): StateView {
+  const maps = MAPS.map((name) => [name, new Map<string, unknown>(state[name])] as const);
+  const lists = LISTS.map((name) => [name, [...state[name]]] as const);
+  return { ...state, ...Object.fromEntries(maps), ...Object.fromEntries(lists) };
+}
+
 /** Yields chunks, so that the caller can return to the event loop between them. */
-export function* encodeState(state: State): Generator<Uint8Array> {
+export function* encodeState(state: StateView): Generator<Uint8Array> {
   const encoder = new TextEncoder();
   const { clusterId, index, term, atMs, joinSecret, featureLevel, leader, eventsLostTo } = state;
   const config = { ...state.config, value: asStored(state.config.value) };
@@ -110,24 +118,25 @@ function unreadable(cause: unknown): ClusterduckError {
   });
 }
 
-type Header = Pick<State, "clusterId" | "index" | "term" | "atMs" | "config"> & {
-  /** These four fields are absent in snapshots from older versions. */
-  readonly joinSecret?: string;
-  readonly featureLevel?: FeatureLevel;
-  readonly leader?: LeaderRecord | null;
-  readonly eventsLostTo?: number;
-  readonly format: unknown;
-  readonly version: unknown;
-};
+function unsupported(problem: string): ClusterduckError {
+  return new ClusterduckError("VERSION_UNSUPPORTED", `Cannot read the state in the snapshot: ${problem}`, {
+    hint: "A newer version of clusterduck wrote this data. Upgrade this coordinator to that version",
+  });
+}
+
+type Header = Pick<State, "clusterId" | "index" | "term" | "atMs" | "config"> &
+  // These are absent in snapshots from older versions.
+  Partial<Pick<State, "joinSecret" | "featureLevel" | "leader" | "eventsLostTo">> & {
+    readonly format: unknown;
+    readonly version: unknown;
+  };
 
 function decodeHeader(head: Header): State {
   if (head.format !== FORMAT)
     throw new Error(`its format is ${JSON.stringify(head.format)}, not "${FORMAT}"`);
   if (head.version !== VERSION) {
-    throw new ClusterduckError(
-      "VERSION_UNSUPPORTED",
-      `Cannot read the state in the snapshot: it has format version ${JSON.stringify(head.version)}, but this program supports version ${VERSION}`,
-      { hint: "A newer version of clusterduck wrote this data. Upgrade this coordinator to that version" },
+    throw unsupported(
+      `it has format version ${JSON.stringify(head.version)}, but this program supports version ${VERSION}`,
     );
   }
   const empty = emptyState();
@@ -148,7 +157,7 @@ type StoredRun = Omit<RunRecord, "event"> & {
 };
 
 /** Writes each shared address list only once: a mass failure creates thousands of runs that list all nodes. */
-function* runRecords(state: State): Generator<readonly unknown[]> {
+function* runRecords(state: StateView): Generator<readonly unknown[]> {
   const numbers = new Map<readonly string[], number>();
   for (const [id, run] of state.runs) {
     if (run.event.allAddrs.length === 0 || !allows(state, "boundedRuns")) {
@@ -175,7 +184,7 @@ function expandRun(run: StoredRun, lists: readonly (readonly string[])[]): RunRe
   return { ...run, event: { ...run.event, activeAddrs: listOf(activeAddrs), allAddrs: listOf(allAddrs) } };
 }
 
-function* records(state: State): Generator<readonly unknown[]> {
+function* records(state: StateView): Generator<readonly unknown[]> {
   for (const name of MAPS) {
     if (name === "runs") yield* runRecords(state);
     else if (name === "rollouts")
@@ -207,10 +216,6 @@ function loadRecord(
   } else if (list !== undefined) {
     (state[list] as unknown[]).push(migrateRecord(list, first));
   } else {
-    throw new ClusterduckError(
-      "VERSION_UNSUPPORTED",
-      `Cannot read the state in the snapshot: record type ${JSON.stringify(name)} is unknown`,
-      { hint: "A newer version of clusterduck wrote this data. Upgrade this coordinator to that version" },
-    );
+    throw unsupported(`record type ${JSON.stringify(name)} is unknown`);
   }
 }

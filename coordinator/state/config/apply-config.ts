@@ -9,7 +9,7 @@ import type { CommandResult, ConfigRecord, NodeRecord, StateView } from "../mode
 import {
   changeAttributes,
   configuredOverlay,
-  newNode,
+  createNode,
   setNodeOverlay,
   passesWithoutChecks,
   sameAttributes,
@@ -54,7 +54,8 @@ export function applyConfig(context: ApplyContext, command: ApplyConfigCommand):
     return ACCEPTED;
   }
   const { config: value, yaml, source } = command;
-  touchAll(context, Object.keys(before.value.clusters), Object.keys(value.clusters));
+  for (const name of [...Object.keys(before.value.clusters), ...Object.keys(value.clusters)])
+    context.touch(name);
   const { level } = state.featureLevel;
   const difference = differenceOf(
     configAtLevel(before.value, level).clusters,
@@ -135,10 +136,6 @@ function removedLivePrimary(nodes: readonly NodeRecord[], gone: ReadonlySet<stri
   return hasReplicas && primaries.every(({ addr }) => gone.has(addr)) ? primaries[0] : undefined;
 }
 
-function touchAll(context: ApplyContext, ...names: readonly (readonly string[])[]): void {
-  for (const name of names.flat()) context.touch(name);
-}
-
 function removeClusters(context: ApplyContext, before: ConfigRecord): void {
   for (const name of Object.keys(before.value.clusters)) {
     if (clusterConfig(context.state, name) !== undefined) continue;
@@ -174,9 +171,7 @@ function applyNode(
   const overlay = configuredOverlay(wanted);
   const existing = context.state.nodes.get(nodeKey({ cluster: cluster.name, addr }));
   if (existing === undefined) {
-    context.addNode(
-      newNode(context, { cluster, addr, attributes, source: "file", declaredBy: null, overlay }),
-    );
+    createNode(context, { cluster, addr, attributes, source: "file", declaredBy: null, overlay });
     return;
   }
   changeAttributes(context, { ...existing, source: "file", declaredBy: null }, attributes);

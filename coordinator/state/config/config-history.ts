@@ -43,6 +43,7 @@ export function backfillConfigOrigin({ state }: ApplyContext): void {
 type Named = Readonly<Record<string, unknown>>;
 type Difference = Readonly<Record<"added" | "removed" | "changed", readonly string[]>>;
 
+/** One phrase for each kind of change that occurred, such as `added "a", "b"`. */
 export function describeDifference(difference: Difference): readonly string[] {
   return Object.entries(difference).flatMap(([verb, names]) =>
     names.length === 0 ? [] : [`${verb} ${quoteList(names)}`],

@@ -8,7 +8,7 @@ import { ACCEPTED, refused } from "../context.js";
 import type { ApplyContext } from "../context.js";
 import type { AgentRecord, CommandResult, NodeRecord } from "../model.js";
 import { firstRotation } from "./rotation.js";
-import { clusterConfig, declaredNodes, quoteList, stableJson } from "../state.js";
+import { allAddrs, clusterConfig, declaredNodes, quoteList, stableJson } from "../state.js";
 import type { State } from "../state.js";
 
 export type NewNode = {
@@ -20,11 +20,11 @@ export type NewNode = {
   readonly overlay: Overlay | null;
 };
 
-/** Creates a node's record. Its new epoch distinguishes it from any earlier node with the same address. */
-export function newNode(context: ApplyContext, spec: NewNode): NodeRecord {
+/** Adds a node to the state. Its new epoch distinguishes it from any earlier node with the same address. */
+export function createNode(context: ApplyContext, spec: NewNode): void {
   const isUnchecked = passesWithoutChecks(spec.cluster);
   const state = isUnchecked ? "healthy" : "unknown";
-  return {
+  context.addNode({
     cluster: spec.cluster.name,
     addr: spec.addr,
     attributes: spec.attributes,
@@ -43,7 +43,7 @@ export function newNode(context: ApplyContext, spec: NewNode): NodeRecord {
     standby: "",
     zone: "",
     damping: { penalty: 0, atMs: context.atMs },
-  };
+  });
 }
 
 export const UNCHECKED_CAUSE = "the cluster has no health checks, and pass_without_checks is set";
@@ -90,16 +90,7 @@ export function addNode(context: ApplyContext, command: AddNodeCommand): Command
     const message = `Cannot add node "${node.addr}": it already exists in cluster "${node.cluster}" (source: ${sourceText(existing)})`;
     return refused("CONFLICT", message);
   }
-  context.addNode(
-    newNode(context, {
-      cluster,
-      addr: node.addr,
-      attributes,
-      source: "api",
-      declaredBy: null,
-      overlay,
-    }),
-  );
+  createNode(context, { cluster, addr: node.addr, attributes, source: "api", declaredBy: null, overlay });
   return ACCEPTED;
 }
 
@@ -155,9 +146,7 @@ function declareNode(
   }
   const existing = context.state.nodes.get(nodeKey(node));
   if (existing === undefined) {
-    context.addNode(
-      newNode(context, { cluster, addr, attributes, source: "agent", declaredBy: agentId, overlay }),
-    );
+    createNode(context, { cluster, addr, attributes, source: "agent", declaredBy: agentId, overlay });
     return;
   }
   // An agent cannot take over a node from the file or the API, but can take over another agent's node.
@@ -247,8 +236,7 @@ function unknownNode(state: State, action: string, node: NodeRef): CommandResult
   if (clusterConfig(state, node.cluster) === undefined) {
     return unknownCluster(state, `${action} node "${node.addr}"`, node.cluster);
   }
-  const known: string[] = [];
-  for (const each of state.nodes.values()) if (each.cluster === node.cluster) known.push(each.addr);
-  const message = `Cannot ${action} node "${node.addr}": not found in cluster "${node.cluster}"; known nodes: ${quoteList(known.sort())}`;
+  const known = quoteList(allAddrs(state, node.cluster));
+  const message = `Cannot ${action} node "${node.addr}": not found in cluster "${node.cluster}"; known nodes: ${known}`;
   return refused("NOT_FOUND", message);
 }

@@ -114,8 +114,8 @@ export function startPoolServer(context: ApplyContext, command: StartServerComma
   const { cluster, agentId, isSpare, reason, besides } = command;
   if (clusterConfig(state, cluster) === undefined)
     return refused("NOT_FOUND", `Cannot start a server: cluster "${cluster}" not found`);
-  const record = poolServersOf(state, cluster).map(({ id }) => id);
-  if (record.join() !== besides.join())
+  const ids = poolServersOf(state, cluster).map(({ id }) => id);
+  if (ids.join() !== besides.join())
     return refused("CONFLICT", `The pool of cluster "${cluster}" has changed in the meantime`);
   const id = String(index);
   const what = { id, cluster, agentId, isSpare, command: command.command };
@@ -187,12 +187,9 @@ export function endServer(context: ApplyContext, { id, error }: EndServerCommand
   const { poolServers } = context.state;
   const record = poolServers.get(id);
   if (record === undefined) return refused("CONFLICT", `Server ${id} has already stopped`);
-  if (record.phase === "failed") {
-    poolServers.delete(id);
-    return ACCEPTED;
-  }
-  const why = error === "" ? record.error : error;
   poolServers.delete(id);
+  if (record.phase === "failed") return ACCEPTED;
+  const why = error === "" ? record.error : error;
   if (why !== "") {
     const failed = failedServersOf(context.state, record.cluster);
     for (const oldest of failed.slice(0, Math.max(0, failed.length + 1 - MAX_FAILED)))

@@ -127,8 +127,9 @@ function placeOfHealthy(node: NodeRecord, { cluster, isInPanic, undamped, atMs }
   if (node.addr === undamped?.addr) return { place: "in", rule: "state" };
   const { place, rule } = node.rotation;
   const isReturn = place === "out" && (rule === "state" || rule === "certain" || rule === "damping");
-  const isHeld = isReturn && cluster.policy.isDampingEnabled && !isInPanic && isDamped(node.damping, atMs);
-  return isHeld ? { place: "out", rule: "damping" } : { place: "in", rule: "state" };
+  const isSuppressed =
+    isReturn && cluster.policy.isDampingEnabled && !isInPanic && isDamped(node.damping, atMs);
+  return isSuppressed ? { place: "out", rule: "damping" } : { place: "in", rule: "state" };
 }
 
 function placeOfUnhealthy(node: NodeRecord, { isInPanic, hasReplicas, takeBudget }: RotationInputs): Place {

@@ -2,7 +2,7 @@
 import { forgetConditionsOf } from "./conditions.js";
 import { ACCEPTED, refused } from "../context.js";
 import type { ApplyContext } from "../context.js";
-import { levelRefusal } from "../features.js";
+import { currentMembers, levelRefusal } from "../features.js";
 import { redeemJoinToken, coordinatorTokenRefusal } from "../access/join-tokens.js";
 import type { CommandResult, JoinTokenRecord, MemberRecord } from "../model.js";
 import { quoteList } from "../state.js";
@@ -48,7 +48,8 @@ export function markMemberRemoved(context: ApplyContext, { memberId }: RemoveMem
   const { state, atMs } = context;
   const existing = state.members.get(memberId);
   if (existing === undefined) {
-    const message = `Coordinator "${memberId}" not found; known coordinators: ${quoteList(currentIds(context))}`;
+    const ids = currentMembers(state.members).map(({ id }) => id);
+    const message = `Coordinator "${memberId}" not found; known coordinators: ${quoteList(ids.sort())}`;
     return refused("NOT_FOUND", message);
   }
   if (existing.removedAtMs !== null) return ACCEPTED;
@@ -76,13 +77,6 @@ function refusalOf(
   if (existing.diskId === member.diskId || isLeader) return null;
   const message = `Coordinator "${existing.id}" already exists with a different data directory. A coordinator that lost its data cannot rejoin under its old ID, because it could vote twice. Run duckctl coordinators remove ${existing.id}, ${remedy}, and join again`;
   return refused("CONFLICT", message);
-}
-
-function currentIds({ state }: ApplyContext): readonly string[] {
-  return [...state.members.values()]
-    .filter((member) => member.removedAtMs === null)
-    .map(({ id }) => id)
-    .sort();
 }
 
 type InitialiseCommand = { readonly type: "initialise"; readonly clusterId: string };

@@ -11,7 +11,7 @@ import type { ApplyContext } from "../context.js";
 import { allows } from "../features.js";
 import { createHostRuns, hostsOf } from "./host-runs.js";
 import type { CommandResult, RunRecord, TriggerEventData } from "../model.js";
-import { eventAddrsOf, newRun, runIds } from "./new-run.js";
+import { earliestStartMs, eventAddrsOf, newEvent, newRun, runIds } from "./new-run.js";
 import { primaryRecord } from "../failover/primary.js";
 import { clusterConfig, clusterNodes, isActive } from "../state.js";
 import type { State } from "../state.js";
@@ -49,10 +49,12 @@ export function createRuns(context: ApplyContext, firings: readonly Firing[]): v
         createHostRuns(context, { trigger, hosts, events, newId });
         continue;
       }
-      const queue = new WaitingRuns(context.state, name, trigger.id);
+      const mergeable = mergeableRuns(context.state, name, trigger.id);
       for (const firing of fired) {
         const event = eventData(context, firing, addrs);
-        if (!queue.tryMerge(event, context.index)) createRun(context, trigger, event, newId);
+        const run = mergeable.get(event.node?.addr ?? "");
+        if (run === undefined) createRun(context, trigger, event, newId);
+        else context.state.runs.set(run.id, { ...run, event, eventIndex: context.index });
       }
     }
   }
@@ -104,33 +106,17 @@ function firingsOf(trigger: TriggerConfig, firings: readonly Firing[]): readonly
   return ofCluster === undefined ? perNode : [...perNode, ofCluster];
 }
 
-/** The runs of one trigger that had not started before this entry. */
-class WaitingRuns {
-  readonly #state: State;
-  /** The ID of the newest run for each node address. The key "" is for cluster-wide events. */
-  readonly #newest = new Map<string, string>();
-  readonly #isFull: boolean;
-
-  constructor(state: State, cluster: string, trigger: string) {
-    this.#state = state;
-    let count = 0;
-    for (const run of state.runs.open.values()) {
-      if (run.outcome !== "pending" || run.attempts > 0) continue;
-      if (run.cluster !== cluster || run.trigger !== trigger) continue;
-      this.#newest.set(run.event.node?.addr ?? "", run.id);
-      count++;
-    }
-    this.#isFull = count >= MAX_WAITING_RUNS && allows(state, "boundedRuns");
-  }
-
-  /** If the queue is full, replaces the event of the newest run with the same subject. Returns whether it did. */
-  tryMerge(event: TriggerEventData, eventIndex: number): boolean {
-    const id = this.#newest.get(event.node?.addr ?? "");
-    const run = id === undefined || !this.#isFull ? undefined : this.#state.runs.get(id);
-    if (run === undefined) return false;
-    this.#state.runs.set(run.id, { ...run, event, eventIndex });
-    return true;
-  }
+/**
+ * The runs that take a new event in place of their own once a trigger's queue is full: the newest unstarted run for
+ * each node address. The key "" is for cluster-wide events. Empty while the queue is not full.
+ */
+function mergeableRuns(state: State, cluster: string, trigger: string): ReadonlyMap<string, RunRecord> {
+  const waiting = [...state.runs.open.values()].filter(
+    (run) =>
+      run.outcome === "pending" && run.attempts === 0 && run.cluster === cluster && run.trigger === trigger,
+  );
+  if (waiting.length < MAX_WAITING_RUNS || !allows(state, "boundedRuns")) return new Map();
+  return new Map(waiting.map((run) => [run.event.node?.addr ?? "", run]));
 }
 
 /**
@@ -139,24 +125,13 @@ class WaitingRuns {
  */
 export function createIncidentRuns(
   context: ApplyContext,
-  notification: {
-    readonly cluster: string;
-    readonly triggers: readonly TriggerConfig[];
-    readonly news: IncidentReport;
-  },
+  cluster: string,
+  triggers: readonly TriggerConfig[],
+  incident: IncidentReport,
 ): void {
   const { state, atMs, index } = context;
-  const { cluster, triggers, news } = notification;
   if (triggers.length === 0) return;
-  const event: TriggerEventData = {
-    type: "incident",
-    cluster,
-    index,
-    atMs,
-    ...eventAddrsOf(state, cluster),
-    node: null,
-    incident: news,
-  };
+  const event = { ...newEvent(context, { type: "incident", cluster }), incident };
   const newId = runIds(context);
   for (const each of triggers) {
     const hosts = hostsOf(state, each);
@@ -171,7 +146,7 @@ export function createIncidentRuns(
         (run) => run.event.type !== "failover" && run.event.type !== "certificate",
       );
       const last = queue.at(-1);
-      const isSuperseded = isNotifyOnly && last?.event.incident?.id === news.id;
+      const isSuperseded = isNotifyOnly && last?.event.incident?.id === incident.id;
       if (last !== undefined && (isSuperseded || queue.length >= MAX_WAITING_RUNS)) {
         state.runs.set(last.id, { ...last, event, eventIndex: index });
         continue;
@@ -187,11 +162,11 @@ export function createIncidentRuns(
  * incident opens. Other actions expect an incident, and escalations wait for one, so neither runs.
  */
 export function createFailoverRuns(context: ApplyContext, failover: FailoverReport): void {
-  const { state, atMs, index } = context;
+  const { state } = context;
   if (!allows(state, "failoverReports")) return;
   const { cluster } = failover;
   const addrs = addrsWithPrimary(state, { cluster, addr: primaryRecord(state, cluster)?.to ?? failover.to });
-  const event: TriggerEventData = { type: "failover", cluster, index, atMs, ...addrs, node: null, failover };
+  const event = { ...newEvent(context, { type: "failover", cluster }, addrs), failover };
   createReportRuns(
     context,
     event,
@@ -203,18 +178,8 @@ export function createFailoverRuns(context: ApplyContext, failover: FailoverRepo
 
 /** Reports expiring node certificates to the same receivers as failovers. They are no incident: the nodes are healthy. */
 export function createCertificateRuns(context: ApplyContext, certificate: CertificateReport): void {
-  const { state, atMs, index } = context;
   const { cluster, sinceMs, endsAtMs } = certificate;
-  const addrs = eventAddrsOf(state, cluster);
-  const event: TriggerEventData = {
-    type: "certificate",
-    cluster,
-    index,
-    atMs,
-    ...addrs,
-    node: null,
-    certificate,
-  };
+  const event = { ...newEvent(context, { type: "certificate", cluster }), certificate };
   createReportRuns(context, event, (waiting) =>
     waiting.find(
       ({ event: { certificate: other } }) => other?.sinceMs === sinceMs && other.endsAtMs === endsAtMs,
@@ -269,9 +234,8 @@ function createRun(
     state.runs.set(previous.id, { ...previous, event, eventIndex: index });
     return;
   }
-  const earliestMs =
-    previous === undefined ? 0 : (previous.startedAtMs ?? previous.notBeforeMs) + trigger.throttleMs;
-  const run = newRun({ id: newId(), trigger: trigger.id }, event, Math.max(atMs, earliestMs));
+  const notBeforeMs = earliestStartMs(previous, trigger.throttleMs, atMs);
+  const run = newRun({ id: newId(), trigger: trigger.id }, event, notBeforeMs);
   state.runs.set(run.id, run);
 }
 

@@ -2,7 +2,7 @@ import type { AgentCommand, TriggerConfig } from "../../../common/config/model.j
 import type { ApplyContext } from "../context.js";
 import { allows, currentMembers } from "../features.js";
 import type { AgentRecord, RunHost, RunRecord, StateView, TriggerEventData } from "../model.js";
-import { eventAddrsOf, newRun, runIds } from "./new-run.js";
+import { earliestStartMs, newEvent, newRun, runIds } from "./new-run.js";
 import { runHostName, newestRuns, slotOf } from "./run-records.js";
 import { failRun } from "./runs.js";
 import { clusterConfig, clusterNodes, isAssessed } from "../state.js";
@@ -61,10 +61,9 @@ export function createHostRuns(
         continue;
       }
       const last = state.runs.newest.get(slotOf({ cluster: event.cluster, trigger: id, host }));
-      const earliestMs = last === undefined ? 0 : (last.startedAtMs ?? last.notBeforeMs) + throttleMs;
+      const notBeforeMs = earliestStartMs(last, throttleMs, atMs);
       // The earlier run has already failed once, and a retry would deliver a stale event.
       if (superseded !== undefined) failRun(context, superseded, superseded.error);
-      const notBeforeMs = throttleMs > 0 ? Math.max(atMs, earliestMs) : atMs;
       const run = newRun({ id: newId(), trigger: id, host }, event, notBeforeMs);
       state.runs.set(run.id, run);
       waiting.set(subject, run);
@@ -127,7 +126,7 @@ function isRemoved({ agents, members }: StateView, { kind, id }: RunHost): boole
  * @param agentId The value that `before` was computed with.
  */
 export function reconcileHostRuns(context: ApplyContext, before: Placements, agentId?: string): void {
-  const { state, index, atMs } = context;
+  const { state } = context;
   const after = placementsOf(state, agentId);
   for (const run of [...state.runs.open.values()]) {
     if (run.host === undefined) continue;
@@ -143,7 +142,7 @@ export function reconcileHostRuns(context: ApplyContext, before: Placements, age
     if (!canRun || before.get(key)?.canRun === true || type === undefined) continue;
     if (clusterConfig(state, cluster) === undefined || !clusterNodes(state, cluster).some(isAssessed))
       continue;
-    const event = { type, cluster, index, atMs, ...eventAddrsOf(state, cluster), node: null };
+    const event = newEvent(context, { type, cluster });
     createHostRuns(context, { trigger, hosts: [host], events: [event], newId });
   }
 }

@@ -26,8 +26,6 @@ const MAX_EXAMPLES = 3;
 const MAX_CAUSE_LENGTH = 300;
 
 type IncidentState = Pick<StateView, "config" | "incidents">;
-/** Returns the current health summary of a cluster. */
-type HealthOf = (cluster: string) => AffectedCluster;
 
 /** Opens, updates and closes incidents for the clusters that an entry touched, and for expired timers. */
 export function updateIncidents(context: ApplyContext): void {
@@ -39,13 +37,11 @@ export function updateIncidents(context: ApplyContext): void {
       incident.clusters.some(({ name }) => touched.has(name)) || nextStepMs(state, incident) <= atMs,
   );
   if (touched.size === 0 && changed.length === 0) return;
-  const healthOf: HealthOf = (name) =>
-    clusterHealth(state, name, clusterConfig(state, name) === undefined ? [] : clusterNodes(state, name));
   for (const incident of changed) {
-    advance(context, incident, healthOf);
+    advance(context, incident);
     for (const { name } of incident.clusters) touched.delete(name);
   }
-  for (const name of touched) if (isAffected(healthOf(name))) openOrJoin(context, name, healthOf);
+  for (const name of touched) if (isAffected(clusterHealth(state, name))) openOrJoin(context, name);
 }
 
 /** The first cluster of each incident that is due for a notification or for closing. */
@@ -71,14 +67,14 @@ export function acknowledgeIncident(
   if (incident === undefined) return refused("NOT_FOUND", `Incident ${id} not found`);
   if (incident.closedAtMs !== null) return refused("CONFLICT", `Incident ${id} is already resolved`);
   // The current state becomes the baseline for updates, because the operator has seen it.
-  const now = incident.clusters.map(({ name }) => clusterHealth(state, name, clusterNodes(state, name)));
+  const now = incident.clusters.map(({ name }) => clusterHealth(state, name));
   notify(context, { ...incident, acknowledged: { by, atMs, untilMs } }, "acknowledged", now);
   return ACCEPTED;
 }
 
 /** The clusters of an incident that are affected now. Its record holds each one at its worst instead. */
 export function affectedClusters(state: StateView, { clusters }: IncidentRecord): readonly AffectedCluster[] {
-  return clusters.map(({ name }) => clusterHealth(state, name, clusterNodes(state, name))).filter(isAffected);
+  return clusters.map(({ name }) => clusterHealth(state, name)).filter(isAffected);
 }
 
 /** What a message about the incident would contain now. */
@@ -88,12 +84,13 @@ export function currentIncidentReport(state: StateView, incident: IncidentRecord
     : reportOf(state, incident, "over", incident.clusters);
 }
 
-function openIncidents({ incidents }: Pick<StateView, "incidents">): readonly IncidentRecord[] {
+export function openIncidents({ incidents }: Pick<StateView, "incidents">): readonly IncidentRecord[] {
   return [...incidents.values()].filter(({ closedAtMs }) => closedAtMs === null);
 }
 
-function openOrJoin(context: ApplyContext, name: string, healthOf: HealthOf): void {
+function openOrJoin(context: ApplyContext, name: string): void {
   const { state, atMs, index } = context;
+  const health = clusterHealth(state, name);
   const audience = audienceOf(state, name);
   const other = openIncidents(state).find(
     ({ openedAtMs, clusters }) =>
@@ -103,7 +100,7 @@ function openOrJoin(context: ApplyContext, name: string, healthOf: HealthOf): vo
   );
   if (other !== undefined) {
     const [first, ...others] = other.clusters;
-    advance(context, { ...other, clusters: [first, ...others, healthOf(name)] }, healthOf, other.clusters);
+    advance(context, { ...other, clusters: [first, ...others, health] }, other.clusters);
     return;
   }
   // One entry can open several incidents, for clusters with different triggers.
@@ -111,7 +108,7 @@ function openOrJoin(context: ApplyContext, name: string, healthOf: HealthOf): vo
   const incident: IncidentRecord = {
     id,
     openedAtMs: atMs,
-    clusters: [healthOf(name)],
+    clusters: [health],
     wellSinceMs: null,
     closedAtMs: null,
     told: {},
@@ -119,21 +116,19 @@ function openOrJoin(context: ApplyContext, name: string, healthOf: HealthOf): vo
     news: [],
     acknowledged: null,
   };
-  advance(context, incident, healthOf);
+  advance(context, incident);
   const closed = [...state.incidents.values()].filter(({ closedAtMs }) => closedAtMs !== null);
-  for (const oldest of closed.slice(0, Math.max(0, closed.length - MAX_CLOSED_INCIDENTS)))
-    state.incidents.delete(oldest.id);
+  for (const oldest of closed.slice(0, -MAX_CLOSED_INCIDENTS)) state.incidents.delete(oldest.id);
 }
 
 /** Updates an incident from its clusters' health and the time, and sends the notifications that are due. */
 function advance(
   context: ApplyContext,
   before: IncidentRecord,
-  healthOf: HealthOf,
   earlier: readonly AffectedCluster[] = before.clusters,
 ): void {
   const { state, atMs } = context;
-  const now = before.clusters.map(({ name }) => healthOf(name));
+  const now = before.clusters.map(({ name }) => clusterHealth(state, name));
   const isHealthy = !now.some(isAffected);
   const baselineOf = ({ name }: AffectedCluster): number => before.told[name] ?? 0;
   const worse = now
@@ -279,7 +274,7 @@ function notify(
   const isFirst = before.news.length === 0 && allows(state, "resentAlerts");
   const incident = isFirst ? { ...before, firstReportedMs: atMs } : before;
   const { id } = incident;
-  const news = reportOf(state, incident, phase, now);
+  const report = reportOf(state, incident, phase, now);
   const triggers = triggersOf(state, incident).filter((trigger) => receives(trigger, phase, incident, atMs));
   const resetsBaseline = phase === "opened" || phase === "worse" || phase === "acknowledged";
   const notified: IncidentRecord = {
@@ -291,13 +286,12 @@ function notify(
     news: [...trimHistory(incident.news), { phase, atMs, triggers: triggers.map((trigger) => trigger.id) }],
   };
   state.incidents.set(id, notified);
-  const cluster = homeClusterOf(state, incident);
   // One event per cluster, because a reader may be authorized for only some of them.
-  for (const each of news.clusters) {
-    const message = incidentText({ ...news, clusters: [each] }, atMs).text;
+  for (const each of report.clusters) {
+    const message = incidentText({ ...report, clusters: [each] }, atMs).text;
     context.emit({ type: "incident", cluster: each.name, message, data: { id, phase } });
   }
-  createIncidentRuns(context, { cluster, triggers, news });
+  createIncidentRuns(context, homeClusterOf(state, incident), triggers, report);
   return notified;
 }
 
@@ -369,11 +363,8 @@ function audienceOf(state: Pick<StateView, "config">, cluster: string): string {
   return stableJson([times, incidentTriggers(state, cluster)]);
 }
 
-function clusterHealth(
-  state: Pick<StateView, "featureLevel">,
-  name: string,
-  all: readonly NodeRecord[],
-): AffectedCluster {
+function clusterHealth(state: Pick<StateView, "featureLevel" | "nodes">, name: string): AffectedCluster {
+  const all = clusterNodes(state, name);
   const nodes = all.filter(({ overlay }) => overlay === null);
   const lost = nodes.filter(isFailed);
   const takesWrites = (node: NodeRecord): boolean =>

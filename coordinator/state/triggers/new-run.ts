@@ -36,6 +36,21 @@ export function runIds({ state, index }: ApplyContext): () => string {
   };
 }
 
+/** When a new run may start: a throttle counts from the start, or planned start, of the trigger's previous run. */
+export function earliestStartMs(previous: RunRecord | undefined, throttleMs: number, atMs: number): number {
+  if (previous === undefined || throttleMs <= 0) return atMs;
+  return Math.max(atMs, (previous.startedAtMs ?? previous.notBeforeMs) + throttleMs);
+}
+
+/** The fields that all trigger events have. Callers add the node or the report. */
+export function newEvent(
+  { state, index, atMs }: ApplyContext,
+  { type, cluster }: Pick<TriggerEventData, "type" | "cluster">,
+  addrs = eventAddrsOf(state, cluster),
+): TriggerEventData {
+  return { type, cluster, index, atMs, ...addrs, node: null };
+}
+
 /** The address lists of a trigger event. */
 export function eventAddrsOf(
   state: StateView,

@@ -102,14 +102,14 @@ export function runHostName({ kind, id }: RunHost): string {
   return `${kind} ${id}`;
 }
 
-/** The pending and started runs, oldest first. For a plain map it returns all runs, so callers must filter. */
+/** The pending and started runs, oldest first. */
 export function openRuns(runs: ReadonlyMap<string, RunRecord>): Iterable<RunRecord> {
-  return (runs instanceof RunRecords ? runs.open : runs).values();
+  return indexed(runs).open.values();
 }
 
 /** The newest run of each trigger on each host. */
 export function newestRuns(runs: ReadonlyMap<string, RunRecord>): Iterable<RunRecord> {
-  return (runs instanceof RunRecords ? runs : new RunRecords(runs)).newest.values();
+  return indexed(runs).newest.values();
 }
 
 /**
@@ -121,7 +121,7 @@ export function newestOfEachAction(
   newest: RunRecord,
 ): readonly RunRecord[] {
   if (newest.action === undefined) return [newest];
-  const ofCluster = (runs instanceof RunRecords ? runs : new RunRecords(runs)).ofCluster(newest.cluster);
+  const ofCluster = indexed(runs).ofCluster(newest.cluster);
   const byAction = new Map<number, RunRecord>();
   for (const run of ofCluster) {
     if (run.trigger !== newest.trigger) continue;
@@ -130,4 +130,8 @@ export function newestOfEachAction(
     else byAction.set(run.action, run);
   }
   return [...byAction.values()];
+}
+
+function indexed(runs: ReadonlyMap<string, RunRecord>): RunRecords {
+  return runs instanceof RunRecords ? runs : new RunRecords(runs);
 }
