@@ -3,7 +3,6 @@ import { NULL_STRING, OK } from "./resp-value.js";
 import type { RespValue, RespVersion } from "./resp-value.js";
 import { runAdminCommand } from "./admin-commands.js";
 import type { SentinelOperations } from "./admin-commands.js";
-import { CHANNELS } from "./channels.js";
 import type { SentinelAuth } from "./sentinel-auth.js";
 import { REDIS_VERSION, infoReply } from "./info.js";
 import type { ServerStats } from "./info.js";
@@ -41,6 +40,8 @@ export type SentinelContext = {
   readonly operations: SentinelOperations | null;
 };
 
+/** The Pub/Sub channels on which events are published (announcements.ts). */
+const CHANNELS = ["+switch-master", "+slave", "+sdown", "-sdown", "+odown", "-odown"];
 const SUBSCRIPTIONS_MAX = 100;
 /** The maximum length of a channel, pattern or client name, in characters. */
 const NAME_MAX = 200;

@@ -30,10 +30,8 @@ export function encodeResp(value: RespValue, protocol: RespVersion): string {
   if ("push" in value) return encodeList(protocol === 3 ? ">" : "*", value.push, protocol);
   const entries = Object.entries(value.record);
   if (protocol === 2) return encodeList("*", entries.flat(), protocol);
-  return `%${entries.length}\r\n${entries
-    .flat()
-    .map((each) => encodeResp(each, protocol))
-    .join("")}`;
+  const items = entries.flat().map((each) => encodeResp(each, protocol));
+  return `%${entries.length}\r\n${items.join("")}`;
 }
 
 function encodeList(prefix: string, items: readonly RespValue[], protocol: RespVersion): string {

@@ -46,6 +46,6 @@ export class SentinelAuth {
 
 /** Compares in constant time, to prevent timing attacks. */
 function isSameSecret(left: string, right: string): boolean {
-  const [one, other] = [left, right].map((text) => createHash("sha256").update(text).digest());
-  return one !== undefined && other !== undefined && timingSafeEqual(one, other);
+  const hashOf = (text: string): Buffer => createHash("sha256").update(text).digest();
+  return timingSafeEqual(hashOf(left), hashOf(right));
 }

@@ -110,16 +110,12 @@ export async function startSentinel(options: SentinelOptions): Promise<SentinelS
     const all = [...clients];
     const detectors = all.filter(([, client]) => isFailoverDetector(client));
     if (event.kind !== "switched" || detectors.length === 0) return publish(event, all);
-    publish(
-      event,
-      all.filter(([, client]) => !isFailoverDetector(client)),
-    );
-    void waitForReconnects(event.from.primary, clock, closing.signal).then(() =>
-      publish(
-        event,
-        detectors.filter(([socket]) => clients.has(socket)),
-      ),
-    );
+    const others = all.filter(([, client]) => !isFailoverDetector(client));
+    publish(event, others);
+    void waitForReconnects(event.from.primary, clock, closing.signal).then(() => {
+      const stillConnected = detectors.filter(([socket]) => clients.has(socket));
+      publish(event, stillConnected);
+    });
   };
   const unsubscribe = clusters.onChange((events) => events.forEach(announce));
   const { server, stop } = await createListener(config.tls, clock, serve);

@@ -52,8 +52,8 @@ const ALIASES: ReadonlyMap<string, CommandName> = new Map([
   ["sentinel|slaves", "sentinel|replicas"],
 ]);
 
-export type ParsedCommand<Name extends CommandName = CommandName> = {
-  readonly name: Name;
+export type ParsedCommand = {
+  readonly name: CommandName;
   /** The name before aliases were resolved, for errors. */
   readonly sentAs: string;
   readonly args: readonly string[];

@@ -2,7 +2,7 @@
 import { eligibleReplicas, ineligibility } from "./candidates.js";
 import { isFenceable } from "./plan-promotion.js";
 import { isLive, serverAt } from "./view.js";
-import type { ClusterView } from "./view.js";
+import type { ClusterView, ServerView } from "./view.js";
 
 export type Assessment = {
   readonly primary: string | null;
@@ -25,7 +25,7 @@ export function assess(observed: ClusterView, primaryAddr: string | undefined): 
   const isTracked = observed.mode === "auto" && primary === observed.primary;
   const view = isTracked ? observed : { ...observed, primary, evidence: undefined };
   // Without evidence a replica's link has to prove that it is in sync with this primary.
-  const whyNot = (server: ClusterView["servers"][number]): string | null => {
+  const whyNot = (server: ServerView): string | null => {
     if (server === primary) return "is the primary";
     const isOfPrimary =
       isTracked || !isLive(primary) || server.status?.replicationId === primary.status.replicationId;

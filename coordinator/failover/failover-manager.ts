@@ -194,23 +194,18 @@ export class FailoverManager {
     return reconciler;
   }
 
-  async #responds(node: NodeRef): Promise<boolean> {
+  async #responds({ cluster, addr }: NodeRef): Promise<boolean> {
     const { replica, clock, connect } = this.#options;
-    const checks = clusterConfig(replica.state, node.cluster)?.checks ?? [];
-    const driver = new RedisDriver({
-      addr: node.addr,
-      checks,
-      clock,
-      connect,
-      timeoutMs: COMMAND_TIMEOUT_MS,
-    });
-    return driver
-      .status()
-      .then(
-        () => true,
-        () => false,
-      )
-      .finally(() => driver.close());
+    const checks = clusterConfig(replica.state, cluster)?.checks ?? [];
+    const driver = new RedisDriver({ addr, checks, clock, connect, timeoutMs: COMMAND_TIMEOUT_MS });
+    try {
+      await driver.status();
+      return true;
+    } catch {
+      return false;
+    } finally {
+      driver.close();
+    }
   }
 }
 

@@ -145,14 +145,8 @@ export class ClusterObserver {
     if (primary === undefined || tracker === null) return view;
     if (isServing(view, primary)) {
       const replicas = servers.filter((server) => server !== primary);
-      tracker.observe({
-        primary: primary.status,
-        replicas,
-        policy,
-        nowMs,
-        wallMs,
-        term: this.#options.replica.state.term,
-      });
+      const { term } = this.#options.replica.state;
+      tracker.observe({ primary: primary.status, replicas, policy, nowMs, wallMs, term });
       (this.#servers.get(primary.addr) as TrackedServer).writableMs = primary.probedMs;
     } else tracker.primaryLost();
     return { ...view, evidence: tracker.evidence };

@@ -5,13 +5,12 @@ import type { ReplicatedLog } from "../log/replicated-log.js";
 import type { RunningMember } from "../members/identity.js";
 import { quorumStatusOf } from "../members/tier-health.js";
 import type { TierWatch } from "../members/tier-watch.js";
+import { currentMembers } from "../state/features.js";
 import type { StateView } from "../state/model.js";
 
 /** The coordinators that serve the Sentinel protocol. */
 export function sentinelsOf(state: Pick<StateView, "members">, self: RunningMember): readonly SentinelPeer[] {
-  const others = [...state.members.values()].filter(
-    ({ id, removedAtMs }) => id !== self.id && removedAtMs === null,
-  );
+  const others = currentMembers(state.members).filter(({ id }) => id !== self.id);
   return [self, ...others].flatMap(({ id, networkIdentity, sentinelAddress }) => {
     const address = sentinelAddress === undefined ? null : parseAddress(sentinelAddress);
     return address?.kind === "tcp" ? [{ id, host: address.host, port: address.port, networkIdentity }] : [];

@@ -73,7 +73,7 @@ export class AgentRunDispatcher {
     const nowMs = clock.wallMs();
     const busy = new Set<string>();
     for (const run of openRuns(replica.state.runs)) {
-      if (run.host?.kind !== "agent" || (run.outcome !== "pending" && run.outcome !== "started")) continue;
+      if (run.host?.kind !== "agent") continue;
       const slot = slotOf(run);
       if (busy.has(slot)) continue;
       busy.add(slot);
@@ -87,7 +87,7 @@ export class AgentRunDispatcher {
       const session = sessions.get(run.host.id);
       if (session?.isConnected !== true) continue;
       if (run.outcome === "started") this.#send(run, session);
-      else void this.#start(run);
+      else void this.#propose(run, { type: "startRun", runId: run.id });
     }
     if (nextAtMs < Infinity) this.#wakeIn(nextAtMs - nowMs);
   }
@@ -96,10 +96,6 @@ export class AgentRunDispatcher {
     this.#isClosed = true;
     this.#cancelTimer?.();
     for (const unsubscribe of this.#subscriptions) unsubscribe();
-  }
-
-  async #start(run: RunRecord): Promise<void> {
-    await this.#propose(run, { type: "startRun", runId: run.id });
   }
 
   #send(run: RunRecord, session: AgentSession): void {

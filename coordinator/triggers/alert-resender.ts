@@ -1,8 +1,10 @@
 import type { Clock } from "../../common/async/clock.js";
 import { messageOf } from "../../common/errors.js";
+import { groupBy } from "../../common/group-by.js";
 import type { Logger } from "../../common/logging/logger.js";
 import type { Replica } from "../replica/replica.js";
 import { stableJson } from "../state/state.js";
+import { openIncidents } from "../state/triggers/incidents.js";
 import { dueAlerts } from "./due-alerts.js";
 import type { DueAlert } from "./due-alerts.js";
 
@@ -87,20 +89,13 @@ export class AlertResender {
   /** Clusters that share a receiver share its requests. */
   #batches(): ReadonlyMap<string, Batch> {
     const { replica, clock, isLeader } = this.#options;
-    const batches = new Map<string, [DueAlert, ...DueAlert[]]>();
-    if (!isLeader() || this.#closing.signal.aborted) return batches;
-    for (const due of dueAlerts(replica.state, clock.wallMs())) {
-      const key = stableJson(due.action);
-      const batch = batches.get(key);
-      if (batch === undefined) batches.set(key, [due]);
-      else batch.push(due);
-    }
-    return batches;
+    if (!isLeader() || this.#closing.signal.aborted) return new Map();
+    return groupBy(dueAlerts(replica.state, clock.wallMs()), ({ action }) => stableJson(action));
   }
 
   async #send(key: string, batch: Batch): Promise<void> {
     const { replica, clock, logger } = this.#options;
-    const open = [...replica.state.incidents.values()].filter(({ closedAtMs }) => closedAtMs === null);
+    const open = openIncidents(replica.state);
     const conditions = [...replica.state.conditions.keys()];
     const error = await this.#post(batch);
     if (this.#closing.signal.aborted) return;

@@ -61,13 +61,10 @@ function* certificateAlerts(state: StateView, nowMs: number): Iterable<DueAlert>
   for (const run of state.runs.values()) {
     const { cluster, trigger, event } = run;
     if (event.certificate?.phase !== "resolved" || event.atMs + RESOLVED_RESEND_MS <= nowMs) continue;
-    for (const action of actionsOf(run, triggerOf({ state }, run)).filter(isAlertmanager))
-      yield {
-        cluster,
-        trigger,
-        action,
-        alert: certificateAlert(event.certificate, event.atMs, action.labels),
-      };
+    for (const action of actionsOf(run, triggerOf({ state }, run)).filter(isAlertmanager)) {
+      const alert = certificateAlert(event.certificate, event.atMs, action.labels);
+      yield { cluster, trigger, action, alert };
+    }
   }
 }
 

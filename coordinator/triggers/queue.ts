@@ -53,7 +53,6 @@ export function nextRuns({ runs, executing, nowMs, ownershipOf, ...view }: RunsV
     nextAtMs = Math.min(nextAtMs ?? Infinity, atMs);
   };
   for (const run of openRuns(runs)) {
-    if (run.outcome !== "pending" && run.outcome !== "started") continue;
     const isOwn = run.host?.kind === "coordinator" && run.host.id === view.ownId;
     if (run.host !== undefined && !isOwn) continue;
     const isLeader = view.isLeader || isOwn;

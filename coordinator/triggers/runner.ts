@@ -82,19 +82,18 @@ export function startTriggerRunner(options: TriggerRunnerOptions): TriggerRunner
   const keeper = options.keeper ?? new RunKeeper({ dir: options.dir, clock, logger });
   /** Kills running commands. */
   const abort = new AbortController();
-  /** Stops waiting for commands inherited from an earlier process. */
+  /** Stops starting runs, and waiting for commands inherited from an earlier process. */
   const stopping = new AbortController();
   /** Stops retrying to commit results. */
   const givingUp = new AbortController();
   // Each run listens to these signals, and there may be hundreds of runs.
   setMaxListeners(0, abort.signal, stopping.signal, givingUp.signal);
-  let isStopping = false;
   let cancelTimer: (() => void) | null = null;
 
   const wake = (): void => {
     cancelTimer?.();
     cancelTimer = null;
-    if (isStopping) return;
+    if (stopping.signal.aborted) return;
     const { ready, inherited, lost, nextAtMs } = nextRuns({
       runs: replica.state.runs,
       executing,
@@ -232,7 +231,6 @@ export function startTriggerRunner(options: TriggerRunnerOptions): TriggerRunner
   return {
     wake,
     stop: async (graceMs) => {
-      isStopping = true;
       stopping.abort();
       for (const unsubscribe of subscriptions) unsubscribe();
       cancelTimer?.();

@@ -43,7 +43,7 @@ export class RedisConnection {
   readonly #onIdleLoss: () => void;
   readonly #reader: ReplyReader;
   /** One per command in flight, oldest first. Redis replies in the same order. */
-  #waiters: InFlight[] = [];
+  readonly #waiters: InFlight[] = [];
   #socket: Socket | null = null;
   #opening: Promise<void> | null = null;
   #failure: ConnectionError | null = null;
@@ -156,7 +156,7 @@ export class RedisConnection {
     this.#socket = socket;
     socket.setNoDelay(true);
     const cancelDeadline = systemClock.deadline(CONNECT_TIMEOUT_MS, () =>
-      this.#fail(toConnectionError(Object.assign(new Error("connect ETIMEDOUT"), { code: "ETIMEDOUT" }))),
+      this.destroy(toConnectionError(Object.assign(new Error("connect ETIMEDOUT"), { code: "ETIMEDOUT" }))),
     );
     socket.on("error", (error) => (this.#failure ??= toConnectionError(error)));
     socket.on("end", () => socket.destroy());
@@ -182,7 +182,7 @@ export class RedisConnection {
       this.#reader.push(bytes);
     } catch (thrown) {
       // After a protocol error the rest of the stream cannot be parsed.
-      this.#fail(toConnectionError(thrown));
+      this.destroy(toConnectionError(thrown));
     }
   }
 
@@ -205,9 +205,7 @@ export class RedisConnection {
   }
 
   #rejectAll(): void {
-    const waiters = this.#waiters;
-    this.#waiters = [];
-    for (const { reject } of waiters) reject(this.#closeReason());
+    for (const { reject } of this.#waiters.splice(0)) reject(this.#closeReason());
   }
 
   async #handshake(endpoint: RedisEndpoint): Promise<void> {
@@ -258,11 +256,6 @@ export class RedisConnection {
       /without any password configured|no password is set/.test(thrown.message);
     if (!isUnneeded) throw thrown;
     this.warning = "the health check has a password, but the server requires none";
-  }
-
-  #fail(error: ConnectionError): void {
-    this.#failure ??= error;
-    this.destroy();
   }
 
   /** The first known cause of the failure. */
