@@ -2,20 +2,14 @@
 import { isLocalAddress } from "../../common/net/loopback.js";
 import { nodeKey } from "../../common/model/node.js";
 import type { NodeKey, NodeRef } from "../../common/model/node.js";
-import type { NodeRecord, StateView } from "../state/model.js";
+import type { AgentDescription, NodeRecord, StateView } from "../state/model.js";
 import type { Command } from "../state/commands.js";
 import { allows } from "../state/features.js";
 import { clustersOfDueIncidents } from "../state/triggers/incidents.js";
 import { clustersToRotate } from "../state/nodes/rotation.js";
 import { clusterNodes } from "../state/state.js";
 
-export type AgentSessionInfo = {
-  readonly id: string;
-  readonly bootId: string;
-  readonly host: string;
-  readonly zone: string;
-  readonly labels: Readonly<Record<string, string>>;
-  readonly version: string;
+export type AgentSessionInfo = AgentDescription & {
   readonly isConnected: boolean;
   readonly proxies: readonly string[];
   readonly commands?: readonly string[];

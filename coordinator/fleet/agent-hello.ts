@@ -7,17 +7,12 @@ import type { NodeAttributes, NodeRef } from "../../common/model/node.js";
 import { ERROR_MAX_CHARS } from "../../common/wire/bundle.js";
 import { fromText, fromName, fromNodeRef, fromUint64, invalidMessage } from "../../common/wire/values.js";
 import type { Hello } from "../../proto/gen/clusterduck/v1/agent_pb.js";
+import type { AgentDescription } from "../state/model.js";
 
 export type DeclaredNode = NodeRef & { readonly attributes: NodeAttributes };
 
 /** The validated first message of an agent's stream. */
-export type AgentHello = {
-  readonly id: string;
-  readonly bootId: string;
-  readonly host: string;
-  readonly zone: string;
-  readonly labels: Readonly<Record<string, string>>;
-  readonly version: string;
+export type AgentHello = AgentDescription & {
   readonly nodes: readonly DeclaredNode[];
   /** The generations that the agent's proxies currently have. */
   readonly proxies: readonly ApplyOutcome[];

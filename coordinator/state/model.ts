@@ -205,13 +205,17 @@ export type NodeRecord = {
   readonly damping: { readonly penalty: number; readonly atMs: number };
 };
 
-export type AgentRecord = {
+/** How an agent describes itself when it connects. */
+export type AgentDescription = {
   readonly id: string;
   readonly bootId: string;
   readonly host: string;
   readonly zone: string;
   readonly labels: Readonly<Record<string, string>>;
   readonly version: string;
+};
+
+export type AgentRecord = AgentDescription & {
   readonly state: "connected" | "lost";
   readonly sinceMs: number;
   readonly proxies: readonly string[];
