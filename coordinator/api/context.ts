@@ -78,9 +78,7 @@ export interface TierControl {
   noLeaderReport(): NoLeaderReport;
   /** Unix time of the last contact with a leader that had a quorum. Null if there was none since the start. */
   knownAtMs(): number | null;
-  /**
-   * Idempotent per request ID. @throws ClusterduckError NOT_LEADER; CONFLICT for the ID of a current or former member.
-   */
+  /** Idempotent per request ID. @throws ClusterduckError NOT_LEADER; CONFLICT if a member ever had the ID. */
   createJoinToken(subject: JoinTokenSubject, validMs: number, requester: Requester): Promise<IssuedJoinToken>;
   /** Returns the token that a request created, for a retry. @throws ClusterduckError NOT_FOUND if it is gone. */
   tokenOf(requestId: string): IssuedJoinToken;

@@ -41,9 +41,7 @@ import { runView, triggerViews } from "./views/run.js";
 
 const DEFAULT_RUNS_LIMIT = 50;
 
-/**
- * The gRPC service behind duckctl and the REST API. Reads first wait until all acknowledged writes are applied here.
- */
+/** The service behind duckctl and the REST API. Reads wait until all acknowledged writes are applied here. */
 export function controlService(context: ControlContext): BoundService {
   const { replica } = context;
   const handlers: ControlHandlers = {

@@ -179,10 +179,7 @@ export function createHttpAuth(options: HttpAuthOptions): HttpAuth {
   };
 }
 
-/**
- * Why a certificate is rejected, or null. As over gRPC, only client certificates are accepted, not those of agents,
- * coordinators or proxies.
- */
+/** Null if accepted. As over gRPC, certificates of agents, coordinators and proxies grant no API access. */
 function certificateRejection(caller: TlsIdentity, tls: TlsSource): string | null {
   const own = tls.material.identity;
   const callers = ["client"] as const;

@@ -62,9 +62,7 @@ export class Sessions {
     return `__Host-duck-${hashOf(this.#options.state.clusterId).slice(0, 8)}`;
   }
 
-  /**
-   * Creates a single-use sign-in code, valid for one minute on this coordinator. @throws ClusterduckError OVERLOADED
-   */
+  /** A single-use sign-in code, valid for a minute on this coordinator. @throws ClusterduckError OVERLOADED */
   createCode({ name, role, clusters, tokenId }: Omit<Caller, "from">): string {
     const nowMs = this.#options.clock.monotonicMs();
     for (const [key, { untilMs }] of this.#codes) if (untilMs <= nowMs) this.#codes.delete(key);
@@ -95,9 +93,7 @@ export class Sessions {
       throw new ClusterduckError(
         "UNAUTHENTICATED",
         "Invalid sign-in code: a code works only once and expires after 1 minute",
-        {
-          hint: "duckctl dashboard",
-        },
+        { hint: "duckctl dashboard" },
       );
     const { id: tokenId, name, role, clusters, expiresAtMs } = verifyAccessToken(state, code, wallMs);
     const untilMs = Math.min(expiresAtMs, wallMs + SESSION_MAX_MS);

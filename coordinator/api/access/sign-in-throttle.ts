@@ -1,9 +1,7 @@
 import type { Clock } from "../../../common/async/clock.js";
 import { ClusterduckError } from "../../../common/errors.js";
 
-/**
- * Failures per minute. Codes have 128 bits and cannot be guessed, so these limits only protect the logs from flooding.
- */
+/** Failures per minute. A 128-bit code cannot be guessed, so the limits only keep the logs from flooding. */
 const PER_ADDRESS_MAX = 10;
 const TOTAL_MAX = 200;
 const WINDOW_MS = 60_000;

@@ -172,7 +172,7 @@ test("a client that switches coordinators gets every event once and in order, or
             received.push(next.value);
           }
         } catch {
-          assert.ok(eventsLostTo >= since.index, "it is not told so in vain");
+          assert.ok(eventsLostTo >= since.index, "the gap is real");
         }
       }
       assert.deepEqual(names(received), names(history.slice(0, received.length)));

@@ -105,9 +105,7 @@ export async function startHttpServer(listen: ListenConfig, parts: HttpServerOpt
   await addWebUi(server);
   await server.register(
     async (scope) => addRestApi(scope, { ...parts, authorizer: httpAuthorizer(parts.access) }),
-    {
-      prefix: "/api/v1",
-    },
+    { prefix: "/api/v1" },
   );
   const unsubscribe = secure?.onChange((material) =>
     httpsServer?.setSecureContext(tlsServerOptions(material)),

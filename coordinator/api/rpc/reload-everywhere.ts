@@ -27,7 +27,7 @@ export function reloadEverywhere(
     const response = await reloadLocal(request, context);
     if (!log.leadership().isLeader) return response;
     const others = log.status().members.filter((member) => member.id !== id);
-    // Failures are ignored: each coordinator also polls its own Envoys every 30 seconds.
+    // Failures are ignored: each coordinator retries its own Envoys every 30 seconds anyway.
     await withDeadline(systemClock, FAN_OUT_TIMEOUT_MS, (expired) => {
       const signal = AbortSignal.any([context.signal, expired]);
       return Promise.allSettled(

@@ -14,7 +14,7 @@ import type { ControlContext, Problem } from "../context.js";
 import { failoverProblems, replicaProblems } from "./role-problems.js";
 import { rotationReasonText } from "./rotation-text.js";
 import { routedRole } from "./routed-role.js";
-import { currentCauseOf as seenCause } from "../views/node.js";
+import { currentCauseOf } from "../views/node.js";
 
 const LISTED_NODES_MAX = 3;
 
@@ -175,7 +175,7 @@ function stateProblems(nodes: readonly NodeRecord[], context: ControlContext): P
 function causeOf(node: NodeRecord, { knowledge }: ControlContext): { text: string; isAuthFailure: boolean } {
   if (node.state !== "unknown") return { text: formatCause(node.cause), isAuthFailure: false };
   const evidence = knowledge.evidenceOf(node).find(({ outcome }) => outcome === "inconclusive");
-  if (evidence === undefined) return { text: seenCause(node, { knowledge }), isAuthFailure: false };
+  if (evidence === undefined) return { text: currentCauseOf(node, { knowledge }), isAuthFailure: false };
   const { check, detail, reason } = evidence;
   return { text: `check ${check} is inconclusive: ${detail || reason}`, isAuthFailure: reason === "auth" };
 }
