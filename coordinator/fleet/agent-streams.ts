@@ -33,7 +33,7 @@ import type { Declarer } from "./declaration-rules.js";
 import { ObserverRing } from "./observers.js";
 import type { ObserverCandidate } from "./observers.js";
 import { SentServices } from "./sent-services.js";
-import { SilenceWatch } from "./silence.js";
+import { watchSilence } from "./silence.js";
 import type { ServeAgent } from "./workers/relayed-call.js";
 
 export type FleetOptions = PublisherOptions & {
@@ -57,7 +57,7 @@ export class FleetServer implements Fleet {
   readonly #plan: AssignmentPlan;
   readonly #publisher: AgentPublisher;
   readonly #admission: AgentAdmission;
-  readonly #silence: SilenceWatch;
+  readonly #stopSilenceWatch: () => void;
   /** Connected agents, and lost ones until they are forgotten. */
   readonly #agents = new Map<string, FleetAgent>();
   /** Connected agents only. */
@@ -77,7 +77,7 @@ export class FleetServer implements Fleet {
       tuning: this.#tuning,
       stopping: this.#stopping.signal,
     });
-    this.#silence = new SilenceWatch(clock, this.#tuning, () => this.#agents.values(), {
+    this.#stopSilenceWatch = watchSilence(clock, this.#tuning, () => this.#agents.values(), {
       onSilent: (agent, cause) => agent.connection?.end(new ClusterduckError("TIMED_OUT", cause)),
       onForgotten: (agent) => this.#forget(agent.hello.id),
     });
@@ -157,7 +157,7 @@ export class FleetServer implements Fleet {
       `Coordinator "${this.#options.coordinatorId}" is stopping`,
     );
     this.#stopping.abort(error);
-    this.#silence.close();
+    this.#stopSilenceWatch();
     this.#publisher.close();
     for (const unsubscribe of this.#subscriptions) unsubscribe();
     this.#listeners.clear();

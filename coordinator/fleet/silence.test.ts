@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { VirtualClock } from "../../test/support/virtual-clock.js";
 import type { FleetAgent } from "./agent.js";
 import { FLEET_TUNING } from "./fleet.js";
-import { SilenceWatch } from "./silence.js";
+import { watchSilence } from "./silence.js";
 
 test("a coordinator that stalled for hours times out no agent for it, and detects later silence as usual", async () => {
   const clock = new VirtualClock();
@@ -13,7 +13,7 @@ test("a coordinator that stalled for hours times out no agent for it, and detect
     ({ lastHeardMs: monotonicMs(), heartbeatIntervalMs: 1_000, connection: {} }) as FleetAgent;
   const [early, late] = [agent(), agent()];
   const silent: FleetAgent[] = [];
-  const watch = new SilenceWatch(
+  const stop = watchSilence(
     {
       monotonicMs,
       wallMs: monotonicMs,
@@ -37,5 +37,5 @@ test("a coordinator that stalled for hours times out no agent for it, and detect
   await clock.advance((FLEET_TUNING.heartbeatsMissed + 2) * 1_000);
 
   assert.ok(silent.includes(early) && silent.includes(late));
-  watch.close();
+  stop();
 });

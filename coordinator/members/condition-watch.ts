@@ -1,4 +1,5 @@
 import type { Clock } from "../../common/async/clock.js";
+import { repeatWithPause } from "../../common/async/repeat.js";
 import { messageOf } from "../../common/errors.js";
 import type { Logger } from "../../common/logging/logger.js";
 import { describeCertificate } from "../../common/tls/certificate.js";
@@ -59,8 +60,6 @@ export type ConditionInputs = {
  */
 export function watchConditions(options: ConditionWatchOptions): () => void {
   const { id, log, replica, watch, agents, tls, nodeCertificates, clock, logger } = options;
-  let isClosed = false;
-  let cancel: () => void = () => undefined;
   const check = async (): Promise<void> => {
     const { leaderId, isLeader } = log.leadership();
     if (!isLeader) nodeCertificates.reset();
@@ -79,19 +78,9 @@ export function watchConditions(options: ConditionWatchOptions): () => void {
     for (const change of nodeCertificates.changes(replica.state, clock.wallMs()))
       await replica.propose(change, `coordinator:${id}`);
   };
-  const schedule = (): void => {
-    if (isClosed) return;
-    cancel = clock.after(POLL_MS, () => {
-      check()
-        .catch((thrown: unknown) => logger.debug("condition.not_told", { message: messageOf(thrown) }))
-        .finally(schedule);
-    });
-  };
-  schedule();
-  return () => {
-    isClosed = true;
-    cancel();
-  };
+  return repeatWithPause(clock, POLL_MS, () =>
+    check().catch((thrown: unknown) => logger.debug("condition.not_told", { message: messageOf(thrown) })),
+  );
 }
 
 /** The command for the first condition that has begun or ended unrecorded. Null if the log is up to date. */

@@ -1,4 +1,5 @@
 import type { Clock } from "../../common/async/clock.js";
+import { repeatWithPause } from "../../common/async/repeat.js";
 import { messageOf } from "../../common/errors.js";
 import type { Logger } from "../../common/logging/logger.js";
 import { formatUtcTime } from "../../common/text/time-format.js";
@@ -37,9 +38,8 @@ type Outage = {
  * change by the new leader, and the outage by the coordinators that observed it.
  */
 export class LeaderHistory {
+  readonly close: () => void;
   readonly #options: LeaderHistoryOptions;
-  #cancel: () => void = () => undefined;
-  #isClosed = false;
   #outage: Outage | null = null;
   #previousLeaderId: string | null = null;
   #leaderId: string | null = null;
@@ -48,19 +48,9 @@ export class LeaderHistory {
 
   constructor(options: LeaderHistoryOptions) {
     this.#options = options;
-    this.#schedule();
-  }
-
-  close(): void {
-    this.#isClosed = true;
-    this.#cancel();
-  }
-
-  #schedule(): void {
-    if (this.#isClosed) return;
-    this.#cancel = this.#options.clock.after(POLL_MS, () => {
+    this.close = repeatWithPause(options.clock, POLL_MS, () => {
       this.#trackLeader();
-      void this.#record().finally(() => this.#schedule());
+      return this.#record();
     });
   }
 

@@ -1,5 +1,6 @@
 import { isDeepStrictEqual } from "node:util";
 import type { Clock } from "../../common/async/clock.js";
+import { repeatEvery } from "../../common/async/repeat.js";
 import { messageOf } from "../../common/errors.js";
 import type { Logger } from "../../common/logging/logger.js";
 import { RAFT_DEFAULTS } from "../log/raft/config.js";
@@ -43,7 +44,7 @@ export class MembershipReconciler {
   readonly #unsubscribe: () => void;
   readonly #caughtUpRounds = new Map<string, number>();
   readonly #orphanedSinceMs = new Map<string, number>();
-  #cancel: () => void = () => undefined;
+  readonly #cancel: () => void;
   #isBusy = false;
   #isClosed = false;
   /** Avoids logging the same error repeatedly. */
@@ -52,7 +53,7 @@ export class MembershipReconciler {
   constructor(options: MembershipReconcilerOptions) {
     this.#options = options;
     this.#unsubscribe = options.log.onLeadership(() => void this.#tick());
-    this.#schedule();
+    this.#cancel = repeatEvery(options.clock, RECONCILE_EVERY_MS, () => void this.#tick());
     void this.#tick();
   }
 
@@ -95,15 +96,6 @@ export class MembershipReconciler {
     this.#isClosed = true;
     this.#unsubscribe();
     this.#cancel();
-  }
-
-  #schedule(): void {
-    if (this.#isClosed) return;
-    this.#cancel();
-    this.#cancel = this.#options.clock.after(RECONCILE_EVERY_MS, () => {
-      this.#schedule();
-      void this.#tick();
-    });
   }
 
   /** Never rejects. */

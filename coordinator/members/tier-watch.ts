@@ -1,4 +1,5 @@
 import type { Clock } from "../../common/async/clock.js";
+import { repeatEvery } from "../../common/async/repeat.js";
 import { ClusterduckError } from "../../common/errors.js";
 import type { Logger } from "../../common/logging/logger.js";
 import { majorityOf } from "../../common/model/majority.js";
@@ -45,7 +46,7 @@ const RESTART_GRACE_MS = 1_000;
 export class TierWatch {
   readonly #options: TierWatchOptions;
   readonly #unsubscribe: () => void;
-  #cancel: () => void;
+  readonly #cancel: () => void;
   /** Monotonic time at which the current leadership, or leaderless period, began. */
   #sinceMs: number;
   #leaderId: string | null;
@@ -67,7 +68,7 @@ export class TierWatch {
     this.#polledAtMs = this.#sinceMs;
     this.#leaderId = options.log.leadership().leaderId;
     this.#unsubscribe = options.log.onLeadership(() => this.#onLeadership());
-    this.#cancel = options.clock.after(POLL_MS, () => this.#poll());
+    this.#cancel = repeatEvery(options.clock, POLL_MS, () => this.#poll());
   }
 
   /** Sets the source of the other coordinators' reports. Only the leader receives them. */
@@ -193,7 +194,6 @@ export class TierWatch {
 
   #poll(): void {
     const { clock, logger } = this.#options;
-    this.#cancel = clock.after(POLL_MS, () => this.#poll());
     const nowMs = clock.monotonicMs();
     if (nowMs - this.#polledAtMs > STALL_MIN_MS)
       this.#lastStall = { sinceMs: this.#polledAtMs, untilMs: nowMs + CATCHING_UP_MS };
