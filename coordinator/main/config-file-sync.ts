@@ -68,7 +68,7 @@ export class ConfigFileSync {
     return this.#trouble.current;
   }
 
-  refused(error: unknown): void {
+  recordRejection(error: unknown): void {
     this.#trouble.recordRejection(error);
   }
 
@@ -91,7 +91,7 @@ export class ConfigFileSync {
         lastLogged = message;
         // A refused file is a permanent error. Other errors, such as a missing leader, are temporary.
         if (thrown instanceof FileRefused) {
-          this.refused(thrown);
+          this.recordRejection(thrown);
           return;
         }
         await clock.sleep(RETRY_MS, signal);

@@ -3,7 +3,9 @@ import { createAppliers } from "../../appliers/registry.js";
 import { createHealthCheck } from "../../checks/registry.js";
 import type { Schedule } from "../../checks/schedule.js";
 import { createSchedule } from "../../checks/schedule/scheduler.js";
+import type { NodeRef } from "../../common/model/node.js";
 import { DecisionLoop } from "../decide/loop/decision-loop.js";
+import type { MemberPresence } from "../decide/loop/vote-receiver.js";
 import { startDelivery } from "../deliver/delivery.js";
 import type { Delivery } from "../deliver/delivery.js";
 import { EnvoyService } from "../deliver/envoy/service.js";
@@ -25,7 +27,6 @@ import type { TriggerRunner } from "../triggers/runner.js";
 import type { Closers } from "./closers.js";
 import type { OpenedState } from "./open-state.js";
 import type { CoordinatorOptions } from "./options.js";
-import type { TierServices } from "./tier.js";
 
 /** A coordinator's ongoing work: agent streams, checks, decisions, delivery to proxies, failovers and triggers. */
 export type ControlLoops = {
@@ -42,12 +43,20 @@ export type ControlLoops = {
   readonly redisClusters: RedisClusters;
 };
 
+/** What the loops need from the services of a tier member. */
+export type TierHooks = {
+  /** Call this when this coordinator's votes on these nodes were recomputed. */
+  readonly voted: (nodes: readonly NodeRef[]) => void;
+  /** On the leader, the presence of another coordinator. */
+  readonly presenceOf: (id: string) => MemberPresence | undefined;
+};
+
 type ControlLoopOptions = {
   readonly options: CoordinatorOptions;
   readonly opened: OpenedState;
   readonly identity: OwnIdentity;
   /** Null until the tier services have started (they depend on the loops), and for a standalone coordinator. */
-  readonly tier: () => TierServices | null;
+  readonly tier: () => TierHooks | null;
   /** See `RunningServers.headline`. The servers start after the loops. */
   readonly headline: (afterIndex: number) => string;
 };

@@ -2,6 +2,7 @@ import { isDeepStrictEqual } from "node:util";
 import { assertNoNewConflicts } from "../../common/config/balancer-conflicts.js";
 import type { FileTrouble } from "../../common/config/file-trouble.js";
 import type { Clock } from "../../common/async/clock.js";
+import type { ReloadConsent } from "../../common/daemon/reload.js";
 import { messageOf } from "../../common/errors.js";
 import type { Logger } from "../../common/logging/logger.js";
 import type { NodeRef } from "../../common/model/node.js";
@@ -18,13 +19,11 @@ import { Closers } from "./closers.js";
 import { ConfigFileSync } from "./config-file-sync.js";
 import type { ConfigFile } from "./file-config.js";
 import { openState } from "./open-state.js";
-import type { OpenedState } from "./open-state.js";
 import type { CoordinatorOptions } from "./options.js";
 import { startServers } from "./serve.js";
 import type { RunningServers } from "./serve.js";
 import { startControlLoops } from "./control-loops.js";
-import type { ControlLoops } from "./control-loops.js";
-import { serveTier, startTier } from "./tier.js";
+import { startTier } from "./tier.js";
 import type { TierServices } from "./tier.js";
 import type { ReportedProxies } from "../decide/loop/vote-receiver.js";
 
@@ -39,10 +38,7 @@ export type RunningCoordinator = {
    * Applies a file: clusters and load balancers immediately, process settings at the next start.
    * @throws ClusterduckError if the file is refused, for example for large removals without `isAgreed`.
    */
-  readonly reload: (
-    file: ConfigFile,
-    consent: { readonly isAgreed: boolean },
-  ) => Promise<{ readonly hasChanged: boolean }>;
+  readonly reload: (file: ConfigFile, consent: ReloadConsent) => Promise<{ readonly hasChanged: boolean }>;
   /** Reports a refused file in the metrics and the status, until a file is applied or the edit is undone. */
   readonly reloadFailed: (error: unknown) => void;
   /** Stops deciding, waits for running triggers, and closes the streams and the log. */
@@ -105,12 +101,9 @@ async function start(options: CoordinatorOptions, closers: Closers): Promise<Run
   servers = await startServers({ options, opened, loops, identity, fileTroubles, localProxies }, closers);
   if (membership !== null) {
     const fileTrouble = (): FileTrouble | null => configSync.trouble;
-    tier = await startTierServices(
-      { options, opened, membership, loops, servers, identity, fileTrouble },
-      closers,
-    );
+    tier = await startTier({ options, opened, membership, loops, servers, identity, fileTrouble }, closers);
     void configSync.applyAtStart(file);
-    persistClusterId({ dir: config.dataDir, membership, replica, logger });
+    persistClusterId(config.dataDir, membership.file, replica, logger);
   }
   const agents = () => loops.fleet.sessions();
   const nodeCertificates = new NodeCertificateWatch((node) => loops.decisions.certificatesOf(node));
@@ -143,7 +136,7 @@ async function start(options: CoordinatorOptions, closers: Closers): Promise<Run
       return { hasChanged };
     },
     reloadFailed: (error) => {
-      configSync.refused(error);
+      configSync.recordRejection(error);
       servers.metrics.recordReload(false);
     },
     stop: async () => {
@@ -160,59 +153,6 @@ async function start(options: CoordinatorOptions, closers: Closers): Promise<Run
   };
 }
 
-type TierStartOptions = {
-  readonly options: CoordinatorOptions;
-  readonly opened: OpenedState;
-  readonly membership: NonNullable<OpenedState["membership"]>;
-  readonly loops: ControlLoops;
-  readonly servers: RunningServers;
-  readonly identity: OwnIdentity;
-  readonly fileTrouble: () => FileTrouble | null;
-};
-
-/** Starts the services of a tier member and serves them. @throws ClusterduckError LISTEN_FAILED. */
-async function startTierServices(
-  { options, opened, membership, loops, servers, identity, fileTrouble }: TierStartOptions,
-  closers: Closers,
-): Promise<TierServices> {
-  const { logger, file } = options;
-  const { raft, caKey } = file.config.coordinator;
-  const { tls, passphrase, log, replica, watch, clock } = opened;
-  const { clusterId, incarnation, founders } = membership.file;
-  const tier = startTier({
-    self: () => identity.self(),
-    clusterId,
-    incarnation,
-    founders,
-    log,
-    replica,
-    decisions: loops.decisions,
-    envoys: loops.envoys,
-    ledger: servers.ledger,
-    watch,
-    clients: servers.clients,
-    control: servers.control,
-    tls,
-    caKey,
-    rateLimiter: servers.rateLimiter,
-    notes: servers.notes,
-    passphrase,
-    fileTrouble,
-    replaceDeadAfterMs: raft.replaceDeadAfterMs,
-    clock,
-    logger: logger.child("tier"),
-  });
-  closers.add(() => tier.close());
-  const server = await serveTier({
-    listen: raft.address,
-    services: [...(membership.transport === null ? [] : [membership.transport.service]), ...tier.services],
-    tls,
-    logger: logger.child("raft"),
-  });
-  closers.add(() => server.close());
-  return tier;
-}
-
 /** Avoids an election timeout at a planned stop. Never rejects. */
 async function transferLeadership(log: ReplicatedLog, logger: Logger): Promise<void> {
   const others = log.members().length - 1;
@@ -226,14 +166,7 @@ async function transferLeadership(log: ReplicatedLog, logger: Logger): Promise<v
 }
 
 /** A formerly standalone coordinator has the cluster ID only in its log. This copies it to the tier file. */
-function persistClusterId(options: {
-  readonly dir: string;
-  readonly membership: { readonly file: TierFile };
-  readonly replica: Pick<Replica, "state" | "onApplied" | "onReplaced">;
-  readonly logger: Logger;
-}): void {
-  const { dir, membership, replica, logger } = options;
-  const { file } = membership;
+function persistClusterId(dir: string, file: TierFile, replica: Replica, logger: Logger): void {
   if (file.clusterId !== "") return;
   let isDone = false;
   const persist = (): void => {

@@ -42,7 +42,6 @@ import { reloadEverywhere } from "../api/rpc/reload-everywhere.js";
 import { withReadTimeout } from "../api/rpc/read-timeout.js";
 import { MemberClients } from "../members/member-clients.js";
 import { tierControl } from "../api/methods/tier-control.js";
-import { leaderCalls } from "../members/with-leader.js";
 import type { OwnIdentity } from "../members/identity.js";
 import type { ControlLoops } from "./control-loops.js";
 import type { ReportedProxies } from "../decide/loop/vote-receiver.js";
@@ -60,7 +59,7 @@ export type RunningServers = {
   readonly rateLimiter: CallerRateLimiter;
   readonly notes: AuditNotes;
   /** This coordinator's own view of the proxies. */
-  readonly ledger: () => readonly BalancerSyncStatus[];
+  readonly syncStatuses: () => readonly BalancerSyncStatus[];
   /** The web UI's status headline, as of log entry `afterIndex` or later. */
   readonly headline: (afterIndex: number) => string;
 };
@@ -97,15 +96,18 @@ export async function startServers(parts: ServerOptions, closers: Closers): Prom
   closers.add(() => notes.close());
   const credentialWatcher = new CredentialWatcher({ replica, clock });
   closers.add(() => credentialWatcher.close());
-  const ledger = (): readonly BalancerSyncStatus[] => {
+  const syncStatuses = (): readonly BalancerSyncStatus[] => {
     const { isLeader } = log.leadership();
     const viewer = { isLeader, coordinatorId: config.id, nowMs: clock.wallMs() };
     return withCommittedRecords(loops.delivery.balancers(), replica.state, viewer);
   };
-  const context = controlContext(parts, sessions, ledger);
+  const context = controlContext(parts, sessions, syncStatuses);
   const control = reloadEverywhere(controlService(context), { id: config.id, log, clients });
   const forwarding = forwardToLeader(control, {
-    ...leaderCalls({ log, clients, clock, watch }),
+    log,
+    clients,
+    clock,
+    watch,
     id: config.id,
     deduplicatesRequests: () => allows(replica.state, "requestIds"),
     closeRequest: async (requestId) => {
@@ -162,37 +164,29 @@ export async function startServers(parts: ServerOptions, closers: Closers): Prom
     clock,
     tls,
   });
-  const http =
-    config.http === null
-      ? null
-      : await startHttpServer(config.http, {
-          context,
-          metrics,
-          control: guarded,
-          access,
-          tls,
-          publicTls: config.httpTls,
-        });
-  if (http !== null) closers.add(() => http.close());
-  if (http !== null && config.http !== null) {
-    const { address, publicName } = http;
+  let httpAddress: string | null = null;
+  if (config.http !== null) {
+    const httpOptions = { context, metrics, control: guarded, access, tls, publicTls: config.httpTls };
+    const http = await startHttpServer(config.http, httpOptions);
+    closers.add(() => http.close());
+    httpAddress = http.address;
     identity.httpAddress = webUiAddress({
       listen: config.http,
-      port: Number(/(?<=:)\d+$/.exec(address)?.[0]),
-      publicName,
+      port: Number(/(?<=:)\d+$/.exec(httpAddress)?.[0]),
+      publicName: http.publicName,
       agentAddress: identity.agentAddress,
     });
   }
   identity.sentinelAddress = await serveSentinel(parts, { control: guarded, notes }, closers);
   return {
     grpcAddress: server.address,
-    httpAddress: http?.address ?? null,
+    httpAddress,
     metrics,
     control,
     clients,
     rateLimiter,
     notes,
-    ledger,
+    syncStatuses,
     headline: cachedHeadline(context),
   };
 }
@@ -250,7 +244,7 @@ async function serveSentinel(
 function controlContext(
   { options, opened, loops, identity, fileTroubles, localProxies }: ServerOptions,
   sessions: Sessions,
-  ledger: () => readonly BalancerSyncStatus[],
+  syncStatuses: () => readonly BalancerSyncStatus[],
 ): ControlContext {
   const { id } = options.file.config.coordinator;
   const boot = identifyProcess(process.pid)?.boot ?? "";
@@ -280,7 +274,7 @@ function controlContext(
     alerts: loops.alerts,
     balancers: {
       reload: (name) => delivery.reload(name),
-      balancers: () => withRemoteProxies(ledger(), { id, boot }, localProxies(), clock.monotonicMs()),
+      balancers: () => withRemoteProxies(syncStatuses(), { id, boot }, localProxies(), clock.monotonicMs()),
     },
     // Relative paths are resolved against the folder of this coordinator's own file.
     parseConfig: (yaml) =>

@@ -20,7 +20,7 @@ import { membershipKeyOf } from "./member-roster.js";
 import type { TierPassphrase } from "./tier-passphrase.js";
 import { ensureTierSecret } from "./tier-secret.js";
 import type { TierWatch } from "./tier-watch.js";
-import { leaderCalls, withLeader } from "./with-leader.js";
+import { withLeader } from "./with-leader.js";
 
 export type JoinHandlerOptions = {
   readonly self: () => RunningMember;
@@ -29,7 +29,7 @@ export type JoinHandlerOptions = {
   readonly incarnation: string;
   readonly log: ReplicatedLog;
   readonly replica: Replica;
-  readonly keeper: MembershipReconciler;
+  readonly reconciler: MembershipReconciler;
   readonly watch: TierWatch;
   readonly clients: MemberClients;
   readonly tls: TlsSource | null;
@@ -63,7 +63,7 @@ export async function handleJoin(
     );
   }
   const confirmation = passphrase.admit(request.proof, { id: caller, subject }, context);
-  const response = await withLeader(leaderCalls(options), {
+  const response = await withLeader(options, {
     local: () => addLearner(options, member, request.token),
     remote: async (leader, signal) => {
       if (request.isForwarded)
@@ -99,7 +99,7 @@ async function addLearner(
   member: RunningMember,
   tokenText: string,
 ): Promise<{ clusterId: string; incarnation: string; members: Founder[]; membershipKey: Uint8Array }> {
-  const { replica, log, keeper, logger, clusterId, incarnation } = options;
+  const { replica, log, reconciler, logger, clusterId, incarnation } = options;
   // With etcd, members add themselves. Refuse before recording, because a recorded ID can never be reused.
   if (log.status().storeSilentMs !== undefined) throw selfRegistrationError(member.id);
   const token = tokenText === "" ? null : verifiedTokenFor(options, member, tokenText);
@@ -112,7 +112,7 @@ async function addLearner(
       },
     );
   }
-  await keeper.record(member, token === null ? undefined : { id: token.id });
+  await reconciler.record(member, token === null ? undefined : { id: token.id });
   const isMember = (): boolean => log.status().members.some((each) => each.id === member.id);
   if (!isMember()) {
     try {

@@ -44,8 +44,10 @@ class Harness {
           },
         },
         clock: this.clock,
-        noLeader: () => new ClusterduckError("UNREACHABLE", "No leader"),
-        isQuorumLost: () => this.isQuorumLost,
+        watch: {
+          noLeader: () => new ClusterduckError("UNREACHABLE", "No leader"),
+          isQuorumLost: () => this.isQuorumLost,
+        },
       },
       {
         local: async () => "here",

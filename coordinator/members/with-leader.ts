@@ -9,29 +9,8 @@ export type LeaderCallOptions = {
   readonly log: Pick<ReplicatedLog, "leadership" | "onLeadership">;
   readonly clients: Pick<MemberClients, "to">;
   readonly clock: Clock;
-  /** The error to throw when there is no leader. */
-  readonly noLeader: () => ClusterduckError;
-  /** Whether there is no leader and waiting for one is pointless. */
-  readonly isQuorumLost: () => boolean;
-};
-
-/** Builds the options for `withLeader`. */
-export function leaderCalls({
-  log,
-  clients,
-  clock,
-  watch,
-}: Pick<LeaderCallOptions, "log" | "clients" | "clock"> & {
   readonly watch: Pick<TierWatch, "noLeader" | "isQuorumLost">;
-}): LeaderCallOptions {
-  return {
-    log,
-    clients,
-    clock,
-    noLeader: () => watch.noLeader(),
-    isQuorumLost: () => watch.isQuorumLost(),
-  };
-}
+};
 
 export type LeaderCall<Result> = {
   /** Runs if this coordinator is the leader. */
@@ -69,7 +48,7 @@ export async function withLeader<Result>(
   options: LeaderCallOptions,
   call: LeaderCall<Result>,
 ): Promise<Result> {
-  const { log, clock } = options;
+  const { log, clock, watch } = options;
   const deadlineMs = clock.monotonicMs() + call.leaderWaitMs;
   /** The error of the last attempt that may have changed something. */
   let uncertain: { readonly thrown: unknown; readonly leaderId: string } | null = null;
@@ -84,9 +63,9 @@ export async function withLeader<Result>(
     }
     if (outcome !== null && "thrown" in outcome && call.isChange && !hadNoEffect(outcome.thrown))
       uncertain = { thrown: outcome.thrown, leaderId };
-    const isOver = call.signal.aborted || clock.monotonicMs() >= deadlineMs || options.isQuorumLost();
+    const isOver = call.signal.aborted || clock.monotonicMs() >= deadlineMs || watch.isQuorumLost();
     if (isOver)
-      throw uncertain === null ? options.noLeader() : toCallerError(uncertain.thrown, uncertain.leaderId);
+      throw uncertain === null ? watch.noLeader() : toCallerError(uncertain.thrown, uncertain.leaderId);
     await nextLeadership(options, call.signal);
   }
 }
