@@ -8,6 +8,7 @@ import type { Logger } from "../../common/logging/logger.js";
 import type { TlsSource } from "../../common/tls/source.js";
 import { RaftService } from "../../proto/gen/clusterduck/v1/raft_pb.js";
 import { TierService } from "../../proto/gen/clusterduck/v1/tier_pb.js";
+import { dataLost, refusalError } from "./bootstrap-protocol.js";
 import { assertCertifiedAs } from "./identity.js";
 
 /** Members retry an unreachable peer at least once per second. */
@@ -63,21 +64,8 @@ export async function assertNotFormerMember(options: {
     await server.close(0);
   }
   const [caller] = callers;
-  if (caller !== undefined) throw dataLostError(id, caller);
+  if (caller !== undefined) throw refusalError(dataLost(id, caller.clusterId, caller.from));
   if (signal.aborted) throw new ClusterduckError("STOPPING", "Stopped before bootstrap finished");
-}
-
-function dataLostError(
-  id: string,
-  { from, clusterId }: { readonly from: string; readonly clusterId: string },
-): ClusterduckError {
-  return new ClusterduckError(
-    "CONFLICT",
-    `Coordinator "${id}" was a member of coordinator tier ${clusterId} (according to "${from}") and has lost its data directory, including its election votes. It cannot rejoin under the same ID`,
-    {
-      hint: `Run duckctl coordinators remove ${id}. Then give this coordinator a new coordinator.id and add it: duckctl coordinators add NEW_ID`,
-    },
-  );
 }
 
 type BootstrapHandlers = Partial<Pick<ServiceHandlers<typeof TierService>, "introduce" | "challenge">>;

@@ -61,7 +61,7 @@ export class BootstrapPeers {
     );
   }
 
-  get refusals(): readonly (readonly [address: string, words: string])[] {
+  get refusals(): readonly (readonly [address: string, reason: string])[] {
     return [...this.#refusals].map(([address, { reason }]) => [address, reason] as const);
   }
 

@@ -31,7 +31,7 @@ test("coordinators wait for each other, promise one list, and create the tier wh
   assert.deepEqual(
     nextBootstrapStep(promised, [view("c2", { promised: list }), view("c3", { promised: list })]),
     {
-      kind: "found",
+      kind: "create",
       clusterId: clusterIdOf(list),
       founders: list,
     },
@@ -49,11 +49,11 @@ test("a founder that missed the end of bootstrap finishes it later, if it still 
   const list = ["c1", "c2", "c3"].map((id) => founder(id));
   const running = view("c2", { clusterId: clusterIdOf(list), members: list, promised: list });
 
-  assert.equal(nextBootstrapStep(view("c1", { promised: list }), [running]).kind, "found");
+  assert.equal(nextBootstrapStep(view("c1", { promised: list }), [running]).kind, "create");
   const wiped = nextBootstrapStep(view("c1", { self: founder("c1", "new-disk") }), [running]);
   assert.match(describeStep(wiped), /lost its data directory.*coordinators remove c1/);
   const stranger = nextBootstrapStep(view("c4"), [running]);
-  assert.equal(stranger.kind, "meet");
+  assert.equal(stranger.kind, "join");
   assert.deepEqual(stranger.addresses, ["c2:9910", "c1:9910", "c3:9910"]);
   assert.match(describeStep(stranger.refusal), /already belongs to coordinator tier \S+.*coordinators add/);
   const promisedElse = nextBootstrapStep(view("c4", { promised: [founder("c4"), founder("c5")] }), [running]);
@@ -93,7 +93,7 @@ test("no order of messages creates two tiers that share a founder", () => {
         const others = hears.filter((id) => id !== who).flatMap((id) => views.get(id) ?? []);
         const step = nextBootstrapStep(own, others);
         if (step.kind === "promise") views.set(who, { ...own, promised: step.founders });
-        if (step.kind === "found") {
+        if (step.kind === "create") {
           const { clusterId, founders } = step;
           views.set(who, { ...own, clusterId, members: founders });
           founded.push(founders);

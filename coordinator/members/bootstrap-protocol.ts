@@ -4,6 +4,7 @@
  * founder cannot both become a tier. Pure.
  */
 import { createHash } from "node:crypto";
+import { ClusterduckError } from "../../common/errors.js";
 import { counted } from "../../common/text/plural.js";
 
 export type Founder = {
@@ -33,16 +34,19 @@ export type BootstrapStep =
   | { readonly kind: "wait"; readonly known: readonly Founder[]; readonly missing: number }
   /** The caller must store the promise durably before sending it. */
   | { readonly kind: "promise"; readonly founders: readonly Founder[] }
-  | { readonly kind: "found"; readonly clusterId: string; readonly founders: readonly Founder[] }
+  | { readonly kind: "create"; readonly clusterId: string; readonly founders: readonly Founder[] }
   /** A tier already exists, and this coordinator has promised no other, so it may join. */
   | {
-      readonly kind: "meet";
+      readonly kind: "join";
       readonly clusterId: string;
       readonly addresses: readonly string[];
-      readonly refusal: Extract<BootstrapStep, { kind: "refuse" }>;
+      /** The step to take instead if this coordinator cannot join. */
+      readonly refusal: Refusal;
     }
-  /** An operator must intervene. */
-  | { readonly kind: "refuse"; readonly problem: string; readonly remedy: string };
+  | Refusal;
+
+/** An operator must intervene. */
+type Refusal = { readonly kind: "refuse"; readonly problem: string; readonly remedy: string };
 
 /** `peers`: the latest view of each other coordinator that responded. */
 export function nextBootstrapStep(own: FoundingView, peers: readonly FoundingView[]): BootstrapStep {
@@ -67,6 +71,19 @@ export function clusterIdOf(founders: readonly Founder[]): string {
   return createHash("sha256").update(listText(founders)).digest("hex").slice(0, 26);
 }
 
+/** Refuses a former member whose data directory is new. `witness`: the member that still knows it. */
+export function dataLost(id: string, clusterId: string, witness?: string): Refusal {
+  const source = witness === undefined ? "" : ` (according to "${witness}")`;
+  return refuse(
+    `Coordinator "${id}" was a member of coordinator tier ${clusterId}${source} and has lost its data directory, including its election votes. It cannot rejoin under the same ID`,
+    `Run duckctl coordinators remove ${id}. Then give this coordinator a new coordinator.id and add it: duckctl coordinators add NEW_ID`,
+  );
+}
+
+export function refusalError({ problem, remedy }: Refusal): ClusterduckError {
+  return new ClusterduckError("CONFLICT", problem, { hint: remedy });
+}
+
 function afterPromise(
   own: FoundingView,
   promised: readonly Founder[],
@@ -82,7 +99,7 @@ function afterPromise(
     }
     if (listText(view.promised) !== listText(promised)) return brokenPromise(id);
   }
-  return { kind: "found", clusterId: clusterIdOf(promised), founders: sorted(promised) };
+  return { kind: "create", clusterId: clusterIdOf(promised), founders: sorted(promised) };
 }
 
 function brokenPromise(id: string): BootstrapStep {
@@ -103,20 +120,16 @@ function existingTierStep(own: FoundingView, peers: readonly FoundingView[]): Bo
     own.promised !== null &&
     clusterIdOf(own.promised) === clusterId
   )
-    return { kind: "found", clusterId, founders: own.promised };
-  if (ownRecord !== undefined && ownRecord.diskId !== own.self.diskId) {
-    return refuse(
-      `Coordinator "${own.self.id}" was a member of coordinator tier ${clusterId} and has lost its data directory, including its election votes. It cannot rejoin under the same ID`,
-      `Run duckctl coordinators remove ${own.self.id}. Then give this coordinator a new coordinator.id and add it: duckctl coordinators add NEW_ID`,
-    );
-  }
+    return { kind: "create", clusterId, founders: own.promised };
+  if (ownRecord !== undefined && ownRecord.diskId !== own.self.diskId)
+    return dataLost(own.self.id, clusterId);
   const refusal = refuse(
     `Coordinator "${self.id}" at ${self.address} already belongs to coordinator tier ${clusterId}`,
     "Join the existing coordinators instead: `duckctl coordinators add ID` prints the command. Or give this coordinator their passphrase",
   );
   if (own.promised !== null) return refusal;
   const addresses = [...new Set([self, ...members].map(({ address }) => address))];
-  return { kind: "meet", clusterId, addresses, refusal };
+  return { kind: "join", clusterId, addresses, refusal };
 }
 
 function listProblem(own: FoundingView, peers: readonly FoundingView[]): BootstrapStep | null {
@@ -163,6 +176,6 @@ function names(founders: readonly Founder[]): string {
     .join(", ");
 }
 
-function refuse(problem: string, remedy: string): Extract<BootstrapStep, { kind: "refuse" }> {
+function refuse(problem: string, remedy: string): Refusal {
   return { kind: "refuse", problem, remedy };
 }

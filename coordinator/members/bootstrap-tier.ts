@@ -4,8 +4,8 @@ import { createGrpcServer } from "../../common/grpc/server.js";
 import type { BoundService } from "../../common/grpc/service.js";
 import { BootstrapPeers } from "./bootstrap-peers.js";
 import type { BootstrapPeersOptions } from "./bootstrap-peers.js";
-import { nextBootstrapStep } from "./bootstrap-protocol.js";
-import type { Founder, BootstrapStep, FoundingView } from "./bootstrap-protocol.js";
+import { nextBootstrapStep, refusalError } from "./bootstrap-protocol.js";
+import type { Founder, FoundingView } from "./bootstrap-protocol.js";
 import { introduceHandler } from "./introduction.js";
 import { writeTierFile } from "./tier-file.js";
 import type { TierFile } from "./tier-file.js";
@@ -91,19 +91,19 @@ class Bootstrap {
         case "promise":
           await this.#save({ ...this.#file, promised: step.founders });
           break;
-        case "found": {
+        case "create": {
           const { clusterId, founders } = step;
           await this.#save({ ...this.#file, clusterId, founders });
           await this.#linger();
           return this.#file;
         }
-        case "meet": {
+        case "join": {
           const { join } = this.#options;
-          if (join === null) throw refusalOf(step.refusal);
+          if (join === null) throw refusalError(step.refusal);
           return join(step.addresses);
         }
         case "refuse":
-          throw refusalOf(step);
+          throw refusalError(step);
       }
     }
     throw new ClusterduckError("STOPPING", "Stopped before bootstrap finished");
@@ -140,7 +140,7 @@ class Bootstrap {
     return [
       `found: ${present.join(", ")}`,
       ...(silent.length === 0 ? [] : [`no response from ${silent.join(", ")}`]),
-      ...refusals.map(([address, why]) => `${address}: ${why}`),
+      ...refusals.map(([address, reason]) => `${address}: ${reason}`),
     ].join("; ");
   }
 
@@ -167,8 +167,4 @@ class Bootstrap {
       if (done.size < others.length) await clock.sleep(POLL_MS, signal);
     }
   }
-}
-
-function refusalOf({ problem, remedy }: Extract<BootstrapStep, { kind: "refuse" }>): ClusterduckError {
-  return new ClusterduckError("CONFLICT", problem, { hint: remedy });
 }

@@ -121,31 +121,31 @@ function expiringCertificatesOf(inputs: ConditionInputs): readonly ConditionReco
   const named = (certificate: Certificate, coordinator: string) => ({
     certificate,
     coordinator,
-    whose: describeCertificate(certificate),
+    label: describeCertificate(certificate),
   });
   const agents = inputs.agents.filter(
     ({ certificate }) => certificate !== undefined && isRenewalDue(certificate, wallMs),
   );
   const shared = [
     ...newestByName(authorities).map((each) => named(each, "")),
-    // `whose` is stored as the key of the condition, so all versions must spell it the same way.
-    ...connectedCertificates({ agents }).map((each) => ({
+    // `label` is stored as the key of the condition, so all versions must spell it the same way.
+    ...connectedCertificates(agents).map((each) => ({
       ...each,
       coordinator: "",
-      whose: `agent "${each.agent}"`,
+      label: `agent "${each.agent}"`,
     })),
   ];
   return [...(own === null ? [] : [named(own, id)]), ...(isLeader ? shared : [])]
     .filter(({ certificate }) => isRenewalDue(certificate, wallMs))
-    .map(({ certificate, whose, ...owner }) => ({
+    .map(({ certificate, label, ...owner }) => ({
       kind: "ending",
-      certificate: whose,
+      certificate: label,
       endsAtMs: certificate.notAfterMs,
       ...owner,
     }));
 }
 
-function connectedCertificates({ agents }: Pick<ConditionInputs, "agents">) {
+function connectedCertificates(agents: ConditionInputs["agents"]) {
   return agents.flatMap(({ id: agent, isConnected, certificate }) =>
     isConnected && certificate !== undefined ? [{ agent, certificate }] : [],
   );
@@ -167,10 +167,7 @@ function mayResolve(condition: ConditionRecord, { id, isLeader, members, agents 
   const { kind, coordinator } = condition;
   if (kind === "nodeCertificate") return false;
   if (kind === "ending" && condition.agent !== undefined)
-    return (
-      isLeader &&
-      connectedCertificates({ agents: agents.filter((each) => each.id === condition.agent) }).length > 0
-    );
+    return isLeader && connectedCertificates(agents).some(({ agent }) => agent === condition.agent);
   if (kind === "ending") return coordinator === "" ? isLeader : coordinator === id;
   return isLeader && members.find((member) => member.id === coordinator)?.state === "answers";
 }

@@ -1,5 +1,4 @@
 import { randomUUID } from "node:crypto";
-import type { MessageInitShape } from "@bufbuild/protobuf";
 import { ClusterduckError } from "../../common/errors.js";
 import { canonicalAddress } from "../../common/model/address.js";
 import { networkIdentity } from "../../common/net/host-identity.js";
@@ -8,10 +7,7 @@ import type { TlsIdentity } from "../../common/tls/identity.js";
 import { issueCommand } from "../../common/tls/problems.js";
 import { VERSION } from "../../common/version.js";
 import { fromName, invalidMessage } from "../../common/wire/values.js";
-import type {
-  CoordinatorIdentity,
-  CoordinatorIdentitySchema,
-} from "../../proto/gen/clusterduck/v1/tier_pb.js";
+import type { CoordinatorIdentity } from "../../proto/gen/clusterduck/v1/tier_pb.js";
 import type { ReplicatedLog } from "../log/replicated-log.js";
 import type { Command } from "../state/commands.js";
 import { FEATURE_LEVEL } from "../state/features.js";
@@ -29,10 +25,6 @@ export function founderOf({
   diskId,
 }: Pick<TierMember, "id" | "raftAddress" | "diskId">): Founder {
   return { id, address: raftAddress, diskId };
-}
-
-export function encodeMember(member: RunningMember): MessageInitShape<typeof CoordinatorIdentitySchema> {
-  return { ...member };
 }
 
 /** @throws ClusterduckError INVALID_ARGUMENT, naming the field and its valid values. */

@@ -24,8 +24,7 @@ export async function introduceTo(
   { version, passphrase, call }: IntroductionOptions & { readonly call: CallOptions },
 ): Promise<FoundingView | null> {
   const { proof, assertConfirmed } = await passphrase.prove(calls, address, callerOf(own), call);
-  const request = { view: encodeView(own, version), ...(proof === undefined ? {} : { proof }) };
-  const { view, confirmation } = await calls.introduce(request, call);
+  const { view, confirmation } = await calls.introduce({ view: encodeView(own, version), proof }, call);
   assertConfirmed(confirmation);
   return view === undefined ? null : decodeView(view);
 }
@@ -47,10 +46,7 @@ export function introduceHandler(
     assertCertifiedAs(peerView.self.id, context.identity);
     const confirmation = passphrase.admit(request.proof, callerOf(peerView), context);
     onView(peerView);
-    return {
-      view: encodeView(view(), version),
-      ...(confirmation === undefined ? {} : { confirmation }),
-    };
+    return { view: encodeView(view(), version), confirmation };
   };
 }
 
@@ -61,16 +57,8 @@ function callerOf({ self, expect, promised, clusterId }: FoundingView): Passphra
 }
 
 export function encodeView(view: FoundingView, version: string): MessageInitShape<typeof FoundingViewSchema> {
-  const { self, expect, known, promised, clusterId, members } = view;
-  return {
-    self: { ...self },
-    expect,
-    known: known.map((each) => ({ ...each })),
-    promised: (promised ?? []).map((each) => ({ ...each })),
-    clusterId,
-    members: members.map((each) => ({ ...each })),
-    version,
-  };
+  const { known, promised, members } = view;
+  return { ...view, known: [...known], promised: [...(promised ?? [])], members: [...members], version };
 }
 
 /** @throws ClusterduckError INVALID_ARGUMENT */

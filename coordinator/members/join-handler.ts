@@ -70,16 +70,9 @@ export async function handleJoin(
         throw new ClusterduckError("NOT_LEADER", `Coordinator "${id}" is not the leader`);
       const leaderName = log.leadership().leaderId ?? "the leader";
       const proved = await passphrase.prove(leader, leaderName, { id, subject }, { signal });
-      const { $typeName: _, proof: _proof, ...forwarded } = request;
-      const response = await leader.join(
-        {
-          ...forwarded,
-          isForwarded: true,
-          forwardedBy: id,
-          ...(proved.proof === undefined ? {} : { proof: proved.proof }),
-        },
-        { signal },
-      );
+      const { $typeName: _, ...fields } = request;
+      const forwarded = { ...fields, isForwarded: true, forwardedBy: id, proof: proved.proof };
+      const response = await leader.join(forwarded, { signal });
       proved.assertConfirmed(response.confirmation);
       const { clusterId, incarnation, members, membershipKey } = response;
       return { clusterId, incarnation, members, membershipKey };
@@ -90,7 +83,7 @@ export async function handleJoin(
     leaderWaitMs: request.isForwarded ? 0 : LEADER_WAIT_MS,
     signal: context.signal,
   });
-  return { ...response, ...(confirmation === undefined ? {} : { confirmation }) };
+  return { ...response, confirmation };
 }
 
 /** Runs on the leader. @throws ClusterduckError NOT_ADMITTED, CONFLICT, INVALID_ARGUMENT */
@@ -121,7 +114,8 @@ async function addLearner(
       logger.info("tier.member_added", { coordinator: member.id, address: member.raftAddress });
     } catch (thrown) {
       // A duplicate of this request may have added the member first.
-      if (!isConflict(thrown) || !isMember()) throw thrown;
+      const isConflict = thrown instanceof ClusterduckError && thrown.code === "CONFLICT";
+      if (!isConflict || !isMember()) throw thrown;
     }
   }
   const { state } = replica;
@@ -132,10 +126,6 @@ async function addLearner(
     members: [...state.members.values()].filter(({ removedAtMs }) => removedAtMs === null).map(founderOf),
     membershipKey: membershipKeyOf(state.joinSecret),
   };
-}
-
-function isConflict(thrown: unknown): boolean {
-  return thrown instanceof ClusterduckError && thrown.code === "CONFLICT";
 }
 
 /** @throws ClusterduckError NOT_ADMITTED, INVALID_ARGUMENT */

@@ -6,7 +6,6 @@ import type { TlsSource } from "../../common/tls/source.js";
 import type { JoinResponse } from "../../proto/gen/clusterduck/v1/tier_pb.js";
 import { FEATURE_LEVEL } from "../state/features.js";
 import type { Founder } from "./bootstrap-protocol.js";
-import { encodeMember } from "./identity.js";
 import type { RunningMember } from "./identity.js";
 import { caFingerprintOf, decodeJoinToken } from "../../common/auth/join-token.js";
 import { MemberClients } from "./member-clients.js";
@@ -96,6 +95,8 @@ type JoinRequestOptions = {
 async function requestJoin(options: JoinRequestOptions): Promise<JoinResponse> {
   const { addresses, token, member, tls, passphrase, signal } = options;
   if (token !== null) assertTokenMatches(token, member, tls);
+  const caller = { id: member.id, subject: joinSubject(member, token ?? "") };
+  const call = { signal, timeoutMs: JOIN_TIMEOUT_MS };
   const clients = new MemberClients(() => null, tls);
   const problems: string[] = [];
   let hint = "Use the Raft address of a running coordinator from duckctl coordinators list -o wide";
@@ -103,22 +104,8 @@ async function requestJoin(options: JoinRequestOptions): Promise<JoinResponse> {
     for (const address of addresses) {
       try {
         const calls = clients.at(address);
-        const subject = joinSubject(member, token ?? "");
-        const call = { signal, timeoutMs: JOIN_TIMEOUT_MS };
-        const { proof, assertConfirmed } = await passphrase.prove(
-          calls,
-          address,
-          { id: member.id, subject },
-          call,
-        );
-        const response = await calls.join(
-          {
-            member: encodeMember(member),
-            token: token ?? "",
-            ...(proof === undefined ? {} : { proof }),
-          },
-          call,
-        );
+        const { proof, assertConfirmed } = await passphrase.prove(calls, address, caller, call);
+        const response = await calls.join({ member, token: token ?? "", proof }, call);
         assertConfirmed(response.confirmation);
         return response;
       } catch (thrown) {

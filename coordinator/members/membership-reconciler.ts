@@ -116,7 +116,7 @@ export class MembershipReconciler {
   }
 
   async #reconcile(): Promise<void> {
-    const { replica, clusterId, self, log } = this.#options;
+    const { replica, clusterId, self, log, logger } = this.#options;
     if (replica.state.clusterId === "") await replica.propose({ type: "initialise", clusterId }, "leader");
     // Membership proofs are derived from this secret.
     await ensureTierSecret(replica, self().id);
@@ -125,7 +125,7 @@ export class MembershipReconciler {
     const { members, commitIndex } = log.status();
     // A member that is not recorded yet may run any version.
     if (members.every(({ id }) => replica.state.members.has(id)))
-      await raiseFeatureLevel(replica, this.#options.self().version, this.#options.logger);
+      await raiseFeatureLevel(replica, self().version, logger);
     for (const member of members) {
       if (member.role === "learner" && this.#isReadyToVote(member, commitIndex))
         await this.#promote(member.id);

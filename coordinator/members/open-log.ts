@@ -80,7 +80,7 @@ export async function openLog(options: OpenLogOptions): Promise<OpenedLog> {
     const log = await openSingleMemberLog({ dir: dataDir, memberId: id, clock, logger: logger.child("log") });
     return { log, tier: null };
   }
-  return openMember(options, stored ?? newTierFile(id), { isOnDisk: stored !== null, isFit: isUsable });
+  return openMember(options, stored ?? newTierFile(id), { isOnDisk: stored !== null, isUsable });
 }
 
 /** This coordinator's advertised Raft address. @throws ClusterduckError CONFIG_INVALID if the port is 0. */
@@ -103,7 +103,7 @@ export function raftAddressOf({ raft, id }: CoordinatorConfig): string {
 async function openMember(
   options: OpenLogOptions,
   stored: TierFile,
-  { isOnDisk, isFit: isUsable }: { readonly isOnDisk: boolean; readonly isFit: boolean },
+  { isOnDisk, isUsable }: { readonly isOnDisk: boolean; readonly isUsable: boolean },
 ): Promise<OpenedLog> {
   const { config, tls, clock, random, logger } = options;
   const { dataDir, id, raft } = config;
@@ -171,7 +171,7 @@ async function bootstrapOrJoin(
     address,
   }: { readonly file: TierFile; readonly isOnDisk: boolean; readonly address: string },
 ): Promise<TierFile> {
-  const { config, logger, onWaiting, passphrase, signal } = options;
+  const { config, logger, onWaiting, passphrase } = options;
   const { dataDir, raft, id } = config;
   const others = raft.bootstrap.filter((peer) => peer !== address);
   if (others.length === 0 && file.promised === null) {
@@ -184,6 +184,7 @@ async function bootstrapOrJoin(
   }
   onWaiting();
   const founded = await bootstrapTier({
+    ...options,
     directory: dataDir,
     file,
     address,
@@ -192,14 +193,10 @@ async function bootstrapOrJoin(
     expect: others.length + 1,
     join: passphrase.isSet ? (addresses) => joinTier(options, { file, address, addresses }) : null,
     shouldLinger: false,
-    tls: options.tls,
-    passphrase,
-    version: options.version,
-    clock: options.clock,
     logger: logger.child("tier"),
-    signal,
     onProgress: (message) => logger.info("tier.waiting", { message }),
   });
+  // A coordinator that joined an existing tier has no founders.
   if (founded.founders.length === 0) return founded;
   logger.info("tier.founded", {
     cluster_id: founded.clusterId,

@@ -156,11 +156,11 @@ function parse(text: string, path: string): TierFile {
 
 /**
  * What a log without a `tier.json` shows. "alone": no other members (standalone, or restored from a snapshot).
- * "member": it lists other members, or waits for the member list. "unfit": it is damaged or belongs to another
+ * "member": it lists other members, or waits for the member list. "unusable": it is damaged or belongs to another
  * coordinator, which opening it will report in detail.
  */
 type LogMembership =
-  | { readonly kind: "alone" | "unfit" }
+  | { readonly kind: "alone" | "unusable" }
   | { readonly kind: "member"; readonly clusterId: string; readonly others: readonly string[] };
 
 /**
@@ -179,12 +179,12 @@ async function readLogMembership(id: string, directory: string): Promise<LogMemb
   const content = await readDirectory(realDisk, directory);
   const { replay, snapshots } = content;
   if (replay.identity === null && replay.damage === null) return { kind: "alone" };
-  if (replay.damage !== null || replay.identity?.memberId !== id) return { kind: "unfit" };
+  if (replay.damage !== null || replay.identity?.memberId !== id) return { kind: "unusable" };
   // The snapshot is read only where no entry after it names the members.
   const fromEntries = newestMembers([], replay.entries);
   const members =
     fromEntries.length > 0 || snapshots.length === 0 ? fromEntries : await readMembersOf(directory, content);
-  if (members === null) return { kind: "unfit" };
+  if (members === null) return { kind: "unusable" };
   const { clusterId } = replay.identity;
   const others = members.filter((member) => member.id !== id).map((member) => member.id);
   const isWaiting = members.length === 0 && clusterId !== "";

@@ -87,7 +87,8 @@ export class TierWatch {
   /** All members, sorted by id. */
   members(): readonly MemberHealth[] {
     const { id, log } = this.#options;
-    const [leadership, { members: peers, storeSilentMs }] = [log.leadership(), log.status()];
+    const leadership = log.leadership();
+    const { members: peers, storeSilentMs } = log.status();
     const reportOf = (member: string): SelfReport => {
       if (member === id) return this.ownReport();
       return leadership.isLeader ? this.#reportSource(member) : {};

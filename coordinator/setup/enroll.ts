@@ -8,7 +8,6 @@ import { isUnimplemented } from "../../common/grpc/status.js";
 import { UNVERIFIED_BYTES_MAX, pinnedAuthority } from "../../common/tls/pinned-authority.js";
 import { VERSION } from "../../common/version.js";
 import { EnrollService } from "../../proto/gen/clusterduck/v1/enroll_pb.js";
-import { encodeMember } from "../members/identity.js";
 import { joinedFile, joiningMemberOf } from "../members/join-tier.js";
 import type { TierFile } from "../members/tier-file.js";
 import type { Issuer } from "./certificates.js";
@@ -96,7 +95,7 @@ export async function enroll(
   { address, authority }: EnrollTarget,
   { token, file, raftAddress, clock }: EnrollRequest,
 ): Promise<{ readonly joined: TierFile; readonly issuer: Issuer }> {
-  const member = encodeMember(joiningMemberOf(file, { address: raftAddress, version: VERSION }));
+  const member = joiningMemberOf(file, { address: raftAddress, version: VERSION });
   for (let attempt = 0; ; attempt++) {
     const client = createGrpcClient(EnrollService, address, { authority });
     try {

@@ -19,7 +19,6 @@ import type { TestContext } from "node:test";
 import { fileURLToPath } from "node:url";
 import { createGrpcClient } from "../../common/grpc/client.js";
 import { decodeJoinToken, signJoinToken } from "../../common/auth/join-token.js";
-import { encodeMember } from "../../coordinator/members/identity.js";
 import { joiningMemberOf } from "../../coordinator/members/join-tier.js";
 import { newTierFile, readTierFile, writeTierFile } from "../../coordinator/members/tier-file.js";
 import type { TierFile } from "../../coordinator/members/tier-file.js";
@@ -183,7 +182,7 @@ longTest(
     const authority = readFileSync(join(first.dir, "tls", "ca.crt"), "utf8");
     const enroll = async (sentToken: string, file: TierFile, address = host.raft): Promise<unknown> => {
       const client = createGrpcClient(EnrollService, first.raft, { authority });
-      const member = encodeMember(joiningMemberOf(file, { address, version: "test" }));
+      const member = joiningMemberOf(file, { address, version: "test" });
       return client.call.enroll({ token: sentToken, member }).finally(() => client.close());
     };
     await assert.rejects(enroll(forAgents, newTierFile("c2")), /for agents, not for a coordinator/);

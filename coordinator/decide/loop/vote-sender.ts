@@ -10,7 +10,6 @@ import type { NodeKey, NodeRef } from "../../../common/model/node.js";
 import { toUint64 } from "../../../common/wire/values.js";
 import type { LocalProxySchema, ReportRequestSchema } from "../../../proto/gen/clusterduck/v1/tier_pb.js";
 import type { ReplicatedLog } from "../../log/replicated-log.js";
-import { encodeMember } from "../../members/identity.js";
 import type { RunningMember } from "../../members/identity.js";
 import type { MemberClients } from "../../members/member-clients.js";
 import type { StateView } from "../../state/model.js";
@@ -140,7 +139,7 @@ class VoteStream {
   requests(): AsyncGenerator<Request> {
     const { self, state } = this.#options;
     return this.#outbox.messages(this.signal, () => {
-      const value = { clusterId: state.clusterId, term: toUint64(this.term), member: encodeMember(self()) };
+      const value = { clusterId: state.clusterId, term: toUint64(this.term), member: self() };
       return { message: { case: "opening", value } };
     });
   }
