@@ -105,22 +105,27 @@ export class AgentAdmission {
     return bucket;
   }
 
-  /** Logs repeated refusals of the same agent only once. @throws ClusterduckError CONFLICT */
-  #refuseForeignAgent(hello: AgentHello): void {
-    try {
-      assertSameCluster(hello, {
-        id: this.#options.coordinatorId,
-        clusterId: this.#options.replica.state.clusterId,
-      });
-      this.#foreignAgents.delete(hello.id);
-    } catch (thrown) {
-      if (this.#foreignAgents.get(hello.id) !== hello.clusterId) {
-        if (this.#foreignAgents.size >= FOREIGN_AGENTS_MAX) this.#foreignAgents.clear();
-        this.#foreignAgents.set(hello.id, hello.clusterId);
-        this.#options.logger.warn("agent.refused", { agent: hello.id, host: hello.host, error: thrown });
-      }
-      throw thrown;
+  /**
+   * The state of another installation's agent is invalid here, and may do harm. Repeated refusals are logged only once.
+   * @throws ClusterduckError CONFLICT
+   */
+  #refuseForeignAgent({ id, host, clusterId }: AgentHello): void {
+    const { coordinatorId, replica, logger } = this.#options;
+    if (clusterId === "" || clusterId === replica.state.clusterId) {
+      this.#foreignAgents.delete(id);
+      return;
     }
+    const error = new ClusterduckError(
+      "CONFLICT",
+      `Coordinator "${coordinatorId}" and agent "${id}" belong to different installations (cluster IDs "${replica.state.clusterId}" and ${JSON.stringify(clusterId)})`,
+      { hint: "To move the agent to these coordinators, stop it, remove its state_dir and start it again" },
+    );
+    if (this.#foreignAgents.get(id) !== clusterId) {
+      if (this.#foreignAgents.size >= FOREIGN_AGENTS_MAX) this.#foreignAgents.clear();
+      this.#foreignAgents.set(id, clusterId);
+      logger.warn("agent.refused", { agent: id, host, error });
+    }
+    throw error;
   }
 
   async #firstMessage(
@@ -172,24 +177,11 @@ export function assertMayConnect(
   );
 }
 
-/** The state of another installation's agent is invalid here, and may do harm. @throws CONFLICT */
-export function assertSameCluster(
-  hello: AgentHello,
-  own: { readonly id: string; readonly clusterId: string },
-): void {
-  if (hello.clusterId === "" || hello.clusterId === own.clusterId) return;
-  throw new ClusterduckError(
-    "CONFLICT",
-    `Coordinator "${own.id}" and agent "${hello.id}" belong to different installations (cluster IDs "${own.clusterId}" and ${JSON.stringify(hello.clusterId)})`,
-    { hint: "To move the agent to these coordinators, stop it, remove its state_dir and start it again" },
-  );
-}
-
 /**
  * Prevents impersonation: the agent's ID must be the name in its certificate. `identity` is null without TLS.
  * @throws ClusterduckError PERMISSION_DENIED
  */
-export function assertCertifiedId(hello: Pick<AgentHello, "id">, identity: TlsIdentity | null): void {
+function assertCertifiedId(hello: Pick<AgentHello, "id">, identity: TlsIdentity | null): void {
   if (identity === null || identity.name === hello.id) return;
   throw new ClusterduckError(
     "PERMISSION_DENIED",

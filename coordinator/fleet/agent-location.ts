@@ -16,11 +16,7 @@ export type VerifiedLocation = {
   readonly clusters?: readonly string[];
 };
 
-export type CoordinatorLocation = {
-  readonly host: string;
-  readonly addresses: readonly string[];
-  readonly networkIdentity: string;
-};
+type HostLocation = Pick<AgentHello, "host" | "addresses" | "networkIdentity">;
 
 /**
  * Verifies an agent's claimed host name and addresses against its connection's source address and its certificate (name
@@ -28,9 +24,9 @@ export type CoordinatorLocation = {
  * socket.
  */
 export function verifyLocation(
-  hello: Pick<AgentHello, "host" | "addresses" | "networkIdentity">,
+  hello: HostLocation,
   { who, identity, certifiedHosts = [] }: Pick<CallContext, "who" | "identity" | "certifiedHosts">,
-  own: CoordinatorLocation,
+  own: HostLocation,
 ): VerifiedLocation {
   const { host, addresses, networkIdentity } = hello;
   if (identity === null) return { host, addresses, networkIdentity, unverified: [], isCertified: false };

@@ -144,12 +144,6 @@ export class FleetServer implements Fleet {
     return () => void this.#listeners.delete(listener);
   }
 
-  /** The nodes that each connected agent declares. A new leader checks that all of them are committed. */
-  declarations(): ReadonlyMap<string, readonly DeclaredNode[]> {
-    const connected = [...this.#agents.values()].filter(({ connection }) => connection !== null);
-    return new Map(connected.map(({ hello }) => [hello.id, hello.nodes]));
-  }
-
   /** Ends all streams with STOPPING. No agent is reported as lost, because it is the coordinator that leaves. */
   close(): void {
     const error = new ClusterduckError(

@@ -34,7 +34,7 @@ export class AssignmentPlan {
   readonly #agents = new Map<string, PlannedAgent>();
   readonly #byHost = new GroupedMap<string, PlannedAgent>();
   readonly #byNetwork = new GroupedMap<string, PlannedAgent>();
-  /** Connected here, but lost by the leader. Others may take over their nodes, and no entry names them. */
+  /** Connected here, but lost by the leader. Another agent may declare their nodes in an entry that omits them. */
   readonly #lostByLeader = new Set<string>();
   /** Nodes that no agent has declared, by host. Null after a change, and rebuilt on demand. */
   #undeclared: Map<string, NodeKey[]> | null = null;
@@ -112,7 +112,7 @@ export class AssignmentPlan {
     for (const record of [...declaredNodes(state, agentId), ...this.#nodesAt(hosts)]) {
       const scheduled = this.#localAgentOf(record) === agentId ? scheduledNode(state, record) : null;
       if (scheduled === null) continue;
-      const guard = guardOf(state, record);
+      const guard = fencingPolicyOf(state, record);
       assignment.set(nodeKey(record), guard === null ? scheduled : { ...scheduled, guard });
     }
     return assignment;
@@ -203,7 +203,7 @@ function undeclaredByHost(nodes: PlanState["nodes"]): Map<string, NodeKey[]> {
 }
 
 /** A node's fencing settings. Null unless automatic failover is possible, because only then can a split brain arise. */
-function guardOf(state: PlanState, record: NodeRecord): FencingPolicy | null {
+function fencingPolicyOf(state: PlanState, record: NodeRecord): FencingPolicy | null {
   const cluster = clusterConfig(state, record.cluster);
   // A server that never joined the cluster has its own data and perhaps its own clients, so it is never fenced.
   if (record.hasJoined !== true || cluster?.failover !== "auto") return null;

@@ -34,7 +34,7 @@ const obstacleIn = (state: StateView, agent = A1, addr = "10.0.0.1:80") =>
 
 test("a cluster without nodes accepts declared nodes, and one that lists nodes does not", () => {
   assert.equal(obstacleIn(stateOf("")), null);
-  assert.equal(obstacleIn(stateOf("nodes: ['10.0.0.9:80']")), "notLetIn");
+  assert.equal(obstacleIn(stateOf("nodes: ['10.0.0.9:80']")), "notAllowed");
   assert.equal(obstacleTo(stateOf(""), A1, { cluster: "shop", addr: "10.0.0.1:80" }), "noCluster");
 });
 
@@ -48,10 +48,10 @@ test("the agents setting allows agents by name or wildcard", () => {
     ["[db-1, web-*]", null],
     ["'*'", null],
     ["'*b*1'", null],
-    ["[]", "notLetIn"],
-    ["web", "notLetIn"],
-    ["web-1*1", "notLetIn"],
-    ["'*2*'", "notLetIn"],
+    ["[]", "notAllowed"],
+    ["web", "notAllowed"],
+    ["web-1*1", "notAllowed"],
+    ["'*2*'", "notAllowed"],
   ] as const)
     assert.equal(obstacleIn(stateOf(`agents: ${agents}`)), obstacle, agents);
 });

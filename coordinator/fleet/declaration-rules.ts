@@ -19,11 +19,11 @@ export function mayAccessCluster({ clusters }: Pick<Declarer, "clusters">, clust
 }
 
 /**
- * Why a declared node is not accepted. `noCluster`: its cluster is not configured. `notLetIn`: the cluster accepts no
+ * Why a declared node is not accepted. `noCluster`: its cluster is not configured. `notAllowed`: the cluster accepts no
  * nodes from this agent. `notCertified`: the agent's certificate does not cover the cluster. `taken`: another connected
  * agent declared the node first.
  */
-export type DeclarationObstacle = "noCluster" | "notLetIn" | "notCertified" | "taken";
+export type DeclarationObstacle = "noCluster" | "notAllowed" | "notCertified" | "taken";
 
 /** Null if the node is accepted. */
 export function obstacleTo(
@@ -33,7 +33,7 @@ export function obstacleTo(
 ): DeclarationObstacle | null {
   if (clusterConfig(state, node.cluster) === undefined) return "noCluster";
   if (!mayAccessCluster(agent, node.cluster)) return "notCertified";
-  if (agent.isCertified && !clusterAcceptsAgent(state, agent.id, node.cluster)) return "notLetIn";
+  if (agent.isCertified && !clusterAcceptsAgent(state, agent.id, node.cluster)) return "notAllowed";
   const { source, declaredBy } = state.nodes.get(nodeKey(node)) ?? {};
   const isTaken = source === "agent" && declaredBy != null && declaredBy !== agent.id;
   return isTaken && state.agents.get(declaredBy)?.state === "connected" ? "taken" : null;
@@ -71,7 +71,7 @@ export function describeObstacle(
         message: `${declares}, but there is no cluster ${quoteList(clusters)}; nodes without a cluster are not checked`,
         hint: "Correct the cluster name in the agent's configuration file (see duckctl clusters list), or add the cluster",
       };
-    case "notLetIn":
+    case "notAllowed":
       return {
         message: `${declares}, but is not allowed to add nodes to cluster ${quoteList(clusters)}`,
         hint: `Allow the agent: clusters: {${clusters[0]}: {agents: [${agentId}]}}`,

@@ -2,9 +2,9 @@ import { isDeepStrictEqual } from "node:util";
 
 import type { Clock } from "../../common/async/clock.js";
 import { messageOf } from "../../common/errors.js";
+import { groupBy } from "../../common/group-by.js";
 import type { Logger } from "../../common/logging/logger.js";
 import { nodeKey } from "../../common/model/node.js";
-import type { NodeRef } from "../../common/model/node.js";
 import type { DeclaredNode } from "./agent-hello.js";
 import type { ReplicatedLog } from "../log/replicated-log.js";
 import type { Replica } from "../replica/replica.js";
@@ -69,9 +69,9 @@ export class Declarations {
   /** The agent's declared nodes that are not accepted yet. Each is added as soon as its obstacle is gone. */
   waitingOf(agentId: string): readonly WaitingNode[] {
     const declaration = this.#latest.get(agentId);
-    return (declaration?.nodes ?? []).flatMap((node) => {
-      const obstacle =
-        declaration === undefined ? null : obstacleTo(this.#options.replica.state, declaration.agent, node);
+    if (declaration === undefined) return [];
+    return declaration.nodes.flatMap((node) => {
+      const obstacle = obstacleTo(this.#options.replica.state, declaration.agent, node);
       return obstacle === null ? [] : [{ ...node, obstacle }];
     });
   }
@@ -145,22 +145,10 @@ export class Declarations {
     if (!log.leadership().isLeader || summary === (this.#loggedWaiting.get(agentId) ?? "")) return false;
     if (summary === "") this.#loggedWaiting.delete(agentId);
     else this.#loggedWaiting.set(agentId, summary);
-    for (const [obstacle, nodes] of groupByObstacle(waiting))
+    for (const [obstacle, nodes] of groupBy(waiting, (node) => node.obstacle))
       logger.warn("agent.nodes_wait", { agent: agentId, ...describeObstacle(obstacle, agentId, nodes) });
     return true;
   }
-}
-
-export function groupByObstacle(
-  waiting: readonly WaitingNode[],
-): ReadonlyMap<DeclarationObstacle, readonly NodeRef[]> {
-  const groups = new Map<DeclarationObstacle, NodeRef[]>();
-  for (const { obstacle, cluster, addr } of waiting) {
-    const nodes = groups.get(obstacle) ?? [];
-    groups.set(obstacle, nodes);
-    nodes.push({ cluster, addr });
-  }
-  return groups;
 }
 
 function namesIn(list: unknown): readonly string[] {

@@ -30,8 +30,9 @@ export type AgentSession = {
   readonly lostCause: string;
   /** The stream timed out instead of closing, so the agent may be partitioned but still running. */
   readonly hasGoneSilent?: boolean;
-  /** Monotonic milliseconds of this coordinator. */
+  /** The time of the agent's last message of any kind, on this coordinator's monotonic clock. */
   readonly lastHeartbeatMs: number;
+  /** Whether the agent is overloaded and has extended its check timeouts. */
   readonly selfDoubt: ObserverOverload;
   /** The problem that the agent reports with its configuration file, if any. */
   readonly fileTrouble?: FileTrouble | null;
@@ -56,7 +57,7 @@ export type AgentSession = {
 export type FleetListener = {
   /** `takenAtMs` is on this coordinator's monotonic clock: the time of arrival minus the report's age. */
   readonly onReports?: (agentId: string, reports: readonly ObservationReport[]) => void;
-  readonly onHeartbeat?: (agentId: string, selfDoubt: ObserverOverload) => void;
+  readonly onHeartbeat?: (agentId: string, overload: ObserverOverload) => void;
   readonly onFound?: (session: AgentSession) => void;
   readonly onLost?: (session: AgentSession, cause: string) => void;
   readonly onApplied?: (agentId: string, outcome: ApplyOutcome) => void;

@@ -13,8 +13,8 @@ export type CoordinatorOptions = {
   readonly env: Readonly<Record<string, string | undefined>>;
   /** Called when the log or the state machine has failed. The process should exit. */
   readonly onFailure: (error: unknown) => void;
-  /** Cancels the wait for the other founders of a new tier. */
+  /** Cancels the wait for the other founders of a new tier, or for etcd. */
   readonly signal?: AbortSignal;
-  /** Called when the coordinator starts waiting for the other founders. */
+  /** Called when the coordinator starts waiting for the other founders or for etcd. */
   readonly onWaiting?: () => void;
 };

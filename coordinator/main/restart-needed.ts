@@ -7,27 +7,11 @@ const NAMES_IN_FILE: Readonly<Record<string, string>> = {
   triggerStopTimeoutMs: "trigger_stop_timeout",
 };
 
-/** The settings that the embedded agent reads only at its start. All others can be reloaded. */
-type AgentStartSettings = Pick<
-  AgentConfig,
-  | "id"
-  | "stateDir"
-  | "execChecks"
-  | "extensions"
-  | "tls"
-  | "dns"
-  | "http"
-  | "recursors"
-  | "dnsTrustedClients"
-  | "agentCheck"
-  | "sentinel"
->;
-
 /** The settings that a coordinator process reads only at its start. */
 export type ProcessSettings = {
   readonly coordinator: CoordinatorConfig;
   /** Without an embedded agent, only the settings for exec and module checks. */
-  readonly agent: Partial<AgentStartSettings>;
+  readonly agent: Partial<AgentConfig>;
 };
 
 export function processSettingsOf({ coordinator, agent }: FileConfig, hasAgent: boolean): ProcessSettings {
@@ -35,7 +19,8 @@ export function processSettingsOf({ coordinator, agent }: FileConfig, hasAgent: 
   return { coordinator, agent: hasAgent ? agentStartSettings(agent) : { execChecks, extensions } };
 }
 
-export function agentStartSettings(config: AgentConfig): AgentStartSettings {
+/** The settings that the embedded agent reads only at its start. All others can be reloaded. */
+export function agentStartSettings(config: AgentConfig): Partial<AgentConfig> {
   const { id, stateDir, execChecks, extensions, tls, dns, http, agentCheck, sentinel } = config;
   const { recursors, dnsTrustedClients } = config;
   return {

@@ -38,8 +38,7 @@ export type ServiceRequest = {
  * @throws ClusterduckError if the start fails, or the error with which the log or the state machine failed.
  */
 export async function runCoordinatorService(request: ServiceRequest): Promise<void> {
-  const { logger } = request;
-  const { config } = request;
+  const { logger, config } = request;
   const source = "read" in config ? config : null;
   const file = "read" in config ? await config.read() : config;
   const started = processSettingsOf(file.config, request.hasAgent);

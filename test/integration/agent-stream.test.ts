@@ -281,7 +281,7 @@ test("bundles reach only declared proxies, and a bundle with an older fencing to
 
 test("the nodes that an agent declares in its hello reach the fleet's listener in canonical form", async (t) => {
   const state = new ManualState();
-  const { address, fleet, heard } = await startCoordinator(t, { state });
+  const { address, heard } = await startCoordinator(t, { state });
   const node = {
     cluster: "web",
     addr: "10.9.8.7:80",
@@ -295,7 +295,6 @@ test("the nodes that an agent declares in its hello reach the fleet's listener i
 
   const declared = [{ cluster: "web", addr: "10.9.8.7:80", attributes: { weight: 2 } }];
   assert.deepEqual(heard.declared, [{ agentId: "a1", nodes: declared }]);
-  assert.deepEqual(fleet.declarations(), new Map([["a1", declared]]));
 });
 
 test("an agent of another installation is refused, is not reported as found or lost, and keeps its assignment", async (t) => {

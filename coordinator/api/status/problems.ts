@@ -1,3 +1,4 @@
+import { groupBy } from "../../../common/group-by.js";
 import { timestampFromMs } from "@bufbuild/protobuf/wkt";
 
 import { balancerConflicts } from "../../../common/config/balancer-conflicts.js";
@@ -5,7 +6,6 @@ import { floorToSecond } from "../../../common/text/time-format.js";
 import { majorityOf } from "../../../common/model/majority.js";
 import { ABSTAIN_LEVEL } from "../../../common/model/assignment.js";
 import { counted } from "../../../common/text/plural.js";
-import { groupByObstacle } from "../../fleet/declarations.js";
 import { describeObstacle } from "../../fleet/declaration-rules.js";
 import { quorumStatusOf } from "../../members/tier-health.js";
 import type { RunRecord } from "../../state/model.js";
@@ -296,7 +296,8 @@ function drainProblems({ replica }: ControlContext): Problem[] {
 /** Nodes that an agent declares but that cannot be added. */
 function pendingNodeProblems({ replica, declarations }: ControlContext): Problem[] {
   return [...replica.state.agents.keys()].flatMap((id): Problem[] => {
-    return [...groupByObstacle(declarations.waitingOf(id))].map(([obstacle, nodes]) => ({
+    const byObstacle = groupBy(declarations.waitingOf(id), (node) => node.obstacle);
+    return [...byObstacle].map(([obstacle, nodes]) => ({
       severity: "warning",
       subject: `agent ${id}`,
       ...describeObstacle(obstacle, id, nodes),

@@ -29,7 +29,9 @@ export class HeartbeatFilter {
     const content = stableContentOf(request);
     const isFresh = ++this.#repeats <= REPEATS_MAX && nowMs - this.#lastForwardedMs < FORWARD_EVERY_MS;
     if (content !== null && content === this.#lastContent && isFresh) return true;
-    [this.#lastContent, this.#lastForwardedMs, this.#repeats] = [content, nowMs, 0];
+    this.#lastContent = content;
+    this.#lastForwardedMs = nowMs;
+    this.#repeats = 0;
     return false;
   }
 

@@ -21,7 +21,7 @@ export type ToWorker =
   | readonly ["settings", WorkerSettings]
   /** Sent together with the socket. */
   | readonly ["connection", clientHello: Uint8Array]
-  | readonly ["vouch", fingerprint: string, isGood: boolean]
+  | readonly ["vouch", fingerprint: string, isTrusted: boolean]
   | StreamMessage
   | Taken
   /** The last acknowledgement of each of these calls is still valid, so the worker repeats it. */

@@ -29,8 +29,8 @@ type Row = readonly [string, string];
 type Exercise = { readonly title: string; readonly steps: readonly Row[] };
 
 /** The text that `npm start` prints: what is running, and what to try. */
-export function greeting(example: Demo, state: DemoState, words: GreetingOptions): string {
-  const { duckctl, server } = words;
+export function greeting(example: Demo, state: DemoState, options: GreetingOptions): string {
+  const { duckctl, server } = options;
   const primary = example.redis.find((service) => addressOf(service) === state.redis?.primary);
   const exercises = [
     inspectExercise(duckctl),
@@ -40,7 +40,7 @@ export function greeting(example: Demo, state: DemoState, words: GreetingOptions
   const paragraphs = [
     ["The clusterduck demo is running."],
     table(services(example, primary), ""),
-    warnings(example, state, words),
+    warnings(example, state, options),
     [
       "Try these in a second terminal, in this directory:",
       ...(server === null ? [] : [`  export DUCK_SERVER=${server}`]),
