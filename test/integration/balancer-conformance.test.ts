@@ -119,7 +119,7 @@ function outcomeIn(cell: string): string {
   return outcome.replace(/ after .*/, "");
 }
 
-/** The outcomes in the order of `PROGRAM_NAMES`, by title. */
+/** The outcomes in the order of `PROXY_PROGRAMS`, by title. */
 function readDifferences(): ReadonlyMap<string, readonly string[]> {
   const page = readFileSync(new URL("../../docs/how-to/load-balancers.md", import.meta.url), "utf8");
   const section = page.split(/^#+ /m).find((each) => each.startsWith("Differences between")) ?? "";

@@ -2,8 +2,8 @@
 // @generated from file etcd/etcd.proto (package etcdserverpb, syntax proto3)
 /* eslint-disable */
 
-// What we use of etcd's own API (v3). Numbers and the names of services are etcd's; calls, fields and cases that nobody
-// here needs are left out. Its reference: https://etcd.io/docs/v3.5/dev-guide/api_reference_v3/
+// The subset of etcd's v3 API that clusterduck uses. Service names and field numbers are etcd's.
+// Reference: https://etcd.io/docs/v3.5/dev-guide/api_reference_v3/
 
 import type { GenEnum, GenFile, GenMessage, GenService } from "@bufbuild/protobuf/codegenv2";
 import type { Message } from "@bufbuild/protobuf";
@@ -56,7 +56,7 @@ export declare type KeyValue = Message<"etcdserverpb.KeyValue"> & {
   value: Uint8Array;
 
   /**
-   * Ends with it; 0: with none.
+   * The key is deleted when this lease expires; 0 if it has no lease.
    *
    * @generated from field: int64 lease = 6;
    */
@@ -79,7 +79,7 @@ export declare type RangeRequest = Message<"etcdserverpb.RangeRequest"> & {
   key: Uint8Array;
 
   /**
-   * The first key that is not in the range; empty: `key` alone.
+   * The exclusive end of the range. If empty, the range is only `key`.
    *
    * @generated from field: bytes range_end = 2;
    */
@@ -91,7 +91,7 @@ export declare type RangeRequest = Message<"etcdserverpb.RangeRequest"> & {
   limit: bigint;
 
   /**
-   * 0: the latest.
+   * 0 means the latest revision.
    *
    * @generated from field: int64 revision = 4;
    */
@@ -375,7 +375,7 @@ export declare const Compare_CompareTargetSchema: GenEnum<Compare_CompareTarget>
  */
 export declare type TxnRequest = Message<"etcdserverpb.TxnRequest"> & {
   /**
-   * All of them hold: `success` is done; otherwise `failure`.
+   * If all conditions hold, etcd runs `success`; otherwise `failure`.
    *
    * @generated from field: repeated etcdserverpb.Compare compare = 1;
    */
@@ -499,7 +499,7 @@ export declare type WatchCreateRequest = Message<"etcdserverpb.WatchCreateReques
   filters: WatchCreateRequest_FilterType[];
 
   /**
-   * Answers that would be larger than a request may be come in parts.
+   * Split responses that exceed the request size limit into fragments.
    *
    * @generated from field: bool fragment = 8;
    */
@@ -552,7 +552,7 @@ export declare type WatchResponse = Message<"etcdserverpb.WatchResponse"> & {
   canceled: boolean;
 
   /**
-   * Of a watch that wanted older revisions than there are.
+   * Set if the watch asked for a revision that has been compacted.
    *
    * @generated from field: int64 compact_revision = 5;
    */
@@ -709,7 +709,7 @@ export declare type LeaseKeepAliveResponse = Message<"etcdserverpb.LeaseKeepAliv
   ID: bigint;
 
   /**
-   * 0: the lease has ended.
+   * 0 if the lease has expired.
    *
    * @generated from field: int64 TTL = 3;
    */

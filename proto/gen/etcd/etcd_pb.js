@@ -2,8 +2,8 @@
 // @generated from file etcd/etcd.proto (package etcdserverpb, syntax proto3)
 /* eslint-disable */
 
-// What we use of etcd's own API (v3). Numbers and the names of services are etcd's; calls, fields and cases that nobody
-// here needs are left out. Its reference: https://etcd.io/docs/v3.5/dev-guide/api_reference_v3/
+// The subset of etcd's v3 API that clusterduck uses. Service names and field numbers are etcd's.
+// Reference: https://etcd.io/docs/v3.5/dev-guide/api_reference_v3/
 
 import { enumDesc, fileDesc, messageDesc, serviceDesc, tsEnum } from "@bufbuild/protobuf/codegenv2";
 

@@ -2,7 +2,7 @@
 // @generated from file clusterduck/v1/agent.proto (package clusterduck.v1, syntax proto3)
 /* eslint-disable */
 
-// The stream between an agent and a coordinator. An agent keeps one to every coordinator.
+// The protocol between agents and coordinators. An agent keeps one stream open to every coordinator.
 
 import type { GenFile, GenMessage, GenService } from "@bufbuild/protobuf/codegenv2";
 import type { JsonObject, Message } from "@bufbuild/protobuf";
@@ -30,14 +30,14 @@ export declare const GetTierRequestSchema: GenMessage<GetTierRequest>;
  */
 export declare type GetTierResponse = Message<"clusterduck.v1.GetTierResponse"> & {
   /**
-   * As in the names of certificates.
+   * The name of the coordinator tier in certificates.
    *
    * @generated from field: string tier = 1;
    */
   tier: string;
 
   /**
-   * In PEM form: whoever trusts one of them can tell a coordinator from others.
+   * The CA certificates that sign the coordinators' certificates, as PEM.
    *
    * @generated from field: string authorities = 2;
    */
@@ -65,7 +65,7 @@ export declare type JoinAgentRequest = Message<"clusterduck.v1.JoinAgentRequest"
   agentId: string;
 
   /**
-   * In PEM form. The agent has made it itself; its key stays there.
+   * The agent's self-generated certificate, as PEM. The private key never leaves the agent.
    *
    * @generated from field: string certificate = 3;
    */
@@ -90,7 +90,7 @@ export declare type JoinAgentResponse = Message<"clusterduck.v1.JoinAgentRespons
   authorities: string;
 
   /**
-   * Where agents reach the coordinators.
+   * The coordinators' addresses for agents.
    *
    * @generated from field: repeated string addresses = 2;
    */
@@ -108,7 +108,7 @@ export declare const JoinAgentResponseSchema: GenMessage<JoinAgentResponse>;
  */
 export declare type RenewAgentRequest = Message<"clusterduck.v1.RenewAgentRequest"> & {
   /**
-   * As in JoinAgentRequest; empty: the one that it has is good for long.
+   * As in JoinAgentRequest. Empty if the current certificate is not due for renewal.
    *
    * @generated from field: string certificate = 1;
    */
@@ -274,7 +274,7 @@ export declare type ConnectResponse = Message<"clusterduck.v1.ConnectResponse"> 
 export declare const ConnectResponseSchema: GenMessage<ConnectResponse>;
 
 /**
- * Who the agent is and what stands beside it.
+ * Identifies the agent and describes its host.
  *
  * @generated from message clusterduck.v1.Hello
  */
@@ -285,7 +285,7 @@ export declare type Hello = Message<"clusterduck.v1.Hello"> & {
   agentId: string;
 
   /**
-   * New at every start of the agent's process.
+   * Changes at every start of the agent's process.
    *
    * @generated from field: string boot_id = 2;
    */
@@ -312,7 +312,7 @@ export declare type Hello = Message<"clusterduck.v1.Hello"> & {
   version: string;
 
   /**
-   * Nodes the agent's own configuration declares; they join their clusters.
+   * Nodes declared in the agent's configuration. They are added to their clusters.
    *
    * @generated from field: repeated clusterduck.v1.DeclaredNode nodes = 7;
    */
@@ -324,84 +324,84 @@ export declare type Hello = Message<"clusterduck.v1.Hello"> & {
   proxies: ManagedProxy[];
 
   /**
-   * Addresses of the agent's host: nodes listening on them are beside it.
+   * The IP addresses of the agent's host. Nodes at these addresses are local to the agent.
    *
    * @generated from field: repeated string addresses = 9;
    */
   addresses: string[];
 
   /**
-   * Equal for two programs that share a machine and a network namespace, so that loopback means the same.
+   * Equal for two processes on the same machine and in the same network namespace, which share loopback addresses.
    *
    * @generated from field: string network_identity = 10;
    */
   networkIdentity: string;
 
   /**
-   * The last assignment the agent holds from this coordinator; 0 for none.
+   * The revision of the last assignment from this coordinator; 0 if there is none.
    *
    * @generated from field: uint64 assignment_revision = 11;
    */
   assignmentRevision: bigint;
 
   /**
-   * First sequence number that the agent still has to send.
+   * The sequence number of the oldest observation batch that the agent has yet to deliver.
    *
    * @generated from field: uint64 first_sequence = 12;
    */
   firstSequence: bigint;
 
   /**
-   * Names of exec checks that the agent's own configuration allows.
+   * The names of the exec checks that the agent's configuration allows.
    *
    * @generated from field: repeated string exec_checks = 13;
    */
   execChecks: string[];
 
   /**
-   * The cluster the agent has worked for; empty before its first welcome. Another one's is refused.
+   * The installation that the agent belongs to; empty before its first Welcome. A different ID is rejected.
    *
    * @generated from field: string cluster_id = 14;
    */
   clusterId: string;
 
   /**
-   * The agent answers clients of Redis Sentinel: it is told the Primaries.
+   * The agent serves the Redis Sentinel protocol and needs Primaries messages.
    *
    * @generated from field: bool answers_sentinel = 15;
    */
   answersSentinel: boolean;
 
   /**
-   * Names of commands that the agent's own configuration lets triggers run.
+   * The names of the commands that the agent's configuration allows triggers to run.
    *
    * @generated from field: repeated string commands = 16;
    */
   commands: string[];
 
   /**
-   * Names of commands that the agent's own configuration lets it start servers with.
+   * The names of the commands that the agent's configuration allows for starting servers.
    *
    * @generated from field: repeated string server_commands = 17;
    */
   serverCommands: string[];
 
   /**
-   * The agent answers programs that ask where services are: it is told the Services.
+   * The agent serves service discovery and needs Services messages.
    *
    * @generated from field: bool answers_discovery = 18;
    */
   answersDiscovery: boolean;
 
   /**
-   * Digest of the services that it knows from before; empty: none.
+   * The digest of the service list that the agent already has; empty if it has none.
    *
    * @generated from field: string services_digest = 19;
    */
   servicesDigest: string;
 
   /**
-   * Addresses that the agent's host had and has lost.
+   * IP addresses that the agent's host had earlier and has since lost.
    *
    * @generated from field: repeated string former_addresses = 20;
    */
@@ -436,7 +436,7 @@ export declare type DeclaredNode = Message<"clusterduck.v1.DeclaredNode"> & {
 export declare const DeclaredNodeSchema: GenMessage<DeclaredNode>;
 
 /**
- * A proxy that the agent may write to, and what it holds now.
+ * A proxy that the agent manages, and its current generations.
  *
  * @generated from message clusterduck.v1.ManagedProxy
  */
@@ -481,7 +481,7 @@ export declare type ManagedProxy = Message<"clusterduck.v1.ManagedProxy"> & {
 export declare const ManagedProxySchema: GenMessage<ManagedProxy>;
 
 /**
- * Observations in the order they were made; the sequence grows by one per batch.
+ * Observations in chronological order. The sequence number increases by one per batch.
  *
  * @generated from message clusterduck.v1.ObservationBatch
  */
@@ -497,14 +497,14 @@ export declare type ObservationBatch = Message<"clusterduck.v1.ObservationBatch"
   observations: Observation[];
 
   /**
-   * Batches that were dropped because the buffer was full while this coordinator was away.
+   * The number of batches dropped because the buffer was full while this coordinator was unreachable.
    *
    * @generated from field: uint64 dropped = 3;
    */
   dropped: bigint;
 
   /**
-   * Made before the observations of this batch.
+   * These precede the entries of `observations`.
    *
    * @generated from field: clusterduck.v1.Repeats repeats = 4;
    */
@@ -518,13 +518,13 @@ export declare type ObservationBatch = Message<"clusterduck.v1.ObservationBatch"
 export declare const ObservationBatchSchema: GenMessage<ObservationBatch>;
 
 /**
- * Observations that say again what was said on this stream before; parallel lists, one entry for each.
+ * A compact form for observations that repeat an earlier one on this stream. The lists are parallel.
  *
  * @generated from message clusterduck.v1.Repeats
  */
 export declare type Repeats = Message<"clusterduck.v1.Repeats"> & {
   /**
-   * The number that the observation was given.
+   * The `Observation.number` of each repeated observation.
    *
    * @generated from field: repeated uint32 numbers = 1;
    */
@@ -562,7 +562,7 @@ export declare type Heartbeat = Message<"clusterduck.v1.Heartbeat"> & {
   sequence: bigint;
 
   /**
-   * 0 (sure of itself) to 8; from 4 on the agent abstains.
+   * The observer overload level, from 0 (not overloaded) to 8. From level 4, the agent's timeouts do not count.
    *
    * @generated from field: uint32 self_doubt = 2;
    */
@@ -579,7 +579,7 @@ export declare type Heartbeat = Message<"clusterduck.v1.Heartbeat"> & {
   loopDelayP99Ms: number;
 
   /**
-   * CPU pressure "some avg10", percent; negative where the kernel does not tell.
+   * CPU pressure ("some avg10") in percent; negative if the kernel does not report it.
    *
    * @generated from field: double cpu_pressure = 5;
    */
@@ -596,21 +596,21 @@ export declare type Heartbeat = Message<"clusterduck.v1.Heartbeat"> & {
   checkLatenessP99Ms: number;
 
   /**
-   * Unset: its configuration is what its file says.
+   * Unset if the agent's running configuration matches its file.
    *
    * @generated from field: clusterduck.v1.FileTrouble file_trouble = 8;
    */
   fileTrouble?: FileTrouble | undefined;
 
   /**
-   * How the proxies that the agent's configuration declares are doing.
+   * The health of the proxies in the agent's configuration.
    *
    * @generated from field: repeated clusterduck.v1.ProxyHealth proxies = 9;
    */
   proxies: ProxyHealth[];
 
   /**
-   * What became of the newest PoolOrders. Unset: it has heard none yet.
+   * The status of the servers in the latest PoolOrders. Unset if the agent has not received any.
    *
    * @generated from field: clusterduck.v1.PoolWords pool_words = 10;
    */
@@ -624,7 +624,7 @@ export declare type Heartbeat = Message<"clusterduck.v1.Heartbeat"> & {
 export declare const HeartbeatSchema: GenMessage<Heartbeat>;
 
 /**
- * What became of an Apply, and what the proxy was seen to run.
+ * The result of an Apply, and the generation observed in the running proxy.
  *
  * @generated from message clusterduck.v1.Applied
  */
@@ -650,7 +650,7 @@ export declare type Applied = Message<"clusterduck.v1.Applied"> & {
   observedGeneration: string;
 
   /**
-   * Empty when all went well.
+   * Empty on success.
    *
    * @generated from field: string error = 5;
    */
@@ -727,7 +727,7 @@ export declare type Welcome = Message<"clusterduck.v1.Welcome"> & {
 export declare const WelcomeSchema: GenMessage<Welcome>;
 
 /**
- * The coordinators have changed since the welcome: all of them again.
+ * The full list of coordinators, sent when it changes after the Welcome.
  *
  * @generated from message clusterduck.v1.MemberList
  */
@@ -745,7 +745,7 @@ export declare type MemberList = Message<"clusterduck.v1.MemberList"> & {
 export declare const MemberListSchema: GenMessage<MemberList>;
 
 /**
- * Who leads the Redis clusters: all of them again after each change. An agent keeps to the newest, whoever told it.
+ * The full topology of the Redis clusters, sent after each change. The agent keeps the newest from any coordinator.
  *
  * @generated from message clusterduck.v1.Primaries
  */
@@ -766,14 +766,14 @@ export declare type Primaries = Message<"clusterduck.v1.Primaries"> & {
   clusters: RedisCluster[];
 
   /**
-   * Coordinators that answer clients of Redis Sentinel.
+   * The coordinators that serve the Redis Sentinel protocol.
    *
    * @generated from field: repeated clusterduck.v1.SentinelPlace sentinels = 4;
    */
   sentinels: SentinelPlace[];
 
   /**
-   * How many coordinators have to agree.
+   * The number of coordinators that must agree.
    *
    * @generated from field: uint32 quorum = 5;
    */
@@ -806,7 +806,7 @@ export declare type RedisCluster = Message<"clusterduck.v1.RedisCluster"> & {
   replicas: RedisInstance[];
 
   /**
-   * Grows whenever another node was made the primary.
+   * Increases whenever a different node becomes the primary.
    *
    * @generated from field: uint64 epoch = 4;
    */
@@ -827,7 +827,7 @@ export declare type RedisCluster = Message<"clusterduck.v1.RedisCluster"> & {
   isPromoted: boolean;
 
   /**
-   * "host:port" of the replica that is being promoted. Empty: no failover is in progress.
+   * "host:port" of the replica that is being promoted; empty if no failover is in progress.
    *
    * @generated from field: string failover_to = 7;
    */
@@ -996,14 +996,14 @@ export declare type RedisProgress = Message<"clusterduck.v1.RedisProgress"> & {
 export declare const RedisProgressSchema: GenMessage<RedisProgress>;
 
 /**
- * The servers that the agent has to run for pools: all of them again after each change, and no others. An agent keeps to
- * the newest, whoever told it.
+ * The full list of pool servers that the agent must run, sent after each change. The agent stops any others, and keeps
+ * the newest list from any coordinator.
  *
  * @generated from message clusterduck.v1.PoolOrders
  */
 export declare type PoolOrders = Message<"clusterduck.v1.PoolOrders"> & {
   /**
-   * Of the log, up to which they are known.
+   * The log index that this list reflects.
    *
    * @generated from field: uint64 index = 1;
    */
@@ -1036,7 +1036,7 @@ export declare type PoolOrder = Message<"clusterduck.v1.PoolOrder"> & {
   cluster: string;
 
   /**
-   * A name from the agent's own configuration.
+   * The name of a command in the agent's configuration.
    *
    * @generated from field: string command = 3;
    */
@@ -1048,7 +1048,7 @@ export declare type PoolOrder = Message<"clusterduck.v1.PoolOrder"> & {
   isSpare: boolean;
 
   /**
-   * It goes on if it runs, and is not started again.
+   * The server is being replaced: it keeps running, but is not restarted.
    *
    * @generated from field: bool is_replaced = 5;
    */
@@ -1087,14 +1087,14 @@ export declare type PoolWord = Message<"clusterduck.v1.PoolWord"> & {
   id: string;
 
   /**
-   * Empty until it answers.
+   * Empty until the server responds.
    *
    * @generated from field: string addr = 2;
    */
   addr: string;
 
   /**
-   * Why it does not run; empty: it does, or is about to.
+   * Why the server is not running; empty if it is running or starting.
    *
    * @generated from field: string error = 3;
    */
@@ -1127,7 +1127,7 @@ export declare type SentinelPlace = Message<"clusterduck.v1.SentinelPlace"> & {
   port: number;
 
   /**
-   * As in Hello: a loopback address leads there only from the same one.
+   * As in Hello. A loopback `host` is reachable only from the same network identity.
    *
    * @generated from field: string network_identity = 4;
    */
@@ -1141,7 +1141,7 @@ export declare type SentinelPlace = Message<"clusterduck.v1.SentinelPlace"> & {
 export declare const SentinelPlaceSchema: GenMessage<SentinelPlace>;
 
 /**
- * Where new traffic may go, or what of it has changed. An agent keeps to the newest, whoever told it.
+ * The nodes that may get new traffic, as a full list or a delta. The agent keeps the newest from any coordinator.
  *
  * @generated from message clusterduck.v1.Services
  */
@@ -1157,8 +1157,8 @@ export declare type Services = Message<"clusterduck.v1.Services"> & {
   index: bigint;
 
   /**
-   * True: forget everything before it. False: changes to what this stream told last, and at first to what the Hello gave
-   * the digest of.
+   * If true, this message replaces all earlier data. If false, it is a delta to the previous message on this stream, or
+   * to the list identified by `Hello.services_digest` if it is the first.
    *
    * @generated from field: bool is_full = 3;
    */
@@ -1170,7 +1170,7 @@ export declare type Services = Message<"clusterduck.v1.Services"> & {
   changed: ServiceChange[];
 
   /**
-   * Clusters that are no more.
+   * Deleted clusters.
    *
    * @generated from field: repeated string removed = 5;
    */
@@ -1193,14 +1193,14 @@ export declare type ServiceChange = Message<"clusterduck.v1.ServiceChange"> & {
   cluster: string;
 
   /**
-   * New ones, and those that are otherwise than before.
+   * Added and changed nodes.
    *
    * @generated from field: repeated clusterduck.v1.ServiceNode nodes = 2;
    */
   nodes: ServiceNode[];
 
   /**
-   * Addresses to which no new traffic may go.
+   * Addresses that must not get new traffic.
    *
    * @generated from field: repeated string removed = 3;
    */
@@ -1223,7 +1223,7 @@ export declare type ServiceNode = Message<"clusterduck.v1.ServiceNode"> & {
   addr: string;
 
   /**
-   * Where its name leads; empty: it has none, or that is not known.
+   * The IP address that the host name in `addr` resolves to; empty if there is no name or it is not resolved.
    *
    * @generated from field: string ip = 2;
    */
@@ -1235,14 +1235,14 @@ export declare type ServiceNode = Message<"clusterduck.v1.ServiceNode"> & {
   weight: number;
 
   /**
-   * For when the others are gone.
+   * Used only when no other node is available.
    *
    * @generated from field: bool is_backup = 4;
    */
   isBackup: boolean;
 
   /**
-   * For whoever asks for the cluster; the next two for whoever asks for a role in it.
+   * Returned for queries by cluster. The next two fields apply to queries by role.
    *
    * @generated from field: bool is_active = 5;
    */
@@ -1259,7 +1259,7 @@ export declare type ServiceNode = Message<"clusterduck.v1.ServiceNode"> & {
   isReplica: boolean;
 
   /**
-   * As in Hello, for an address that leads there only from the same one; else empty.
+   * As in Hello, if the address is reachable only from that network identity; otherwise empty.
    *
    * @generated from field: string network_identity = 8;
    */
@@ -1294,7 +1294,7 @@ export declare type Member = Message<"clusterduck.v1.Member"> & {
 export declare const MemberSchema: GenMessage<Member>;
 
 /**
- * The checks an agent has to run: all of them, or a difference to the revision before.
+ * The checks that an agent must run, as a full list or a delta to the previous revision.
  *
  * @generated from message clusterduck.v1.Assignment
  */
@@ -1305,7 +1305,7 @@ export declare type Assignment = Message<"clusterduck.v1.Assignment"> & {
   revision: bigint;
 
   /**
-   * True: forget everything before it. False: apply to base_revision only.
+   * If true, this replaces all earlier assignments. If false, it is a delta that applies only to `base_revision`.
    *
    * @generated from field: bool is_full = 2;
    */
@@ -1358,7 +1358,7 @@ export declare type AssignedNode = Message<"clusterduck.v1.AssignedNode"> & {
   checks: AssignedCheck[];
 
   /**
-   * Set: this Redis takes writes only while the agent holds a lease for it.
+   * If set, this Redis server may accept writes only while the agent holds a lease for it.
    *
    * @generated from field: clusterduck.v1.Guard guard = 5;
    */
@@ -1376,7 +1376,8 @@ export declare const AssignedNodeSchema: GenMessage<AssignedNode>;
  */
 export declare type Guard = Message<"clusterduck.v1.Guard"> & {
   /**
-   * Addresses of the other nodes of its cluster: while all follow it, it needs no lease. Empty: it always does.
+   * The addresses of the cluster's other nodes. The server needs no lease while all of them replicate from it. If
+   * empty, it always needs one.
    *
    * @generated from field: repeated string others = 1;
    */
@@ -1436,7 +1437,7 @@ export declare type AssignedCheck = Message<"clusterduck.v1.AssignedCheck"> & {
   rise: number;
 
   /**
-   * Between two looks while the check fails; 0: as every_ms.
+   * The check interval while the check is failing; 0 means `every_ms`.
    *
    * @generated from field: double failing_every_ms = 8;
    */
@@ -1450,7 +1451,7 @@ export declare type AssignedCheck = Message<"clusterduck.v1.AssignedCheck"> & {
 export declare const AssignedCheckSchema: GenMessage<AssignedCheck>;
 
 /**
- * Asks for fresh observations of a node that somebody doubts, from whoever stands elsewhere.
+ * Asks an agent on another host for fresh observations of a node that is suspected to have failed.
  *
  * @generated from message clusterduck.v1.ProbeRequest
  */
@@ -1461,7 +1462,7 @@ export declare type ProbeRequest = Message<"clusterduck.v1.ProbeRequest"> & {
   node?: AssignedNode | undefined;
 
   /**
-   * Milliseconds the agent goes on looking after the request.
+   * How long the agent keeps checking the node after this request.
    *
    * @generated from field: double duration_ms = 2;
    */
@@ -1475,7 +1476,7 @@ export declare type ProbeRequest = Message<"clusterduck.v1.ProbeRequest"> & {
 export declare const ProbeRequestSchema: GenMessage<ProbeRequest>;
 
 /**
- * A rendered configuration. The agent refuses one whose fencing is older than what it has.
+ * A rendered configuration. The agent rejects it if its fencing token (term and index) is older than the last one.
  *
  * @generated from message clusterduck.v1.Apply
  */
@@ -1511,14 +1512,14 @@ export declare type Apply = Message<"clusterduck.v1.Apply"> & {
   fencingIndex: bigint;
 
   /**
-   * Do not wait for more changes: a node was removed or failed over.
+   * Skip the debounce, because a node was removed or failed over.
    *
    * @generated from field: bool is_urgent = 7;
    */
   isUrgent: boolean;
 
   /**
-   * Have the proxy read its file anew also where nothing has changed.
+   * Reload the proxy even if the file is unchanged.
    *
    * @generated from field: bool must_reload = 8;
    */
@@ -1543,7 +1544,7 @@ export declare const ApplySchema: GenMessage<Apply>;
  */
 export declare type RenderedFile = Message<"clusterduck.v1.RenderedFile"> & {
   /**
-   * What the file is for ("config"); the agent's configuration says where it lives.
+   * The purpose of the file ("config"). The agent's configuration determines its path.
    *
    * @generated from field: string role = 1;
    */
@@ -1555,7 +1556,7 @@ export declare type RenderedFile = Message<"clusterduck.v1.RenderedFile"> & {
   content: Uint8Array;
 
   /**
-   * Which one, of several that are replaced together; empty for the only one.
+   * Distinguishes several files that are replaced together; empty if there is only one.
    *
    * @generated from field: string name = 3;
    */
@@ -1569,7 +1570,7 @@ export declare type RenderedFile = Message<"clusterduck.v1.RenderedFile"> & {
 export declare const RenderedFileSchema: GenMessage<RenderedFile>;
 
 /**
- * All batches up to here are known to the coordinator; the agent can forget them.
+ * The coordinator has received all batches up to `sequence`, so the agent can discard them.
  *
  * @generated from message clusterduck.v1.Acknowledgement
  */
@@ -1580,7 +1581,7 @@ export declare type Acknowledgement = Message<"clusterduck.v1.Acknowledgement"> 
   sequence: bigint;
 
   /**
-   * The coordinator knows no leader: nobody decides.
+   * The coordinator knows no leader, so no decisions are being made.
    *
    * @generated from field: bool is_leaderless = 2;
    */
@@ -1594,13 +1595,13 @@ export declare type Acknowledgement = Message<"clusterduck.v1.Acknowledgement"> 
 export declare const AcknowledgementSchema: GenMessage<Acknowledgement>;
 
 /**
- * Asks the leader for the right to take writes. Coordinators that do not lead give no answer.
+ * Requests or renews the leases that let Redis primaries accept writes. Only the leader responds.
  *
  * @generated from message clusterduck.v1.LeaseRequest
  */
 export declare type LeaseRequest = Message<"clusterduck.v1.LeaseRequest"> & {
   /**
-   * By the agent's own clock, milliseconds; comes back with the answer.
+   * The request time on the agent's clock. The response echoes it.
    *
    * @generated from field: double asked_at_ms = 1;
    */
@@ -1628,8 +1629,8 @@ export declare type GuardedNode = Message<"clusterduck.v1.GuardedNode"> & {
   node?: NodeRef | undefined;
 
   /**
-   * "leading", "following", "ready" (to be promoted), "fenced" (takes no writes, or will not when it wakes) or "unable"
-   * (cannot be kept from taking them).
+   * "leading" (primary), "following" (replica), "ready" (to be promoted), "fenced" (rejects writes, or will when it
+   * resumes) or "unable" (cannot be fenced).
    *
    * @generated from field: string state = 2;
    */
@@ -1650,14 +1651,14 @@ export declare type GuardedNode = Message<"clusterduck.v1.GuardedNode"> & {
   activity: string;
 
   /**
-   * Time since the server last responded to the agent. Unset: it never has.
+   * Time since the server last responded to the agent; unset if it never has.
    *
    * @generated from field: optional double silent_ms = 5;
    */
   silentMs?: number | undefined;
 
   /**
-   * The agent can see the server's process, and so tell a busy server from a stuck one.
+   * The agent can see the server's process, so it can distinguish a busy server from a stuck one.
    *
    * @generated from field: bool is_process_visible = 6;
    */
@@ -1675,14 +1676,14 @@ export declare const GuardedNodeSchema: GenMessage<GuardedNode>;
  */
 export declare type Lease = Message<"clusterduck.v1.Lease"> & {
   /**
-   * Of the request; 0 for what was not asked for.
+   * Echoed from the request; 0 if this message is unsolicited.
    *
    * @generated from field: double asked_at_ms = 1;
    */
   askedAtMs: number;
 
   /**
-   * From asked_at_ms on.
+   * Counted from `asked_at_ms`.
    *
    * @generated from field: double duration_ms = 2;
    */
@@ -1694,7 +1695,7 @@ export declare type Lease = Message<"clusterduck.v1.Lease"> & {
   granted: NodeRef[];
 
   /**
-   * Somebody else leads, or is about to.
+   * Another node is the primary, or is about to be.
    *
    * @generated from field: repeated clusterduck.v1.NodeRef refused = 4;
    */
@@ -1708,7 +1709,7 @@ export declare type Lease = Message<"clusterduck.v1.Lease"> & {
 export declare const LeaseSchema: GenMessage<Lease>;
 
 /**
- * A trigger's run on the agent's host. The leader says it again on each new stream until it has heard how the run ended.
+ * Orders a trigger run on the agent's host. The leader resends it on each new stream until it receives RunEnded.
  *
  * @generated from message clusterduck.v1.RunOrder
  */
@@ -1719,21 +1720,21 @@ export declare type RunOrder = Message<"clusterduck.v1.RunOrder"> & {
   start?: RunStart | undefined;
 
   /**
-   * By their names in the agent's own configuration, in order.
+   * The commands to run, in order, by their names in the agent's configuration.
    *
    * @generated from field: repeated string commands = 2;
    */
   commands: string[];
 
   /**
-   * What a command on a coordinator is told too. The agent takes the names that it knows.
+   * The same variables that a command on a coordinator gets. The agent passes on only the names that it knows.
    *
    * @generated from field: map<string, string> environment = 3;
    */
   environment: { [key: string]: string };
 
   /**
-   * For the standard input.
+   * Written to the command's standard input.
    *
    * @generated from field: string input = 4;
    */
@@ -1747,21 +1748,21 @@ export declare type RunOrder = Message<"clusterduck.v1.RunOrder"> & {
 export declare const RunOrderSchema: GenMessage<RunOrder>;
 
 /**
- * Tells a run from all others of its trigger. A later one is greater, time first: an agent begins none that is not
- * greater than the last one, so that an order which comes late or twice does nothing.
+ * Identifies a run among the runs of its trigger, ordered by time and then by index. An agent starts a run only if it
+ * is later than the last one, so a delayed or duplicate order has no effect.
  *
  * @generated from message clusterduck.v1.RunStart
  */
 export declare type RunStart = Message<"clusterduck.v1.RunStart"> & {
   /**
-   * Cluster and trigger.
+   * Identifies the cluster and the trigger.
    *
    * @generated from field: string trigger = 1;
    */
   trigger: string;
 
   /**
-   * Of the log entry that began it, Unix milliseconds.
+   * The time of the log entry that started the run, in Unix milliseconds.
    *
    * @generated from field: uint64 at_ms = 2;
    */
@@ -1814,7 +1815,7 @@ export declare type RunEnded = Message<"clusterduck.v1.RunEnded"> & {
   error: string;
 
   /**
-   * Which of the commands failed, from 0; absent: nobody can say.
+   * The zero-based position of the command that failed; unset if unknown.
    *
    * @generated from field: optional uint32 position = 7;
    */
@@ -1832,7 +1833,7 @@ export declare const RunEndedSchema: GenMessage<RunEnded>;
  */
 export declare const AgentService: GenService<{
   /**
-   * Opens with Hello, answered by Welcome; both sides then speak when they have something to say.
+   * The agent sends Hello and the coordinator replies with Welcome. After that either side may send at any time.
    *
    * @generated from rpc clusterduck.v1.AgentService.Connect
    */
@@ -1844,13 +1845,13 @@ export declare const AgentService: GenService<{
 }>;
 
 /**
- * How a host gets an agent that the tier knows. The one service that those may call whom nobody knows yet.
+ * Enrolls agents and renews their certificates. Unlike AgentService, it accepts callers that have not joined yet.
  *
  * @generated from service clusterduck.v1.AgentJoinService
  */
 export declare const AgentJoinService: GenService<{
   /**
-   * Which tier this is. Nobody trusts the answer but for what a join token says of it.
+   * Identifies the coordinator tier. The caller must trust only the part of the response that its join token pins.
    *
    * @generated from rpc clusterduck.v1.AgentJoinService.GetTier
    */
@@ -1860,7 +1861,7 @@ export declare const AgentJoinService: GenService<{
     output: typeof GetTierResponseSchema;
   },
   /**
-   * With a join token: the tier knows the agent by its certificate from now on.
+   * Uses a join token to register the agent's certificate, which authenticates the agent from then on.
    *
    * @generated from rpc clusterduck.v1.AgentJoinService.JoinAgent
    */
@@ -1870,7 +1871,7 @@ export declare const AgentJoinService: GenService<{
     output: typeof JoinAgentResponseSchema;
   },
   /**
-   * From an agent that has joined: the next certificate, and whom to trust by now.
+   * Registers a joined agent's next certificate, and returns the current CA certificates.
    *
    * @generated from rpc clusterduck.v1.AgentJoinService.RenewAgent
    */

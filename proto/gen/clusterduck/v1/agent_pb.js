@@ -2,7 +2,7 @@
 // @generated from file clusterduck/v1/agent.proto (package clusterduck.v1, syntax proto3)
 /* eslint-disable */
 
-// The stream between an agent and a coordinator. An agent keeps one to every coordinator.
+// The protocol between agents and coordinators. An agent keeps one stream open to every coordinator.
 
 import { fileDesc, messageDesc, serviceDesc } from "@bufbuild/protobuf/codegenv2";
 import { file_clusterduck_v1_model } from "./model_pb.js";
@@ -343,7 +343,7 @@ export const AgentService = /*@__PURE__*/
   serviceDesc(file_clusterduck_v1_agent, 0);
 
 /**
- * How a host gets an agent that the tier knows. The one service that those may call whom nobody knows yet.
+ * Enrolls agents and renews their certificates. Unlike AgentService, it accepts callers that have not joined yet.
  *
  * @generated from service clusterduck.v1.AgentJoinService
  */

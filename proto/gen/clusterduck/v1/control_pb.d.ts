@@ -2,7 +2,7 @@
 // @generated from file clusterduck/v1/control.proto (package clusterduck.v1, syntax proto3)
 /* eslint-disable */
 
-// What duckctl and other tools ask and tell a coordinator.
+// The control API that duckctl and other tools call on a coordinator.
 
 import type { GenFile, GenMessage, GenService } from "@bufbuild/protobuf/codegenv2";
 import type { JsonObject, Message } from "@bufbuild/protobuf";
@@ -86,7 +86,7 @@ export declare type GetStatusResponse = Message<"clusterduck.v1.GetStatusRespons
   balancers: Balancer[];
 
   /**
-   * Whatever needs a person, worst first, in plain words.
+   * Problems that need an operator's attention, most severe first.
    *
    * @generated from field: repeated clusterduck.v1.Problem problems = 12;
    */
@@ -103,22 +103,22 @@ export declare type GetStatusResponse = Message<"clusterduck.v1.GetStatusRespons
   coordinators: Coordinator[];
 
   /**
-   * What all coordinators of the tier know, and the log may hold; it only rises.
+   * The feature level that all coordinators support and the log may use. It never decreases.
    *
    * @generated from field: uint32 feature_level = 15;
    */
   featureLevel: number;
 
   /**
-   * What is told here of nodes, agents and balancers was so then, by the last word of a leader; without one it may
-   * have changed since. Unset: the coordinator that answers knows nothing yet.
+   * When a leader last confirmed the data on nodes, agents and load balancers. Without a leader, that data may be
+   * stale. Unset if this coordinator has no data yet.
    *
    * @generated from field: google.protobuf.Timestamp as_of = 16;
    */
   asOf?: Timestamp | undefined;
 
   /**
-   * How things stand, worst first, in words that can be read out on the phone.
+   * A short plain-text summary of the overall status, most severe first.
    *
    * @generated from field: string headline = 17;
    */
@@ -153,14 +153,15 @@ export declare type Coordinator = Message<"clusterduck.v1.Coordinator"> & {
   address: string;
 
   /**
-   * "leader", "follower" or "learner"; "voter" where nobody is known to lead, and this one may lead others.
+   * "leader", "follower" or "learner". "voter" if no leader is known and this member does not respond: it could be the
+   * leader on the other side of a partition.
    *
    * @generated from field: string role = 3;
    */
   role: string;
 
   /**
-   * Where the other coordinators reach it; empty where it stands alone.
+   * The address that other coordinators connect to; empty for a standalone coordinator.
    *
    * @generated from field: string raft_address = 4;
    */
@@ -177,36 +178,36 @@ export declare type Coordinator = Message<"clusterduck.v1.Coordinator"> & {
   version: string;
 
   /**
-   * "answers", "missing", or "unknown" where the coordinator that was asked does not hear from it; "disk-full" or
-   * "disk-slow" for one that is there and says why its log does not answer. Only "answers" counts towards a majority.
+   * "answers", "missing", or "unknown" if the responding coordinator has no contact with it. "disk-full" or "disk-slow"
+   * (see MemberTrouble.kind) if it is reachable but its log is blocked. Only "answers" counts towards the quorum.
    *
    * @generated from field: string state = 7;
    */
   state: string;
 
   /**
-   * When it last answered; unset where that is not known, or it never has (then the state is not "unknown").
+   * When it last responded. Unset if that is unknown, or if it never has (then `state` is not "unknown").
    *
    * @generated from field: google.protobuf.Timestamp last_heard_at = 8;
    */
   lastHeardAt?: Timestamp | undefined;
 
   /**
-   * Last entry on its disk, as the leader knows it.
+   * The index of the last entry on its disk, as known to the leader.
    *
    * @generated from field: optional uint64 match_index = 9;
    */
   matchIndex?: bigint | undefined;
 
   /**
-   * What keeps it from taking part until somebody acts, and what to do; empty: nothing that is known.
+   * A problem that needs an operator, and how to fix it; empty if none is known.
    *
    * @generated from field: string problem = 10;
    */
   problem: string;
 
   /**
-   * What its program knows; 0 for programs from before there were levels.
+   * The highest feature level that its version supports; 0 for versions that predate feature levels.
    *
    * @generated from field: uint32 feature_level = 11;
    */
@@ -231,7 +232,7 @@ export declare type Problem = Message<"clusterduck.v1.Problem"> & {
   severity: string;
 
   /**
-   * What it is about: "node web/10.0.0.1:80", "agent a1", "balancer web", "coordinator".
+   * The affected object, such as "node web/10.0.0.1:80", "agent a1", "balancer web" or "coordinator".
    *
    * @generated from field: string subject = 2;
    */
@@ -243,21 +244,21 @@ export declare type Problem = Message<"clusterduck.v1.Problem"> & {
   message: string;
 
   /**
-   * A command that helps.
+   * A suggested command.
    *
    * @generated from field: string hint = 4;
    */
   hint: string;
 
   /**
-   * Unset where that is not known.
+   * Unset if unknown.
    *
    * @generated from field: google.protobuf.Timestamp since = 5;
    */
   since?: Timestamp | undefined;
 
   /**
-   * What follows from it, or has been done about it; may be empty.
+   * The impact, or what has been done about it. May be empty.
    *
    * @generated from field: string consequence = 6;
    */
@@ -275,7 +276,7 @@ export declare const ProblemSchema: GenMessage<Problem>;
  */
 export declare type ListClustersRequest = Message<"clusterduck.v1.ListClustersRequest"> & {
   /**
-   * Answer from what the asked coordinator has, at once and without the leader.
+   * Read from this coordinator's local state without contacting the leader. The result may be stale.
    *
    * @generated from field: bool is_stale = 1;
    */
@@ -382,21 +383,21 @@ export declare const ClusterSummarySchema: GenMessage<ClusterSummary>;
  */
 export declare type ListNodesRequest = Message<"clusterduck.v1.ListNodesRequest"> & {
   /**
-   * Empty: all clusters.
+   * If empty, all clusters.
    *
    * @generated from field: string cluster = 1;
    */
   cluster: string;
 
   /**
-   * Empty: all nodes. Without a cluster: the nodes of this address in any cluster, perhaps none.
+   * If empty, all nodes. Without `cluster`, matches this address in any cluster, and the result may be empty.
    *
    * @generated from field: string addr = 2;
    */
   addr: string;
 
   /**
-   * Answer from what the asked coordinator has, at once and without the leader.
+   * Read from this coordinator's local state without contacting the leader. The result may be stale.
    *
    * @generated from field: bool is_stale = 3;
    */
@@ -460,21 +461,21 @@ export declare type Node = Message<"clusterduck.v1.Node"> & {
   since?: Timestamp | undefined;
 
   /**
-   * Index of the cut that set the state; 0 before the first.
+   * The log index of the decision that set the state; 0 before the first decision.
    *
    * @generated from field: uint64 cut_index = 6;
    */
   cutIndex: bigint;
 
   /**
-   * Whether new traffic goes to it: its rotation is "in".
+   * Whether the node gets new traffic, that is, `rotation` is "in".
    *
    * @generated from field: bool active = 7;
    */
   active: boolean;
 
   /**
-   * "", "disabled", "drain", "maintenance" or "spare".
+   * The operator's override: "disabled", "drain", "maintenance" or "spare"; empty if there is none.
    *
    * @generated from field: string overlay = 8;
    */
@@ -515,35 +516,36 @@ export declare type Node = Message<"clusterduck.v1.Node"> & {
   warnings: string[];
 
   /**
-   * Fastest recent check, milliseconds; 0 when none passed.
+   * The lowest latency among the recent checks; 0 if none passed.
    *
    * @generated from field: double latency_ms = 15;
    */
   latencyMs: number;
 
   /**
-   * Agent beside it; empty when the coordinator probes it.
+   * The agent on the node's host; empty if the coordinator checks the node.
    *
    * @generated from field: string agent = 16;
    */
   agent: string;
 
   /**
-   * What is done about its state: "in", "draining" or "out".
+   * "in", "draining" or "out".
    *
    * @generated from field: string rotation = 17;
    */
   rotation: string;
 
   /**
-   * What put it there: "state", "certain", "new", "standby", "budget", "pace", "panic", "damping", or the overlay's kind.
+   * The rule that determined `rotation`: "state", "certain", "new", "standby", "budget", "pace", "panic", "damping", or
+   * the kind of override.
    *
    * @generated from field: string rotation_rule = 18;
    */
   rotationRule: string;
 
   /**
-   * The same for people; empty where its state says it all.
+   * A human-readable form of the rule; empty if the node's state is the only reason.
    *
    * @generated from field: string rotation_reason = 19;
    */
@@ -555,21 +557,21 @@ export declare type Node = Message<"clusterduck.v1.Node"> & {
   rotationSince?: Timestamp | undefined;
 
   /**
-   * "primary" or "replica"; empty where its service knows no roles, or has not told.
+   * "primary" or "replica"; empty if the service has no roles or has not reported one.
    *
    * @generated from field: string role = 21;
    */
   role: string;
 
   /**
-   * When it returns by itself if it stays healthy; unset unless the rule is "damping".
+   * When the node returns to rotation if it stays healthy; unset unless the rule is "damping".
    *
    * @generated from field: google.protobuf.Timestamp rotation_until = 22;
    */
   rotationUntil?: Timestamp | undefined;
 
   /**
-   * What is unusual about its role, for people: "of 10.0.0.9:6379, which is not in this cluster"; empty: nothing is.
+   * A note on an unusual role, such as "of 10.0.0.9:6379, which is not in this cluster"; otherwise empty.
    *
    * @generated from field: string role_note = 23;
    */
@@ -604,15 +606,15 @@ export declare type AddNodeRequest = Message<"clusterduck.v1.AddNodeRequest"> & 
   attributes?: JsonObject | undefined;
 
   /**
-   * Answer with success when the node is there already with the same attributes.
+   * Succeed if the node already exists with the same attributes.
    *
    * @generated from field: bool is_idempotent = 3;
    */
   isIdempotent: boolean;
 
   /**
-   * Made by whoever asks, once for each change (a ULID, say): a repeat with the same id is answered as the first and
-   * changes nothing. Empty: the coordinator makes one.
+   * An idempotency key, such as a ULID, that the caller generates for each change. A retry with the same ID gets the
+   * original response and changes nothing. If empty, the coordinator generates one.
    *
    * @generated from field: string request_id = 4;
    */
@@ -640,7 +642,7 @@ export declare type AddNodeResponse = Message<"clusterduck.v1.AddNodeResponse"> 
   index: bigint;
 
   /**
-   * It was there already: nothing was changed.
+   * The node already existed, so nothing changed.
    *
    * @generated from field: bool is_unchanged = 3;
    */
@@ -742,7 +744,7 @@ export declare type SetNodeIntentRequest = Message<"clusterduck.v1.SetNodeIntent
   reason: string;
 
   /**
-   * The overlay ends by itself after this many milliseconds; 0: never.
+   * The override expires after this time; 0 means never.
    *
    * @generated from field: double duration_ms = 4;
    */
@@ -777,7 +779,7 @@ export declare type SetNodeIntentResponse = Message<"clusterduck.v1.SetNodeInten
   index: bigint;
 
   /**
-   * It was so already: nothing was changed.
+   * The node already had this setting, so nothing changed.
    *
    * @generated from field: bool is_unchanged = 3;
    */
@@ -795,7 +797,7 @@ export declare const SetNodeIntentResponseSchema: GenMessage<SetNodeIntentRespon
  */
 export declare type ListChecksRequest = Message<"clusterduck.v1.ListChecksRequest"> & {
   /**
-   * Whose, as in ListNodesRequest.
+   * `cluster` and `addr` select nodes as in ListNodesRequest.
    *
    * @generated from field: string cluster = 1;
    */
@@ -807,7 +809,7 @@ export declare type ListChecksRequest = Message<"clusterduck.v1.ListChecksReques
   addr: string;
 
   /**
-   * Answer from what the asked coordinator has, at once and without the leader.
+   * Read from this coordinator's local state without contacting the leader. The result may be stale.
    *
    * @generated from field: bool is_stale = 3;
    */
@@ -837,7 +839,7 @@ export declare type ListChecksResponse = Message<"clusterduck.v1.ListChecksRespo
 export declare const ListChecksResponseSchema: GenMessage<ListChecksResponse>;
 
 /**
- * One check of one node, as every observer saw it last.
+ * One check of one node, with the latest result of every observer.
  *
  * @generated from message clusterduck.v1.CheckStatus
  */
@@ -904,14 +906,14 @@ export declare type RunCheckRequest = Message<"clusterduck.v1.RunCheckRequest"> 
   node?: NodeRef | undefined;
 
   /**
-   * Empty: all checks of the node.
+   * If empty, all checks of the node.
    *
    * @generated from field: string check = 2;
    */
   check: string;
 
   /**
-   * Answer from what the asked coordinator has, at once and without the leader.
+   * Read from this coordinator's local state without contacting the leader. The result may be stale.
    *
    * @generated from field: bool is_stale = 3;
    */
@@ -950,7 +952,7 @@ export declare type ListTriggersRequest = Message<"clusterduck.v1.ListTriggersRe
   cluster: string;
 
   /**
-   * Answer from what the asked coordinator has, at once and without the leader.
+   * Read from this coordinator's local state without contacting the leader. The result may be stale.
    *
    * @generated from field: bool is_stale = 2;
    */
@@ -1009,7 +1011,7 @@ export declare type Trigger = Message<"clusterduck.v1.Trigger"> & {
   runs: number;
 
   /**
-   * Outcome of the newest run: "pending", "started", "succeeded", "failed" or empty.
+   * The outcome of the latest run: "pending", "started", "succeeded", "failed" or empty.
    *
    * @generated from field: string last_outcome = 6;
    */
@@ -1042,14 +1044,14 @@ export declare type RunTriggerRequest = Message<"clusterduck.v1.RunTriggerReques
   trigger: string;
 
   /**
-   * Tells what would run, and runs nothing.
+   * Describe what would run, without running it.
    *
    * @generated from field: bool is_dry_run = 3;
    */
   isDryRun: boolean;
 
   /**
-   * Sends what messages there are, each of which says that it is a test; runs no command and records nothing.
+   * Send the trigger's messages, marked as tests. Runs no command and records nothing.
    *
    * @generated from field: bool is_test = 4;
    */
@@ -1074,21 +1076,21 @@ export declare const RunTriggerRequestSchema: GenMessage<RunTriggerRequest>;
  */
 export declare type RunTriggerResponse = Message<"clusterduck.v1.RunTriggerResponse"> & {
   /**
-   * Empty: nothing was begun that has a record, or each host has a run of its own.
+   * The ID of the run; empty if no recorded run was started, or if each host has its own run.
    *
    * @generated from field: string run = 1;
    */
   run: string;
 
   /**
-   * Of a dry run or a test, in their order.
+   * The actions of a dry run or a test, in order.
    *
    * @generated from field: repeated clusterduck.v1.TriggerAction actions = 2;
    */
   actions: TriggerAction[];
 
   /**
-   * The event as commands read it and webhooks get it; empty where it has a record.
+   * The event as commands and webhooks receive it; empty for a recorded run.
    *
    * @generated from field: string event = 3;
    */
@@ -1111,14 +1113,14 @@ export declare type TriggerAction = Message<"clusterduck.v1.TriggerAction"> & {
   does: string;
 
   /**
-   * Of a command, without what the configuration or the coordinator's own environment puts there.
+   * A command's environment, excluding variables from the configuration or the coordinator's own environment.
    *
    * @generated from field: map<string, string> env = 2;
    */
   env: { [key: string]: string };
 
   /**
-   * Of a test: "succeeded", "failed" or "skipped".
+   * The result of a test: "succeeded", "failed" or "skipped".
    *
    * @generated from field: string outcome = 3;
    */
@@ -1161,7 +1163,7 @@ export declare type ListRunsRequest = Message<"clusterduck.v1.ListRunsRequest"> 
   limit: number;
 
   /**
-   * Answer from what the asked coordinator has, at once and without the leader.
+   * Read from this coordinator's local state without contacting the leader. The result may be stale.
    *
    * @generated from field: bool is_stale = 4;
    */
@@ -1267,7 +1269,7 @@ export declare type Run = Message<"clusterduck.v1.Run"> & {
   attempts: number;
 
   /**
-   * "agent a1" or "coordinator c1": where it runs or ran; empty: not known yet.
+   * Where the run executes, such as "agent a1" or "coordinator c1"; empty if not known yet.
    *
    * @generated from field: string host = 15;
    */
@@ -1297,7 +1299,7 @@ export declare type PromoteNodeRequest = Message<"clusterduck.v1.PromoteNodeRequ
   requestId: string;
 
   /**
-   * Only says who would lead in whose place, in a failover without an id, or what stands in the way.
+   * Change nothing. Return the planned change as a Failover without an ID, or report what prevents it.
    *
    * @generated from field: bool is_dry_run = 3;
    */
@@ -1322,7 +1324,7 @@ export declare const PromoteNodeRequestSchema: GenMessage<PromoteNodeRequest>;
  */
 export declare type PromoteNodeResponse = Message<"clusterduck.v1.PromoteNodeResponse"> & {
   /**
-   * Unset: it was the primary already.
+   * Unset if the node was already the primary.
    *
    * @generated from field: clusterduck.v1.Failover failover = 1;
    */
@@ -1395,14 +1397,14 @@ export declare const ResyncNodeResponseSchema: GenMessage<ResyncNodeResponse>;
  */
 export declare type ListFailoversRequest = Message<"clusterduck.v1.ListFailoversRequest"> & {
   /**
-   * Empty: of all clusters.
+   * If empty, all clusters.
    *
    * @generated from field: string cluster = 1;
    */
   cluster: string;
 
   /**
-   * Answer from what the asked coordinator has, at once and without the leader.
+   * Read from this coordinator's local state without contacting the leader. The result may be stale.
    *
    * @generated from field: bool is_stale = 2;
    */
@@ -1434,7 +1436,7 @@ export declare type ListFailoversResponse = Message<"clusterduck.v1.ListFailover
 export declare const ListFailoversResponseSchema: GenMessage<ListFailoversResponse>;
 
 /**
- * Another node of a cluster became its primary, or was to.
+ * A completed or attempted change of a cluster's primary.
  *
  * @generated from message clusterduck.v1.Failover
  */
@@ -1450,7 +1452,7 @@ export declare type Failover = Message<"clusterduck.v1.Failover"> & {
   cluster: string;
 
   /**
-   * The previous primary; empty: none is known. `kind` says whether it took part.
+   * The previous primary; empty if unknown. `kind` says whether it took part.
    *
    * @generated from field: string from = 3;
    */
@@ -1462,7 +1464,7 @@ export declare type Failover = Message<"clusterduck.v1.Failover"> & {
   to: string;
 
   /**
-   * Who asked.
+   * Who requested the change.
    *
    * @generated from field: string by = 5;
    */
@@ -1474,42 +1476,42 @@ export declare type Failover = Message<"clusterduck.v1.Failover"> & {
   began?: Timestamp | undefined;
 
   /**
-   * Unset: it is under way.
+   * Unset while the change is in progress.
    *
    * @generated from field: google.protobuf.Timestamp ended = 7;
    */
   ended?: Timestamp | undefined;
 
   /**
-   * "under way", "done", or "undone": the primary is who it was.
+   * "under way", "done", or "undone" (the primary did not change).
    *
    * @generated from field: string outcome = 8;
    */
   outcome: string;
 
   /**
-   * What a person should know; empty: nothing.
+   * A note for the operator. May be empty.
    *
    * @generated from field: string note = 9;
    */
   note: string;
 
   /**
-   * How long writes were unavailable; unset: unknown.
+   * How long writes were unavailable; unset if unknown.
    *
    * @generated from field: optional double pause_ms = 10;
    */
   pauseMs?: number | undefined;
 
   /**
-   * In order; empty until it is over.
+   * In chronological order; empty until the change has finished.
    *
    * @generated from field: repeated clusterduck.v1.FailoverStep steps = 11;
    */
   steps: FailoverStep[];
 
   /**
-   * What the old primary had taken and the new one never got, in bytes of the replication stream; unset: not known (yet).
+   * Bytes of the old primary's replication stream that the new primary never received; unset if not known (yet).
    *
    * @generated from field: optional uint64 lost_bytes = 12;
    */
@@ -1524,7 +1526,7 @@ export declare type Failover = Message<"clusterduck.v1.Failover"> & {
   kind: string;
 
   /**
-   * Why the primary was changed; empty: no reason was recorded.
+   * Why the primary was changed; empty if no reason was recorded.
    *
    * @generated from field: string reason = 14;
    */
@@ -1604,7 +1606,7 @@ export declare type DatasetBackup = Message<"clusterduck.v1.DatasetBackup"> & {
 export declare const DatasetBackupSchema: GenMessage<DatasetBackup>;
 
 /**
- * What was found or done, in words.
+ * A human-readable finding or action.
  *
  * @generated from message clusterduck.v1.FailoverStep
  */
@@ -1666,14 +1668,14 @@ export declare type CheckFailoverResponse = Message<"clusterduck.v1.CheckFailove
   isReady: boolean;
 
   /**
-   * Empty: the cluster has no primary.
+   * Empty if the cluster has no primary.
    *
    * @generated from field: string primary = 4;
    */
   primary: string;
 
   /**
-   * The replica that would replace the primary now; empty: none is eligible.
+   * The replica that would replace the primary now; empty if none is eligible.
    *
    * @generated from field: string would_promote = 5;
    */
@@ -1742,14 +1744,14 @@ export declare const ReadinessItemSchema: GenMessage<ReadinessItem>;
  */
 export declare type ListIncidentsRequest = Message<"clusterduck.v1.ListIncidentsRequest"> & {
   /**
-   * Empty: of all clusters.
+   * If empty, all clusters.
    *
    * @generated from field: string cluster = 1;
    */
   cluster: string;
 
   /**
-   * Answer from what the asked coordinator has, at once and without the leader.
+   * Read from this coordinator's local state without contacting the leader. The result may be stale.
    *
    * @generated from field: bool is_stale = 2;
    */
@@ -1781,7 +1783,7 @@ export declare type ListIncidentsResponse = Message<"clusterduck.v1.ListIncident
 export declare const ListIncidentsResponseSchema: GenMessage<ListIncidentsResponse>;
 
 /**
- * What happened to clusters at about the same time.
+ * Failures that happened at about the same time and are reported together.
  *
  * @generated from message clusterduck.v1.Incident
  */
@@ -1797,7 +1799,7 @@ export declare type Incident = Message<"clusterduck.v1.Incident"> & {
   clusters: string[];
 
   /**
-   * "open", "settling" (all is well again, and watched for a while) or "over".
+   * "open", "settling" (recovered, but still being watched) or "over" (resolved).
    *
    * @generated from field: string state = 3;
    */
@@ -1809,35 +1811,35 @@ export declare type Incident = Message<"clusterduck.v1.Incident"> & {
   began?: Timestamp | undefined;
 
   /**
-   * Since when all is well; unset: something is not.
+   * When everything had recovered; unset while a failure persists.
    *
    * @generated from field: google.protobuf.Timestamp ended = 5;
    */
   ended?: Timestamp | undefined;
 
   /**
-   * What, since when, why, and who is left.
+   * A description: what failed, since when, why, and which nodes remain.
    *
    * @generated from field: string text = 6;
    */
   text: string;
 
   /**
-   * Who looks after it; empty: nobody has said so.
+   * Empty if the incident is not acknowledged.
    *
    * @generated from field: string acknowledged_by = 7;
    */
   acknowledgedBy: string;
 
   /**
-   * Unset: until it is over.
+   * If unset, the acknowledgement lasts until the incident is resolved.
    *
    * @generated from field: google.protobuf.Timestamp acknowledged_until = 8;
    */
   acknowledgedUntil?: Timestamp | undefined;
 
   /**
-   * In order.
+   * In chronological order.
    *
    * @generated from field: repeated clusterduck.v1.IncidentNews news = 9;
    */
@@ -1851,7 +1853,7 @@ export declare type Incident = Message<"clusterduck.v1.Incident"> & {
 export declare const IncidentSchema: GenMessage<Incident>;
 
 /**
- * Somebody was told.
+ * A notification about an incident.
  *
  * @generated from message clusterduck.v1.IncidentNews
  */
@@ -1869,7 +1871,7 @@ export declare type IncidentNews = Message<"clusterduck.v1.IncidentNews"> & {
   phase: string;
 
   /**
-   * By which triggers; empty: none is there for it.
+   * The triggers that sent it; empty if no trigger matched.
    *
    * @generated from field: repeated string triggers = 3;
    */
@@ -1892,7 +1894,7 @@ export declare type AcknowledgeIncidentRequest = Message<"clusterduck.v1.Acknowl
   id: string;
 
   /**
-   * How long the caller looks after it, from now on; unset: until it is over.
+   * How long the acknowledgement lasts from now. If unset, it lasts until the incident is resolved.
    *
    * @generated from field: optional double for_ms = 2;
    */
@@ -1933,7 +1935,7 @@ export declare const AcknowledgeIncidentResponseSchema: GenMessage<AcknowledgeIn
  */
 export declare type ListAgentsRequest = Message<"clusterduck.v1.ListAgentsRequest"> & {
   /**
-   * Answer from what the asked coordinator has, at once and without the leader.
+   * Read from this coordinator's local state without contacting the leader. The result may be stale.
    *
    * @generated from field: bool is_stale = 1;
    */
@@ -2029,21 +2031,21 @@ export declare type Agent = Message<"clusterduck.v1.Agent"> & {
   heartbeatAgeMs: number;
 
   /**
-   * Declared by it in clusters that are not configured: they appear as soon as those are.
+   * Nodes that the agent declares in clusters that do not exist. They are added once their cluster is configured.
    *
    * @generated from field: repeated clusterduck.v1.NodeRef waiting = 13;
    */
   waiting: NodeRef[];
 
   /**
-   * Of the certificate that it is connected with; unset: it shows none, or is not connected.
+   * When the certificate of its connection expires; unset if it presents none or is not connected.
    *
    * @generated from field: google.protobuf.Timestamp certificate_ends = 14;
    */
   certificateEnds?: Timestamp | undefined;
 
   /**
-   * Unset: its host serves as ever.
+   * Unset if its host is not drained.
    *
    * @generated from field: clusterduck.v1.HostDrain drain = 15;
    */
@@ -2071,7 +2073,7 @@ export declare type Agent = Message<"clusterduck.v1.Agent"> & {
 export declare const AgentSchema: GenMessage<Agent>;
 
 /**
- * A host that is emptied before maintenance.
+ * The drain of a host before maintenance.
  *
  * @generated from message clusterduck.v1.HostDrain
  */
@@ -2092,7 +2094,7 @@ export declare type HostDrain = Message<"clusterduck.v1.HostDrain"> & {
   since?: Timestamp | undefined;
 
   /**
-   * When it serves again by itself; unset: when somebody says so.
+   * When the drain expires. If unset, it lasts until an operator ends it.
    *
    * @generated from field: google.protobuf.Timestamp until = 4;
    */
@@ -2104,7 +2106,7 @@ export declare type HostDrain = Message<"clusterduck.v1.HostDrain"> & {
   nodes: DrainedNode[];
 
   /**
-   * Nothing is left there that anybody uses, as far as the proxies tell.
+   * No node on the host is still in use, as far as the proxies report.
    *
    * @generated from field: bool is_empty = 6;
    */
@@ -2132,22 +2134,22 @@ export declare type DrainedNode = Message<"clusterduck.v1.DrainedNode"> & {
   addr: string;
 
   /**
-   * "leads": it has yet to hand over to another one; "draining": nothing new goes there; "empty". When it begins also
-   * "kept": somebody else had set it aside before, and it stays so afterwards.
+   * "leads" (still the primary, waiting for a switchover), "draining" (gets no new traffic) or "empty". When the drain
+   * starts, also "kept": the node already has an override, which stays after the drain.
    *
    * @generated from field: string state = 3;
    */
   state: string;
 
   /**
-   * What keeps it from being empty; may be empty itself.
+   * What prevents the node from becoming empty; otherwise an empty string.
    *
    * @generated from field: string problem = 4;
    */
   problem: string;
 
   /**
-   * From proxies to it, open now; unset: none of them tells.
+   * Open connections from proxies to the node; unset if no proxy reports them.
    *
    * @generated from field: optional uint64 connections = 5;
    */
@@ -2165,7 +2167,7 @@ export declare const DrainedNodeSchema: GenMessage<DrainedNode>;
  */
 export declare type DrainAgentRequest = Message<"clusterduck.v1.DrainAgentRequest"> & {
   /**
-   * Its id, or the name of its host.
+   * The agent's ID or host name.
    *
    * @generated from field: string id = 1;
    */
@@ -2177,21 +2179,21 @@ export declare type DrainAgentRequest = Message<"clusterduck.v1.DrainAgentReques
   reason: string;
 
   /**
-   * The host serves again by itself after this many milliseconds; 0: when somebody says so.
+   * The drain expires after this time. If 0, it lasts until an operator ends it.
    *
    * @generated from field: double duration_ms = 3;
    */
   durationMs: number;
 
   /**
-   * Also when clusters lose their last node.
+   * Drain even if a cluster loses its last node.
    *
    * @generated from field: bool is_forced = 4;
    */
   isForced: boolean;
 
   /**
-   * Tells what would happen, and does nothing.
+   * Return the plan without applying it.
    *
    * @generated from field: bool is_dry_run = 5;
    */
@@ -2221,14 +2223,14 @@ export declare type DrainAgentResponse = Message<"clusterduck.v1.DrainAgentRespo
   id: string;
 
   /**
-   * What is taken, or would be.
+   * The nodes that are drained, or would be in a dry run.
    *
    * @generated from field: repeated clusterduck.v1.DrainedNode nodes = 2;
    */
   nodes: DrainedNode[];
 
   /**
-   * Of a dry run: what nobody would do any more.
+   * In a dry run, warnings about the service that would be lost.
    *
    * @generated from field: repeated string losses = 3;
    */
@@ -2281,7 +2283,7 @@ export declare type UndrainAgentResponse = Message<"clusterduck.v1.UndrainAgentR
   id: string;
 
   /**
-   * Given back.
+   * The restored nodes.
    *
    * @generated from field: repeated clusterduck.v1.NodeRef nodes = 2;
    */
@@ -2316,7 +2318,7 @@ export declare type RemoveAgentRequest = Message<"clusterduck.v1.RemoveAgentRequ
   requestId: string;
 
   /**
-   * Also when it is connected, if it has joined with a token: its certificate lets nobody in any more.
+   * Also remove a connected agent, if it joined with a token. Its certificate is rejected from then on.
    *
    * @generated from field: bool is_connected_too = 3;
    */
@@ -2390,7 +2392,7 @@ export declare type Switchover = Message<"clusterduck.v1.Switchover"> & {
   from: string;
 
   /**
-   * Empty: no replica can take over, and the removal is forced.
+   * Empty if no replica can take over and the removal is forced.
    *
    * @generated from field: string to = 3;
    */
@@ -2420,14 +2422,14 @@ export declare type ListBalancersRequest = Message<"clusterduck.v1.ListBalancers
   name: string;
 
   /**
-   * Answer with the rendered text too.
+   * Include the rendered configuration.
    *
    * @generated from field: bool with_config = 2;
    */
   withConfig: boolean;
 
   /**
-   * Answer from what the asked coordinator has, at once and without the leader.
+   * Read from this coordinator's local state without contacting the leader. The result may be stale.
    *
    * @generated from field: bool is_stale = 3;
    */
@@ -2494,7 +2496,7 @@ export declare type RollBackBalancerRequest = Message<"clusterduck.v1.RollBackBa
   name: string;
 
   /**
-   * Let the proxies have the configured settings all the same, whoever took them back.
+   * Undo a manual or automatic rollback, and apply the configured settings to the proxies.
    *
    * @generated from field: bool is_undone = 2;
    */
@@ -2519,7 +2521,7 @@ export declare const RollBackBalancerRequestSchema: GenMessage<RollBackBalancerR
  */
 export declare type RollBackBalancerResponse = Message<"clusterduck.v1.RollBackBalancerResponse"> & {
   /**
-   * Of the configuration that changed the settings.
+   * The configuration revision that changed the settings.
    *
    * @generated from field: uint64 revision = 1;
    */
@@ -2577,14 +2579,14 @@ export declare type Balancer = Message<"clusterduck.v1.Balancer"> & {
   warnings: string[];
 
   /**
-   * Where its proxies are to answer people, host:port; empty: nowhere, or their own files say it.
+   * host:port of the proxies' admin interface; empty if there is none, or if their own files configure it.
    *
    * @generated from field: string admin = 8;
    */
   admin: string;
 
   /**
-   * How its proxies get their configuration: "local", "agents", or "ads" where they ask a coordinator.
+   * How the proxies get their configuration: "local", "agents", or "ads" (they subscribe to a coordinator).
    *
    * @generated from field: string deliver = 9;
    */
@@ -2598,21 +2600,21 @@ export declare type Balancer = Message<"clusterduck.v1.Balancer"> & {
 export declare const BalancerSchema: GenMessage<Balancer>;
 
 /**
- * The convergence ledger's line for one proxy.
+ * The delivery status of one proxy.
  *
  * @generated from message clusterduck.v1.ProxyDelivery
  */
 export declare type ProxyDelivery = Message<"clusterduck.v1.ProxyDelivery"> & {
   /**
-   * Agent id, or "local".
+   * An agent's ID, or "local".
    *
    * @generated from field: string target = 1;
    */
   target: string;
 
   /**
-   * Generations, as content hashes; empty: none, or it cannot be known. What it should run, what it took, and what
-   * it was then seen to run.
+   * The generations (content hashes) that the proxy should run, has accepted, and was observed to run. Each is empty if
+   * there is none or it is unknown.
    *
    * @generated from field: string wanted = 9;
    */
@@ -2656,14 +2658,14 @@ export declare type ProxyDelivery = Message<"clusterduck.v1.ProxyDelivery"> & {
   durationMs: number;
 
   /**
-   * How the proxy itself is doing; unset where nobody can tell.
+   * The health of the proxy itself; unset if unknown.
    *
    * @generated from field: clusterduck.v1.ProxyHealth health = 10;
    */
   health?: ProxyHealth | undefined;
 
   /**
-   * Since when it has not run what it should; unset: it does, or nothing is wanted yet.
+   * Since when the proxy has been out of sync; unset if it is in sync or no generation is wanted yet.
    *
    * @generated from field: google.protobuf.Timestamp behind_since = 11;
    */
@@ -2681,22 +2683,22 @@ export declare const ProxyDeliverySchema: GenMessage<ProxyDelivery>;
  */
 export declare type WatchEventsRequest = Message<"clusterduck.v1.WatchEventsRequest"> & {
   /**
-   * Events after this index; 0: all that are kept.
+   * Return events after this log index; 0 returns all retained events.
    *
    * @generated from field: uint64 since_index = 1;
    */
   sinceIndex: bigint;
 
   /**
-   * Events after this one, by its id ("4711.0"). Wins over `since_index`, by which older coordinators go. NOT_FOUND when
-   * what follows it is no longer kept.
+   * Return events after the one with this ID, such as "4711.0". Takes precedence over `since_index`, which older
+   * coordinators use instead. Fails with NOT_FOUND if the following events have been discarded.
    *
    * @generated from field: string since_id = 7;
    */
   sinceId: string;
 
   /**
-   * Events from this time on, by the stamps of the log; unset: whenever they were.
+   * Return events with a log timestamp at or after this time. If unset, there is no time limit.
    *
    * @generated from field: google.protobuf.Timestamp since_time = 6;
    */
@@ -2713,14 +2715,14 @@ export declare type WatchEventsRequest = Message<"clusterduck.v1.WatchEventsRequ
   cluster: string;
 
   /**
-   * Empty: all types. "agent" stands for all that begin with "agent.", and so on.
+   * If empty, all types. A prefix such as "agent" matches every type that starts with "agent.".
    *
    * @generated from field: repeated string types = 4;
    */
   types: string[];
 
   /**
-   * Answer from what the asked coordinator has, at once and without the leader.
+   * Read from this coordinator's local state without contacting the leader. The result may be stale.
    *
    * @generated from field: bool is_stale = 5;
    */
@@ -2743,7 +2745,7 @@ export declare type WatchEventsResponse = Message<"clusterduck.v1.WatchEventsRes
   event?: Event | undefined;
 
   /**
-   * Alone and first, where `since_time` lies before what is kept: from then on nothing is missing.
+   * Sent first, without an event, if `since_time` predates the retained events. They are complete from this time.
    *
    * @generated from field: google.protobuf.Timestamp kept_since = 2;
    */
@@ -2757,7 +2759,7 @@ export declare type WatchEventsResponse = Message<"clusterduck.v1.WatchEventsRes
 export declare const WatchEventsResponseSchema: GenMessage<WatchEventsResponse>;
 
 /**
- * In JSON it is a CloudEvent.
+ * Its JSON form is a CloudEvent.
  *
  * @generated from message clusterduck.v1.Event
  */
@@ -2773,7 +2775,7 @@ export declare type Event = Message<"clusterduck.v1.Event"> & {
   term: bigint;
 
   /**
-   * One of common/events/catalogue.ts.
+   * A type from common/events/catalogue.ts.
    *
    * @generated from field: string type = 3;
    */
@@ -2812,7 +2814,7 @@ export declare type Event = Message<"clusterduck.v1.Event"> & {
   ordinal: number;
 
   /**
-   * Of the tier; empty from older coordinators.
+   * The ID of the installation; empty from older coordinators.
    *
    * @generated from field: string cluster_id = 10;
    */
@@ -2835,7 +2837,7 @@ export declare type ExplainRequest = Message<"clusterduck.v1.ExplainRequest"> & 
   node?: NodeRef | undefined;
 
   /**
-   * Answer from what the asked coordinator has, at once and without the leader.
+   * Read from this coordinator's local state without contacting the leader. The result may be stale.
    *
    * @generated from field: bool is_stale = 2;
    */
@@ -2858,14 +2860,14 @@ export declare type ExplainResponse = Message<"clusterduck.v1.ExplainResponse"> 
   node?: Node | undefined;
 
   /**
-   * The verdict this coordinator holds now, with its evidence.
+   * This coordinator's current verdict, with its evidence.
    *
    * @generated from field: clusterduck.v1.Ballot current = 2;
    */
   current?: Ballot | undefined;
 
   /**
-   * What keeps the committed state from following the verdict; empty when they agree.
+   * Why the committed state differs from the verdict; empty if they agree.
    *
    * @generated from field: string hold = 3;
    */
@@ -2884,7 +2886,7 @@ export declare type ExplainResponse = Message<"clusterduck.v1.ExplainResponse"> 
   checks: CheckStatus[];
 
   /**
-   * Runs and deliveries that followed the newest cut.
+   * The runs and deliveries that followed the latest decision.
    *
    * @generated from field: repeated clusterduck.v1.Run runs = 6;
    */
@@ -2901,14 +2903,14 @@ export declare type ExplainResponse = Message<"clusterduck.v1.ExplainResponse"> 
   rules: string[];
 
   /**
-   * Proxies that may still send requests to it though it is out of rotation: they have not taken that, or stand still.
+   * Proxies that may still route to the node although it is out of rotation, because they are out of sync or hang.
    *
    * @generated from field: repeated string late_proxies = 9;
    */
   lateProxies: string[];
 
   /**
-   * The newest changes of its cluster's primary that it had a part in, newest first.
+   * Recent changes of the cluster's primary that involved this node, newest first.
    *
    * @generated from field: repeated clusterduck.v1.Failover failovers = 10;
    */
@@ -2931,7 +2933,7 @@ export declare type ExplainClusterRequest = Message<"clusterduck.v1.ExplainClust
   name: string;
 
   /**
-   * Answer from what the asked coordinator has, at once and without the leader.
+   * Read from this coordinator's local state without contacting the leader. The result may be stale.
    *
    * @generated from field: bool is_stale = 2;
    */
@@ -2959,7 +2961,7 @@ export declare type ExplainClusterResponse = Message<"clusterduck.v1.ExplainClus
   nodes: Node[];
 
   /**
-   * Whatever keeps traffic or states from following the checks now, in words; empty: nothing does.
+   * Descriptions of the safeguards that currently keep rotation or node states from following the checks. May be empty.
    *
    * @generated from field: repeated string protections = 3;
    */
@@ -3030,7 +3032,7 @@ export declare type ListCoordinatorsResponse = Message<"clusterduck.v1.ListCoord
   commitIndex: bigint;
 
   /**
-   * As in GetStatusResponse. From 1 on, repeats of a request are recognised by its id.
+   * As in GetStatusResponse. From level 1, retries are deduplicated by request ID.
    *
    * @generated from field: uint32 feature_level = 6;
    */
@@ -3048,14 +3050,14 @@ export declare const ListCoordinatorsResponseSchema: GenMessage<ListCoordinators
  */
 export declare type CreateJoinTokenRequest = Message<"clusterduck.v1.CreateJoinTokenRequest"> & {
   /**
-   * The id of the coordinator that is to join; empty: agents are.
+   * The ID of the coordinator that may join; empty for an agent token.
    *
    * @generated from field: string id = 1;
    */
   id: string;
 
   /**
-   * How long the token works, milliseconds.
+   * How long the token is valid.
    *
    * @generated from field: double valid_ms = 2;
    */
@@ -3069,7 +3071,7 @@ export declare type CreateJoinTokenRequest = Message<"clusterduck.v1.CreateJoinT
   requestId: string;
 
   /**
-   * Instead of the id of a coordinator.
+   * Set instead of `id` to create an agent token.
    *
    * @generated from field: clusterduck.v1.JoiningAgents agents = 4;
    */
@@ -3083,13 +3085,13 @@ export declare type CreateJoinTokenRequest = Message<"clusterduck.v1.CreateJoinT
 export declare const CreateJoinTokenRequestSchema: GenMessage<CreateJoinTokenRequest>;
 
 /**
- * The agents that one token lets in.
+ * The agents that may join with one token.
  *
  * @generated from message clusterduck.v1.JoiningAgents
  */
 export declare type JoiningAgents = Message<"clusterduck.v1.JoiningAgents"> & {
   /**
-   * What they may be called; `*` stands for any characters.
+   * A pattern for their IDs, in which `*` matches any characters.
    *
    * @generated from field: string names = 1;
    */
@@ -3101,7 +3103,7 @@ export declare type JoiningAgents = Message<"clusterduck.v1.JoiningAgents"> & {
   uses: number;
 
   /**
-   * So often it was used; nothing in requests.
+   * How many times the token has been used. Not set in requests.
    *
    * @generated from field: uint32 used = 3;
    */
@@ -3124,7 +3126,7 @@ export declare type CreateJoinTokenResponse = Message<"clusterduck.v1.CreateJoin
   token: string;
 
   /**
-   * Addresses where it can join: all members', for coordinators or for agents.
+   * The addresses to join at: each coordinator's address for coordinators or for agents, depending on the token.
    *
    * @generated from field: repeated string addresses = 2;
    */
@@ -3136,7 +3138,7 @@ export declare type CreateJoinTokenResponse = Message<"clusterduck.v1.CreateJoin
   expiresAt?: Timestamp | undefined;
 
   /**
-   * Names it in lists and when it is revoked; no secret.
+   * Identifies the token in lists and for revocation. Not secret.
    *
    * @generated from field: string token_id = 4;
    */
@@ -3154,7 +3156,7 @@ export declare const CreateJoinTokenResponseSchema: GenMessage<CreateJoinTokenRe
  */
 export declare type ListJoinTokensRequest = Message<"clusterduck.v1.ListJoinTokensRequest"> & {
   /**
-   * Answer from what the asked coordinator has, at once and without the leader.
+   * Read from this coordinator's local state without contacting the leader. The result may be stale.
    *
    * @generated from field: bool is_stale = 1;
    */
@@ -3197,7 +3199,7 @@ export declare type JoinToken = Message<"clusterduck.v1.JoinToken"> & {
   id: string;
 
   /**
-   * The coordinator that may join with it; empty: agents may.
+   * The coordinator that may join with it; empty for an agent token.
    *
    * @generated from field: string coordinator_id = 2;
    */
@@ -3221,7 +3223,7 @@ export declare type JoinToken = Message<"clusterduck.v1.JoinToken"> & {
   expiresAt?: Timestamp | undefined;
 
   /**
-   * When it was used or revoked; unset: neither.
+   * When the token was used or revoked; otherwise unset.
    *
    * @generated from field: google.protobuf.Timestamp ended_at = 6;
    */
@@ -3233,7 +3235,7 @@ export declare type JoinToken = Message<"clusterduck.v1.JoinToken"> & {
   madeBy: string;
 
   /**
-   * Unset: it is for a coordinator.
+   * Unset for a coordinator token.
    *
    * @generated from field: clusterduck.v1.JoiningAgents agents = 8;
    */
@@ -3251,7 +3253,7 @@ export declare const JoinTokenSchema: GenMessage<JoinToken>;
  */
 export declare type RevokeJoinTokenRequest = Message<"clusterduck.v1.RevokeJoinTokenRequest"> & {
   /**
-   * Its id, or the whole token.
+   * The token's ID, or the whole token.
    *
    * @generated from field: string id = 1;
    */
@@ -3359,7 +3361,7 @@ export declare const PromoteCoordinatorResponseSchema: GenMessage<PromoteCoordin
  */
 export declare type TransferLeadershipRequest = Message<"clusterduck.v1.TransferLeadershipRequest"> & {
   /**
-   * Empty: to the voter that lacks least.
+   * If empty, the most up-to-date voter.
    *
    * @generated from field: string to = 1;
    */
@@ -3398,14 +3400,14 @@ export declare const TransferLeadershipResponseSchema: GenMessage<TransferLeader
  */
 export declare type GetConfigRequest = Message<"clusterduck.v1.GetConfigRequest"> & {
   /**
-   * Answer from what the asked coordinator has, at once and without the leader.
+   * Read from this coordinator's local state without contacting the leader. The result may be stale.
    *
    * @generated from field: bool is_stale = 1;
    */
   isStale: boolean;
 
   /**
-   * A former one; unset: the one that runs.
+   * If unset, the current revision.
    *
    * @generated from field: optional uint64 revision = 2;
    */
@@ -3449,7 +3451,7 @@ export declare const GetConfigResponseSchema: GenMessage<GetConfigResponse>;
  */
 export declare type ListConfigsRequest = Message<"clusterduck.v1.ListConfigsRequest"> & {
   /**
-   * Answer from what the asked coordinator has, at once and without the leader.
+   * Read from this coordinator's local state without contacting the leader. The result may be stale.
    *
    * @generated from field: bool is_stale = 1;
    */
@@ -3467,7 +3469,7 @@ export declare const ListConfigsRequestSchema: GenMessage<ListConfigsRequest>;
  */
 export declare type ListConfigsResponse = Message<"clusterduck.v1.ListConfigsResponse"> & {
   /**
-   * Newest first: the one that runs.
+   * Newest first, starting with the current revision.
    *
    * @generated from field: repeated clusterduck.v1.ConfigRevision revisions = 1;
    */
@@ -3490,7 +3492,7 @@ export declare type ConfigRevision = Message<"clusterduck.v1.ConfigRevision"> & 
   revision: bigint;
 
   /**
-   * Unset, and `by` empty: of one from before there was a history.
+   * Unset, with an empty `by`, for a revision that predates the configuration history.
    *
    * @generated from field: google.protobuf.Timestamp at = 2;
    */
@@ -3511,7 +3513,7 @@ export declare type ConfigRevision = Message<"clusterduck.v1.ConfigRevision"> & 
   why: string;
 
   /**
-   * The clusters and balancers that it added, removed or changed, in words.
+   * A summary of the clusters and load balancers that it added, removed or changed.
    *
    * @generated from field: string what = 5;
    */
@@ -3529,21 +3531,21 @@ export declare const ConfigRevisionSchema: GenMessage<ConfigRevision>;
  */
 export declare type CompareConfigsRequest = Message<"clusterduck.v1.CompareConfigsRequest"> & {
   /**
-   * Unset: the one before `to`.
+   * If unset, the revision before `to`.
    *
    * @generated from field: optional uint64 from = 1;
    */
   from?: bigint | undefined;
 
   /**
-   * Unset: the one that runs.
+   * If unset, the current revision.
    *
    * @generated from field: optional uint64 to = 2;
    */
   to?: bigint | undefined;
 
   /**
-   * Answer from what the asked coordinator has, at once and without the leader.
+   * Read from this coordinator's local state without contacting the leader. The result may be stale.
    *
    * @generated from field: bool is_stale = 3;
    */
@@ -3587,7 +3589,7 @@ export declare const CompareConfigsResponseSchema: GenMessage<CompareConfigsResp
  */
 export declare type ApplyConfigRequest = Message<"clusterduck.v1.ApplyConfigRequest"> & {
   /**
-   * Ignored with `revert_to`.
+   * Ignored if `revert_to` is set.
    *
    * @generated from field: string yaml = 1;
    */
@@ -3599,7 +3601,7 @@ export declare type ApplyConfigRequest = Message<"clusterduck.v1.ApplyConfigRequ
   isDryRun: boolean;
 
   /**
-   * Refuse unless the replicated revision is this one.
+   * Fail unless this is the current revision.
    *
    * @generated from field: optional uint64 if_revision = 3;
    */
@@ -3613,21 +3615,21 @@ export declare type ApplyConfigRequest = Message<"clusterduck.v1.ApplyConfigRequ
   requestId: string;
 
   /**
-   * Answer with the text of each balancer that changes, too.
+   * Include the rendered configuration of each load balancer that changes.
    *
    * @generated from field: bool with_rendered = 5;
    */
   withRendered: boolean;
 
   /**
-   * What whoever asks calls the text, for what is wrong with it: a path. Empty: "configuration".
+   * The file name to use in error messages. Default: "configuration".
    *
    * @generated from field: string file_name = 6;
    */
   fileName: string;
 
   /**
-   * Why, for the history and the audit trail.
+   * Recorded in the configuration history and the audit log.
    *
    * @generated from field: string reason = 7;
    */
@@ -3667,21 +3669,21 @@ export declare type ApplyConfigResponse = Message<"clusterduck.v1.ApplyConfigRes
   index: bigint;
 
   /**
-   * An earlier attempt of this request has applied it: what it changed is not told again.
+   * An earlier attempt of this request already applied the configuration, so the changes are not listed.
    *
    * @generated from field: bool is_repeated = 4;
    */
   isRepeated: boolean;
 
   /**
-   * What to ask about before it is done: clusters that go, and those that lose most of their nodes.
+   * Removals that the operator should confirm: a cluster, most of a cluster's nodes, or a Redis primary.
    *
    * @generated from field: repeated string losses = 5;
    */
   losses: string[];
 
   /**
-   * Balancers whose proxies are told something else by it.
+   * The load balancers whose rendered configuration changes.
    *
    * @generated from field: repeated clusterduck.v1.BalancerChange balancers = 6;
    */
@@ -3716,15 +3718,15 @@ export declare type BalancerChange = Message<"clusterduck.v1.BalancerChange"> & 
   type: string;
 
   /**
-   * "runtime": the running proxies take it as they run; "reload": they begin anew with it; "refused": it cannot be
-   * rendered, and they stay as they are; "replaced": these are other proxies, which somebody has to start.
+   * The apply method. "runtime": applied without a reload. "reload": the proxies reload. "refused": the configuration
+   * cannot be rendered, and the proxies stay unchanged. "replaced": the operator must start different proxies.
    *
    * @generated from field: string price = 3;
    */
   price: string;
 
   /**
-   * Why it is refused.
+   * Why the change is refused.
    *
    * @generated from field: repeated string problems = 4;
    */
@@ -3741,14 +3743,14 @@ export declare type BalancerChange = Message<"clusterduck.v1.BalancerChange"> & 
   after: string;
 
   /**
-   * Open now at its proxies, as far as they can tell: those that a reload ends sooner or later.
+   * The open connections that the proxies report. A reload eventually closes them.
    *
    * @generated from field: uint64 connections = 7;
    */
   connections: bigint;
 
   /**
-   * How long the proxies that run now give them then, as their configuration has it ("30m"); empty: it says nothing.
+   * How long the running configuration lets these connections finish after a reload, such as "30m"; empty if not set.
    *
    * @generated from field: string patience = 8;
    */
@@ -3801,7 +3803,7 @@ export declare const ConfigChangeSchema: GenMessage<ConfigChange>;
  */
 export declare type SaveSnapshotRequest = Message<"clusterduck.v1.SaveSnapshotRequest"> & {
   /**
-   * Save what the asked coordinator has, at once and without the leader.
+   * Save this coordinator's local state without contacting the leader. The snapshot may be stale.
    *
    * @generated from field: bool is_stale = 1;
    */
@@ -3842,7 +3844,7 @@ export declare type AccessGrant = Message<"clusterduck.v1.AccessGrant"> & {
   role: string;
 
   /**
-   * Empty: all.
+   * If empty, all clusters.
    *
    * @generated from field: repeated string clusters = 2;
    */
@@ -3860,7 +3862,7 @@ export declare const AccessGrantSchema: GenMessage<AccessGrant>;
  */
 export declare type CreateAccessTokenRequest = Message<"clusterduck.v1.CreateAccessTokenRequest"> & {
   /**
-   * What it is for, or whose it is.
+   * The token's purpose or owner.
    *
    * @generated from field: string name = 1;
    */
@@ -3872,14 +3874,14 @@ export declare type CreateAccessTokenRequest = Message<"clusterduck.v1.CreateAcc
   grant?: AccessGrant | undefined;
 
   /**
-   * How long it works, milliseconds.
+   * How long the token is valid.
    *
    * @generated from field: double valid_ms = 3;
    */
   validMs: number;
 
   /**
-   * SHA-256 of the token, which its maker chooses and nobody else sees; 64 hexadecimal digits.
+   * The SHA-256 of the token, as 64 hexadecimal digits. The caller generates the token and does not send it.
    *
    * @generated from field: string hash = 4;
    */
@@ -3920,7 +3922,7 @@ export declare const CreateAccessTokenResponseSchema: GenMessage<CreateAccessTok
  */
 export declare type ListAccessTokensRequest = Message<"clusterduck.v1.ListAccessTokensRequest"> & {
   /**
-   * Answer from what the asked coordinator has, at once and without the leader.
+   * Read from this coordinator's local state without contacting the leader. The result may be stale.
    *
    * @generated from field: bool is_stale = 1;
    */
@@ -3956,7 +3958,7 @@ export declare const ListAccessTokensResponseSchema: GenMessage<ListAccessTokens
  */
 export declare type AccessToken = Message<"clusterduck.v1.AccessToken"> & {
   /**
-   * Names it in lists; no secret.
+   * Identifies the token in lists. Not secret.
    *
    * @generated from field: string id = 1;
    */
@@ -4006,7 +4008,7 @@ export declare const AccessTokenSchema: GenMessage<AccessToken>;
  */
 export declare type RevokeAccessRequest = Message<"clusterduck.v1.RevokeAccessRequest"> & {
   /**
-   * Of a token, or of a session as the audit trail has it.
+   * The ID of a token, or of a session as shown in the audit log.
    *
    * @generated from field: string id = 1;
    */
@@ -4064,7 +4066,7 @@ export declare type CreateSignInCodeResponse = Message<"clusterduck.v1.CreateSig
   code: string;
 
   /**
-   * host:port of the page; empty: this coordinator has none.
+   * host:port of the web UI; empty if this coordinator does not serve it.
    *
    * @generated from field: string http_address = 2;
    */
@@ -4087,7 +4089,7 @@ export declare const CreateSignInCodeResponseSchema: GenMessage<CreateSignInCode
  */
 export declare type WatchLogRequest = Message<"clusterduck.v1.WatchLogRequest"> & {
   /**
-   * Go on with what comes.
+   * Keep streaming new lines.
    *
    * @generated from field: bool follow = 1;
    */
@@ -4105,7 +4107,7 @@ export declare const WatchLogRequestSchema: GenMessage<WatchLogRequest>;
  */
 export declare type WatchLogResponse = Message<"clusterduck.v1.WatchLogResponse"> & {
   /**
-   * JSON.
+   * One log line, as JSON.
    *
    * @generated from field: string line = 1;
    */
@@ -4123,14 +4125,14 @@ export declare const WatchLogResponseSchema: GenMessage<WatchLogResponse>;
  */
 export declare type ListAuditRequest = Message<"clusterduck.v1.ListAuditRequest"> & {
   /**
-   * The newest so many; 0: 100.
+   * The maximum number of entries, counted from the newest; 0 means 100.
    *
    * @generated from field: uint32 limit = 1;
    */
   limit: number;
 
   /**
-   * Answer from what the asked coordinator has, at once and without the leader.
+   * Read from this coordinator's local state without contacting the leader. The result may be stale.
    *
    * @generated from field: bool is_stale = 2;
    */
@@ -4176,7 +4178,7 @@ export declare type AuditEntry = Message<"clusterduck.v1.AuditEntry"> & {
   at?: Timestamp | undefined;
 
   /**
-   * Who, and from where.
+   * The caller, and where the request came from.
    *
    * @generated from field: string by = 3;
    */
@@ -4188,7 +4190,7 @@ export declare type AuditEntry = Message<"clusterduck.v1.AuditEntry"> & {
   what: string;
 
   /**
-   * The reason that was given, or why it was refused.
+   * The reason that the caller gave, or why the request was refused.
    *
    * @generated from field: string why = 5;
    */
@@ -4200,7 +4202,7 @@ export declare type AuditEntry = Message<"clusterduck.v1.AuditEntry"> & {
   isRefused: boolean;
 
   /**
-   * How often, within a minute.
+   * The number of occurrences within one minute.
    *
    * @generated from field: uint32 count = 7;
    */
@@ -4268,7 +4270,7 @@ export declare const ControlService: GenService<{
     output: typeof SetNodeIntentResponseSchema;
   },
   /**
-   * Makes a Redis replica the primary of its cluster, and answers when it is.
+   * Promotes a Redis replica to primary, and returns when the promotion is complete.
    *
    * @generated from rpc clusterduck.v1.ControlService.PromoteNode
    */
@@ -4330,7 +4332,7 @@ export declare const ControlService: GenService<{
     output: typeof ListChecksResponseSchema;
   },
   /**
-   * Runs the checks of a node now, from the coordinator, and reports what they saw; decides nothing.
+   * Runs a node's checks once from the coordinator and returns the observations. Does not affect the node's state.
    *
    * @generated from rpc clusterduck.v1.ControlService.RunCheck
    */
@@ -4356,7 +4358,7 @@ export declare const ControlService: GenService<{
     output: typeof ListRunsResponseSchema;
   },
   /**
-   * Runs a trigger though nothing has happened, tells what would run, or sends its messages as a test.
+   * Runs a trigger manually, describes what it would run, or sends its messages as a test.
    *
    * @generated from rpc clusterduck.v1.ControlService.RunTrigger
    */
@@ -4374,7 +4376,7 @@ export declare const ControlService: GenService<{
     output: typeof ListAgentsResponseSchema;
   },
   /**
-   * Forgets a lost agent that will not come back, with the nodes that it declared. CONFLICT while it is connected.
+   * Removes a lost agent and the nodes that it declared. Fails with CONFLICT while it is connected.
    *
    * @generated from rpc clusterduck.v1.ControlService.RemoveAgent
    */
@@ -4384,7 +4386,7 @@ export declare const ControlService: GenService<{
     output: typeof RemoveAgentResponseSchema;
   },
   /**
-   * Takes all nodes beside an agent out before maintenance; primaries hand over first.
+   * Drains all nodes on an agent's host before maintenance. Redis primaries are switched over first.
    *
    * @generated from rpc clusterduck.v1.ControlService.DrainAgent
    */
@@ -4394,7 +4396,7 @@ export declare const ControlService: GenService<{
     output: typeof DrainAgentResponseSchema;
   },
   /**
-   * Gives back what that took, and nothing else. CONFLICT when the agent's host is not drained.
+   * Restores only the nodes that DrainAgent drained. Fails with CONFLICT if the host is not drained.
    *
    * @generated from rpc clusterduck.v1.ControlService.UndrainAgent
    */
@@ -4412,7 +4414,7 @@ export declare const ControlService: GenService<{
     output: typeof ListBalancersResponseSchema;
   },
   /**
-   * Gives a balancer's configuration to all its proxies again, and has them read it anew, whatever they hold.
+   * Resends a load balancer's configuration to all its proxies and reloads them, even if they are in sync.
    *
    * @generated from rpc clusterduck.v1.ControlService.ReloadBalancer
    */
@@ -4422,7 +4424,7 @@ export declare const ControlService: GenService<{
     output: typeof ReloadBalancerResponseSchema;
   },
   /**
-   * Takes the newest change of a balancer's settings back at its proxies. The configuration stays as it is.
+   * Rolls a load balancer's proxies back to the previous settings. The stored configuration does not change.
    *
    * @generated from rpc clusterduck.v1.ControlService.RollBackBalancer
    */
@@ -4432,7 +4434,7 @@ export declare const ControlService: GenService<{
     output: typeof RollBackBalancerResponseSchema;
   },
   /**
-   * The past since `since_index`, then, when asked to follow, what comes.
+   * Streams past events after `since_index`, then new events if `follow` is set.
    *
    * @generated from rpc clusterduck.v1.ControlService.WatchEvents
    */
@@ -4466,7 +4468,7 @@ export declare const ControlService: GenService<{
     output: typeof GetConfigResponseSchema;
   },
   /**
-   * The configurations that are kept, each with who applied it and why.
+   * Lists the retained configuration revisions, with who applied each and why.
    *
    * @generated from rpc clusterduck.v1.ControlService.ListConfigs
    */
@@ -4476,7 +4478,7 @@ export declare const ControlService: GenService<{
     output: typeof ListConfigsResponseSchema;
   },
   /**
-   * What changed from one revision to another.
+   * Returns the differences between two revisions.
    *
    * @generated from rpc clusterduck.v1.ControlService.CompareConfigs
    */
@@ -4504,7 +4506,7 @@ export declare const ControlService: GenService<{
     output: typeof ListCoordinatorsResponseSchema;
   },
   /**
-   * Lets one new coordinator join, once and within a time.
+   * Creates an expiring token that lets one new coordinator, or a number of agents, join.
    *
    * @generated from rpc clusterduck.v1.ControlService.CreateJoinToken
    */
@@ -4522,7 +4524,7 @@ export declare const ControlService: GenService<{
     output: typeof ListJoinTokensResponseSchema;
   },
   /**
-   * Nobody joins with it any more. CONFLICT for one that was used.
+   * Invalidates a join token. Fails with CONFLICT if it is already used.
    *
    * @generated from rpc clusterduck.v1.ControlService.RevokeJoinToken
    */
@@ -4540,7 +4542,7 @@ export declare const ControlService: GenService<{
     output: typeof RemoveCoordinatorResponseSchema;
   },
   /**
-   * Lets a learner vote. Learners that have caught up are promoted without it.
+   * Makes a learner a voter. Learners that have caught up are promoted automatically.
    *
    * @generated from rpc clusterduck.v1.ControlService.PromoteCoordinator
    */
@@ -4582,7 +4584,7 @@ export declare const ControlService: GenService<{
     output: typeof ListAccessTokensResponseSchema;
   },
   /**
-   * Nobody gets in with a token, or goes on with a session of the page.
+   * Revokes an access token or a web UI session.
    *
    * @generated from rpc clusterduck.v1.ControlService.RevokeAccess
    */
@@ -4592,7 +4594,7 @@ export declare const ControlService: GenService<{
     output: typeof RevokeAccessResponseSchema;
   },
   /**
-   * Lets whoever asks open the page of the coordinator that is asked, once and within a minute.
+   * Creates a single-use code, valid for one minute, that signs the caller in to this coordinator's web UI.
    *
    * @generated from rpc clusterduck.v1.ControlService.CreateSignInCode
    */
@@ -4602,7 +4604,7 @@ export declare const ControlService: GenService<{
     output: typeof CreateSignInCodeResponseSchema;
   },
   /**
-   * Who has changed what, or was refused.
+   * Lists the audit log: who changed what, and which requests were refused.
    *
    * @generated from rpc clusterduck.v1.ControlService.ListAudit
    */
@@ -4612,7 +4614,7 @@ export declare const ControlService: GenService<{
     output: typeof ListAuditResponseSchema;
   },
   /**
-   * What the coordinator that is asked writes in its own log: the newest lines, oldest first, then each new one.
+   * Streams this coordinator's recent log lines, oldest first, then new lines if `follow` is set.
    *
    * @generated from rpc clusterduck.v1.ControlService.WatchLog
    */

@@ -2,7 +2,7 @@
 // @generated from file clusterduck/v1/control.proto (package clusterduck.v1, syntax proto3)
 /* eslint-disable */
 
-// What duckctl and other tools ask and tell a coordinator.
+// The control API that duckctl and other tools call on a coordinator.
 
 import { fileDesc, messageDesc, serviceDesc } from "@bufbuild/protobuf/codegenv2";
 import { file_clusterduck_v1_model } from "./model_pb.js";

@@ -2,7 +2,7 @@
 // @generated from file clusterduck/v1/model.proto (package clusterduck.v1, syntax proto3)
 /* eslint-disable */
 
-// What every program means by a node, an observation and a cut.
+// Types that all programs share: nodes, observations and decisions.
 
 import type { GenEnum, GenFile, GenMessage } from "@bufbuild/protobuf/codegenv2";
 import type { Message } from "@bufbuild/protobuf";
@@ -14,7 +14,7 @@ import type { Timestamp } from "@bufbuild/protobuf/wkt";
 export declare const file_clusterduck_v1_model: GenFile;
 
 /**
- * Names one node: clusters may share an address.
+ * Identifies a node. The same address may appear in several clusters.
  *
  * @generated from message clusterduck.v1.NodeRef
  */
@@ -50,7 +50,7 @@ export declare type Observation = Message<"clusterduck.v1.Observation"> & {
   node?: NodeRef | undefined;
 
   /**
-   * The check's id inside its cluster.
+   * The check's ID within its cluster.
    *
    * @generated from field: string check = 2;
    */
@@ -62,14 +62,14 @@ export declare type Observation = Message<"clusterduck.v1.Observation"> & {
   outcome: Outcome;
 
   /**
-   * One word for programs ("refused", "timedOut", ...); empty when passed.
+   * A machine-readable code, such as "refused" or "timedOut"; empty if the check passed.
    *
    * @generated from field: string reason = 4;
    */
   reason: string;
 
   /**
-   * The raw error text for people, at most 512 characters.
+   * The raw error text, at most 512 characters.
    *
    * @generated from field: string detail = 5;
    */
@@ -88,14 +88,14 @@ export declare type Observation = Message<"clusterduck.v1.Observation"> & {
   ageMs: number;
 
   /**
-   * How many times in a row the check passed (or did not), this one included.
+   * How many times in a row the check has passed, or has not passed, including this run.
    *
    * @generated from field: uint32 consecutive = 8;
    */
   consecutive: number;
 
   /**
-   * Refused connections in a row that were at least 100 ms apart.
+   * The number of consecutive refused connections that were at least 100 ms apart.
    *
    * @generated from field: uint32 refusals = 9;
    */
@@ -121,14 +121,14 @@ export declare type Observation = Message<"clusterduck.v1.Observation"> & {
   warnings: string[];
 
   /**
-   * A reply is overdue although its timeout has not passed: a reason to look, never a vote.
+   * An early warning: a reply is overdue, but has not timed out. It prompts further checks and is never a vote.
    *
    * @generated from field: bool is_doubt = 13;
    */
   isDoubt: boolean;
 
   /**
-   * Names this check of this node in repeats on the same stream; 0: this is not repeated.
+   * Identifies this node and check in later Repeats on the same stream; 0 if this observation will not be repeated.
    *
    * @generated from field: uint32 number = 14;
    */
@@ -142,27 +142,27 @@ export declare type Observation = Message<"clusterduck.v1.Observation"> & {
 export declare const ObservationSchema: GenMessage<Observation>;
 
 /**
- * A configuration file that its program could not take, or not in whole.
+ * A configuration file that a program could not apply, in whole or in part.
  *
  * @generated from message clusterduck.v1.FileTrouble
  */
 export declare type FileTrouble = Message<"clusterduck.v1.FileTrouble"> & {
   /**
-   * Names the file, the place in it and the value, in one sentence without its end.
+   * One sentence without a final period that names the file, the location in it and the value.
    *
    * @generated from field: string message = 1;
    */
   message: string;
 
   /**
-   * What a person can do about it.
+   * How the operator can fix it.
    *
    * @generated from field: string hint = 2;
    */
   hint: string;
 
   /**
-   * Since the program first said so.
+   * Time since the program first reported the problem.
    *
    * @generated from field: double age_ms = 3;
    */
@@ -176,7 +176,7 @@ export declare type FileTrouble = Message<"clusterduck.v1.FileTrouble"> & {
 export declare const FileTroubleSchema: GenMessage<FileTrouble>;
 
 /**
- * What one voter said of one node, and on which evidence.
+ * One coordinator's verdict on one node, with its evidence.
  *
  * @generated from message clusterduck.v1.Ballot
  */
@@ -192,7 +192,7 @@ export declare type Ballot = Message<"clusterduck.v1.Ballot"> & {
   verdict: NodeState;
 
   /**
-   * The rule that led to the verdict, in words.
+   * A description of the rule that led to the verdict.
    *
    * @generated from field: string rule = 3;
    */
@@ -211,7 +211,7 @@ export declare type Ballot = Message<"clusterduck.v1.Ballot"> & {
 export declare const BallotSchema: GenMessage<Ballot>;
 
 /**
- * One observer's last word on one check, as the voter knew it.
+ * One observer's latest result of one check, as known to the voter.
  *
  * @generated from message clusterduck.v1.BallotEvidence
  */
@@ -257,7 +257,7 @@ export declare type BallotEvidence = Message<"clusterduck.v1.BallotEvidence"> & 
   consecutive: number;
 
   /**
-   * fall for failures, rise for passes.
+   * The check's `fall` for failures, or its `rise` for passes.
    *
    * @generated from field: uint32 threshold = 9;
    */
@@ -281,7 +281,7 @@ export declare type BallotEvidence = Message<"clusterduck.v1.BallotEvidence"> & 
 export declare const BallotEvidenceSchema: GenMessage<BallotEvidence>;
 
 /**
- * One node's change inside a cut.
+ * One node's state change within a decision.
  *
  * @generated from message clusterduck.v1.Transition
  */
@@ -319,7 +319,7 @@ export declare type Transition = Message<"clusterduck.v1.Transition"> & {
 export declare const TransitionSchema: GenMessage<Transition>;
 
 /**
- * One committed set of transitions.
+ * A decision: one committed set of state changes.
  *
  * @generated from message clusterduck.v1.Cut
  */
@@ -352,7 +352,7 @@ export declare type Cut = Message<"clusterduck.v1.Cut"> & {
 export declare const CutSchema: GenMessage<Cut>;
 
 /**
- * How a proxy itself is doing, whatever it has taken.
+ * The health of a proxy itself, regardless of which generation it runs.
  *
  * @generated from message clusterduck.v1.ProxyHealth
  */
@@ -363,42 +363,42 @@ export declare type ProxyHealth = Message<"clusterduck.v1.ProxyHealth"> & {
   balancer: string;
 
   /**
-   * Why the proxy does not serve as it should; empty: nothing is known to be wrong.
+   * Why the proxy is not working properly; empty if no problem is known.
    *
    * @generated from field: string problem = 2;
    */
   problem: string;
 
   /**
-   * Of clients, open now; unset where nobody can tell.
+   * Open client connections; unset if unknown.
    *
    * @generated from field: optional uint64 connections = 3;
    */
   connections?: bigint | undefined;
 
   /**
-   * Since its workers began; unset where nobody can tell.
+   * Totals since the proxy's workers started; unset if unknown.
    *
    * @generated from field: clusterduck.v1.ProxyTraffic traffic = 4;
    */
   traffic?: ProxyTraffic | undefined;
 
   /**
-   * For how long it has not answered when it was asked; 0: it does, or cannot be asked.
+   * How long the proxy has not responded to queries; 0 if it responds or cannot be queried.
    *
    * @generated from field: double silent_ms = 5;
    */
   silentMs: number;
 
   /**
-   * Servers in use from which it gets no answer, by its own names.
+   * Servers in use that do not respond to the proxy, by the proxy's names for them.
    *
    * @generated from field: repeated string unanswered = 6;
    */
   unanswered: string[];
 
   /**
-   * Servers that get nothing new; unset where nobody can tell.
+   * Servers that get no new traffic; unset if unknown.
    *
    * @generated from field: clusterduck.v1.LeavingServers leaving = 7;
    */
@@ -421,7 +421,7 @@ export declare type ProxyTraffic = Message<"clusterduck.v1.ProxyTraffic"> & {
   requests: bigint;
 
   /**
-   * Answered with 5xx, or never brought to a node.
+   * Requests that got a 5xx response or never reached a node.
    *
    * @generated from field: uint64 errors = 2;
    */
@@ -439,14 +439,14 @@ export declare const ProxyTrafficSchema: GenMessage<ProxyTraffic>;
  */
 export declare type LeavingServers = Message<"clusterduck.v1.LeavingServers"> & {
   /**
-   * Open now, by the proxy's own names; servers without any are left out.
+   * Open connections by the proxy's name for the server. Servers without connections are omitted.
    *
    * @generated from field: map<string, uint64> connections = 1;
    */
   connections: { [key: string]: bigint };
 
   /**
-   * Since the proxy was asked.
+   * Time since the proxy was queried.
    *
    * @generated from field: double age_ms = 2;
    */
@@ -460,7 +460,7 @@ export declare type LeavingServers = Message<"clusterduck.v1.LeavingServers"> & 
 export declare const LeavingServersSchema: GenMessage<LeavingServers>;
 
 /**
- * What the tier has committed about a node.
+ * The state of a node, as committed by the coordinators.
  *
  * @generated from enum clusterduck.v1.NodeState
  */
@@ -481,7 +481,7 @@ export enum NodeState {
   HEALTHY = 2,
 
   /**
-   * Alive, but not for every use.
+   * Responding, but impaired.
    *
    * @generated from enum value: NODE_STATE_DEGRADED = 3;
    */
@@ -499,7 +499,7 @@ export enum NodeState {
 export declare const NodeStateSchema: GenEnum<NodeState>;
 
 /**
- * What one check saw, once.
+ * The result of one check run.
  *
  * @generated from enum clusterduck.v1.Outcome
  */
@@ -525,7 +525,7 @@ export enum Outcome {
   FAILED = 3,
 
   /**
-   * The observer cannot judge (wrong password, its own overload): an alert, never a vote.
+   * The observer cannot evaluate the node (wrong password, observer overload). Raises an alert, but is never a vote.
    *
    * @generated from enum value: OUTCOME_INCONCLUSIVE = 4;
    */

@@ -2,7 +2,7 @@
 // @generated from file clusterduck/v1/model.proto (package clusterduck.v1, syntax proto3)
 /* eslint-disable */
 
-// What every program means by a node, an observation and a cut.
+// Types that all programs share: nodes, observations and decisions.
 
 import { enumDesc, fileDesc, messageDesc, tsEnum } from "@bufbuild/protobuf/codegenv2";
 import { file_google_protobuf_timestamp } from "@bufbuild/protobuf/wkt";
@@ -90,7 +90,7 @@ export const NodeStateSchema = /*@__PURE__*/
   enumDesc(file_clusterduck_v1_model, 0);
 
 /**
- * What the tier has committed about a node.
+ * The state of a node, as committed by the coordinators.
  *
  * @generated from enum clusterduck.v1.NodeState
  */
@@ -104,7 +104,7 @@ export const OutcomeSchema = /*@__PURE__*/
   enumDesc(file_clusterduck_v1_model, 1);
 
 /**
- * What one check saw, once.
+ * The result of one check run.
  *
  * @generated from enum clusterduck.v1.Outcome
  */

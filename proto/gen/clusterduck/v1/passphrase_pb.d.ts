@@ -2,8 +2,8 @@
 // @generated from file clusterduck/v1/passphrase.proto (package clusterduck.v1, syntax proto3)
 /* eslint-disable */
 
-// How whoever joins a tier shows that it knows the tier's passphrase, and learns that the tier knows it too, without
-// either side telling it. What is computed stands in common/tls/passphrase.ts.
+// Mutual proof that a joining coordinator and the tier know the same passphrase, without either side sending it.
+// common/tls/passphrase.ts defines the computation.
 
 import type { GenFile, GenMessage } from "@bufbuild/protobuf/codegenv2";
 import type { Message } from "@bufbuild/protobuf";
@@ -14,8 +14,8 @@ import type { Message } from "@bufbuild/protobuf";
 export declare const file_clusterduck_v1_passphrase: GenFile;
 
 /**
- * From whoever joins. The proof covers both nonces, who joins, and the certificate that the coordinator was seen with,
- * so that it is worth nothing to anybody between the two.
+ * Sent by the joining coordinator. The proof covers both nonces, the joiner's identity and the server certificate that
+ * it saw, so a man in the middle cannot use it.
  *
  * @generated from message clusterduck.v1.PassphraseProof
  */
@@ -36,7 +36,7 @@ export declare type PassphraseProof = Message<"clusterduck.v1.PassphraseProof"> 
   proof: Uint8Array;
 
   /**
-   * SHA-256 of the certificate that the coordinator was seen with. Only for the words of a refusal: the proof covers it.
+   * The SHA-256 of the server certificate that the joiner saw. Used only in error messages; the proof covers it.
    *
    * @generated from field: string seen_fingerprint = 4;
    */
@@ -50,7 +50,7 @@ export declare type PassphraseProof = Message<"clusterduck.v1.PassphraseProof"> 
 export declare const PassphraseProofSchema: GenMessage<PassphraseProof>;
 
 /**
- * From the coordinator, when the proof was right.
+ * Sent by the server if the proof was correct.
  *
  * @generated from message clusterduck.v1.PassphraseConfirmation
  */

@@ -2,8 +2,8 @@
 // @generated from file clusterduck/v1/passphrase.proto (package clusterduck.v1, syntax proto3)
 /* eslint-disable */
 
-// How whoever joins a tier shows that it knows the tier's passphrase, and learns that the tier knows it too, without
-// either side telling it. What is computed stands in common/tls/passphrase.ts.
+// Mutual proof that a joining coordinator and the tier know the same passphrase, without either side sending it.
+// common/tls/passphrase.ts defines the computation.
 
 import { fileDesc, messageDesc } from "@bufbuild/protobuf/codegenv2";
 

@@ -2,8 +2,8 @@
 // @generated from file clusterduck/v1/raft.proto (package clusterduck.v1, syntax proto3)
 /* eslint-disable */
 
-// What the members of the coordinators' tier tell each other to keep one log. Whatever is lost, doubled or
-// reordered on the way, the protocol bears; so a sender drops rather than waits.
+// The Raft protocol between coordinators. It tolerates lost, duplicated and reordered messages, so a sender drops
+// messages instead of blocking.
 
 import type { GenEnum, GenFile, GenMessage, GenService } from "@bufbuild/protobuf/codegenv2";
 import type { Message } from "@bufbuild/protobuf";
@@ -46,13 +46,13 @@ export declare type ExchangeResponse = Message<"clusterduck.v1.ExchangeResponse"
 export declare const ExchangeResponseSchema: GenMessage<ExchangeResponse>;
 
 /**
- * Messages from one member to another, in the order they were made.
+ * Messages from one member to another, in the order they were created.
  *
  * @generated from message clusterduck.v1.RaftEnvelope
  */
 export declare type RaftEnvelope = Message<"clusterduck.v1.RaftEnvelope"> & {
   /**
-   * Refused where it is not the receiver's own.
+   * The receiver rejects an ID that differs from its own.
    *
    * @generated from field: string cluster_id = 1;
    */
@@ -76,14 +76,14 @@ export declare type RaftEnvelope = Message<"clusterduck.v1.RaftEnvelope"> & {
   messages: RaftMessage[];
 
   /**
-   * Which beginning of the tier the sender belongs to; empty: the first. Refused where it is not the receiver's own.
+   * Distinguishes a restored or recovered copy of the tier; empty for the original. Must match the receiver's.
    *
    * @generated from field: string incarnation = 5;
    */
   incarnation: string;
 
   /**
-   * In the first envelope of a stream: shows a receiver that does not know the sender yet that it is a member.
+   * Set in the first envelope of a stream. Proves membership to a receiver that does not know the sender yet.
    *
    * @generated from field: bytes membership_proof = 6;
    */
@@ -204,7 +204,7 @@ export declare type RaftMessage = Message<"clusterduck.v1.RaftMessage"> & {
 export declare const RaftMessageSchema: GenMessage<RaftMessage>;
 
 /**
- * A place in the log. Indexes and terms start at 1; index 0 with term 0 is before all entries.
+ * A position in the log. Indexes and terms start at 1; index 0 with term 0 is before all entries.
  *
  * @generated from message clusterduck.v1.LogPosition
  */
@@ -227,7 +227,7 @@ export declare type LogPosition = Message<"clusterduck.v1.LogPosition"> & {
 export declare const LogPositionSchema: GenMessage<LogPosition>;
 
 /**
- * Entries of one term and kind that follow each other.
+ * Consecutive entries with the same term and kind.
  *
  * @generated from message clusterduck.v1.EntryRun
  */
@@ -269,7 +269,7 @@ export declare type RaftMember = Message<"clusterduck.v1.RaftMember"> & {
   role: MemberRole;
 
   /**
-   * Where the other members reach it.
+   * The address that other members connect to.
    *
    * @generated from field: string address = 3;
    */
@@ -306,13 +306,13 @@ export declare type SnapshotMark = Message<"clusterduck.v1.SnapshotMark"> & {
 export declare const SnapshotMarkSchema: GenMessage<SnapshotMark>;
 
 /**
- * Names a request across members and restarts.
+ * Identifies a request across members and restarts.
  *
  * @generated from message clusterduck.v1.RequestId
  */
 export declare type RequestId = Message<"clusterduck.v1.RequestId"> & {
   /**
-   * New at every start of whoever counts.
+   * Changes at every start of the process that assigns the sequence numbers.
    *
    * @generated from field: string client = 1;
    */
@@ -351,7 +351,7 @@ export declare const PreVoteSchema: GenMessage<PreVote>;
  */
 export declare type PreVoteReply = Message<"clusterduck.v1.PreVoteReply"> & {
   /**
-   * The term of the question.
+   * The term of the PreVote request.
    *
    * @generated from field: uint64 asked_term = 1;
    */
@@ -379,7 +379,7 @@ export declare type Vote = Message<"clusterduck.v1.Vote"> & {
   last?: LogPosition | undefined;
 
   /**
-   * The leader itself asked for this election.
+   * The leader requested this election to transfer its leadership.
    *
    * @generated from field: bool is_transfer = 2;
    */
@@ -413,7 +413,7 @@ export declare const VoteReplySchema: GenMessage<VoteReply>;
  */
 export declare type Append = Message<"clusterduck.v1.Append"> & {
   /**
-   * The entry that those in `runs` follow.
+   * The entry that precedes those in `runs`.
    *
    * @generated from field: clusterduck.v1.LogPosition previous = 1;
    */
@@ -432,7 +432,7 @@ export declare type Append = Message<"clusterduck.v1.Append"> & {
   commit: bigint;
 
   /**
-   * The receiver answers only to refuse it: all that an acceptance would say is known.
+   * The receiver replies only to reject. Used to send a new commit index to an up-to-date peer.
    *
    * @generated from field: bool quiet = 4;
    */
@@ -454,7 +454,7 @@ export declare type AppendReply = Message<"clusterduck.v1.AppendReply"> & {
    */
   outcome: {
     /**
-     * The receiver's log equals the leader's up to here, durably.
+     * The receiver's durable log matches the leader's up to this index.
      *
      * @generated from field: uint64 match = 1;
      */
@@ -487,7 +487,7 @@ export declare type AppendRejection = Message<"clusterduck.v1.AppendRejection"> 
   rejected: bigint;
 
   /**
-   * The receiver's last place that could agree.
+   * The last position at which the receiver's log could match.
    *
    * @generated from field: clusterduck.v1.LogPosition hint = 2;
    */
@@ -505,7 +505,7 @@ export declare const AppendRejectionSchema: GenMessage<AppendRejection>;
  */
 export declare type RaftHeartbeat = Message<"clusterduck.v1.RaftHeartbeat"> & {
   /**
-   * Numbers the leader's questions whether it still leads.
+   * Numbers the rounds in which the leader confirms its leadership.
    *
    * @generated from field: uint64 round = 1;
    */
@@ -542,7 +542,7 @@ export declare type RaftHeartbeatReply = Message<"clusterduck.v1.RaftHeartbeatRe
 export declare const RaftHeartbeatReplySchema: GenMessage<RaftHeartbeatReply>;
 
 /**
- * Campaign at once: leadership is handed over.
+ * Tells the receiver to start an election immediately, to transfer leadership.
  *
  * @generated from message clusterduck.v1.TimeoutNow
  */
@@ -581,7 +581,7 @@ export declare type ReadIndexReply = Message<"clusterduck.v1.ReadIndexReply"> & 
   request?: RequestId | undefined;
 
   /**
-   * Missing where the one who was asked does not lead, or ceased to.
+   * Unset if the receiver of the request is not the leader, or has lost its leadership.
    *
    * @generated from field: optional uint64 index = 2;
    */
@@ -629,7 +629,7 @@ export declare type ProposeReply = Message<"clusterduck.v1.ProposeReply"> & {
    */
   outcome: {
     /**
-     * Committed once the entry here is, with that term; lost if another term stands there.
+     * The proposal is committed once this index commits with this term. It is lost if another term commits there.
      *
      * @generated from field: clusterduck.v1.LogPosition appended = 2;
      */
@@ -710,14 +710,14 @@ export declare type SnapshotOpening = Message<"clusterduck.v1.SnapshotOpening"> 
   mark?: SnapshotMark | undefined;
 
   /**
-   * Of the whole.
+   * The size of the whole snapshot.
    *
    * @generated from field: uint64 bytes = 6;
    */
   bytes: bigint;
 
   /**
-   * CRC-32 of the whole.
+   * CRC-32 of the whole snapshot.
    *
    * @generated from field: uint32 checksum = 7;
    */
@@ -781,7 +781,7 @@ export declare type InstallSnapshotResponse = Message<"clusterduck.v1.InstallSna
    */
   message: {
     /**
-     * Send what is from this byte on; the first answer, and so the way to go on after a broken stream.
+     * The first response: the byte offset to send from, which lets an interrupted transfer resume.
      *
      * @generated from field: uint64 resume_offset = 1;
      */
@@ -789,7 +789,7 @@ export declare type InstallSnapshotResponse = Message<"clusterduck.v1.InstallSna
     case: "resumeOffset";
   } | {
     /**
-     * The snapshot is durable, or the receiver has no need of it any more.
+     * The snapshot is durable, or the receiver does not need it.
      *
      * @generated from field: clusterduck.v1.SnapshotInstalled installed = 2;
      */
@@ -831,14 +831,14 @@ export enum EntryKind {
   COMMAND = 1,
 
   /**
-   * Opens a leader's term.
+   * The first entry of a leader's term.
    *
    * @generated from enum value: ENTRY_KIND_NOOP = 2;
    */
   NOOP = 2,
 
   /**
-   * Carries all members as from this entry on.
+   * Holds the full membership, effective from this entry.
    *
    * @generated from enum value: ENTRY_KIND_MEMBERS = 3;
    */
@@ -876,7 +876,7 @@ export enum MemberRole {
 export declare const MemberRoleSchema: GenEnum<MemberRole>;
 
 /**
- * Why a proposal was not taken. Nothing of it has happened.
+ * Why a proposal was rejected. A rejected proposal has no effect.
  *
  * @generated from enum clusterduck.v1.ProposalRefusal
  */
@@ -912,8 +912,8 @@ export declare const ProposalRefusalSchema: GenEnum<ProposalRefusal>;
  */
 export declare const RaftService: GenService<{
   /**
-   * Each member calls each other one it knows. Both sides then speak whenever they have something to say.
-   * No frame may be larger than 4 MiB.
+   * Each member opens a stream to every other member that it knows. Either side may send at any time. A frame must not
+   * exceed 4 MiB.
    *
    * @generated from rpc clusterduck.v1.RaftService.Exchange
    */
@@ -923,8 +923,8 @@ export declare const RaftService: GenService<{
     output: typeof ExchangeResponseSchema;
   },
   /**
-   * One snapshot. The sender opens, the receiver says where to begin, chunks follow in order, and the
-   * receiver's last answer says that the snapshot is installed.
+   * Transfers one snapshot. The sender opens, the receiver replies with the offset to start at, and the chunks follow
+   * in order. The receiver's last response confirms that the snapshot is installed.
    *
    * @generated from rpc clusterduck.v1.RaftService.InstallSnapshot
    */

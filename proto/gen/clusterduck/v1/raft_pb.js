@@ -2,8 +2,8 @@
 // @generated from file clusterduck/v1/raft.proto (package clusterduck.v1, syntax proto3)
 /* eslint-disable */
 
-// What the members of the coordinators' tier tell each other to keep one log. Whatever is lost, doubled or
-// reordered on the way, the protocol bears; so a sender drops rather than waits.
+// The Raft protocol between coordinators. It tolerates lost, duplicated and reordered messages, so a sender drops
+// messages instead of blocking.
 
 import { enumDesc, fileDesc, messageDesc, serviceDesc, tsEnum } from "@bufbuild/protobuf/codegenv2";
 
@@ -240,7 +240,7 @@ export const ProposalRefusalSchema = /*@__PURE__*/
   enumDesc(file_clusterduck_v1_raft, 2);
 
 /**
- * Why a proposal was not taken. Nothing of it has happened.
+ * Why a proposal was rejected. A rejected proposal has no effect.
  *
  * @generated from enum clusterduck.v1.ProposalRefusal
  */

@@ -11,7 +11,7 @@ import type { Message } from "@bufbuild/protobuf";
 export declare const file_clusterduck_v1_store: GenFile;
 
 /**
- * An entry of the log as it stands in an etcd that keeps it.
+ * A log entry as stored in etcd, when etcd holds the replicated log.
  *
  * @generated from message clusterduck.v1.StoredEntry
  */
@@ -22,14 +22,14 @@ export declare type StoredEntry = Message<"clusterduck.v1.StoredEntry"> & {
   term: bigint;
 
   /**
-   * The coordinator that appended it, in one of its lives.
+   * Identifies the coordinator process that appended the entry. Changes at every restart.
    *
    * @generated from field: bytes writer = 2;
    */
   writer: Uint8Array;
 
   /**
-   * Which of the writer's proposals it is.
+   * The number of the proposal among those of this writer.
    *
    * @generated from field: uint64 sequence = 3;
    */
@@ -41,7 +41,7 @@ export declare type StoredEntry = Message<"clusterduck.v1.StoredEntry"> & {
   payload: Uint8Array;
 
   /**
-   * The payload is too large for one value: it stands in so many of their own.
+   * If the payload is too large for one etcd value, the number of separate values that hold it; otherwise 0.
    *
    * @generated from field: uint32 parts = 5;
    */

@@ -2,7 +2,7 @@
 // @generated from file clusterduck/v1/tier.proto (package clusterduck.v1, syntax proto3)
 /* eslint-disable */
 
-// What coordinators of one tier tell each other beside the log. Only coordinators may call it.
+// Calls between coordinators other than Raft messages. Only coordinators may make them.
 
 import type { GenFile, GenMessage, GenService } from "@bufbuild/protobuf/codegenv2";
 import type { Message } from "@bufbuild/protobuf";
@@ -16,7 +16,7 @@ import type { PassphraseConfirmation, PassphraseProof } from "./passphrase_pb.js
 export declare const file_clusterduck_v1_tier: GenFile;
 
 /**
- * A coordinator, as it tells of itself.
+ * A coordinator's description of itself.
  *
  * @generated from message clusterduck.v1.CoordinatorIdentity
  */
@@ -27,21 +27,21 @@ export declare type CoordinatorIdentity = Message<"clusterduck.v1.CoordinatorIde
   id: string;
 
   /**
-   * Where the other coordinators reach it.
+   * The address that other coordinators connect to.
    *
    * @generated from field: string raft_address = 2;
    */
   raftAddress: string;
 
   /**
-   * Where agents and duckctl reach it.
+   * The address that agents and duckctl connect to.
    *
    * @generated from field: string agent_address = 3;
    */
   agentAddress: string;
 
   /**
-   * Empty: none.
+   * Empty if HTTP is off.
    *
    * @generated from field: string http_address = 4;
    */
@@ -60,28 +60,28 @@ export declare type CoordinatorIdentity = Message<"clusterduck.v1.CoordinatorIde
   networkIdentity: string;
 
   /**
-   * Made once for each data directory.
+   * Generated once per data directory.
    *
    * @generated from field: string disk_id = 7;
    */
   diskId: string;
 
   /**
-   * New at every start.
+   * Changes at every start.
    *
    * @generated from field: string boot_id = 8;
    */
   bootId: string;
 
   /**
-   * The highest feature level that its program knows; 0 for programs from before there were levels.
+   * The highest feature level that its version supports; 0 for versions that predate feature levels.
    *
    * @generated from field: uint32 feature_level = 9;
    */
   featureLevel: number;
 
   /**
-   * Where it answers clients of Redis Sentinel; empty: nowhere.
+   * Where it serves the Redis Sentinel protocol; empty if it does not.
    *
    * @generated from field: string sentinel_address = 10;
    */
@@ -166,7 +166,7 @@ export declare type ReportOpening = Message<"clusterduck.v1.ReportOpening"> & {
   clusterId: string;
 
   /**
-   * The term of the leader that is meant: another one refuses.
+   * The term of the intended leader. A leader with another term rejects the stream.
    *
    * @generated from field: uint64 term = 2;
    */
@@ -201,7 +201,7 @@ export declare type ReportWelcome = Message<"clusterduck.v1.ReportWelcome"> & {
 export declare const ReportWelcomeSchema: GenMessage<ReportWelcome>;
 
 /**
- * Says that all votes of the stream still stand; answered with the same number.
+ * Confirms that all votes on the stream are still valid. The leader replies with the same sequence number.
  *
  * @generated from message clusterduck.v1.ReportHeartbeat
  */
@@ -212,35 +212,35 @@ export declare type ReportHeartbeat = Message<"clusterduck.v1.ReportHeartbeat"> 
   sequence: bigint;
 
   /**
-   * Of the member that reports; unset: none, or its program is from before it told.
+   * A problem of the reporting member; unset if there is none, or from older versions.
    *
    * @generated from field: clusterduck.v1.MemberTrouble trouble = 2;
    */
   trouble?: MemberTrouble | undefined;
 
   /**
-   * Of its configuration file; unset: none.
+   * A problem with its configuration file; unset if there is none.
    *
    * @generated from field: clusterduck.v1.FileTrouble file_trouble = 3;
    */
   fileTrouble?: FileTrouble | undefined;
 
   /**
-   * Of the member that reports; unset: its program is from before it told.
+   * The Envoys connected to the reporting member; unset from older versions.
    *
    * @generated from field: clusterduck.v1.ConnectedEnvoys envoys = 4;
    */
   envoys?: ConnectedEnvoys | undefined;
 
   /**
-   * Those beside the member that reports.
+   * The proxies on the reporting member's host.
    *
    * @generated from field: repeated clusterduck.v1.LocalProxy local_proxies = 5;
    */
   localProxies: LocalProxy[];
 
   /**
-   * What will keep the member from committing unless an operator acts: "disk-low". Unset: nothing.
+   * A problem that will keep the member from committing unless an operator acts ("disk-low"); otherwise unset.
    *
    * @generated from field: clusterduck.v1.MemberTrouble warning = 6;
    */
@@ -254,7 +254,7 @@ export declare type ReportHeartbeat = Message<"clusterduck.v1.ReportHeartbeat"> 
 export declare const ReportHeartbeatSchema: GenMessage<ReportHeartbeat>;
 
 /**
- * How the proxy beside a coordinator stands to what it should run.
+ * The delivery status of a proxy on a coordinator's host.
  *
  * @generated from message clusterduck.v1.LocalProxy
  */
@@ -265,7 +265,7 @@ export declare type LocalProxy = Message<"clusterduck.v1.LocalProxy"> & {
   balancer: string;
 
   /**
-   * Generations, as content hashes; empty: none, or it cannot be known.
+   * Generations (content hashes). Each is empty if there is none or it is unknown.
    *
    * @generated from field: string wanted_generation = 2;
    */
@@ -324,7 +324,7 @@ export declare type LocalProxy = Message<"clusterduck.v1.LocalProxy"> & {
   health?: ProxyHealth | undefined;
 
   /**
-   * Of the member's host since it started: two members with the same one are on one host.
+   * The boot ID of the member's host. Members with the same value run on the same host.
    *
    * @generated from field: string boot = 13;
    */
@@ -338,13 +338,13 @@ export declare type LocalProxy = Message<"clusterduck.v1.LocalProxy"> & {
 export declare const LocalProxySchema: GenMessage<LocalProxy>;
 
 /**
- * Those that take their configuration from a member.
+ * The Envoys that get their configuration from a member.
  *
  * @generated from message clusterduck.v1.ConnectedEnvoys
  */
 export declare type ConnectedEnvoys = Message<"clusterduck.v1.ConnectedEnvoys"> & {
   /**
-   * BALANCER@PROXY each.
+   * Each has the form BALANCER@PROXY.
    *
    * @generated from field: repeated string names = 1;
    */
@@ -358,27 +358,27 @@ export declare type ConnectedEnvoys = Message<"clusterduck.v1.ConnectedEnvoys"> 
 export declare const ConnectedEnvoysSchema: GenMessage<ConnectedEnvoys>;
 
 /**
- * What keeps a member's log from answering while the member itself is there.
+ * Why a member's log is blocked although the member is reachable.
  *
  * @generated from message clusterduck.v1.MemberTrouble
  */
 export declare type MemberTrouble = Message<"clusterduck.v1.MemberTrouble"> & {
   /**
-   * "disk-full", "disk-slow", "etcd-away" or "cannot-commit"; whoever does not know a kind shows it as it is.
+   * "disk-full", "disk-slow", "etcd-away" or "cannot-commit". A receiver displays an unknown kind unchanged.
    *
    * @generated from field: string kind = 1;
    */
   kind: string;
 
   /**
-   * A sentence without its end.
+   * One sentence without a final period.
    *
    * @generated from field: string message = 2;
    */
   message: string;
 
   /**
-   * What a person can do about it.
+   * How the operator can fix it.
    *
    * @generated from field: string hint = 3;
    */
@@ -413,7 +413,7 @@ export declare type HealthVotes = Message<"clusterduck.v1.HealthVotes"> & {
 export declare const HealthVotesSchema: GenMessage<HealthVotes>;
 
 /**
- * What one coordinator believes of one node. Replaces its vote before.
+ * One coordinator's verdict on one node. Replaces its previous vote.
  *
  * @generated from message clusterduck.v1.HealthVote
  */
@@ -424,14 +424,14 @@ export declare type HealthVote = Message<"clusterduck.v1.HealthVote"> & {
   node?: NodeRef | undefined;
 
   /**
-   * The node's: a node removed and added again is another node.
+   * The node's epoch. A node that is removed and added again counts as a different node.
    *
    * @generated from field: uint64 epoch = 2;
    */
   epoch: bigint;
 
   /**
-   * Of the configuration under which it was judged; a vote under another one does not count.
+   * The revision of the policy used for the verdict. A vote under another revision does not count.
    *
    * @generated from field: uint64 policy_revision = 3;
    */
@@ -481,7 +481,7 @@ export declare type ForwardCallRequest = Message<"clusterduck.v1.ForwardCallRequ
   request: Uint8Array;
 
   /**
-   * Who asked, for the record.
+   * The original caller, for the audit log.
    *
    * @generated from field: string caller = 3;
    */
@@ -493,7 +493,7 @@ export declare type ForwardCallRequest = Message<"clusterduck.v1.ForwardCallRequ
   forwardedBy: string;
 
   /**
-   * Those that the caller may hear of; empty: all.
+   * The clusters that the caller may see. If empty, all.
    *
    * @generated from field: repeated string clusters = 5;
    */
@@ -532,7 +532,7 @@ export declare type IntroduceRequest = Message<"clusterduck.v1.IntroduceRequest"
   view?: FoundingView | undefined;
 
   /**
-   * Unset: the caller has no passphrase.
+   * Unset if the caller has no passphrase.
    *
    * @generated from field: clusterduck.v1.PassphraseProof proof = 2;
    */
@@ -581,7 +581,7 @@ export declare type Founder = Message<"clusterduck.v1.Founder"> & {
   address: string;
 
   /**
-   * Made once for each data directory.
+   * Generated once per data directory.
    *
    * @generated from field: string disk_id = 3;
    */
@@ -595,7 +595,7 @@ export declare type Founder = Message<"clusterduck.v1.Founder"> & {
 export declare const FounderSchema: GenMessage<Founder>;
 
 /**
- * What one coordinator knows while a tier is being founded.
+ * What one coordinator knows while a new tier is being bootstrapped.
  *
  * @generated from message clusterduck.v1.FoundingView
  */
@@ -606,21 +606,21 @@ export declare type FoundingView = Message<"clusterduck.v1.FoundingView"> & {
   self?: Founder | undefined;
 
   /**
-   * How many are to found it.
+   * The expected number of founding members.
    *
    * @generated from field: uint32 expect = 2;
    */
   expect: number;
 
   /**
-   * All it has heard of, itself too.
+   * All coordinators that it has discovered, including itself.
    *
    * @generated from field: repeated clusterduck.v1.Founder known = 3;
    */
   known: Founder[];
 
   /**
-   * The list that it has promised to found, and no other; empty: none yet.
+   * The only list of founding members that it has promised to accept; empty if it has not promised yet.
    *
    * @generated from field: repeated clusterduck.v1.Founder promised = 4;
    */
@@ -634,7 +634,7 @@ export declare type FoundingView = Message<"clusterduck.v1.FoundingView"> & {
   clusterId: string;
 
   /**
-   * Members of that tier, and those that were.
+   * The current and former members of that tier.
    *
    * @generated from field: repeated clusterduck.v1.Founder members = 6;
    */
@@ -665,13 +665,13 @@ export declare type ChallengeRequest = Message<"clusterduck.v1.ChallengeRequest"
 export declare const ChallengeRequestSchema: GenMessage<ChallengeRequest>;
 
 /**
- * It answers one proof, and only for a while.
+ * The nonce is valid for one proof, and expires.
  *
  * @generated from message clusterduck.v1.ChallengeResponse
  */
 export declare type ChallengeResponse = Message<"clusterduck.v1.ChallengeResponse"> & {
   /**
-   * Empty: this coordinator has no passphrase.
+   * Empty if this coordinator has no passphrase.
    *
    * @generated from field: bytes nonce = 1;
    */
@@ -694,28 +694,28 @@ export declare type JoinRequest = Message<"clusterduck.v1.JoinRequest"> & {
   member?: CoordinatorIdentity | undefined;
 
   /**
-   * Empty: the passphrase alone is to let it in.
+   * If empty, the caller authenticates with the passphrase alone.
    *
    * @generated from field: string token = 2;
    */
   token: string;
 
   /**
-   * Passed on by another member: not passed on again.
+   * Another member forwarded this request, so it must not be forwarded again.
    *
    * @generated from field: bool is_forwarded = 3;
    */
   isForwarded: boolean;
 
   /**
-   * Of whoever calls: the new coordinator, or the member that passes it on.
+   * The proof of the direct caller: the new coordinator, or the member that forwards the request.
    *
    * @generated from field: clusterduck.v1.PassphraseProof proof = 4;
    */
   proof?: PassphraseProof | undefined;
 
   /**
-   * Empty: nobody.
+   * Empty if the request was not forwarded.
    *
    * @generated from field: string forwarded_by = 5;
    */
@@ -748,14 +748,14 @@ export declare type JoinResponse = Message<"clusterduck.v1.JoinResponse"> & {
   confirmation?: PassphraseConfirmation | undefined;
 
   /**
-   * Which beginning of the tier it is; empty: the first.
+   * As in RaftEnvelope: distinguishes a restored or recovered copy of the tier; empty for the original.
    *
    * @generated from field: string incarnation = 4;
    */
   incarnation: string;
 
   /**
-   * What the proofs in RaftEnvelope are made with.
+   * The key for computing `RaftEnvelope.membership_proof`.
    *
    * @generated from field: bytes membership_key = 5;
    */
@@ -773,8 +773,8 @@ export declare const JoinResponseSchema: GenMessage<JoinResponse>;
  */
 export declare const TierService: GenService<{
   /**
-   * From every other member to the leader: who it is, and how it votes on nodes. Opens with the introduction,
-   * answered by a welcome. Votes stand until the stream ends, or its heartbeats do.
+   * Streams a member's identity and its votes on nodes to the leader. Starts with ReportOpening, which the leader
+   * answers with ReportWelcome. Votes stay valid until the stream closes or its heartbeats stop.
    *
    * @generated from rpc clusterduck.v1.TierService.Report
    */
@@ -784,7 +784,7 @@ export declare const TierService: GenService<{
     output: typeof ReportResponseSchema;
   },
   /**
-   * A call of the control service that only the leader can answer. Forwarded once, never further.
+   * Forwards a ControlService call that only the leader can handle. A call is forwarded at most once.
    *
    * @generated from rpc clusterduck.v1.TierService.ForwardCall
    */
@@ -794,7 +794,7 @@ export declare const TierService: GenService<{
     output: typeof ForwardCallResponseSchema;
   },
   /**
-   * Between coordinators that are to form a tier: who is there, and which list each has promised to found.
+   * Bootstraps a new tier: coordinators exchange the peers they know and the member list that each has promised.
    *
    * @generated from rpc clusterduck.v1.TierService.Introduce
    */
@@ -804,7 +804,7 @@ export declare const TierService: GenService<{
     output: typeof IntroduceResponseSchema;
   },
   /**
-   * Before each of the two calls where a passphrase has to be proved: its answer is good for one of them.
+   * Returns a nonce for the passphrase proof of one Introduce or Join call.
    *
    * @generated from rpc clusterduck.v1.TierService.Challenge
    */
@@ -814,7 +814,7 @@ export declare const TierService: GenService<{
     output: typeof ChallengeResponseSchema;
   },
   /**
-   * A new coordinator asks to become a member. Any member passes it on to the leader.
+   * Adds a new coordinator as a member. Any member forwards the request to the leader.
    *
    * @generated from rpc clusterduck.v1.TierService.Join
    */

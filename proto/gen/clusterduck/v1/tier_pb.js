@@ -2,7 +2,7 @@
 // @generated from file clusterduck/v1/tier.proto (package clusterduck.v1, syntax proto3)
 /* eslint-disable */
 
-// What coordinators of one tier tell each other beside the log. Only coordinators may call it.
+// Calls between coordinators other than Raft messages. Only coordinators may make them.
 
 import { fileDesc, messageDesc, serviceDesc } from "@bufbuild/protobuf/codegenv2";
 import { file_clusterduck_v1_model } from "./model_pb.js";

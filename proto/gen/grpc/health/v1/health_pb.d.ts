@@ -2,7 +2,7 @@
 // @generated from file grpc/health/v1/health.proto (package grpc.health.v1, syntax proto3)
 /* eslint-disable */
 
-// gRPC's standard health service: what load balancers, grpcurl and our own grpc check ask. Names and numbers are its.
+// The standard gRPC health service, used by load balancers, grpcurl and the grpc check. Names and numbers are gRPC's.
 
 import type { GenEnum, GenFile, GenMessage, GenService } from "@bufbuild/protobuf/codegenv2";
 import type { Message } from "@bufbuild/protobuf";
@@ -17,7 +17,7 @@ export declare const file_grpc_health_v1_health: GenFile;
  */
 export declare type HealthCheckRequest = Message<"grpc.health.v1.HealthCheckRequest"> & {
   /**
-   * Full name of a service; empty: the server as a whole.
+   * The full name of a service; empty for the server as a whole.
    *
    * @generated from field: string service = 1;
    */
@@ -66,7 +66,7 @@ export enum HealthCheckResponse_ServingStatus {
   NOT_SERVING = 2,
 
   /**
-   * Watch says this where Check fails with NOT_FOUND.
+   * Watch returns this where Check fails with NOT_FOUND.
    *
    * @generated from enum value: SERVICE_UNKNOWN = 3;
    */
@@ -119,7 +119,7 @@ export declare const Health: GenService<{
     output: typeof HealthCheckResponseSchema;
   },
   /**
-   * Goes on for as long as the caller stays.
+   * Streams status changes until the caller cancels.
    *
    * @generated from rpc grpc.health.v1.Health.Watch
    */

@@ -2,7 +2,7 @@
 // @generated from file grpc/health/v1/health.proto (package grpc.health.v1, syntax proto3)
 /* eslint-disable */
 
-// gRPC's standard health service: what load balancers, grpcurl and our own grpc check ask. Names and numbers are its.
+// The standard gRPC health service, used by load balancers, grpcurl and the grpc check. Names and numbers are gRPC's.
 
 import { enumDesc, fileDesc, messageDesc, serviceDesc, tsEnum } from "@bufbuild/protobuf/codegenv2";
 

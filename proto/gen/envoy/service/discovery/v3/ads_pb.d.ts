@@ -2,8 +2,8 @@
 // @generated from file envoy/service/discovery/v3/ads.proto (package envoy.service.discovery.v3, syntax proto3)
 /* eslint-disable */
 
-// How an Envoy subscribes: as much of its aggregated discovery service as coordinators read and write. Names and numbers
-// are Envoy's. What Envoy tells besides (its build, its extensions: 60 KB) is passed over.
+// The subset of Envoy's aggregated discovery service (ADS) that coordinators use. Names and field numbers are Envoy's.
+// Other fields that Envoy sends, such as 60 KB of build and extension details, are skipped.
 
 import type { GenFile, GenMessage, GenService } from "@bufbuild/protobuf/codegenv2";
 import type { Message } from "@bufbuild/protobuf";
@@ -19,21 +19,21 @@ export declare const file_envoy_service_discovery_v3_ads: GenFile;
  */
 export declare type Node = Message<"envoy.service.discovery.v3.Node"> & {
   /**
-   * One proxy.
+   * Identifies the proxy.
    *
    * @generated from field: string id = 1;
    */
   id: string;
 
   /**
-   * Its balancer.
+   * The name of its load balancer.
    *
    * @generated from field: string cluster = 2;
    */
   cluster: string;
 
   /**
-   * What program it is: "envoy", or "gRPC" and more for a client that does without a proxy.
+   * "envoy", or a name that starts with "gRPC" for a proxyless gRPC client.
    *
    * @generated from field: string user_agent_name = 6;
    */
@@ -77,7 +77,7 @@ export declare type DiscoveryRequest = Message<"envoy.service.discovery.v3.Disco
   versionInfo: string;
 
   /**
-   * In the first request of a stream.
+   * Set in the first request of a stream.
    *
    * @generated from field: envoy.service.discovery.v3.Node node = 2;
    */
@@ -99,7 +99,7 @@ export declare type DiscoveryRequest = Message<"envoy.service.discovery.v3.Disco
   responseNonce: string;
 
   /**
-   * Set: the answer with the nonce above was refused.
+   * Set if the client rejected the response with `response_nonce` (a NACK).
    *
    * @generated from field: envoy.service.discovery.v3.ErrorDetail error_detail = 6;
    */
@@ -168,7 +168,7 @@ export declare type DeltaDiscoveryRequest = Message<"envoy.service.discovery.v3.
   resourceNamesUnsubscribe: string[];
 
   /**
-   * What it has from earlier streams.
+   * The resource versions that the client has from earlier streams.
    *
    * @generated from field: map<string, string> initial_resource_versions = 5;
    */
@@ -258,7 +258,7 @@ export declare const ResourceSchema: GenMessage<Resource>;
  */
 export declare const AggregatedDiscoveryService: GenService<{
   /**
-   * State of the world: every answer has all that matters of its type.
+   * State of the world: each response has all relevant resources of its type.
    *
    * @generated from rpc envoy.service.discovery.v3.AggregatedDiscoveryService.StreamAggregatedResources
    */
@@ -268,7 +268,7 @@ export declare const AggregatedDiscoveryService: GenService<{
     output: typeof DiscoveryResponseSchema;
   },
   /**
-   * Every answer has what has changed.
+   * Incremental: each response has only the changes.
    *
    * @generated from rpc envoy.service.discovery.v3.AggregatedDiscoveryService.DeltaAggregatedResources
    */

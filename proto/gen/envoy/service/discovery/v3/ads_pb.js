@@ -2,8 +2,8 @@
 // @generated from file envoy/service/discovery/v3/ads.proto (package envoy.service.discovery.v3, syntax proto3)
 /* eslint-disable */
 
-// How an Envoy subscribes: as much of its aggregated discovery service as coordinators read and write. Names and numbers
-// are Envoy's. What Envoy tells besides (its build, its extensions: 60 KB) is passed over.
+// The subset of Envoy's aggregated discovery service (ADS) that coordinators use. Names and field numbers are Envoy's.
+// Other fields that Envoy sends, such as 60 KB of build and extension details, are skipped.
 
 import { fileDesc, messageDesc, serviceDesc } from "@bufbuild/protobuf/codegenv2";
 import { file_google_protobuf_any } from "@bufbuild/protobuf/wkt";

@@ -2,8 +2,7 @@
 // @generated from file envoy/service/load_stats/v3/lrs.proto (package envoy.service.load_stats.v3, syntax proto3)
 /* eslint-disable */
 
-// What an Envoy tells of its own traffic: as much of its load reporting service as coordinators read and write. Names and
-// numbers are Envoy's.
+// The subset of Envoy's load reporting service (LRS) that coordinators use. Names and field numbers are Envoy's.
 
 import type { GenFile, GenMessage, GenService } from "@bufbuild/protobuf/codegenv2";
 import type { Message } from "@bufbuild/protobuf";
@@ -20,7 +19,7 @@ export declare const file_envoy_service_load_stats_v3_lrs: GenFile;
  */
 export declare type LoadStatsRequest = Message<"envoy.service.load_stats.v3.LoadStatsRequest"> & {
   /**
-   * In the first request of a stream.
+   * Set in the first request of a stream.
    *
    * @generated from field: envoy.service.discovery.v3.Node node = 1;
    */
@@ -81,7 +80,7 @@ export declare type ClusterStats = Message<"envoy.service.load_stats.v3.ClusterS
 export declare const ClusterStatsSchema: GenMessage<ClusterStats>;
 
 /**
- * Since the last report, but for what is in progress.
+ * Counts since the last report, except for the requests in progress.
  *
  * @generated from message envoy.service.load_stats.v3.UpstreamLocalityStats
  */
@@ -97,7 +96,7 @@ export declare type UpstreamLocalityStats = Message<"envoy.service.load_stats.v3
   totalRequestsInProgress: bigint;
 
   /**
-   * Answered with 5xx, or not at all.
+   * Requests that got a 5xx response or no response.
    *
    * @generated from field: uint64 total_error_requests = 4;
    */

@@ -2,8 +2,7 @@
 // @generated from file envoy/service/load_stats/v3/lrs.proto (package envoy.service.load_stats.v3, syntax proto3)
 /* eslint-disable */
 
-// What an Envoy tells of its own traffic: as much of its load reporting service as coordinators read and write. Names and
-// numbers are Envoy's.
+// The subset of Envoy's load reporting service (LRS) that coordinators use. Names and field numbers are Envoy's.
 
 import { fileDesc, messageDesc, serviceDesc } from "@bufbuild/protobuf/codegenv2";
 import { file_envoy_service_discovery_v3_ads } from "../../discovery/v3/ads_pb.js";
