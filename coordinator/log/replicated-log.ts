@@ -76,7 +76,8 @@ export type LogStatus = {
 /** A log whose committed entries survive the loss of any minority of the members that store it. */
 export interface ReplicatedLog {
   /**
-   * Resolves when the payload is committed (durable on a quorum). One caller's proposals commit in order.
+   * Resolves when the payload is committed (durable on a quorum). Concurrent proposals are submitted in order,
+   * but one that is retried can commit after a later one. To guarantee the order, await each proposal.
    * @throws ClusterduckError NOT_LEADER or OVERLOADED (no effect), STOPPING or DISK_FAILED (outcome unknown).
    */
   propose(payload: Uint8Array): Promise<LogPosition>;

@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { RaftCore } from "../raft/core.js";
+import type { RequestId } from "../raft/message.js";
 import { ProposalQueue } from "./proposals.js";
 
 const MANY = 200_000;
@@ -21,6 +22,50 @@ test("any number of proposals that a new leader overwrote are retried in order",
   const positions = await Promise.all(results);
   assert.deepEqual(positions[0], { index: MANY + 1, term: 2 });
   assert.ok(positions.every(({ index }, at) => index === MANY + 1 + at));
+});
+
+test("proposals that the leader refused are forwarded again in their original order", () => {
+  const proposals = new ProposalQueue("c1/1", { maxPendingBytes: Infinity, timeoutMs: 1_000 });
+  const sent: { request: RequestId; payload: Uint8Array }[] = [];
+  const follower = {
+    role: "follower",
+    leaderId: "c2",
+    forward: (request: RequestId, payload: Uint8Array) => sent.push({ request, payload }),
+  } as unknown as RaftCore;
+  for (const number of [1, 2, 3]) void proposals.add(Uint8Array.of(number), 0);
+  proposals.submit(follower);
+  void proposals.add(Uint8Array.of(4), 0);
+
+  for (const { request } of sent.splice(0))
+    proposals.onForwarded({ request, outcome: { kind: "refused", reason: "transferring" } });
+  proposals.resume();
+  proposals.submit(follower);
+
+  assert.deepEqual(
+    sent.map(({ payload }) => payload[0]),
+    [1, 2, 3, 4],
+  );
+});
+
+test("proposals that are found overwritten one at a time are retried in their original order", async () => {
+  const proposals = new ProposalQueue("c1/1", { maxPendingBytes: Infinity, timeoutMs: 1_000 });
+  const core = fakeLeader(1);
+  const results = [proposals.add(new Uint8Array(0), 0), proposals.add(new Uint8Array(0), 0)];
+  proposals.submit(core.asCore());
+
+  core.term = 2;
+  for (const commit of [1, 2]) {
+    core.commit = commit;
+    proposals.settle(core.asCore());
+  }
+  proposals.submit(core.asCore());
+  core.commit = 4;
+  proposals.settle(core.asCore());
+
+  assert.deepEqual(await Promise.all(results), [
+    { index: 3, term: 2 },
+    { index: 4, term: 2 },
+  ]);
 });
 
 /** A fake Raft core that is always the leader, and whose term the test can change. */

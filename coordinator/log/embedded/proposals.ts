@@ -13,6 +13,8 @@ const ACTION = "Cannot commit the change";
 const MAX_BATCH_BYTES = 4 * 1024 * 1024;
 
 type Proposal = {
+  /** Counts the calls of `add`, so that retries keep the original order. */
+  readonly order: number;
   readonly payload: Uint8Array;
   readonly createdAtMs: number;
   readonly resolve: (position: LogPosition) => void;
@@ -30,7 +32,7 @@ export type ProposalLimits = {
 };
 
 /**
- * Tracks this member's unsettled proposals. A proposal is retried, at the front of the queue, only if it certainly had
+ * Tracks this member's unsettled proposals. A proposal is retried, in its original order, only if it certainly had
  * no effect: it was refused, or another entry was committed at its index. If the outcome is unknown, the caller gets an
  * error and decides.
  */
@@ -43,6 +45,7 @@ export class ProposalQueue {
   #appended: AppendedProposal[] = [];
   readonly #forwarded = new Map<number, Proposal>();
   #sequence = 0;
+  #added = 0;
   #pendingBytes = 0;
   /** Set when the leader refuses a proposal, as during a transfer. Cleared by the next tick or a new leader. */
   #isPaused = false;
@@ -67,15 +70,16 @@ export class ProposalQueue {
     }
     this.#pendingBytes += bytes;
     return new Promise((resolve, reject) => {
-      this.#queue.push({ payload, createdAtMs: nowMs, resolve, reject });
+      this.#queue.push({ order: this.#added++, payload, createdAtMs: nowMs, resolve, reject });
     });
   }
 
   /** Appends the queued proposals on the leader, or forwards them to the leader on a follower. */
   submit(core: RaftCore): void {
-    if (this.#isPaused) return;
+    if (this.#isPaused || core.leaderId === null) return;
+    this.#queue.sort((left, right) => left.order - right.order);
     if (core.role === "leader") this.#propose(core);
-    else if (core.leaderId !== null) this.#forward(core);
+    else this.#forward(core);
   }
 
   onForwarded({ request, outcome }: ForwardResult): void {
@@ -87,7 +91,7 @@ export class ProposalQueue {
         this.#insert({ position: outcome.position, proposal });
         return;
       case "refused":
-        this.#queue.unshift(proposal);
+        this.#queue.push(proposal);
         this.#isPaused = true;
         return;
       case "unknown":
@@ -103,19 +107,17 @@ export class ProposalQueue {
       0,
       firstUncommitted === -1 ? this.#appended.length : firstUncommitted,
     );
-    const overwritten: Proposal[] = [];
     for (const { position, proposal } of settled) {
       const term = core.termAt(position.index);
       if (term === position.term) {
         this.#pendingBytes -= entryBytes(proposal);
         proposal.resolve({ index: position.index, term });
       } else if (term !== null) {
-        overwritten.push(proposal);
+        this.#queue.push(proposal);
       } else {
         this.#reject(proposal, outcomeUnknownError(ACTION, "its log entry was replaced by a snapshot"));
       }
     }
-    if (overwritten.length > 0) this.#queue = [...overwritten, ...this.#queue];
   }
 
   resume(): void {
