@@ -59,10 +59,6 @@ export class ProposalQueue {
     return this.#queue.length === 0 && this.#appended.length === 0 && this.#forwarded.size === 0;
   }
 
-  get pendingBytes(): number {
-    return this.#pendingBytes;
-  }
-
   add(payload: Uint8Array, nowMs: number): Promise<LogPosition> {
     const bytes = entryBytes({ payload });
     if (this.#pendingBytes > 0 && this.#pendingBytes + bytes > this.#limits.maxPendingBytes) {

@@ -1,6 +1,5 @@
-/** Builds the status of the embedded Raft log, for operators and metrics. */
+/** Builds the status of the embedded Raft log. Only tests read the fields beyond `LogStatus`. */
 import type { Clock } from "../../../common/async/clock.js";
-import type { RaftCore } from "../raft/core.js";
 import type { Position } from "../raft/entry.js";
 import type { ProgressState } from "../raft/progress.js";
 import type { RaftRole } from "../raft/ready.js";
@@ -12,13 +11,7 @@ import type { PeerLink } from "../transport/peer-transport.js";
 /** Adds the peer's replication progress and connection state. */
 type RaftMemberStatus = MemberStatus & {
   /** Set only on the leader, and only for its peers. */
-  readonly replication: {
-    readonly state: ProgressState;
-    readonly nextIndex: number;
-    readonly inflightMessages: number;
-    /** The peer lost entries that it had acknowledged. It must be removed, and added under a new ID. */
-    readonly hasForgotten: boolean;
-  } | null;
+  readonly replication: { readonly state: ProgressState } | null;
   /** Null for the local member. */
   readonly link: Omit<PeerLink, "id"> | null;
 };
@@ -34,15 +27,6 @@ export type RaftLogStatus = Omit<LogStatus, "members"> & {
   /** The last index that is committed, on the local disk, and available to the state machine. */
   readonly appliedIndex: number;
   readonly snapshot: Position;
-  readonly uncommittedBytes: number;
-  /** Size of the local member's unsettled proposals. */
-  readonly pendingBytes: number;
-  /** Time since a leader, and therefore a quorum, was last known. 0 while there is one. */
-  readonly leaderlessMs: number;
-  /** The target of a leadership transfer that this member has in progress, or null. */
-  readonly transferringTo: string | null;
-  /** Whether the current membership is committed. */
-  readonly isMembershipSettled: boolean;
   readonly members: readonly RaftMemberStatus[];
 };
 
@@ -53,7 +37,6 @@ type StatusSource = {
   readonly trouble: MemberTrouble | null;
   readonly links: readonly PeerLink[];
   readonly delivered: number;
-  readonly pendingBytes: number;
 };
 
 const LIST_MEMBERS_HINT = "duckctl coordinators list -o wide";
@@ -72,16 +55,11 @@ export function raftLogStatus(source: StatusSource): RaftLogStatus {
     persistedIndex: core.persisted,
     appliedIndex: delivered,
     snapshot: storage.base,
-    uncommittedBytes: core.uncommittedBytes,
-    pendingBytes: source.pendingBytes,
-    leaderlessMs: activity.leaderlessMs,
-    transferringTo: core.transferringTo,
-    isMembershipSettled: core.membershipIndex <= core.commit,
     ...(trouble === null ? {} : { trouble }),
     members: core.membership.map((member): RaftMemberStatus => {
       const isSelf = member.id === core.id;
       const progress = core.peers.find(({ id }) => id === member.id);
-      const link = isSelf ? null : linkOf(links, member.id);
+      const link = isSelf ? null : (links.find(({ id }) => id === member.id) ?? null);
       const isUnreachable = link?.isConnected === false && link.problem !== null && !link.isRefused;
       return {
         ...member,
@@ -89,7 +67,7 @@ export function raftLogStatus(source: StatusSource): RaftLogStatus {
         ...(activity.hasHandedOver(member.id) ? { hasHandedOver: true } : {}),
         ...(isUnreachable ? { awayMs: activity.awayMs(member.id) } : {}),
         matchIndex: isSelf ? core.persisted : (progress?.match ?? null),
-        replication: replicationOf(progress),
+        replication: progress === undefined ? null : { state: progress.state },
         link,
         ...problemOf(progress, links, member.id),
       };
@@ -118,33 +96,18 @@ function problemOf(
   return { problem: { message: link.problem ?? "", hint: LIST_MEMBERS_HINT } };
 }
 
-function replicationOf(progress: CorePeer | undefined): RaftMemberStatus["replication"] {
-  if (progress === undefined) return null;
-  const { state, next, inflightMessages, hasForgotten } = progress;
-  return { state, nextIndex: next, inflightMessages, hasForgotten };
-}
-
-function linkOf(links: readonly PeerLink[], id: string): RaftMemberStatus["link"] {
-  const link = links.find((each) => each.id === id);
-  return link === undefined ? null : { ...link };
-}
-
 /** Tracks when each peer was last in contact, so that operators can see which member or link is down. */
 export class PeerActivity {
-  readonly #core: RaftCore;
   readonly #clock: Clock;
   readonly #lastMessageAtMs = new Map<string, number>();
   /** When the connection to each peer was last lost. */
   readonly #disconnectedAtMs = new Map<string, number>();
   readonly #startedAtMs: number;
   #transferredFrom: string | null = null;
-  #leaderSeenAtMs: number;
 
-  constructor(core: RaftCore, clock: Clock) {
-    this.#core = core;
+  constructor(clock: Clock) {
     this.#clock = clock;
     this.#startedAtMs = clock.monotonicMs();
-    this.#leaderSeenAtMs = this.#startedAtMs;
   }
 
   onMessage(peer: string): void {
@@ -165,10 +128,6 @@ export class PeerActivity {
     return this.#transferredFrom === peer;
   }
 
-  onLeaderSeen(): void {
-    this.#leaderSeenAtMs = this.#clock.monotonicMs();
-  }
-
   /** Time since the peer's last message, or null if none has arrived since startup. */
   silentMs(peer: string): number | null {
     const lastMessageAtMs = this.#lastMessageAtMs.get(peer);
@@ -178,9 +137,5 @@ export class PeerActivity {
   /** Time since the peer disconnected, or since startup if it never connected. */
   awayMs(peer: string): number {
     return this.#clock.monotonicMs() - (this.#disconnectedAtMs.get(peer) ?? this.#startedAtMs);
-  }
-
-  get leaderlessMs(): number {
-    return this.#core.leaderId === null ? this.#clock.monotonicMs() - this.#leaderSeenAtMs : 0;
   }
 }

@@ -437,7 +437,6 @@ test("the status describes every peer", async (context) => {
   const status = leader.status();
 
   assert.equal(status.role, "leader");
-  assert.equal(status.leaderlessMs, 0);
   assert.deepEqual(
     status.members.map(({ id, role }) => [id, role]),
     [

@@ -75,7 +75,7 @@ export class EmbeddedRaftLog implements RaftLog {
     const client = `${memberId}/${randomUUID()}`;
     this.#proposals = new ProposalQueue(client, { maxPendingBytes: MAX_PENDING_BYTES, timeoutMs });
     this.#reads = new ReadBarriers(client, timeoutMs);
-    this.#activity = new PeerActivity(core, clock);
+    this.#activity = new PeerActivity(clock);
     this.#runner = new RaftRunner({
       memberId,
       core,
@@ -192,7 +192,6 @@ export class EmbeddedRaftLog implements RaftLog {
       trouble: diskMonitor.trouble,
       links: transport.links(),
       delivered: this.#deliveredIndex,
-      pendingBytes: this.#proposals.pendingBytes,
     });
   }
 

@@ -176,11 +176,10 @@ export class RaftRunner implements TransportHandler {
   }
 
   #onTicks(count: number): void {
-    const { core, proposals, reads, activity } = this.#options;
+    const { core, proposals, reads } = this.#options;
     this.time.tick();
     this.#guarded(() => {
       for (let tick = 0; tick < count; tick++) core.tick();
-      if (core.leaderId !== null) activity.onLeaderSeen();
       proposals.tick(this.time.nowMs());
       reads.tick(this.time.nowMs());
     });
@@ -227,12 +226,11 @@ export class RaftRunner implements TransportHandler {
   }
 
   #onLeadership(view: LeadershipView): void {
-    const { proposals, reads, activity, logger, onLeadership } = this.#options;
+    const { proposals, reads, logger, onLeadership } = this.#options;
     const level = view.leaderId === this.#loggedLeaderId ? "debug" : "info";
     logger[level]("raft.leadership", { role: view.role, term: view.term, leader: view.leaderId });
     this.#loggedLeaderId = view.leaderId;
     if (view.leaderId !== null) {
-      activity.onLeaderSeen();
       proposals.resume();
       reads.resume();
       this.wake();
