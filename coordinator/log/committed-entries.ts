@@ -20,9 +20,8 @@ export class CommittedEntries {
 
   /** Wakes the readers. Call it after the commit index has advanced. */
   advance(): void {
-    const waiters = [...this.#waiters];
+    for (const wake of this.#waiters) wake();
     this.#waiters.clear();
-    for (const wake of waiters) wake();
   }
 
   /** Readers receive the remaining committed entries, and then end or throw `error`. */

@@ -5,7 +5,7 @@ type Waiter = { readonly isTrue: () => boolean; readonly resolve: (isTrue: boole
 /** Lets callers wait for a condition without polling. The owner of the state calls `check` after each change. */
 export class ConditionVariable {
   readonly #clock: Clock;
-  #waiters: Waiter[] = [];
+  readonly #waiters = new Set<Waiter>();
   #isClosed = false;
 
   constructor(clock: Clock) {
@@ -22,21 +22,21 @@ export class ConditionVariable {
         isTrue,
         resolve: (value) => {
           cancel();
-          this.#waiters = this.#waiters.filter((each) => each !== waiter);
+          this.#waiters.delete(waiter);
           settle(value);
         },
       };
-      this.#waiters.push(waiter);
+      this.#waiters.add(waiter);
     });
   }
 
   check(): void {
-    for (const waiter of [...this.#waiters]) if (waiter.isTrue()) waiter.resolve(true);
+    for (const waiter of this.#waiters) if (waiter.isTrue()) waiter.resolve(true);
   }
 
   /** Settles all waiters. Call it when the state is final. */
   close(): void {
     this.#isClosed = true;
-    for (const waiter of [...this.#waiters]) waiter.resolve(waiter.isTrue());
+    for (const waiter of this.#waiters) waiter.resolve(waiter.isTrue());
   }
 }

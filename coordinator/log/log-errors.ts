@@ -1,6 +1,18 @@
 /** Errors returned by the replicated log. `action` starts the message, as in "Cannot commit the change". */
 import { formatDuration } from "../../common/text/duration.js";
 import { ClusterduckError, messageOf } from "../../common/errors.js";
+import { MAX_ENTRY_BYTES } from "./replicated-log.js";
+
+const NO_QUORUM_HINT =
+  "A majority of the coordinators must be running and able to reach each other. Check: duckctl coordinators list";
+
+export function assertFitsInEntry(payload: Uint8Array): void {
+  if (payload.length <= MAX_ENTRY_BYTES) return;
+  throw new ClusterduckError(
+    "INVALID_ARGUMENT",
+    `Cannot commit a change of ${payload.length} bytes: the limit for one log entry is ${MAX_ENTRY_BYTES} bytes`,
+  );
+}
 
 export function stoppingError(action: string): ClusterduckError {
   return new ClusterduckError("STOPPING", `${action}: the coordinator is stopping`);
@@ -11,9 +23,15 @@ export function noLeaderError(action: string, waitedMs: number): ClusterduckErro
   return new ClusterduckError(
     "NOT_LEADER",
     `${action}: no leader was elected within ${formatDuration(waitedMs)}`,
-    {
-      hint: "A majority of the coordinators must be running and able to reach each other. Check: duckctl coordinators list",
-    },
+    { hint: NO_QUORUM_HINT },
+  );
+}
+
+export function unconfirmedReadError(action: string, waitedMs: number): ClusterduckError {
+  return new ClusterduckError(
+    "UNREACHABLE",
+    `${action}: no leader was confirmed by a quorum within ${formatDuration(waitedMs)}`,
+    { hint: NO_QUORUM_HINT },
   );
 }
 

@@ -71,11 +71,7 @@ export class LogWriter {
     if (entries.length === 0 && truncateAfter === undefined && hardState === undefined) return;
     // Only appends are timed, because installing a snapshot can be slow on a healthy disk.
     diskMonitor.onWriteStart();
-    await storage.append({
-      entries,
-      ...(truncateAfter === undefined ? {} : { truncateAfter }),
-      ...(hardState === undefined ? {} : { hardState }),
-    });
+    await storage.append(write);
   }
 
   /** Marks the disk as full until a write succeeds. */

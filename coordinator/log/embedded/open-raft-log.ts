@@ -52,18 +52,9 @@ const SLOW_WRITE_MS = 2_000;
  * @throws ClusterduckError as `LogStorage.open`, or CONFIG_INVALID for invalid timing.
  */
 export async function openRaftLog(options: RaftLogOptions): Promise<RaftLog> {
-  const { memberId, clusterId, clock, logger, disk = realDisk, timing = RAFT_TIMING_DEFAULTS } = options;
+  const { memberId, clock, logger, disk = realDisk, timing = RAFT_TIMING_DEFAULTS } = options;
   const ticks = ticksOf(timing);
-  const storage = await LogStorage.open({
-    directory: options.dir,
-    memberId,
-    clusterId,
-    disk,
-    clock,
-    logger,
-    ...(options.segmentBytes === undefined ? {} : { segmentBytes: options.segmentBytes }),
-    ...(options.reserveBytes === undefined ? {} : { reserveBytes: options.reserveBytes }),
-  });
+  const storage = await LogStorage.open({ ...options, directory: options.dir, disk });
   try {
     const restored = await restoreState(storage, options);
     await options.onStored?.();

@@ -1,10 +1,9 @@
 import { randomUUID } from "node:crypto";
 import type { Clock } from "../../../common/async/clock.js";
-import { ClusterduckError } from "../../../common/errors.js";
 import type { Logger } from "../../../common/logging/logger.js";
 import { CommittedEntries } from "../committed-entries.js";
 import { LeadershipListeners } from "../leadership-listeners.js";
-import { logFailedError, stoppingError } from "../log-errors.js";
+import { assertFitsInEntry, logFailedError, stoppingError } from "../log-errors.js";
 import type { DiskMonitor } from "./log-writer.js";
 import { MembershipChanges } from "./membership-changes.js";
 import { ProposalQueue } from "./proposals.js";
@@ -15,7 +14,6 @@ import { NO_PAYLOAD } from "../raft/entry.js";
 import { voterIds } from "../raft/membership.js";
 import type { MembershipChange } from "../raft/membership.js";
 import { ReadBarriers } from "./read-barriers.js";
-import { MAX_ENTRY_BYTES } from "../replicated-log.js";
 import type { Leadership, LogEntry, LogPosition, LogSnapshot, ReplicatedLog } from "../replicated-log.js";
 import { RaftRunner } from "./raft-runner.js";
 import { assertSnapshotAllowed, compactionIndex } from "./snapshots.js";
@@ -63,7 +61,7 @@ export class EmbeddedRaftLog implements RaftLog {
   #closing: Promise<void> | null = null;
 
   constructor(options: EmbeddedRaftLogOptions) {
-    const { memberId, core, storage, diskMonitor, transport, clock, logger, ticks, timeoutMs } = options;
+    const { memberId, core, storage, clock, logger, ticks, timeoutMs } = options;
     this.#options = options;
     this.#deliveredIndex = storage.base.index;
     this.#listeners = new LeadershipListeners(logger);
@@ -77,16 +75,10 @@ export class EmbeddedRaftLog implements RaftLog {
     this.#reads = new ReadBarriers(client, timeoutMs);
     this.#activity = new PeerActivity(clock);
     this.#runner = new RaftRunner({
-      memberId,
-      core,
-      storage,
-      diskMonitor,
-      transport,
+      ...options,
       proposals: this.#proposals,
       reads: this.#reads,
       activity: this.#activity,
-      clock,
-      logger,
       tickMs: ticks.tickMs,
       onDelivered: (index) => {
         this.#deliveredIndex = index;
@@ -96,10 +88,8 @@ export class EmbeddedRaftLog implements RaftLog {
       onFailure: (failure) => this.#onFailure(failure),
     });
     this.#membership = new MembershipChanges({
-      core,
+      ...options,
       runner: this.#runner,
-      clock,
-      timeoutMs,
       electionMs: ticks.electionTicks * ticks.tickMs,
       throwIfStopped: (action) => this.#throwIfStopped(action),
     });
@@ -108,8 +98,8 @@ export class EmbeddedRaftLog implements RaftLog {
   /** Waits until a sole voter is the leader; others do not wait. @throws ClusterduckError DISK_FULL, DISK_FAILED. */
   async waitUntilReady(): Promise<void> {
     const { core, diskMonitor, memberId, timeoutMs } = this.#options;
-    const isSoleVoter = (): boolean => voterIds(core.membership).every((id) => id === memberId);
-    if (core.membership.length === 0 || !isSoleVoter()) return;
+    const isSoleVoter = voterIds(core.membership).every((id) => id === memberId);
+    if (core.membership.length === 0 || !isSoleVoter) return;
     await this.#runner.until(
       () =>
         diskMonitor.fullError !== null ||
@@ -125,12 +115,7 @@ export class EmbeddedRaftLog implements RaftLog {
 
   async propose(payload: Uint8Array): Promise<LogPosition> {
     this.#throwIfStopped("Cannot commit the change");
-    if (payload.length > MAX_ENTRY_BYTES) {
-      throw new ClusterduckError(
-        "INVALID_ARGUMENT",
-        `Cannot commit a change of ${payload.length} bytes: the limit for one log entry is ${MAX_ENTRY_BYTES} bytes`,
-      );
-    }
+    assertFitsInEntry(payload);
     const proposal = this.#proposals.add(payload, this.#runner.time.nowMs());
     // Disk space may have been freed since the last attempt.
     this.#runner.retryDisk();
@@ -171,7 +156,9 @@ export class EmbeddedRaftLog implements RaftLog {
 
   leadership(): Leadership {
     const { term, leaderId, role } = this.#options.core;
-    if (this.#failure !== null || this.#isClosed) return { leaderId: null, term, isLeader: false };
+    // A stopping leader still reports itself as the leader, until it has transferred leadership.
+    const hasLeft = this.#isStopping && role !== "leader";
+    if (this.#failure !== null || hasLeft) return { leaderId: null, term, isLeader: false };
     return { leaderId, term, isLeader: role === "leader" };
   }
 
@@ -208,10 +195,6 @@ export class EmbeddedRaftLog implements RaftLog {
     return this.#closing;
   }
 
-  get #isClosed(): boolean {
-    return this.#isStopping && this.#options.core.role !== "leader";
-  }
-
   #entry(index: number): LogEntry | undefined {
     const entry = this.#options.storage.entry(index);
     if (entry === undefined) return undefined;
@@ -223,7 +206,10 @@ export class EmbeddedRaftLog implements RaftLog {
     const { transport, storage } = this.#options;
     this.#isStopping = true;
     this.#proposals.rejectQueued(stoppingError("Cannot commit the change"));
-    if (this.#failure === null) await this.#prepareShutdown();
+    if (this.#failure === null) {
+      await this.#membership.transferBeforeShutdown();
+      await this.#runner.until(() => this.#proposals.isEmpty, SHUTDOWN_GRACE_MS);
+    }
     transport.setPeers([]);
     await this.#runner.stop();
     this.#proposals.rejectQueued(stoppingError("Cannot commit the change"));
@@ -233,12 +219,6 @@ export class EmbeddedRaftLog implements RaftLog {
     await storage.close();
     this.#announce();
     this.#committed.close(null);
-  }
-
-  /** Transfers leadership, then waits briefly for the proposals in flight. */
-  async #prepareShutdown(): Promise<void> {
-    await this.#membership.transferBeforeShutdown();
-    await this.#runner.until(() => this.#proposals.isEmpty, SHUTDOWN_GRACE_MS);
   }
 
   #onFailure(failure: unknown): void {

@@ -36,7 +36,7 @@ type RaftRunnerOptions = {
   readonly tickMs: number;
   /** Called when the entries up to `index` are committed and readable. */
   readonly onDelivered: (index: number) => void;
-  readonly onLeadership: (view: LeadershipView) => void;
+  readonly onLeadership: () => void;
   /** Called when the log stops permanently, after a bug or an error that leaves the disk contents undefined. */
   readonly onFailure: (failure: unknown) => void;
 };
@@ -67,16 +67,13 @@ export class RaftRunner implements TransportHandler {
 
   constructor(options: RaftRunnerOptions) {
     this.#options = options;
-    const { storage, diskMonitor, transport, clock, logger } = options;
+    const { storage, transport, clock, logger } = options;
     const { signal } = this.#abort;
     this.time = new RunningTime(clock, SINGLE_MEMBER_TICK_FACTOR * options.tickMs);
     this.#stateChange = new ConditionVariable(clock);
     this.#writer = new LogWriter({
-      storage,
+      ...options,
       incomingSnapshots: this.#incomingSnapshots,
-      diskMonitor,
-      clock,
-      logger,
       onDiskFull: (error, isFirst) => this.#onDiskFull(error, isFirst),
       signal,
     });
@@ -235,7 +232,7 @@ export class RaftRunner implements TransportHandler {
       reads.resume();
       this.wake();
     }
-    onLeadership(view);
+    onLeadership();
   }
 
   #updatePeers(): void {

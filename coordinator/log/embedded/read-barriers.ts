@@ -1,6 +1,5 @@
-import { formatDuration } from "../../../common/text/duration.js";
-import { ClusterduckError } from "../../../common/errors.js";
-import { overloadedError } from "../log-errors.js";
+import type { ClusterduckError } from "../../../common/errors.js";
+import { overloadedError, unconfirmedReadError } from "../log-errors.js";
 import type { RaftCore } from "../raft/core.js";
 import type { ReadOutcome } from "../raft/ready.js";
 
@@ -89,21 +88,11 @@ export class ReadBarriers {
   }
 
   #expire(barriers: readonly Barrier[]): void {
-    this.#reject(barriers, unconfirmedError(this.#timeoutMs));
+    this.#reject(barriers, unconfirmedReadError(ACTION, this.#timeoutMs));
   }
 
   #reject(barriers: readonly Barrier[], error: ClusterduckError): void {
     this.#pending -= barriers.length;
     for (const { reject } of barriers) reject(error);
   }
-}
-
-function unconfirmedError(timeoutMs: number): ClusterduckError {
-  return new ClusterduckError(
-    "UNREACHABLE",
-    `${ACTION}: no leader was confirmed by a quorum within ${formatDuration(timeoutMs)}`,
-    {
-      hint: "A majority of the coordinators must be running and able to reach each other. Check: duckctl coordinators list",
-    },
-  );
 }

@@ -17,6 +17,7 @@ import type { KeyRange } from "./keys.js";
 
 export type EtcdEvent = Event & { readonly kv: KeyValue };
 
+const CALL_OPTIONS = { timeoutMs: ETCD_TIMEOUT_MS } as const;
 /** Keys per range response. */
 const PAGE_SIZE = 500;
 /** An administrator's script can invalidate several tokens in a row. */
@@ -52,7 +53,7 @@ export class EtcdClient {
     let [key, revision] = [from, 0n];
     for (;;) {
       const page = await this.#call((api) =>
-        api.range({ key, rangeEnd: to, limit: BigInt(limit) }, { timeoutMs: ETCD_TIMEOUT_MS }),
+        api.range({ key, rangeEnd: to, limit: BigInt(limit) }, CALL_OPTIONS),
       );
       // Use the first page's revision: a watch from there repeats any change that later pages already include.
       if (revision === 0n) revision = page.header?.revision ?? 0n;
@@ -64,7 +65,7 @@ export class EtcdClient {
   }
 
   transact(request: MessageInitShape<typeof TxnRequestSchema>): Promise<TxnResponse> {
-    return this.#call((api) => api.txn(request, { timeoutMs: ETCD_TIMEOUT_MS }));
+    return this.#call((api) => api.txn(request, CALL_OPTIONS));
   }
 
   /** Repeats `write` with lower limits for as long as etcd rejects one of its transactions as too large. */
@@ -81,20 +82,17 @@ export class EtcdClient {
 
   /** Discards the history before a revision, for all clients of this etcd. */
   async compact(revision: bigint): Promise<void> {
-    await this.#unlessCompacted((api) => api.compact({ revision }, { timeoutMs: ETCD_TIMEOUT_MS }));
+    await this.#unlessCompacted((api) => api.compact({ revision }, CALL_OPTIONS));
   }
 
   /** Whether etcd has discarded a revision. @param key Any key that this user may read. */
   async isCompacted(key: Uint8Array, revision: bigint): Promise<boolean> {
-    return (
-      (await this.#unlessCompacted((api) => api.range({ key, revision }, { timeoutMs: ETCD_TIMEOUT_MS }))) ===
-      null
-    );
+    return (await this.#unlessCompacted((api) => api.range({ key, revision }, CALL_OPTIONS))) === null;
   }
 
   /** The current member's status. Some etcd versions allow this call only for root. */
   status(): Promise<StatusResponse> {
-    return this.#call((api) => api.status({}, { timeoutMs: ETCD_TIMEOUT_MS }));
+    return this.#call((api) => api.status({}, CALL_OPTIONS));
   }
 
   /** The current member's metrics, in Prometheus text format. Rejects with Node's errors, not ClusterduckError. */
@@ -104,9 +102,7 @@ export class EtcdClient {
 
   /** @param seconds The requested TTL. etcd may grant a longer one. */
   async grantLease(seconds: number): Promise<{ readonly id: bigint; readonly seconds: number }> {
-    const granted = await this.#call((api) =>
-      api.leaseGrant({ TTL: BigInt(seconds) }, { timeoutMs: ETCD_TIMEOUT_MS }),
-    );
+    const granted = await this.#call((api) => api.leaseGrant({ TTL: BigInt(seconds) }, CALL_OPTIONS));
     return { id: granted.ID, seconds: Number(granted.TTL) };
   }
 
@@ -121,7 +117,7 @@ export class EtcdClient {
 
   /** Also deletes the keys that are attached to the lease. */
   async revokeLease(id: bigint): Promise<void> {
-    await this.#call((api) => api.leaseRevoke({ ID: id }, { timeoutMs: ETCD_TIMEOUT_MS }));
+    await this.#call((api) => api.leaseRevoke({ ID: id }, CALL_OPTIONS));
   }
 
   /**

@@ -1,7 +1,6 @@
 import { ClusterduckError, messageOf } from "../../../common/errors.js";
 import { ConditionVariable } from "../condition-variable.js";
-import { stoppingError } from "../log-errors.js";
-import { MAX_ENTRY_BYTES } from "../replicated-log.js";
+import { assertFitsInEntry, stoppingError } from "../log-errors.js";
 import type {
   Leadership,
   LogEntry,
@@ -104,12 +103,7 @@ export class EtcdLog implements ReplicatedLog {
 
   propose(payload: Uint8Array): Promise<LogPosition> {
     this.#throwIfStopped("Cannot commit the change");
-    if (payload.length > MAX_ENTRY_BYTES) {
-      throw new ClusterduckError(
-        "INVALID_ARGUMENT",
-        `Cannot commit a change of ${payload.length} bytes: the limit for one log entry is ${MAX_ENTRY_BYTES} bytes`,
-      );
-    }
+    assertFitsInEntry(payload);
     return this.#appender.add(payload);
   }
 

@@ -1,21 +1,14 @@
 /** Keeps etcd's database below its quota, at which etcd rejects all writes, and warns when that may fail. */
-import type { Clock } from "../../../common/async/clock.js";
 import { messageOf } from "../../../common/errors.js";
-import type { Logger } from "../../../common/logging/logger.js";
 import { formatBytes } from "../../../common/text/format-bytes.js";
 import type { MemberProblem } from "../replicated-log.js";
-import type { EtcdClient } from "./client.js";
+import type { EtcdContext } from "./context.js";
 import { FREE_SPACE_HINT, isEtcdError } from "./errors.js";
-import type { EtcdKeys } from "./keys.js";
 
-type MaintenanceOptions = {
-  readonly client: EtcdClient;
-  readonly keys: EtcdKeys;
+type MaintenanceOptions = Pick<EtcdContext, "client" | "keys" | "clock" | "logger"> & {
   /** Whether the leader compacts etcd's history. */
   readonly compacts: boolean;
   readonly isLeader: () => boolean;
-  readonly clock: Clock;
-  readonly logger: Logger;
 };
 
 /** How much history a compaction keeps, as in Kubernetes. */

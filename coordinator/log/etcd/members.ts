@@ -3,7 +3,7 @@ import { ClusterduckError } from "../../../common/errors.js";
 import type { MembershipChange } from "../raft/membership.js";
 import type { EtcdContext } from "./context.js";
 import { isPresent, isUnchanged, put, remove } from "./operations.js";
-import type { LeaderKey, MemberRegistration } from "./tier-record.js";
+import type { LeaderKey } from "./tier-record.js";
 
 type LeaderContext = EtcdContext & {
   readonly leader: LeaderKey | null;
@@ -27,13 +27,12 @@ export async function changeMembership(context: LeaderContext, change: Membershi
     throw new ClusterduckError("CONFLICT", `${action}: it is the only coordinator`, {
       hint: "Add another coordinator first",
     });
-  const withAddress = (address: string): MemberRegistration => ({ ...registration, address });
   const { succeeded } = await client.transact({
     compare: [isUnchanged(keys.leader, leader.revision), isPresent(keys.member(id))],
     success:
       kind === "remove"
         ? [remove(keys.member(id)), remove(keys.presence(id)), put(keys.removed(id), "")]
-        : [put(keys.member(id), JSON.stringify(withAddress(change.address)))],
+        : [put(keys.member(id), JSON.stringify({ ...registration, address: change.address }))],
   });
   if (!succeeded) throw notLeaderError(action);
 }
@@ -47,16 +46,7 @@ export async function transferLeadership(context: LeaderContext, to: string | nu
     throw new ClusterduckError("CONFLICT", `${action} to "${to}": it is already the leader`);
   const others = record.members().filter(({ id }) => id !== memberId && record.presence(id) !== null);
   const next = others.find(({ id }) => to === null || id === to);
-  if (next === undefined) {
-    throw new ClusterduckError(
-      "CONFLICT",
-      to === null ? `${action}: no other coordinator is running` : `${action} to "${to}": it is not running`,
-      {
-        hint:
-          to === null ? "Start or add another coordinator first" : "Start it, or choose another coordinator",
-      },
-    );
-  }
+  if (next === undefined) throw noSuccessorError(action, to);
   const presence = record.presence(next.id);
   const { succeeded } = await client.transact({
     compare: [
@@ -74,6 +64,16 @@ export function selfRegistrationError(id: string): ClusterduckError {
     `Cannot add coordinator "${id}": when the state is in etcd, a coordinator registers itself at startup`,
     { hint: "Give it the same coordinator.store.etcd settings as the other coordinators, then start it" },
   );
+}
+
+function noSuccessorError(action: string, to: string | null): ClusterduckError {
+  if (to === null)
+    return new ClusterduckError("CONFLICT", `${action}: no other coordinator is running`, {
+      hint: "Start or add another coordinator first",
+    });
+  return new ClusterduckError("CONFLICT", `${action} to "${to}": it is not running`, {
+    hint: "Start it, or choose another coordinator",
+  });
 }
 
 function requireLeadership({ leader, memberId }: LeaderContext, action: string): LeaderKey {

@@ -28,8 +28,7 @@ export function isEmpty({ from, to }: KeyRange): Condition {
 }
 
 export function isPresent(key: Uint8Array): Condition {
-  const targetUnion = { case: "modRevision", value: 0n } as const;
-  return { result: Compare_CompareResult.GREATER, target: Compare_CompareTarget.MOD, key, targetUnion };
+  return { ...isUnchanged(key, 0n), result: Compare_CompareResult.GREATER };
 }
 
 /** @param revision The key's expected mod revision. 0 means that the key does not exist. */

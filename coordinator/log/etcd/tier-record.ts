@@ -46,7 +46,7 @@ export class TierRecord {
   }
 
   get leader(): LeaderKey | null {
-    const kv = this.#values.get(textOf(this.#keys.leader)) ?? null;
+    const kv = this.#get(this.#keys.leader);
     return kv === null ? null : { id: textOf(kv.value), revision: kv.modRevision, lease: kv.lease };
   }
 
@@ -61,7 +61,7 @@ export class TierRecord {
 
   /** The key's mod revision, or 0 if it does not exist. */
   revisionOf(key: Uint8Array): bigint {
-    return this.#values.get(textOf(key))?.modRevision ?? 0n;
+    return this.#get(key)?.modRevision ?? 0n;
   }
 
   /** Sorted by ID. */
@@ -77,12 +77,12 @@ export class TierRecord {
   }
 
   isRemoved(id: string): boolean {
-    return (this.#values.get(textOf(this.#keys.removed(id))) ?? null) !== null;
+    return this.#get(this.#keys.removed(id)) !== null;
   }
 
   /** Null if the coordinator is not running, or cannot reach etcd. */
   presence(id: string): KeyValue | null {
-    return this.#values.get(textOf(this.#keys.presence(id))) ?? null;
+    return this.#get(this.#keys.presence(id));
   }
 
   /** Applies the result of reading the whole range. Keys that are not in it count as deleted. */
@@ -94,6 +94,10 @@ export class TierRecord {
 
   apply({ type, kv }: Pick<Event, "type"> & { readonly kv: KeyValue }): void {
     this.#set(textOf(kv.key), type === Event_EventType.DELETE ? null : kv, kv.modRevision);
+  }
+
+  #get(key: Uint8Array): KeyValue | null {
+    return this.#values.get(textOf(key)) ?? null;
   }
 
   #set(key: string, value: KeyValue | null, revision: bigint): void {
@@ -111,7 +115,7 @@ export class TierRecord {
   }
 
   #read<Value>(key: Uint8Array): Value | null {
-    const kv = this.#values.get(textOf(key)) ?? null;
+    const kv = this.#get(key);
     return kv === null ? null : (JSON.parse(textOf(kv.value)) as Value);
   }
 }
