@@ -94,15 +94,9 @@ export async function forceNewTier(
 
 async function readSurvivor(directory: string): Promise<Survivor> {
   const file = await readTierFile(directory);
-  const report = await verifyLog(directory);
-  const { term, last, damages, memberId } = report;
-  const damage = damages[0];
-  const problem =
-    last.index === 0
-      ? "its log is empty"
-      : damage === undefined
-        ? null
-        : `damaged: ${damage.file} at offset ${damage.offset}`;
+  const { term, last, damages, memberId } = await verifyLog(directory);
+  const [damage] = damages;
+  const damageText = damage === undefined ? null : `damaged: ${damage.file} at offset ${damage.offset}`;
   return {
     directory,
     // A directory that a snapshot was restored into has no tier file yet.
@@ -110,7 +104,7 @@ async function readSurvivor(directory: string): Promise<Survivor> {
     clusterId: file?.clusterId ?? "",
     term,
     last,
-    problem,
+    problem: last.index === 0 ? "its log is empty" : damageText,
   };
 }
 
@@ -142,19 +136,21 @@ export type MemberProbe = {
 /** Shared by all probes. It is long, because mistaking a busy member for a lost one would cause split brain. */
 const PROBE_TIMEOUT_MS = 10_000;
 
-/** Sends a Raft handshake to all other members concurrently, on behalf of this stopped member. Never rejects. */
-export async function probeMembers(options: {
+type ProbeOptions = {
   readonly own: LocalIdentity;
   /** The membership according to the local log. */
   readonly members: Membership;
   readonly tls: TlsSource | null;
-}): Promise<readonly MemberProbe[]> {
-  const { own, members, tls } = options;
+};
+
+/** Sends a Raft handshake to all other members concurrently, on behalf of this stopped member. Never rejects. */
+export async function probeMembers(options: ProbeOptions): Promise<readonly MemberProbe[]> {
+  const { own, members } = options;
   const others = members.filter(({ id, address }) => id !== own.memberId && address !== "");
   return withDeadline(systemClock, PROBE_TIMEOUT_MS, (signal) =>
     Promise.all(
       others.map(async ({ id, role, address }) => {
-        const state = await probeMember({ id, address }, { own, tls, signal });
+        const state = await probeMember({ id, address }, options, signal);
         return { id, role, address, state };
       }),
     ),
@@ -192,11 +188,8 @@ export function assertQuorumLost(selfId: string, members: Membership, probes: re
 
 async function probeMember(
   { id, address }: Pick<Member, "id" | "address">,
-  {
-    own,
-    tls,
-    signal,
-  }: { readonly own: LocalIdentity; readonly tls: TlsSource | null; readonly signal: AbortSignal },
+  { own, tls }: ProbeOptions,
+  signal: AbortSignal,
 ): Promise<MemberProbe["state"]> {
   const { memberId: from, ...tier } = own;
   const ended = new AbortController();

@@ -6,22 +6,20 @@ import { adoptSnapshotTier } from "../members/tier-file.js";
 import { StateMachine } from "../state/machine.js";
 import { confirm } from "./confirm.js";
 
-/**
- * Restores a snapshot file into etcd. The snapshot's coordinators remain members.
- * @param dataDir The local coordinator's data directory, which is assigned to the restored tier.
- * @throws ClusterduckError as `readSnapshotFile`, `restoreIntoEtcd` and `confirm`.
- */
-export async function restoreFileIntoEtcd({
-  etcd,
-  file,
-  dataDir,
-  isConfirmed,
-}: {
+type RestoreOptions = {
   readonly etcd: EtcdConfig;
   readonly file: string;
+  /** The local coordinator's data directory, which is assigned to the restored tier. */
   readonly dataDir: string;
   readonly isConfirmed: boolean;
-}): Promise<LogPosition> {
+};
+
+/**
+ * Restores a snapshot file into etcd. The snapshot's coordinators remain members.
+ * @throws ClusterduckError as `readSnapshotFile`, `restoreIntoEtcd` and `confirm`.
+ */
+export async function restoreFileIntoEtcd(options: RestoreOptions): Promise<LogPosition> {
+  const { etcd, file, dataDir, isConfirmed } = options;
   const { restoreIntoEtcd } = await import("../log/etcd/restore-into-etcd.js");
   const { last, data } = await readSnapshotFile(realDisk, file);
   const machine = new StateMachine();

@@ -1,14 +1,13 @@
-import { systemClock } from "../../common/async/clock.js";
 import { readFileConfig } from "../../common/config/load.js";
 import type { CommonFlags, DaemonCommands } from "../../common/daemon/command-line.js";
 import { EXIT } from "../../common/exit-code.js";
 import { createGrpcClient } from "../../common/grpc/client.js";
 import { silentLogger } from "../../common/logging/logger.js";
 import { counted } from "../../common/text/plural.js";
-import { readTlsOnce } from "../../common/tls/source.js";
 import { toPlain } from "../../common/wire/plain.js";
 import { ControlService, GetStatusResponseSchema } from "../../proto/gen/clusterduck/v1/control_pb.js";
 import { sameHostAddress } from "../members/addresses.js";
+import { loadTls } from "./tier-commands.js";
 
 const TIMEOUT_MS = 5_000;
 
@@ -18,17 +17,9 @@ export function addStatusCommand({ program, io, exit, withCommonFlags }: DaemonC
     .description("show the status of the coordinator that uses this configuration file")
     .option("--json", "print the full status as JSON")
     .action(async (flags: CommonFlags & { json?: true }) => {
-      const { grpc, tls: tlsConfig, id } = readFileConfig(flags.config).coordinator;
-      const address = sameHostAddress(grpc, grpc.port);
-      const tls =
-        tlsConfig === null
-          ? null
-          : await readTlsOnce({
-              config: tlsConfig,
-              expected: { role: "member", name: id },
-              clock: systemClock,
-              logger: silentLogger,
-            });
+      const config = readFileConfig(flags.config).coordinator;
+      const address = sameHostAddress(config.grpc, config.grpc.port);
+      const tls = await loadTls(config, silentLogger);
       const client = createGrpcClient(ControlService, address, { tls });
       try {
         const status = await client.call.getStatus({}, { timeoutMs: TIMEOUT_MS });

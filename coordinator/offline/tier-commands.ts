@@ -10,6 +10,7 @@ import { readTokenOption } from "../../common/daemon/join-token-options.js";
 import type { TokenFlags } from "../../common/daemon/join-token-options.js";
 import { ClusterduckError } from "../../common/errors.js";
 import { createLogger } from "../../common/logging/logger.js";
+import type { Logger } from "../../common/logging/logger.js";
 import { canonicalAddress } from "../../common/model/address.js";
 import { readTlsOnce } from "../../common/tls/source.js";
 import type { TlsSource } from "../../common/tls/source.js";
@@ -75,7 +76,7 @@ export function addTierCommands(context: DaemonCommands): void {
         passphrase,
         version: VERSION,
         clock: systemClock,
-        logger: createLogger({ program: "duck-coordinator", level: "error" }),
+        logger: errorLogger(),
         signal: abortOnSignal(),
         onProgress: (message) => io.err(`${message}\n`),
       });
@@ -165,7 +166,7 @@ function addRecoverCommand({ program, io, withCommonFlags }: DaemonCommands): vo
       const { last, lost } = await forceNewTier(best, {
         address,
         clock: systemClock,
-        logger: createLogger({ program: "duck-coordinator", level: "error" }),
+        logger: errorLogger(),
       });
       io.out(
         `Coordinator "${best.coordinatorId}" is now the only member, starting from index ${last.index} (term ${last.term})\n`,
@@ -180,7 +181,7 @@ function addRecoverCommand({ program, io, withCommonFlags }: DaemonCommands): vo
 /** @throws ClusterduckError CONFLICT if probing the other members shows that no recovery is needed. */
 async function assertRecoveryNeeded(config: CoordinatorConfig, survivor: Survivor): Promise<void> {
   const members = (await readNewestMembers(survivor.directory)) ?? [];
-  const tls = await loadTls(config);
+  const tls = await loadTls(config, errorLogger());
   const { coordinatorId, clusterId, directory } = survivor;
   const incarnation = (await readTierFile(directory))?.incarnation ?? "";
   const own = { memberId: coordinatorId, clusterId, incarnation };
@@ -204,7 +205,6 @@ async function prepareNewMember(
 ): Promise<{ file: TierFile; address: string; tls: TlsSource | null; passphrase: TierPassphrase }> {
   const { id, dataDir, raft, store } = config;
   if (store !== null) throw selfRegistrationError(id);
-  const logger = createLogger({ program: "duck-coordinator", level: "error" });
   if (!raft.isEnabled) {
     throw new ClusterduckError(
       "CONFIG_INVALID",
@@ -221,20 +221,23 @@ async function prepareNewMember(
       hint: "To keep that data, start this coordinator with a raft transport and let the others join it. Otherwise use an empty coordinator.data_dir",
     });
   }
-  const tls = await loadTls(config);
+  const tls = await loadTls(config, errorLogger());
   const passphrase = await TierPassphrase.open({
     passphrase: raft.passphrase,
     tls,
     clock: systemClock,
-    logger,
+    logger: errorLogger(),
   });
   return { file: existing ?? newTierFile(id), address: raftAddressOf(config), tls, passphrase };
 }
 
-async function loadTls({ tls, id }: CoordinatorConfig): Promise<TlsSource | null> {
+export async function loadTls({ tls, id }: CoordinatorConfig, logger: Logger): Promise<TlsSource | null> {
   if (tls === null) return null;
-  const logger = createLogger({ program: "duck-coordinator", level: "error" });
   return readTlsOnce({ config: tls, expected: { role: "member", name: id }, clock: systemClock, logger });
+}
+
+function errorLogger(): Logger {
+  return createLogger({ program: "duck-coordinator", level: "error" });
 }
 
 function missingCredentialsError(id: string): ClusterduckError {

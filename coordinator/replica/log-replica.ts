@@ -5,6 +5,7 @@ import { ClusterduckError, messageOf } from "../../common/errors.js";
 import type { Logger } from "../../common/logging/logger.js";
 import { nextTurn } from "../../common/async/next-turn.js";
 import { encodeCommand } from "../state/codec.js";
+import type { Command } from "../state/commands.js";
 import type { CommandResult } from "../state/model.js";
 import { allows, commonLevel } from "../state/features.js";
 import { StateMachine } from "../state/machine.js";
@@ -77,6 +78,13 @@ export async function raiseFeatureLevel(replica: Replica, version: string, logge
   });
 }
 
+/** A caller that waits for `index` to be applied. */
+type Waiter = {
+  readonly index: number;
+  readonly resolve: () => void;
+  readonly reject: (error: Error) => void;
+};
+
 class LogReplica implements OpenReplica {
   readonly #options: ReplicaOptions;
   readonly #machine: StateMachine;
@@ -87,8 +95,7 @@ class LogReplica implements OpenReplica {
   /** Results by index. An entry can be applied before its proposer learns the index. */
   readonly #results = new Map<number, CommandResult>();
   #pendingProposals = 0;
-  /** Callers that wait for an index to be applied. */
-  readonly #waiters: { readonly index: number; readonly wake: (error: Error | null) => void }[] = [];
+  readonly #waiters = new Set<Waiter>();
   #running: Promise<void> = Promise.resolve();
   #failure: Error | null = null;
 
@@ -110,14 +117,13 @@ class LogReplica implements OpenReplica {
       this.#options.logger.error("replica.failed", { index: this.state.index, error: thrown });
       this.#options.onFailure(thrown);
     };
-    this.#running = this.#run().then(() => this.#stop(replicaStoppingError()), fail);
+    const onClosed = (): void => this.#stop(new ClusterduckError("STOPPING", "The coordinator is stopping"));
+    this.#running = this.#run().then(onClosed, fail);
     await this.#waitUntilApplied(commitIndex);
     hasStarted = true;
   }
 
-  async propose(
-    ...[command, by, requestId = ""]: Parameters<Replica["propose"]>
-  ): ReturnType<Replica["propose"]> {
+  async propose(command: Command, by: string, requestId = ""): ReturnType<Replica["propose"]> {
     this.#throwIfStopped();
     const stamped = { atMs: this.#options.clock.wallMs(), by, command };
     const hasRequestId = requestId !== "" && allows(this.state, "requestIds");
@@ -241,28 +247,22 @@ class LogReplica implements OpenReplica {
   async #waitUntilApplied(index: number): Promise<void> {
     if (this.state.index >= index) return;
     if (this.#failure !== null) throw this.#failure;
-    await new Promise<void>((resolve, reject) => {
-      const wake = (error: Error | null): void => (error === null ? resolve() : reject(error));
-      this.#waiters.push({ index, wake });
-    });
+    await new Promise<void>((resolve, reject) => this.#waiters.add({ index, resolve, reject }));
   }
 
   #wake(index: number): void {
-    for (let at = 0; at < this.#waiters.length;) {
-      const waiter = this.#waiters[at];
-      if (waiter !== undefined && waiter.index <= index) {
-        this.#waiters.splice(at, 1);
-        waiter.wake(null);
-      } else {
-        at++;
-      }
+    for (const waiter of this.#waiters) {
+      if (waiter.index > index) continue;
+      this.#waiters.delete(waiter);
+      waiter.resolve();
     }
   }
 
   #stop(thrown: unknown): void {
     const error = thrown instanceof Error ? thrown : new Error(messageOf(thrown));
     this.#failure ??= error;
-    for (const { wake } of this.#waiters.splice(0)) wake(error);
+    for (const { reject } of this.#waiters) reject(error);
+    this.#waiters.clear();
   }
 
   #throwIfStopped(): void {
@@ -272,10 +272,6 @@ class LogReplica implements OpenReplica {
       cause: this.#failure,
     });
   }
-}
-
-function replicaStoppingError(): ClusterduckError {
-  return new ClusterduckError("STOPPING", "The coordinator is stopping");
 }
 
 /** Compressing smaller commands gains too little. */

@@ -25,7 +25,7 @@ export class Snapshotter {
   readonly #log: ReplicatedLog;
   readonly #machine: StateMachine;
   readonly #options: SnapshotterOptions;
-  #entries: number;
+  #entries = 0;
   #bytes = 0;
   #savedAtMs: number;
   #saving: Promise<void> | null = null;
@@ -34,7 +34,6 @@ export class Snapshotter {
     this.#log = log;
     this.#machine = machine;
     this.#options = options;
-    this.#entries = 0;
     this.#savedAtMs = options.clock.monotonicMs();
   }
 

@@ -85,7 +85,7 @@ export function enrollService(options: EnrollOptions): BoundService {
   );
 }
 
-/** Checks that an ordinary join does not need, or covers by verifying the caller's certificate. */
+/** The extra checks for a caller without a certificate. An ordinary join verifies the certificate instead. */
 function assertMayEnroll(state: Pick<StateView, "members">, token: JoinToken, member: RunningMember): void {
   const hint = "Create a token for a new coordinator: duckctl coordinators add NEW_ID";
   if (token.coordinatorId === "")

@@ -71,9 +71,6 @@ export async function initHost(flags: InitFlags, context: DaemonCommands): Promi
     await writeCertificates(plan, { tier: TIER_NAME, authority, wallMs }, changes);
     await changes.replace(plan.configFile, text, { mode: 0o640, service: "reads" });
   });
-  io.err(
-    `Created coordinator "${id}" at ${plan.host}: configuration in ${plan.configFile}, CA and certificates in ${plan.tlsDir}\n`,
-  );
   const laterSteps =
     peers.length === 0
       ? []
@@ -124,9 +121,6 @@ export async function joinHost(
       throw thrown;
     }
   });
-  context.io.err(
-    `Created coordinator "${id}" at ${plan.host}: configuration in ${plan.configFile}, CA and certificates in ${plan.tlsDir}\n`,
-  );
   await startHost({ plan, flags: { ...flags, agent }, laterSteps: [], context }, async (_admin, voters) => {
     const tolerated = Math.floor((voters - 1) / 2);
     const advice = tolerated === 0 ? "add a third to tolerate a failure" : `${tolerated} can fail`;
@@ -198,12 +192,15 @@ type StartOptions = {
   readonly context: DaemonCommands;
 };
 
-/** Starts the services. The files stay in any case. If a step is skipped or fails, prints the remaining steps. */
+/** Reports the new files and starts the services. If a step is skipped or fails, keeps the files and prints the rest. */
 async function startHost(
   { plan, flags, laterSteps, context }: StartOptions,
   finish: (control: AdminClient, voters: number) => Promise<void>,
 ): Promise<void> {
   const { io } = context;
+  io.err(
+    `Created coordinator "${plan.id}" at ${plan.host}: configuration in ${plan.configFile}, CA and certificates in ${plan.tlsDir}\n`,
+  );
   const file = plan.isSystemWide ? "" : ` -c ${shellArg(plan.configFile)}`;
   const start = usesSystemd(plan) ? "systemctl enable --now duck-coordinator" : `duck-coordinator -d${file}`;
   const agent = `${duckctl(plan)} agents add -o name | duck-agent join ${shellArg(publicAddress(plan, "grpc"))} --token-file -${file}`;
