@@ -61,7 +61,7 @@ export class EmbeddedRaftLog implements RaftLog {
   #closing: Promise<void> | null = null;
 
   constructor(options: EmbeddedRaftLogOptions) {
-    const { memberId, core, storage, clock, logger, ticks, timeoutMs } = options;
+    const { memberId, storage, clock, logger, ticks, timeoutMs } = options;
     this.#options = options;
     this.#deliveredIndex = storage.base.index;
     this.#listeners = new LeadershipListeners(logger);
