@@ -1,4 +1,3 @@
-import type { Clock } from "../common/async/clock.js";
 import type { ProxyType } from "../common/config/model.js";
 import type { Applier, ApplierFactory, ApplierOptions } from "./applier.js";
 import { createEnvoyApplier } from "./envoy/applier.js";
@@ -6,9 +5,7 @@ import { createHaproxyApplier } from "./haproxy/applier.js";
 import { createNginxApplier } from "./nginx/applier.js";
 import { createTemplateApplier } from "./template/applier.js";
 
-type CreateApplier = (options: ApplierOptions) => Applier;
-
-const APPLIERS: Readonly<Record<ProxyType, CreateApplier>> = {
+const APPLIERS: Readonly<Record<ProxyType, (options: ApplierOptions) => Applier>> = {
   envoy: createEnvoyApplier,
   haproxy: createHaproxyApplier,
   nginx: createNginxApplier,
@@ -16,9 +13,6 @@ const APPLIERS: Readonly<Record<ProxyType, CreateApplier>> = {
 };
 
 /** Returns a factory of appliers for every kind of proxy. They persist their state in `stateDir`. */
-export function createAppliers(options: {
-  readonly stateDir: string;
-  readonly clock: Clock;
-}): ApplierFactory {
+export function createAppliers(options: Pick<ApplierOptions, "stateDir" | "clock">): ApplierFactory {
   return (proxy) => APPLIERS[proxy.kind]({ ...options, ...proxy });
 }

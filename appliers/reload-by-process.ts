@@ -4,14 +4,12 @@ import type { ProxyType, ReloadConfig } from "../common/config/model.js";
 import { PROXY_RULES } from "../common/config/proxy-rules.js";
 import { withDeadline } from "../common/async/deadline.js";
 import { formatDuration } from "../common/text/duration.js";
-import { messageOf } from "../common/errors.js";
-import { runCommand } from "../common/process/run-command.js";
+import { hasCode, messageOf } from "../common/errors.js";
 import type { ReloadContext, ReloadOutcome } from "./file/driver.js";
 import { parsePidFile } from "./file/process-table.js";
-import { describeCommandFailure } from "./file/user-command.js";
+import { runUserCommand } from "./file/user-command.js";
 
 const POLL_MS = 5;
-const OUTPUT_BYTES = 4_096;
 
 /** Reloads a proxy with a signal or a shell command, and verifies the reload by waiting for a new worker. */
 export async function reloadByProcess(
@@ -50,35 +48,20 @@ async function reloadBySignal(
     process.kill(pid, reloadSignal ?? "SIGHUP");
   } catch (thrown) {
     const problem = `Cannot signal ${title} master process ${pid} (pid file "${path}"): ${messageOf(thrown)}`;
-    return thrown instanceof Error && "code" in thrown && thrown.code === "ESRCH"
-      ? { kind: "notRunning", problem }
-      : { kind: "rejected", problem };
+    return { kind: hasCode(thrown, "ESRCH") ? "notRunning" : "rejected", problem };
   }
   return awaitNewWorker(title, oldWorker, timeoutMs, context);
 }
 
 async function reloadByCommand(
   title: string,
-  config: Extract<ReloadConfig, { kind: "command" }>,
+  { command, timeoutMs }: Extract<ReloadConfig, { kind: "command" }>,
   context: ReloadContext,
 ): Promise<ReloadOutcome> {
   const oldWorker = await context.worker();
-  const env = Object.fromEntries(
-    Object.entries(process.env).filter((entry): entry is [string, string] => entry[1] !== undefined),
-  );
-  const outcome = await runCommand({
-    file: "/bin/sh",
-    args: ["-c", config.command],
-    env,
-    timeoutMs: config.timeoutMs,
-    outputBytes: OUTPUT_BYTES,
-  });
-  if (outcome.kind === "exited" && outcome.code === 0)
-    return awaitNewWorker(title, oldWorker, Math.max(NEW_WORKER_TIMEOUT_MS, config.timeoutMs), context);
-  const output =
-    outcome.output.trim() === "" ? "" : `: ${outcome.output.trim().split("\n").slice(-3).join("; ")}`;
-  const failure = describeCommandFailure(outcome, config.timeoutMs, "reload.timeout");
-  return { kind: "rejected", problem: `Reload command "${config.command}" ${failure}${output}` };
+  const failure = await runUserCommand({ command, env: "inherit", timeoutMs, setting: "reload.timeout" });
+  if (failure !== "") return { kind: "rejected", problem: `Reload command "${command}" ${failure}` };
+  return awaitNewWorker(title, oldWorker, Math.max(NEW_WORKER_TIMEOUT_MS, timeoutMs), context);
 }
 
 /** How long to wait for the new worker after a signal or command. `reload.timeout` can raise it. */

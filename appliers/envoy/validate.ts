@@ -3,8 +3,8 @@ import { readFile, unlink, writeFile } from "node:fs/promises";
 import type { JsonObject } from "../../common/config/model.js";
 import type { EnvoyResources } from "../../common/model/envoy-resources.js";
 import { runCommand } from "../../common/process/run-command.js";
-import type { Validation } from "../file/driver.js";
-import { describeCommandTimeout } from "../file/user-command.js";
+import { invalid, type Validation } from "../file/driver.js";
+import { interruptedValidation } from "../file/user-command.js";
 
 const OUTPUT_BYTES = 16_384;
 
@@ -44,7 +44,6 @@ async function runValidation(
     outputBytes: OUTPUT_BYTES,
     signal,
   });
-  const invalid = (problem: string): Validation => ({ kind: "invalid", problem });
   switch (outcome.kind) {
     case "exited": {
       if (outcome.code === 0) return { kind: "valid", warnings: [] };
@@ -55,12 +54,8 @@ async function runValidation(
       const warning = `The configuration was not validated because "${program}" cannot be run on this host; set "program" to the path of Envoy`;
       return { kind: "valid", warnings: [warning] };
     }
-    case "timedOut":
-      return invalid(`"${program} --mode validate" ${describeCommandTimeout(timeoutMs, "validate_timeout")}`);
-    case "killed":
-      return invalid(`"${program} --mode validate" was killed by ${outcome.signal}`);
-    case "aborted":
-      return invalid("Validation was cancelled");
+    default:
+      return interruptedValidation(`${program} --mode validate`, outcome, timeoutMs);
   }
 }
 

@@ -17,13 +17,13 @@ export type DiskState = ParsedProxyConfig & {
 export function parseDiskState(
   text: string,
   owned: DiskState["owned"],
-  memory: ApplierState,
+  stored: ApplierState,
   proxy: ProxyDriver,
 ): DiskState {
   const version =
     owned === "all"
       ? { generation: generationOf(proxy.asRendered(text)), error: "" }
-      : generationOfBlocks(text, memory);
+      : generationOfBlocks(text, stored);
   return { ...proxy.read(text, owned), ...version, owned, checksum: checksumOf(text) };
 }
 

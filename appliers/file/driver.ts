@@ -67,6 +67,10 @@ export type Validation =
   | { readonly kind: "valid"; readonly warnings: readonly string[] }
   | { readonly kind: "invalid"; readonly problem: string };
 
+export function invalid(problem: string): Validation {
+  return { kind: "invalid", problem };
+}
+
 export type RunningTraffic = {
   /** The worker that the counters belong to. A new worker starts from zero. */
   readonly worker: string;

@@ -6,6 +6,7 @@ import * as z from "zod";
 import type { Clock } from "../../common/async/clock.js";
 import { identifyProcess, isRunning } from "../../common/process/processes.js";
 import { hasCode } from "../../common/errors.js";
+import { parseStateFile } from "./applier-state.js";
 
 /** The content of a claim file: the process that manages a file, and its state directory. */
 const ownerSchema = z.object({
@@ -55,7 +56,7 @@ export function fileOwner(path: string, stateDir: string, clock: Pick<Clock, "wa
   const claim = async (): Promise<string | null> => {
     if (ownClaim === null) return null;
     const claimText = await readFile(claimPath, "utf8").catch(() => "");
-    const owner = parseClaim(claimText);
+    const owner = parseStateFile(ownerSchema, claimText);
     if (owner !== null && isOwn(owner)) {
       await touch();
       return null;
@@ -82,7 +83,7 @@ export function fileOwner(path: string, stateDir: string, clock: Pick<Clock, "wa
   return {
     claim,
     renew: async () => {
-      const owner = parseClaim(await readFile(claimPath, "utf8").catch(() => ""));
+      const owner = parseStateFile(ownerSchema, await readFile(claimPath, "utf8").catch(() => ""));
       if (owner !== null && isOwn(owner)) await touch();
     },
   };
@@ -101,13 +102,4 @@ async function removeStaleClaim(claim: string, text: string, pid: number): Promi
   if (!isSame) await link(movedPath, claim).catch(() => undefined);
   await unlink(movedPath).catch(() => undefined);
   return isSame;
-}
-
-/** Null if the claim is empty or corrupt. */
-function parseClaim(text: string): Owner | null {
-  try {
-    return ownerSchema.safeParse(JSON.parse(text)).data ?? null;
-  } catch {
-    return null;
-  }
 }

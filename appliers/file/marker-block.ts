@@ -44,10 +44,12 @@ export type BlockSearch =
   | { readonly kind: "found"; readonly blocks: readonly MarkerBlock[] }
   | { readonly kind: "broken"; readonly problem: string };
 
+/** A block whose closing marker has not been read yet. `line` and `number` are those of its opening marker. */
+type OpenBlock = { line: string; number: number; cluster: string | null; start: number; body: string[] };
+
 export function findBlocks(text: string): BlockSearch {
   const blocks: MarkerBlock[] = [];
-  let open: { line: string; number: number; cluster: string | null; start: number; body: string[] } | null =
-    null;
+  let open: OpenBlock | null = null;
   let position = 0;
   let number = 0;
   for (const line of text.split(/(?<=\n)/)) {
@@ -86,10 +88,7 @@ function broken(problem: string): BlockSearch {
   return { kind: "broken", problem };
 }
 
-function blockOf(
-  open: { line: string; number: number; cluster: string | null; start: number; body: string[] },
-  end: number,
-): MarkerBlock {
+function blockOf(open: OpenBlock, end: number): MarkerBlock {
   const header = HEADER.exec(open.body[0] ?? "");
   const lines = (header === null ? open.body : open.body.slice(1)).filter((line) => line !== "");
   return {

@@ -1,7 +1,7 @@
 import { readFile } from "node:fs/promises";
 
-import { identifyProcess } from "../../common/process/processes.js";
-import type { ProcessId } from "../../common/process/processes.js";
+import { identifyProcess, readProcess } from "../../common/process/processes.js";
+import type { ProcessId, ProcessInfo } from "../../common/process/processes.js";
 
 /* Reads /proc, to verify reloads of a proxy that cannot be queried. Results are empty without /proc. */
 
@@ -31,37 +31,12 @@ export function processStartMs({ start }: ProcessId): number {
 
 /** Whether the master has workers and all of them are suspended. */
 export async function areWorkersSuspended(master: number): Promise<boolean> {
-  const workers = (await Promise.all((await childrenOf(master)).map(readProcStat))).filter(
-    (each) => each !== null,
-  );
+  const workers = await childProcessesOf(master);
   return workers.length > 0 && workers.every(({ isSuspended }) => isSuspended);
 }
 
-export type ProcessStat = {
-  readonly pid: number;
-  readonly name: string;
-  readonly parent: number;
-  readonly startTicks: number;
-  readonly isDead: boolean;
-  /** Suspended by SIGSTOP or a debugger. */
-  readonly isSuspended: boolean;
-};
-
-export async function readProcStat(pid: number): Promise<ProcessStat | null> {
-  if (!Number.isSafeInteger(pid) || pid < 2) return null;
-  // The name is in parentheses and may itself contain any character, including parentheses.
-  const match = /^\d+ \((.*)\) (.*)$/s.exec(await readOrEmpty(`/proc/${pid}/stat`));
-  if (match === null) return null;
-  const [state = "", parent = "", ...rest] = (match[2] ?? "").split(" ");
-  const startTicks = Number(rest[17]);
-  return {
-    pid,
-    name: match[1] ?? "",
-    parent: Number(parent),
-    startTicks,
-    isDead: ["Z", "X", "x"].includes(state),
-    isSuspended: ["T", "t"].includes(state),
-  };
+export async function childProcessesOf(pid: number): Promise<readonly ProcessInfo[]> {
+  return (await childrenOf(pid)).flatMap((child) => readProcess(child) ?? []);
 }
 
 export function readOrEmpty(path: string): Promise<string> {

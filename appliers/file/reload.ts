@@ -89,15 +89,8 @@ export async function reloadAndVerify(
       error: `${title} reloaded, but its running configuration differs from the file: ${status.difference}`,
     };
   }
-  return outcome.isProven || canQuery(status)
-    ? result
-    : {
-        ...result,
-        warnings: [
-          ...result.warnings,
-          `The reload cannot be verified: ${status.kind === "unknown" ? status.problem : ""}`,
-        ],
-      };
+  if (outcome.isProven || status.kind === "known" || canQuery(status)) return result;
+  return { ...result, warnings: [...result.warnings, `The reload cannot be verified: ${status.problem}`] };
 }
 
 /** Retries until the new worker responds, because both workers briefly share the control socket. */

@@ -74,9 +74,10 @@ async function stage(
   const directory = dirname(target);
   // Each file has one writer, so a fixed name is safe, and leftovers from crashes do not accumulate.
   const temporaryPath = join(directory, `.${basename(target)}.clusterduck-new`);
+  const discard = (): Promise<void> => unlink(temporaryPath).catch(() => undefined);
   const old = await stat(target).catch(() => null);
   const warnings: string[] = [];
-  await unlink(temporaryPath).catch(() => undefined);
+  await discard();
   const file = await open(temporaryPath, "wx", 0o600);
   try {
     await file.writeFile(encodeFile(text));
@@ -86,7 +87,7 @@ async function stage(
     await file.sync();
   } catch (thrown) {
     await file.close();
-    await unlink(temporaryPath).catch(() => undefined);
+    await discard();
     throw thrown;
   }
   await file.close();
@@ -98,13 +99,11 @@ async function stage(
         await moveOver(temporaryPath, target);
         await syncDirectory(directory);
       } catch (thrown) {
-        await unlink(temporaryPath).catch(() => undefined);
+        await discard();
         throw toWriteError(target, thrown);
       }
     },
-    discard: async () => {
-      await unlink(temporaryPath).catch(() => undefined);
-    },
+    discard,
   };
 }
 

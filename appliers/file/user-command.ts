@@ -3,12 +3,14 @@ import type { ProxyTargetConfig } from "../../common/config/model.js";
 import { formatDuration } from "../../common/text/duration.js";
 import { runCommand } from "../../common/process/run-command.js";
 import type { CommandOutcome } from "../../common/process/run-command.js";
+import { invalid, type Validation } from "./driver.js";
 
 const OUTPUT_BYTES = 4_096;
 
 export type UserCommand = {
   readonly command: string;
-  readonly env?: Readonly<Record<string, string>>;
+  /** Variables in addition to PATH. With `inherit`, the command gets the whole environment of this process. */
+  readonly env?: Readonly<Record<string, string>> | "inherit";
   readonly timeoutMs: number;
   /** The configuration key of `timeoutMs`. */
   readonly setting: string;
@@ -16,43 +18,47 @@ export type UserCommand = {
 };
 
 /** Runs a user's shell command. Returns "" on exit code 0, and otherwise the failure and the last lines of output. */
-export async function runUserCommand({
-  command,
-  env,
-  timeoutMs,
-  setting,
-  signal,
-}: UserCommand): Promise<string> {
+export async function runUserCommand(request: UserCommand): Promise<string> {
+  const { command, env, timeoutMs, setting, signal } = request;
   const outcome = await runCommand({
     file: "/bin/sh",
     args: ["-c", command],
-    env: { PATH: process.env["PATH"] ?? "", ...env },
+    env: env === "inherit" ? process.env : { PATH: process.env["PATH"] ?? "", ...env },
     timeoutMs,
     outputBytes: OUTPUT_BYTES,
-    ...(signal === undefined ? {} : { signal }),
+    signal,
   });
   if (outcome.kind === "exited" && outcome.code === 0) return "";
-  const lastLines = outcome.output.trim().split("\n").slice(-3).join("; ");
-  return `${describeCommandFailure(outcome, timeoutMs, setting)}${lastLines && `: ${lastLines}`}`;
+  return `${describeCommandFailure(outcome, timeoutMs, setting)}${outputSuffix(outcome.output)}`;
 }
 
-export function describeCommandTimeout(timeoutMs: number, setting: string): string {
-  return `timed out after ${formatDuration(timeoutMs)} (the limit is set by ${setting})`;
+/** The last three lines of a command's output, to append to an error message. Empty if there is no output. */
+export function outputSuffix(output: string): string {
+  const lastLines = output.trim().split("\n").slice(-3).join("; ");
+  return lastLines && `: ${lastLines}`;
 }
 
-export function validateTimeoutOf({
-  validateTimeoutMs,
-}: Pick<ProxyTargetConfig, "validateTimeoutMs">): number {
-  return validateTimeoutMs ?? CONFIG_DEFAULTS.balancer.validateTimeoutMs;
+/** The result of a proxy's validator that timed out, was killed or was cancelled. */
+export function interruptedValidation(
+  command: string,
+  outcome: CommandOutcome,
+  timeoutMs: number,
+): Validation {
+  if (outcome.kind === "aborted") return invalid("Validation was cancelled");
+  return invalid(`"${command}" ${describeCommandFailure(outcome, timeoutMs, "validate_timeout")}`);
+}
+
+export function validateTimeoutOf(target: Pick<ProxyTargetConfig, "validateTimeoutMs">): number {
+  return target.validateTimeoutMs ?? CONFIG_DEFAULTS.balancer.validateTimeoutMs;
 }
 
 /** How a command failed, as a predicate to follow its name. */
-export function describeCommandFailure(outcome: CommandOutcome, timeoutMs: number, setting: string): string {
+function describeCommandFailure(outcome: CommandOutcome, timeoutMs: number, setting: string): string {
   switch (outcome.kind) {
     case "exited":
       return `exited with code ${outcome.code}`;
     case "timedOut":
-      return describeCommandTimeout(timeoutMs, setting);
+      return `timed out after ${formatDuration(timeoutMs)} (the limit is set by ${setting})`;
     case "killed":
       return `was killed by ${outcome.signal}`;
     case "aborted":

@@ -5,7 +5,7 @@ import { masterOf, processOf } from "./processes.js";
 
 type LaunchContext = {
   readonly folder: string;
-  readonly environment: Readonly<Record<string, string>>;
+  readonly environment: Readonly<NodeJS.ProcessEnv>;
   /** The command-line flags that affect parsing: master-worker mode (-W) and the local peer name (-L). */
   readonly flags: readonly string[];
   /** The real paths of the configuration files, in load order. Empty if unknown. */
@@ -21,7 +21,7 @@ const PRIVATE_VARIABLE = /^(NODE_|HAPROXY_(MWORKER|PROCESSES|LOAD_SUCCESS)|NOTIF
  * @param worker The worker's identity as reported by the runtime API.
  */
 export async function launchContextOf(worker: string | null, path: string): Promise<LaunchContext> {
-  const own = ownEnvironment();
+  const own = Object.fromEntries(Object.entries(process.env).filter(([key]) => !PRIVATE_VARIABLE.test(key)));
   // Prefer the master, because a worker may have entered a chroot.
   const found = (await masterOf(worker)) ?? (await processOf(worker));
   if (found === null) return { folder: dirname(path), environment: own, flags: [], files: [] };
@@ -67,12 +67,4 @@ function flagsOf(args: readonly string[]): readonly string[] {
     ...(args.some((arg) => /^-Ws?$/.test(arg)) ? ["-W"] : []),
     ...(args.includes("-L") && name !== undefined ? ["-L", name] : []),
   ];
-}
-
-function ownEnvironment(): Readonly<Record<string, string>> {
-  const copy: Record<string, string> = {};
-  for (const [name, value] of Object.entries(process.env)) {
-    if (value !== undefined && !PRIVATE_VARIABLE.test(name)) copy[name] = value;
-  }
-  return copy;
 }

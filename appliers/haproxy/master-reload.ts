@@ -1,7 +1,7 @@
 import type { Clock } from "../../common/async/clock.js";
 import { withDeadline } from "../../common/async/deadline.js";
 import { formatDuration } from "../../common/text/duration.js";
-import { ClusterduckError, messageOf } from "../../common/errors.js";
+import { messageOf } from "../../common/errors.js";
 import type { ReloadContext, ReloadOutcome } from "../file/driver.js";
 import { queryHaproxy } from "./cli.js";
 import { summarizeAlerts } from "./validate.js";
@@ -69,11 +69,8 @@ export async function reloadByMaster(
 function sendReload(socket: string, clock: Clock, timeoutMs: number, signal: AbortSignal): Promise<string> {
   return withDeadline(clock, timeoutMs, async (expired) => {
     for (;;) {
-      const response = await queryHaproxy(socket, "reload").catch((thrown: unknown) => {
-        // The master may re-execute itself before it responds.
-        if (thrown instanceof ClusterduckError) return "";
-        throw thrown;
-      });
+      // The master may re-execute itself before it responds.
+      const response = await queryHaproxy(socket, "reload").catch(() => "");
       const isBusy = response.includes("Another reload is still in progress");
       if (!isBusy || expired.aborted || signal.aborted) return response;
       await clock.sleep(10 * POLL_MS, signal);

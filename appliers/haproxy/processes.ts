@@ -3,11 +3,10 @@
  * it, with the start in Unix seconds.
  */
 import type { ReloadConfig } from "../../common/config/model.js";
-import { identifyProcess, isRunning } from "../../common/process/processes.js";
-import type { ProcessId } from "../../common/process/processes.js";
+import { identifyProcess, isRunning, readProcess } from "../../common/process/processes.js";
+import type { ProcessId, ProcessInfo } from "../../common/process/processes.js";
 import type { ProxyProcesses } from "../file/driver.js";
-import { TICKS_PER_SEC, childrenOf, parsePidFile, readOrEmpty, readProcStat } from "../file/process-table.js";
-import type { ProcessStat } from "../file/process-table.js";
+import { TICKS_PER_SEC, childProcessesOf, parsePidFile, readOrEmpty } from "../file/process-table.js";
 
 /** HAProxy passes its stats socket from worker to worker, so a deleted socket stays missing after a reload. */
 export const SOCKET_REMEDY = "restart HAProxy (a reload does not recreate the stats socket)";
@@ -49,28 +48,27 @@ export async function processOf(worker: string | null): Promise<ProcessId | null
 /** Null if the worker is not a process of this host, or has no master. */
 export async function masterOf(worker: string | null): Promise<ProcessId | null> {
   const stat = await findWorker(worker);
-  const master = stat === null ? null : await readProcStat(stat.parent);
+  const master = stat === null ? null : readUnlessInit(stat.parent);
   // Without master-worker mode the parent is the init process, or a shell.
   return master === null || master.name !== stat?.name ? null : identifyProcess(master.pid);
 }
 
 /** Identifies a master's newest worker without the runtime API; null if it has none. */
 export async function newestWorkerOf(master: ProcessId): Promise<string | null> {
-  const own = await readProcStat(master.pid);
-  const [newest] = (await Promise.all((await childrenOf(master.pid)).map(readProcStat)))
-    .filter((child) => child !== null)
-    .filter((child) => child.name === own?.name && !child.isDead)
-    .sort((left, right) => right.startTicks - left.startTicks);
-  return newest === undefined ? null : `process ${newest.pid} ${newest.startTicks}`;
+  const own = readUnlessInit(master.pid);
+  const [newest] = (await childProcessesOf(master.pid))
+    .filter((child) => child.name === own?.name && !child.isZombie)
+    .sort((left, right) => Number(right.start) - Number(left.start));
+  return newest === undefined ? null : `process ${newest.pid} ${newest.start}`;
 }
 
 /** A worker that is suspended during a reload misses the signal to exit. It keeps its ports, and connections to it hang. */
 async function resumeOldWorkers(worker: string | null): Promise<readonly string[]> {
   const newest = await findWorker(worker);
   if (newest === null) return [];
-  const siblings = await Promise.all((await childrenOf(newest.parent)).map(readProcStat));
+  const siblings = await childProcessesOf(newest.parent);
   return siblings.flatMap((other) => {
-    const isOldWorker = other?.name === newest.name && other.pid !== newest.pid;
+    const isOldWorker = other.name === newest.name && other.pid !== newest.pid;
     if (!isOldWorker || !other.isSuspended) return [];
     try {
       process.kill(other.pid, "SIGCONT");
@@ -81,11 +79,15 @@ async function resumeOldWorkers(worker: string | null): Promise<readonly string[
   });
 }
 
-async function findWorker(worker: string | null): Promise<ProcessStat | null> {
+async function findWorker(worker: string | null): Promise<ProcessInfo | null> {
   const [pid = "", startSec = ""] = worker?.split("@") ?? [];
-  const stat = await readProcStat(Number(pid));
+  const stat = readUnlessInit(Number(pid));
   if (stat === null || startSec === "") return null;
   const bootSec = Number(/^btime (\d+)$/m.exec(await readOrEmpty("/proc/stat"))?.[1]);
-  const laterSec = bootSec + stat.startTicks / TICKS_PER_SEC - Number(startSec);
+  const laterSec = bootSec + Number(stat.start) / TICKS_PER_SEC - Number(startSec);
   return laterSec >= -START_TOLERANCE_SEC && laterSec <= LOADING_MAX_SEC ? stat : null;
+}
+
+function readUnlessInit(pid: number): ProcessInfo | null {
+  return pid > 1 ? readProcess(pid) : null;
 }

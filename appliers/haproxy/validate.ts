@@ -4,8 +4,8 @@ import { resolve } from "node:path";
 
 import { runCommand } from "../../common/process/run-command.js";
 import { hasCode } from "../../common/errors.js";
-import type { Validation } from "../file/driver.js";
-import { describeCommandTimeout, validateTimeoutOf } from "../file/user-command.js";
+import { invalid, type Validation } from "../file/driver.js";
+import { interruptedValidation, outputSuffix, validateTimeoutOf } from "../file/user-command.js";
 import type { RejectedServers } from "./rejected-servers.js";
 import { launchContextOf } from "./launch-context.js";
 
@@ -41,7 +41,7 @@ export async function validateHaproxyConfig(options: {
     ? launch.files.map((file) => (file === real ? temporaryPath : file))
     : [...extraFiles, temporaryPath];
   const problem = await chrootProblem(files, launch.folder);
-  if (problem !== "") return { kind: "invalid", problem };
+  if (problem !== "") return invalid(problem);
   const outcome = await runCommand({
     file: program,
     args: ["-c", ...launch.flags, ...files.flatMap((file) => ["-f", file])],
@@ -60,27 +60,15 @@ export async function validateHaproxyConfig(options: {
   switch (outcome.kind) {
     case "exited":
       if (outcome.code === 0) return { kind: "valid", warnings: linesOf(output, "[WARNING]") };
-      if (outcome.code === NO_LISTENER) {
-        return {
-          kind: "invalid",
-          problem: `HAProxy cannot start with "${path}": it has no listener; add a frontend with a bind`,
-        };
-      }
-      return { kind: "invalid", problem: describeFailure(program, outcome.code, output) };
+      if (outcome.code === NO_LISTENER)
+        return invalid(`HAProxy cannot start with "${path}": it has no listener; add a frontend with a bind`);
+      return invalid(describeFailure(program, outcome.code, output));
     case "notStarted":
-      return {
-        kind: "invalid",
-        problem: `Cannot run "${program}" to validate the configuration: ${outcome.error}; install HAProxy or set "program"`,
-      };
-    case "timedOut":
-      return {
-        kind: "invalid",
-        problem: `"${program} -c" ${describeCommandTimeout(validateTimeoutOf(options), "validate_timeout")}`,
-      };
-    case "killed":
-      return { kind: "invalid", problem: `"${program} -c" was killed by ${outcome.signal}` };
-    case "aborted":
-      return { kind: "invalid", problem: "Validation was cancelled" };
+      return invalid(
+        `Cannot run "${program}" to validate the configuration: ${outcome.error}; install HAProxy or set "program"`,
+      );
+    default:
+      return interruptedValidation(`${program} -c`, outcome, validateTimeoutOf(options));
   }
 }
 
@@ -109,8 +97,7 @@ function linesOf(output: string, level: string): readonly string[] {
 function describeFailure(program: string, code: number, output: string): string {
   const summary = summarizeAlerts(output);
   if (summary !== "") return `HAProxy rejected the configuration: ${summary}`;
-  const lastLines = output.trim() === "" ? "" : `: ${output.trim().split("\n").slice(-3).join("; ")}`;
-  return `"${program} -c" exited with code ${code} without an HAProxy error message${lastLines}; check that "program" points to HAProxy`;
+  return `"${program} -c" exited with code ${code} without an HAProxy error message${outputSuffix(output)}; check that "program" points to HAProxy`;
 }
 
 /** The first three alerts in HAProxy's output, or empty. */

@@ -1,5 +1,3 @@
-import { createHash } from "node:crypto";
-
 import type { ProxyTargetConfig } from "../../common/config/model.js";
 import type { Applier, ApplierOptions } from "../applier.js";
 import { createFileApplier } from "../file/applier.js";
@@ -10,7 +8,7 @@ import type {
   ReloadContext,
   ReloadOutcome,
 } from "../file/driver.js";
-import { encodeFile } from "../file/file-bytes.js";
+import { checksumOf } from "../file/desired-file.js";
 import { isHeaderLine } from "../file/marker-block.js";
 import { reloadByProcess } from "../reload-by-process.js";
 import { replaceServerLines } from "../replace-server-lines.js";
@@ -18,7 +16,7 @@ import { validateStagedFile, validateIncludedFile } from "./validate.js";
 import { HalfClose } from "./half-close.js";
 import { hostLines } from "./host-lines.js";
 import { findUnresolved, dnsErrorOf, restoreNames, disableNames } from "./host-names.js";
-import { checkNginxAlive, createProcessLink } from "./process-link.js";
+import { checkNginxAlive, createProcessLink, notRunningError } from "./process-link.js";
 
 /** Applier for one nginx. Without a runtime API, every change is a reload, verified in the process table. */
 export function createNginxApplier(options: ApplierOptions): Applier {
@@ -74,21 +72,13 @@ async function reload(target: ProxyTargetConfig, context: ReloadContext): Promis
   if (check.kind === "invalid") return { kind: "rejected", problem: check.problem };
   // A crash leaves the pid file behind, and SIGHUP would kill an unrelated process that reuses the ID.
   if (method.kind === "pidFile" && (await context.worker()) === null)
-    return {
-      kind: "notRunning",
-      problem: `nginx is not running: no nginx process matches pid file "${method.path}"`,
-    };
+    return { kind: "notRunning", problem: notRunningError(method.path) };
   return reloadByProcess("nginx", method, context);
 }
 
 function parseConfig(text: string): ParsedProxyConfig {
   const lines = text.split("\n").filter((line) => !isHeaderLine(line.trim()));
-  return {
-    servers: [],
-    structure: createHash("sha256")
-      .update(encodeFile(lines.join("\n")))
-      .digest("hex"),
-  };
+  return { servers: [], structure: checksumOf(lines.join("\n")) };
 }
 
 function listenEndpointsOf(text: string): readonly Endpoint[] {

@@ -28,14 +28,12 @@ type PidSource = Pick<ApplierOptions["target"], "reload" | "path" | "extraFiles"
 
 export function createProcessLink({ target, mode }: Pick<ApplierOptions, "target" | "mode">): ProxyLink {
   const inspect = async (): Promise<RuntimeStatus> => {
-    const pidFile = await pidFileOf(target);
-    const master = parsePidFile(await readFile(pidFile, "utf8").catch(() => ""));
-    const command = await commandLineOf(master);
+    const { pidFile, master, command } = await findMaster(target);
     const worker = command.startsWith(MASTER) ? await oldestWorkerOf(master) : null;
     if (worker === null) {
       const hasPidFile = target.reload.kind === "pidFile";
       const problem = hasPidFile
-        ? `nginx is not running: no nginx process matches pid file "${pidFile}"`
+        ? notRunningError(pidFile)
         : `no nginx process matches pid file "${pidFile}"; set reload: { pid_file: FILE }`;
       return { kind: "unknown", problem, why: hasPidFile ? "failed" : "notConfigured" };
     }
@@ -66,8 +64,7 @@ export function createProcessLink({ target, mode }: Pick<ApplierOptions, "target
 
 /** The base directory of relative paths (`-p`) of the running nginx. Null if it uses the compiled-in default. */
 export async function nginxPrefixOf(target: PidSource): Promise<string | null> {
-  const master = parsePidFile(await readFile(await pidFileOf(target), "utf8").catch(() => ""));
-  const command = await commandLineOf(master);
+  const { master, command } = await findMaster(target);
   const given = /^nginx: master process .* -p ?(\S+)/.exec(command)?.[1];
   if (given === undefined) return null;
   return resolve(await readlink(`/proc/${master}/cwd`).catch(() => "/"), given);
@@ -78,14 +75,20 @@ export async function nginxPrefixOf(target: PidSource): Promise<string | null> {
  * proxy. @throws ClusterduckError UNREACHABLE if nginx is not running.
  */
 export async function checkNginxAlive(target: PidSource): Promise<null> {
+  const { pidFile, master, command } = await findMaster(target);
+  if (!command.startsWith(MASTER)) throw new ClusterduckError("UNREACHABLE", notRunningError(pidFile));
+  return (await areWorkersSuspended(master)) ? new Promise(() => undefined) : null;
+}
+
+export function notRunningError(pidFile: string): string {
+  return `nginx is not running: no nginx process matches pid file "${pidFile}"`;
+}
+
+/** The process that the pid file names. Its `command` is empty if it does not exist. */
+async function findMaster(target: PidSource): Promise<{ pidFile: string; master: number; command: string }> {
   const pidFile = await pidFileOf(target);
   const master = parsePidFile(await readFile(pidFile, "utf8").catch(() => ""));
-  if (!(await commandLineOf(master)).startsWith(MASTER))
-    throw new ClusterduckError(
-      "UNREACHABLE",
-      `nginx is not running: no nginx process matches pid file "${pidFile}"`,
-    );
-  return (await areWorkersSuspended(master)) ? new Promise(() => undefined) : null;
+  return { pidFile, master, command: await commandLineOf(master) };
 }
 
 /** The configured pid file, or else the one in nginx's main file, or else the default. */

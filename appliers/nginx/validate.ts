@@ -1,9 +1,9 @@
 import { readFile, realpath } from "node:fs/promises";
 
 import type { ProxyTargetConfig } from "../../common/config/model.js";
-import { runCommand } from "../../common/process/run-command.js";
-import type { Validation } from "../file/driver.js";
-import { describeCommandTimeout, validateTimeoutOf } from "../file/user-command.js";
+import { runCommand, type CommandOutcome } from "../../common/process/run-command.js";
+import { invalid, type Validation } from "../file/driver.js";
+import { interruptedValidation, outputSuffix, validateTimeoutOf } from "../file/user-command.js";
 import { isNginxMainFile } from "./host-lines.js";
 import { nginxPrefixOf } from "./process-link.js";
 
@@ -20,14 +20,10 @@ export async function validateStagedFile(
 ): Promise<Validation> {
   const { path } = target;
   if (!isNginxMainFile(await readFile(temporaryPath, "utf8"))) return { kind: "valid", warnings: [] };
-  const { validation } = await runNginx(target, ["-t", "-c", temporaryPath], signal);
-  if (validation.kind === "valid") {
-    return {
-      ...validation,
-      warnings: validation.warnings.map((text) => text.replaceAll(temporaryPath, path)),
-    };
-  }
-  return { ...validation, problem: validation.problem.replaceAll(temporaryPath, path) };
+  const validation = toValidation(target, "-t", await runNginx(target, ["-t", "-c", temporaryPath], signal));
+  const withFinalPath = (message: string): string => message.replaceAll(temporaryPath, path);
+  if (validation.kind === "invalid") return invalid(withFinalPath(validation.problem));
+  return { kind: "valid", warnings: validation.warnings.map(withFinalPath) };
 }
 
 /**
@@ -38,61 +34,46 @@ export async function validateIncludedFile(target: Target): Promise<Validation> 
   const { path, extraFiles } = target;
   if (isNginxMainFile(await readFile(path, "utf8"))) return { kind: "valid", warnings: [] };
   const [main] = extraFiles;
-  const { validation, output } = await runNginx(target, ["-T", ...(main === undefined ? [] : ["-c", main])]);
+  const outcome = await runNginx(target, ["-T", ...(main === undefined ? [] : ["-c", main])]);
+  const validation = toValidation(target, "-T", outcome);
   if (validation.kind === "invalid") return validation;
-  const files = [...output.matchAll(/^# configuration file (.*):$/gm)].map(([, file = ""]) => file);
+  const files = [...outcome.output.matchAll(/^# configuration file (.*):$/gm)].map(([, file = ""]) => file);
   const real = await realpath(path);
   for (const file of files) if ((await realpath(file).catch(() => "")) === real) return validation;
   const problem = `nginx does not include "${path}"; add "include ${path};" to ${main ?? files[0] ?? "nginx.conf"}, or set "extra_files" to the main configuration file that nginx uses`;
-  return { kind: "invalid", problem };
+  return invalid(problem);
 }
 
-async function runNginx(
-  target: Target,
-  args: readonly string[],
-  signal?: AbortSignal,
-): Promise<{ readonly validation: Validation; readonly output: string }> {
-  const { program } = target;
+async function runNginx(target: Target, args: string[], signal?: AbortSignal): Promise<CommandOutcome> {
   const prefix = await nginxPrefixOf(target);
-  const outcome = await runCommand({
-    file: program,
+  return runCommand({
+    file: target.program,
     args: prefix === null ? args : ["-p", prefix, ...args],
-    env: Object.fromEntries(
-      Object.entries(process.env).flatMap(([name, value]) => (value === undefined ? [] : [[name, value]])),
-    ),
+    env: process.env,
     timeoutMs: validateTimeoutOf(target),
     outputBytes: OUTPUT_BYTES,
-    ...(signal === undefined ? {} : { signal }),
+    signal,
   });
-  const invalid = (problem: string) =>
-    ({ validation: { kind: "invalid", problem }, output: outcome.output }) as const;
+}
+
+function toValidation(target: Target, flag: "-t" | "-T", outcome: CommandOutcome): Validation {
+  const { program } = target;
   switch (outcome.kind) {
     case "exited": {
-      if (outcome.code === 0)
-        return {
-          validation: { kind: "valid", warnings: messagesOf(outcome.output, "warn") },
-          output: outcome.output,
-        };
+      if (outcome.code === 0) return { kind: "valid", warnings: messagesOf(outcome.output, "warn") };
       const reasons = messagesOf(outcome.output, "emerg");
       if (reasons.length > 0)
         return invalid(`nginx rejected the configuration: ${reasons.slice(0, 3).map(withHint).join("; ")}`);
-      const lastLines = outcome.output.trim().split("\n").slice(-3).join("; ");
       return invalid(
-        `"${program} ${args[0]}" exited with code ${outcome.code} without an nginx error message${lastLines === "" ? "" : `: ${lastLines}`}; check that "program" points to nginx`,
+        `"${program} ${flag}" exited with code ${outcome.code} without an nginx error message${outputSuffix(outcome.output)}; check that "program" points to nginx`,
       );
     }
     case "notStarted":
       return invalid(
         `Cannot run "${program}" to validate the configuration: ${outcome.error}; install nginx or set "program"`,
       );
-    case "timedOut":
-      return invalid(
-        `"${program} ${args[0]}" ${describeCommandTimeout(validateTimeoutOf(target), "validate_timeout")}`,
-      );
-    case "killed":
-      return invalid(`"${program} ${args[0]}" was killed by ${outcome.signal}`);
-    case "aborted":
-      return invalid("Validation was cancelled");
+    default:
+      return interruptedValidation(`${program} ${flag}`, outcome, validateTimeoutOf(target));
   }
 }
 

@@ -2,7 +2,7 @@ import { createHash } from "node:crypto";
 
 import type { Applier, ApplierOptions } from "../applier.js";
 import { createFileApplier } from "../file/applier.js";
-import type { RuntimeStatus, Validation } from "../file/driver.js";
+import { invalid, type RuntimeStatus } from "../file/driver.js";
 import { reloadByProcess } from "../reload-by-process.js";
 import { runUserCommand, validateTimeoutOf } from "../file/user-command.js";
 import { withModule } from "./module-applier.js";
@@ -16,7 +16,6 @@ const UNKNOWN: RuntimeStatus = {
 /** Manages a file for any program. The user's commands validate and reload it; exit code 0 means success. */
 export function createTemplateApplier(options: ApplierOptions): Applier {
   const { reload, check, files, module } = options.target;
-  const variable = files === undefined ? "FILE" : "FILES";
   const applier = createFileApplier(
     {
       kind: "template",
@@ -31,8 +30,18 @@ export function createTemplateApplier(options: ApplierOptions): Applier {
       forHost: (text) => text,
       asRendered: (text) => text,
       withServers: null,
-      validate: (path, signal) =>
-        runCheckCommand(check, { [variable]: path }, validateTimeoutOf(options.target), signal),
+      validate: async (path, signal) => {
+        if (check === "") return { kind: "valid", warnings: [] };
+        const failure = await runUserCommand({
+          command: check,
+          env: { [files === undefined ? "FILE" : "FILES"]: path },
+          timeoutMs: validateTimeoutOf(options.target),
+          setting: "validate_timeout",
+          signal,
+        });
+        if (failure === "") return { kind: "valid", warnings: [] };
+        return invalid(`The new file was rejected: check command "${check}" ${failure}`);
+      },
       endpoints: () => [],
       traffic: null,
       reload: async (context) => {
@@ -44,23 +53,4 @@ export function createTemplateApplier(options: ApplierOptions): Applier {
     options,
   );
   return module === undefined ? applier : withModule(applier, module, options);
-}
-
-async function runCheckCommand(
-  check: string,
-  env: Readonly<Record<string, string>>,
-  timeoutMs: number,
-  signal: AbortSignal,
-): Promise<Validation> {
-  if (check === "") return { kind: "valid", warnings: [] };
-  const failure = await runUserCommand({
-    command: check,
-    env,
-    timeoutMs,
-    setting: "validate_timeout",
-    signal,
-  });
-  return failure === ""
-    ? { kind: "valid", warnings: [] }
-    : { kind: "invalid", problem: `The new file was rejected: check command "${check}" ${failure}` };
 }

@@ -24,8 +24,7 @@ export function withModule(
   let previous: Promise<unknown> = Promise.resolve();
   const observe: Applier["observe"] = async () => {
     const observed = await files.observe();
-    const { appliedGeneration, observedGeneration } = observed;
-    return { ...observed, ...toInputGenerations({ appliedGeneration, observedGeneration }, newest) };
+    return { ...observed, ...toInputGenerations(observed, newest) };
   };
   return {
     apply: async (bundle, signal) => {

@@ -18,6 +18,8 @@ export type ProcessInfo = ProcessId & {
   readonly group: number;
   readonly session: number;
   readonly isZombie: boolean;
+  /** Stopped by SIGSTOP or a debugger. */
+  readonly isSuspended: boolean;
   readonly ignoresTerm: boolean;
   readonly catchesTerm: boolean;
 };
@@ -52,6 +54,7 @@ export function readProcess(pid: number): ProcessInfo | null {
     group: Number(group),
     session: Number(session),
     isZombie: state === "Z" || state === "X",
+    isSuspended: state === "T" || state === "t",
     ignoresTerm: (Number(fields[30]) & SIGTERM_BIT) !== 0,
     catchesTerm: (Number(fields[31]) & SIGTERM_BIT) !== 0,
   };

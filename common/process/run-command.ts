@@ -14,7 +14,7 @@ export type CommandRequest = {
   readonly file: string;
   readonly args: readonly string[];
   readonly cwd?: string;
-  readonly env: Readonly<Record<string, string>>;
+  readonly env: Readonly<NodeJS.ProcessEnv>;
   /** Written to its standard input, which is then closed. */
   readonly input?: string;
   /** After this long its whole process group gets SIGTERM, and SIGKILL `killAfterMs` later. Milliseconds. */
@@ -27,7 +27,7 @@ export type CommandRequest = {
   readonly uid?: number;
   readonly gid?: number;
   /** Stops the command in the same way as the timeout. */
-  readonly signal?: AbortSignal;
+  readonly signal?: AbortSignal | undefined;
   /** Called synchronously with the pid, which is also the process group id. */
   readonly onStarted?: (pid: number) => void;
   /** Opens an IPC channel to a Node.js program and receives its messages. */
