@@ -1,11 +1,9 @@
 import { parseHaproxyConfig } from "../../appliers/haproxy/config-parser.js";
 import type { BalancerConfig } from "../../common/config/model.js";
-import type { Rendering } from "../render/rendering.js";
+import type { Rendered } from "../render/rendering.js";
 
 /** `runtime` affects no connection. `reload` replaces the workers, and the old ones drain or time out. */
 export type PredictedMethod = "runtime" | "reload";
-
-type Rendered = Extract<Rendering, { kind: "rendered" }>;
 
 export function predictApplyMethod(
   { type, mode, target }: BalancerConfig,

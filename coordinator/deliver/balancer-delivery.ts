@@ -28,7 +28,7 @@ import { LOCAL_TARGET, uniqueProxyName } from "./sync-status.js";
 import type { BalancerSyncStatus, ProxySyncStatus } from "./sync-status.js";
 import type { DeliveryRecorder } from "./recorder.js";
 import type { ProxyRolloutState } from "./rollout-watch.js";
-import { ProxyDelivery } from "./proxy-delivery.js";
+import { ProxyDelivery, runsGeneration } from "./proxy-delivery.js";
 
 export type BalancerDependencies = {
   readonly coordinatorId: string;
@@ -180,10 +180,7 @@ export class BalancerDelivery {
     if (this.#local === null || target?.isConverged !== true) return;
     const { wantedGeneration } = target;
     const observed = await this.#local.applier.observe();
-    const isSame =
-      observed.error === "" &&
-      observed.appliedGeneration === wantedGeneration &&
-      (observed.observedGeneration === "" || observed.observedGeneration === wantedGeneration);
+    const isSame = runsGeneration(observed, wantedGeneration);
     // A newer generation may have been sent during the observation.
     if (!isSame && target.wantedGeneration === wantedGeneration) target.onDrift(observed);
   }

@@ -1,9 +1,7 @@
 import type { Bundle, FencingToken } from "../../appliers/applier.js";
 import type { BalancerConfig } from "../../common/config/model.js";
 import { frontendOf } from "../render/balancer-view.js";
-import type { Rendering } from "../render/rendering.js";
-
-type Rendered = Extract<Rendering, { kind: "rendered" }>;
+import type { Rendered, Rendering } from "../render/rendering.js";
 
 /** Holds the latest bundle for one version of a load balancer's settings. */
 export class BundleTracker {

@@ -20,23 +20,9 @@ export type DeliveryOptions = Pick<
   readonly fleet: Pick<Fleet, "sessions" | "apply" | "listen">;
   readonly log: Pick<ReplicatedLog, "leadership" | "onLeadership">;
   readonly random?: Random;
-  /**
-   * Whether a cluster has enough health results to be delivered. Once true, it is not called again. `waitedMs` is the
-   * time since the log caught up. Default: `hasFirstRound`.
-   */
-  readonly isReady?: (cluster: string, waitedMs: number) => boolean;
   /** How often local proxies are checked for drift. Default: 10 s. */
   readonly observeEveryMs?: number;
 };
-
-export interface Delivery {
-  /** The status of every configured load balancer and its proxies. */
-  balancers(): readonly BalancerSyncStatus[];
-  /** Forces all proxies of a load balancer to reload. False if nothing is rendered for that name. */
-  reload(balancer: string): boolean;
-  /** Stops delivery, after waiting for updates of local proxies that are in flight. */
-  close(): Promise<void>;
-}
 
 const OBSERVE_EVERY_MS = 10_000;
 const HEALTH_EVERY_MS = 1_000;
@@ -47,10 +33,10 @@ const READY_POLL_MS = 100;
  * tracks the results. Each coordinator updates its own local proxies; only the leader updates agents.
  */
 export function startDelivery(options: DeliveryOptions): Delivery {
-  return new Deliverer(options);
+  return new Delivery(options);
 }
 
-class Deliverer implements Delivery {
+export class Delivery {
   readonly #options: DeliveryOptions;
   readonly #balancers = new Map<string, BalancerDelivery>();
   readonly #ready = new Set<string>();
@@ -112,14 +98,17 @@ class Deliverer implements Delivery {
     this.#track(this.#watchHealth());
   }
 
+  /** The status of every configured load balancer and its proxies. */
   balancers(): readonly BalancerSyncStatus[] {
     return [...this.#balancers.values()].map((balancer) => balancer.status());
   }
 
+  /** Forces all proxies of a load balancer to reload. False if nothing is rendered for that name. */
   reload(balancer: string): boolean {
     return this.#balancers.get(balancer)?.reload() ?? false;
   }
 
+  /** Stops delivery, after waiting for updates of local proxies that are in flight. */
   async close(): Promise<void> {
     for (const unsubscribe of this.#unsubscribe) unsubscribe();
     this.#cancelReadyPoll();
@@ -209,9 +198,9 @@ class Deliverer implements Delivery {
   #isReady(cluster: string): boolean {
     if (this.#caughtUpMs === null) return false;
     if (this.#ready.has(cluster)) return true;
-    const { replica, clock, isReady } = this.#options;
+    const { replica, clock } = this.#options;
     const waitedMs = clock.monotonicMs() - this.#caughtUpMs;
-    if (!(isReady?.(cluster, waitedMs) ?? hasFirstRound(replica.state, cluster, waitedMs))) return false;
+    if (!hasFirstRound(replica.state, cluster, waitedMs)) return false;
     this.#ready.add(cluster);
     return true;
   }

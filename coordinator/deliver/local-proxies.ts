@@ -44,12 +44,7 @@ export function withRemoteProxies(
         .filter((proxy) => proxy.balancer === balancer.name)
         .map((proxy) => ({
           boot: proxy.boot,
-          line: statusFromWire(proxy, {
-            target: uniqueProxyName(LOCAL_TARGET, member),
-            wantedGeneration: balancer.wantedGeneration,
-            receivedAtMs: report.atMs,
-            nowMs,
-          }),
+          line: statusFromWire(proxy, member, balancer, { receivedAtMs: report.atMs, nowMs }),
         })),
     );
     if (remote.length === 0) return balancer;
@@ -72,17 +67,9 @@ export function withRemoteProxies(
 
 function statusFromWire(
   report: LocalProxy,
-  {
-    target,
-    wantedGeneration,
-    receivedAtMs,
-    nowMs,
-  }: {
-    readonly target: string;
-    readonly wantedGeneration: string;
-    readonly receivedAtMs: number;
-    readonly nowMs: number;
-  },
+  member: string,
+  { wantedGeneration }: BalancerSyncStatus,
+  { receivedAtMs, nowMs }: { readonly receivedAtMs: number; readonly nowMs: number },
 ): ProxySyncStatus {
   const { appliedGeneration, observedGeneration, error, warnings, method, durationMs } = report;
   const sinceMs = nowMs - receivedAtMs;
@@ -95,7 +82,7 @@ function statusFromWire(
       ? null
       : proxyHealthsFromWire([report.health], receivedAtMs).get(report.balancer);
   return {
-    target,
+    target: uniqueProxyName(LOCAL_TARGET, member),
     wantedGeneration,
     appliedGeneration,
     observedGeneration,

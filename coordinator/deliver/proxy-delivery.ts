@@ -233,7 +233,8 @@ export class ProxyDelivery {
   }
 }
 
-function runsGeneration(
+/** Whether a report shows the generation on disk and, if the proxy can be queried, running. */
+export function runsGeneration(
   observed: Pick<ApplyOutcome, "appliedGeneration" | "observedGeneration" | "error">,
   generation: string,
 ): boolean {

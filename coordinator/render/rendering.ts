@@ -15,3 +15,5 @@ export type Rendering =
     }
   /** Rendering failed, so the proxies keep their configuration. */
   | { readonly kind: "refused"; readonly balancer: string; readonly problems: readonly string[] };
+
+export type Rendered = Extract<Rendering, { kind: "rendered" }>;

@@ -253,20 +253,18 @@ export class EnvoyService {
       });
       throw thrown;
     }
+    let isFirst = true;
     const stream: EnvoyStream = new EnvoyStream({
       balancer: cluster,
       proxy: id,
       isClient,
       variant,
       clock,
-      onSettled: (status) => this.#onSettled(stream, status, takeIsFirst()),
+      onSettled: (status) => {
+        this.#onSettled(stream, status, isFirst);
+        isFirst = false;
+      },
     });
-    let isFirst = true;
-    const takeIsFirst = (): boolean => {
-      const was = isFirst;
-      isFirst = false;
-      return was;
-    };
     this.#streams.add(stream);
     logger.info("envoy.connected", { balancer: cluster, proxy: id, from: context.caller });
     const wanted = this.#wanted.get(cluster);
@@ -332,14 +330,10 @@ export class EnvoyService {
     }
     const others = log.leadership().isLeader ? this.#remoteEnvoys() : null;
     const connected = others === null ? null : new Set([...this.connected(), ...others]);
-    const known = [...deliveries].filter(
-      ([, { balancer, error }]) => this.#wanted.has(balancer) && error !== NOT_CONNECTED,
-    );
-    for (const name of this.#absences.update(
-      known.map(([key]) => key),
-      connected,
-      clock.monotonicMs(),
-    )) {
+    const known = [...deliveries]
+      .filter(([, { balancer, error }]) => this.#wanted.has(balancer) && error !== NOT_CONNECTED)
+      .map(([name]) => name);
+    for (const name of this.#absences.update(known, connected, clock.monotonicMs())) {
       const last = deliveries.get(name);
       if (last === undefined) continue;
       const { balancer, target } = last;
