@@ -1,4 +1,8 @@
 /* Parses node attributes, which are untyped: a user may write `5`, `"5"` or `yes`. */
+import { hasControlCharacter } from "./text.js";
+
+/** Reports a problem that does not prevent rendering. */
+export type Warn = (problem: string) => void;
 
 export function integerOf(value: string | number | boolean): number | null {
   if (typeof value === "number") return Number.isInteger(value) ? value : null;
@@ -10,5 +14,19 @@ export function booleanOf(value: string | number | boolean): boolean | null {
   if (typeof value === "boolean") return value;
   if (value === 1 || value === "true" || value === "on" || value === "yes" || value === "") return true;
   if (value === 0 || value === "false" || value === "off" || value === "no") return false;
+  return null;
+}
+
+/** The `comment` attribute, or null if it is unset or unsafe to write into a file. */
+export function commentOf(value: unknown, warn: Warn): string | null {
+  if (typeof value !== "string" || value === "") return null;
+  if (!hasControlCharacter(value)) return value;
+  warn(`attribute "comment" is ignored: it contains a control character`);
+  return null;
+}
+
+/** Reports that an attribute is ignored. Returns null, for use as the parsed value. */
+export function warnInvalid(name: string, value: unknown, expected: string, warn: Warn): null {
+  warn(`attribute "${name}" is ignored: got ${JSON.stringify(value)}, expected ${expected}`);
   return null;
 }

@@ -1,4 +1,3 @@
-import { assertNever } from "../../common/errors.js";
 import { frontendOf } from "./balancer-view.js";
 import type { BalancerView } from "./balancer-view.js";
 import { hasControlCharacter, isValidProxyName } from "./text.js";
@@ -35,27 +34,20 @@ export function renderErrorsOf(view: BalancerView): readonly string[] {
 }
 
 function linesOf({ balancer, clusters }: BalancerView): readonly (readonly [string, string])[] {
+  if (balancer.mode === "marker") return [];
   const lines: [string, string][] = [];
   const add = (source: string, values: readonly string[]): void => {
     for (const value of values) lines.push([source, value]);
   };
-  switch (balancer.mode) {
-    case "marker":
-      return [];
-    case "file":
-      add('"global" line', balancer.globalOptions);
-      add('"defaults" line', balancer.defaultsOptions);
-      add("stats_socket", balancer.target?.statsSocket == null ? [] : [balancer.target.statsSocket]);
-      for (const { name } of clusters) {
-        const frontend = frontendOf(balancer, name);
-        add(`bind of frontend "${name}"`, frontend?.bind ?? []);
-        add(`"options" line of frontend "${name}"`, frontend?.options ?? []);
-      }
-      break;
-    case "include":
-      break;
-    default:
-      return assertNever(balancer.mode);
+  if (balancer.mode === "file") {
+    add('"global" line', balancer.globalOptions);
+    add('"defaults" line', balancer.defaultsOptions);
+    add("stats_socket", balancer.target?.statsSocket == null ? [] : [balancer.target.statsSocket]);
+    for (const { name } of clusters) {
+      const frontend = frontendOf(balancer, name);
+      add(`bind of frontend "${name}"`, frontend?.bind ?? []);
+      add(`"options" line of frontend "${name}"`, frontend?.options ?? []);
+    }
   }
   add("algorithm", [balancer.algorithm]);
   add('"options" line', balancer.backendOptions);

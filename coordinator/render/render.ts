@@ -8,9 +8,7 @@ import type { BalancerView } from "./balancer-view.js";
 import type { BalancerConfig, ProxyType } from "../../common/config/model.js";
 import type { Rendering } from "./rendering.js";
 
-type Renderer = (view: BalancerView) => Rendering;
-
-const RENDERERS: Readonly<Record<ProxyType, Renderer>> = {
+const RENDERERS: Readonly<Record<ProxyType, (view: BalancerView) => Rendering>> = {
   haproxy: renderHaproxy,
   envoy: renderEnvoy,
   nginx: renderNginx,

@@ -46,29 +46,24 @@ function unhashed(cluster: JsonObject): LbSettings {
 }
 
 function hashed(key: Extract<Algorithm, { kind: "hash" }>["key"]): LbSettings {
-  const httpOnly = (hash: JsonObject): LbSettings => ({
-    cluster: { lb_policy: "MAGLEV" },
-    httpHash: [hash],
-    tcpHash: [],
-  });
   switch (key.kind) {
     case "source":
-      return {
-        cluster: { lb_policy: "MAGLEV" },
-        httpHash: [{ connection_properties: { source_ip: true } }],
-        tcpHash: [{ source_ip: {} }],
-      };
+      return maglev({ connection_properties: { source_ip: true } }, [{ source_ip: {} }]);
     case "path": {
       const withoutQuery = { pattern: { regex: "\\?.*" }, substitution: "" };
-      return httpOnly({ header: { header_name: ":path", regex_rewrite: withoutQuery } });
+      return maglev({ header: { header_name: ":path", regex_rewrite: withoutQuery } });
     }
     case "parameter":
-      return httpOnly({ query_parameter: { name: key.name } });
+      return maglev({ query_parameter: { name: key.name } });
     case "header":
-      return httpOnly({ header: { header_name: key.name } });
+      return maglev({ header: { header_name: key.name } });
     default:
       return assertNever(key);
   }
+}
+
+function maglev(httpHash: JsonObject, tcpHash: readonly JsonObject[] = []): LbSettings {
+  return { cluster: { lb_policy: "MAGLEV" }, httpHash: [httpHash], tcpHash };
 }
 
 /** Formats a duration for protobuf JSON. */

@@ -92,43 +92,30 @@ const ROLE_RESPONSES = { primary: hex("role:master"), replica: hex("role:slave")
  */
 function healthChecksOf({ visibleRole, isPlainPrimary }: ClusterSlice, isChecked: boolean): JsonObject {
   if (visibleRole !== null) {
-    return {
-      close_connections_on_host_health_failure: true,
-      health_checks: [
-        {
-          timeout: "0.5s",
-          interval: "0.2s",
-          no_traffic_interval: "0.2s",
-          unhealthy_threshold: 2,
-          healthy_threshold: 1,
-          tcp_health_check: {
-            send: { text: ROLE_QUERY },
-            receive: [{ text: ROLE_RESPONSES[visibleRole] }],
-          },
-        },
-      ],
-    };
+    const exchange = { send: { text: ROLE_QUERY }, receive: [{ text: ROLE_RESPONSES[visibleRole] }] };
+    return tcpCheck({ interval: "0.2s", timeout: "0.5s", fall: 2, rise: 1 }, exchange);
   }
   // A password hides the role, but a failed connect still reveals a lost host. With TLS, Redis would log every probe.
-  if (isPlainPrimary === true) return connectCheck("0.5s", { fall: 2, rise: 1 });
+  if (isPlainPrimary === true) return tcpCheck({ interval: "0.5s", timeout: "0.5s", fall: 2, rise: 1 });
   // The defaults of HAProxy's `check`.
-  return isChecked ? connectCheck("2s", { fall: 3, rise: 2 }) : {};
+  return isChecked ? tcpCheck({ interval: "2s", timeout: "2s", fall: 3, rise: 2 }) : {};
 }
 
-function connectCheck(
-  interval: string,
-  { fall, rise }: { readonly fall: number; readonly rise: number },
+/** @param exchange What to send and expect. By default the check only connects. */
+function tcpCheck(
+  { interval, timeout, fall, rise }: { interval: string; timeout: string; fall: number; rise: number },
+  exchange: JsonObject = {},
 ): JsonObject {
   return {
     close_connections_on_host_health_failure: true,
     health_checks: [
       {
-        timeout: interval,
+        timeout,
         interval,
         no_traffic_interval: interval,
         unhealthy_threshold: fall,
         healthy_threshold: rise,
-        tcp_health_check: {},
+        tcp_health_check: exchange,
       },
     ],
   };

@@ -4,7 +4,7 @@ import type { BalancerConfig, JsonObject } from "../../../common/config/model.js
 import type { Address } from "../../../common/model/address.js";
 import { attributeOf } from "../../../common/config/attribute-warnings.js";
 import { PROXY_RULES } from "../../../common/config/proxy-rules.js";
-import { booleanOf, integerOf } from "../attribute-values.js";
+import { booleanOf, integerOf, warnInvalid, type Warn } from "../attribute-values.js";
 import { resolvedAddressOf } from "../balancer-view.js";
 import type { ClusterSlice, NodeSlice } from "../balancer-view.js";
 import { renderNodes } from "../render-nodes.js";
@@ -28,8 +28,6 @@ export type ClusterEndpoints = {
 const HEALTH = { in: "HEALTHY", draining: "DRAINING", out: "UNHEALTHY" } as const;
 const UNSUPPORTED_ATTRIBUTES = Object.keys(PROXY_RULES.envoy.attributes);
 const WEIGHT_MAX = 65_535;
-
-type Warn = (problem: string) => void;
 
 type NodePart = {
   readonly addr: string;
@@ -138,10 +136,7 @@ const OVERPROVISIONING_FACTOR = 1_000_000;
 function endpointOf({ attributes, place }: NodeSlice, address: Address, warn: Warn): JsonObject {
   const weight = integerOf(attributes["weight"] ?? 1);
   const isWeight = weight !== null && weight >= 0 && weight <= WEIGHT_MAX;
-  if (!isWeight) {
-    const value = JSON.stringify(attributes["weight"]);
-    warn(`attribute "weight" is ignored: got ${value}, expected an integer from 0 to ${WEIGHT_MAX}`);
-  }
+  if (!isWeight) warnInvalid("weight", attributes["weight"], `an integer from 0 to ${WEIGHT_MAX}`, warn);
   // Weight 0 means drain in HAProxy. Envoy rejects that weight, so use its health status instead.
   const isDrained = weight === 0 && place === "in";
   return {

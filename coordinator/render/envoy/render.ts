@@ -38,7 +38,8 @@ export function renderEnvoy(view: BalancerView): Rendering {
       const endpoints = renderEndpoints(cluster, context, certificates, { routable, warnings });
       const hasClients = plan.protocol === "grpc" && balancer.deliver === "ads" && !endpoints.hasNames;
       const binds = frontendOf(balancer, slice.name)?.bind ?? [];
-      if (binds.length === 0 && !hasClients)
+      const hasListeners = binds.length > 0 || hasClients;
+      if (!hasListeners)
         warnings.push(
           `cluster "${slice.name}" has no bind, so only listeners in your own Envoy configuration can route to it`,
         );
@@ -49,8 +50,7 @@ export function renderEnvoy(view: BalancerView): Rendering {
           ...renderListeners(plan, binds, envoy, certificates),
           ...(hasClients ? [{ ...renderApiListener(plan), name: slice.name }] : []),
         ],
-        routes:
-          (binds.length === 0 && !hasClients) || plan.protocol === "tcp" ? [] : renderRoutes(plan, binds),
+        routes: hasListeners && plan.protocol !== "tcp" ? renderRoutes(plan, binds) : [],
       };
     });
   const text = formatEnvoyJson({

@@ -2,7 +2,7 @@ import { assertNever } from "../../../common/errors.js";
 import type { RenderedFile } from "../../../appliers/applier.js";
 import type { BalancerConfig } from "../../../common/config/model.js";
 import { protocolOf } from "../../../common/config/protocol.js";
-import { generationOf } from "../../../common/model/generation.js";
+import { generationOf, withMarker } from "../../../common/model/generation.js";
 import { frontendOf } from "../balancer-view.js";
 import type { BalancerView, ClusterSlice } from "../balancer-view.js";
 import { renderNodes } from "../render-nodes.js";
@@ -14,12 +14,11 @@ import {
   MARKER_SECTION,
   backendHeader,
   defaultsSection,
-  fillMarker,
   frontendSection,
   globalSection,
   withHeaderRules,
 } from "./sections.js";
-import { addressProblem, haproxyServerLine } from "./server-line.js";
+import { haproxyServerLine } from "./server-line.js";
 
 /**
  * Renders an HAProxy configuration, sorted so that the same state gives the same bytes. Nodes out of rotation are
@@ -60,12 +59,7 @@ function serverLines(view: BalancerView, cluster: ClusterSlice, notes: RenderNot
     {
       balancer,
       variant: JSON.stringify([protocol, checkedTls, hasLegacySettings]),
-      make: (node, address, warn) => {
-        const problem = addressProblem(address, balancer);
-        if (problem === null) return haproxyServerLine(node, address, context, warn);
-        warn(`${problem}; the node is omitted`);
-        return null;
-      },
+      make: (node, address, warn) => haproxyServerLine(node, address, context, warn),
     },
     notes,
   );
@@ -79,14 +73,14 @@ function assemble(view: BalancerView, blocks: readonly Block[]): readonly [Rende
       return [{ role: "servers", text }, generationOf(text)];
     }
     case "include":
-      return withMarker([
+      return toConfigFile([
         `# Backends of clusterduck's balancer "${balancer.name}", for "use_backend" in a file beside this one.`,
         "# Edits are overwritten: change clusterduck's configuration instead.",
         ...MARKER_SECTION,
         ...blocks.flatMap((block) => backend(balancer, block)),
       ]);
     case "file":
-      return withMarker([
+      return toConfigFile([
         `# HAProxy configuration of clusterduck's balancer "${balancer.name}".`,
         "# Edits are overwritten: change clusterduck's configuration instead.",
         ...globalSection(balancer),
@@ -99,10 +93,10 @@ function assemble(view: BalancerView, blocks: readonly Block[]): readonly [Rende
   }
 }
 
-function withMarker(lines: readonly string[]): readonly [RenderedFile, string] {
+function toConfigFile(lines: readonly string[]): readonly [RenderedFile, string] {
   const text = lines.join("\n");
   const generation = generationOf(text);
-  return [{ role: "config", text: fillMarker(text, generation) }, generation];
+  return [{ role: "config", text: withMarker(text, generation) }, generation];
 }
 
 function frontend(

@@ -1,7 +1,7 @@
 import { CLUSTER_TYPES } from "../../../common/config/cluster-types.js";
 import type { BalancerConfig } from "../../../common/config/model.js";
 import { haproxyQuote } from "../../../common/text/haproxy-quote.js";
-import { GENERATION_VARIABLE, markerOf } from "../../../common/model/generation.js";
+import { GENERATION_VARIABLE } from "../../../common/model/generation.js";
 import type { ClusterSlice } from "../balancer-view.js";
 
 /** The sections of an HAProxy file that do not depend on nodes, as lines without newlines. */
@@ -115,10 +115,6 @@ const MARKER_PLACEHOLDER = `  setenv ${GENERATION_VARIABLE} -`;
 
 /** An include file may have its own `global` section, because HAProxy merges them. */
 export const MARKER_SECTION: readonly string[] = ["global", MARKER_PLACEHOLDER, ""];
-
-export function fillMarker(text: string, generation: string): string {
-  return text.replace(MARKER_PLACEHOLDER, `  setenv ${GENERATION_VARIABLE} ${markerOf(generation)}`);
-}
 
 function indented(lines: readonly string[]): readonly string[] {
   return lines.map((line) => `  ${line.trim()}`);

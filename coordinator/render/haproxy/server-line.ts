@@ -7,10 +7,10 @@ import type { Protocol } from "../../../common/config/protocol.js";
 import { resolvedAddressOf } from "../balancer-view.js";
 import type { NodeSlice } from "../balancer-view.js";
 import { nodeKey } from "../../../common/model/node.js";
-import { integerOf } from "../attribute-values.js";
+import { commentOf, integerOf, warnInvalid, type Warn } from "../attribute-values.js";
 import { SERVER_PARAMETERS, writeParameter } from "./attributes.js";
 import type { CheckedTls } from "../node-tls.js";
-import { hasControlCharacter, isValidProxyName } from "../text.js";
+import { isValidProxyName } from "../text.js";
 import { addTlsParameters } from "./tls.js";
 
 /** HAProxy's largest weight. Weight 0 drains a server. */
@@ -23,6 +23,9 @@ const WORDS_MAX = 64;
 /** The default interval of the agent check. A node's `agent_inter` overrides it. */
 const AGENT_INTERVAL = "1s";
 
+/** The values of server parameters, by name. */
+type ParameterValues = Map<string, string | number | boolean>;
+
 export type ServerLineContext = {
   readonly cluster: string;
   readonly balancer: BalancerConfig;
@@ -33,14 +36,16 @@ export type ServerLineContext = {
 
 /**
  * Renders one `server` line. Weight and `disabled` have fixed positions, because appliers change them at run time.
- * @throws Error If there are too many parameters, because dropping some could disable TLS.
+ * @throws Error If the address is unusable, or there are too many parameters: dropping some could disable TLS.
  */
 export function haproxyServerLine(
   node: NodeSlice,
   address: Address,
   context: ServerLineContext,
-  warn: (problem: string) => void,
+  warn: Warn,
 ): string {
+  const problem = addressProblem(address, context.balancer);
+  if (problem !== null) throw new Error(problem);
   const { attributes, place } = node;
   const target = targetOf(node, address);
   const parameters = parametersOf(node, { address, target }, context, warn);
@@ -53,12 +58,9 @@ export function haproxyServerLine(
   if (weight !== null) parts.push(`weight ${weight}`);
   if (place === "out") parts.push("disabled");
   parts.push(...parameters);
-  const comment = attributes["comment"];
-  if (typeof comment === "string" && comment !== "") {
-    if (hasControlCharacter(comment)) warn(`attribute "comment" is ignored: it contains a control character`);
-    else if (context.hasLegacySettings || parts.join(" ").split(" ").length < WORDS_MAX)
-      parts.push(`# ${comment}`);
-  }
+  const comment = commentOf(attributes["comment"], warn);
+  if (comment !== null && (context.hasLegacySettings || parts.join(" ").split(" ").length < WORDS_MAX))
+    parts.push(`# ${comment}`);
   return parts.join(" ");
 }
 
@@ -81,7 +83,7 @@ function serverAddress(address: Address): string {
   return formatAddress({ ...address, host: publicHost(address.host) });
 }
 
-function weightOf(node: NodeSlice, warn: (problem: string) => void): number | null {
+function weightOf(node: NodeSlice, warn: Warn): number | null {
   const value = node.attributes["weight"];
   if (value === undefined) return null;
   const weight = integerOf(value);
@@ -90,19 +92,16 @@ function weightOf(node: NodeSlice, warn: (problem: string) => void): number | nu
     return WEIGHT_MAX;
   }
   if (weight !== null && weight >= 0) return weight;
-  warn(
-    `attribute "weight" is ignored: got ${JSON.stringify(value)}, expected an integer from 0 to ${WEIGHT_MAX}`,
-  );
-  return null;
+  return warnInvalid("weight", value, `an integer from 0 to ${WEIGHT_MAX}`, warn);
 }
 
 function parametersOf(
   node: NodeSlice,
   { address, target }: { readonly address: Address; readonly target: Address },
   context: ServerLineContext,
-  warn: (problem: string) => void,
+  warn: Warn,
 ): readonly string[] {
-  const values = new Map<string, string | number | boolean>();
+  const values: ParameterValues = new Map();
   for (const key in node.attributes) {
     const value = node.attributes[key];
     const name = key.includes("_") ? key.replaceAll("_", "-") : key;
@@ -120,9 +119,7 @@ function parametersOf(
   for (const [name, value] of ordered) {
     const parameter = writeParameter(name, value);
     if (parameter.kind === "written") written.push(parameter.text);
-    if (parameter.kind === "refused") {
-      warn(`attribute "${name}" is ignored: got ${JSON.stringify(value)}, expected ${parameter.expected}`);
-    }
+    if (parameter.kind === "refused") warnInvalid(name, value, parameter.expected, warn);
   }
   // HAProxy turns the trailing escape sequence into the newline that ends the request.
   if (context.balancer.agentCheckPort !== undefined && written.includes("agent-check"))
@@ -130,11 +127,7 @@ function parametersOf(
   return written;
 }
 
-function setDefault(
-  values: Map<string, string | number | boolean>,
-  name: string,
-  value: string | number | boolean,
-): void {
+function setDefault(values: ParameterValues, name: string, value: string | number | boolean): void {
   if (!values.has(name)) values.set(name, value);
 }
 
@@ -149,7 +142,7 @@ function byParameterOrder([a]: readonly [string, unknown], [b]: readonly [string
 
 /** Adds the load balancer's defaults for parameters that the node does not set. */
 function addDefaults(
-  values: Map<string, string | number | boolean>,
+  values: ParameterValues,
   address: Address,
   { balancer, protocol }: ServerLineContext,
 ): void {
@@ -179,7 +172,7 @@ function isIpLiteral(host: string): boolean {
 }
 
 /** Why the address cannot be used in a server line, or null if it can. */
-export function addressProblem(address: Address, { mode, globalOptions }: BalancerConfig): string | null {
+function addressProblem(address: Address, { mode, globalOptions }: BalancerConfig): string | null {
   if (address.kind === "tcp" && address.host.includes("%")) {
     // Binding to an interface needs privileges, so HAProxy refuses to start if it must also switch user.
     const keepsPrivileges = mode === "file" && !globalOptions.some((line) => /^\s*(user|uid)\s/.test(line));

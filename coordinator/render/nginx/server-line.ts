@@ -2,9 +2,8 @@ import type { Address } from "../../../common/model/address.js";
 import { formatAddress } from "../../../common/model/address.js";
 import type { NodeAttributes } from "../../../common/model/node.js";
 import { PROXY_RULES } from "../../../common/config/proxy-rules.js";
-import { booleanOf, integerOf } from "../attribute-values.js";
+import { booleanOf, commentOf, integerOf, warnInvalid, type Warn } from "../attribute-values.js";
 import type { NodeSlice } from "../balancer-view.js";
-import { hasControlCharacter } from "../text.js";
 
 const UNSUPPORTED = PROXY_RULES.nginx.attributes;
 const COUNT_MAX = 10_000_000;
@@ -19,7 +18,7 @@ export function nginxServerLine(
   node: NodeSlice,
   address: Address,
   backups: { readonly isAllowed: boolean; readonly active: string | null },
-  warn: (problem: string) => void,
+  warn: Warn,
 ): string {
   const { attributes, place } = node;
   const weight = countOf(attributes, "weight", warn, 65_535);
@@ -53,18 +52,13 @@ export function nginxServerLine(
   if (failTimeout !== null) parts.push(`fail_timeout=${failTimeout}`);
   if (isBackup && backups.isAllowed) parts.push("backup");
   if (isDown) parts.push("down");
-  const comment = attributes["comment"];
-  if (typeof comment !== "string" || comment === "") return `${parts.join(" ")};`;
-  if (!hasControlCharacter(comment)) return `${parts.join(" ")}; # ${comment}`;
-  warn(`attribute "comment" is ignored: it contains a control character`);
-  return `${parts.join(" ")};`;
+  const comment = commentOf(attributes["comment"], warn);
+  return comment === null ? `${parts.join(" ")};` : `${parts.join(" ")}; # ${comment}`;
 }
 
 export function isBackup({ attributes }: NodeSlice): boolean {
   return booleanOf(attributes["backup"] ?? false) === true;
 }
-
-type Warn = (problem: string) => void;
 
 function countOf(attributes: NodeAttributes, name: string, warn: Warn, max = COUNT_MAX): number | null {
   const value = attributes[name];
@@ -85,9 +79,4 @@ function flagOf(attributes: NodeAttributes, name: string, warn: Warn): boolean {
   const value = attributes[name];
   if (value === undefined) return false;
   return booleanOf(value) ?? warnInvalid(name, value, "true or false", warn) ?? false;
-}
-
-function warnInvalid(name: string, value: string | number | boolean, expected: string, warn: Warn): null {
-  warn(`attribute "${name}" is ignored: got ${JSON.stringify(value)}, expected ${expected}`);
-  return null;
 }

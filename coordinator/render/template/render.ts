@@ -7,7 +7,6 @@ import { combinedText } from "../../../common/model/file-texts.js";
 import { generationOf } from "../../../common/model/generation.js";
 import { nodeKey } from "../../../common/model/node.js";
 import type { RenderedFile } from "../../../appliers/applier.js";
-import { resolvedAddressOf } from "../balancer-view.js";
 import type { BalancerView, ClusterSlice, NodeSlice } from "../balancer-view.js";
 import { renderErrorsOf } from "../problems.js";
 import type { Rendering } from "../rendering.js";
@@ -109,10 +108,9 @@ function clusterValue({ name, type, nodes }: ClusterSlice, warnings: string[]) {
 function nodeValue(node: NodeSlice) {
   const { addr, attributes, place } = node;
   const address = parseAddress(addr);
-  const target = resolvedAddressOf(node, address);
   const where =
     address.kind === "tcp"
-      ? { host: address.host, port: address.port, ip: target.kind === "tcp" ? target.host : "" }
+      ? { host: address.host, port: address.port, ip: node.ip ?? address.host }
       : { host: "", port: 0, ip: "", path: address.path };
   return { addr, ...where, attributes, place, active: place === "in" };
 }
