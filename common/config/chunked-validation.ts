@@ -2,7 +2,7 @@ import * as z from "zod";
 import { isObject } from "./preprocess.js";
 import { CONFIG_LIMITS } from "./defaults.js";
 import type { JsonValue } from "./model.js";
-import type { PathSegment } from "./problem.js";
+import type { KeyPath, PathSegment } from "./problem.js";
 import type { SchemaShape } from "./shape.js";
 import { PARSE_OPTIONS } from "./zod-problems.js";
 
@@ -34,10 +34,10 @@ type Chunk = {
   readonly kind: "value" | "wrongType" | "unknownKey";
   readonly shape: SchemaShape;
   readonly value: JsonValue;
-  readonly path: readonly PathSegment[];
+  readonly path: KeyPath;
 };
 
-function* chunksOf(shape: SchemaShape, value: JsonValue, path: readonly PathSegment[]): Iterable<Chunk> {
+function* chunksOf(shape: SchemaShape, value: JsonValue, path: KeyPath): Iterable<Chunk> {
   if (shape.schemas.length === 0 || shape.isJson) return;
   const { types } = shape;
   const isList = Array.isArray(value);

@@ -1,16 +1,14 @@
 import { bareNumberAdvice } from "../text/duration.js";
 import { isObject } from "./preprocess.js";
 import type { JsonValue } from "./model.js";
-import type { PathSegment } from "./problem.js";
+import type { KeyPath } from "./problem.js";
 import type { SchemaShape } from "./shape.js";
 import { isExact, RawScalar, yamlValue } from "./raw-scalar.js";
 import { typoOf } from "./suggest.js";
 
-type Path = readonly PathSegment[];
-
 export type CoercionReporter = {
-  readonly refuse: (path: Path, message: string) => void;
-  readonly warn: (path: Path, message: string, isAboutKey?: boolean) => void;
+  readonly refuse: (path: KeyPath, message: string) => void;
+  readonly warn: (path: KeyPath, message: string, isAboutKey?: boolean) => void;
 };
 
 /** Where a scalar is: under a schema key, a custom node attribute, a user-defined key, or in a list. */
@@ -40,7 +38,12 @@ export function coerceTypes(shape: SchemaShape, data: JsonValue, reporter: Coerc
       typos.set(key, NOT_TYPOS.has(key) ? null : typoOf(key, known));
     return typos.get(key) ?? null;
   };
-  const coerce = (expected: SchemaShape, value: JsonValue, path: Path, context: ScalarContext): JsonValue => {
+  const coerce = (
+    expected: SchemaShape,
+    value: JsonValue,
+    path: KeyPath,
+    context: ScalarContext,
+  ): JsonValue => {
     if (Array.isArray(value)) {
       const items = value as readonly JsonValue[];
       return items.map((item, index) => coerce(expected.child(index), item, [...path, index], "item"));
@@ -112,7 +115,7 @@ function checkResult(
   shape: SchemaShape,
   raw: JsonValue,
   result: JsonValue,
-  path: Path,
+  path: KeyPath,
   reporter: CoercionReporter,
 ): JsonValue {
   if (typeof result === "number" && !isExact(result)) {

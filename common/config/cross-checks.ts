@@ -6,21 +6,18 @@ import type { ClusterCapabilities } from "./cluster-types.js";
 import { CONFIG_DEFAULTS } from "./defaults.js";
 import type { JsonObject, JsonValue } from "./model.js";
 import { formatPath } from "./problem.js";
-import type { PathSegment } from "./problem.js";
+import type { KeyPath } from "./problem.js";
 import { isLoopbackHost } from "../net/loopback.js";
 import { parseClusterType } from "./schema/cluster.js";
 import { duration, listen, secureListen } from "./schema/values.js";
 import { closestMatch } from "./suggest.js";
-import type { ProblemDetails } from "./yaml-source.js";
-
-type Path = readonly PathSegment[];
-type Report = (path: Path, message: string, details?: ProblemDetails) => void;
+import type { ReportProblem } from "./yaml-problems.js";
 
 /**
  * Validates rules that span several keys. It also runs on data that the schema rejected, so that all problems are
  * reported together, and therefore skips malformed values.
  */
-export function crossCheck(data: JsonObject, report: Report): void {
+export function crossCheck(data: JsonObject, report: ReportProblem): void {
   const clusters = objectOf(data["clusters"]);
   for (const [name, cluster] of Object.entries(clusters)) {
     if (!isObject(cluster)) continue;
@@ -40,10 +37,8 @@ export function crossCheck(data: JsonObject, report: Report): void {
   checkDuplicateNodes(agentNodes, ["agent", "nodes"], report);
   // An agent's configuration file does not have to define the clusters.
   if (Object.keys(clusters).length === 0) return;
-  for (const [index, node] of agentNodes.entries()) {
-    if (isObject(node))
-      checkClusterExists(node["cluster"], clusters, ["agent", "nodes", index, "cluster"], report);
-  }
+  for (const [index, node] of agentNodes.map(objectOf).entries())
+    checkClusterExists(node["cluster"], clusters, ["agent", "nodes", index, "cluster"], report);
 }
 
 /** Null if the cluster has no valid type. */
@@ -52,7 +47,12 @@ function capabilitiesOf(cluster: JsonValue | undefined): ClusterCapabilities | n
   return type === null ? null : CLUSTER_TYPES[type];
 }
 
-function checkReceivers(cluster: JsonObject, receivers: readonly string[], path: Path, report: Report): void {
+function checkReceivers(
+  cluster: JsonObject,
+  receivers: readonly string[],
+  path: KeyPath,
+  report: ReportProblem,
+): void {
   const selected = cluster["notifications"];
   for (const [index, name] of [selected].flat().entries()) {
     if (typeof name !== "string" || receivers.includes(name)) continue;
@@ -74,7 +74,7 @@ function checkReceivers(cluster: JsonObject, receivers: readonly string[], path:
   }
 }
 
-function checkFailover(cluster: JsonObject, path: Path, report: Report): void {
+function checkFailover(cluster: JsonObject, path: KeyPath, report: ReportProblem): void {
   const hasInfoCheck = listOf(cluster["health_checks"]).some((check) => objectOf(check)["type"] === "info");
   if (!capabilitiesOf(cluster)?.hasFailover)
     report(path, "auto applies only to clusters of type redis: remove it");
@@ -82,7 +82,7 @@ function checkFailover(cluster: JsonObject, path: Path, report: Report): void {
     report(path, "auto needs an info check to identify the primary: add { type: info } to health_checks");
 }
 
-function checkDuplicateNodes(nodes: readonly JsonValue[], path: Path, report: Report): void {
+function checkDuplicateNodes(nodes: readonly JsonValue[], path: KeyPath, report: ReportProblem): void {
   const seen = new Map<string, number>();
   for (const [index, node] of nodes.entries()) {
     const rawAddress = isObject(node) ? node["addr"] : node;
@@ -104,10 +104,10 @@ function checkDuplicateNodes(nodes: readonly JsonValue[], path: Path, report: Re
   }
 }
 
-function checkDuplicateNames(entries: readonly JsonValue[], path: Path, report: Report): void {
+function checkDuplicateNames(entries: readonly JsonValue[], path: KeyPath, report: ReportProblem): void {
   const seen = new Set<string>();
   for (const [index, entry] of entries.entries()) {
-    const name = isObject(entry) ? entry["name"] : undefined;
+    const { name } = objectOf(entry);
     if (typeof name !== "string") continue;
     if (seen.has(name))
       report([...path, index, "name"], `duplicate name "${name}": an earlier entry already uses it`, {
@@ -117,9 +117,9 @@ function checkDuplicateNames(entries: readonly JsonValue[], path: Path, report: 
   }
 }
 
-function checkBalancers(data: JsonObject, report: Report): void {
+function checkBalancers(data: JsonObject, report: ReportProblem): void {
   const clusters = objectOf(data["clusters"]);
-  const firstPathByName = new Map<string, Path>();
+  const firstPathByName = new Map<string, KeyPath>();
   for (const { name, namePath, balancer, path, parentCluster } of findBalancers(data)) {
     const first = name === null ? undefined : firstPathByName.get(name);
     if (name !== null && first !== undefined) {
@@ -189,9 +189,9 @@ function checkBalancers(data: JsonObject, report: Report): void {
 
 type BalancerDefinition = {
   readonly name: string | null;
-  readonly namePath: Path;
+  readonly namePath: KeyPath;
   readonly balancer: JsonValue;
-  readonly path: Path;
+  readonly path: KeyPath;
   /** The cluster under which the load balancer is defined. Null if it is defined at the top level. */
   readonly parentCluster: string | null;
 };
@@ -202,8 +202,8 @@ function* findBalancers(data: JsonObject): Iterable<BalancerDefinition> {
     yield { name, namePath: path, balancer, path, parentCluster: null };
   }
   for (const [cluster, value] of Object.entries(objectOf(data["clusters"]))) {
-    const balancers = isObject(value) ? value["balancers"] : undefined;
-    for (const [key, balancer] of Object.entries(Array.isArray(balancers) ? {} : objectOf(balancers))) {
+    const { balancers } = objectOf(value);
+    for (const [key, balancer] of Object.entries(objectOf(balancers))) {
       const path = ["clusters", cluster, "balancers", key];
       yield { name: key, namePath: path, balancer, path, parentCluster: cluster };
     }
@@ -218,8 +218,8 @@ function* findBalancers(data: JsonObject): Iterable<BalancerDefinition> {
 function checkClusterExists(
   name: JsonValue | undefined,
   clusters: JsonObject,
-  path: Path,
-  report: Report,
+  path: KeyPath,
+  report: ReportProblem,
 ): void {
   if (typeof name !== "string" || Object.hasOwn(clusters, name)) return;
   const names = Object.keys(clusters);
@@ -230,17 +230,13 @@ function checkClusterExists(
   });
 }
 
-function checkTransports(data: JsonObject, report: Report): void {
+function checkTransports(data: JsonObject, report: ReportProblem): void {
   const seen = new Set<JsonValue>();
-  for (const [index, transport] of listOf(data["transports"]).entries()) {
-    const type = isObject(transport) ? transport["type"] : undefined;
+  for (const [index, transport] of listOf(data["transports"]).map(objectOf).entries()) {
+    const { type } = transport;
     if (typeof type !== "string") continue;
-    if (isObject(transport) && type === "raft") checkRaftTiming(transport, ["transports", index], report);
-    if (
-      isObject(transport) &&
-      transport["passphrase"] !== undefined &&
-      transport["passphrase_file"] !== undefined
-    )
+    if (type === "raft") checkRaftTiming(transport, ["transports", index], report);
+    if (transport["passphrase"] !== undefined && transport["passphrase_file"] !== undefined)
       report(
         ["transports", index, "passphrase_file"],
         "cannot be combined with passphrase: remove one of them",
@@ -262,7 +258,7 @@ function checkTransports(data: JsonObject, report: Report): void {
 const HEARTBEATS_PER_ELECTION = 5;
 
 /** With fewer heartbeats per election timeout, a single late heartbeat could cause a leader election. */
-function checkRaftTiming(transport: JsonObject, path: Path, report: Report): void {
+function checkRaftTiming(transport: JsonObject, path: KeyPath, report: ReportProblem): void {
   const read = (key: string, defaultMs: number): number | null => {
     if (transport[key] === undefined) return defaultMs;
     const { data } = duration().safeParse(transport[key]);
@@ -282,20 +278,18 @@ function checkRaftTiming(transport: JsonObject, path: Path, report: Report): voi
 }
 
 /** Any client that can connect can control a coordinator, so a non-loopback address requires mutual TLS. */
-function checkTlsRequired(data: JsonObject, report: Report): void {
+function checkTlsRequired(data: JsonObject, report: ReportProblem): void {
   const coordinator = objectOf(data["coordinator"]);
-  const transports = [...listOf(data["transports"]).entries()].flatMap(([index, transport]) =>
-    isObject(transport) ? [{ transport, path: ["transports", index] }] : [],
-  );
-  const hasTls = [coordinator, ...transports.map(({ transport }) => transport)].some(
+  const transports = listOf(data["transports"]).map(objectOf);
+  const hasTls = [coordinator, ...transports].some(
     (section) => section["tls"] !== undefined || isTlsBeyondLoopback(section["address"]),
   );
   if (hasTls) return;
-  const listenAddresses: readonly (readonly [JsonValue | undefined, Path])[] = [
+  const listenAddresses: readonly (readonly [JsonValue | undefined, KeyPath])[] = [
     [coordinator["listen"], ["coordinator", "listen"]],
     [coordinator["http"], ["coordinator", "http"]],
-    ...transports.flatMap(({ transport, path }) =>
-      ["address", "listen"].map((key) => [transport[key], [...path, key]] as const),
+    ...transports.flatMap((transport, index) =>
+      ["address", "listen"].map((key) => [transport[key], ["transports", index, key]] as const),
     ),
   ];
   for (const [value, path] of listenAddresses) {

@@ -4,7 +4,7 @@ import { isObject } from "./preprocess.js";
 import { toCompleteForm, toFileForm } from "./file-form.js";
 import type { JsonValue, ReplicatedConfig } from "./model.js";
 import { formatPath } from "./problem.js";
-import type { PathSegment } from "./problem.js";
+import type { KeyPath } from "./problem.js";
 import { describeWithoutSecrets } from "./secrets.js";
 
 /**
@@ -36,10 +36,11 @@ function sideOf(config: ReplicatedConfig): Side {
   return { complete: toCompleteForm(config), shown: toFileForm(config) };
 }
 
-function compare(before: Side, after: Side, path: readonly PathSegment[], changes: ConfigChange[]): void {
+function compare(before: Side, after: Side, path: KeyPath, changes: ConfigChange[]): void {
   if (isObject(before.complete) && isObject(after.complete)) {
     const keys = new Set([...Object.keys(before.complete), ...Object.keys(after.complete)]);
-    for (const key of [...keys].sort(compareCodeUnits))
+    // The default order compares code units, so it does not depend on the locale.
+    for (const key of [...keys].sort())
       compare(childSide(before, key), childSide(after, key), [...path, key], changes);
     return;
   }
@@ -62,9 +63,4 @@ function childSide({ complete, shown }: Side, key: string): Side {
 
 function ownValue(value: JsonValue | undefined, key: string): JsonValue | undefined {
   return isObject(value) && Object.hasOwn(value, key) ? value[key] : undefined;
-}
-
-/** Compares by code unit, so that the order does not depend on the locale. */
-function compareCodeUnits(left: string, right: string): number {
-  return left < right ? -1 : left > right ? 1 : 0;
 }

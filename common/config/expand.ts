@@ -1,4 +1,4 @@
-import type { PathSegment } from "./problem.js";
+import type { KeyPath } from "./problem.js";
 
 export type Environment = Readonly<Record<string, string | undefined>>;
 
@@ -45,6 +45,6 @@ const COMMAND_PATHS =
   /((^|\/)(triggers\/#\/do(\/#)?\/commands|exec_checks\/[^/]+(\/command)?|reload\/command)|^agent\/commands\/[^/]+(\/command)?)(\/#)?$/;
 
 /** Whether the value at `path` is a command. Commands are not expanded: their variables are for the shell. */
-export function isCommandPath(path: readonly PathSegment[]): boolean {
+export function isCommandPath(path: KeyPath): boolean {
   return COMMAND_PATHS.test(path.map((segment) => (typeof segment === "number" ? "#" : segment)).join("/"));
 }

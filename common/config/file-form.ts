@@ -21,6 +21,7 @@ import type {
   TriggerConfig,
 } from "./model.js";
 import { formatByteSize } from "./schema/byte-size.js";
+import { mapValues } from "../map-values.js";
 
 type Mapping = Readonly<Record<string, unknown>>;
 
@@ -254,11 +255,4 @@ function duration(durationMs: number | null | undefined): unknown {
 function unlessEmpty(value: string | object | null | undefined): unknown {
   const isEmpty = typeof value === "object" && Object.keys(value ?? {}).length === 0;
   return value === "" || isEmpty ? new Unset(value) : value;
-}
-
-function mapValues<Value>(
-  values: Readonly<Record<string, Value>>,
-  change: (value: Value, key: string) => unknown,
-): Mapping {
-  return Object.fromEntries(Object.entries(values).map(([key, value]) => [key, change(value, key)]));
 }

@@ -9,7 +9,7 @@ import { validateInChunks } from "./chunked-validation.js";
 import type { FileConfig, JsonObject, ReplicatedConfig } from "./model.js";
 import { normalise } from "./normalise.js";
 import { ConfigError, formatPath } from "./problem.js";
-import type { PathSegment } from "./problem.js";
+import type { KeyPath } from "./problem.js";
 import { assertConfigSize, readConfigText } from "./read-file.js";
 import { fileSchema, TOP_LEVEL_KEYS } from "./schema.js";
 import { CLUSTER_KEYS } from "./schema/cluster.js";
@@ -18,7 +18,7 @@ import { yamlValue } from "./raw-scalar.js";
 import { defaultStateDir } from "./state-dir.js";
 import { checkYamlLimits } from "./yaml-limits.js";
 import { TooManyProblems, YamlProblems } from "./yaml-problems.js";
-import type { ProblemDetails } from "./yaml-problems.js";
+import type { ReportProblem } from "./yaml-problems.js";
 import { YamlSource } from "./yaml-source.js";
 import { PARSE_OPTIONS, reportIssues } from "./zod-problems.js";
 
@@ -114,14 +114,12 @@ function validateStart(yaml: string, fileName: string, env: Environment): void {
   }
 }
 
-type Report = (path: readonly PathSegment[], message: string, details?: ProblemDetails) => void;
-
 /** Converts the data to the layout and types that the schema expects. @throws TooManyProblems */
 function prepare(
   source: YamlSource,
   data: JsonObject,
   collector: YamlProblems,
-): { readonly typed: JsonObject; readonly report: Report } {
+): { readonly typed: JsonObject; readonly report: ReportProblem } {
   const { data: preprocessed, pathInFile, topLevelClusterNames } = preprocess(data, source.anchorKeys);
   source.reportDeferred(topLevelClusterNames);
   for (const name of topLevelClusterNames.filter(isExtensionKey))
@@ -132,7 +130,7 @@ function prepare(
   }) as JsonObject;
   // These values could not be read. Validating their placeholders would only repeat the problem.
   const failedPaths = new Set(collector.problems.map((problem) => problem.path));
-  const report: Report = (path, message, details) => {
+  const report: ReportProblem = (path, message, details) => {
     if (failedPaths.size > 0 && failedPaths.has(formatPath(pathInFile(path)))) return;
     collector.report(pathInFile(path), isStrayClusterKey(path) ? STRAY_CLUSTER_KEY : message, details);
   };
@@ -169,7 +167,7 @@ const STRAY_CLUSTER_KEY = "is a cluster setting: move it under clusters.NAME";
 const EXTENSION_AS_CLUSTER =
   "is read as a cluster, although top-level x- keys are meant for anchors: move it under clusters, or remove it";
 
-function isStrayClusterKey(path: readonly PathSegment[]): boolean {
+function isStrayClusterKey(path: KeyPath): boolean {
   const [key] = path;
   return path.length === 1 && !TOP_LEVEL_KEYS.includes(String(key)) && CLUSTER_KEYS.includes(String(key));
 }

@@ -5,7 +5,7 @@ import type { Document } from "yaml";
 import { preprocess, isObject } from "./preprocess.js";
 import type { JsonObject, JsonValue } from "./model.js";
 import { formatPath } from "./problem.js";
-import type { PathSegment } from "./problem.js";
+import type { KeyPath } from "./problem.js";
 import { editableYaml, toData } from "./yaml-document.js";
 import { anchorKeysOf } from "./yaml-nodes.js";
 
@@ -30,7 +30,7 @@ export type MergeResult =
 export function mergeConfigs({ base, ours, theirs }: MergeInput): MergeResult {
   const file = read(ours);
   const sources = [read(base), file, read(theirs)];
-  const conflicts: (readonly PathSegment[])[] = [];
+  const conflicts: KeyPath[] = [];
   const merged = Object.fromEntries(
     SECTIONS.map((section) => {
       const value = merge(
@@ -51,11 +51,7 @@ type Versions = readonly [base: Value, ours: Value, theirs: Value];
 /** Undefined if the key is absent. */
 type Value = JsonValue | undefined;
 
-function merge(
-  versions: Versions,
-  path: readonly PathSegment[],
-  conflicts: (readonly PathSegment[])[],
-): Value {
+function merge(versions: Versions, path: KeyPath, conflicts: KeyPath[]): Value {
   const [base, ours, theirs] = versions;
   if (isDeepStrictEqual(ours, theirs) || isDeepStrictEqual(base, theirs)) return ours;
   if (isDeepStrictEqual(base, ours)) return theirs;
@@ -130,7 +126,7 @@ function write(text: string, { data, pathInFile }: ParsedText, merged: Sections)
   return fresh.toString();
 }
 
-function setIn(document: Document, path: readonly PathSegment[], value: JsonValue): void {
+function setIn(document: Document, path: KeyPath, value: JsonValue): void {
   // An empty section is null, and `setIn` cannot add keys to null.
   if (document.getIn(path.slice(0, 1)) === null) document.deleteIn(path.slice(0, 1));
   document.setIn(path, document.createNode(value));

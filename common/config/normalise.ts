@@ -19,7 +19,7 @@ import type {
 } from "./model.js";
 import { isLoopbackHost } from "../net/loopback.js";
 import { protocolOf } from "./protocol.js";
-import type { PathSegment } from "./problem.js";
+import type { KeyPath } from "./problem.js";
 import type { FileEntries } from "./schema.js";
 import { isOwnListener } from "./schema/dns.js";
 import type { BalancerEntry } from "./schema/balancer.js";
@@ -27,6 +27,8 @@ import type { ClusterEntry } from "./schema/cluster.js";
 import type { SentinelEntry } from "./schema/sentinel.js";
 import type { StoreEntry } from "./schema/store.js";
 import { filesOfPattern, isPem } from "./schema/tls.js";
+import type { ReportProblem } from "./yaml-problems.js";
+import { mapValues } from "../map-values.js";
 
 export type LoadContext = {
   /** Base for relative paths. Null for a text sent through the API, whose replicated paths must be absolute. */
@@ -39,17 +41,12 @@ export type LoadContext = {
   readonly stateDirs: { readonly coordinator: string; readonly agent: string };
 };
 
-type Report = (path: readonly PathSegment[], message: string) => void;
-
 /** Converts the validated file to the model: assigns ids, collects all load balancers and resolves paths. */
-export function normalise(file: FileEntries, context: LoadContext, report: Report): FileConfig {
+export function normalise(file: FileEntries, context: LoadContext, report: ReportProblem): FileConfig {
   const paths = new PathResolver(context, report);
-  const clusters = Object.entries(file.clusters).map(
-    ([name, entry]) => [name, toCluster(name, entry, file.notifications, paths)] as const,
-  );
   return {
     replicated: {
-      clusters: Object.fromEntries(clusters),
+      clusters: mapValues(file.clusters, (entry, name) => toCluster(name, entry, file.notifications, paths)),
       balancers: Object.fromEntries(
         toBalancers(file, paths, report).map((balancer) => [balancer.name, balancer]),
       ),
@@ -132,11 +129,11 @@ function assignIds(
   });
 }
 
-function toBalancers(file: FileEntries, paths: PathResolver, report: Report): BalancerConfig[] {
+function toBalancers(file: FileEntries, paths: PathResolver, report: ReportProblem): BalancerConfig[] {
   type Definition = {
     readonly entry: BalancerEntry;
     readonly cluster: string | null;
-    readonly path: readonly PathSegment[];
+    readonly path: KeyPath;
   };
   const definitions: Definition[] = Object.entries(file.balancers).map(([name, entry]) => ({
     entry: { ...entry, name },
@@ -199,7 +196,7 @@ function toTarget(target: ProxyTargetConfig, absolute: (path: string) => string)
 /** The kernel allows 107 bytes, but HAProxy first binds to a temporary name that is longer. */
 const SOCKET_PATH_BYTES_MAX = 97;
 
-function reportLongSockets(target: ProxyTargetConfig, keyPath: readonly PathSegment[], report: Report): void {
+function reportLongSockets(target: ProxyTargetConfig, keyPath: KeyPath, report: ReportProblem): void {
   const { statsSocket, reload } = target;
   const sockets = [
     { key: ["stats_socket"], path: statsSocket ?? "" },
@@ -213,13 +210,6 @@ function reportLongSockets(target: ProxyTargetConfig, keyPath: readonly PathSegm
       `the path ${JSON.stringify(path)} has ${bytes} bytes, the limit for an HAProxy socket is ${SOCKET_PATH_BYTES_MAX}: use a shorter one, such as /run/haproxy/admin.sock`,
     );
   }
-}
-
-function mapValues(
-  values: Readonly<Record<string, string>>,
-  change: (value: string) => string,
-): Readonly<Record<string, string>> {
-  return Object.fromEntries(Object.entries(values).map(([key, value]) => [key, change(value)]));
 }
 
 function toReload(reload: ReloadConfig, absolute: (path: string) => string): ReloadConfig {
@@ -341,21 +331,22 @@ function toPem(value: string, paths: PathResolver): string {
   return isPem(value) ? value : paths.local(value);
 }
 
-function toAgent(file: FileEntries, context: LoadContext, paths: PathResolver, report: Report): AgentConfig {
+function toAgent(
+  file: FileEntries,
+  context: LoadContext,
+  paths: PathResolver,
+  report: ReportProblem,
+): AgentConfig {
   const { agent } = file;
-  const proxies = Object.entries(agent.proxies).map(([balancer, rawTarget]) => {
+  const proxies = mapValues(agent.proxies, (rawTarget, balancer) => {
     const target = { type: rawTarget.type, ...toTarget(rawTarget, (path) => paths.local(path)) };
     reportLongSockets(target, ["agent", "proxies", balancer], report);
-    return [balancer, target] as const;
+    return target;
   });
-  const resolveCwds = <Command extends { readonly cwd: string | null }>(
-    commands: Readonly<Record<string, Command>>,
-  ): Readonly<Record<string, Command>> => {
-    const entries = Object.entries(commands).map(
-      ([name, command]) => [name, { ...command, cwd: paths.localOrNull(command.cwd ?? undefined) }] as const,
-    );
-    return Object.fromEntries(entries);
-  };
+  const resolveCwd = <Command extends { readonly cwd: string | null }>(command: Command): Command => ({
+    ...command,
+    cwd: paths.localOrNull(command.cwd ?? undefined),
+  });
   const dns = toListen(agent.dns, CONFIG_DEFAULTS.agent.dns);
   for (const [at, recursor] of agent.recursors.entries())
     if (dns !== null && isOwnListener(recursor, dns))
@@ -370,9 +361,9 @@ function toAgent(file: FileEntries, context: LoadContext, paths: PathResolver, r
     zone: agent.zone,
     labels: agent.labels,
     nodes: agent.nodes,
-    proxies: Object.fromEntries(proxies),
-    execChecks: resolveCwds(agent.exec_checks),
-    commands: resolveCwds(agent.commands),
+    proxies,
+    execChecks: mapValues(agent.exec_checks, resolveCwd),
+    commands: mapValues(agent.commands, resolveCwd),
     extensions: mapValues(agent.extensions, (path) => paths.local(path)),
     dns,
     http: toListen(agent.http, CONFIG_DEFAULTS.agent.http),
@@ -389,9 +380,9 @@ function toAgent(file: FileEntries, context: LoadContext, paths: PathResolver, r
 class PathResolver {
   readonly #base: string | null;
   readonly #home: () => string;
-  readonly #report: Report;
+  readonly #report: ReportProblem;
 
-  constructor({ baseDirectory, home }: LoadContext, report: Report) {
+  constructor({ baseDirectory, home }: LoadContext, report: ReportProblem) {
     this.#base = baseDirectory;
     this.#home = home;
     this.#report = report;
@@ -408,7 +399,7 @@ class PathResolver {
   }
 
   /** Resolves a path that every coordinator uses, so it must end up absolute. */
-  replicated(path: string, keyPath: readonly PathSegment[]): string {
+  replicated(path: string, keyPath: KeyPath): string {
     if (isAbsolute(path) || this.#base !== null) return this.local(path);
     this.#report(
       keyPath,

@@ -7,12 +7,11 @@ import { parseConfigText } from "./load.js";
 import type { FileConfig } from "./model.js";
 import type { ParseResponse, ParseRequest } from "./parse-messages.js";
 import { ConfigError } from "./problem.js";
+import type { Environment } from "./expand.js";
 
 const PROGRAM = import.meta.url.endsWith(".ts") ? "./parse-program.ts" : "./duck-config-parser.js";
 /** Shorter texts (in characters) are parsed in this process, which takes tens of milliseconds at worst. */
 const OFFLOAD_LENGTH_MIN = 2 * 1024;
-
-type Environment = Readonly<Record<string, string | undefined>>;
 
 /**
  * `parseConfigText` without blocking the event loop: a megabyte takes half a second, and a leader that stalls for a

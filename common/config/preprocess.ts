@@ -1,5 +1,5 @@
 import type { JsonObject, JsonValue } from "./model.js";
-import type { PathSegment } from "./problem.js";
+import type { KeyPath } from "./problem.js";
 import { TOP_LEVEL_KEYS } from "./schema.js";
 import { parseClusterType } from "./schema/cluster.js";
 import { RawScalar, yamlValue } from "./raw-scalar.js";
@@ -7,7 +7,7 @@ import { RawScalar, yamlValue } from "./raw-scalar.js";
 export type Preprocessed = {
   readonly data: JsonObject;
   /** Maps a path in `data` back to its path in the original file. */
-  readonly pathInFile: (path: readonly PathSegment[]) => readonly PathSegment[];
+  readonly pathInFile: (path: KeyPath) => KeyPath;
   readonly topLevelClusterNames: readonly string[];
 };
 
@@ -30,9 +30,7 @@ export function preprocess(data: JsonObject, anchorKeys: ReadonlySet<string>): P
   const nested = sections["clusters"] ?? {};
   // A name defined in both places stays at the top level, where the schema reports it as an unknown key.
   const clashes = Object.keys(topLevel).filter((key) => isObject(nested) && Object.hasOwn(nested, key));
-  const moved = new Set(
-    Object.keys(topLevel).filter((key) => !isObject(nested) || !Object.hasOwn(nested, key)),
-  );
+  const moved = new Set(Object.keys(topLevel).filter((key) => !clashes.includes(key)));
   for (const key of clashes) sections[key] = topLevel[key] ?? null;
   if (moved.size > 0 && isObject(nested)) {
     const clusters = Object.fromEntries(
@@ -103,7 +101,7 @@ const NAME_KEYED: ReadonlySet<string> = new Set([
   "env",
 ]);
 
-function withoutEmpty(value: JsonValue, path: readonly PathSegment[]): JsonValue {
+function withoutEmpty(value: JsonValue, path: KeyPath): JsonValue {
   if (Array.isArray(value))
     return (value as readonly JsonValue[]).map((item, index) => withoutEmpty(item, [...path, index]));
   // A health check may legitimately expect a null value.

@@ -4,6 +4,8 @@ import { CONFIG_LIMITS } from "./defaults.js";
 import type { FileConfig, JsonValue } from "./model.js";
 
 export type PathSegment = string | number;
+/** The keys and list indexes that lead to a value in the configuration. */
+export type KeyPath = readonly PathSegment[];
 
 /** One error in a configuration, with its position. */
 export type ConfigProblem = {
@@ -93,7 +95,7 @@ function excerpt(problem: ConfigProblem, source: string): string[] {
   ];
 }
 
-export function formatPath(path: readonly PathSegment[]): string {
+export function formatPath(path: KeyPath): string {
   return path
     .map((segment, position) => {
       if (typeof segment === "number") return `[${segment}]`;
@@ -104,7 +106,7 @@ export function formatPath(path: readonly PathSegment[]): string {
 }
 
 /** Whether the value at `path` must never be shown. A `*_file` key holds a path, which is not secret. */
-export function isSecretPath(path: readonly PathSegment[]): boolean {
+export function isSecretPath(path: KeyPath): boolean {
   if (path.at(-2) === "tls" && path.at(-1) === "key") return true;
   // A chat webhook's URL is a credential: it is enough to post messages.
   const actionIndex = path.findLastIndex((segment) =>

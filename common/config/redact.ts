@@ -1,6 +1,6 @@
 import type { JsonValue } from "./model.js";
 import { isSecretPath } from "./problem.js";
-import type { PathSegment } from "./problem.js";
+import type { KeyPath, PathSegment } from "./problem.js";
 import { describeWithoutSecrets, SECRET_CONTAINERS, EMBEDDED_SECRET } from "./secrets.js";
 
 /*
@@ -28,7 +28,7 @@ export function containsSecret(text: string): boolean {
 }
 
 /** Whether a message must not show the value at `path`. */
-export function isHiddenValue(path: readonly PathSegment[], value: JsonValue | undefined): boolean {
+export function isHiddenValue(path: KeyPath, value: JsonValue | undefined): boolean {
   if (isSecretPath(path) || path.slice(2).some((segment) => SECRET_CONTAINERS.includes(String(segment))))
     return true;
   return typeof value === "string" && containsSecret(value);
@@ -38,7 +38,7 @@ export function isHiddenValue(path: readonly PathSegment[], value: JsonValue | u
 const SECRET_PARENTS: ReadonlySet<PathSegment> = new Set(["notifications", "triggers", "health_checks"]);
 
 /** A value for a message, with the secrets in a list or mapping replaced. */
-export function redactValue(value: JsonValue, path: readonly PathSegment[]): JsonValue {
+export function redactValue(value: JsonValue, path: KeyPath): JsonValue {
   const described = describeWithoutSecrets(value, path);
   if (typeof value !== "object" || value === null) return described;
   const isHidden =

@@ -6,12 +6,13 @@ import type { Document, Scalar } from "yaml";
 import { ClusterduckError } from "../errors.js";
 import { isExtensionKey } from "./preprocess.js";
 import { CONFIG_LIMITS } from "./defaults.js";
-import type { JsonValue } from "./model.js";
+import type { JsonObject, JsonValue } from "./model.js";
 import { isSecretPath } from "./problem.js";
-import type { PathSegment } from "./problem.js";
+import type { KeyPath } from "./problem.js";
 import { forEachNode, parseYaml } from "./yaml-document.js";
 import { checkYamlLimits, tokensOf } from "./yaml-limits.js";
 import { isMerge, keyName, rangeOf } from "./yaml-nodes.js";
+import { mapValues } from "../map-values.js";
 
 /*
  * Masks secrets in a configuration text, because viewers must not see its passwords. Each secret is replaced by a
@@ -29,7 +30,7 @@ const COMMENT_SECRET =
 export function maskSecrets(text: string, key: string): string {
   const masked = secretsIn(parseYaml(text)).map((secret) => {
     const [start, end] = rangeOf(secret.node);
-    return { start, end, mask: maskOf(secret, key) };
+    return { start, end, text: maskOf(secret, key) };
   });
   return applyReplacements(text, [...masked, ...secretComments(text)]);
 }
@@ -63,13 +64,13 @@ export function unmaskSecrets(text: string, texts: readonly string[], key: strin
       );
     }
     const [start, end] = rangeOf(node);
-    found.push({ start, end, mask: secret.type === "string" ? JSON.stringify(secret.text) : secret.text });
+    found.push({ start, end, text: secret.type === "string" ? JSON.stringify(secret.text) : secret.text });
   });
   return applyReplacements(text, found);
 }
 
 /** Returns a copy of a model value with its secrets replaced by "(secret)", for messages and diffs. */
-export function describeWithoutSecrets(value: JsonValue, path: readonly PathSegment[]): JsonValue {
+export function describeWithoutSecrets(value: JsonValue, path: KeyPath): JsonValue {
   if (value === null) return null;
   if (typeof value !== "object") {
     return isSecretKey(path) || EMBEDDED_SECRET.test(String(value)) ? "(secret)" : value;
@@ -79,9 +80,7 @@ export function describeWithoutSecrets(value: JsonValue, path: readonly PathSegm
       describeWithoutSecrets(item, [...path, index]),
     );
   }
-  return Object.fromEntries(
-    Object.entries(value).map(([name, item]) => [name, describeWithoutSecrets(item, [...path, name])]),
-  );
+  return mapValues(value as JsonObject, (item, name) => describeWithoutSecrets(item, [...path, name]));
 }
 
 /** Whether a part of the model contains a secret. */
@@ -96,7 +95,7 @@ export const EMBEDDED_SECRET =
   /:\/\/[^/\s:@]*:[^/\s@$]+@|authorization["']?\s*:\s*(?!(?:\w+\s+)?\$)[^\s"']|(?:passw(?:or)?d|secret|token|api[_-]?key)(?:=["']?|"\s*:\s*")[^\s"'$&]/i;
 
 /** Looks only at the last two keys, because a cluster may be named "tokens". */
-function isSecretKey(path: readonly PathSegment[]): boolean {
+function isSecretKey(path: KeyPath): boolean {
   const [name = "", parent = ""] = path.filter((segment) => typeof segment === "string").reverse();
   // The length excludes the health checks of a top-level cluster named "notifications".
   if (path[0] === "notifications" && path.length <= 3 && name === "url") return true;
@@ -113,7 +112,7 @@ type Secret = { readonly node: Scalar; readonly type: string; readonly text: str
 export function secretsIn(document: Document): readonly Secret[] {
   const found = new Map<Scalar, Secret>();
   let aliasedValues = 0;
-  const walk = (node: unknown, path: readonly PathSegment[], aliasDepth: number): void => {
+  const walk = (node: unknown, path: KeyPath, aliasDepth: number): void => {
     // Only a document that is being refused exceeds these limits.
     if (aliasDepth > CONFIG_LIMITS.depth || path.length > CONFIG_LIMITS.depth) return;
     if (aliasDepth > 0 && ++aliasedValues > CONFIG_LIMITS.aliasedValues) return;
@@ -137,7 +136,7 @@ export function secretsIn(document: Document): readonly Secret[] {
   return [...found.values()];
 }
 
-function isSecretScalar(text: string, path: readonly PathSegment[]): boolean {
+function isSecretScalar(text: string, path: KeyPath): boolean {
   // A receiver under an anchor that nothing uses yet.
   const isReceiver = isExtensionKey(String(path[0])) && path.at(-1) === "url" && text.startsWith("http");
   if (!isReceiver && !isSecretKey(path)) return false;
@@ -146,7 +145,7 @@ function isSecretScalar(text: string, path: readonly PathSegment[]): boolean {
   return !isPath && text !== "" && !VARIABLE_ONLY.test(text);
 }
 
-type Replacement = { readonly start: number; readonly end: number; readonly mask: string };
+type Replacement = { readonly start: number; readonly end: number; readonly text: string };
 
 /** Secrets that were commented out must be hidden too. */
 function secretComments(text: string): readonly Replacement[] {
@@ -156,20 +155,20 @@ function secretComments(text: string): readonly Replacement[] {
       found.push({
         start: offset,
         end: offset + source.length,
-        mask: source.replace(COMMENT_SECRET, "$1(secret)"),
+        text: source.replace(COMMENT_SECRET, "$1(secret)"),
       });
   }
   return found;
 }
 
-function applyReplacements(text: string, replacements: readonly Replacement[]): string {
+export function applyReplacements(text: string, replacements: readonly Replacement[]): string {
   let result = "";
   let copiedUpTo = 0;
-  for (const { start, end, mask } of [...replacements].sort((a, b) => a.start - b.start)) {
+  for (const { start, end, text: inserted } of [...replacements].sort((a, b) => a.start - b.start)) {
     // A comment in the header of a block scalar is replaced with the scalar.
     if (start < copiedUpTo) continue;
     // A block scalar's range includes its final line break, which must be kept.
-    result += `${text.slice(copiedUpTo, start)}${mask}${text[end - 1] === "\n" ? "\n" : ""}`;
+    result += `${text.slice(copiedUpTo, start)}${inserted}${text[end - 1] === "\n" ? "\n" : ""}`;
     copiedUpTo = end;
   }
   return result + text.slice(copiedUpTo);

@@ -1,8 +1,7 @@
 import { accessSync, constants } from "node:fs";
 import { homedir } from "node:os";
 import { isAbsolute, join } from "node:path";
-
-type Environment = Readonly<Record<string, string | undefined>>;
+import type { Environment } from "./expand.js";
 
 /**
  * A daemon's default state directory: `systemDir` for root and for users who can write to it (for example through

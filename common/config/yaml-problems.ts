@@ -4,7 +4,7 @@ import { isExtensionKey } from "./preprocess.js";
 import { CONFIG_LIMITS } from "./defaults.js";
 import type { ConfigWarning, JsonValue } from "./model.js";
 import { formatPath, isSecretPath, showValue } from "./problem.js";
-import type { ConfigProblem, PathSegment } from "./problem.js";
+import type { ConfigProblem, KeyPath } from "./problem.js";
 import {
   containsSecret,
   isHiddenValue,
@@ -18,8 +18,6 @@ import { describeSyntaxError, findInvisible, QUOTE_SECRET, quotingAdvice } from 
 import { findPair, rangeOf } from "./yaml-nodes.js";
 import type { TextRange } from "./yaml-nodes.js";
 
-type Path = readonly PathSegment[];
-
 export type ProblemDetails = {
   readonly value?: JsonValue | undefined;
   readonly allowed?: readonly string[];
@@ -29,6 +27,8 @@ export type ProblemDetails = {
   /** A message without the value, used if a secret is nearby: the entry may be a misspelt or misindented secret. */
   readonly ifMisplacedSecret?: string;
 };
+
+export type ReportProblem = (path: KeyPath, message: string, details?: ProblemDetails) => void;
 
 /** Ends validation early, once the limit of reported problems is reached. */
 export class TooManyProblems extends Error {}
@@ -58,7 +58,7 @@ export class YamlProblems {
   }
 
   /** Adds a problem about the value at `path`, or about its nearest parent that exists. @throws TooManyProblems */
-  report(path: Path, message: string, details: ProblemDetails = {}): void {
+  report(path: KeyPath, message: string, details: ProblemDetails = {}): void {
     const { range, pair } = this.#find(path, details.isAboutKey === true);
     const { start, text } = this.#lineAt(range[0]);
     // In `{password: a,b}`, `{password:ab}` and `{PASSWORD=ab}`, the key without a value is a part of the secret.
@@ -75,7 +75,7 @@ export class YamlProblems {
   }
 
   /** Drops duplicate warnings for one position, which aliases cause. */
-  warn(path: Path, message: string, isAboutKey = false): void {
+  warn(path: KeyPath, message: string, isAboutKey = false): void {
     if (++this.#warningCount > CONFIG_LIMITS.problems) return;
     const { line, column } = this.#lineAt(this.#find(path, isAboutKey).range[0]);
     if (this.warnings.some((other) => other.line === line && other.column === column)) return;
@@ -109,12 +109,12 @@ export class YamlProblems {
     }
   }
 
-  addUnusableKey(key: unknown, path: Path): void {
+  addUnusableKey(key: unknown, path: KeyPath): void {
     const range = rangeOf(key);
     this.add(range, path, quotingAdvice(this.#lineAt(range[0]).text) ?? "a key must be plain text");
   }
 
-  addUnknownAlias(alias: { readonly source: string }, path: Path): void {
+  addUnknownAlias(alias: { readonly source: string }, path: KeyPath): void {
     const range = rangeOf(alias);
     const isValueSecret =
       isExtensionKey(String(path[0])) || isHiddenValue(path, undefined) || this.#isSecretLine(range[0]);
@@ -127,7 +127,7 @@ export class YamlProblems {
   /** @throws TooManyProblems */
   add(
     [from, to]: TextRange,
-    path: Path,
+    path: KeyPath,
     message: string,
     details: ProblemDetails & { readonly isLineHidden?: boolean } = {},
   ): void {
@@ -181,7 +181,7 @@ export class YamlProblems {
   }
 
   /** The position of the key or the value at `path`, and its pair if it is in a mapping. */
-  #find(path: Path, isAboutKey: boolean): { readonly range: TextRange; readonly pair: Pair | undefined } {
+  #find(path: KeyPath, isAboutKey: boolean): { readonly range: TextRange; readonly pair: Pair | undefined } {
     const document = this.document as Document;
     let node: unknown = document.contents;
     let target: unknown = node;

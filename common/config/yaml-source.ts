@@ -7,7 +7,7 @@ import { isCommandPath, expandVariables } from "./expand.js";
 import type { Environment } from "./expand.js";
 import type { JsonValue } from "./model.js";
 import { isSecretPath } from "./problem.js";
-import type { PathSegment } from "./problem.js";
+import type { KeyPath } from "./problem.js";
 import { isHiddenValue } from "./redact.js";
 import { readUnquoted, toScalar } from "./raw-scalar.js";
 import { parseYaml } from "./yaml-document.js";
@@ -15,10 +15,6 @@ import { TOO_DEEP } from "./yaml-limits.js";
 import { anchorKeysOf, isMerge, keyName, rangeOf, FORBIDDEN_KEY } from "./yaml-nodes.js";
 import { SYNTAX_ERRORS_MAX, TooManyProblems } from "./yaml-problems.js";
 import type { YamlProblems } from "./yaml-problems.js";
-
-export type { ProblemDetails } from "./yaml-problems.js";
-
-type Path = readonly PathSegment[];
 
 /** Options for reading part of a text that may be invalid elsewhere. */
 type PartialRead = {
@@ -40,7 +36,7 @@ export class YamlSource {
   readonly #env: Environment;
   readonly #problems: YamlProblems;
   /** Variables under an `x-` key matter only if the key is a cluster: an alias expands them where it is used. */
-  readonly #deferred: { readonly node: Scalar; readonly path: Path; readonly message: string }[] = [];
+  readonly #deferred: { readonly node: Scalar; readonly path: KeyPath; readonly message: string }[] = [];
   #aliasedValues = 0;
   #expandedLength = 0;
   #isAborted = false;
@@ -88,7 +84,7 @@ export class YamlSource {
     return undefined;
   }
 
-  #read(node: unknown, path: Path, depth: number, aliases: readonly Node[]): JsonValue {
+  #read(node: unknown, path: KeyPath, depth: number, aliases: readonly Node[]): JsonValue {
     if (this.#isAborted) return null;
     if (depth > CONFIG_LIMITS.depth) return this.#abort(node, path, TOO_DEEP);
     if (aliases.length > 0 && ++this.#aliasedValues > CONFIG_LIMITS.aliasedValues)
@@ -112,7 +108,7 @@ export class YamlSource {
     return isScalar(node) ? this.#readScalar(node, path) : null;
   }
 
-  #readMap(map: YAMLMap, path: Path, depth: number, aliases: readonly Node[]): JsonValue {
+  #readMap(map: YAMLMap, path: KeyPath, depth: number, aliases: readonly Node[]): JsonValue {
     const result: Record<string, JsonValue> = {};
     let merged: Record<string, JsonValue> | undefined;
     const firstKeys = new Map<string, unknown>();
@@ -146,7 +142,7 @@ export class YamlSource {
     return merged === undefined ? result : Object.assign(merged, result);
   }
 
-  #readScalar(node: Scalar, path: Path): JsonValue {
+  #readScalar(node: Scalar, path: KeyPath): JsonValue {
     const { value, source = "" } = node;
     if (!this.#countLength(source, node, path)) return null;
     if (value === null || typeof value === "boolean" || typeof value === "number") {
@@ -174,7 +170,7 @@ export class YamlSource {
   }
 
   /** Counts text towards the limit: a few aliases or variables can repeat one long value many times. */
-  #countLength(text: string, node: unknown, path: Path): boolean {
+  #countLength(text: string, node: unknown, path: KeyPath): boolean {
     this.#expandedLength += text.length;
     if (this.#expandedLength <= CONFIG_LIMITS.expandedLength) return true;
     this.#abort(
@@ -185,12 +181,12 @@ export class YamlSource {
     return false;
   }
 
-  #reject(node: unknown, path: Path, message: string): null {
+  #reject(node: unknown, path: KeyPath, message: string): null {
     this.#problems.add(rangeOf(node), path, message);
     return null;
   }
 
-  #abort(node: unknown, path: Path, message: string): null {
+  #abort(node: unknown, path: KeyPath, message: string): null {
     this.#isAborted = true;
     this.#problems.add(rangeOf(node), path.slice(0, 8), message, { isLineHidden: true });
     return null;

@@ -1,10 +1,10 @@
 import type { z } from "zod";
 import { counted } from "../text/plural.js";
 import type { JsonValue } from "./model.js";
-import type { PathSegment } from "./problem.js";
+import type { KeyPath, PathSegment } from "./problem.js";
 import { isHiddenValue } from "./redact.js";
 import { closestMatch } from "./suggest.js";
-import type { ProblemDetails } from "./yaml-problems.js";
+import type { ReportProblem } from "./yaml-problems.js";
 
 /*
  * Converts Zod's issues to configuration problems. Zod omits the allowed keys from an issue, so the error map encodes
@@ -12,7 +12,6 @@ import type { ProblemDetails } from "./yaml-problems.js";
  */
 
 type Issue = z.core.$ZodIssue;
-type Report = (path: readonly PathSegment[], message: string, details?: ProblemDetails) => void;
 
 const MARK = "\u0000";
 
@@ -41,11 +40,11 @@ type Definition = {
   }[];
 };
 
-export function reportIssues(issues: readonly Issue[], data: JsonValue, report: Report): void {
+export function reportIssues(issues: readonly Issue[], data: JsonValue, report: ReportProblem): void {
   for (const issue of issues) reportIssue(issue, issue.path as PathSegment[], data, report);
 }
 
-function reportIssue(issue: Issue, path: readonly PathSegment[], data: JsonValue, report: Report): void {
+function reportIssue(issue: Issue, path: KeyPath, data: JsonValue, report: ReportProblem): void {
   const value = displayValueAt(data, path);
   const custom = issue.message.startsWith(MARK) ? null : issue.message;
   const allowed = custom === null ? (JSON.parse(issue.message.slice(1)) as string[]) : [];
@@ -102,23 +101,18 @@ function reportIssue(issue: Issue, path: readonly PathSegment[], data: JsonValue
 
 function reportUnion(
   issue: z.core.$ZodIssueInvalidUnion,
-  path: readonly PathSegment[],
+  path: KeyPath,
   data: JsonValue,
   info: { readonly custom: string | null; readonly allowed: readonly string[] },
-  report: Report,
+  report: ReportProblem,
 ): void {
   const value = displayValueAt(data, path);
   if (issue.errors.length === 0) {
-    if (typeof value !== "string")
-      return report(
-        path,
-        value === undefined ? "is missing" : (info.custom ?? `${show(value)} is not an allowed value`),
-        { value, allowed: info.allowed },
-      );
+    if (value === undefined) return report(path, "is missing", { allowed: info.allowed });
     return report(path, info.custom ?? `${show(value)} is not an allowed value`, {
       value,
       allowed: info.allowed,
-      suggestion: closestMatch(value, info.allowed),
+      suggestion: suggestFor(value, info.allowed),
     });
   }
   // Report the inner issues of the union member whose outer type matches and that has the fewest issues.
@@ -228,12 +222,12 @@ function has(value: JsonValue | undefined, key: string): boolean {
 const HIDDEN = "(hidden)";
 
 /** The value at `path` for use in messages. A secret scalar is replaced by `HIDDEN`. */
-function displayValueAt(data: JsonValue, path: readonly PathSegment[]): JsonValue | undefined {
+function displayValueAt(data: JsonValue, path: KeyPath): JsonValue | undefined {
   const value = valueAt(data, path);
   return typeof value !== "object" && value !== undefined && isHiddenValue(path, value) ? HIDDEN : value;
 }
 
-function valueAt(data: JsonValue, path: readonly PathSegment[]): JsonValue | undefined {
+function valueAt(data: JsonValue, path: KeyPath): JsonValue | undefined {
   let value: JsonValue | undefined = data;
   for (const segment of path) {
     if (!has(value, String(segment))) return undefined;

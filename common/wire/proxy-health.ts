@@ -6,6 +6,7 @@ import type {
 } from "../../proto/gen/clusterduck/v1/model_pb.js";
 import type { ProxyHealth } from "../model/delivery.js";
 import { fromText, fromTexts, fromDuration, fromName, fromUint64, toUint64 } from "./values.js";
+import { mapValues } from "../map-values.js";
 
 /** @param nowMs Monotonic time. Timestamps are sent as ages. */
 export function proxyHealthToWire(
@@ -67,11 +68,4 @@ export function proxyHealthsFromWire(
       },
     ]),
   );
-}
-
-function mapValues<Value, Result>(
-  record: Readonly<Record<string, Value>>,
-  transform: (value: Value) => Result,
-): Record<string, Result> {
-  return Object.fromEntries(Object.entries(record).map(([name, value]) => [name, transform(value)]));
 }

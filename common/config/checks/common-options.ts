@@ -1,8 +1,8 @@
 import * as z from "zod";
 import { LONGEST_DURATION_MS, parseDuration } from "../../text/duration.js";
-import { messageOf } from "../../errors.js";
 import { Pattern } from "../../text/pattern.js";
 import { hints } from "../schema/hints.js";
+import { tryParse } from "../schema/values.js";
 
 /*
  * Options shared by several check types. Their output must be plain JSON and valid input for the same schema, because
@@ -15,22 +15,11 @@ const LIMITS = { minMs: 1, maxMs: LONGEST_DURATION_MS };
 export const durationMs = z
   .union([z.string(), z.number()])
   .register(hints, { hint: "duration" })
-  .transform((value, context) => {
-    try {
-      return parseDuration(value, LIMITS);
-    } catch (thrown) {
-      context.addIssue({ code: "custom", message: messageOf(thrown) });
-      return z.NEVER;
-    }
-  });
+  .transform((value, context) => tryParse(context, () => parseDuration(value, LIMITS)));
 
 /** A regular expression as text, in RE2's syntax and without slashes. */
 export const regexText = z.string().superRefine((source, context) => {
-  try {
-    new Pattern(source);
-  } catch (thrown) {
-    context.addIssue({ code: "custom", message: messageOf(thrown) });
-  }
+  tryParse(context, () => new Pattern(source));
 });
 
 /** An absolute path on the host that runs the check. */

@@ -1,8 +1,8 @@
 import * as z from "zod";
 import { compileJsonMatcher } from "../../text/json-match.js";
-import { messageOf } from "../../errors.js";
 import { byteSize } from "../schema/byte-size.js";
-import { absolutePath } from "./common-options.js";
+import { absolutePath, expiryWarningDays } from "./common-options.js";
+import { tryParse } from "../schema/values.js";
 
 /* Options shared by the `http` and `websocket` checks. Their output is valid input for the same schema. */
 
@@ -70,12 +70,10 @@ export const basicAuth = z
   });
 export type BasicAuth = z.infer<typeof basicAuth>;
 
-const days = z.int().min(0).max(3650);
-
 /** Days before expiry at which to warn or, with `{warn, degrade}`, to mark the node degraded. 0 disables it. */
 export const certificateExpiryDays = z.union([
-  days,
-  z.strictObject({ warn: days.default(14), degrade: days.default(0) }),
+  expiryWarningDays,
+  z.strictObject({ warn: expiryWarningDays.default(14), degrade: expiryWarningDays.default(0) }),
 ]);
 
 const jsonMatcher = z
@@ -83,11 +81,7 @@ const jsonMatcher = z
   .min(2)
   .max(3)
   .superRefine((parts, context) => {
-    try {
-      compileJsonMatcher(parts);
-    } catch (thrown) {
-      context.addIssue({ code: "custom", message: messageOf(thrown) });
-    }
+    tryParse(context, () => compileJsonMatcher(parts));
   });
 
 /** `[path, operator, value]`, or a list of such matchers that must all hold. Produces a list. */

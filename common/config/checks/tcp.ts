@@ -1,5 +1,5 @@
 import * as z from "zod";
-import { regexText, tlsOption } from "./common-options.js";
+import { expiryWarningDays, regexText, tlsOption } from "./common-options.js";
 
 const hexText = z
   .string()
@@ -35,7 +35,7 @@ export const tcpOptions = z
       .optional(),
     tls: tlsOption.optional(),
     /** With `tls`, warn this many days before the certificate expires. 0 disables the warning. */
-    certificate_expiry_days: z.int().min(0).max(3650).default(14),
+    certificate_expiry_days: expiryWarningDays.default(14),
     /** Reuse the connection between checks. Only for protocols that allow several requests on it. */
     persistent: z.boolean().default(false),
   })

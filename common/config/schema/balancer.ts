@@ -2,7 +2,7 @@ import * as z from "zod";
 import { parseAlgorithm } from "../algorithm.js";
 import { parseBind } from "../bind.js";
 import { CONFIG_DEFAULTS } from "../defaults.js";
-import type { EnvoyConfig, ModuleConfig, ProxyType, ProxyTargetConfig, ReloadConfig } from "../model.js";
+import type { EnvoyConfig, ProxyType, ProxyTargetConfig, ReloadConfig } from "../model.js";
 import { PROXY_RULES } from "../proxy-rules.js";
 import {
   TIMER,
@@ -18,6 +18,7 @@ import {
   oneOrNamed,
   path,
 } from "./values.js";
+import { mapValues } from "../../map-values.js";
 
 const DEFAULTS = CONFIG_DEFAULTS.balancer;
 const RELOAD_METHODS = "master: SOCKET, pid_file: FILE, command: COMMAND, or none";
@@ -299,13 +300,13 @@ function checkBalancer(value: BalancerInput, context: z.RefinementCtx): void {
     if (value.check === true)
       problem("check", "must be a validation command with type: template, such as jq . $FILE");
   }
-  const lines = { global: value.global, defaults: value.defaults, options: value.options };
-  for (const [key, each] of Object.entries(lines)) {
-    for (const line of each) {
-      const why = rules.directiveProblem(line);
-      if (why !== null) problem(key, `${JSON.stringify(line)} ${why}`);
+  const checkDirectives = (key: string | readonly string[], directives: readonly string[]): void => {
+    for (const directive of directives) {
+      const why = rules.directiveProblem(directive);
+      if (why !== null) problem(key, `${JSON.stringify(directive)} ${why}`);
     }
-  }
+  };
+  for (const key of ["global", "defaults", "options"] as const) checkDirectives(key, value[key]);
   for (const key of value.type === "envoy" ? [] : ENVOY_KEYS)
     if (value[key] !== undefined) problem(key, `applies only to Envoy, not to ${title}: remove it`);
   const isSet = {
@@ -320,10 +321,7 @@ function checkBalancer(value: BalancerInput, context: z.RefinementCtx): void {
     checkBinds(["bind"], value.bind ?? [], problem);
     for (const [cluster, { bind, options }] of Object.entries(value.frontends)) {
       checkBinds(["frontends", cluster, "bind"], bind, problem);
-      for (const line of options) {
-        const why = rules.directiveProblem(line);
-        if (why !== null) problem(["frontends", cluster, "options"], `${JSON.stringify(line)} ${why}`);
-      }
+      checkDirectives(["frontends", cluster, "options"], options);
     }
   }
   if (mode === "ads") {
@@ -437,17 +435,12 @@ function toBalancer(value: BalancerInput) {
       ...(value.agents === undefined ? {} : { agents: value.agents }),
       target:
         deliver === "local" && value.path !== undefined ? toTarget({ ...value, path: value.path }) : null,
-      frontends: Object.fromEntries(
-        Object.entries(value.frontends).map(([name, { bind, options, cluster, role }]) => [
-          name,
-          {
-            bind,
-            options,
-            ...(cluster === undefined ? {} : { cluster }),
-            ...(role === undefined ? {} : { role }),
-          },
-        ]),
-      ),
+      frontends: mapValues(value.frontends, ({ bind, options, cluster, role }) => ({
+        bind,
+        options,
+        ...(cluster === undefined ? {} : { cluster }),
+        ...(role === undefined ? {} : { role }),
+      })),
       algorithm: value.algorithm,
       protocol: value.protocol ?? null,
       globalOptions: value.global,
@@ -474,21 +467,11 @@ function toEnvoy(value: BalancerInput): EnvoyConfig {
   };
 }
 
-type TargetInput = {
+type TargetInput = z.output<z.ZodObject<typeof targetShape>> & {
   readonly type: ProxyType;
   readonly path: string | Readonly<Record<string, string>>;
-  readonly program?: string | undefined;
   readonly check?: boolean | string | undefined;
-  readonly module?: ModuleConfig | undefined;
-  readonly health?: string | undefined;
-  readonly health_timeout?: number | undefined;
-  readonly validate_timeout?: number | undefined;
-  readonly extra_files: readonly string[];
   readonly reload?: ReloadConfig | undefined;
-  readonly quiet: number;
-  readonly quiet_max: number;
-  readonly reload_every: number;
-  readonly stats_socket?: string | undefined;
 };
 
 function toTarget(value: TargetInput): ProxyTargetConfig {

@@ -1,4 +1,5 @@
 import * as z from "zod";
+import { refuseValue } from "./values.js";
 
 const UNITS: Readonly<Record<string, number>> = {
   b: 1,
@@ -27,8 +28,7 @@ export function byteSize({ minBytes, maxBytes, advice }: ByteLimits) {
     const unit = UNITS[(match?.[2] || "b").toLowerCase()];
     const bytes = match === null || unit === undefined ? Number.NaN : Math.floor(Number(match[1]) * unit);
     if (bytes >= minBytes && bytes <= maxBytes) return bytes;
-    context.addIssue({ code: "custom", message: `${JSON.stringify(value)} is not a valid size: ${advice}` });
-    return z.NEVER;
+    return refuseValue(context, `${JSON.stringify(value)} is not a valid size: ${advice}`);
   });
 }
 

@@ -3,6 +3,7 @@ import ipaddr from "ipaddr.js";
 import * as z from "zod";
 import { isLoopbackHost } from "../../net/loopback.js";
 import type { ListenConfig } from "../model.js";
+import { refuseValue } from "./values.js";
 
 const DNS_PORT = 53;
 /** Recursors are tried in order, and a client would time out before more were reached. */
@@ -13,11 +14,10 @@ const recursor = z.string().transform((text, context): ListenConfig => {
   const [, v6, v4, digits = DNS_PORT] = /^(?:\[([^\]]+)\]|([\d.]+))(?::(\d{1,5}))?$/.exec(text) ?? [];
   const [host, port] = [v6 ?? v4 ?? text, Number(digits)];
   if (isIP(host) !== 0 && !isWildcard(host) && port >= 1 && port <= 65_535) return { host, port };
-  context.addIssue({
-    code: "custom",
-    message: "is not a valid DNS server: use an IP address, such as 10.0.0.2, 10.0.0.2:5353 or [fd00::2]:53",
-  });
-  return z.NEVER;
+  return refuseValue(
+    context,
+    "is not a valid DNS server: use an IP address, such as 10.0.0.2, 10.0.0.2:5353 or [fd00::2]:53",
+  );
 });
 
 export const recursors = z
@@ -33,11 +33,10 @@ export const clientNetworks = z.array(
     const [ip = "", bits] = text.split("/");
     const network = bits === undefined ? `${ip}/${isIP(ip) === 4 ? 32 : 128}` : text;
     if (isIP(ip) !== 0 && ipaddr.isValidCIDR(network)) return network;
-    context.addIssue({
-      code: "custom",
-      message: "is not a valid network: use an IP address or CIDR notation, such as 172.17.0.0/16",
-    });
-    return z.NEVER;
+    return refuseValue(
+      context,
+      "is not a valid network: use an IP address or CIDR notation, such as 172.17.0.0/16",
+    );
   }),
 );
 

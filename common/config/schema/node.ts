@@ -66,10 +66,5 @@ export const node = z
 
 export function toNode(value: z.output<typeof nodeObject>): NodeConfig {
   const { addr, disabled, spare, ...attributes } = value;
-  return {
-    addr,
-    attributes: attributes,
-    isDisabled: disabled ?? false,
-    isSpare: spare ?? false,
-  };
+  return { addr, attributes, isDisabled: disabled ?? false, isSpare: spare ?? false };
 }

@@ -1,6 +1,6 @@
 import * as z from "zod";
 import type { TlsConfig } from "../model.js";
-import { path } from "./values.js";
+import { path, refuseValue } from "./values.js";
 
 /* Certificate settings of the daemons. The `_file` aliases match the key names that health checks use. */
 
@@ -37,8 +37,6 @@ export function filesOfPattern(pattern: string): TlsConfig {
   return { ca: expand("ca"), cert: expand("crt"), key: expand("key") };
 }
 
-const PARTS = ["ca", "cert", "key"] as const;
-
 /** A server certificate. There is no `ca`, because the clients decide which CAs they trust. */
 export const httpTls = z.strictObject({
   cert: path.describe("Path of the certificate, including intermediate certificates"),
@@ -58,20 +56,16 @@ export const tls = z.union([
       key_file: file.optional().describe("Alias of key"),
     })
     .transform((given, context): TlsConfig => {
-      const found = PARTS.map((part) => {
-        const values = [given[part], given[`${part}_file`]].filter((value) => value !== undefined);
-        if (values.length !== 1) {
-          context.addIssue({
-            code: "custom",
-            path: values.length === 0 ? [] : [`${part}_file`],
-            message:
-              values.length === 0
-                ? `${part} is missing: ca, cert and key are all required`
-                : `is an alias of ${part}: remove one of them`,
-          });
+      const pick = (part: keyof TlsConfig): string => {
+        const [value, alias] = [given[part], given[`${part}_file`]];
+        if (value !== undefined && alias !== undefined) {
+          const message = `is an alias of ${part}: remove one of them`;
+          context.addIssue({ code: "custom", path: [`${part}_file`], message });
         }
-        return values[0] ?? "";
-      });
-      return { ca: found[0] ?? "", cert: found[1] ?? "", key: found[2] ?? "" };
+        return (
+          value ?? alias ?? refuseValue(context, `${part} is missing: ca, cert and key are all required`)
+        );
+      };
+      return { ca: pick("ca"), cert: pick("cert"), key: pick("key") };
     }),
 ]);

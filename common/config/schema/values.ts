@@ -1,5 +1,5 @@
 import * as z from "zod";
-import { formatDuration, parseDuration, DAY_MS } from "../../text/duration.js";
+import { DAY_MS, formatDuration, LONGEST_DURATION_MS, parseDuration } from "../../text/duration.js";
 import type { DurationLimits } from "../../text/duration.js";
 import { messageOf } from "../../errors.js";
 import { canonicalAddress, nodeAddress } from "../../model/address.js";
@@ -10,7 +10,7 @@ import { hints } from "./hints.js";
 
 /** A number of milliseconds or a text such as `1m30s`. Produces milliseconds. */
 export function duration(limits: Partial<DurationLimits> = {}) {
-  const bounds: DurationLimits = { minMs: limits.minMs ?? 0, maxMs: limits.maxMs ?? 3_650 * DAY_MS };
+  const bounds: DurationLimits = { minMs: limits.minMs ?? 0, maxMs: limits.maxMs ?? LONGEST_DURATION_MS };
   return z
     .union([z.string(), z.number()], { error: "expected a duration such as 500ms, 10s or 1m30s" })
     .register(hints, { hint: "duration" })
@@ -67,8 +67,7 @@ export const fraction = z
     const match = /^(\d+(?:\.\d+)?) ?(%?)$/.exec(String(value).trim());
     const number = match === null ? Number.NaN : Number(match[1]) / (match[2] === "%" ? 100 : 1);
     if (number >= 0 && number <= 1) return number;
-    context.addIssue({ code: "custom", message: "must be a fraction from 0 to 1, or from 0% to 100%" });
-    return z.NEVER;
+    return refuseValue(context, "must be a fraction from 0 to 1, or from 0% to 100%");
   });
 
 /** A single item or a list. Produces a list. */
@@ -81,10 +80,8 @@ export function oneOrMore<Item extends z.ZodType>(item: Item) {
 /** Text, which may have several lines, or a list of texts. Produces the non-empty lines. */
 export const lines = oneOrMore(z.string()).transform((texts, context) => {
   const split = texts.flatMap((text) => text.split(/\r?\n/)).map((text) => text.trimEnd());
-  if (split.some((text) => CONTROL.test(text.replaceAll("\t", " ")))) {
-    context.addIssue({ code: "custom", message: "must not contain control characters" });
-    return z.NEVER;
-  }
+  if (split.some((text) => CONTROL.test(text.replaceAll("\t", " "))))
+    return refuseValue(context, "must not contain control characters");
   return split.filter((text) => text !== "");
 });
 
@@ -150,11 +147,7 @@ function toListen(value: string | number, context: z.RefinementCtx): ListenConfi
   );
   const port = Number(match?.[3]);
   if (match === null || port > 65_535) {
-    context.addIssue({
-      code: "custom",
-      message: "is not a valid listen address: use a port up to 65535, or 127.0.0.1:PORT",
-    });
-    return z.NEVER;
+    return refuseValue(context, "is not a valid listen address: use a port up to 65535, or 127.0.0.1:PORT");
   }
   return { host: match[1] ?? match[2] ?? "127.0.0.1", port };
 }
@@ -167,19 +160,23 @@ export const portRange = z
     const first = Number(match?.[1]);
     const last = Number(match?.[2] ?? match?.[1]);
     if (first >= 1 && first <= last && last <= 65_535) return { first, last };
-    context.addIssue({
-      code: "custom",
-      message: "is not a valid port range: use FIRST-LAST, such as 7000-7099, with ports up to 65535",
-    });
-    return z.NEVER;
+    return refuseValue(
+      context,
+      "is not a valid port range: use FIRST-LAST, such as 7000-7099, with ports up to 65535",
+    );
   });
 
 /** Reports an error thrown by `parse` as a Zod issue of the current value. */
-function tryParse<Result>(context: z.RefinementCtx, parse: () => Result): Result {
+export function tryParse<Result>(context: z.RefinementCtx, parse: () => Result): Result {
   try {
     return parse();
   } catch (thrown) {
-    context.addIssue({ code: "custom", message: messageOf(thrown) });
-    return z.NEVER;
+    return refuseValue(context, messageOf(thrown));
   }
+}
+
+/** Reports the current value as invalid. A transform returns the result in place of its output. */
+export function refuseValue(context: z.RefinementCtx, message: string): never {
+  context.addIssue({ code: "custom", message });
+  return z.NEVER;
 }
