@@ -83,25 +83,16 @@ export function buildProgram(context: CommandContext, writeErr: CliIo["err"] = c
   const program = new Command("duckctl")
     .description("Inspect and control clusterduck: health checks, Redis failover and load balancers")
     .version(VERSION, "-V, --version", "print the version")
-    .addOption(
-      new Option(
-        "-s, --server <host:port,...>",
-        `coordinator addresses, tried in order (default: DUCK_SERVER, then the context, then ${DEFAULT_SERVER})`,
-      ),
+    .option(
+      "-s, --server <host:port,...>",
+      `coordinator addresses, tried in order (default: DUCK_SERVER, then the context, then ${DEFAULT_SERVER})`,
     )
-    .addOption(new Option("--cacert <file>", "CA certificate for TLS (default: DUCK_CACERT)"))
-    .addOption(new Option("--cert <file>", "client certificate for mTLS (default: DUCK_CERT)"))
-    .addOption(new Option("--key <file>", "private key of the client certificate (default: DUCK_KEY)"))
-    .addOption(new Option("--token <token>", "access token (default: DUCK_TOKEN)"))
-    .addOption(
-      new Option(
-        "--context <name>",
-        "saved connection settings (default: DUCK_CONTEXT, then the current context)",
-      ),
-    )
-    .addOption(
-      new Option("--stale", "allow stale data: read from the coordinator without contacting the leader"),
-    )
+    .option("--cacert <file>", "CA certificate for TLS (default: DUCK_CACERT)")
+    .option("--cert <file>", "client certificate for mTLS (default: DUCK_CERT)")
+    .option("--key <file>", "private key of the client certificate (default: DUCK_KEY)")
+    .option("--token <token>", "access token (default: DUCK_TOKEN)")
+    .option("--context <name>", "saved connection settings (default: DUCK_CONTEXT, then the current context)")
+    .option("--stale", "allow stale data: read from the coordinator without contacting the leader")
     .addOption(
       new Option("-o, --output <format>", "output format")
         .choices(FORMATS)

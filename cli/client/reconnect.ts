@@ -1,6 +1,7 @@
 /** Helpers for deciding whether to retry a call to the coordinators, and for waiting before the retry. */
 import { ClusterduckError } from "../../common/errors.js";
 import { isServerError } from "../../common/grpc/status.js";
+import { systemClock } from "../../common/async/clock.js";
 
 const RECONNECT_DELAY_MS = 500;
 
@@ -23,19 +24,5 @@ export function isNoLeaderError(thrown: unknown): thrown is ClusterduckError {
 
 /** Waits for the reconnect delay. Resolves early if `signal` aborts. */
 export function waitBeforeReconnect(signal: AbortSignal): Promise<void> {
-  return pause(RECONNECT_DELAY_MS, signal);
-}
-
-/** Sleeps for `durationMs`. Resolves early if `signal` aborts. */
-export function pause(durationMs: number, signal: AbortSignal): Promise<void> {
-  return new Promise((resolve) => {
-    const timer = setTimeout(done, durationMs);
-    signal.addEventListener("abort", done, { once: true });
-    if (signal.aborted) done();
-    function done(): void {
-      clearTimeout(timer);
-      signal.removeEventListener("abort", done);
-      resolve();
-    }
-  });
+  return systemClock.sleep(RECONNECT_DELAY_MS, signal);
 }

@@ -4,8 +4,9 @@ import { ClusterduckError, messageOf } from "../../common/errors.js";
 import type { CallOptions } from "../../common/grpc/service.js";
 import { TransportError, isUnsent } from "../../common/grpc/transport-error.js";
 import { RESPONSE_GRACE_MS } from "./query.js";
-import { pause, isNoLeaderError } from "./reconnect.js";
+import { isNoLeaderError } from "./reconnect.js";
 import { startCallDeadline } from "./deadline.js";
+import { systemClock } from "../../common/async/clock.js";
 
 /** Delay after each round through all servers. An election takes a second or two. */
 const ROUND_DELAY_MS = 200;
@@ -86,7 +87,7 @@ async function retryLoop(mutation: RetriedMutation, remaining: () => CallOptions
       throw uncertainError === null ? (noLeaderError ?? thrown) : outcomeUnknownError(uncertainError);
     }
     next();
-    if (tried % servers === 0) await pause(ROUND_DELAY_MS, signal);
+    if (tried % servers === 0) await systemClock.sleep(ROUND_DELAY_MS, signal);
   }
 }
 

@@ -7,9 +7,8 @@ import type { AccessToken } from "../../proto/gen/clusterduck/v1/control_pb.js";
 import { AccessTokenSchema, AuditEntrySchema } from "../../proto/gen/clusterduck/v1/control_pb.js";
 import { clusterOption, roleOption } from "../input/grant-options.js";
 import type { GrantOptions } from "../input/grant-options.js";
-import { dateOf } from "./join-tokens.js";
 import { countOption, durationOption } from "../input/options.js";
-import { printData, printList } from "../output/print.js";
+import { formatTimestamp, printData, printList } from "../output/print.js";
 import type { Listing } from "../output/print.js";
 import { inSession } from "./command.js";
 import type { CommandContext } from "./command.js";
@@ -26,8 +25,8 @@ const TOKENS: Listing<typeof AccessTokenSchema> = {
     { header: "NAME", value: (each) => each.name },
     { header: "ROLE", value: grantOf },
     { header: "STATE", value: (each) => each.state },
-    { header: "EXPIRES", value: (each) => dateOf(each.expiresAt) },
-    { header: "CREATED", value: (each) => dateOf(each.madeAt), isWide: true },
+    { header: "EXPIRES", value: (each) => formatTimestamp(each.expiresAt) },
+    { header: "CREATED", value: (each) => formatTimestamp(each.madeAt), isWide: true },
     { header: "BY", value: (each) => each.madeBy, isWide: true },
   ],
 };
@@ -37,7 +36,7 @@ const AUDIT: Listing<typeof AuditEntrySchema> = {
   none: "The audit log is empty",
   name: (entry) => String(entry.index),
   columns: () => [
-    { header: "TIME", value: (each) => dateOf(each.at) },
+    { header: "TIME", value: (each) => formatTimestamp(each.at) },
     { header: "USER", value: (each) => each.by },
     { header: "", value: (each) => (each.isRefused ? "refused" : "") },
     {
@@ -69,13 +68,17 @@ export function addAccessCommands(access: Command, context: CommandContext): voi
           call,
         );
         if (format === "json" || format === "yaml") {
-          printData(io, format, { id: token?.id ?? "", token: secret, expiresAt: dateOf(token?.expiresAt) });
+          printData(io, format, {
+            id: token?.id ?? "",
+            token: secret,
+            expiresAt: formatTimestamp(token?.expiresAt),
+          });
           return;
         }
         io.out(`${secret}\n`);
         if (format === "name" || token === undefined) return;
         io.err(
-          `Token for ${name} (${grantOf(token)}), valid until ${dateOf(token.expiresAt)}. Usage: DUCK_TOKEN=… duckctl status\n`,
+          `Token for ${name} (${grantOf(token)}), valid until ${formatTimestamp(token.expiresAt)}. Usage: DUCK_TOKEN=… duckctl status\n`,
         );
       }),
     );

@@ -10,10 +10,11 @@ import {
 import type { DrainedNode, HostDrain } from "../../proto/gen/clusterduck/v1/control_pb.js";
 import { durationOption } from "../input/options.js";
 import { printOne } from "../output/print.js";
-import { isTransientError, pause } from "../client/reconnect.js";
+import { isTransientError } from "../client/reconnect.js";
 import type { CliSession } from "../client/session.js";
 import { inSession } from "./command.js";
 import type { CommandContext } from "./command.js";
+import { systemClock } from "../../common/async/clock.js";
 
 const DEFAULT_WAIT_MS = 600_000;
 const POLL_INTERVAL_MS = 500;
@@ -140,7 +141,7 @@ async function waitForDrain(
         },
       );
     }
-    await pause(POLL_INTERVAL_MS, io.signal);
+    await systemClock.sleep(POLL_INTERVAL_MS, io.signal);
   }
 }
 

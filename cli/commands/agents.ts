@@ -1,10 +1,10 @@
 import type { Command } from "commander";
 
 import { removeWithConfirmation } from "../input/confirm-removal.js";
-import { quoteAddresses, createAgentToken, validOption } from "./join-tokens.js";
+import { quoteAddresses, validOption } from "./join-tokens.js";
 import { AGENT_LIST } from "../output/listings.js";
 import { countOption } from "../input/options.js";
-import { printData, printList } from "../output/print.js";
+import { formatTimestamp, printData, printList } from "../output/print.js";
 import { addDrainCommands } from "./agent-drain.js";
 import { inSession } from "./command.js";
 import { printNamed } from "./print-named.js";
@@ -43,8 +43,9 @@ export function addAgentCommands(agents: Command, context: CommandContext): void
     .description("create a join token and print the command to run on the new host")
     .action((names: string, options: { uses: number; valid: number }, command: Command) =>
       inSession(context, command, async ({ control, call, io, format }) => {
-        const request = { names, uses: options.uses, validMs: options.valid };
-        const created = await createAgentToken({ control, call }, request);
+        const request = { agents: { names, uses: options.uses }, validMs: options.valid };
+        const { tokenId, token, addresses, expiresAt } = await control.createJoinToken(request, call);
+        const created = { id: tokenId, token, addresses, expiresAt: formatTimestamp(expiresAt) };
         if (format === "json" || format === "yaml") {
           printData(io, format, created);
           return;

@@ -7,7 +7,8 @@ import { balancerLines } from "./balancer-lines.js";
 import { defineBootstrap } from "./balancer-bootstrap.js";
 import { inSession } from "./command.js";
 import type { CommandContext } from "./command.js";
-import { notFound } from "./not-found.js";
+import { notFound } from "./print-named.js";
+import type { CliSession } from "../client/session.js";
 
 export function addBalancerCommands(balancers: Command, context: CommandContext): void {
   defineBootstrap(balancers.command("bootstrap"), context);
@@ -18,16 +19,7 @@ export function addBalancerCommands(balancers: Command, context: CommandContext)
     .argument("[balancer]")
     .description("list load balancers and the state of each proxy")
     .action((name: string | undefined, _options, command: Command) =>
-      inSession(context, command, async (session) => {
-        const answer = await session.control.listBalancers({ name: name ?? "" }, session.call);
-        const isTable = session.format === "table" || session.format === "wide";
-        printList(
-          session.io,
-          session.format,
-          BALANCER_LIST,
-          isTable ? perProxy(answer.balancers) : answer.balancers,
-        );
-      }),
+      inSession(context, command, (session) => listBalancers(session, BALANCER_LIST, name)),
     );
 
   balancers
@@ -72,11 +64,7 @@ export function addBalancerCommands(balancers: Command, context: CommandContext)
     .argument("[balancer]")
     .description("show connections, requests and errors of each proxy since its workers started")
     .action((name: string | undefined, _options, command: Command) =>
-      inSession(context, command, async (session) => {
-        const { balancers: found } = await session.control.listBalancers({ name: name ?? "" }, session.call);
-        const isTable = session.format === "table" || session.format === "wide";
-        printList(session.io, session.format, BALANCER_STATS, isTable ? perProxy(found) : found);
-      }),
+      inSession(context, command, (session) => listBalancers(session, BALANCER_STATS, name)),
     );
 
   balancers
@@ -108,9 +96,8 @@ export function addBalancerCommands(balancers: Command, context: CommandContext)
     .action((name: string, { diff }: { diff?: string }, command: Command) =>
       inSession(context, command, async (session) => {
         if (diff !== undefined) {
-          const { printBalancerDiff: showDifference } = await import("./balancer-diff.js");
-          await showDifference(session, name, diff);
-          return;
+          const { printBalancerDiff } = await import("./balancer-diff.js");
+          return printBalancerDiff(session, name, diff);
         }
         const answer = await session.control.listBalancers({ name, withConfig: true }, session.call);
         const [balancer] = answer.balancers;
@@ -124,4 +111,14 @@ export function addBalancerCommands(balancers: Command, context: CommandContext)
         });
       }),
     );
+}
+
+/** A table has one row per proxy. The other formats have one entry per load balancer. */
+async function listBalancers(
+  { control, call, io, format }: CliSession,
+  listing: typeof BALANCER_LIST,
+  name = "",
+): Promise<void> {
+  const { balancers } = await control.listBalancers({ name }, call);
+  printList(io, format, listing, format === "table" || format === "wide" ? perProxy(balancers) : balancers);
 }

@@ -22,23 +22,21 @@ import { formatChange } from "../output/format-change.js";
 import { fileLabel, readConfigArgument } from "../input/read-text.js";
 import { EXIT } from "../../common/exit-code.js";
 import type { CliIo } from "../io.js";
-import { dateOf } from "./join-tokens.js";
 import { countOption } from "../input/options.js";
-import { printData, printList, printOne } from "../output/print.js";
+import { formatTimestamp, printData, printList, printOne } from "../output/print.js";
 import type { Listing } from "../output/print.js";
 import type { GlobalOptions, CliSession } from "../client/session.js";
 import { inSession } from "./command.js";
 import type { CommandContext } from "./command.js";
 import { parseSince } from "./events.js";
-
-const DEFAULT_FILE = "/etc/clusterduck/clusterduck.yaml";
+import { DEFAULT_CONFIG_PATH } from "../../common/config/defaults.js";
 
 export function addConfigCommands(config: Command, context: CommandContext): void {
   const { io } = context;
 
   config
     .command("validate")
-    .argument("[file]", "the configuration file, or - for standard input", DEFAULT_FILE)
+    .argument("[file]", "the configuration file, or - for standard input", DEFAULT_CONFIG_PATH)
     .description("validate a configuration file and report all problems; needs no coordinator")
     .action(async (file: string, _options, command: Command) => {
       const parsed = parseConfigText(await readConfigArgument(file, io), resolve(file), io.env);
@@ -221,7 +219,7 @@ const REVISIONS: Listing<typeof ConfigRevisionSchema> = {
   name: (each) => String(each.revision),
   columns: () => [
     { header: "REVISION", value: (each) => String(each.revision) },
-    { header: "TIME", value: (each) => dateOf(each.at) },
+    { header: "TIME", value: (each) => formatTimestamp(each.at) },
     { header: "USER", value: (each) => each.by || "-" },
     { header: "CHANGE", value: (each) => each.what || "-" },
     { header: "REASON", value: (each) => each.why || "-" },

@@ -2,8 +2,7 @@ import type { Command } from "commander";
 
 import { accessTokenOf, tlsFilesOf, serversOf, tlsOf } from "../client/connection.js";
 import { contextNamed, contextsFile, readContexts, writeContexts } from "../client/contexts.js";
-import { formatTable } from "../output/table.js";
-import { printData, tableWidth } from "../output/print.js";
+import { printRows } from "../output/print.js";
 import type { GlobalOptions } from "../client/session.js";
 import type { CommandContext } from "./command.js";
 
@@ -16,28 +15,25 @@ export function addContextCommands(contexts: Command, { io }: CommandContext): v
     .action(async (_options, command: Command) => {
       const { output } = command.optsWithGlobals<GlobalOptions>();
       const { current, contexts: saved } = await readContexts(io.env);
-      const entries = Object.entries(saved);
-      if (output === "json" || output === "yaml") {
-        const rows = entries.map(([name, { server, cacert, cert, key }]) => ({
-          name,
-          isCurrent: name === current,
-          server: server ?? "",
-          cacert: cacert ?? "",
-          cert: cert ?? "",
-          key: key ?? "",
-        }));
-        printData(io, output, rows);
-      } else if (output === "name") for (const [name] of entries) io.out(`${name}\n`);
-      else if (entries.length === 0) io.err(`No contexts in ${contextsFile(io.env)}\n`);
-      else {
-        const rows = entries.map(([name, { server, cert }]) => [
-          name === current ? "*" : "",
-          name,
-          server ?? "",
-          cert ?? "",
-        ]);
-        io.out(formatTable(["CURRENT", "NAME", "SERVER", "CERTIFICATE"], rows, tableWidth(io, output)));
-      }
+      const rows = Object.entries(saved).map(([name, { server = "", cacert = "", cert = "", key = "" }]) => ({
+        name,
+        isCurrent: name === current,
+        server,
+        cacert,
+        cert,
+        key,
+      }));
+      printRows(io, output, rows, {
+        none: `No contexts in ${contextsFile(io.env)}`,
+        name: (row) => row.name,
+        columns: () => [
+          { header: "CURRENT", value: (row) => (row.isCurrent ? "*" : "") },
+          { header: "NAME", value: (row) => row.name },
+          { header: "SERVER", value: (row) => row.server },
+          { header: "CERTIFICATE", value: (row) => row.cert },
+        ],
+        toData: (row) => row,
+      });
     });
 
   contexts
@@ -80,10 +76,7 @@ export function addContextCommands(contexts: Command, { io }: CommandContext): v
       const { current, contexts: saved } = await readContexts(io.env);
       contextNamed({ contexts: saved }, name);
       const { [name]: _removed, ...rest } = saved;
-      await writeContexts(io.env, {
-        ...(current === undefined || current === name ? {} : { current }),
-        contexts: rest,
-      });
+      await writeContexts(io.env, { current: current === name ? undefined : current, contexts: rest });
       io.err(`Removed context ${name}\n`);
     });
 }

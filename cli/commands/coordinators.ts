@@ -1,4 +1,3 @@
-import { timestampMs } from "@bufbuild/protobuf/wkt";
 import type { Command } from "commander";
 
 import { ClusterduckError } from "../../common/errors.js";
@@ -10,7 +9,7 @@ import { CoordinatorSchema } from "../../proto/gen/clusterduck/v1/control_pb.js"
 import type { Coordinator } from "../../proto/gen/clusterduck/v1/control_pb.js";
 import { joinCommand, createCoordinatorToken, validOption } from "./join-tokens.js";
 import { paint, paintState } from "../output/paint.js";
-import { printData, printList, printStreamed } from "../output/print.js";
+import { formatTimestamp, printData, printList, printStreamed } from "../output/print.js";
 import type { Listing } from "../output/print.js";
 import type { CliSession } from "../client/session.js";
 import { inSession } from "./command.js";
@@ -45,7 +44,7 @@ export const COORDINATOR_LIST: Listing<typeof CoordinatorSchema> = {
 
 /** Returns `-` if the queried coordinator has no regular contact with this one. */
 function lastSeen({ lastHeardAt, state }: Coordinator): string {
-  if (lastHeardAt !== undefined) return new Date(timestampMs(lastHeardAt)).toISOString();
+  if (lastHeardAt !== undefined) return formatTimestamp(lastHeardAt);
   return state === "unknown" ? "-" : "never";
 }
 

@@ -1,7 +1,6 @@
 import { InvalidArgumentError, Option } from "commander";
 import type { Command } from "commander";
-import { timestampDate, timestampFromMs } from "@bufbuild/protobuf/wkt";
-import type { Timestamp } from "@bufbuild/protobuf/wkt";
+import { timestampFromMs } from "@bufbuild/protobuf/wkt";
 
 import { formatAge, parseDuration } from "../../common/text/duration.js";
 import { EVENT_TYPES } from "../../common/events/catalogue.js";
@@ -15,7 +14,7 @@ import type { Event } from "../../proto/gen/clusterduck/v1/control_pb.js";
 import type { CliIo } from "../io.js";
 import { oneLine } from "../output/sanitize.js";
 import { paint } from "../output/paint.js";
-import { printData, printStreamed } from "../output/print.js";
+import { formatTimestamp, printData, printStreamed } from "../output/print.js";
 import { isTransientError, waitBeforeReconnect } from "../client/reconnect.js";
 import type { CliSession } from "../client/session.js";
 import { inSession } from "./command.js";
@@ -144,7 +143,8 @@ async function* follow(session: CliSession, options: EventOptions): AsyncGenerat
       // The timeout applies only to a finite listing.
       const stream = control.watchEvents(request, isFollowing ? { signal: call.signal } : call);
       for await (const { event, keptSince } of stream) {
-        if (keptSince !== undefined) warnOfRetention(session.io, keptSince);
+        if (keptSince !== undefined)
+          session.io.err(`Events before ${formatTimestamp(keptSince)} are no longer retained\n`);
         if (event === undefined || (since !== null && "index" in since && !isAfter(cursorOf(event), since)))
           continue;
         since = cursorOf(event);
@@ -163,11 +163,6 @@ function cursorOf({ index, ordinal }: Event): EventPosition {
   return { index: Number(index), ordinal };
 }
 
-function warnOfRetention(io: CliIo, time: Timestamp): void {
-  const since = timestampDate(time).toISOString();
-  io.err(`Events before ${since} are no longer retained\n`);
-}
-
 /** Initial column widths. A longer value widens its column for all later events. */
 const TYPE_WIDTH = 18;
 const SUBJECT_WIDTH = 32;
@@ -177,12 +172,11 @@ function eventFormatter(io: CliIo): (event: Event) => string {
   let typeWidth = TYPE_WIDTH;
   let subjectWidth = SUBJECT_WIDTH;
   return (event) => {
-    const at = event.at === undefined ? "-" : timestampDate(event.at).toISOString();
     const subject = eventSubjectOf({ ...event, data: event.data ?? {} }) || "-";
     typeWidth = Math.max(typeWidth, event.type.length);
     subjectWidth = Math.max(subjectWidth, subject.length);
     const cells = [
-      paint(at, "dim", io),
+      paint(formatTimestamp(event.at), "dim", io),
       String(event.index).padStart(INDEX_WIDTH),
       event.type.padEnd(typeWidth),
       subject.padEnd(subjectWidth),

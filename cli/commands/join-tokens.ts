@@ -1,10 +1,9 @@
-import { timestampMs } from "@bufbuild/protobuf/wkt";
-import type { Timestamp } from "@bufbuild/protobuf/wkt";
 import type { Option } from "commander";
 
 import { shellArg } from "../../common/text/shell-quote.js";
 import { durationOption } from "../input/options.js";
 import type { CliSession } from "../client/session.js";
+import { formatTimestamp } from "../output/print.js";
 
 /** One hour: long enough to log in to the new host and run the join command. */
 const VALID_MS = 3_600_000;
@@ -31,7 +30,7 @@ export async function createCoordinatorToken(
     { id: coordinator, validMs },
     call,
   );
-  return { id: tokenId, coordinator, token, addresses, expiresAt: dateOf(expiresAt) };
+  return { id: tokenId, coordinator, token, addresses, expiresAt: formatTimestamp(expiresAt) };
 }
 
 /** The command for the new host. It passes the token in the environment: any user can read arguments. */
@@ -42,18 +41,4 @@ export function joinCommand({ token, addresses }: NewJoinToken): string {
 /** Quotes addresses, because a shell treats IPv6 brackets as a glob, and zsh fails if nothing matches. */
 export function quoteAddresses(addresses: readonly string[]): string {
   return addresses.map(shellArg).join(" ");
-}
-
-/** Creates a join token for agents. `names` is a pattern in which `*` matches any characters. */
-export async function createAgentToken(
-  { control, call }: Pick<CliSession, "control" | "call">,
-  { names, uses, validMs }: { readonly names: string; readonly uses: number; readonly validMs: number },
-): Promise<Omit<NewJoinToken, "coordinator">> {
-  const agents = { names, uses };
-  const { tokenId, token, addresses, expiresAt } = await control.createJoinToken({ agents, validMs }, call);
-  return { id: tokenId, token, addresses, expiresAt: dateOf(expiresAt) };
-}
-
-export function dateOf(time: Timestamp | undefined): string {
-  return time === undefined ? "-" : new Date(timestampMs(time)).toISOString();
 }

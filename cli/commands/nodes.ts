@@ -11,7 +11,7 @@ import { removeWithConfirmation } from "../input/confirm-removal.js";
 import { confirmCapacity } from "../input/confirm-capacity.js";
 import { describeNode } from "../output/describe-node.js";
 import { NODE_LIST, stateName } from "../output/listings.js";
-import { NODE_HELP, resolveNode, resolveScope, splitNode } from "../input/node-argument.js";
+import { nodeCommand, resolveNode, resolveScope, splitNode } from "../input/node-argument.js";
 import { durationOption } from "../input/options.js";
 import { printData, printList, printOne } from "../output/print.js";
 import type { CliSession } from "../client/session.js";
@@ -43,12 +43,8 @@ export function addNodeCommands(nodes: Command, context: CommandContext): void {
       }),
     );
 
-  nodes
-    .command("get")
-    .argument("<cluster-or-node>")
-    .argument("[addr]")
+  nodeCommand(nodes, "get")
     .description("show one node")
-    .addHelpText("after", `\n${NODE_HELP}`)
     .action((first: string, second: string | undefined, _options, command: Command) =>
       inSession(context, command, async (session) => showNode(session, first, second)),
     );
@@ -77,15 +73,11 @@ export function addNodeCommands(nodes: Command, context: CommandContext): void {
         }),
     );
 
-  nodes
-    .command("remove")
+  nodeCommand(nodes, "remove")
     .alias("rm")
-    .argument("<cluster-or-node>")
-    .argument("[addr]")
     .description("remove a node from its cluster")
     .option("-y, --yes", "do not ask for confirmation")
     .option("--force", "remove a Redis primary even if no replica can take over")
-    .addHelpText("after", `\n${NODE_HELP}`)
     .action((first: string, second: string | undefined, options: RemoveOptions, command: Command) =>
       inSession(context, command, (session) => runRemoveNode(session, first, second, options)),
     );
@@ -124,12 +116,7 @@ export function addNodeCommands(nodes: Command, context: CommandContext): void {
     words: { readonly done: string; readonly unchanged: string },
   ): void {
     const setsOverride = ["disable", "drain", "maintenance", "spare"].includes(intent);
-    const command = nodes
-      .command(intent)
-      .argument("<cluster-or-node>")
-      .argument("[addr]")
-      .description(description)
-      .addHelpText("after", `\n${NODE_HELP}`);
+    const command = nodeCommand(nodes, intent).description(description);
     if (setsOverride) {
       command
         .option("--reason <text>", "a reason, shown with the node and in the audit log")

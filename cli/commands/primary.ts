@@ -5,7 +5,7 @@ import { ClusterduckError } from "../../common/errors.js";
 import type { NodeRef } from "../../common/model/node.js";
 import { counted } from "../../common/text/plural.js";
 import { FailoverSchema, ResyncNodeResponseSchema } from "../../proto/gen/clusterduck/v1/control_pb.js";
-import { NODE_HELP, resolveNode } from "../input/node-argument.js";
+import { nodeCommand, resolveNode } from "../input/node-argument.js";
 import { printOne } from "../output/print.js";
 import type { CliSession } from "../client/session.js";
 import { inSession } from "./command.js";
@@ -15,14 +15,7 @@ type PromoteFlags = { readonly dryRun?: true; readonly force?: true };
 type ResyncFlags = { readonly dryRun?: true; readonly yes?: true };
 
 export function addPrimaryCommands(nodes: Command, context: CommandContext): void {
-  const nodeCommand = (name: string): Command =>
-    nodes
-      .command(name)
-      .argument("<cluster-or-node>")
-      .argument("[addr]")
-      .addHelpText("after", `\n${NODE_HELP}`);
-
-  nodeCommand("promote")
+  nodeCommand(nodes, "promote")
     .description(
       "make a Redis replica the primary of its cluster; no write is lost if the old primary is running",
     )
@@ -37,7 +30,7 @@ export function addPrimaryCommands(nodes: Command, context: CommandContext): voi
       ),
     );
 
-  nodeCommand("resync")
+  nodeCommand(nodes, "resync")
     .description("discard a Redis node's data without a backup, and make it a replica of the primary")
     .option("--dry-run", "only show what would be discarded")
     .option("-y, --yes", "do not ask for confirmation")

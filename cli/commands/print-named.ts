@@ -2,8 +2,8 @@ import type { DescMessage, MessageShape } from "@bufbuild/protobuf";
 
 import { printList, printOne } from "../output/print.js";
 import type { Listing } from "../output/print.js";
+import { ClusterduckError } from "../../common/errors.js";
 import type { CliSession } from "../client/session.js";
-import { notFound } from "./not-found.js";
 
 /** Prints the row with the given name, with all columns. @throws ClusterduckError NOT_FOUND */
 export function printNamed<Desc extends DescMessage>(
@@ -16,4 +16,13 @@ export function printNamed<Desc extends DescMessage>(
   if (message === undefined) throw notFound(kind, name, rows.map(listing.name));
   if (format === "table" || format === "wide") printList(io, "wide", listing, [message]);
   else printOne(io, format, { schema: listing.schema, message, name, toText: () => "" });
+}
+
+/** A NOT_FOUND error that lists the existing names, if any are given. */
+export function notFound(kind: string, name: string, known: readonly string[]): ClusterduckError {
+  const available =
+    known.length === 0 ? "" : `: the ${kind}s are ${known.map((each) => JSON.stringify(each)).join(", ")}`;
+  return new ClusterduckError("NOT_FOUND", `No ${kind} ${JSON.stringify(name)}${available}`, {
+    hint: `duckctl ${kind}s list`,
+  });
 }

@@ -14,8 +14,7 @@ import type { Listing } from "../output/print.js";
 import type { DescMessage, MessageShape } from "@bufbuild/protobuf";
 import { oneLine } from "../output/sanitize.js";
 import { paint, paintState } from "../output/paint.js";
-import { printOne, printStreamed, tableWidth } from "../output/print.js";
-import { formatTable } from "../output/table.js";
+import { formatRows, printOne, printStreamed } from "../output/print.js";
 import type { CliSession } from "../client/session.js";
 import { watchAndShow } from "../output/watch.js";
 import { inSession } from "./command.js";
@@ -110,12 +109,5 @@ function section<Desc extends DescMessage>(
   rows: readonly MessageShape<Desc>[],
   io: CliIo,
 ): string {
-  if (rows.length === 0) return "";
-  const columns = listing.columns(io).filter((column) => column.isWide !== true);
-  const table = formatTable(
-    columns.map((column) => column.header),
-    rows.map((row) => columns.map((column) => column.value(row))),
-    tableWidth(io, "table"),
-  );
-  return `${paint(title, "bold", io)}\n${table}`;
+  return rows.length === 0 ? "" : `${paint(title, "bold", io)}\n${formatRows(io, "table", listing, rows)}`;
 }

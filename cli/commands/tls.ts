@@ -22,7 +22,7 @@ export function addTlsCommands(tls: Command, context: CommandContext): void {
   const { io } = context;
   defineTlsInit(tls.command("init"), context);
 
-  withFolder(tls.command("issue"))
+  withIssueOptions(tls.command("issue"))
     .addArgument(new Argument("<role>").choices(TLS_ROLES))
     .addArgument(
       new Argument("<name>", "the ID of the coordinator or agent, or the name of the user").argParser(
@@ -40,7 +40,7 @@ export function addTlsCommands(tls: Command, context: CommandContext): void {
       return issueOne(io, { role, name, ...grantFor(role, options) }, options);
     });
 
-  withFolder(tls.command("renew"))
+  withIssueOptions(tls.command("renew"))
     .argument("[file...]", "certificates to renew (default: those that expire soon)")
     .option("--all", "renew all certificates in the directory")
     .option("--authority", "renew the CA certificate; its key and the certificates it signed stay valid")
@@ -61,7 +61,9 @@ export function addTlsCommands(tls: Command, context: CommandContext): void {
       } else printCertificates(io, output, certificates);
     });
 
-  withFolder(tls.command("list"), false)
+  tls
+    .command("list")
+    .addOption(folderOption())
     .alias("ls")
     .description("list the certificates in a directory, and which are due for renewal")
     .action(async (_options, self: Command) => {
@@ -86,30 +88,34 @@ function grantFor(role: TlsRole, options: Partial<GrantOptions>): { readonly gra
 }
 
 export function defineTlsInit(init: Command, { io }: CommandContext): void {
-  withFolder(init)
+  withIssueOptions(init)
     .description(
       "create a certificate authority (CA) and certificates for this host's coordinator, agent and duckctl",
     )
     .addOption(
       new Option("--cluster <name>", "the name of this installation")
         .default("clusterduck")
-        .argParser(parseTier),
+        .argParser(parseInstallationName),
     )
-    .addOption(nameOption("--name <name>", "ID of this host's coordinator and agent").default(hostname()))
+    .addOption(
+      new Option("--name <name>", "ID of this host's coordinator and agent")
+        .default(hostname())
+        .argParser(parseTlsName),
+    )
     .addOption(hostOption())
     .action((_options, self: Command) => initCertificates(io, self.optsWithGlobals<InitOptions>()));
 }
 
-function withFolder(command: Command, hasLifetime = true): Command {
-  command.option("--dir <directory>", "directory of the CA and the certificates", DEFAULT_TLS_FOLDER);
-  return hasLifetime
-    ? command.addOption(
-        durationOption(
-          "--lifetime <duration>",
-          "how long certificates are valid (default: 397d; ten years for the CA)",
-        ),
-      )
-    : command;
+function folderOption(): Option {
+  return new Option("--dir <directory>", "directory of the CA and the certificates").default(
+    DEFAULT_TLS_FOLDER,
+  );
+}
+
+/** Adds the options of every command that signs certificates. */
+function withIssueOptions(command: Command): Command {
+  const description = "how long certificates are valid (default: 397d; ten years for the CA)";
+  return command.addOption(folderOption()).addOption(durationOption("--lifetime <duration>", description));
 }
 
 function hostOption(): Option {
@@ -123,11 +129,7 @@ function hostOption(): Option {
   });
 }
 
-function nameOption(flags: string, description: string): Option {
-  return new Option(flags, description).argParser(parseTlsName);
-}
-
-function parseTier(text: string): string {
+function parseInstallationName(text: string): string {
   if (isTierName(text)) return text;
   throw new InvalidArgumentError("expected up to 64 letters, digits or any of _ . -");
 }

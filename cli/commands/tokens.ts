@@ -1,8 +1,8 @@
 import type { Command } from "commander";
 
 import { JoinTokenSchema } from "../../proto/gen/clusterduck/v1/control_pb.js";
-import { dateOf, joinCommand, createCoordinatorToken, validOption } from "./join-tokens.js";
-import { printData, printList } from "../output/print.js";
+import { joinCommand, createCoordinatorToken, validOption } from "./join-tokens.js";
+import { formatTimestamp, printData, printList } from "../output/print.js";
 import type { Listing } from "../output/print.js";
 import { inSession } from "./command.js";
 import type { CommandContext } from "./command.js";
@@ -21,9 +21,9 @@ const TOKENS: Listing<typeof JoinTokenSchema> = {
           : `agents ${agents.names}, ${agents.used} of ${agents.uses} used`,
     },
     { header: "STATE", value: (each) => each.state },
-    { header: "EXPIRES", value: (each) => dateOf(each.expiresAt) },
-    { header: "ENDED", value: (each) => dateOf(each.endedAt), isWide: true },
-    { header: "CREATED", value: (each) => dateOf(each.madeAt), isWide: true },
+    { header: "EXPIRES", value: (each) => formatTimestamp(each.expiresAt) },
+    { header: "ENDED", value: (each) => formatTimestamp(each.endedAt), isWide: true },
+    { header: "CREATED", value: (each) => formatTimestamp(each.madeAt), isWide: true },
     { header: "BY", value: (each) => each.madeBy, isWide: true },
   ],
 };

@@ -17,29 +17,18 @@ export function parseAttributes(
   for (const word of words) {
     const at = word.indexOf("=");
     const name = word.slice(0, at);
-    if (at < 1) {
-      throw new ClusterduckError(
-        "INVALID_ARGUMENT",
-        `Invalid attribute ${JSON.stringify(word)}: expected NAME=VALUE, for example weight=10`,
-      );
-    }
+    if (at < 1) throw invalid(word, "expected NAME=VALUE, for example weight=10");
     // Attributes are written to proxy configurations and command environments, one per line.
-    if (/\p{Cc}/u.test(word)) {
-      throw new ClusterduckError(
-        "INVALID_ARGUMENT",
-        `Invalid attribute ${JSON.stringify(word)}: the value must be one line without control characters`,
-      );
-    }
-    if (name === "__proto__") {
-      throw new ClusterduckError(
-        "INVALID_ARGUMENT",
-        `Invalid attribute ${JSON.stringify(word)}: this name is reserved`,
-      );
-    }
+    if (/\p{Cc}/u.test(word)) throw invalid(word, "the value must be one line without control characters");
+    if (name === "__proto__") throw invalid(word, "this name is reserved");
     if (Object.hasOwn(attributes, name)) {
       throw new ClusterduckError("INVALID_ARGUMENT", `Attribute "${name}" is given twice`);
     }
     attributes[name] = word.slice(at + 1);
   }
   return coerceAttributes(attributes, (message) => io.err(`warning: ${message}\n`));
+}
+
+function invalid(word: string, why: string): ClusterduckError {
+  return new ClusterduckError("INVALID_ARGUMENT", `Invalid attribute ${JSON.stringify(word)}: ${why}`);
 }

@@ -1,3 +1,4 @@
+import type { Command } from "commander";
 import { ClusterduckError } from "../../common/errors.js";
 import { canonicalAddress } from "../../common/model/address.js";
 import type { NodeRef } from "../../common/model/node.js";
@@ -67,5 +68,13 @@ export function splitNode(
   return { cluster: null, addr: canonicalAddress(first) };
 }
 
-export const NODE_HELP =
-  "Name a node as CLUSTER ADDR, CLUSTER/ADDR, or just ADDR if only one cluster has it.";
+const NODE_HELP = "Name a node as CLUSTER ADDR, CLUSTER/ADDR, or just ADDR if only one cluster has it.";
+
+/** Adds a subcommand whose arguments name one node, for `resolveNode`. */
+export function nodeCommand(parent: Command, name: string): Command {
+  return parent
+    .command(name)
+    .argument("<cluster-or-node>")
+    .argument("[addr]")
+    .addHelpText("after", `\n${NODE_HELP}`);
+}

@@ -2,7 +2,7 @@ import { groupBy } from "../../common/group-by.js";
 import { ClusterduckError } from "../../common/errors.js";
 import { commaList } from "../../common/text/name-list.js";
 import type { Plain, PlainObject } from "../../common/wire/plain.js";
-import { stateName } from "./listings.js";
+import { formatValue, stateName } from "./listings.js";
 import type { CliSession } from "../client/session.js";
 
 /** The tree for `duckctl ls`: clusters with their nodes, checks, triggers and load balancers, and agents. */
@@ -71,13 +71,13 @@ export function subtree(
 /** The paths of all leaves, in the form that `subtree` accepts. */
 export function leafPaths(tree: Plain, at: readonly string[]): readonly string[] {
   const isEmptyBranch = isBranch(tree) && Object.keys(tree).length === 0;
-  if (Array.isArray(tree)) return tree.map((item) => [...at, formatScalar(item)].join("/"));
+  if (Array.isArray(tree)) return tree.map((item) => [...at, formatValue(item)].join("/"));
   if (!isBranch(tree) || isEmptyBranch) return at.length === 0 || isEmptyBranch ? [] : [at.join("/")];
   return Object.entries(tree).flatMap(([name, below]) => leafPaths(below, [...at, name]));
 }
 
 function childNames(tree: Plain): readonly string[] {
-  if (Array.isArray(tree)) return tree.map(formatScalar);
+  if (Array.isArray(tree)) return tree.map(formatValue);
   return isBranch(tree) ? Object.keys(tree) : [];
 }
 
@@ -101,17 +101,13 @@ function pathNotFound(rest: string, at: readonly string[], names: readonly strin
 
 export function formatTree(tree: Plain, depth = 0): string {
   const indent = "  ".repeat(depth);
-  if (Array.isArray(tree)) return tree.map((item) => `${indent}${formatScalar(item)}\n`).join("");
-  if (typeof tree !== "object" || tree === null) return `${indent}${formatScalar(tree)}\n`;
+  if (Array.isArray(tree)) return tree.map((item) => `${indent}${formatValue(item)}\n`).join("");
+  if (typeof tree !== "object" || tree === null) return `${indent}${formatValue(tree)}\n`;
   return Object.entries(tree)
     .map(([name, value]) => {
       return typeof value === "object" && value !== null
         ? `${indent}${name}\n${formatTree(value, depth + 1)}`
-        : `${indent}${name}  ${formatScalar(value)}\n`;
+        : `${indent}${name}  ${formatValue(value)}\n`;
     })
     .join("");
-}
-
-function formatScalar(value: Plain): string {
-  return typeof value === "string" ? value : JSON.stringify(value);
 }

@@ -1,5 +1,7 @@
 import assert from "node:assert/strict";
 import type { DescMessage, MessageShape } from "@bufbuild/protobuf";
+import { timestampDate } from "@bufbuild/protobuf/wkt";
+import type { Timestamp } from "@bufbuild/protobuf/wkt";
 
 import { toPlain } from "../../common/wire/plain.js";
 import type { Plain } from "../../common/wire/plain.js";
@@ -14,15 +16,17 @@ export type Column<Row> = {
   readonly isWide?: boolean;
 };
 
-/** How one kind of resource is shown. */
-export type Listing<Desc extends DescMessage> = {
-  readonly schema: Desc;
-  readonly columns: (io: CliIo) => readonly Column<MessageShape<Desc>>[];
+/** How one kind of row is shown as a table, and with `-o name`. */
+export type TableLayout<Row> = {
+  readonly columns: (io: CliIo) => readonly Column<Row>[];
   /** The identifier that `-o name` prints and that other commands accept. */
-  readonly name: (row: MessageShape<Desc>) => string;
+  readonly name: (row: Row) => string;
   /** Printed to standard error instead of an empty table. */
   readonly none: string;
 };
+
+/** How one kind of protobuf message is shown. */
+export type Listing<Desc extends DescMessage> = TableLayout<MessageShape<Desc>> & { readonly schema: Desc };
 
 let stringify: ((data: Plain) => string) | null = null;
 
@@ -36,41 +40,41 @@ function toYaml(data: Plain): string {
   return stringify(data);
 }
 
-/** Prints a list in the given format. */
+/** Prints a list of protobuf messages in the given format. */
 export function printList<Desc extends DescMessage>(
   io: CliIo,
   format: Format,
   listing: Listing<Desc>,
   rows: readonly MessageShape<Desc>[],
 ): void {
-  switch (format) {
-    case "json":
-    case "yaml":
-      printData(
-        io,
-        format,
-        rows.map((row) => toPlain(listing.schema, row)),
-      );
-      return;
-    case "name":
-      for (const row of rows) io.out(`${listing.name(row)}\n`);
-      return;
-    case "table":
-    case "wide": {
-      if (rows.length === 0) {
-        io.err(`${listing.none}\n`);
-        return;
-      }
-      const columns = listing.columns(io).filter((column) => format === "wide" || column.isWide !== true);
-      io.out(
-        formatTable(
-          columns.map((column) => column.header),
-          rows.map((row) => columns.map((column) => column.value(row))),
-          tableWidth(io, format),
-        ),
-      );
-    }
-  }
+  printRows(io, format, rows, { ...listing, toData: (row) => toPlain(listing.schema, row) });
+}
+
+/** Prints a list in the given format. `toData` converts a row for JSON and YAML. */
+export function printRows<Row>(
+  io: CliIo,
+  format: Format,
+  rows: readonly Row[],
+  layout: TableLayout<Row> & { readonly toData: (row: Row) => Plain },
+): void {
+  if (format === "json" || format === "yaml") printData(io, format, rows.map(layout.toData));
+  else if (format === "name") for (const row of rows) io.out(`${layout.name(row)}\n`);
+  else if (rows.length === 0) io.err(`${layout.none}\n`);
+  else io.out(formatRows(io, format, layout, rows));
+}
+
+export function formatRows<Row>(
+  io: CliIo,
+  format: "table" | "wide",
+  layout: TableLayout<Row>,
+  rows: readonly Row[],
+): string {
+  const columns = layout.columns(io).filter((column) => format === "wide" || column.isWide !== true);
+  return formatTable(
+    columns.map((column) => column.header),
+    rows.map((row) => columns.map((column) => column.value(row))),
+    tableWidth(io, format),
+  );
 }
 
 /** Tables are truncated only on a terminal, and never with `-o wide`. Null means no limit. */
@@ -101,4 +105,9 @@ export function printData(io: CliIo, format: "json" | "yaml", data: Plain): void
 /** Prints one record of a stream: a line of JSON, or a YAML document. */
 export function printStreamed(io: CliIo, format: "json" | "yaml", data: Plain): void {
   io.out(format === "json" ? `${JSON.stringify(data)}\n` : `---\n${toYaml(data)}`);
+}
+
+/** ISO 8601 in UTC, or `-` if the time is not set. */
+export function formatTimestamp(time: Timestamp | undefined): string {
+  return time === undefined ? "-" : timestampDate(time).toISOString();
 }

@@ -3,9 +3,9 @@ import { ClusterduckError } from "../../common/errors.js";
 import type { CliSession } from "../client/session.js";
 import { withFailover } from "./clusters-yaml.js";
 import { readSaved } from "./saved-settings.js";
-import type { SavedSettings } from "./saved-settings.js";
+import type { Monitored, SavedSettings } from "./saved-settings.js";
 import { connectSentinel } from "./sentinel-connection.js";
-import type { Monitored, SentinelLink } from "./sentinel-connection.js";
+import type { SentinelLink } from "./sentinel-connection.js";
 
 /** @throws ClusterduckError */
 export async function restore(session: CliSession, file: string): Promise<void> {

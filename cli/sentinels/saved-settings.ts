@@ -5,14 +5,17 @@ import * as z from "zod";
 import { tlsOption } from "../../common/config/checks/common-options.js";
 import { ClusterduckError, messageOf } from "../../common/errors.js";
 
+/** A primary as `SENTINEL MASTERS` reports it. */
 const monitoredSchema = z.object({
   name: z.string(),
   host: z.string(),
   port: z.int(),
   quorum: z.int(),
   flags: z.string(),
+  /** Keyed by the option names of `SENTINEL SET`. */
   settings: z.record(z.string(), z.string()),
 });
+export type Monitored = z.infer<typeof monitoredSchema>;
 
 const savedSchema = z.object({
   version: z.literal(1),

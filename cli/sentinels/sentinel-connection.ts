@@ -7,17 +7,7 @@ import { loadClientTls } from "../../common/tls/client-options.js";
 import { parseAddress, formatAddress } from "../../common/model/address.js";
 import { ClusterduckError, messageOf } from "../../common/errors.js";
 import type { Logins } from "./logins.js";
-
-/** A primary as `SENTINEL MASTERS` reports it. */
-export type Monitored = {
-  readonly name: string;
-  readonly host: string;
-  readonly port: number;
-  readonly quorum: number;
-  readonly flags: string;
-  /** Keyed by the option names of `SENTINEL SET`. */
-  readonly settings: Readonly<Record<string, string>>;
-};
+import type { Monitored } from "./saved-settings.js";
 
 const SETTINGS = ["down-after-milliseconds", "failover-timeout", "parallel-syncs"];
 const REPLY_TIMEOUT_MS = 3_000;

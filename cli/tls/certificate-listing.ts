@@ -6,39 +6,24 @@ import type { CertificateFile } from "../../common/tls/files.js";
 import { formatTimeLeft } from "../../common/tls/problems.js";
 import type { CliIo } from "../io.js";
 import type { Format } from "../output/format.js";
-import { printData, tableWidth } from "../output/print.js";
-import { formatTable } from "../output/table.js";
+import { printRows } from "../output/print.js";
+import type { Column } from "../output/print.js";
 
 export function printCertificates(io: CliIo, format: Format, found: readonly CertificateFile[]): void {
   const wallMs = io.nowMs();
-  switch (format) {
-    case "json":
-    case "yaml":
-      printData(
-        io,
-        format,
-        found.map((each) => toData(each, wallMs)),
-      );
-      return;
-    case "name":
-      for (const { file } of found) io.out(`${file}\n`);
-      return;
-    case "table":
-    case "wide": {
-      if (found.length === 0) {
-        io.err("No certificates\n");
-        return;
-      }
-      const rows = found.map(({ file, certificate }) => [
-        file,
-        describeHolder(certificate),
-        stateOf(certificate, wallMs),
-        formatTimeLeft(certificate, wallMs),
-        certificate.hosts.join(","),
-      ]);
-      io.out(formatTable(["FILE", "FOR", "STATE", "EXPIRES", "HOSTS"], rows, tableWidth(io, format)));
-    }
-  }
+  const columns: readonly Column<CertificateFile>[] = [
+    { header: "FILE", value: ({ file }) => file },
+    { header: "FOR", value: ({ certificate }) => describeHolder(certificate) },
+    { header: "STATE", value: ({ certificate }) => stateOf(certificate, wallMs) },
+    { header: "EXPIRES", value: ({ certificate }) => formatTimeLeft(certificate, wallMs) },
+    { header: "HOSTS", value: ({ certificate }) => certificate.hosts.join(",") },
+  ];
+  printRows(io, format, found, {
+    none: "No certificates",
+    name: ({ file }) => file,
+    columns: () => columns,
+    toData: (each) => toData(each, wallMs),
+  });
 }
 
 function stateOf(certificate: Certificate, wallMs: number): string {
