@@ -3,14 +3,14 @@ import { useEffect } from "preact/hooks";
 import { describeCounts } from "../common/display/node-counts.js";
 import {
   heartbeatMs,
-  needsSignIn,
   isOnline,
   loadProblem,
-  nodes,
+  needsSignIn,
+  nodesOf,
+  noLeaderSinceMs,
   nowMs,
   signInProblem,
   status,
-  noLeaderSinceMs,
 } from "./live/store.js";
 import { ClusterPage } from "./pages/cluster.js";
 import { CoordinatorsPage, webUiUrl } from "./pages/coordinators.js";
@@ -27,7 +27,7 @@ import { countsOf } from "./text/counts.js";
 import { clockTime } from "./text/time.js";
 
 const NAV_LINKS = [
-  { page: "now", path: "/", label: "Overview" },
+  { page: "overview", path: "/", label: "Overview" },
   { page: "proxies", path: "/proxies", label: "Load balancers & triggers" },
   { page: "coordinators", path: "/coordinators", label: "Coordinators" },
 ] as const;
@@ -38,9 +38,9 @@ export function App() {
   const leaderlessMs = noLeaderSinceMs.value;
   const isLeaderless = leaderlessMs !== null;
   // These pages report on the coordinators themselves, which stays current without a leader.
-  const isTierPage = route.value.page === "now" || route.value.page === "coordinators";
-  const isOld = isStale || (isLeaderless && !isTierPage);
-  const knownMs = isTierPage ? heartbeatMs.value : (leaderlessMs ?? heartbeatMs.value);
+  const isAboutCoordinators = route.value.page === "overview" || route.value.page === "coordinators";
+  const isOld = isStale || (isLeaderless && !isAboutCoordinators);
+  const knownMs = isAboutCoordinators ? heartbeatMs.value : (leaderlessMs ?? heartbeatMs.value);
   const prefix = isOld ? `As of ${clockTime(new Date(knownMs).toISOString(), nowMs.value)}: ` : "";
   const headline = prefix + headlineOf(route.value);
   const problemCount = status.value?.problems.length ?? 0;
@@ -60,7 +60,7 @@ export function App() {
             </a>
           ))}
         </nav>
-        <TierStatus />
+        <CoordinatorStatus />
         <button type="button" class="quiet" onClick={openSearch}>
           / search
         </button>
@@ -68,7 +68,7 @@ export function App() {
       </header>
       <main>
         {isStale && <NotLive />}
-        {isLeaderless && !isTierPage && <NoLeader />}
+        {isLeaderless && !isAboutCoordinators && <NoLeader />}
         {[loadProblem.value, signInProblem.value].map(
           (problem) =>
             problem !== "" && (
@@ -85,7 +85,7 @@ export function App() {
         )}
         <h1>{headline}</h1>
         {/* Screen readers get only the first clause. The rest contains durations that change every minute. */}
-        <p class="heard" aria-live="polite">
+        <p class="visually-hidden" aria-live="polite">
           {headline.split(/[.,](?:\s|$)/)[0]}
         </p>
         <Page route={route.value} />
@@ -98,7 +98,7 @@ export function App() {
 
 function Page({ route: at }: { readonly route: PageRoute }) {
   switch (at.page) {
-    case "now":
+    case "overview":
       return <OverviewPage />;
     case "proxies":
       return <ProxiesPage />;
@@ -118,8 +118,7 @@ function headlineOf(at: PageRoute): string {
   if (at.page === "cluster") {
     const cluster = clusters.find(({ name }) => name === at.cluster);
     if (cluster === undefined) return `Cluster ${at.cluster} not found.`;
-    const members = [...nodes.value.values()].filter(({ value }) => value.cluster === cluster.name);
-    return `${describeCounts(countsOf(members), cluster.name)}.`;
+    return `${describeCounts(countsOf(nodesOf(cluster.name)), cluster.name)}.`;
   }
   if (at.page === "coordinators") {
     if (noLeaderSinceMs.value !== null) return headline;
@@ -138,12 +137,12 @@ function headlineOf(at: PageRoute): string {
 }
 
 /** The header's status line: the coordinators, the leader, and whether the data is live. */
-function TierStatus() {
+function CoordinatorStatus() {
   const { coordinators = [], leaderId = "" } = status.value ?? {};
   return (
-    <p class="tier">
+    <p class="coordinators">
       {coordinators.slice(0, 7).map(({ id, state }) => (
-        <span key={id} class={id === leaderId ? "leads" : state === "answers" ? "" : "word down"}>
+        <span key={id} class={id === leaderId ? "leader" : state === "answers" ? "" : "word down"}>
           {id}
           {id === leaderId && " (leader)"}
         </span>

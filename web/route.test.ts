@@ -18,7 +18,7 @@ test("a node's path parses back to the same node, whatever its name", () => {
 
 test("page paths take precedence over cluster names", () => {
   const pageAt = (pathname: string): unknown => readRoute({ pathname, search: "" });
-  assert.deepEqual(pageAt("/"), { page: "now" });
+  assert.deepEqual(pageAt("/"), { page: "overview" });
   assert.deepEqual(pageAt("/proxies"), { page: "proxies" });
   assert.deepEqual(pageAt("/web"), { page: "cluster", cluster: "web" });
   assert.deepEqual(pageAt("/clusters/proxies"), { page: "cluster", cluster: "proxies" });

@@ -2,7 +2,7 @@ import { signal } from "@preact/signals";
 
 /** The current page. Every view has its own URL, so that it can be shared. `cut` is a decision's log index. */
 export type PageRoute =
-  | { readonly page: "now" | "proxies" | "coordinators" }
+  | { readonly page: "overview" | "proxies" | "coordinators" }
   | { readonly page: "cluster"; readonly cluster: string }
   | { readonly page: "node"; readonly cluster: string; readonly addr: string; readonly cut: number | null };
 
@@ -18,7 +18,7 @@ const RESERVED = new Set([
   "metrics",
 ]);
 
-export const route = signal<PageRoute>({ page: "now" });
+export const route = signal<PageRoute>({ page: "overview" });
 
 export function readRoute({ pathname, search }: Pick<URL, "pathname" | "search">): PageRoute {
   const segments = pathname
@@ -26,7 +26,7 @@ export function readRoute({ pathname, search }: Pick<URL, "pathname" | "search">
     .filter((segment) => segment !== "")
     .map(decodeURIComponent);
   const [first, ...rest] = segments[0] === "clusters" ? segments.slice(1) : segments;
-  if (first === undefined) return { page: "now" };
+  if (first === undefined) return { page: "overview" };
   if (segments[0] === first && (first === "proxies" || first === "coordinators")) return { page: first };
   if (rest.length === 0) return { page: "cluster", cluster: first };
   const cut = Number(new URLSearchParams(search).get("cut"));

@@ -1,6 +1,5 @@
-import { apiSend } from "./live/api.js";
+import { apiErrorText, apiSend } from "./live/api.js";
 import { signInProblem } from "./live/store.js";
-import { apiErrorText } from "./text/error-text.js";
 
 /**
  * Signs in with the one-time code from `duckctl dashboard`. The code is in the URL fragment, which browsers never send

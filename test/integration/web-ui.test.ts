@@ -128,8 +128,8 @@ longTest(
           "[document.documentElement.scrollWidth, innerWidth]",
         );
         assert.equal(wide, seen, `${path} scrolls sideways`);
-        // Text for screen readers only (.heard) is meant to take no space.
-        const squeezed = `[...document.querySelectorAll("main span, main p:not(.heard)")]
+        // Text for screen readers only (.visually-hidden) is meant to take no space.
+        const squeezed = `[...document.querySelectorAll("main span, main p:not(.visually-hidden)")]
         .filter((each) => each.checkVisibility() && each.textContent !== "")
         .filter(({ offsetWidth, textContent }) => offsetWidth === 0 || (textContent.length > 40 && offsetWidth < 160))
         .map((each) => each.textContent)`;

@@ -1,7 +1,6 @@
 import { useState } from "preact/hooks";
 
-import { apiSend } from "../live/api.js";
-import { apiErrorText } from "../text/error-text.js";
+import { apiErrorText, apiSend } from "../live/api.js";
 
 /** A form for `duckctl nodes add`. */
 export function AddNode({ cluster }: { readonly cluster: string }) {

@@ -1,9 +1,9 @@
 import { formatCause } from "../../common/display/cause-text.js";
 import type { BalancerJson, Event, ExplainJson } from "../live/model.js";
 import { nowMs } from "../live/store.js";
-import type { DisplayState } from "../timeline/lane.js";
 import { decisionEffects } from "../text/effects.js";
 import { clockTime, timeOffset } from "../text/time.js";
+import { displayStateOf } from "../timeline/lane.js";
 
 type Decision = ExplainJson["cuts"][number];
 type Ballot = Decision["transitions"][number]["ballots"][number];
@@ -26,7 +26,7 @@ export function DecisionPanel({
     cluster: transition.node?.cluster ?? "",
     balancers: balancers.map(({ name }) => name),
   });
-  const kind: DisplayState = to === "healthy" ? "calm" : to === "down" || to === "degraded" ? to : "unknown";
+  const kind = displayStateOf({ state: to, overlay: "" });
   return (
     <article class={`panel verdict ${kind}`}>
       <header>

@@ -21,7 +21,7 @@ export function RecentFailovers({ failovers }: { readonly failovers: readonly Fa
       <ul class="problems">
         {failovers.slice(0, SHOWN).map(({ id, cluster, summary, text, lostBytes }) => (
           <li key={id}>
-            <Mark kind={(lostBytes ?? 0) > 0 ? "degraded" : "calm"} />
+            <Mark kind={(lostBytes ?? 0) > 0 ? "degraded" : "healthy"} />
             <p>
               <a href={pathTo({ cluster })}>
                 <b>{cluster}</b>

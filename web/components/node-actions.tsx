@@ -1,9 +1,8 @@
 import { useRef, useState } from "preact/hooks";
 
-import { apiSend } from "../live/api.js";
-import type { NodeJson } from "../live/model.js";
-import { nodes, session } from "../live/store.js";
-import { apiErrorText } from "../text/error-text.js";
+import { apiErrorText, apiSend } from "../live/api.js";
+import type { NodeJson, ObservationJson } from "../live/model.js";
+import { nodesOf, session } from "../live/store.js";
 import { CliCommand } from "./cli-command.js";
 import { mayChange } from "./may-change.js";
 
@@ -60,7 +59,7 @@ export function NodeActions({ node, path }: { readonly node: NodeJson; readonly 
   const check = async (): Promise<void> => {
     setOutput("Checking …");
     try {
-      const observations = await apiSend<readonly Observation[]>(`${path}/check`, {});
+      const observations = await apiSend<readonly ObservationJson[]>(`${path}/check`, {});
       setOutput(observations.map(observationText).join("; "));
     } catch (thrown) {
       setOutput(apiErrorText(thrown));
@@ -129,19 +128,12 @@ export function NodeActions({ node, path }: { readonly node: NodeJson; readonly 
   );
 }
 
-type Observation = {
-  readonly check: string;
-  readonly outcome: string;
-  readonly reason: string;
-  readonly latencyMs: number;
-};
-
-function observationText({ check, outcome, reason, latencyMs }: Observation): string {
+function observationText({ check, outcome, reason, latencyMs }: ObservationJson): string {
   return `${check}: ${outcome}${reason === "" ? ` in ${latencyMs.toFixed(1)} ms` : ` (${reason})`}`;
 }
 
 function leavesUnderHalf({ cluster, active }: NodeJson): boolean {
-  const members = [...nodes.value.values()].filter(({ value }) => value.cluster === cluster);
+  const members = nodesOf(cluster);
   const left = members.filter(({ value }) => value.active).length - (active ? 1 : 0);
   return active && left * 2 < members.length;
 }

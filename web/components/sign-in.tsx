@@ -1,8 +1,7 @@
 import { useRef, useState } from "preact/hooks";
 
-import { apiSend } from "../live/api.js";
+import { apiErrorText, apiSend } from "../live/api.js";
 import { session } from "../live/store.js";
-import { apiErrorText } from "../text/error-text.js";
 import { CliCommand } from "./cli-command.js";
 
 /** Replaces the whole UI if the coordinator does not allow anonymous viewing. */

@@ -1,6 +1,5 @@
-import { ApiError, apiGet } from "./api.js";
+import { ApiError, apiErrorText, apiGet } from "./api.js";
 import type { History, NodeJson, UiSession, StatusJson } from "./model.js";
-import { apiErrorText } from "../text/error-text.js";
 import * as store from "./store.js";
 
 /*

@@ -5,6 +5,7 @@ import type {
   Node as WireNode,
   Run as WireRun,
 } from "../../proto/gen/clusterduck/v1/control_pb.js";
+import type { Observation as WireObservation } from "../../proto/gen/clusterduck/v1/model_pb.js";
 import type { CloudEvent } from "../../common/events/cloud-event.js";
 import type { Json } from "./json.js";
 
@@ -14,6 +15,7 @@ export type ClusterJson = StatusJson["clusters"][number];
 export type BalancerJson = StatusJson["balancers"][number];
 export type CoordinatorJson = StatusJson["coordinators"][number];
 export type NodeJson = Json<WireNode>;
+export type ObservationJson = Json<WireObservation>;
 export type RunJson = Json<WireRun>;
 export type FailoverJson = Json<WireFailover>;
 export type Event = CloudEvent;

@@ -52,6 +52,10 @@ export const nowMs = computed(() => noLeaderSinceMs.value ?? liveClockMs.value);
 /** How far the coordinator's clock is ahead of the browser's. */
 let skewMs = 0;
 
+export function nodesOf(cluster: string): readonly Signal<NodeJson>[] {
+  return [...nodes.value.values()].filter(({ value }) => value.cluster === cluster);
+}
+
 export function advanceClock(): void {
   batch(() => {
     tick.value = Date.now();

@@ -5,7 +5,7 @@ import { useEffect, useRef } from "preact/hooks";
 import { formatCause } from "../../common/display/cause-text.js";
 import { formatRole } from "../../common/display/role-text.js";
 import type { NodeJson } from "../live/model.js";
-import { nodes, nowMs, session } from "../live/store.js";
+import { nodesOf, nowMs, session } from "../live/store.js";
 import { AddNode } from "../components/add-node.js";
 import { CliCommand } from "../components/cli-command.js";
 import { Failovers } from "../components/failovers.js";
@@ -27,9 +27,7 @@ export function ClusterPage({ cluster }: { readonly cluster: string }) {
   const filter = useSignal("");
   const scroll = useSignal({ top: 0, height: 1_000 });
   const list = useRef<HTMLUListElement>(null);
-  const members = useComputed(() =>
-    sorted([...nodes.value.values()].filter(({ value }) => value.cluster === cluster)),
-  );
+  const members = useComputed(() => sorted(nodesOf(cluster)));
   const matches = useComputed(() =>
     members.value.filter(({ value }) => value.addr.includes(filter.value.trim())),
   );
@@ -94,7 +92,7 @@ function Row({
   const kind = currentState(node.value);
   const latency = latencyMs > 0 ? `${latencyMs.toFixed(1)} ms` : "";
   const summary = [formatRole(node.value), latency].filter((word) => word !== "").join(", ");
-  const detail = isFlapping(node.value) ? rotationReason : kind === "calm" ? summary : formatCause(cause);
+  const detail = isFlapping(node.value) ? rotationReason : kind === "healthy" ? summary : formatCause(cause);
   return (
     <li style={{ top: `${top}px` }}>
       <Mark kind={kind} />
@@ -104,12 +102,11 @@ function Row({
       <span class={`word ${kind}`}>{nodeLabel(node.value)}</span>
       <span class="quiet">{labelAge(node.value, nowMs.value)}</span>
       <span class="quiet cause">{detail}</span>
-      {isWide && (
-        <Strip lane={{ spans: spansOf(node.value), marks: [], isHead: false }} scale={LAST_DAY} width={240} />
-      )}
-      {!isWide && (
-        <Strip lane={{ spans: spansOf(node.value), marks: [], isHead: false }} scale={LAST_HOUR} width={80} />
-      )}
+      <Strip
+        lane={{ spans: spansOf(node.value), marks: [], isHead: false }}
+        scale={isWide ? LAST_DAY : LAST_HOUR}
+        width={isWide ? 240 : 80}
+      />
     </li>
   );
 }

@@ -33,7 +33,7 @@ export function CoordinatorsPage() {
       <ul class="problems">
         {agents.map(({ id, host, state, nodes, selfDoubt, selfDoubtCause, since, drain }) => (
           <li key={id}>
-            <Mark kind={state === "lost" ? "down" : selfDoubt > 0 ? "degraded" : "calm"} />
+            <Mark kind={state === "lost" ? "down" : selfDoubt > 0 ? "degraded" : "healthy"} />
             <div>
               <p>
                 <b>{id}</b>{" "}
@@ -75,7 +75,7 @@ function CoordinatorRow({
   const isHealthy = state === "answers";
   return (
     <li>
-      <Mark kind={isHealthy ? "calm" : state === "unknown" ? "unknown" : "down"} />
+      <Mark kind={isHealthy ? "healthy" : state === "unknown" ? "unknown" : "down"} />
       <div>
         <p>
           {isThis || httpAddress === "" ? <b>{id}</b> : <a href={webUiUrl(httpAddress)}>{id}</a>}{" "}

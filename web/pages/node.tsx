@@ -3,7 +3,7 @@ import { useEffect, useState } from "preact/hooks";
 import { formatCause } from "../../common/display/cause-text.js";
 import { transitionPrefix } from "../../common/display/transition-text.js";
 import { STANDBY_REPLICA, formatRole, roleRoutingText } from "../../common/display/role-text.js";
-import { apiGet } from "../live/api.js";
+import { apiErrorText, apiGet } from "../live/api.js";
 import { keyOf } from "../live/model.js";
 import type { Event, ExplainJson, NodeJson } from "../live/model.js";
 import { newestOnly } from "../live/newest.js";
@@ -13,12 +13,11 @@ import { CliCommand } from "../components/cli-command.js";
 import { NodeActions } from "../components/node-actions.js";
 import { DecisionPanel } from "../components/decision.js";
 import { pathTo } from "../route.js";
-import { decisionsOf, isFlapping, currentState } from "../timeline/lane.js";
+import { isFlapping, currentState } from "../timeline/lane.js";
 import { Timeline } from "../timeline/timeline.js";
 import { clockTime } from "../text/time.js";
-import { apiErrorText } from "../text/error-text.js";
 import { nodeLabel } from "../text/node-label.js";
-import { nodeHistory, spansOf } from "./overview.js";
+import { decisionMarksOf, spansOf } from "./overview.js";
 
 type NodeRoute = { readonly cluster: string; readonly addr: string; readonly cut: number | null };
 
@@ -80,14 +79,10 @@ export function NodePage({ cluster, addr, cut: wantedIndex }: NodeRoute) {
           {
             key: addr,
             isHead: true,
-            note: currentState(node) === "calm" ? "" : nodeLabel(node),
+            note: currentState(node) === "healthy" ? "" : nodeLabel(node),
             name: <code>{addr}</code>,
             spans: spansOf(node),
-            marks: decisionsOf(nodeHistory(node)).map(({ at, cutIndex }) => ({
-              index: cutIndex,
-              atMs: Date.parse(at),
-              href: `${pathTo(node)}?cut=${cutIndex}`,
-            })),
+            marks: decisionMarksOf(node),
           },
         ]}
       />

@@ -3,19 +3,20 @@ import { counted } from "../../common/text/plural.js";
 
 import { keyOf } from "../live/model.js";
 import type { ClusterJson, History, NodeJson, ProblemJson } from "../live/model.js";
-import { histories, nodes, nowMs, status, liveClockMs } from "../live/store.js";
+import { histories, liveClockMs, nodesOf, nowMs, status } from "../live/store.js";
 import { CliCommand } from "../components/cli-command.js";
 import { RecentFailovers } from "../components/failovers.js";
 import { Mark } from "../components/mark.js";
 import { pathTo } from "../route.js";
 import {
-  decisionsOf,
-  isFlapping,
-  mergeLanes,
   clusterStateOf,
-  worstStateOf,
   currentState,
+  decisionsOf,
+  DISPLAY_STATES,
+  isFlapping,
   laneOf,
+  mergeLanes,
+  worstStateOf,
 } from "../timeline/lane.js";
 import type { Span } from "../timeline/lane.js";
 import { Timeline } from "../timeline/timeline.js";
@@ -84,7 +85,7 @@ const RECENT_MS = 25 * 60_000;
 const SHOWN = 8;
 
 function lanesOf({ name: cluster }: ClusterJson): readonly TimelineLane[] {
-  const members = [...nodes.value.values()].filter(({ value }) => value.cluster === cluster);
+  const members = nodesOf(cluster);
   const [troubled, healthy] = [members.filter(isTroubled), members.filter((node) => !isTroubled(node))];
   const shown = troubled.sort(bySeverity).slice(0, SHOWN);
   const counts = countsOf(members);
@@ -92,7 +93,8 @@ function lanesOf({ name: cluster }: ClusterJson): readonly TimelineLane[] {
     key: keyOf(node),
     isHead: false,
     spans: spansOf(node),
-    marks: latestDecision(node),
+    // Only the latest decision. The node's own page shows all of them.
+    marks: decisionMarksOf(node).slice(-1),
     name: (
       <a href={pathTo(node)}>
         <code>{node.addr}</code>
@@ -137,7 +139,7 @@ function lanesOf({ name: cluster }: ClusterJson): readonly TimelineLane[] {
 }
 
 function isTroubled({ value: node }: Signal<NodeJson>): boolean {
-  if (currentState(node) !== "calm") return true;
+  if (currentState(node) !== "healthy") return true;
   const changes = nodeHistory(node)?.changes ?? [];
   // The first entry is the start of the history, not a change.
   return changes
@@ -146,12 +148,11 @@ function isTroubled({ value: node }: Signal<NodeJson>): boolean {
 }
 
 function bySeverity({ value: left }: Signal<NodeJson>, { value: right }: Signal<NodeJson>): number {
-  const rank = (node: NodeJson): number =>
-    ["down", "degraded", "unknown", "held", "calm"].indexOf(currentState(node));
+  const rank = (node: NodeJson): number => -DISPLAY_STATES.indexOf(currentState(node));
   return rank(left) - rank(right) || (left.addr < right.addr ? -1 : 1);
 }
 
-export function nodeHistory(node: Pick<NodeJson, "cluster" | "addr">): History | undefined {
+function nodeHistory(node: Pick<NodeJson, "cluster" | "addr">): History | undefined {
   return histories.value.get(keyOf(node))?.value;
 }
 
@@ -164,11 +165,12 @@ export function spansOf(node: NodeJson): readonly Span[] {
   );
 }
 
-/** Marks only the latest decision. The node's own page shows all of them. */
-function latestDecision(node: NodeJson): readonly DecisionMark[] {
-  const last = decisionsOf(nodeHistory(node)).at(-1);
-  if (last === undefined) return [];
-  return [{ index: last.cutIndex, atMs: Date.parse(last.at), href: `${pathTo(node)}?cut=${last.cutIndex}` }];
+export function decisionMarksOf(node: NodeJson): readonly DecisionMark[] {
+  return decisionsOf(nodeHistory(node)).map(({ at, cutIndex }) => ({
+    index: cutIndex,
+    atMs: Date.parse(at),
+    href: `${pathTo(node)}?cut=${cutIndex}`,
+  }));
 }
 
 /** The decisions of all lanes, oldest first. A decision that changed several nodes appears once. */

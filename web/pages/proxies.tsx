@@ -31,7 +31,7 @@ export function ProxiesPage() {
         {runs.map((run) => (
           <li key={run.id}>
             <Mark
-              kind={run.outcome === "failed" ? "down" : run.outcome === "succeeded" ? "calm" : "degraded"}
+              kind={run.outcome === "failed" ? "down" : run.outcome === "succeeded" ? "healthy" : "degraded"}
             />
             <div>
               <p>
@@ -61,7 +61,7 @@ function outcomeText({ outcome, exitCode, error, attempts }: RunJson): string {
 }
 
 const MARKS: Readonly<Record<string, DisplayState>> = {
-  converged: "calm",
+  converged: "healthy",
   pending: "unknown",
   behind: "degraded",
 };

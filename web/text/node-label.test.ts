@@ -29,7 +29,7 @@ test("a healthy node under flap damping is labelled as flapping, with the end ti
 test("other nodes are labelled with their override or their state", () => {
   assert.deepEqual(
     [nodeLabel(HEALTHY), laneNote(HEALTHY, NOW_MS), currentState(HEALTHY)],
-    ["healthy", "healthy for 1 min", "calm"],
+    ["healthy", "healthy for 1 min", "healthy"],
   );
   assert.equal(laneNote({ ...HEALTHY, overlay: "drain" }, NOW_MS), "drain for 9 min");
   assert.equal(laneNote({ ...HEALTHY, state: "down", rotationRule: "damping" }, NOW_MS), "down for 1 min");

@@ -24,10 +24,10 @@ test("a lane has one span per display state, and merges changes that look the sa
     change(30, "healthy", "drain"),
   ];
   assert.deepEqual(describeSpans(laneOf({ changes }, 40_000)), [
-    "0-10 calm",
+    "0-10 healthy",
     "10-20 down",
-    "20-30 calm",
-    "30-40 held",
+    "20-30 healthy",
+    "30-40 overridden",
   ]);
   assert.deepEqual(laneOf({ changes: [] }, 40_000), []);
 });
@@ -38,12 +38,12 @@ test("a cluster is down if all nodes are down, and degraded if some are", () => 
     laneOf({ changes: [change(0, "healthy"), change(20, "down")] }, 40_000),
   ];
   assert.deepEqual(describeSpans(mergeLanes(lanes, clusterStateOf)), [
-    "0-10 calm",
+    "0-10 healthy",
     "10-20 degraded",
     "20-30 down",
     "30-40 degraded",
   ]);
-  assert.deepEqual(describeSpans(mergeLanes(lanes, worstStateOf)), ["0-10 calm", "10-40 down"]);
+  assert.deepEqual(describeSpans(mergeLanes(lanes, worstStateOf)), ["0-10 healthy", "10-40 down"]);
 });
 
 test("the scale gives the last minute the most width, and starts one day ago", () => {

@@ -1,16 +1,16 @@
 import type { NodeChange, History, NodeJson } from "../live/model.js";
 
-/** Display states, best first; also CSS class names. "calm" is healthy, "held" is set aside by an override. */
-export const DISPLAY_STATES = ["calm", "held", "unknown", "degraded", "down"] as const;
+/** Display states, best first; also CSS class names. A node is "overridden" while an operator has set it aside. */
+export const DISPLAY_STATES = ["healthy", "overridden", "unknown", "degraded", "down"] as const;
 export type DisplayState = (typeof DISPLAY_STATES)[number];
 
 export type Span = { readonly fromMs: number; readonly toMs: number; readonly kind: DisplayState };
 
 export function displayStateOf({ state, overlay }: Pick<NodeChange, "state" | "overlay">): DisplayState {
-  if (overlay !== "" && overlay !== "spare") return "held";
+  if (overlay !== "" && overlay !== "spare") return "overridden";
   switch (state) {
     case "healthy":
-      return "calm";
+      return "healthy";
     case "degraded":
     case "down":
       return state;
@@ -73,7 +73,13 @@ export function mergeLanes(
       { atMs: toMs, kind, by: -1 },
     ])
     .sort((left, right) => left.atMs - right.atMs);
-  const counts: Record<DisplayState, number> = { calm: 0, held: 0, unknown: 0, degraded: 0, down: 0 };
+  const counts: Record<DisplayState, number> = {
+    healthy: 0,
+    overridden: 0,
+    unknown: 0,
+    degraded: 0,
+    down: 0,
+  };
   const spans: Span[] = [];
   steps.forEach(({ atMs, kind, by }, at) => {
     counts[kind] += by;
@@ -89,13 +95,13 @@ export function mergeLanes(
 
 /** A cluster is down if no node is up and some are down, and degraded if any node is degraded or down. */
 export function clusterStateOf(counts: Readonly<Record<DisplayState, number>>): DisplayState {
-  const { calm, held, unknown, degraded, down } = counts;
-  if (calm + degraded === 0 && down > 0) return "down";
+  const { healthy, overridden, unknown, degraded, down } = counts;
+  if (healthy + degraded === 0 && down > 0) return "down";
   if (degraded + down > 0) return "degraded";
-  return calm > 0 || held + unknown === 0 ? "calm" : held > 0 ? "held" : "unknown";
+  return healthy > 0 || overridden + unknown === 0 ? "healthy" : overridden > 0 ? "overridden" : "unknown";
 }
 
 /** The worst state of any node. Used for the lane that summarizes the remaining nodes. */
 export function worstStateOf(counts: Readonly<Record<DisplayState, number>>): DisplayState {
-  return DISPLAY_STATES.findLast((kind) => counts[kind] > 0) ?? "calm";
+  return DISPLAY_STATES.findLast((kind) => counts[kind] > 0) ?? "healthy";
 }

@@ -27,8 +27,8 @@ const GAP = 8;
 const CHAR_WIDTH = 6;
 /** The vertical position and height of each display state's bar, in pixels. */
 const BARS = {
-  calm: { y: 21, height: 3 },
-  held: { y: 15, height: 9 },
+  healthy: { y: 21, height: 3 },
+  overridden: { y: 15, height: 9 },
   unknown: { y: 15, height: 9 },
   degraded: { y: 15, height: 9 },
   down: { y: 4, height: 20 },
@@ -40,8 +40,10 @@ export function Timeline({ lanes }: { readonly lanes: readonly TimelineLane[] })
   const width = useWidth(axis);
   const scale = innerWidth < 600 ? LAST_HOUR : LAST_DAY;
   return (
-    <section class="wake" aria-labelledby="wake-title">
-      <h2 id="wake-title">Timeline: last {scale === LAST_DAY ? "24 hours" : "hour"} (logarithmic scale)</h2>
+    <section class="timeline" aria-labelledby="timeline-title">
+      <h2 id="timeline-title">
+        Timeline: last {scale === LAST_DAY ? "24 hours" : "hour"} (logarithmic scale)
+      </h2>
       <ul class="panel lanes">
         {lanes.map((lane) => (
           <li key={lane.key} class={lane.isHead ? "head" : ""}>
@@ -144,14 +146,14 @@ function labelsOf(marks: readonly DecisionMark[], x: (atMs: number) => number): 
 /** The text alternative for screen readers: the last five unhealthy spans, newest first. */
 function altText(spans: readonly Span[], now: number): string {
   const unhealthy = spans
-    .filter(({ kind }) => kind !== "calm")
+    .filter(({ kind }) => kind !== "healthy")
     .slice(-5)
     .reverse();
   if (unhealthy.length === 0) return "healthy throughout";
   return unhealthy
     .map(({ fromMs, toMs, kind }) => {
       const age = counted(Math.round((now - fromMs) / 60_000), "minute");
-      const state = kind === "held" ? "set aside" : kind;
+      const state = kind === "overridden" ? "set aside" : kind;
       return toMs >= now ? `${state} for ${age}` : `${state} ${age} ago`;
     })
     .join(", ");
