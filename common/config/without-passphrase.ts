@@ -15,9 +15,10 @@ export function withoutPassphrase(text: string): string {
     isMap(map) ? resolved(findPair(map, key, document)?.value) : undefined;
   const transports = valueAt(document.contents, "transports");
   const replacements = (isSeq(transports) ? transports.items : []).flatMap((item) => {
-    const value = valueAt(resolved(item), "passphrase");
-    if (!isScalar(value) || value.value === null || /^\$\{[^}]*\}$/.test(String(value.value))) return [];
-    const [start, end] = rangeOf(value);
+    const node = valueAt(resolved(item), "passphrase");
+    if (!isScalar(node) || node.value === null) return [];
+    if (typeof node.value === "string" && /^\$\{[^}]*\}$/.test(node.value)) return [];
+    const [start, end] = rangeOf(node);
     return { start, end, text: "null" };
   });
   return applyReplacements(text, replacements);

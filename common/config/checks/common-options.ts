@@ -2,7 +2,7 @@ import * as z from "zod";
 import { LONGEST_DURATION_MS, parseDuration } from "../../text/duration.js";
 import { Pattern } from "../../text/pattern.js";
 import { hints } from "../schema/hints.js";
-import { tryParse } from "../schema/values.js";
+import { tryParse } from "../schema/issues.js";
 
 /*
  * Options shared by several check types. Their output must be plain JSON and valid input for the same schema, because

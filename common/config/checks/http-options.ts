@@ -2,7 +2,7 @@ import * as z from "zod";
 import { compileJsonMatcher } from "../../text/json-match.js";
 import { byteSize } from "../schema/byte-size.js";
 import { absolutePath, expiryWarningDays } from "./common-options.js";
-import { tryParse } from "../schema/values.js";
+import { tryParse } from "../schema/issues.js";
 
 /* Options shared by the `http` and `websocket` checks. Their output is valid input for the same schema. */
 

@@ -1,5 +1,5 @@
 import * as z from "zod";
-import { refuseValue } from "./values.js";
+import { refuseValue } from "./issues.js";
 
 const UNITS: Readonly<Record<string, number>> = {
   b: 1,

@@ -3,7 +3,7 @@ import ipaddr from "ipaddr.js";
 import * as z from "zod";
 import { isLoopbackHost } from "../../net/loopback.js";
 import type { ListenConfig } from "../model.js";
-import { refuseValue } from "./values.js";
+import { refuseValue } from "./issues.js";
 
 const DNS_PORT = 53;
 /** Recursors are tried in order, and a client would time out before more were reached. */

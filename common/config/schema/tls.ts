@@ -1,6 +1,7 @@
 import * as z from "zod";
 import type { TlsConfig } from "../model.js";
-import { path, refuseValue } from "./values.js";
+import { path } from "./values.js";
+import { refuseValue } from "./issues.js";
 
 /* Certificate settings of the daemons. The `_file` aliases match the key names that health checks use. */
 

@@ -1,10 +1,10 @@
 import * as z from "zod";
 import { DAY_MS, formatDuration, LONGEST_DURATION_MS, parseDuration } from "../../text/duration.js";
 import type { DurationLimits } from "../../text/duration.js";
-import { messageOf } from "../../errors.js";
 import { canonicalAddress, nodeAddress } from "../../model/address.js";
 import type { ListenConfig, PortRange } from "../model.js";
 import { hints } from "./hints.js";
+import { refuseValue, tryParse } from "./issues.js";
 
 /* Schemas of single values that several sections share. */
 
@@ -165,18 +165,3 @@ export const portRange = z
       "is not a valid port range: use FIRST-LAST, such as 7000-7099, with ports up to 65535",
     );
   });
-
-/** Reports an error thrown by `parse` as a Zod issue of the current value. */
-export function tryParse<Result>(context: z.RefinementCtx, parse: () => Result): Result {
-  try {
-    return parse();
-  } catch (thrown) {
-    return refuseValue(context, messageOf(thrown));
-  }
-}
-
-/** Reports the current value as invalid. A transform returns the result in place of its output. */
-export function refuseValue(context: z.RefinementCtx, message: string): never {
-  context.addIssue({ code: "custom", message });
-  return z.NEVER;
-}
