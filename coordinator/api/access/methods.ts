@@ -20,9 +20,9 @@ type AccessMethods = ControlHandlers<
   "createAccessToken" | "listAccessTokens" | "revokeAccess" | "createSignInCode" | "listAudit"
 >;
 
-const VALID_MIN_MS = 60_000;
+export const ACCESS_TOKEN_MIN_MS = 60_000;
 /** Tokens must expire, so that an admin reviews them from time to time. */
-const VALID_MAX_MS = 400 * 86_400_000;
+export const ACCESS_TOKEN_MAX_MS = 400 * 86_400_000;
 const HASH = /^[0-9a-f]{64}$/;
 const DEFAULT_AUDIT_LIMIT = 100;
 
@@ -98,7 +98,7 @@ function validateTokenRequest(
       `Invalid name ${JSON.stringify(name)}: expected up to 128 letters, digits or any of _ . : @ -`,
     );
   if (!HASH.test(hash)) throw invalid("Invalid token hash: expected a hexadecimal SHA-256 hash");
-  if (!(validMs >= VALID_MIN_MS && validMs <= VALID_MAX_MS))
+  if (!(validMs >= ACCESS_TOKEN_MIN_MS && validMs <= ACCESS_TOKEN_MAX_MS))
     throw invalid(`Invalid validity ${validMs} ms: expected 1 minute to 400 days`);
   const clusters = grant?.clusters ?? [];
   for (const cluster of clusters) requireCluster(context.replica.state, cluster);

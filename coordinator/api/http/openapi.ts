@@ -8,6 +8,8 @@ import { EVENT_TYPES } from "../../../common/events/catalogue.js";
 import { enumWord } from "../../../common/wire/enums.js";
 import { FIELD_ALIASES } from "../../../common/wire/plain.js";
 import { EventSchema, NodeSchema } from "../../../proto/gen/clusterduck/v1/control_pb.js";
+import { ACCESS_TOKEN_MAX_MS, ACCESS_TOKEN_MIN_MS } from "../access/methods.js";
+import { JOIN_TOKEN_MAX_MS, JOIN_TOKEN_MIN_MS } from "../methods/coordinator-methods.js";
 import { supportsStaleRead, routeParametersOf } from "./read-request.js";
 import { ROUTES, methodOf, pathParameterNames } from "./routes.js";
 import type { Route } from "./routes.js";
@@ -27,7 +29,6 @@ const PARAMETER_SCHEMAS: Readonly<Record<string, JsonObject>> = {
   // The ID of an agent, a coordinator or a token.
   id: { type: "string", pattern: "^[A-Za-z0-9][A-Za-z0-9._:@-]{0,127}$" },
   durationMs: { type: "integer", minimum: 0, maximum: 366 * 86_400_000 },
-  validMs: { type: "integer", minimum: 1_000, maximum: 7 * 86_400_000 },
   yaml: { type: "string", minLength: 1 },
   grant: {
     type: "object",
@@ -42,6 +43,13 @@ const PARAMETER_SCHEMAS: Readonly<Record<string, JsonObject>> = {
   hash: { type: "string", pattern: "^[0-9a-f]{64}$" },
   reason: { type: "string", maxLength: 500, pattern: "^[^\\x00-\\x1f\\x7f-\\x9f]*$" },
   requestId: { type: "string", pattern: "^[A-Za-z0-9_-]{0,64}$" },
+};
+/** Schemas of the body parameters whose limits depend on the method. */
+const METHOD_SCHEMAS: Partial<Record<Route["method"], typeof PARAMETER_SCHEMAS>> = {
+  createAccessToken: {
+    validMs: { type: "integer", minimum: ACCESS_TOKEN_MIN_MS, maximum: ACCESS_TOKEN_MAX_MS },
+  },
+  createJoinToken: { validMs: { type: "integer", minimum: JOIN_TOKEN_MIN_MS, maximum: JOIN_TOKEN_MAX_MS } },
 };
 /** Query parameters that filter a list. An empty value matches everything. */
 const FILTER_SCHEMAS: typeof PARAMETER_SCHEMAS = { addr: { type: "string", pattern: `^(${ADDRESS})?$` } };
@@ -96,9 +104,10 @@ function operationOf(route: Route, schemas: Map<string, JsonObject>): JsonObject
   const { output } = methodOf(route);
   const inPath = pathParameterNames(route);
   const isRead = route.verb === "GET";
+  const schemasByName = isRead ? FILTER_SCHEMAS : { ...PARAMETER_SCHEMAS, ...METHOD_SCHEMAS[route.method] };
   const allParameters = routeParametersOf(route).map(({ name, fields }) => {
     const [field = fields[0]] = fields.slice(-1);
-    const schema = (isRead ? FILTER_SCHEMAS : PARAMETER_SCHEMAS)[name] ?? requestFieldSchema(field);
+    const schema = schemasByName[name] ?? requestFieldSchema(field);
     return { name, schema, isInPath: inPath.includes(name) };
   });
   const parameters = allParameters

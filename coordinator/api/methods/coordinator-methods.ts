@@ -20,9 +20,9 @@ type CoordinatorMethods = ControlHandlers<
   | "transferLeadership"
 >;
 
-const TOKEN_MIN_MS = 1_000;
+export const JOIN_TOKEN_MIN_MS = 1_000;
 /** Limits how long a leaked token is useful. */
-const TOKEN_MAX_MS = 7 * 86_400_000;
+export const JOIN_TOKEN_MAX_MS = 7 * 86_400_000;
 /** Limits how many hosts a stolen token can admit. Larger fleets use several tokens. */
 const USES_MAX = 10_000;
 /** An agent name, in which `*` matches any characters. */
@@ -49,7 +49,7 @@ export function coordinatorMethods(context: ControlContext): CoordinatorMethods 
       const requester = requesterOf(request, call);
       const subject = tokenSubjectOf(request);
       if ("agents" in subject) await requireFeature(context, "joinedAgents", "join tokens for agents");
-      if (!(validMs >= TOKEN_MIN_MS && validMs <= TOKEN_MAX_MS)) {
+      if (!(validMs >= JOIN_TOKEN_MIN_MS && validMs <= JOIN_TOKEN_MAX_MS)) {
         throw new ClusterduckError(
           "INVALID_ARGUMENT",
           `Invalid validity ${validMs} ms: expected 1 second to 7 days`,
