@@ -14,6 +14,7 @@ import type { TlsSource } from "../../../common/tls/source.js";
 import type { ControlMethod } from "../../../common/grpc/control-methods.js";
 import { ControlService } from "../../../proto/gen/clusterduck/v1/control_pb.js";
 import type { Replica } from "../../replica/replica.js";
+import { METHOD_TABLE } from "../method-table.js";
 import { hostOf } from "./rate-limiter.js";
 import type { CallerRateLimiter } from "./rate-limiter.js";
 import { SignInThrottle } from "./sign-in-throttle.js";
@@ -34,8 +35,13 @@ export interface HttpAuth {
    * @throws ClusterduckError UNAUTHENTICATED for an invalid token, or for a TLS request without valid credentials.
    */
   authenticate(request: IncomingMessage): Caller;
-  /** Null if the call is allowed. `cluster` is empty for all clusters, or null for those the caller may see. */
-  authorizationError(caller: Caller, method: ControlMethod, cluster: string | null): ClusterduckError | null;
+  /**
+   * Authorizes a request as far as possible before its body is read. Denials are recorded in the audit log.
+   * @param subject What the request refers to, for the audit log. May be empty.
+   * @param cluster The requested cluster. Empty means all that the caller may see.
+   * @throws ClusterduckError UNAUTHENTICATED, PERMISSION_DENIED
+   */
+  authorize(request: IncomingMessage, method: ControlMethod, subject: string, cluster?: string): Caller;
   /**
    * Signs in with a code from `duckctl dashboard` or an access token. `cookie` is the whole Set-Cookie header.
    * @throws ClusterduckError UNAUTHENTICATED; OVERLOADED after too many failed attempts.
@@ -105,11 +111,10 @@ export function createHttpAuth(options: HttpAuthOptions): HttpAuth {
   const auditDenial: HttpAuth["auditDenial"] = ({ who, from, what, why }) =>
     notes.add({ by: auditCallerOf({ name: who, from }), what, why, isRefused: true });
 
-  return {
+  const auth: HttpAuth = {
     rateLimiter,
     credentialWatcher,
     auditDenial,
-    authorizationError: (caller, method, cluster) => authorizationError(caller, method, cluster),
 
     authenticate: (request) => {
       const from = addressOf(request);
@@ -140,6 +145,16 @@ export function createHttpAuth(options: HttpAuthOptions): HttpAuth {
           hint: "Sign in with duckctl dashboard, or create an access token: duckctl access create NAME --role viewer",
         },
       );
+    },
+
+    authorize: (request, method, subject, cluster = "") => {
+      const who = auth.authenticate(request);
+      const scope = METHOD_TABLE[method].scope === "tier" || cluster !== "" ? cluster : null;
+      const denial = authorizationError(who, method, scope);
+      if (denial === null) return who;
+      const what = subject === "" ? method : `${method} ${subject}`;
+      auditDenial({ who: who.name, from: who.from, what, why: denial.message });
+      throw denial;
     },
 
     signIn: async (request, code) => {
@@ -177,6 +192,7 @@ export function createHttpAuth(options: HttpAuthOptions): HttpAuth {
       return { cookie: cookie("", EXPIRE_COOKIE) };
     },
   };
+  return auth;
 }
 
 /** Null if accepted. As over gRPC, certificates of agents, coordinators and proxies grant no API access. */

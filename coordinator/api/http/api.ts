@@ -1,4 +1,4 @@
-import type { IncomingMessage } from "node:http";
+import type { IncomingMessage, ServerResponse } from "node:http";
 import { create } from "@bufbuild/protobuf";
 import type { JsonObject, Message, MessageInitShape } from "@bufbuild/protobuf";
 import type { FastifyInstance, FastifyReply, FastifyRequest } from "fastify";
@@ -7,7 +7,7 @@ import { describeCaller } from "../../../common/auth/roles.js";
 import { ADMIN_GRANT } from "../../../common/auth/roles.js";
 import type { Caller, Grant } from "../../../common/auth/roles.js";
 import { CONFIG_LIMITS } from "../../../common/config/defaults.js";
-import { ClusterduckError } from "../../../common/errors.js";
+import { ClusterduckError, hasCode } from "../../../common/errors.js";
 import { splitLongLists } from "../../../common/grpc/encode-response.js";
 import type { BoundService, CallContext } from "../../../common/grpc/service.js";
 import { toPlain } from "../../../common/wire/plain.js";
@@ -16,15 +16,13 @@ import type { ControlMethod } from "../../../common/grpc/control-methods.js";
 import { GetStatusRequestSchema } from "../../../proto/gen/clusterduck/v1/control_pb.js";
 import type { GetStatusResponseSchema } from "../../../proto/gen/clusterduck/v1/control_pb.js";
 import type { HttpAuth } from "../access/http-auth.js";
+import type { CallerRateLimiter } from "../access/rate-limiter.js";
 import type { ControlContext, ControlHandlers } from "../context.js";
-import type { HttpAuthorizer } from "./authorizer.js";
 import type { EventFeedOptions } from "./event-feed.js";
 import { wantsStream } from "./server-sent-events.js";
 import { addEventRoutes } from "./events.js";
-import { limitJsonStructure } from "./json-body.js";
+import { assertJsonContentType, limitJsonStructure } from "./json-body.js";
 import { addLogRoute } from "./log.js";
-import { meterResponse } from "./meter-response.js";
-import { hasJsonContentType } from "./cross-site.js";
 import { freshnessHeaders } from "./freshness-headers.js";
 import { readRequest } from "./read-request.js";
 import { toProblemDetails, sendProblem } from "./problem-details.js";
@@ -38,7 +36,6 @@ export type RestApiOptions = {
   readonly context: ControlContext;
   /** The control service, including forwarding to the leader. */
   readonly control: BoundService;
-  readonly authorizer: HttpAuthorizer;
   readonly access: HttpAuth;
 };
 
@@ -49,24 +46,21 @@ const BODY_BYTES_MAX = 256 * 1024;
 
 /** Adds the REST API. Responses have the same format as `duckctl -o json`. */
 export function addRestApi(server: FastifyInstance, options: RestApiOptions): void {
-  const { context, access, authorizer } = options;
+  const { context, access } = options;
   server.removeContentTypeParser("text/plain");
   limitJsonStructure(server, BODY_BYTES_MAX);
   const queue = new FairRequestQueue();
   server.addHook("onRequest", async ({ raw }) => queue.waitForTurn(raw.socket));
   addFallbackRoute(server);
-  addSessionRoutes(server, access, (raw) => {
-    if (!hasJsonContentType(raw)) throw notJsonError(raw);
-  });
+  addSessionRoutes(server, access);
   for (const route of ROUTES) {
     server.route({
       method: route.verb,
       url: route.path.replaceAll(/\{(\w+)\}/g, ":$1"),
       bodyLimit: route.path === "/config" ? CONFIG_BYTES_MAX : BODY_BYTES_MAX,
       onRequest: async ({ raw, params }) => {
-        const isChange = route.verb !== "GET";
-        if (isChange && !hasJsonContentType(raw)) throw notJsonError(raw);
-        authorizer.authorize(raw, route.method, subjectOf(params));
+        if (route.verb !== "GET") assertJsonContentType(raw);
+        access.authorize(raw, route.method, subjectOf(params));
       },
       handler: (request, reply) => handleRoute(route, request, reply, options),
     });
@@ -75,7 +69,7 @@ export function addRestApi(server: FastifyInstance, options: RestApiOptions): vo
     (method: ControlMethod) =>
     (request: FastifyRequest, reply: FastifyReply): Caller => {
       const { cluster } = request.query as { readonly cluster?: unknown };
-      const who = authorizer.authorize(request.raw, method, "", typeof cluster === "string" ? cluster : "");
+      const who = access.authorize(request.raw, method, "", typeof cluster === "string" ? cluster : "");
       access.rateLimiter.chargeRequest(who);
       meterResponse(access.rateLimiter, who, reply.raw, { isStream: wantsStream(request) });
       return who;
@@ -83,7 +77,7 @@ export function addRestApi(server: FastifyInstance, options: RestApiOptions): vo
   const { credentialWatcher } = access;
   const status: EventFeedOptions["status"] = async (clusters) => statusOf(clusters, options);
   addEventRoutes(server, { context, authorize: authorizeFor("watchEvents"), credentialWatcher, status });
-  addLogRoute(server, { credentialWatcher, authorize: authorizeFor("watchLog"), tail: context.logTail });
+  addLogRoute(server, { context, authorize: authorizeFor("watchLog"), credentialWatcher });
   let openApiJson: string | undefined;
   server.get("/openapi.json", async (_request, reply) => {
     const { openApiOf } = await import("./openapi.js");
@@ -112,9 +106,8 @@ async function handleRoute(
   route: Route,
   request: FastifyRequest,
   reply: FastifyReply,
-  options: RestApiOptions,
+  { context, control, access }: RestApiOptions,
 ): Promise<FastifyReply> {
-  const { context } = options;
   const { query, params, body, headers } = request;
   const isConfig = route.path === "/config";
   const ifMatch = isConfig ? headers["if-match"] : undefined;
@@ -124,12 +117,11 @@ async function handleRoute(
     body: { ...readBody(body), ...(ifMatch === undefined ? {} : { ifRevision: readRevision(ifMatch) }) },
   });
   try {
-    const plain = await callRoute(route, message, options, callContextOf(request.raw, reply, options));
+    const plain = await callRoute(route, message, control, callContextOf(request.raw, reply, access));
     if (isConfig) reply.header("etag", `"${(plain as { readonly revision: number }).revision}"`);
     return reply.headers(freshnessHeaders(context)).type("application/json").send(JSON.stringify(plain));
   } catch (thrown) {
-    const isPreconditionFailed =
-      ifMatch !== undefined && thrown instanceof ClusterduckError && thrown.code === "CONFLICT";
+    const isPreconditionFailed = ifMatch !== undefined && hasCode(thrown, "CONFLICT");
     return sendProblem(
       reply,
       isPreconditionFailed ? toProblemDetails(thrown, 412) : toProblemDetails(thrown),
@@ -137,10 +129,10 @@ async function handleRoute(
   }
 }
 
-export async function callRoute(
+async function callRoute(
   route: Route,
   request: Message,
-  { control }: Pick<RestApiOptions, "control">,
+  control: BoundService,
   call: CallContext,
 ): Promise<Plain> {
   const method = methodOf(route);
@@ -157,16 +149,28 @@ export async function callRoute(
   return route.isSingle === true ? ((part as readonly Plain[])[0] ?? null) : part;
 }
 
-export function callContextOf(
-  raw: IncomingMessage,
-  reply: FastifyReply,
-  { access, authorizer }: Pick<RestApiOptions, "access" | "authorizer">,
-): CallContext {
+function callContextOf(raw: IncomingMessage, reply: FastifyReply, access: HttpAuth): CallContext {
   const disconnected = new AbortController();
   reply.raw.once("close", () => disconnected.abort());
-  const who = authorizer.authenticate(raw);
+  const who = access.authenticate(raw);
   meterResponse(access.rateLimiter, who, reply.raw);
   return { signal: disconnected.signal, caller: describeCaller(who), identity: null, who };
+}
+
+/** Counts a response as open until it closes, then charges its bytes. @throws ClusterduckError OVERLOADED */
+function meterResponse(
+  rateLimiter: CallerRateLimiter,
+  who: Caller,
+  response: ServerResponse,
+  { isStream = false } = {},
+): void {
+  const release = isStream ? rateLimiter.openStream(who) : rateLimiter.openResponse(who);
+  const { socket } = response;
+  const before = socket?.bytesWritten ?? 0;
+  response.once("close", () => {
+    release();
+    rateLimiter.chargeBytes(who, (socket?.bytesWritten ?? before) - before);
+  });
 }
 
 function readBody(body: unknown): JsonObject {
@@ -180,10 +184,4 @@ function readRevision(ifMatch: string): string {
   if (revision !== undefined) return revision;
   const message = `Invalid If-Match ${JSON.stringify(ifMatch)}: expected the ETag of GET /api/v1/config`;
   throw new ClusterduckError("INVALID_ARGUMENT", message);
-}
-
-function notJsonError({ headers }: IncomingMessage): unknown {
-  const type = headers["content-type"] ?? "none";
-  const message = `Invalid content-type ${type}: expected application/json`;
-  return Object.assign(new ClusterduckError("INVALID_ARGUMENT", message), { statusCode: 415 });
 }

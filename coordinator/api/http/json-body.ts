@@ -1,6 +1,18 @@
+import type { IncomingMessage } from "node:http";
 import type { FastifyInstance } from "fastify";
 
 import { ClusterduckError } from "../../../common/errors.js";
+
+/**
+ * Part of the CSRF protection: a browser sends JSON to another site only after a CORS preflight.
+ * @throws ClusterduckError INVALID_ARGUMENT, with status 415.
+ */
+export function assertJsonContentType({ headers }: IncomingMessage): void {
+  const type = headers["content-type"] ?? "none";
+  if (/^application\/json\s*(;|$)/i.test(type)) return;
+  const message = `Invalid content-type ${type}: expected application/json`;
+  throw Object.assign(new ClusterduckError("INVALID_ARGUMENT", message), { statusCode: 415 });
+}
 
 /**
  * Limits the part of a JSON body that is outside its strings. A configuration is one long string, which is cheap to

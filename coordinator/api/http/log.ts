@@ -1,17 +1,8 @@
-import type { FastifyInstance, FastifyReply, FastifyRequest } from "fastify";
+import type { FastifyInstance } from "fastify";
 
-import type { Caller } from "../../../common/auth/roles.js";
-import type { LogTail } from "../../../common/logging/log-tail.js";
-import type { CredentialWatcher } from "../access/credential-watcher.js";
 import { openEventStream, wantsStream } from "./server-sent-events.js";
 import { assertKnownParameters } from "./events.js";
-
-export type LogRouteOptions = {
-  readonly credentialWatcher: Pick<CredentialWatcher, "watch">;
-  readonly tail: LogTail;
-  /** Authorizes and rate limits a request. @throws ClusterduckError if it is denied. */
-  readonly authorize: (request: FastifyRequest, reply: FastifyReply) => Caller;
-};
+import type { EventRoutesOptions } from "./events.js";
 
 /** A client with more unsent bytes than this, not counting the initial lines, is disconnected. */
 const BACKLOG_BYTES_MAX = 1_000_000;
@@ -19,8 +10,9 @@ const BACKLOG_BYTES_MAX = 1_000_000;
 /** Adds `/log`: the recent lines of this coordinator's process log, then new ones. They cover all clusters. */
 export function addLogRoute(
   server: FastifyInstance,
-  { credentialWatcher, tail, authorize }: LogRouteOptions,
+  { context, credentialWatcher, authorize }: Omit<EventRoutesOptions, "status">,
 ): void {
+  const tail = context.logTail;
   server.get("/log", { exposeHeadRoute: false }, async (request, reply) => {
     assertKnownParameters(request.query as Readonly<Record<string, string>>, []);
     const who = authorize(request, reply);

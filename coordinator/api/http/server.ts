@@ -8,7 +8,7 @@ import type { FastifyInstance, FastifyReply, FastifyRequest } from "fastify";
 
 import { ADMIN_GRANT, describeGrant } from "../../../common/auth/roles.js";
 import type { ListenConfig, TlsConfig } from "../../../common/config/model.js";
-import { ClusterduckError, messageOf } from "../../../common/errors.js";
+import { ClusterduckError, hasCode, messageOf } from "../../../common/errors.js";
 import { authorise } from "../../../common/grpc/authorise.js";
 import type { BoundService } from "../../../common/grpc/service.js";
 import { limitConnections } from "../../../common/net/connection-limit.js";
@@ -23,13 +23,12 @@ import { peerProblemOf } from "../../../common/tls/problems.js";
 import type { HttpAuth } from "../access/http-auth.js";
 import type { ControlContext } from "../context.js";
 import { addRestApi } from "./api.js";
-import { httpAuthorizer } from "./authorizer.js";
 import type { Metrics } from "./metrics.js";
 import { publicCertificate } from "./public-certificate.js";
 import { addWebUi } from "./web-ui.js";
 import { readinessOf } from "./readiness.js";
 import { toProblemDetails, sendProblem } from "./problem-details.js";
-import { rejectCrossSiteRequests } from "./cross-site-guard.js";
+import { rejectCrossSiteRequests } from "./cross-site.js";
 import { MALFORMED_REQUEST_HANDLERS } from "./malformed-requests.js";
 
 /**
@@ -103,10 +102,7 @@ export async function startHttpServer(listen: ListenConfig, parts: HttpServerOpt
   rejectCrossSiteRequests(server, parts.access, secure !== null);
   addRoutes(server, parts, secure);
   await addWebUi(server);
-  await server.register(
-    async (scope) => addRestApi(scope, { ...parts, authorizer: httpAuthorizer(parts.access) }),
-    { prefix: "/api/v1" },
-  );
+  await server.register(async (scope) => addRestApi(scope, parts), { prefix: "/api/v1" });
   const unsubscribe = secure?.onChange((material) =>
     httpsServer?.setSecureContext(tlsServerOptions(material)),
   );
@@ -123,7 +119,7 @@ export async function startHttpServer(listen: ListenConfig, parts: HttpServerOpt
   } catch (thrown) {
     unsubscribe?.();
     await server.close();
-    const isInUse = (thrown as NodeJS.ErrnoException).code === "EADDRINUSE";
+    const isInUse = hasCode(thrown, "EADDRINUSE");
     throw new ClusterduckError(
       "LISTEN_FAILED",
       `Cannot listen on ${listen.host}:${listen.port} (HTTP): ${isInUse ? "the address is in use" : messageOf(thrown)}`,

@@ -1,20 +1,16 @@
-import type { IncomingMessage } from "node:http";
 import type { FastifyInstance } from "fastify";
 
 import type { Caller } from "../../../common/auth/roles.js";
 import { ClusterduckError } from "../../../common/errors.js";
 import type { HttpAuth } from "../access/http-auth.js";
 import { assertKnownParameters } from "./events.js";
+import { assertJsonContentType } from "./json-body.js";
 
 /** Much longer than any code or token. */
 const BODY_BYTES_MAX = 4_096;
 
 /** Adds `/session`: get the current user, sign in and sign out. */
-export function addSessionRoutes(
-  server: FastifyInstance,
-  auth: HttpAuth,
-  assertIsJson: (request: IncomingMessage) => void,
-): void {
+export function addSessionRoutes(server: FastifyInstance, auth: HttpAuth): void {
   server.get("/session", async ({ raw, query }, reply) => {
     assertKnownParameters(query as Readonly<Record<string, string>>, []);
     return reply.header("cache-control", "no-store").send(callerView(auth.authenticate(raw)));
@@ -22,7 +18,7 @@ export function addSessionRoutes(
 
   server.post(
     "/session",
-    { bodyLimit: BODY_BYTES_MAX, onRequest: async ({ raw }) => assertIsJson(raw) },
+    { bodyLimit: BODY_BYTES_MAX, onRequest: async ({ raw }) => assertJsonContentType(raw) },
     async ({ raw, body }, reply) => {
       const { code } = (body ?? {}) as { readonly code?: unknown };
       if (typeof code !== "string" || code === "") {
