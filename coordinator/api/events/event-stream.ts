@@ -4,11 +4,14 @@ import type { Replica } from "../../replica/replica.js";
 import type { EventRecord } from "../../state/model.js";
 import { assertEventsRetained, countUpTo } from "./event-cursor.js";
 
-export type EventFilter = {
+export type EventSelector = {
   /** Empty matches all clusters. */
   readonly cluster: string;
   /** Empty matches all types. */
   readonly types: readonly string[];
+};
+
+export type EventFilter = EventSelector & {
   /** Earliest event time, in Unix milliseconds. */
   readonly sinceMs: number;
 };
@@ -35,7 +38,7 @@ export async function* eventStream(
       const next = events[last === null ? 0 : countUpTo(events, last)];
       if (next !== undefined) {
         last = next;
-        if (matches(next, request.filter)) yield next;
+        if (next.atMs >= request.filter.sinceMs && matchesSelector(next, request.filter)) yield next;
       } else if (!request.follow) {
         return;
       } else {
@@ -51,10 +54,9 @@ export async function* eventStream(
   }
 }
 
-function matches(event: EventRecord, filter: EventFilter): boolean {
+export function matchesSelector(event: EventRecord, { cluster, types }: EventSelector): boolean {
   return (
-    event.atMs >= filter.sinceMs &&
-    (filter.cluster === "" || event.cluster === filter.cluster) &&
-    (filter.types.length === 0 || filter.types.some((type) => matchesEventType(event.type, type)))
+    (cluster === "" || event.cluster === cluster) &&
+    (types.length === 0 || types.some((type) => matchesEventType(event.type, type)))
   );
 }

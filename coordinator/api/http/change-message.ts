@@ -3,7 +3,6 @@ import type { DescMessage, MessageInitShape } from "@bufbuild/protobuf";
 
 import { groupBy } from "../../../common/group-by.js";
 import type { Grant } from "../../../common/auth/roles.js";
-import { matchesEventType } from "../../../common/events/type-filter.js";
 import type { NodeRef } from "../../../common/model/node.js";
 import { nodeKey } from "../../../common/model/node.js";
 import { toPlain } from "../../../common/wire/plain.js";
@@ -13,16 +12,13 @@ import type { EventRecord } from "../../state/model.js";
 import { isEventVisible } from "../access/event-visibility.js";
 import { redact } from "../access/redact.js";
 import type { ControlContext } from "../context.js";
+import { matchesSelector } from "../events/event-stream.js";
+import type { EventSelector } from "../events/event-stream.js";
 import { eventView } from "../views/event.js";
 import { nodeView } from "../views/node.js";
 
 /** The events that a subscriber asks for, and the grant that limits them. */
-export type EventSubscription = Grant & {
-  /** Empty matches all clusters. */
-  readonly cluster: string;
-  /** Empty matches all types. */
-  readonly types: readonly string[];
-};
+export type EventSubscription = Grant & EventSelector;
 
 /** The events of one log entry, and the current state of the nodes that they affect. */
 export type ChangeMessage = {
@@ -39,12 +35,9 @@ export function changeMessagesOf(
   subscription: EventSubscription,
   context: ControlContext,
 ): readonly ChangeMessage[] {
-  const { cluster, types } = subscription;
   const matching = events.filter(
     (event) =>
-      (cluster === "" || event.cluster === cluster) &&
-      isEventVisible(subscription, event, context.replica.state) &&
-      (types.length === 0 || types.some((type) => matchesEventType(event.type, type))),
+      matchesSelector(event, subscription) && isEventVisible(subscription, event, context.replica.state),
   );
   const byIndex = groupBy(matching, ({ index }) => index);
   return [...byIndex].map(([index, all]) => changeMessageOf(index, all, subscription, context));

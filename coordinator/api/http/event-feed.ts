@@ -3,13 +3,13 @@ import type { MessageInitShape } from "@bufbuild/protobuf";
 import type { Grant } from "../../../common/auth/roles.js";
 import type { Clock } from "../../../common/async/clock.js";
 import type { EventPosition } from "../../../common/events/position.js";
+import type { Plain } from "../../../common/wire/plain.js";
 import { GetStatusResponseSchema } from "../../../proto/gen/clusterduck/v1/control_pb.js";
 import type { EventRecord } from "../../state/model.js";
 import type { ControlContext } from "../context.js";
 import { eventsAfter, firstEventBatch } from "../events/event-cursor.js";
 import { changeMessagesOf, toRedactedPlain } from "./change-message.js";
 import type { EventSubscription } from "./change-message.js";
-import { statusFingerprintOf } from "./status-fingerprint.js";
 
 /** The part of an HTTP response that the feed writes to. */
 export type EventSubscriber = {
@@ -35,6 +35,11 @@ const COALESCE_MAX_MS = 128;
 const STATUS_EVERY_MS = 250;
 /** A subscriber with more unsent bytes than this is disconnected. */
 const BACKLOG_BYTES_MAX = 256 * 1024;
+/** Status fields that change even when nothing happens: ages, counters and measurements. */
+const VOLATILE_FIELDS: ReadonlySet<string> = new Set([
+  ...["uptimeSeconds", "asOf", "commitIndex", "appliedIndex", "ageMs", "heartbeatAgeMs", "latencyMs"],
+  ...["selfDoubt", "selfDoubtCause", "lastHeardAt", "matchIndex", "connections", "traffic"],
+]);
 
 /** Subscribers with identical subscriptions, which all get the same bytes. */
 type Channel = {
@@ -297,4 +302,9 @@ function changeText(change: { readonly index: number }): string {
 
 function messageText(event: string, data: unknown): string {
   return `event: ${event}\ndata: ${JSON.stringify(data)}\n\n`;
+}
+
+/** Equal for responses that differ only in volatile fields. */
+function statusFingerprintOf(status: Plain): string {
+  return JSON.stringify(status, (key, value: unknown) => (VOLATILE_FIELDS.has(key) ? undefined : value));
 }

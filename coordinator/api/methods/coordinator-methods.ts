@@ -89,10 +89,7 @@ export function coordinatorMethods(context: ControlContext): CoordinatorMethods 
       return oncePerRequest(
         replica,
         { ...requester, type: "removeMember" },
-        async () => {
-          await tier.remove(request.id, requester);
-          return respond();
-        },
+        () => tier.remove(request.id, requester).then(respond),
         respond,
       );
     },

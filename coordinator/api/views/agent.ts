@@ -1,10 +1,7 @@
 import type { MessageInitShape } from "@bufbuild/protobuf";
 import { timestampFromMs } from "@bufbuild/protobuf/wkt";
 
-import type { NodeRef } from "../../../common/model/node.js";
 import type { AgentSchema } from "../../../proto/gen/clusterduck/v1/control_pb.js";
-import type { AgentSession } from "../../fleet/fleet.js";
-import type { AgentRecord } from "../../state/model.js";
 import type { ControlContext } from "../context.js";
 import { nodesAtFormerAddresses } from "../status/moved-hosts.js";
 import { hostDrainView } from "./host-drain.js";
@@ -13,56 +10,36 @@ import { hostDrainView } from "./host-drain.js";
 export function agentViews(context: ControlContext): MessageInitShape<typeof AgentSchema>[] {
   const { replica, fleet } = context;
   const sessions = new Map(fleet.sessions().map((session) => [session.id, session]));
-  const nodes = new Map<string, number>();
+  const nodeCounts = new Map<string, number>();
   for (const node of replica.state.nodes.values()) {
     const agent = fleet.localAgentOf(node);
-    if (agent !== null) nodes.set(agent, (nodes.get(agent) ?? 0) + 1);
+    if (agent !== null) nodeCounts.set(agent, (nodeCounts.get(agent) ?? 0) + 1);
   }
-  const stale = nodesAtFormerAddresses(context, [...sessions.values()]);
+  const atOldAddress = nodesAtFormerAddresses(context, [...sessions.values()]);
   return [...replica.state.agents.values()].map((agent) => {
-    const { id } = agent;
-    return agentView(
-      agent,
-      { session: sessions.get(id), nodes: nodes.get(id) ?? 0, atOldAddress: stale.get(id) ?? [] },
-      context,
-    );
+    const session = sessions.get(agent.id);
+    // A lost agent's last reported overload is stale.
+    const overload = agent.state === "lost" ? undefined : session?.selfDoubt;
+    return {
+      ...(agent.drain === undefined ? {} : { drain: hostDrainView(agent.id, agent.drain, context) }),
+      id: agent.id,
+      host: agent.host,
+      zone: agent.zone,
+      labels: { ...agent.labels },
+      version: agent.version,
+      state: agent.state,
+      since: timestampFromMs(agent.sinceMs),
+      nodes: nodeCounts.get(agent.id) ?? 0,
+      selfDoubt: overload?.level ?? 0,
+      selfDoubtCause: overload?.cause ?? "",
+      ...(session?.isConnected !== true || session.certificate === undefined
+        ? {}
+        : { certificateEnds: timestampFromMs(session.certificate.notAfterMs) }),
+      proxies: [...agent.proxies],
+      heartbeatAgeMs: session === undefined ? 0 : context.clock.monotonicMs() - session.lastHeartbeatMs,
+      addresses: [...(session?.addresses ?? [])],
+      atOldAddress: (atOldAddress.get(agent.id) ?? []).map(({ cluster, addr }) => ({ cluster, addr })),
+      waiting: context.declarations.waitingOf(agent.id).map(({ cluster, addr }) => ({ cluster, addr })),
+    };
   });
-}
-
-function agentView(
-  agent: AgentRecord,
-  {
-    session,
-    nodes,
-    atOldAddress,
-  }: {
-    readonly session: AgentSession | undefined;
-    readonly nodes: number;
-    readonly atOldAddress: readonly NodeRef[];
-  },
-  context: ControlContext,
-): MessageInitShape<typeof AgentSchema> {
-  // A lost agent's last reported overload is stale.
-  const overload = agent.state === "lost" ? undefined : session?.selfDoubt;
-  return {
-    ...(agent.drain === undefined ? {} : { drain: hostDrainView(agent.id, agent.drain, context) }),
-    id: agent.id,
-    host: agent.host,
-    zone: agent.zone,
-    labels: { ...agent.labels },
-    version: agent.version,
-    state: agent.state,
-    since: timestampFromMs(agent.sinceMs),
-    nodes,
-    selfDoubt: overload?.level ?? 0,
-    selfDoubtCause: overload?.cause ?? "",
-    ...(session?.isConnected !== true || session.certificate === undefined
-      ? {}
-      : { certificateEnds: timestampFromMs(session.certificate.notAfterMs) }),
-    proxies: [...agent.proxies],
-    heartbeatAgeMs: session === undefined ? 0 : context.clock.monotonicMs() - session.lastHeartbeatMs,
-    addresses: [...(session?.addresses ?? [])],
-    atOldAddress: atOldAddress.map(({ cluster, addr }) => ({ cluster, addr })),
-    waiting: context.declarations.waitingOf(agent.id).map(({ cluster, addr }) => ({ cluster, addr })),
-  };
 }

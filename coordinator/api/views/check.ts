@@ -1,6 +1,5 @@
 import type { MessageInitShape } from "@bufbuild/protobuf";
 
-import type { CheckConfig } from "../../../common/config/model.js";
 import { evidenceToWire } from "../../../common/wire/ballot.js";
 import type { CheckStatusSchema } from "../../../proto/gen/clusterduck/v1/control_pb.js";
 import type { NodeRecord } from "../../state/model.js";
@@ -11,8 +10,7 @@ export function checkViews(
   node: NodeRecord,
   context: ControlContext,
 ): MessageInitShape<typeof CheckStatusSchema>[] {
-  const checks: readonly CheckConfig[] =
-    context.replica.state.config.value.clusters[node.cluster]?.checks ?? [];
+  const checks = context.replica.state.config.value.clusters[node.cluster]?.checks ?? [];
   const evidence = context.knowledge.evidenceOf(node);
   return checks.map((check) => ({
     cluster: node.cluster,
