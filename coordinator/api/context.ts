@@ -17,8 +17,7 @@ import type { FailoverManager } from "../failover/failover-manager.js";
 import type { Declarations } from "../fleet/declarations.js";
 import type { Fleet } from "../fleet/fleet.js";
 import type { ReplicatedLog } from "../log/replicated-log.js";
-import type { MemberHealth } from "../members/tier-health.js";
-import type { NoLeaderReport } from "../members/tier-watch.js";
+import type { TierWatch } from "../members/tier-watch.js";
 import type { Replica } from "../replica/replica.js";
 import type { Readiness } from "../readiness/readiness.js";
 import type { JoinTokenRecord } from "../state/model.js";
@@ -61,7 +60,9 @@ export type ControlContext = {
   readonly fileTroubles: () => ReadonlyMap<string, FileTrouble>;
   /** Streams a snapshot file of the committed state, in chunks that fit into gRPC messages. */
   readonly takeSnapshot: () => AsyncIterable<Uint8Array>;
-  readonly tier: TierControl;
+  /** The health of the coordinators, as this one sees it. */
+  readonly tier: Pick<TierWatch, "members" | "missingSummary" | "noLeaderReport" | "knownAtMs">;
+  readonly tierControl: TierControl;
   readonly sessions: Pick<Sessions, "createCode">;
   /** The most recent lines of this coordinator's process log. */
   readonly logTail: LogTail;
@@ -69,15 +70,8 @@ export type ControlContext = {
   readonly webUi: () => { readonly httpAddress: string; readonly isHttps: boolean };
 };
 
-/** Reports the health of the coordinators, and changes their membership for operators. */
+/** Changes the membership of the coordinators for operators. */
 export interface TierControl {
-  /** The members of the replicated log, sorted by ID. */
-  members(): readonly MemberHealth[];
-  /** Describes the unreachable coordinators. Empty if this coordinator knows of none. */
-  missingSummary(): string;
-  noLeaderReport(): NoLeaderReport;
-  /** Unix time of the last contact with a leader that had a quorum. Null if there was none since the start. */
-  knownAtMs(): number | null;
   /** Idempotent per request ID. @throws ClusterduckError NOT_LEADER; CONFLICT if a member ever had the ID. */
   createJoinToken(subject: JoinTokenSubject, validMs: number, requester: Requester): Promise<IssuedJoinToken>;
   /** Returns the token that a request created, for a retry. @throws ClusterduckError NOT_FOUND if it is gone. */
@@ -109,7 +103,7 @@ export interface NodeKnowledge {
   /** This coordinator's current verdict. Null before the first observation. */
   ballotOf(node: NodeRef): Ballot | null;
   /** Explains why the committed state differs from the verdict. Empty if they agree. */
-  holdOf(node: NodeRef): string;
+  holdReasonOf(node: NodeRef): string;
   /** The latest observation of each observer for each of the node's checks. */
   evidenceOf(node: NodeRef): readonly BallotEvidence[];
   factsOf(node: NodeRef): Facts;

@@ -289,14 +289,7 @@ function controlContext(
       const { http } = options.file.config.coordinator;
       return { httpAddress: identity.httpAddress, isHttps: http !== null && !isLoopbackHost(http.host) };
     },
-    tier: tierControl({
-      id,
-      replica,
-      log,
-      watch,
-      tls,
-      clock,
-      agentAddress: () => identity.agentAddress,
-    }),
+    tier: watch,
+    tierControl: tierControl({ id, replica, log, tls, clock, agentAddress: () => identity.agentAddress }),
   };
 }

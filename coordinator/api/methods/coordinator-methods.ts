@@ -29,7 +29,7 @@ const USES_MAX = 10_000;
 const AGENT_NAME_PATTERN = /^[A-Za-z0-9_.:@*-]{1,128}$/;
 
 export function coordinatorMethods(context: ControlContext): CoordinatorMethods {
-  const { tier, log, replica, clock } = context;
+  const { tierControl, log, replica, clock } = context;
   return {
     listCoordinators: async (request) => {
       await syncUnlessStale(replica, request);
@@ -64,8 +64,8 @@ export function coordinatorMethods(context: ControlContext): CoordinatorMethods 
       return oncePerRequest(
         replica,
         { ...requester, type: "addJoinToken" },
-        async () => respond(await tier.createJoinToken(subject, validMs, requester)),
-        () => respond(tier.tokenOf(requester.requestId)),
+        async () => respond(await tierControl.createJoinToken(subject, validMs, requester)),
+        () => respond(tierControl.tokenOf(requester.requestId)),
       );
     },
 
@@ -80,7 +80,7 @@ export function coordinatorMethods(context: ControlContext): CoordinatorMethods 
 
     // Revoking is idempotent, so it needs no deduplication.
     revokeJoinToken: async (request, call) => ({
-      id: await tier.revokeJoinToken(request.id, requesterOf(request, call)),
+      id: await tierControl.revokeJoinToken(request.id, requesterOf(request, call)),
     }),
 
     removeCoordinator: async (request, call) => {
@@ -89,18 +89,18 @@ export function coordinatorMethods(context: ControlContext): CoordinatorMethods 
       return oncePerRequest(
         replica,
         { ...requester, type: "removeMember" },
-        () => tier.remove(request.id, requester).then(respond),
+        () => tierControl.remove(request.id, requester).then(respond),
         respond,
       );
     },
 
     promoteCoordinator: async ({ id }) => {
-      await tier.promote(id);
+      await tierControl.promote(id);
       return {};
     },
 
     transferLeadership: async ({ to }) => {
-      await tier.transferLeadership(to);
+      await tierControl.transferLeadership(to);
       const { leaderId, term } = log.leadership();
       return { leaderId: leaderId ?? "", term: BigInt(term) };
     },

@@ -32,6 +32,6 @@ function coordinator(
 ): Pick<ControlContext, "log" | "knowledge"> {
   return {
     log: { leadership: () => ({ ...leadership, term: 1 }) },
-    knowledge: { holdOf: () => TOO_FEW, ballotOf: () => ({ verdict }) },
+    knowledge: { holdReasonOf: () => TOO_FEW, ballotOf: () => ({ verdict }) },
   } as unknown as ControlContext;
 }

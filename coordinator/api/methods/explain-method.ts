@@ -69,7 +69,7 @@ export function holdReasonText(
 ): string {
   const { leaderId, isLeader } = log.leadership();
   if (leaderId === null) return "no leader is elected, so its state cannot change";
-  if (isLeader) return knowledge.holdOf(node);
+  if (isLeader) return knowledge.holdReasonOf(node);
   const verdict = knowledge.ballotOf(node)?.verdict ?? "unknown";
   return verdict === "unknown" || verdict === node.state
     ? ""

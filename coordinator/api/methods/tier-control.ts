@@ -4,10 +4,10 @@ import { ClusterduckError } from "../../../common/errors.js";
 import type { TlsSource } from "../../../common/tls/source.js";
 import { agentAddresses, requireTls } from "../agent-join-service.js";
 import type { IssuedJoinToken, TierControl } from "../context.js";
+import { proposeFor } from "../rpc/propose.js";
 import { selfRegistrationError } from "../../log/etcd/members.js";
 import type { ReplicatedLog } from "../../log/replicated-log.js";
 import type { Replica } from "../../replica/replica.js";
-import { assertAccepted } from "../../state/context.js";
 import { quoteList } from "../../state/state.js";
 import {
   caFingerprintOf,
@@ -16,13 +16,11 @@ import {
   signJoinToken,
 } from "../../../common/auth/join-token.js";
 import { removeMember } from "../../members/remove-member.js";
-import type { TierWatch } from "../../members/tier-watch.js";
 
 export type TierControlOptions = {
   readonly id: string;
   readonly replica: Replica;
   readonly log: Pick<ReplicatedLog, "leadership" | "status" | "changeMembership" | "transferLeadership">;
-  readonly watch: Pick<TierWatch, "members" | "missingSummary" | "noLeaderReport" | "knownAtMs">;
   readonly tls: TlsSource | null;
   /** The address at which agents reach this coordinator. */
   readonly agentAddress: () => string;
@@ -33,7 +31,7 @@ const TOKEN_ID_BYTES = 6;
 
 /** Membership operations for operators. The methods that change anything run only on the leader. */
 export function tierControl(options: TierControlOptions): TierControl {
-  const { id: self, replica, log, watch, tls, clock } = options;
+  const { id: self, replica, log, tls, clock } = options;
 
   const requireLeader = (): void => {
     const { isLeader, leaderId } = log.leadership();
@@ -69,11 +67,6 @@ export function tierControl(options: TierControlOptions): TierControl {
     });
   };
 
-  const commit = async (...proposal: Parameters<Replica["propose"]>): Promise<void> => {
-    const { result } = await replica.propose(...proposal);
-    assertAccepted(result);
-  };
-
   const issuedToken = (tokenId: string): IssuedJoinToken => {
     const record = replica.state.joinTokens.get(tokenId);
     if (record === undefined) throw new ClusterduckError("NOT_FOUND", `No join token "${tokenId}"`);
@@ -89,47 +82,47 @@ export function tierControl(options: TierControlOptions): TierControl {
   };
 
   return {
-    members: () => watch.members(),
-    missingSummary: () => watch.missingSummary(),
-    noLeaderReport: () => watch.noLeaderReport(),
-    knownAtMs: () => watch.knownAtMs(),
-
-    createJoinToken: async (subject, validMs, { by, requestId }) => {
+    createJoinToken: async (subject, validMs, requester) => {
+      const { by, requestId } = requester;
       requireLeader();
       if ("agents" in subject) requireTls(tls);
       else requireNewMember(subject.coordinatorId);
       if (replica.state.joinSecret === "") {
-        await commit({ type: "setJoinSecret", secret: randomBytes(32).toString("base64url") }, by);
+        const secret = randomBytes(32).toString("base64url");
+        await proposeFor(options, { by, requestId: "" }, { type: "setJoinSecret", secret });
       }
       const tokenId = requestId === "" ? randomBytes(TOKEN_ID_BYTES).toString("hex") : tokenIdOf(requestId);
       const expiresAtMs = Math.round(clock.wallMs() + validMs);
       const token = { coordinatorId: "", ...subject, id: tokenId, expiresAtMs };
-      await commit({ type: "addJoinToken", token }, by, requestId);
+      await proposeFor(options, requester, { type: "addJoinToken", token });
       return issuedToken(tokenId);
     },
 
     tokenOf: (requestId) => issuedToken(tokenIdOf(requestId)),
 
-    revokeJoinToken: async (idOrToken, { by, requestId }) => {
+    revokeJoinToken: async (idOrToken, requester) => {
       requireLeader();
       const tokenId = isJoinToken(idOrToken) ? decodeJoinToken(idOrToken).id : idOrToken;
-      await commit({ type: "revokeJoinToken", tokenId }, by, requestId);
+      await proposeFor(options, requester, { type: "revokeJoinToken", tokenId });
       return tokenId;
     },
 
-    remove: async (id, { by, requestId }) => {
+    remove: async (id, requester) => {
       requireLeader();
       const isMember = log.status().members.some((each) => each.id === id);
       const isRecorded = replica.state.members.get(id)?.removedAtMs === null;
       // Finish a removal that was interrupted between its two steps.
-      if (!isMember && isRecorded) return commit({ type: "removeMember", memberId: id }, by, requestId);
+      if (!isMember && isRecorded) {
+        await proposeFor(options, requester, { type: "removeMember", memberId: id });
+        return;
+      }
       requireMember(id);
       if (id === self) {
         await log.transferLeadership(null);
         // This error makes the caller retry at the new leader.
         throw new ClusterduckError("NOT_LEADER", `Coordinator "${self}" has transferred leadership`);
       }
-      await removeMember({ log, replica }, id, by, requestId);
+      await removeMember({ log, replica }, id, requester.by, requester.requestId);
     },
 
     promote: async (id) => {

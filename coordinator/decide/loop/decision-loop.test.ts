@@ -198,7 +198,7 @@ test("the coordinator checks a node with an agent only while it is suspect or do
   assert.deepEqual(fixture.probes, [NODE]);
   for (const consecutive of [2, 3]) fixture.agentSees(TIMED_OUT, consecutive);
   await fixture.clock.advance(50);
-  assert.match(fixture.loop.holdOf(NODE), /waiting for the coordinator probe \(0 of 3 failures\)/);
+  assert.match(fixture.loop.holdReasonOf(NODE), /waiting for the coordinator probe \(0 of 3 failures\)/);
   for (const consecutive of [1, 2, 3]) fixture.ownSees(TIMED_OUT, consecutive);
   await fixture.clock.advance(20);
 

@@ -130,7 +130,7 @@ export class DecisionLoop {
   }
 
   /** Why the committed state does not follow the verdict. Empty if they agree. */
-  holdOf(node: NodeRef): string {
+  holdReasonOf(node: NodeRef): string {
     return this.explain(node)?.hold ?? "";
   }
 

@@ -88,7 +88,7 @@ test("a service that hangs is marked down within ten seconds even though its por
     simulation.hang(victim);
     simulation.runUntil(20_000);
 
-    assert.equal(simulation.stateOf(victim), "down", `${simulation.holdOf(victim)}; ${replay(seed)}`);
+    assert.equal(simulation.stateOf(victim), "down", `${simulation.holdReasonOf(victim)}; ${replay(seed)}`);
     assert.equal(simulation.history(victim).at(-1)?.isConclusive, false, replay(seed));
     assert.equal(simulation.history(victim).length, 2, replay(seed));
   }
@@ -217,11 +217,11 @@ test("on overloaded hosts, failing and hung services are marked down and slow on
     assert.equal(
       simulation.stateOf(hung) === "down",
       !isAbstaining,
-      `${simulation.holdOf(hung)}; ${replay(seed)}`,
+      `${simulation.holdReasonOf(hung)}; ${replay(seed)}`,
     );
     simulation.runUntil(600_000);
 
-    assert.equal(simulation.stateOf(broken), "down", `${simulation.holdOf(broken)}; ${replay(seed)}`);
+    assert.equal(simulation.stateOf(broken), "down", `${simulation.holdReasonOf(broken)}; ${replay(seed)}`);
     for (const service of others) {
       const [first, ...more] = simulation.history(service);
       assert.equal(first?.to, "healthy", replay(seed));
@@ -391,7 +391,7 @@ function chaos(simulation: HealthSimulation, recoveryMs: number): readonly strin
   for (const each of services) {
     const [state, rotation] = [simulation.stateOf(each), simulation.rotationOf(each)];
     if (state !== "healthy" || rotation !== "in") {
-      violations.push(`${each.node.addr} stays ${state} and ${rotation}: ${simulation.holdOf(each)}`);
+      violations.push(`${each.node.addr} stays ${state} and ${rotation}: ${simulation.holdReasonOf(each)}`);
     }
   }
   return violations;
@@ -413,6 +413,6 @@ function missedFailures(simulation: HealthSimulation): string[] {
   return simulation.services
     .filter((each) => each.mode !== "answers" && simulation.timeline.nowMs - each.changedAtMs > DETECTED_MS)
     .filter((each) => simulation.stateOf(each) === "healthy")
-    .filter((each) => !simulation.holdOf(each).includes("warming up"))
-    .map((each) => `${each.node.addr} is ${each.mode}, not down: "${simulation.holdOf(each)}"`);
+    .filter((each) => !simulation.holdReasonOf(each).includes("warming up"))
+    .map((each) => `${each.node.addr} is ${each.mode}, not down: "${simulation.holdReasonOf(each)}"`);
 }

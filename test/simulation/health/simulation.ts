@@ -231,7 +231,7 @@ export class HealthSimulation {
     );
   }
 
-  holdOf(service: SimulatedService): string {
+  holdReasonOf(service: SimulatedService): string {
     return this.#decider.evaluate(service.node, this.#now())?.hold ?? "";
   }
 
