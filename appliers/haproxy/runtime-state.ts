@@ -78,7 +78,11 @@ async function orphansOf(
 
 /** Finds the servers in `show stat` that an agent check marked down and whose agent is now unreachable. */
 export function parseOrphans(text: string): readonly string[] {
-  return parseStats(text)
+  // Parsing all rows of 10,000 servers would block the process for about a second during an update.
+  const lines = text
+    .split("\n")
+    .filter((line) => line.includes("# pxname,") || line.includes("DOWN (agent)"));
+  return parseStats(lines.join("\n"))
     .filter((row) => row["status"] === "DOWN (agent)" && /L4(CON|TOUT)$/.test(row["agent_status"] ?? ""))
     .map(({ pxname = "", svname = "" }) => serverKey({ backend: pxname, name: svname }));
 }
