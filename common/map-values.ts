@@ -1,7 +1,7 @@
-/** A record with the same keys, whose values are the results of `change`. */
+/** A record with the same keys, whose values are the results of `transform`. */
 export function mapValues<Value, Result>(
   values: Readonly<Record<string, Value>>,
-  change: (value: Value, key: string) => Result,
+  transform: (value: Value, key: string) => Result,
 ): Record<string, Result> {
-  return Object.fromEntries(Object.entries(values).map(([key, value]) => [key, change(value, key)]));
+  return Object.fromEntries(Object.entries(values).map(([key, value]) => [key, transform(value, key)]));
 }

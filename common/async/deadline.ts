@@ -9,7 +9,7 @@
 
 /** A timer may fire this late in a process that runs normally. Milliseconds. */
 const JITTER_MS = 10;
-/** A deadline is measured in this many steps. A stall costs the peer one step at most. */
+/** A deadline is measured in this many steps, so a stall takes at most one step from the peer's time to respond. */
 const STEPS = 50;
 const STEP_MIN_MS = 20;
 /** Once stalls have extended a deadline by this multiple of its duration, further stalls count against the peer. */
@@ -33,14 +33,14 @@ export function afterPendingInput(callback: () => void): void {
 type Monotonic = { monotonicMs(): number };
 
 export type DeadlineTimers = Monotonic & {
-  /** A deadline has one timer at a time. */
+  /** Starts a timer, and returns a function that cancels it. A deadline has one timer at a time. */
   after(durationMs: number, callback: () => void): () => void;
 };
 
 export type DeadlineOptions = {
-  /** Default: `afterPendingInput`. Simulated clocks deliver input as timers. */
+  /** Calls back once pending input is read. Default: `afterPendingInput`. Simulated clocks replace it. */
   readonly afterInput?: (callback: () => void) => void;
-  /** Lower it where thousands of deadlines are pending. */
+  /** The number of timer steps. Default: `STEPS`. Lower it where thousands of deadlines are pending. */
   readonly steps?: number;
 };
 
@@ -54,7 +54,7 @@ export class Deadline {
   readonly #onExpired: () => void;
   readonly #afterInput: (callback: () => void) => void;
   readonly #stepMs: number;
-  /** At the start of the current step. */
+  /** The time that was left at the start of the current step. */
   #remainingMs: number;
   #extensionLeftMs: number;
   #step = { startMs: 0, plannedMs: 0 };
@@ -116,26 +116,26 @@ export class Deadline {
  */
 export class RunningTime {
   readonly #clock: Monotonic;
-  #tickedMs: number;
+  #lastTickAtMs: number;
   #periodMs: number;
   #stalledMs = 0;
 
   constructor(clock: Monotonic, periodMs: number) {
     this.#clock = clock;
-    this.#tickedMs = clock.monotonicMs();
+    this.#lastTickAtMs = clock.monotonicMs();
     this.#periodMs = periodMs;
   }
 
   nowMs(): number {
     const nowMs = this.#clock.monotonicMs();
-    return nowMs - this.#stalledMs - stalledMs(nowMs - this.#tickedMs, this.#periodMs);
+    return nowMs - this.#stalledMs - stalledMs(nowMs - this.#lastTickAtMs, this.#periodMs);
   }
 
-  /** Call it whenever the timer fires. */
+  /** Records any stall since the previous tick. Call it whenever the periodic timer fires. */
   tick(nextPeriodMs = this.#periodMs): void {
     const nowMs = this.#clock.monotonicMs();
-    this.#stalledMs += stalledMs(nowMs - this.#tickedMs, this.#periodMs);
-    this.#tickedMs = nowMs;
+    this.#stalledMs += stalledMs(nowMs - this.#lastTickAtMs, this.#periodMs);
+    this.#lastTickAtMs = nowMs;
     this.#periodMs = nextPeriodMs;
   }
 }

@@ -1,6 +1,6 @@
 import { Wakeup } from "./wakeup.js";
 
-/** Builds the next message of a lane. Null: the lane has nothing to send. */
+/** Builds the next message of a lane, or returns null if the lane has nothing to send. */
 type Lane<Message> = () => Message | null;
 
 /**

@@ -5,7 +5,7 @@ export type RateLimit = { readonly perSecond: number; readonly burst: number };
  * Pure: the caller passes the time of a monotonic clock.
  */
 export class TokenBucket {
-  /** May be replaced. The bucket keeps its tokens, up to the new `burst`. */
+  /** The caller may replace the limit. The bucket keeps its tokens, up to the new `burst`. */
   limit: RateLimit;
   /** Negative while reservations or charges exceed the refill. */
   #tokens = 0;
@@ -15,7 +15,7 @@ export class TokenBucket {
     this.limit = limit;
   }
 
-  /** The tokens left at `nowMs`, including fractions. */
+  /** Refills the bucket up to `nowMs`, and returns the tokens left, including fractions. */
   available(nowMs: number): number {
     const { perSecond, burst } = this.limit;
     this.#tokens = Math.min(burst, this.#tokens + ((nowMs - this.#refilledAtMs) * perSecond) / 1_000);

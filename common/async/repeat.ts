@@ -10,7 +10,7 @@ export function repeatEvery(clock: Clock, intervalMs: number, callback: () => vo
   return () => cancel();
 }
 
-/** Like `repeatEvery`, but waits `pauseMs` before each run, so runs never overlap. `task` must handle its errors. */
+/** Like `repeatEvery`, but waits `pauseMs` before each call, so calls never overlap. `task` must handle its errors. */
 export function repeatWithPause(clock: Clock, pauseMs: number, task: () => Promise<void>): () => void {
   let isCancelled = false;
   const onTimer = (): void =>

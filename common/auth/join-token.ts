@@ -2,12 +2,13 @@ import { createHmac, timingSafeEqual } from "node:crypto";
 import { ClusterduckError } from "../errors.js";
 import type { TlsSource } from "../tls/source.js";
 
-/** A signed secret that admits either one coordinator, once, or agents. */
+/** A signed secret that lets one coordinator join once, or lets agents join. */
 export type JoinToken = {
   /** Identifies the token, so that the coordinators can record its use. */
   readonly id: string;
   /** The id of the coordinator that may join. Empty in a token for agents. */
   readonly coordinatorId: string;
+  /** The ID of the installation (the coordinator tier), not of a cluster of nodes. */
   readonly clusterId: string;
   /** The SHA-256 fingerprint of the coordinators' CA certificate. Empty without TLS. */
   readonly authority: string;
@@ -27,12 +28,12 @@ export function signJoinToken(token: JoinToken, secret: string): string {
   return `${body}.${sign(body, secret)}`;
 }
 
-/** The value for a token's `authority`. */
+/** The fingerprint of the first trusted CA certificate, as a join token carries it. Empty without TLS. */
 export function caFingerprintOf(tls: TlsSource | null): string {
   return tls?.material.authorities[0]?.fingerprint ?? "";
 }
 
-/** Distinguishes a whole token from a token id. */
+/** Whether the text looks like an encoded token, as opposed to a token's ID. */
 export function isJoinToken(text: string): boolean {
   return text.trim().startsWith(`${PREFIX}.`);
 }

@@ -1,11 +1,11 @@
-/** Access roles in ascending order. Each role has all permissions of the roles before it. */
+/** Access roles in ascending order: each includes those before it. A guest has not authenticated. */
 export const ROLES = ["guest", "viewer", "operator", "admin"] as const;
 export type Role = (typeof ROLES)[number];
 
 /** A role and the clusters that it applies to. */
 export type Grant = {
   readonly role: Role;
-  /** Null for all clusters, and for operations that are not specific to a cluster. */
+  /** The clusters that the role covers. Null covers all of them, and operations that belong to no cluster. */
   readonly clusters: readonly string[] | null;
 };
 
@@ -29,12 +29,12 @@ export function includesRole(role: Role, needed: Role): boolean {
   return ROLES.indexOf(role) >= ROLES.indexOf(needed);
 }
 
-/** `client "alice" at 10.0.0.7:50312` */
+/** Formats a caller for messages: `client "alice" at 10.0.0.7:50312`. */
 export function describeCaller({ name, from }: Pick<Caller, "name" | "from">): string {
   return from === "" ? name : `${name} at ${from}`;
 }
 
-/** `operator for "web", "shop"` */
+/** Formats a grant for messages: `operator for "web", "shop"`. */
 export function describeGrant({ role, clusters }: Grant): string {
   return clusters === null ? role : `${role} for ${clusters.map((name) => JSON.stringify(name)).join(", ")}`;
 }

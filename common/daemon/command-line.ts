@@ -66,13 +66,14 @@ export type DaemonPaths = {
 
 export type RunRequest = {
   readonly file: string;
-  /** Null if `needsNoFile` returned true. */
+  /** The parsed configuration file. Null if `needsNoFile` returned true. */
   readonly config: FileConfig | null;
   readonly pidFile: string | null;
   readonly logger: Logger;
   readonly options: Readonly<Record<string, unknown>>;
 };
 
+/** What a daemon's `addCommands` receives to add its own subcommands. */
 export type DaemonCommands = {
   readonly program: Command;
   readonly io: DaemonIo;
@@ -122,7 +123,7 @@ export async function runDaemonCli(
   io: DaemonIo,
 ): Promise<number> {
   let exitCode: number = EXIT.ok;
-  const program = daemonCommands(daemon, args, io, (code) => (exitCode = code));
+  const program = buildDaemonCommands(daemon, args, io, (code) => (exitCode = code));
   try {
     await program.parseAsync([...args], { from: "user" });
     return exitCode;
@@ -137,7 +138,7 @@ export async function runDaemonCli(
 }
 
 /** Builds the command tree. `args` only determines whether `run` accepts a server command. */
-export function daemonCommands(
+export function buildDaemonCommands(
   daemon: DaemonProgram,
   args: readonly string[],
   io: DaemonIo,
@@ -151,7 +152,7 @@ export function daemonCommands(
     .configureOutput({ writeOut: io.out, writeErr: io.err })
     .hook("preAction", (_program, command) => warn(io, durationWarnings(command)));
   const paths = (flags: CommonFlags): { pidFile: string; logDir: string } =>
-    pathsOf(daemon, flags, readFileConfig(flags.config));
+    resolvePaths(daemon, flags, readFileConfig(flags.config));
 
   const run = withCommonFlags(program.command("run", { isDefault: true }))
     .description("run until stopped by SIGTERM or SIGINT (the default command)")
@@ -229,7 +230,7 @@ export function daemonCommands(
         .argParser(parseCount),
     )
     .action((stream: string, flags: CommonFlags & { follow?: true; lines: number }) =>
-      log(logFilePath(paths(flags).logDir, daemon.name, asStream(stream)), flags, io),
+      printLog(logFilePath(paths(flags).logDir, daemon.name, parseStreamName(stream)), flags, io),
     );
 
   program
@@ -287,7 +288,7 @@ async function runOrLaunch(
   const launched = await launchDaemon({
     program: daemon.name,
     args: withoutDaemonFlag(args),
-    ...pathsOf(daemon, flags, config),
+    ...resolvePaths(daemon, flags, config),
     readyTimeoutMs: READY_TIMEOUT_MS,
   });
   io.err(`${daemon.name} is running in the background (pid ${launched.pid}), log: ${launched.stderrLog}\n`);
@@ -295,11 +296,11 @@ async function runOrLaunch(
 
 type ReloadFlags = CommonFlags & { readonly pid?: number; readonly yes?: true };
 
-/** Signals the daemon even if the file is invalid, so that it knows that its configuration is out of date. */
+/** Runs `reload`. Signals the daemon even if the file is invalid, so it knows that its configuration is out of date. */
 async function reload(daemon: DaemonProgram, flags: ReloadFlags, io: DaemonIo): Promise<void> {
   const { name } = daemon;
   const { config, error } = readConfigForPaths(flags.config);
-  const { pidFile } = pathsOf(daemon, flags, config);
+  const { pidFile } = resolvePaths(daemon, flags, config);
   let running: ProcessId;
   try {
     running = findRunningDaemon(name, { pidFile, pid: flags.pid ?? null });
@@ -357,7 +358,7 @@ async function stop(program: string, pidFile: string, flags: StopFlags, io: Daem
   io.err(`${program} (pid ${outcome.pid}) ${outcome.wasKilled ? "was killed" : "has stopped"}\n`);
 }
 
-async function log(path: string, flags: { follow?: true; lines: number }, io: DaemonIo): Promise<void> {
+async function printLog(path: string, flags: { follow?: true; lines: number }, io: DaemonIo): Promise<void> {
   const chunks = followFile({
     path,
     lines: flags.lines,
@@ -369,7 +370,7 @@ async function log(path: string, flags: { follow?: true; lines: number }, io: Da
   for await (const chunk of chunks) io.out(decoder.decode(chunk, { stream: true }));
 }
 
-function pathsOf(
+function resolvePaths(
   daemon: DaemonProgram,
   flags: CommonFlags,
   config: FileConfig,
@@ -381,7 +382,7 @@ function pathsOf(
   };
 }
 
-function asStream(name: string): LogStream {
+function parseStreamName(name: string): LogStream {
   if (name === "stdout" || name === "stderr") return name;
   throw new ClusterduckError(
     "INVALID_ARGUMENT",

@@ -3,7 +3,7 @@ import type { ProcessEnvironment } from "../system/inherited-environment.js";
 /** A supervisor that restarts this process, which makes starting a watchdog unnecessary. */
 export type ExternalSupervisor = "systemd" | "container" | "watchdog";
 
-/** Returns null if there is none. INVOCATION_ID alone is not enough, because login shells can inherit it. */
+/** Detects the supervisor, or returns null. INVOCATION_ID alone is not enough: login shells can inherit it. */
 export function supervisorOf(env: ProcessEnvironment, pid: number): ExternalSupervisor | null {
   if (env["CLUSTERDUCK_DAEMON"] !== undefined) return "watchdog";
   if (env["NOTIFY_SOCKET"] !== undefined) return "systemd";

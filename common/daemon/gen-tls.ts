@@ -35,9 +35,9 @@ export function addGenTlsCommand(
           `Cannot write certificates: ${options.section}.tls contains inline certificates, not file paths`,
         );
       }
-      await generate(tls, { role: options.role, name: id });
+      await createCertificate(tls, { role: options.role, name: id });
       io.out([tls.ca, tls.cert, tls.key].map((each) => `${each}\n`).join(""));
-      if (options.role === "member") await addAdmin(io, file, tls.ca);
+      if (options.role === "member") await createAdminCertificate(io, file, tls.ca);
       if (configured === null) {
         io.err(
           `Add to ${file}:\n  ${options.section}: {tls: {ca: ${tls.ca}, cert: ${tls.cert}, key: ${tls.key}}}\n`,
@@ -56,17 +56,22 @@ function defaultFiles(configFile: string, role: TlsRole): TlsConfig {
 }
 
 /** With TLS, a coordinator accepts commands only with a client certificate, so this creates one for an admin. */
-async function addAdmin(io: DaemonCommands["io"], configFile: string, ca: string): Promise<void> {
+async function createAdminCertificate(
+  io: DaemonCommands["io"],
+  configFile: string,
+  ca: string,
+): Promise<void> {
   const tls = { ...defaultFiles(configFile, "client"), ca };
   if ((await readPem(tls.cert)) !== null) return;
-  await generate(tls, { role: "client", name: "admin" });
+  await createCertificate(tls, { role: "client", name: "admin" });
   io.out(`${tls.cert}\n${tls.key}\n`);
   io.err(
     `For duckctl:\n  duckctl contexts set ${TIER_NAME} --cacert ${tls.ca} --cert ${tls.cert} --key ${tls.key}\n`,
   );
 }
 
-async function generate(
+/** Writes a certificate and its key. Creates the CA first if there is none. */
+async function createCertificate(
   tls: TlsConfig,
   subject: { readonly role: TlsRole; readonly name: string },
 ): Promise<void> {

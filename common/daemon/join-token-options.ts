@@ -27,7 +27,10 @@ export function withJoinToken(command: Command, source: string): Command {
     );
 }
 
-/** Returns null if no token was given. @throws ClusterduckError CONFIG_UNREADABLE, INVALID_ARGUMENT */
+/**
+ * Reads the join token from the options or the environment; null if none was given. @throws ClusterduckError
+ * CONFIG_UNREADABLE, INVALID_ARGUMENT
+ */
 export async function readTokenOption({ token, tokenFile }: TokenFlags): Promise<string | null> {
   if (tokenFile === undefined) return token ?? (process.env[JOIN_TOKEN_VARIABLE] || null);
   const origin = tokenFile === "-" ? "standard input" : `"${tokenFile}"`;

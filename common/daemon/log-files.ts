@@ -1,3 +1,4 @@
+/** The files that receive the stdout and stderr of a background daemon. */
 import { closeSync, mkdirSync, openSync, readSync, fstatSync } from "node:fs";
 import { join } from "node:path";
 import { ClusterduckError, messageOf } from "../errors.js";

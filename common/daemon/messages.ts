@@ -21,7 +21,7 @@ export type DaemonMessage =
   | { readonly kind: "ready" }
   | { readonly kind: "failed"; readonly text: string; readonly exitCode: number };
 
-/** Returns null if the variable is unset or invalid. */
+/** Parses this process's role from `ROLE_VARIABLE`. Null if the variable is unset or invalid. */
 export function readDaemonRole(env: ProcessEnvironment): DaemonRole | null {
   const value = tryOr<unknown>(() => JSON.parse(env[ROLE_VARIABLE] ?? "null"), null);
   const { role, program, pidFile, logs } = asRecord(value);

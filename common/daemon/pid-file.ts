@@ -5,7 +5,7 @@ import { irregularFile } from "../system/irregular-file.js";
 import { identifyProcess, isRunning } from "../process/processes.js";
 import type { ProcessId } from "../process/processes.js";
 
-/** Retries while another process briefly holds the lock. */
+/** How often to try claiming the file while another process briefly holds the lock. */
 const ATTEMPTS = 100;
 const RETRY_DELAY_MS = 10;
 
@@ -42,14 +42,14 @@ export function claimPidFile(path: string, program: string, pid: number = proces
   return { path, remove: () => removeIfOwn(path, own) };
 }
 
-/** Returns null if the file is missing or in another format. */
+/** The process that the pid file names. Null if the file is missing or in another format. */
 export function readPidFile(path: string): ProcessId | null {
   return parsePidFile(readText(path) ?? "");
 }
 
 /** Removes a pid file whose process has exited, unless another process is claiming it. */
 export function removeStalePidFile(path: string): void {
-  ifStale(path, () => rmSync(path));
+  runIfStale(path, () => rmSync(path));
 }
 
 function readText(path: string): string | null {
@@ -70,7 +70,7 @@ function parsePidFile(text: string): ProcessId | null {
   return { pid: Number(pid), start, boot };
 }
 
-/** Among other things, reading a FIFO would block. */
+/** Rejects anything but a regular file or a missing one. Reading a FIFO, for example, would block. */
 function assertRegular(path: string): void {
   const irregular = irregularFile(path);
   if (irregular === null) return;
@@ -79,7 +79,7 @@ function assertRegular(path: string): void {
   });
 }
 
-/** Returns null on success, or else the running process that holds the file. */
+/** Tries to create the pid file. Returns null on success, or else the running process that holds it. */
 function claim(path: string, own: ProcessId): ProcessId | null {
   const tempPath = `${path}.${process.pid}.new`;
   removeQuietly(tempPath);
@@ -90,7 +90,7 @@ function claim(path: string, own: ProcessId): ProcessId | null {
       if (linkNew(tempPath, path)) return null;
       const holder = readPidFile(path);
       if (holder !== null && isRunning(holder)) return holder;
-      if (ifStale(path, () => renameSync(tempPath, path))) return null;
+      if (runIfStale(path, () => renameSync(tempPath, path))) return null;
     }
   } finally {
     removeQuietly(tempPath);
@@ -101,7 +101,7 @@ function claim(path: string, own: ProcessId): ProcessId | null {
   );
 }
 
-/** Unlike a rename, a link fails if the name exists, so only one of two concurrent processes wins. */
+/** Creates `path` as a hard link; false if it exists. Unlike with a rename, only one concurrent process wins. */
 function linkNew(tempPath: string, path: string): boolean {
   try {
     linkSync(tempPath, path);
@@ -113,10 +113,10 @@ function linkNew(tempPath: string, path: string): boolean {
 }
 
 /**
- * Runs `act` if the file is stale, and returns whether it did. A lock keeps another process from claiming the file
- * between the check and `act`. The lock is itself a pid file, so a stale lock is replaced in the same way.
+ * Runs `action` if the file is stale, and returns whether it did. A lock keeps another process from claiming the file
+ * between the check and `action`. The lock is itself a pid file, so a stale lock is replaced in the same way.
  */
-function ifStale(path: string, act: () => void): boolean {
+function runIfStale(path: string, action: () => void): boolean {
   const text = readText(path);
   const self = identifyProcess(process.pid);
   if (text === null || self === null) return false;
@@ -130,7 +130,7 @@ function ifStale(path: string, act: () => void): boolean {
     if (holder !== null && isRunning(holder)) return false;
     // The file may have been replaced before the lock was taken.
     if (readText(path) !== text) return false;
-    act();
+    action();
     return true;
   } finally {
     rmSync(lock, { force: true });
@@ -142,7 +142,7 @@ function removeIfOwn(path: string, own: ProcessId): void {
   if (holder?.pid === own.pid && holder.start === own.start) rmSync(path, { force: true });
 }
 
-/** `force` still throws if a path component is a file, which would hide the original error. */
+/** Ignores all errors: `force` still throws if a path component is a file, which would hide the original error. */
 function removeQuietly(path: string): void {
   try {
     rmSync(path, { force: true });

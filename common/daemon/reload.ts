@@ -100,21 +100,26 @@ export async function handleReloadRequests(
   stateDir: string,
   reload: (consent: ReloadConsent) => Promise<readonly string[]>,
 ): Promise<void> {
-  const requests = takeRequests(stateDir);
-  // One confirmation is enough, because all requests are about the same file.
+  const requests = consumeRequests(stateDir);
+  // One --yes is enough, because all requests are about the same configuration file.
   const isAgreed = requests.some((each) => each.isAgreed);
   let result: ReloadResponse;
   try {
     result = { kind: "done", remarks: await reload({ isAgreed }) };
   } catch (thrown) {
-    const known = thrown instanceof ClusterduckError ? thrown : null;
+    const expectedError = thrown instanceof ClusterduckError ? thrown : null;
     const message = thrown instanceof Error ? thrown.message : String(thrown);
-    result = { kind: "refused", code: known?.code ?? "COMMAND_FAILED", message, hint: known?.hint ?? "" };
+    result = {
+      kind: "refused",
+      code: expectedError?.code ?? "COMMAND_FAILED",
+      message,
+      hint: expectedError?.hint ?? "",
+    };
   }
   for (const { id } of requests) writeResponse(join(stateDir, `reload-${id}.answer`), result);
 }
 
-function takeRequests(stateDir: string): readonly (ReloadConsent & { readonly id: string })[] {
+function consumeRequests(stateDir: string): readonly (ReloadConsent & { readonly id: string })[] {
   let names: readonly string[];
   try {
     names = readdirSync(stateDir);
@@ -127,9 +132,9 @@ function takeRequests(stateDir: string): readonly (ReloadConsent & { readonly id
     if (id === undefined) return [];
     const request = readJson(join(stateDir, name)) as { isAgreed?: unknown; asker?: ProcessId | null } | null;
     rmSync(join(stateDir, name), { force: true });
-    // Ignore the request of a killed process: it may have confirmed an older file.
-    const isAwaited = request?.asker != null && isRunning(request.asker);
-    return isAwaited ? [{ id, isAgreed: request.isAgreed === true }] : [];
+    // `asker` is the requesting process. If it was killed, ignore its request: its --yes may be for an older file.
+    const isRequesterRunning = request?.asker != null && isRunning(request.asker);
+    return isRequesterRunning ? [{ id, isAgreed: request.isAgreed === true }] : [];
   });
 }
 
@@ -142,7 +147,7 @@ function writeResponse(path: string, result: ReloadResponse): void {
   }
 }
 
-/** Returns null if the file is missing or incomplete. */
+/** Parses a JSON file. Null if the file is missing or incomplete. */
 function readJson(path: string): unknown {
   return tryOr<unknown>(() => JSON.parse(readFileSync(path, "utf8")), null);
 }

@@ -5,7 +5,7 @@ import { buildProgram } from "../../cli/command-line.js";
 import { loadCommand } from "../../cli/commands/commands.js";
 import { EXAMPLES, pathOf } from "../../cli/commands/examples.js";
 import { SILENT_IO } from "../../cli/io.js";
-import { daemonCommands } from "../../common/daemon/command-line.js";
+import { buildDaemonCommands } from "../../common/daemon/command-line.js";
 import { VERSION } from "../../common/version.js";
 import { coordinatorDaemon } from "../../coordinator/main/daemon.js";
 
@@ -15,7 +15,7 @@ export async function manualPages(): Promise<Readonly<Record<string, string>>> {
   const tool = buildProgram(context);
   for (const command of tool.commands) await loadCommand(command, context);
   const daemons = [agentDaemon, coordinatorDaemon].map((daemon) =>
-    daemonCommands(daemon, ["run"], SILENT_IO, () => undefined),
+    buildDaemonCommands(daemon, ["run"], SILENT_IO, () => undefined),
   );
   const pages = [...daemons.map((program) => ({ program, section: 8 })), { program: tool, section: 1 }];
   return Object.fromEntries(
