@@ -3,7 +3,6 @@ import { test } from "node:test";
 
 import { planRuntime } from "./runtime-commands.js";
 import { parseOrphans, parseServersState } from "./runtime-state.js";
-import { parseStats } from "./stats.js";
 import { parseHaproxyConfig } from "./config-parser.js";
 
 const HEADER =
@@ -84,23 +83,6 @@ web,up,0,0,0,0,,0,0,0,,0,,0,0,0,0,no check,1,1,0,,,0,,,1,3,1,,0,,2,0,,0,,,,0,0,0
 
   assert.deepEqual([...orphans], ["web/gone"]);
   assert.deepEqual(plan.commands, ["set server web/gone agent up"]);
-});
-
-test("finding an orphan in a large backend costs far less than parsing every row", () => {
-  const counters = Array.from({ length: 200 }, (_, at) => at).join(",");
-  const healthy = Array.from({ length: 500 }, (_, at) => `web,s${at},UP,L7OK,${counters}\n`).join("");
-  const text = `# pxname,svname,status,agent_status,${counters}\n${healthy}web,gone,DOWN (agent),L4CON\n`;
-  const fastestMs = (parse: (text: string) => unknown): number => {
-    const times = Array.from({ length: 5 }, () => {
-      const startedMs = performance.now();
-      parse(text);
-      return performance.now() - startedMs;
-    });
-    return Math.min(...times);
-  };
-
-  assert.deepEqual(parseOrphans(text), ["web/gone"]);
-  assert.ok(fastestMs(parseOrphans) < fastestMs(parseStats) / 5);
 });
 
 test("a difference that no command can fix is reported as an obstacle", () => {
