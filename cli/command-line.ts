@@ -64,12 +64,12 @@ async function run(args: readonly string[], io: CliIo): Promise<number> {
 
 /** @throws ClusterduckError INVALID_ARGUMENT if DUCK_OUTPUT names an unknown format. */
 function defaultFormat({ env }: CliIo): Format {
-  const wanted = env["DUCK_OUTPUT"] ?? "";
-  const format = FORMATS.find((each) => each === (wanted === "" ? "table" : wanted));
+  const requested = env["DUCK_OUTPUT"] ?? "";
+  const format = FORMATS.find((each) => each === (requested === "" ? "table" : requested));
   if (format !== undefined) return format;
   throw new ClusterduckError(
     "INVALID_ARGUMENT",
-    `Invalid DUCK_OUTPUT ${JSON.stringify(wanted)}: expected ${FORMATS.join(", ")}`,
+    `Invalid DUCK_OUTPUT ${JSON.stringify(requested)}: expected ${FORMATS.join(", ")}`,
     { hint: "unset DUCK_OUTPUT" },
   );
 }
@@ -107,7 +107,7 @@ export function buildProgram(context: CommandContext, writeErr: CliIo["err"] = c
     .exitOverride();
 
   addCommandStubs(program);
-  const load = (command: Command): Promise<void> => loadCommand(command, context);
+  const loadSubcommand = (command: Command): Promise<void> => loadCommand(command, context);
   program
     // The built-in help command would not load the command that it describes.
     .helpCommand(false)
@@ -122,11 +122,11 @@ export function buildProgram(context: CommandContext, writeErr: CliIo["err"] = c
     .action(async (words: string[]) => {
       const { completionsFor, serverIn } = await import("./completion/completion.js");
       const names = async () => (await import("./completion/live-names.js")).liveNames(io, serverIn(words));
-      const candidates = await completionsFor(program, words, { load, names });
+      const candidates = await completionsFor(program, words, { load: loadSubcommand, names });
       for (const { word, description } of candidates) io.out(`${word}\t${description}\n`);
     });
   addHelpHint(program);
-  program.hook("preSubcommand", (_program, command) => load(command));
+  program.hook("preSubcommand", (_program, command) => loadSubcommand(command));
   program.hook("preAction", async (_program, command) => {
     rejectEmptyArguments(command);
     for (const warning of optionWarnings(command)) io.err(`warning: ${warning}\n`);
@@ -148,12 +148,12 @@ const MAY_BE_EMPTY = new Set(["reason"]);
 function rejectEmptyArguments(command: Command): void {
   if (command.name() === COMPLETE_COMMAND) return;
   const names = command.registeredArguments.map((argument) => argument.name());
-  const empty = command.args.findIndex((word) => word === "");
+  const emptyIndex = command.args.findIndex((word) => word === "");
   const [option] = Object.entries(command.optsWithGlobals()).find(
     ([name, value]) => value === "" && !MAY_BE_EMPTY.has(name),
   ) ?? [null];
-  if (empty === -1 && option === null) return;
-  const what = option === null ? `<${names[Math.min(empty, names.length - 1)]}>` : `--${option}`;
+  if (emptyIndex === -1 && option === null) return;
+  const what = option === null ? `<${names[Math.min(emptyIndex, names.length - 1)]}>` : `--${option}`;
   throw new ClusterduckError("INVALID_ARGUMENT", `${what} is empty: give it a value or omit it`);
 }
 

@@ -12,8 +12,8 @@ export type CliIo = {
   readonly hasColours: boolean;
   /** Terminal width in columns. */
   readonly width: number;
-  /** Prompts the user for one line. Null if the session is not interactive. */
-  readonly ask: ((question: string) => Promise<string>) | null;
+  /** Prompts the user and returns the line that was typed. The member is null if the session is not interactive. */
+  readonly prompt: ((question: string) => Promise<string>) | null;
   /** Reads all of standard input. Rejects if it exceeds the size limit for a configuration. */
   readonly readInput: () => Promise<string | Buffer>;
   /** Aborted by Ctrl-C. */
@@ -30,7 +30,7 @@ export const SILENT_IO: CliIo = {
   isTerminal: false,
   hasColours: false,
   width: 80,
-  ask: null,
+  prompt: null,
   readInput: async () => "",
   signal: new AbortController().signal,
   nowMs: () => 0,

@@ -17,7 +17,7 @@ const io: CliIo = {
   isTerminal: process.stdout.isTTY,
   hasColours: process.stdout.isTTY && process.stdout.hasColors() && !process.env["NO_COLOR"],
   width: process.stdout.columns,
-  ask: process.stdin.isTTY && process.stderr.isTTY ? ask : null,
+  prompt: process.stdin.isTTY && process.stderr.isTTY ? prompt : null,
   readInput,
   signal: interrupt.signal,
   nowMs: () => Date.now(),
@@ -25,7 +25,7 @@ const io: CliIo = {
 
 process.exitCode = await runCli(process.argv.slice(2), io);
 
-async function ask(question: string): Promise<string> {
+async function prompt(question: string): Promise<string> {
   const lines = createInterface({ input: process.stdin, output: process.stderr });
   try {
     return await lines.question(question);

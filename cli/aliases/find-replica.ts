@@ -2,10 +2,13 @@ import type { CliIo } from "../io.js";
 import { withSession } from "../client/open-session.js";
 import type { GlobalOptions } from "../client/session.js";
 
-/** Short, because the advice is useful even without the replica's address. */
+/** Short, because the suggested command is useful even without the replica's address. */
 const TIMEOUT_MS = 3_000;
 
-/** The replica that a failover would promote. Null if there is none, or if the request fails. */
+/**
+ * The replica that a failover would promote, for the `nodes promote` command that duckctl suggests when the user types
+ * another tool's failover command. Null if there is none, or if the request fails.
+ */
 export function findReplica(io: CliIo, options: GlobalOptions, cluster: string): Promise<string | null> {
   return withSession(
     io,

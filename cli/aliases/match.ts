@@ -6,7 +6,7 @@ export type Match = {
   readonly rest: readonly string[];
 };
 
-/** Matches the first words against a pattern of table.ts. */
+/** Matches the first arguments of a command line against a pattern of table.ts. Null if they do not match. */
 export function match(pattern: string, words: readonly string[]): Match | null {
   const values: Record<string, readonly string[]> = {
     $VERB: words.slice(0, 1).map((word) => word.toLowerCase()),
@@ -15,22 +15,22 @@ export function match(pattern: string, words: readonly string[]): Match | null {
   for (const part of pattern.split(" ")) {
     if (part === "...") return { values, rest: [] };
     const token = part.replace(/\?$/, "");
-    const taken = rest.slice(0, lengthOf(token, rest));
-    if (taken.length === 0 && token === part) return null;
-    if (token === "NODE" || token === "NAME") values[`$${token}`] = taken;
-    else if (NOUNS.includes(pluralOf(taken[0]))) values["$NOUN"] = [pluralOf(taken[0])];
-    rest = rest.slice(taken.length);
+    const matched = rest.slice(0, matchLength(token, rest));
+    if (matched.length === 0 && token === part) return null;
+    if (token === "NODE" || token === "NAME") values[`$${token}`] = matched;
+    else if (NOUNS.includes(pluralOf(matched[0]))) values["$NOUN"] = [pluralOf(matched[0])];
+    rest = rest.slice(matched.length);
   }
   return { values, rest };
 }
 
-/** The words of a target, with its placeholders replaced. */
+/** The arguments of a target (a duckctl command of table.ts), with its placeholders replaced. */
 export function fill(target: string, { values }: Match): readonly string[] {
   return target.split(" ").flatMap((word) => values[word] ?? word);
 }
 
 /** The number of words that the token matches, or 0. */
-function lengthOf(token: string, [first, second]: readonly string[]): number {
+function matchLength(token: string, [first, second]: readonly string[]): number {
   if (token === "NAME") return isArgument(first) ? 1 : 0;
   if (token === "NODE") return isAddress(first) ? 1 : isArgument(first) && isAddress(second) ? 2 : 0;
   const choices = token === "NOUN" ? NOUNS : token.split("|");

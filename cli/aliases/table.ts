@@ -90,7 +90,7 @@ const IN_CONFIG = "Clusters, checks, triggers and load balancers are defined in 
 const ON_HOST = "Run one of these commands on the host of the coordinator or agent";
 
 /**
- * Never run: duckctl prints the reason and the commands. These rows are tried before ALIASES.
+ * Suggestions: duckctl prints the reason and the commands, and runs nothing. These rows are tried before ALIASES.
  * `$REPLICA` is the best replica of the cluster NAME.
  */
 export const ADVICE: readonly (readonly [pattern: string, reason: string, ...commands: string[]])[] = [

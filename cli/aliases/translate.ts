@@ -21,13 +21,13 @@ export type RejectedCommand = {
 /** Verbs that users also type after the noun, as in `nodes describe`. */
 const VERBS: ReadonlySet<string> = new Set(["get", "describe", "show", "create", "add", "edit"]);
 
-/** Returns null if no alias or advice matches. */
+/** Finds a duckctl command line to run instead (alias), or commands to suggest (advice). Null if none matches. */
 export async function translate(rejected: RejectedCommand): Promise<Translation | null> {
   const args = translateFlags(rejected.args);
   if (args.some((word, at) => word !== rejected.args[at]) || args.length < rejected.args.length)
     return { kind: "alias", args };
-  const { globals, words: typed } = split(args, rejected.program);
-  const words = normalised(typed, rejected.isUnknownCommand);
+  const { globals, words: typed } = splitGlobalOptions(args, rejected.program);
+  const words = normaliseNoun(typed, rejected.isUnknownCommand);
   for (const [pattern, reason, ...targets] of ADVICE) {
     const found = match(pattern, words);
     if (found === null) continue;
@@ -35,11 +35,11 @@ export async function translate(rejected: RejectedCommand): Promise<Translation 
     const replica = targets.join().includes("$REPLICA") ? await rejected.findReplica(name) : null;
     const filled = { ...found, values: { ...found.values, $REPLICA: [replica ?? "ADDR"] } };
     const commands = targets.map((target, at) => {
-      const [program = "", ...own] = fill(target, filled);
+      const [program = "", ...commandArgs] = fill(target, filled);
       // Repeat the global options, or the suggested command could go to another server.
-      const connection = program === "duckctl" ? withoutToken(globals) : [];
+      const connection = program === "duckctl" ? maskToken(globals) : [];
       const rest = at === targets.length - 1 ? found.rest : [];
-      return [program, ...connection, ...own, ...rest].map(quote).join(" ");
+      return [program, ...connection, ...commandArgs, ...rest].map(quote).join(" ");
     });
     return { kind: "advice", reason, commands };
   }
@@ -59,7 +59,7 @@ function translateFlags(args: readonly string[]): readonly string[] {
 }
 
 /** Separates the global options, which may appear anywhere before `--`. */
-function split(
+function splitGlobalOptions(
   args: readonly string[],
   { options }: Command,
 ): { readonly globals: readonly string[]; readonly words: readonly string[] } {
@@ -76,7 +76,7 @@ function split(
   return { globals, words: [...words, ...rest] };
 }
 
-function normalised(words: readonly string[], isUnknownCommand: boolean): readonly string[] {
+function normaliseNoun(words: readonly string[], isUnknownCommand: boolean): readonly string[] {
   const [first = "", verb = "", ...rest] = words;
   const noun = NOUNS.find((each) => each === first || each === `${first}s`);
   if (noun === undefined) return words;
@@ -86,7 +86,7 @@ function normalised(words: readonly string[], isUnknownCommand: boolean): readon
 }
 
 /** Masks the token, because error output ends up in logs. */
-function withoutToken(globals: readonly string[]): readonly string[] {
+function maskToken(globals: readonly string[]): readonly string[] {
   return globals.map((word, at) =>
     globals[at - 1] === "--token" ? "TOKEN" : word.replace(/^--token=.*/s, "--token=TOKEN"),
   );

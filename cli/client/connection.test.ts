@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
-import { serversOf, tlsOf } from "./connection.js";
+import { serversOf, resolveTlsConfig } from "./connection.js";
 
 test("serversOf() prefers the flag, then the environment, then localhost", () => {
   assert.deepEqual(serversOf({ server: "a:1" }, { DUCK_SERVER: "b:2" }), ["a:1"]);
@@ -35,13 +35,13 @@ test("serversOf() falls back to the context's server", () => {
 test("tlsOf() takes each file from flag, environment or context, in this order", () => {
   const context = { cacert: "/c/ca", cert: "/c/cert", key: "/c/key" };
 
-  assert.deepEqual(tlsOf({ key: "/f/key" }, { DUCK_CERT: "/e/cert" }, context), {
+  assert.deepEqual(resolveTlsConfig({ key: "/f/key" }, { DUCK_CERT: "/e/cert" }, context), {
     ca: "/c/ca",
     cert: "/e/cert",
     key: "/f/key",
   });
-  assert.equal(tlsOf({}, { DUCK_KEY: "" }), null);
-  assert.throws(() => tlsOf({ cert: "/a", key: "/b" }, {}), {
+  assert.equal(resolveTlsConfig({}, { DUCK_KEY: "" }), null);
+  assert.throws(() => resolveTlsConfig({ cert: "/a", key: "/b" }, {}), {
     code: "INVALID_ARGUMENT",
     message: /--cacert \(DUCK_CACERT\) is missing/,
   });

@@ -6,7 +6,7 @@ import type { TlsConfig } from "../../common/config/model.js";
 import { ClusterduckError, messageOf } from "../../common/errors.js";
 import { canonicalAddress } from "../../common/model/address.js";
 import type { TlsSource } from "../../common/tls/source.js";
-import { contextNamed, readContexts } from "./contexts.js";
+import { requireContext, readContexts } from "./contexts.js";
 import type { CliContext } from "./contexts.js";
 import type { CliIo } from "../io.js";
 import { DEFAULT_SERVER } from "../input/options.js";
@@ -21,10 +21,10 @@ export type ConnectionFlags = {
   readonly token?: string;
 };
 
-export type TierAccess = {
+export type ConnectionSettings = {
   /** Coordinator addresses of one installation, tried in order. Never empty. */
   readonly servers: readonly string[];
-  /** Null if there is no client certificate. */
+  /** The client certificate and CA for mTLS. Null if there is no client certificate. */
   readonly tls: TlsSource | null;
   readonly token?: string;
   /** The CA certificate (PEM) to trust when connecting with a token instead of a client certificate. */
@@ -33,16 +33,22 @@ export type TierAccess = {
 
 const DEFAULT_PORT = "7400";
 
-/** @throws ClusterduckError INVALID_ARGUMENT, NOT_FOUND, CONFIG_INVALID, CONFIG_UNREADABLE */
-export async function resolveAccess(flags: ConnectionFlags, env: CliIo["env"]): Promise<TierAccess> {
-  const context = await contextOf(flags, env);
+/**
+ * Resolves addresses and credentials from the flags, the environment and the context, and reads the TLS files.
+ * @throws ClusterduckError INVALID_ARGUMENT, NOT_FOUND, CONFIG_INVALID, CONFIG_UNREADABLE
+ */
+export async function resolveConnectionSettings(
+  flags: ConnectionFlags,
+  env: CliIo["env"],
+): Promise<ConnectionSettings> {
+  const context = await readSelectedContext(flags, env);
   const servers = serversOf(flags, env, context);
   const token = accessTokenOf(flags, env, context);
   const credentials = token === undefined ? {} : { token };
-  const { ca, cert, key } = tlsFilesOf(flags, env, context);
+  const { ca, cert, key } = resolveTlsFiles(flags, env, context);
   if (token !== undefined && cert === undefined && key === undefined)
     return { servers, tls: null, token, ...(ca === undefined ? {} : { authority: readCaCertificate(ca) }) };
-  const config = tlsOf(flags, env, context);
+  const config = resolveTlsConfig(flags, env, context);
   if (config === null) return { servers, tls: null, ...credentials };
   const [{ readTlsOnce }, { silentLogger }] = await Promise.all([
     import("../../common/tls/source.js"),
@@ -74,10 +80,10 @@ function readCaCertificate(file: string): string {
 }
 
 /** The selected context, or an empty one. @throws ClusterduckError NOT_FOUND, CONFIG_INVALID */
-export async function contextOf(flags: ConnectionFlags, env: CliIo["env"]): Promise<CliContext> {
+export async function readSelectedContext(flags: ConnectionFlags, env: CliIo["env"]): Promise<CliContext> {
   const contexts = await readContexts(env);
   const name = [flags.context, env["DUCK_CONTEXT"], contexts.current].find((each) => (each ?? "") !== "");
-  return name === undefined ? {} : contextNamed(contexts, name);
+  return name === undefined ? {} : requireContext(contexts, name);
 }
 
 /**
@@ -114,7 +120,7 @@ function parseServer(text: string, prefix: string): string {
 }
 
 /** Resolves each TLS file separately. Precedence: flag, then environment, then context. */
-export function tlsFilesOf(
+export function resolveTlsFiles(
   flags: ConnectionFlags,
   env: CliIo["env"],
   context: CliContext = {},
@@ -131,8 +137,12 @@ export function tlsFilesOf(
 }
 
 /** Requires all three TLS files or none. @throws ClusterduckError INVALID_ARGUMENT */
-export function tlsOf(flags: ConnectionFlags, env: CliIo["env"], context: CliContext = {}): TlsConfig | null {
-  const { ca, cert, key } = tlsFilesOf(flags, env, context);
+export function resolveTlsConfig(
+  flags: ConnectionFlags,
+  env: CliIo["env"],
+  context: CliContext = {},
+): TlsConfig | null {
+  const { ca, cert, key } = resolveTlsFiles(flags, env, context);
   if (ca !== undefined && cert !== undefined && key !== undefined) return { ca, cert, key };
   const missing = [
     ...(ca === undefined ? ["--cacert (DUCK_CACERT)"] : []),

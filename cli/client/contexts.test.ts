@@ -6,7 +6,7 @@ import { test } from "node:test";
 import type { TestContext } from "node:test";
 
 import { runDuckctl } from "../../test/support/duckctl.js";
-import { contextOf } from "./connection.js";
+import { readSelectedContext } from "./connection.js";
 import { contextsFile, readContexts } from "./contexts.js";
 
 function home(t: TestContext) {
@@ -37,22 +37,22 @@ test("contexts can be saved, selected and removed", async (t) => {
 
   assert.equal(statSync(file).mode & 0o777, 0o600);
   assert.equal((await run("contexts", "list", "-o", "name")).out, "prod\ntest\n");
-  assert.deepEqual(await contextOf({}, env), {
+  assert.deepEqual(await readSelectedContext({}, env), {
     server: "c1.example:7400",
     cacert: "/a",
     cert: "/b",
     key: "/c",
   });
-  assert.equal((await contextOf({ context: "test" }, env)).server, "10.0.0.1:7400");
-  assert.equal((await contextOf({}, { ...env, DUCK_CONTEXT: "test" })).server, "10.0.0.1:7400");
+  assert.equal((await readSelectedContext({ context: "test" }, env)).server, "10.0.0.1:7400");
+  assert.equal((await readSelectedContext({}, { ...env, DUCK_CONTEXT: "test" })).server, "10.0.0.1:7400");
 
   // Settings that are omitted keep their values.
   await run("contexts", "set", "prod", "--server", "c2.example");
   await run("contexts", "use", "test");
-  assert.equal((await contextOf({}, env)).server, "10.0.0.1:7400");
-  assert.deepEqual((await contextOf({ context: "prod" }, env)).cert, "/b");
+  assert.equal((await readSelectedContext({}, env)).server, "10.0.0.1:7400");
+  assert.deepEqual((await readSelectedContext({ context: "prod" }, env)).cert, "/b");
   await run("contexts", "remove", "test");
-  assert.deepEqual(await contextOf({}, env), {});
+  assert.deepEqual(await readSelectedContext({}, env), {});
 });
 
 test("the error for an unknown context lists the available ones", async (t) => {

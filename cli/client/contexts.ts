@@ -24,13 +24,13 @@ const CONTEXT_KEYS = ["server", "cacert", "cert", "key", "token"] as const;
 
 /** `DUCK_CONTEXTS`, or `clusterduck/contexts.yaml` in the user's XDG configuration directory. */
 export function contextsFile(env: CliIo["env"]): string {
-  const named = env["DUCK_CONTEXTS"] ?? "";
-  if (named !== "") return named;
+  const customPath = env["DUCK_CONTEXTS"] ?? "";
+  if (customPath !== "") return customPath;
   const base = env["XDG_CONFIG_HOME"] ?? "";
   return join(base === "" ? join(env["HOME"] ?? homedir(), ".config") : base, "clusterduck", "contexts.yaml");
 }
 
-/** A missing file means no contexts. @throws ClusterduckError CONFIG_INVALID, CONFIG_UNREADABLE */
+/** Reads the contexts file. A missing file is empty. @throws ClusterduckError CONFIG_INVALID, CONFIG_UNREADABLE */
 export async function readContexts(env: CliIo["env"]): Promise<CliContexts> {
   const file = contextsFile(env);
   let raw: string;
@@ -49,27 +49,28 @@ export async function readContexts(env: CliIo["env"]): Promise<CliContexts> {
   const found = await parseYaml(raw, file);
   const { current, contexts = {}, ...others } = isMapping(found) ? found : { "the file": found };
   const [unknownKey] = Object.keys(others);
-  if (unknownKey !== undefined) throw invalid(file, `${unknownKey}: expected current and contexts`);
-  if (current !== undefined && typeof current !== "string") throw invalid(file, "current: expected a name");
-  if (!isMapping(contexts)) throw invalid(file, "contexts: expected a context below each name");
+  if (unknownKey !== undefined) throw invalidFileError(file, `${unknownKey}: expected current and contexts`);
+  if (current !== undefined && typeof current !== "string")
+    throw invalidFileError(file, "current: expected a name");
+  if (!isMapping(contexts)) throw invalidFileError(file, "contexts: expected a context below each name");
   if (current !== undefined && !Object.hasOwn(contexts, current))
-    throw invalid(file, `current: context "${current}" does not exist`);
-  const read = Object.entries(contexts).map(([name, context]) => [name, toContext(name, context, file)]);
-  return { current, contexts: Object.fromEntries(read) as CliContexts["contexts"] };
+    throw invalidFileError(file, `current: context "${current}" does not exist`);
+  const entries = Object.entries(contexts).map(([name, context]) => [name, toContext(name, context, file)]);
+  return { current, contexts: Object.fromEntries(entries) as CliContexts["contexts"] };
 }
 
 function toContext(name: string, raw: unknown, file: string): CliContext {
-  if (!isMapping(raw)) throw invalid(file, `contexts.${name}: expected ${CONTEXT_KEYS.join(", ")}`);
+  if (!isMapping(raw)) throw invalidFileError(file, `contexts.${name}: expected ${CONTEXT_KEYS.join(", ")}`);
   const unknownKey = Object.keys(raw).find((key) => !CONTEXT_KEYS.some((known) => known === key));
   if (unknownKey !== undefined)
-    throw invalid(
+    throw invalidFileError(
       file,
       `contexts.${name}: unknown key ${JSON.stringify(unknownKey)}, expected ${CONTEXT_KEYS.join(", ")}`,
     );
   const text = (key: string): string | undefined => {
     const value = raw[key];
     if (value === undefined || (typeof value === "string" && value !== "")) return value;
-    throw invalid(file, `contexts.${name}.${key}: expected text`);
+    throw invalidFileError(file, `contexts.${name}.${key}: expected text`);
   };
   const path = (key: string): string | undefined => {
     const value = text(key);
@@ -89,7 +90,7 @@ function isMapping(value: unknown): value is Readonly<Record<string, unknown>> {
   return typeof value === "object" && value !== null && !Array.isArray(value);
 }
 
-/** @throws ClusterduckError COMMAND_FAILED */
+/** Replaces the contexts file and returns its path. @throws ClusterduckError COMMAND_FAILED */
 export async function writeContexts(env: CliIo["env"], contexts: CliContexts): Promise<string> {
   const file = contextsFile(env);
   const [{ default: writeFileAtomic }, { stringify }] = await Promise.all([
@@ -106,7 +107,7 @@ export async function writeContexts(env: CliIo["env"], contexts: CliContexts): P
 }
 
 /** @throws ClusterduckError NOT_FOUND */
-export function contextNamed(contexts: CliContexts, name: string): CliContext {
+export function requireContext(contexts: CliContexts, name: string): CliContext {
   const found = Object.hasOwn(contexts.contexts, name) ? contexts.contexts[name] : undefined;
   if (found !== undefined) return found;
   const names = Object.keys(contexts.contexts).map((each) => JSON.stringify(each));
@@ -123,12 +124,12 @@ async function parseYaml(raw: string, file: string): Promise<unknown> {
   try {
     return (parse(raw) as unknown) ?? {};
   } catch (thrown) {
-    throw invalid(file, messageOf(thrown));
+    throw invalidFileError(file, messageOf(thrown));
   }
 }
 
-function invalid(file: string, why: string): ClusterduckError {
-  return new ClusterduckError("CONFIG_INVALID", `Invalid contexts file ${file}: ${why}`, {
+function invalidFileError(file: string, problem: string): ClusterduckError {
+  return new ClusterduckError("CONFIG_INVALID", `Invalid contexts file ${file}: ${problem}`, {
     hint: "fix or remove the file, then run duckctl contexts set NAME --server HOST:PORT",
   });
 }

@@ -29,8 +29,8 @@ export function explainUnreachable(thrown: unknown, attempts: ConnectionAttempts
   if (!(thrown instanceof TransportError)) return thrown;
   const server = failedServer(thrown, attempts);
   if (thrown.code === "TIMED_OUT") {
-    const within = formatDuration(attempts.timeoutMs);
-    return new ClusterduckError("TIMED_OUT", `No response from ${server} within ${within}`, {
+    const timeout = formatDuration(attempts.timeoutMs);
+    return new ClusterduckError("TIMED_OUT", `No response from ${server} within ${timeout}`, {
       cause: thrown,
       hint: "wait longer with --timeout, for example --timeout 30s",
     });
@@ -59,8 +59,8 @@ function allFailedText(thrown: TransportError, { servers, failures }: Connection
   return `Cannot reach a coordinator: ${each.join("; ")}`;
 }
 
-function cannotReach(where: string, reason: string): string {
-  return `Cannot reach a coordinator at ${where}${reason === "" ? "" : `: ${reason}`}`;
+function cannotReach(address: string, reason: string): string {
+  return `Cannot reach a coordinator at ${address}${reason === "" ? "" : `: ${reason}`}`;
 }
 
 /** The server that caused the error, or all servers if that is unknown. */

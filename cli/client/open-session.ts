@@ -1,4 +1,4 @@
-import { resolveAccess } from "./connection.js";
+import { resolveConnectionSettings } from "./connection.js";
 import { explainUnreachable } from "./explain-unreachable.js";
 import type { CliIo } from "../io.js";
 import { dataAgeOf } from "../output/data-age.js";
@@ -12,7 +12,7 @@ export async function withSession<Result>(
   options: GlobalOptions,
   use: (session: CliSession) => Promise<Result>,
 ): Promise<Result> {
-  const connection = await resolveAccess(options, io.env);
+  const connection = await resolveConnectionSettings(options, io.env);
   const client = createTierClient(connection, {
     isStale: options.stale === true,
     onStaleRead: staleWarner(io),

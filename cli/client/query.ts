@@ -12,8 +12,8 @@ export const RESPONSE_GRACE_MS = 2_000;
 
 export type HedgedQuery = {
   readonly servers: number;
-  /** @param turn Index of the attempt; 0 for the server that is tried first. */
-  readonly send: (turn: number, options: CallOptions) => Promise<unknown>;
+  /** @param attempt Index of the attempt; 0 for the server that is tried first. */
+  readonly send: (attempt: number, options: CallOptions) => Promise<unknown>;
   readonly options: CallOptions | undefined;
   /** How long to wait for a server before also querying the next one. */
   readonly hedgeDelayMs?: number;
@@ -36,12 +36,12 @@ export async function hedgedQuery({
 }: HedgedQuery): Promise<unknown> {
   const done = new AbortController();
   const { remaining, cancel } = startCallDeadline(options);
-  const begin = async (turn: number): Promise<Reply> => {
+  const startAttempt = async (attempt: number): Promise<Reply> => {
     const signal = AbortSignal.any([done.signal, ...(options.signal === undefined ? [] : [options.signal])]);
     try {
-      return { turn, answer: await send(turn, { ...remaining(), signal }) };
+      return { turn: attempt, answer: await send(attempt, { ...remaining(), signal }) };
     } catch (thrown) {
-      return { turn, thrown };
+      return { turn: attempt, thrown };
     }
   };
   const inFlight = new Map<number, { readonly end: Promise<Reply>; readonly atMs: number }>();
@@ -49,22 +49,22 @@ export async function hedgedQuery({
   let next = 0;
   try {
     for (;;) {
-      if (next < servers) inFlight.set(next, { end: begin(next++), atMs: performance.now() });
+      if (next < servers) inFlight.set(next, { end: startAttempt(next++), atMs: performance.now() });
       if (inFlight.size === 0) throw bestError;
       const pending = [...inFlight.values()];
       const finalWaitMs = isNoLeaderError(bestError) ? RESPONSE_GRACE_MS : Infinity;
       const waitUntilMs =
         Math.max(...pending.map(({ atMs }) => atMs)) + (next < servers ? hedgeDelayMs : finalWaitMs);
-      const end = await firstOf(
+      const reply = await firstReply(
         pending.map((each) => each.end),
         waitUntilMs - performance.now(),
       );
-      if (end === null && next >= servers) throw bestError;
-      if (end === null) continue;
-      inFlight.delete(end.turn);
-      if ("answer" in end) return end.answer;
-      if (!isTransientError(end.thrown)) throw end.thrown;
-      if (bestError === null || errorRank(end.thrown) >= errorRank(bestError)) bestError = end.thrown;
+      if (reply === null && next >= servers) throw bestError;
+      if (reply === null) continue;
+      inFlight.delete(reply.turn);
+      if ("answer" in reply) return reply.answer;
+      if (!isTransientError(reply.thrown)) throw reply.thrown;
+      if (bestError === null || errorRank(reply.thrown) >= errorRank(bestError)) bestError = reply.thrown;
     }
   } finally {
     cancel();
@@ -72,10 +72,10 @@ export async function hedgedQuery({
   }
 }
 
-/** Resolves to null on timeout. */
-function firstOf(ends: readonly Promise<Reply>[], withinMs: number): Promise<Reply | null> {
-  if (withinMs === Infinity) return Promise.race(ends);
-  return raceDeadline(systemClock, Math.max(0, withinMs), Promise.race(ends), null);
+/** The first reply to arrive, or null on timeout. */
+function firstReply(replies: readonly Promise<Reply>[], timeoutMs: number): Promise<Reply | null> {
+  if (timeoutMs === Infinity) return Promise.race(replies);
+  return raceDeadline(systemClock, Math.max(0, timeoutMs), Promise.race(replies), null);
 }
 
 /** Ranks errors by how informative they are: a coordinator's response, then a timeout, then a failed connect. */

@@ -28,7 +28,7 @@ function setUp(answers: readonly (ClusterduckError | "done")[], changes: Partial
       turns.questions++;
       return true;
     },
-    outlook: async () => "hasLeader",
+    leaderStatus: async () => "hasLeader",
     options: { timeoutMs: 5_000 },
     ...changes,
   };
@@ -62,7 +62,7 @@ test("a mutation fails immediately if no server is reachable or has a quorum", a
   await assert.rejects(alone.answer(), { code: "UNREACHABLE", message: "No leader" });
   assert.equal(alone.ids.length, 3);
 
-  const lost = setUp([NO_QUORUM()], { outlook: async () => "no-majority" });
+  const lost = setUp([NO_QUORUM()], { leaderStatus: async () => "no-majority" });
   await assert.rejects(lost.answer(), { code: "UNREACHABLE", message: "No leader" });
   assert.equal(lost.ids.length, 1);
 });
@@ -84,13 +84,13 @@ test("after a no-leader error, the mutation is sent only to a server that has a 
   const electing = new ClusterduckError("NOT_LEADER", "An election is under way", { hint: "Ask again" });
   let outlookCalls = 0;
   const { ids, turns, answer } = setUp([electing, "done"], {
-    outlook: async () => (++outlookCalls > 4 ? "hasLeader" : "electing"),
+    leaderStatus: async () => (++outlookCalls > 4 ? "hasLeader" : "electing"),
   });
   assert.equal(await answer(), "done");
   assert.deepEqual([ids.length, turns.count], [2, 5]);
 
   const never = setUp([electing], {
-    outlook: async () => {
+    leaderStatus: async () => {
       throw new ClusterduckError("TIMED_OUT", "No answer from s in time");
     },
     options: { timeoutMs: 700 },
@@ -125,7 +125,7 @@ test("the response to a retry is returned, and without one in time the outcome i
   const conflict = new ClusterduckError("CONFLICT", "It is there already");
   await assert.rejects(setUp([BROKEN(), conflict]).answer(), { code: "CONFLICT" });
   const left = setUp([BROKEN(), NO_QUORUM()], {
-    outlook: async () => "no-majority",
+    leaderStatus: async () => "no-majority",
     options: { timeoutMs: 700 },
   });
   await assert.rejects(left.answer(), { code: "OUTCOME_UNKNOWN" });

@@ -12,7 +12,7 @@ import { systemClock } from "../../common/async/clock.js";
 const ROUND_DELAY_MS = 200;
 
 /** A server's view of the coordinators: there is a leader, a quorum that can elect one, or no quorum. */
-export type LeaderOutlook = "hasLeader" | "electing" | "no-majority";
+export type LeaderStatus = "hasLeader" | "electing" | "no-majority";
 
 export type RetriedMutation = {
   /** Sends the request to the current server. */
@@ -28,7 +28,7 @@ export type RetriedMutation = {
   /** Whether the coordinators' feature level supports deduplication by request id. */
   readonly deduplicates: (options: CallOptions) => Promise<boolean>;
   /** Queries the current server's leader status. Used after a server has reported that it has no leader. */
-  readonly outlook: (options: CallOptions) => Promise<LeaderOutlook>;
+  readonly leaderStatus: (options: CallOptions) => Promise<LeaderStatus>;
   readonly options: CallOptions | undefined;
 };
 
@@ -55,20 +55,20 @@ async function retryLoop(mutation: RetriedMutation, remaining: () => CallOptions
   let canDeduplicate = false;
   /** Number of consecutive servers that were unreachable or had no quorum. */
   let unavailableCount = 0;
-  for (let tried = 1; ; tried++) {
+  for (let attemptCount = 1; ; attemptCount++) {
     let thrown: unknown = noLeaderError;
     /** The change may have been applied, and a retry could apply it twice. */
-    let isFinal = false;
-    let outlook: LeaderOutlook = "hasLeader";
+    let isRetryUnsafe = false;
+    let leaderStatus: LeaderStatus = "hasLeader";
     try {
       if (uncertainError !== null && !canDeduplicate) {
         canDeduplicate = hasRequestId && (await checkDeduplication(mutation));
-        isFinal = !canDeduplicate;
+        isRetryUnsafe = !canDeduplicate;
       }
-      if (isFinal) thrown = uncertainError;
+      if (isRetryUnsafe) thrown = uncertainError;
       else {
-        if (noLeaderError !== null) outlook = await outlookOf(mutation, remaining());
-        if (outlook === "hasLeader") return await attempt(request, remaining());
+        if (noLeaderError !== null) leaderStatus = await queryLeaderStatus(mutation, remaining());
+        if (leaderStatus === "hasLeader") return await attempt(request, remaining());
       }
     } catch (error) {
       thrown = error;
@@ -77,21 +77,21 @@ async function retryLoop(mutation: RetriedMutation, remaining: () => CallOptions
     const isWithoutLeader = isNoLeaderError(thrown);
     if (mayBeApplied(thrown)) uncertainError ??= thrown;
     if (isWithoutLeader) noLeaderError = thrown;
-    const lacksMajority = isWithoutLeader && thrown.code === "UNREACHABLE" && outlook !== "electing";
+    const lacksMajority = isWithoutLeader && thrown.code === "UNREACHABLE" && leaderStatus !== "electing";
     unavailableCount = isUnsent(thrown) || lacksMajority ? unavailableCount + 1 : 0;
     const isRetryable = mayBeApplied(thrown) || isUnsent(thrown) || isWithoutLeader;
     const areAllUnavailable = uncertainError === null && unavailableCount >= servers;
     const isOutOfTime = (remaining().timeoutMs ?? Infinity) <= ROUND_DELAY_MS;
-    if (!isRetryable || isFinal || areAllUnavailable || isOutOfTime) {
+    if (!isRetryable || isRetryUnsafe || areAllUnavailable || isOutOfTime) {
       if (isRejection(thrown)) throw thrown;
       throw uncertainError === null ? (noLeaderError ?? thrown) : outcomeUnknownError(uncertainError);
     }
     next();
-    if (tried % servers === 0) await systemClock.sleep(ROUND_DELAY_MS, signal);
+    if (attemptCount % servers === 0) await systemClock.sleep(ROUND_DELAY_MS, signal);
   }
 }
 
-/** @throws ClusterduckError STOPPING if the query fails, so that the caller tries the next server. */
+/** Whether retries are deduplicated. @throws ClusterduckError STOPPING on failure, so the next server is tried. */
 async function checkDeduplication({ deduplicates, options }: RetriedMutation): Promise<boolean> {
   try {
     return await deduplicates({ ...options, timeoutMs: RESPONSE_GRACE_MS });
@@ -101,10 +101,13 @@ async function checkDeduplication({ deduplicates, options }: RetriedMutation): P
 }
 
 /** A server that does not respond counts as having no quorum. The query changes nothing, so that is safe. */
-async function outlookOf({ outlook }: RetriedMutation, options: CallOptions): Promise<LeaderOutlook> {
+async function queryLeaderStatus(
+  { leaderStatus }: RetriedMutation,
+  options: CallOptions,
+): Promise<LeaderStatus> {
   try {
     const { timeoutMs = RESPONSE_GRACE_MS } = options;
-    return await outlook({ ...options, timeoutMs: Math.min(RESPONSE_GRACE_MS, timeoutMs) });
+    return await leaderStatus({ ...options, timeoutMs: Math.min(RESPONSE_GRACE_MS, timeoutMs) });
   } catch (thrown) {
     if (thrown instanceof ClusterduckError) return "no-majority";
     throw thrown;

@@ -2,7 +2,7 @@ import { createGrpcClient } from "../../common/grpc/client.js";
 import type { GrpcClient } from "../../common/grpc/client.js";
 import type { CallOptions } from "../../common/grpc/service.js";
 import { ControlService } from "../../proto/gen/clusterduck/v1/control_pb.js";
-import type { TierAccess } from "./connection.js";
+import type { ConnectionSettings } from "./connection.js";
 
 export type Fields = Record<string, unknown>;
 type Unary = (request: Fields, options?: CallOptions) => Promise<unknown>;
@@ -23,13 +23,13 @@ export type ServerCursor = {
 };
 
 /** The coordinators' addresses and gRPC clients. The server that responded last is tried first. */
-export class ServerRotation {
-  readonly #connection: TierAccess;
+export class ServerList {
+  readonly #connection: ConnectionSettings;
   readonly #clients = new Map<string, GrpcClient<typeof ControlService>>();
   readonly #failures = new Map<string, unknown>();
   #preferred = 0;
 
-  constructor(connection: TierAccess) {
+  constructor(connection: ConnectionSettings) {
     this.#connection = connection;
   }
 
@@ -48,24 +48,24 @@ export class ServerRotation {
   }
 
   /** Each call gets its own cursor, so that concurrent calls do not make each other skip a server. */
-  begin(index: number = this.#preferred): ServerCursor {
-    let at = index;
+  createCursor(index: number = this.#preferred): ServerCursor {
+    let serverIndex = index;
     const peek: ServerCursor["peek"] = (name, request, options) =>
-      (this.#api(at)[name] as Unary)(request, options);
+      (this.#ensureClient(serverIndex)[name] as Unary)(request, options);
     return {
       peek,
       send: async (name, request, options) => {
         try {
           const response = await peek(name, request, options);
-          this.#recordSuccess(at);
+          this.#recordSuccess(serverIndex);
           return response;
         } catch (thrown) {
-          this.#failures.set(this.#address(at), thrown);
+          this.#failures.set(this.#address(serverIndex), thrown);
           throw thrown;
         }
       },
-      stream: (name, request, options) => this.#stream(at, name, request, options),
-      next: () => void at++,
+      stream: (name, request, options) => this.#stream(serverIndex, name, request, options),
+      next: () => void serverIndex++,
     };
   }
 
@@ -77,32 +77,37 @@ export class ServerRotation {
     for (const client of this.#clients.values()) client.close();
   }
 
-  async *#stream(at: number, name: string, request: Fields, options?: CallOptions): AsyncIterable<unknown> {
-    let hasBegun = false;
+  async *#stream(
+    serverIndex: number,
+    name: string,
+    request: Fields,
+    options?: CallOptions,
+  ): AsyncIterable<unknown> {
+    let hasReceived = false;
     try {
-      for await (const response of (this.#api(at)[name] as Streaming)(request, options)) {
-        if (!hasBegun) this.#recordSuccess(at);
-        hasBegun = true;
+      for await (const response of (this.#ensureClient(serverIndex)[name] as Streaming)(request, options)) {
+        if (!hasReceived) this.#recordSuccess(serverIndex);
+        hasReceived = true;
         yield response;
       }
     } catch (thrown) {
-      this.#failures.set(this.#address(at), thrown);
+      this.#failures.set(this.#address(serverIndex), thrown);
       throw thrown;
     }
   }
 
-  #recordSuccess(at: number): void {
-    this.#preferred = at;
-    this.#failures.delete(this.#address(at));
+  #recordSuccess(serverIndex: number): void {
+    this.#preferred = serverIndex;
+    this.#failures.delete(this.#address(serverIndex));
   }
 
-  #address(at: number): string {
+  #address(serverIndex: number): string {
     const { servers } = this.#connection;
-    return servers[at % servers.length] ?? "";
+    return servers[serverIndex % servers.length] ?? "";
   }
 
-  #api(at: number): Fields {
-    const address = this.#address(at);
+  #ensureClient(serverIndex: number): Fields {
+    const address = this.#address(serverIndex);
     const client = this.#clients.get(address) ?? createGrpcClient(ControlService, address, this.#connection);
     this.#clients.set(address, client);
     return client.call;

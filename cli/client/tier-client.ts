@@ -8,11 +8,11 @@ import type {
   ListCoordinatorsResponse,
 } from "../../proto/gen/clusterduck/v1/control_pb.js";
 import { hedgedQuery } from "./query.js";
-import type { TierAccess } from "./connection.js";
+import type { ConnectionSettings } from "./connection.js";
 import { isTransientError, isNoLeaderError } from "./reconnect.js";
 import { retryMutation } from "./retry-mutation.js";
-import type { LeaderOutlook } from "./retry-mutation.js";
-import { ServerRotation } from "./server-rotation.js";
+import type { LeaderStatus } from "./retry-mutation.js";
+import { ServerList } from "./server-rotation.js";
 import type { Fields, ServerCursor } from "./server-rotation.js";
 
 export type ControlClient = ServiceClient<typeof ControlService>;
@@ -27,10 +27,10 @@ export type TierClient = {
 type Method = (typeof ControlService.methods)[number];
 
 /** The first feature level at which the coordinators deduplicate requests by id. */
-const REQUEST_IDS_SINCE = 1;
+const REQUEST_ID_FEATURE_LEVEL = 1;
 /** Short, because a coordinator answers GetStatus locally, and operators need it most when some servers hang. */
 const STATUS_HEDGE_DELAY_MS = 300;
-const PROBE_MS = 3_000;
+const PROBE_TIMEOUT_MS = 3_000;
 
 export type StaleReadListener = (status: GetStatusResponse, reason: string) => void;
 
@@ -46,11 +46,11 @@ export type TierClientOptions = {
 
 /** A control client for all coordinators, which switches to the next server when one becomes unavailable. */
 export function createTierClient(
-  connection: TierAccess,
+  connection: ConnectionSettings,
   { isStale, onStaleRead }: TierClientOptions,
 ): TierClient {
-  const servers = new ServerRotation(connection);
-  const callers = ControlService.methods.map((method) => {
+  const servers = new ServerList(connection);
+  const methods = ControlService.methods.map((method) => {
     const withStaleFlag = (request: Fields): Fields =>
       isStale && hasField(method, "isStale") ? { ...request, isStale } : request;
     const call = isMutation(method) ? mutate : method.methodKind === "unary" ? query : stream;
@@ -66,16 +66,16 @@ export function createTierClient(
     ] as const;
   });
   return {
-    control: Object.fromEntries(callers) as unknown as ControlClient,
+    control: Object.fromEntries(methods) as unknown as ControlClient,
     failures: servers.failures,
     close: () => servers.close(),
   };
 }
 
 type CallTarget = {
-  readonly servers: ServerRotation;
+  readonly servers: ServerList;
   readonly method: Method;
-  /** Null if the call must not fall back to a stale read. */
+  /** Called before a fallback to a stale read. Null if the call must not fall back. */
   readonly onStaleRead: StaleReadListener | null;
 };
 
@@ -85,28 +85,29 @@ async function mutate(
   options?: CallOptions,
 ): Promise<unknown> {
   // Find a responsive server first: a hung one would accept the request and use up the whole timeout.
-  await findLeader(servers, options);
-  const cursor = servers.begin();
+  await preferResponsiveServer(servers, options);
+  const cursor = servers.createCursor();
   return retryMutation({
-    attempt: (named, call) => cursor.send(method.localName, { ...request, ...named }, call),
+    attempt: (idField, call) => cursor.send(method.localName, { ...request, ...idField }, call),
     hasRequestId: hasField(method, "requestId"),
     servers: servers.count,
     next: cursor.next,
-    deduplicates: async (call) => (await coordinators(cursor, call)).featureLevel >= REQUEST_IDS_SINCE,
-    outlook: async (call) => outlookIn(await coordinators(cursor, call)),
+    deduplicates: async (call) =>
+      (await fetchCoordinators(cursor, call)).featureLevel >= REQUEST_ID_FEATURE_LEVEL,
+    leaderStatus: async (call) => leaderStatusOf(await fetchCoordinators(cursor, call)),
     options,
   });
 }
 
-function outlookIn({ leaderId, coordinators: members }: ListCoordinatorsResponse): LeaderOutlook {
+function leaderStatusOf({ leaderId, coordinators: members }: ListCoordinatorsResponse): LeaderStatus {
   if (leaderId !== "") return "hasLeader";
   const voters = members.filter(({ role }) => role !== "learner");
-  const answering = voters.filter(({ state }) => state === "answers");
-  return answering.length >= majorityOf(voters.length) ? "electing" : "no-majority";
+  const reachable = voters.filter(({ state }) => state === "answers");
+  return reachable.length >= majorityOf(voters.length) ? "electing" : "no-majority";
 }
 
 /** The current server's local view of the coordinators. */
-async function coordinators(cursor: ServerCursor, call: CallOptions): Promise<ListCoordinatorsResponse> {
+async function fetchCoordinators(cursor: ServerCursor, call: CallOptions): Promise<ListCoordinatorsResponse> {
   const response = await cursor.peek("listCoordinators", { isStale: true }, call);
   return response as ListCoordinatorsResponse;
 }
@@ -116,15 +117,15 @@ async function query(
   request: Fields,
   options?: CallOptions,
 ): Promise<unknown> {
-  if (method.localName === "getStatus") return statusOf(servers, options);
+  if (method.localName === "getStatus") return fetchStatus(servers, options);
   const first = servers.preferred;
   /** Index of a server that responded but has no leader. */
   let leaderless: number | null = null;
-  const send = async (turn: number, call: CallOptions): Promise<unknown> => {
+  const send = async (attempt: number, call: CallOptions): Promise<unknown> => {
     try {
-      return await servers.begin(first + turn).send(method.localName, request, call);
+      return await servers.createCursor(first + attempt).send(method.localName, request, call);
     } catch (thrown) {
-      if (isNoLeaderError(thrown)) leaderless = first + turn;
+      if (isNoLeaderError(thrown)) leaderless = first + attempt;
       throw thrown;
     }
   };
@@ -132,7 +133,7 @@ async function query(
     return await hedgedQuery({ servers: servers.count, send, options });
   } catch (thrown) {
     if (leaderless === null || onStaleRead === null || !isNoLeaderError(thrown)) throw thrown;
-    const cursor = servers.begin(leaderless);
+    const cursor = servers.createCursor(leaderless);
     if (!(await warnOfStaleRead(cursor, (status) => onStaleRead(status, thrown.message), options)))
       throw thrown;
     return cursor.send(method.localName, { ...request, isStale: true }, options);
@@ -153,23 +154,26 @@ async function warnOfStaleRead(
   }
 }
 
-/** Prefers a responsive server, with a leader if possible. Never rejects: the next call reports any error. */
-async function findLeader(
-  servers: ServerRotation,
-  { signal, timeoutMs = PROBE_MS }: CallOptions = {},
+/** Selects the server to try first: one that responds, and that knows a leader if possible. Never rejects. */
+async function preferResponsiveServer(
+  servers: ServerList,
+  { signal, timeoutMs = PROBE_TIMEOUT_MS }: CallOptions = {},
 ): Promise<void> {
   if (servers.count < 2) return;
-  const call = { ...(signal === undefined ? {} : { signal }), timeoutMs: Math.min(PROBE_MS, timeoutMs) };
-  await statusOf(servers, call).catch(() => undefined);
+  const call = {
+    ...(signal === undefined ? {} : { signal }),
+    timeoutMs: Math.min(PROBE_TIMEOUT_MS, timeoutMs),
+  };
+  await fetchStatus(servers, call).catch(() => undefined);
 }
 
-/** Prefers the status of a server that has a leader, because the others' may be stale. */
-async function statusOf(servers: ServerRotation, options?: CallOptions): Promise<GetStatusResponse> {
+/** Queries the status. Prefers that of a server that knows a leader, because the others' may be stale. */
+async function fetchStatus(servers: ServerList, options?: CallOptions): Promise<GetStatusResponse> {
   const first = servers.preferred;
   let leaderless: { readonly status: GetStatusResponse; readonly index: number } | null = null;
-  const send = async (turn: number, call: CallOptions): Promise<unknown> => {
-    const index = first + turn;
-    const status = (await servers.begin(index).send("getStatus", {}, call)) as GetStatusResponse;
+  const send = async (attempt: number, call: CallOptions): Promise<unknown> => {
+    const index = first + attempt;
+    const status = (await servers.createCursor(index).send("getStatus", {}, call)) as GetStatusResponse;
     if (status.leaderId !== "") return status;
     leaderless ??= { status, index };
     throw new ClusterduckError("NOT_LEADER", `Coordinator ${status.coordinatorId} has no leader`);
@@ -178,10 +182,10 @@ async function statusOf(servers: ServerRotation, options?: CallOptions): Promise
     const hedgeDelayMs = STATUS_HEDGE_DELAY_MS;
     return (await hedgedQuery({ servers: servers.count, send, options, hedgeDelayMs })) as GetStatusResponse;
   } catch (thrown) {
-    const known = leaderless as { readonly status: GetStatusResponse; readonly index: number } | null;
-    if (known === null) throw thrown;
-    servers.prefer(known.index);
-    return known.status;
+    const fallback = leaderless as { readonly status: GetStatusResponse; readonly index: number } | null;
+    if (fallback === null) throw thrown;
+    servers.prefer(fallback.index);
+    return fallback.status;
   }
 }
 
@@ -191,30 +195,30 @@ async function* stream(
   options?: CallOptions,
 ): AsyncIterable<unknown> {
   // A stream can be idle for a long time, so it would not reveal a hung server.
-  await findLeader(servers, options);
-  const cursor = servers.begin();
-  let wanted = request;
-  for (let tried = 1; ; tried++) {
-    let hasBegun = false;
+  await preferResponsiveServer(servers, options);
+  const cursor = servers.createCursor();
+  let currentRequest = request;
+  for (let attemptCount = 1; ; attemptCount++) {
+    let hasReceived = false;
     try {
-      for await (const response of cursor.stream(method.localName, wanted, options)) {
-        hasBegun = true;
+      for await (const response of cursor.stream(method.localName, currentRequest, options)) {
+        hasReceived = true;
         yield response;
       }
       return;
     } catch (thrown) {
-      const canFallBack = !hasBegun && wanted === request && isNoLeaderError(thrown);
+      const canFallBack = !hasReceived && currentRequest === request && isNoLeaderError(thrown);
       if (
         canFallBack &&
         onStaleRead !== null &&
         (await warnOfStaleRead(cursor, (status) => onStaleRead(status, thrown.message), options))
       ) {
-        wanted = { ...request, isStale: true };
+        currentRequest = { ...request, isStale: true };
         continue;
       }
-      if (hasBegun && isTransientError(thrown)) servers.prefer(servers.preferred + 1);
+      if (hasReceived && isTransientError(thrown)) servers.prefer(servers.preferred + 1);
       // Restarting here would duplicate messages. Only the caller knows where to resume.
-      if (hasBegun || !isTransientError(thrown) || tried >= servers.count) throw thrown;
+      if (hasReceived || !isTransientError(thrown) || attemptCount >= servers.count) throw thrown;
       cursor.next();
     }
   }

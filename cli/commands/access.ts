@@ -13,7 +13,7 @@ import type { Listing } from "../output/print.js";
 import { inSession } from "./command.js";
 import type { CommandContext } from "./command.js";
 
-const VALID_MS = 30 * 86_400_000;
+const DEFAULT_VALIDITY_MS = 30 * 86_400_000;
 const TOKEN_BYTES = 32;
 
 const TOKENS: Listing<typeof AccessTokenSchema> = {
@@ -23,7 +23,7 @@ const TOKENS: Listing<typeof AccessTokenSchema> = {
   columns: () => [
     { header: "TOKEN", value: (each) => each.id },
     { header: "NAME", value: (each) => each.name },
-    { header: "ROLE", value: grantOf },
+    { header: "ROLE", value: formatGrant },
     { header: "STATE", value: (each) => each.state },
     { header: "EXPIRES", value: (each) => formatTimestamp(each.expiresAt) },
     { header: "CREATED", value: (each) => formatTimestamp(each.madeAt), isWide: true },
@@ -55,7 +55,9 @@ export function addAccessCommands(access: Command, context: CommandContext): voi
     .argument("<name>", "the token's owner or purpose")
     .addOption(roleOption("the token's role").default("viewer"))
     .addOption(clusterOption("limit the token to these clusters"))
-    .addOption(durationOption("--valid <duration>", "how long the token is valid").default(VALID_MS, "30d"))
+    .addOption(
+      durationOption("--valid <duration>", "how long the token is valid").default(DEFAULT_VALIDITY_MS, "30d"),
+    )
     .description("create an access token; it is shown only once")
     .action((name: string, options: GrantOptions & { valid: number }, command: Command) =>
       inSession(context, command, async ({ control, call, io, format }) => {
@@ -78,7 +80,7 @@ export function addAccessCommands(access: Command, context: CommandContext): voi
         io.out(`${secret}\n`);
         if (format === "name" || token === undefined) return;
         io.err(
-          `Token for ${name} (${grantOf(token)}), valid until ${formatTimestamp(token.expiresAt)}. Usage: DUCK_TOKEN=… duckctl status\n`,
+          `Token for ${name} (${formatGrant(token)}), valid until ${formatTimestamp(token.expiresAt)}. Usage: DUCK_TOKEN=… duckctl status\n`,
         );
       }),
     );
@@ -106,6 +108,7 @@ export function addAccessCommands(access: Command, context: CommandContext): voi
     );
 }
 
+/** `duckctl audit`: the log of changes and refused requests. */
 export function addAuditCommands(audit: Command, context: CommandContext): void {
   audit
     .command("list")
@@ -119,7 +122,7 @@ export function addAuditCommands(audit: Command, context: CommandContext): void 
     );
 }
 
-function grantOf({ grant }: AccessToken): string {
+function formatGrant({ grant }: AccessToken): string {
   const clusters = grant?.clusters ?? [];
   return describeGrant({
     role: (grant?.role ?? "guest") as Role,

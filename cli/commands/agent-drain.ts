@@ -80,7 +80,7 @@ async function drain(session: CliSession, host: string, options: DrainOptions): 
   const result = await control.drainAgent(request, call);
   const print = (text: string): void => (isDryRun ? io.out(text) : io.err(text));
   if (format === "table" || format === "wide") {
-    for (const node of result.nodes) print(`${nameOf(node)}: ${intentOf(node)}\n`);
+    for (const node of result.nodes) print(`${nameOf(node)}: ${describePlannedStep(node)}\n`);
     for (const loss of result.losses) io.err(`warning: ${loss}\n`);
     if (isDryRun) io.err("Nothing was done (--dry-run)\n");
   }
@@ -93,7 +93,8 @@ async function drain(session: CliSession, host: string, options: DrainOptions): 
   });
 }
 
-function intentOf({ state, problem }: DrainedNode): string {
+/** The states are wire values: "kept" means left unchanged, "leads" is a Redis primary, "empty" is drained. */
+function describePlannedStep({ state, problem }: DrainedNode): string {
   if (state === "kept") return `unchanged, ${problem}`;
   return state === "leads" ? "switches over to a replica first" : "receives no new traffic";
 }
@@ -102,17 +103,17 @@ function intentOf({ state, problem }: DrainedNode): string {
 async function waitForDrain(
   { control, call, io }: CliSession,
   id: string,
-  withinMs: number,
+  timeoutMs: number,
 ): Promise<HostDrain["nodes"]> {
-  const deadlineMs = io.nowMs() + withinMs;
+  const deadlineMs = io.nowMs() + timeoutMs;
   const printed = new Map<string, string>();
   for (;;) {
-    const isLate = io.nowMs() >= deadlineMs;
+    const isPastDeadline = io.nowMs() >= deadlineMs;
     const agents = await control.listAgents({}, call).then(
       (result) => result.agents,
       (thrown: unknown) => {
         // The drain continues while the coordinators are unavailable, so keep polling.
-        if (isLate || !isTransientError(thrown)) throw thrown;
+        if (isPastDeadline || !isTransientError(thrown)) throw thrown;
         return null;
       },
     );
@@ -126,16 +127,16 @@ async function waitForDrain(
         },
       );
     for (const node of drain?.nodes ?? []) {
-      const progress = progressOf(node);
+      const progress = describeProgress(node);
       if (printed.get(nameOf(node)) !== progress) io.err(`${nameOf(node)}: ${progress}\n`);
       printed.set(nameOf(node), progress);
     }
     if (drain?.isEmpty === true) return drain.nodes;
-    if (drain !== null && isLate) {
-      const left = drain.nodes.filter(({ state }) => state !== "empty");
+    if (drain !== null && isPastDeadline) {
+      const remaining = drain.nodes.filter(({ state }) => state !== "empty");
       throw new ClusterduckError(
         "COMMAND_FAILED",
-        `The host of agent "${id}" is still draining after ${formatDuration(withinMs)}: ${left.map((node) => `${nameOf(node)} ${progressOf(node)}`).join("; ")}`,
+        `The host of agent "${id}" is still draining after ${formatDuration(timeoutMs)}: ${remaining.map((node) => `${nameOf(node)} ${describeProgress(node)}`).join("; ")}`,
         {
           hint: `the drain continues; repeat the command to wait longer, or cancel it with duckctl agents undrain ${id}`,
         },
@@ -145,7 +146,7 @@ async function waitForDrain(
   }
 }
 
-function progressOf({ state, connections, problem }: DrainedNode): string {
+function describeProgress({ state, connections, problem }: DrainedNode): string {
   if (state === "leads") return problem === "" ? "still the primary" : `still the primary: ${problem}`;
   if (state === "empty") return connections === undefined ? "receives no new traffic" : "drained";
   if (problem !== "") return `draining: ${problem}`;

@@ -10,6 +10,7 @@ import { inSession } from "./command.js";
 import { printNamed } from "./print-named.js";
 import type { CommandContext } from "./command.js";
 
+/** `duckctl agents`: lists, adds, drains and removes agents. */
 export function addAgentCommands(agents: Command, context: CommandContext): void {
   agents
     .command("list")

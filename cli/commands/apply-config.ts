@@ -14,19 +14,20 @@ type ConfigInput = { readonly reason: string } & (
   | { readonly revertTo: bigint }
 );
 
-type ApplyChoices = {
+type ApplySettings = {
   readonly isDryRun: boolean;
   readonly ifRevision: number | undefined;
+  /** True with --yes: the user has confirmed in advance. */
   readonly isAgreed: boolean;
   /** Prompt in an interactive session even if nothing important is removed. */
   readonly alwaysPrompts?: boolean;
 };
 
 /** Shows what a configuration changes and, unless it is a dry run, applies it. */
-export async function applyInput(
+export async function applyConfigInput(
   session: CliSession,
   input: ConfigInput,
-  options: ApplyChoices,
+  options: ApplySettings,
 ): Promise<void> {
   const mustConfirm = !options.isDryRun && !options.isAgreed;
   const ifRevision = mustConfirm ? await confirm(session, input, options) : options.ifRevision;
@@ -59,7 +60,7 @@ export async function applyInput(
 async function confirm(
   session: CliSession,
   input: ConfigInput,
-  { ifRevision, alwaysPrompts = false }: ApplyChoices,
+  { ifRevision, alwaysPrompts = false }: ApplySettings,
 ): Promise<number | undefined> {
   const { control, call, io } = session;
   const request = {
@@ -70,9 +71,9 @@ async function confirm(
   const plan = await control.applyConfig(request, call);
   printWarnings(session, plan);
   const isHarmless = plan.losses.length === 0;
-  if (plan.changes.length === 0 || (isHarmless && (io.ask === null || !alwaysPrompts))) return ifRevision;
+  if (plan.changes.length === 0 || (isHarmless && (io.prompt === null || !alwaysPrompts))) return ifRevision;
   const impact = isHarmless ? "" : `This removes ${plan.losses.join(", ")}. `;
-  if (io.ask === null) {
+  if (io.prompt === null) {
     throw new ClusterduckError(
       "INVALID_ARGUMENT",
       `Not applied: confirmation is required because this removes ${plan.losses.join(", ")}`,
@@ -82,7 +83,7 @@ async function confirm(
     );
   }
   printPlan(session, plan);
-  const answer = await io.ask(`${impact}Type yes to apply it: `);
+  const answer = await io.prompt(`${impact}Type yes to apply it: `);
   if (answer.trim() !== "yes")
     throw new ClusterduckError("COMMAND_FAILED", "Cancelled: the answer was not yes");
   return Number(plan.revision);
@@ -114,7 +115,7 @@ export function printPlan(session: CliSession, plan: ApplyConfigResponse): void 
   });
 }
 
-/** Describes how the proxies would apply a change. `price` is the proto's name for the apply method. */
+/** Describes how the proxies would apply a change. `price` is the apply method, `patience` the drain timeout. */
 function formatImpact(change: BalancerChange, io: CliIo): string {
   const { name, type, price, problems, connections, patience } = change;
   if (price === "refused")
@@ -127,10 +128,10 @@ function formatImpact(change: BalancerChange, io: CliIo): string {
     );
   // For a template, the effect on open connections is unknown.
   if (type === "template") return `> load balancer ${name}: rewrites its files and runs its reload command\n`;
-  const latest = patience === "" ? "or time out" : `for up to ${patience}`;
-  const how =
+  const limit = patience === "" ? "or time out" : `for up to ${patience}`;
+  const effect =
     price === "runtime"
       ? "applies this at runtime; no connections are closed"
-      : `reloads; ${connections === 0n ? "open connections" : counted(Number(connections), "open connection")} may finish ${latest}`;
-  return `> load balancer ${name}: ${type} ${how}\n`;
+      : `reloads; ${connections === 0n ? "open connections" : counted(Number(connections), "open connection")} may finish ${limit}`;
+  return `> load balancer ${name}: ${type} ${effect}\n`;
 }

@@ -8,7 +8,7 @@ import type { Address } from "../../common/model/address.js";
 import { findControlSocket } from "../../common/net/local-socket.js";
 import { isLoopbackHost } from "../../common/net/loopback.js";
 import { DEFAULT_TLS_FOLDER } from "../../common/tls/files.js";
-import { contextOf, tlsOf } from "../client/connection.js";
+import { readSelectedContext, resolveTlsConfig } from "../client/connection.js";
 import { envoyBootstrap } from "./envoy-bootstrap.js";
 import type { GlobalOptions } from "../client/session.js";
 import { parseTlsName } from "../input/options.js";
@@ -17,6 +17,7 @@ import type { CommandContext } from "./command.js";
 
 type BootstrapOptions = GlobalOptions & { readonly id: string; readonly tls?: string };
 
+/** `duckctl balancers bootstrap`: prints the file with which an Envoy connects to the coordinators. */
 export function defineBootstrap(bootstrap: Command, context: CommandContext): void {
   bootstrap
     .argument("<balancer>")
@@ -35,10 +36,10 @@ export function defineBootstrap(bootstrap: Command, context: CommandContext): vo
         const options = command.optsWithGlobals<BootstrapOptions>();
         const [balancer] = (await control.listBalancers({ name }, call)).balancers;
         if (balancer?.type !== "envoy") {
-          const what = balancer === undefined ? "it does not exist" : `its type is ${balancer.type}`;
+          const problem = balancer === undefined ? "it does not exist" : `its type is ${balancer.type}`;
           throw new ClusterduckError(
             balancer === undefined ? "NOT_FOUND" : "INVALID_ARGUMENT",
-            `Cannot print an Envoy bootstrap file for load balancer ${JSON.stringify(name)}: ${what}`,
+            `Cannot print an Envoy bootstrap file for load balancer ${JSON.stringify(name)}: ${problem}`,
             { hint: "duckctl balancers list" },
           );
         }
@@ -56,7 +57,7 @@ export function defineBootstrap(bootstrap: Command, context: CommandContext): vo
         // A coordinator only listens on a non-loopback address if it uses TLS.
         const needsTls =
           addresses.some((address) => address.kind === "tcp" && !isLoopbackHost(address.host)) ||
-          tlsOf(options, io.env, await contextOf(options, io.env)) !== null;
+          resolveTlsConfig(options, io.env, await readSelectedContext(options, io.env)) !== null;
         const tlsFolder = options.tls ?? (needsTls ? DEFAULT_TLS_FOLDER : null);
         io.out(
           envoyBootstrap({

@@ -10,6 +10,7 @@ import type { CommandContext } from "./command.js";
 import { notFound } from "./print-named.js";
 import type { CliSession } from "../client/session.js";
 
+/** `duckctl balancers`: inspects, reloads and rolls back load balancers. */
 export function addBalancerCommands(balancers: Command, context: CommandContext): void {
   defineBootstrap(balancers.command("bootstrap"), context);
 
@@ -19,7 +20,7 @@ export function addBalancerCommands(balancers: Command, context: CommandContext)
     .argument("[balancer]")
     .description("list load balancers and the state of each proxy")
     .action((name: string | undefined, _options, command: Command) =>
-      inSession(context, command, (session) => listBalancers(session, BALANCER_LIST, name)),
+      inSession(context, command, (session) => printBalancers(session, BALANCER_LIST, name)),
     );
 
   balancers
@@ -64,7 +65,7 @@ export function addBalancerCommands(balancers: Command, context: CommandContext)
     .argument("[balancer]")
     .description("show connections, requests and errors of each proxy since its workers started")
     .action((name: string | undefined, _options, command: Command) =>
-      inSession(context, command, (session) => listBalancers(session, BALANCER_STATS, name)),
+      inSession(context, command, (session) => printBalancers(session, BALANCER_STATS, name)),
     );
 
   balancers
@@ -114,7 +115,7 @@ export function addBalancerCommands(balancers: Command, context: CommandContext)
 }
 
 /** A table has one row per proxy. The other formats have one entry per load balancer. */
-async function listBalancers(
+async function printBalancers(
   { control, call, io, format }: CliSession,
   listing: typeof BALANCER_LIST,
   name = "",

@@ -25,6 +25,7 @@ const OBSERVATIONS: Listing<typeof ObservationSchema> = {
   ],
 };
 
+/** `duckctl checks`: lists health checks and runs them on demand. */
 export function addCheckCommands(checks: Command, context: CommandContext): void {
   checks
     .command("list")

@@ -16,7 +16,7 @@ import {
   ConfigRevisionSchema,
   GetConfigResponseSchema,
 } from "../../proto/gen/clusterduck/v1/control_pb.js";
-import { applyInput, isTableFormat, printPlan, printWarnings } from "./apply-config.js";
+import { applyConfigInput, isTableFormat, printPlan, printWarnings } from "./apply-config.js";
 import { editText } from "../input/edit-text.js";
 import { formatChange } from "../output/format-change.js";
 import { fileLabel, readConfigArgument } from "../input/read-text.js";
@@ -31,6 +31,7 @@ import type { CommandContext } from "./command.js";
 import { parseSince } from "./events.js";
 import { DEFAULT_CONFIG_PATH } from "../../common/config/defaults.js";
 
+/** `duckctl config`: validates, shows, compares and changes the configuration. */
 export function addConfigCommands(config: Command, context: CommandContext): void {
   const { io } = context;
 
@@ -42,15 +43,15 @@ export function addConfigCommands(config: Command, context: CommandContext): voi
       const parsed = parseConfigText(await readConfigArgument(file, io), resolve(file), io.env);
       const { replicated } = parsed;
       assertNoNewConflicts(replicated);
-      const notes = [
+      const warnings = [
         ...formatWarnings(parsed, fileLabel(file)),
         ...attributeWarnings(replicated),
         ...sharedAddressWarnings(replicated),
       ];
-      for (const note of notes) io.err(`warning: ${note}\n`);
+      for (const warning of warnings) io.err(`warning: ${warning}\n`);
       const { output } = command.optsWithGlobals<GlobalOptions>();
       if (output === "json" || output === "yaml")
-        printData(io, output, { file, isValid: true, warnings: [...notes] });
+        printData(io, output, { file, isValid: true, warnings: [...warnings] });
       else io.out(output === "name" ? `${file}\n` : `${file}: ok\n`);
     });
 
@@ -66,15 +67,15 @@ export function addConfigCommands(config: Command, context: CommandContext): voi
     .command("show")
     .description("print the active configuration, with secrets masked")
     .addOption(
-      whenOption(
+      revisionOrTimeOption(
         "--at <revision-or-time>",
         "print an earlier revision: 4711, 2h (ago) or 2026-01-31T19:24:05Z",
         io,
       ),
     )
-    .action(({ at }: { at?: When }, command: Command) =>
+    .action(({ at }: { at?: RevisionOrTime }, command: Command) =>
       inSession(context, command, async (session) => {
-        const revision = at === undefined ? {} : { revision: await revisionAt(session, at) };
+        const revision = at === undefined ? {} : { revision: await resolveRevision(session, at) };
         const answer = await session.control.getConfig(revision, session.call);
         if (isTableFormat(session)) io.err(`# revision ${answer.revision}, from ${answer.source}\n`);
         printOne(io, session.format, {
@@ -103,17 +104,30 @@ export function addConfigCommands(config: Command, context: CommandContext): voi
       "show what a file would change, or compare two revisions; exits with 1 if there are differences",
     )
     .addOption(
-      whenOption("--from <revision-or-time>", "the older revision (default: the one before --to)", io),
+      revisionOrTimeOption(
+        "--from <revision-or-time>",
+        "the older revision (default: the one before --to)",
+        io,
+      ),
     )
-    .addOption(whenOption("--to <revision-or-time>", "the newer revision (default: the active one)", io))
-    .action((file: string | undefined, { from, to }: { from?: When; to?: When }, command: Command) =>
-      inSession(context, command, async (session) => {
-        if (file !== undefined && (from !== undefined || to !== undefined))
-          throw new ClusterduckError("INVALID_ARGUMENT", "Cannot combine a file with --from or --to");
-        const hasChanges =
-          file === undefined ? await compare(session, from, to) : await planFile(session, file);
-        if (hasChanges) context.exit(EXIT.failed);
-      }),
+    .addOption(
+      revisionOrTimeOption("--to <revision-or-time>", "the newer revision (default: the active one)", io),
+    )
+    .action(
+      (
+        file: string | undefined,
+        { from, to }: { from?: RevisionOrTime; to?: RevisionOrTime },
+        command: Command,
+      ) =>
+        inSession(context, command, async (session) => {
+          if (file !== undefined && (from !== undefined || to !== undefined))
+            throw new ClusterduckError("INVALID_ARGUMENT", "Cannot combine a file with --from or --to");
+          const hasChanges =
+            file === undefined
+              ? await printRevisionDiff(session, from, to)
+              : await printFileDiff(session, file);
+          if (hasChanges) context.exit(EXIT.failed);
+        }),
     );
 
   config
@@ -121,14 +135,18 @@ export function addConfigCommands(config: Command, context: CommandContext): voi
     .argument("<file>", "a configuration file, or - for standard input")
     .option("--dry-run", "show the changes without applying them")
     .addOption(ifRevisionOption())
-    .option("--reason <text>", REASON)
+    .option("--reason <text>", REASON_HELP)
     .option("-y, --yes", "do not ask before removing a cluster, most of its nodes, or its primary")
     .description("replace the whole configuration atomically")
     .action((file: string, options: ApplyOptions, command: Command) =>
       inSession(context, command, async (session) => {
         const yaml = await readConfigArgument(file, io);
         const { reason = "" } = options;
-        await applyInput(session, { yaml, fileName: fileLabel(file), reason }, choicesOf(options));
+        await applyConfigInput(
+          session,
+          { yaml, fileName: fileLabel(file), reason },
+          toApplySettings(options),
+        );
       }),
     );
 
@@ -141,27 +159,27 @@ export function addConfigCommands(config: Command, context: CommandContext): voi
     )
     .option("--dry-run", "show the changes without applying them")
     .addOption(ifRevisionOption())
-    .option("--reason <text>", REASON)
+    .option("--reason <text>", REASON_HELP)
     .option("-y, --yes", "do not ask for confirmation")
     .description("apply an earlier configuration as a new revision")
-    .action((when: When, options: ApplyOptions, command: Command) =>
+    .action((revisionOrTime: RevisionOrTime, options: ApplyOptions, command: Command) =>
       inSession(context, command, async (session) => {
         const { reason = "" } = options;
-        const input = { revertTo: await revisionAt(session, when), reason };
-        await applyInput(session, input, { ...choicesOf(options), alwaysPrompts: true });
+        const input = { revertTo: await resolveRevision(session, revisionOrTime), reason };
+        await applyConfigInput(session, input, { ...toApplySettings(options), alwaysPrompts: true });
       }),
     );
 
   config
     .command("edit")
-    .option("--reason <text>", REASON)
+    .option("--reason <text>", REASON_HELP)
     .description("edit the configuration in $EDITOR and apply the result")
     .action(({ reason }: { reason?: string }, command: Command) =>
       inSession(context, command, (session) => editConfig(session, reason)),
     );
 }
 
-const REASON = "a reason, recorded in the history and the audit log";
+const REASON_HELP = "a reason, recorded in the history and the audit log";
 
 type ApplyOptions = {
   readonly dryRun?: true;
@@ -174,7 +192,7 @@ function ifRevisionOption(): Option {
   return countOption("--if-revision <revision>", "apply only if this is still the active revision", 0);
 }
 
-function choicesOf({ dryRun, ifRevision, yes }: ApplyOptions) {
+function toApplySettings({ dryRun, ifRevision, yes }: ApplyOptions) {
   return { isDryRun: dryRun === true, ifRevision, isAgreed: yes === true };
 }
 
@@ -182,12 +200,12 @@ function choicesOf({ dryRun, ifRevision, yes }: ApplyOptions) {
 export async function editConfig(session: CliSession, reason = ""): Promise<void> {
   const before = await session.control.getConfig({}, session.call);
   await editText(session.io, before.yaml, async (yaml) => {
-    const choices = { isDryRun: false, ifRevision: Number(before.revision), isAgreed: false };
-    await applyInput(session, { yaml, fileName: "", reason }, choices);
+    const settings = { isDryRun: false, ifRevision: Number(before.revision), isAgreed: false };
+    await applyConfigInput(session, { yaml, fileName: "", reason }, settings);
   });
 }
 
-async function planFile(session: CliSession, file: string): Promise<boolean> {
+async function printFileDiff(session: CliSession, file: string): Promise<boolean> {
   const yaml = await readConfigArgument(file, session.io);
   const request = { yaml, fileName: fileLabel(file), isDryRun: true };
   const plan = await session.control.applyConfig(request, session.call);
@@ -196,11 +214,15 @@ async function planFile(session: CliSession, file: string): Promise<boolean> {
   return plan.changes.length > 0;
 }
 
-async function compare(session: CliSession, from: When | undefined, to: When | undefined): Promise<boolean> {
+async function printRevisionDiff(
+  session: CliSession,
+  from: RevisionOrTime | undefined,
+  to: RevisionOrTime | undefined,
+): Promise<boolean> {
   const { control, call, io, format } = session;
   const request = {
-    ...(from === undefined ? {} : { from: await revisionAt(session, from) }),
-    ...(to === undefined ? {} : { to: await revisionAt(session, to) }),
+    ...(from === undefined ? {} : { from: await resolveRevision(session, from) }),
+    ...(to === undefined ? {} : { to: await resolveRevision(session, to) }),
   };
   const answer = await control.compareConfigs(request, call);
   if (isTableFormat(session)) io.err(`# from revision ${answer.from} to ${answer.to}\n`);
@@ -226,19 +248,22 @@ const REVISIONS: Listing<typeof ConfigRevisionSchema> = {
   ],
 };
 
-type When = ReturnType<typeof parseSince>;
+type RevisionOrTime = ReturnType<typeof parseSince>;
 
-function whenOption(flags: string, description: string, io: CliIo): Option {
+function revisionOrTimeOption(flags: string, description: string, io: CliIo): Option {
   return new Option(flags, description).argParser((text: string) => parseSince(text, io.nowMs()));
 }
 
-/** A revision is a log index. @throws ClusterduckError NOT_FOUND if the history starts after that time. */
-async function revisionAt({ control, call }: CliSession, when: When): Promise<bigint> {
-  if ("index" in when) return BigInt(when.index);
+/** The given revision (a log index), or the one active at the given time. @throws ClusterduckError NOT_FOUND */
+async function resolveRevision(
+  { control, call }: CliSession,
+  revisionOrTime: RevisionOrTime,
+): Promise<bigint> {
+  if ("index" in revisionOrTime) return BigInt(revisionOrTime.index);
   const { revisions } = await control.listConfigs({}, call);
-  const active = revisions.find(({ at }) => at !== undefined && timestampMs(at) <= when.atMs);
+  const active = revisions.find(({ at }) => at !== undefined && timestampMs(at) <= revisionOrTime.atMs);
   if (active !== undefined) return active.revision;
-  const time = new Date(when.atMs).toISOString();
+  const time = new Date(revisionOrTime.atMs).toISOString();
   throw new ClusterduckError("NOT_FOUND", `The history has no configuration that was active at ${time}`, {
     hint: "duckctl config history",
   });

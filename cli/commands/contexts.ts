@@ -1,7 +1,7 @@
 import type { Command } from "commander";
 
-import { accessTokenOf, tlsFilesOf, serversOf, tlsOf } from "../client/connection.js";
-import { contextNamed, contextsFile, readContexts, writeContexts } from "../client/contexts.js";
+import { accessTokenOf, resolveTlsFiles, serversOf, resolveTlsConfig } from "../client/connection.js";
+import { requireContext, contextsFile, readContexts, writeContexts } from "../client/contexts.js";
 import { printRows } from "../output/print.js";
 import type { GlobalOptions } from "../client/session.js";
 import type { CommandContext } from "./command.js";
@@ -47,8 +47,8 @@ export function addContextCommands(contexts: Command, { io }: CommandContext): v
       const saved = await readContexts(io.env);
       const before = saved.contexts[name] ?? {};
       const token = accessTokenOf(flags, {}, before);
-      if (token === undefined) tlsOf(flags, {}, before);
-      const { ca, cert, key } = tlsFilesOf(flags, {}, before);
+      if (token === undefined) resolveTlsConfig(flags, {}, before);
+      const { ca, cert, key } = resolveTlsFiles(flags, {}, before);
       const server = flags.server === undefined ? before.server : serversOf(flags, {}).join(",");
       const next = { server, cacert: ca, cert, key, token };
       const contexts = { ...saved.contexts, [name]: next };
@@ -62,7 +62,7 @@ export function addContextCommands(contexts: Command, { io }: CommandContext): v
     .description("make a context the current one")
     .action(async (name: string) => {
       const saved = await readContexts(io.env);
-      contextNamed(saved, name);
+      requireContext(saved, name);
       await writeContexts(io.env, { ...saved, current: name });
       io.err(`Commands now go to ${saved.contexts[name]?.server ?? "the coordinator on this host"}\n`);
     });
@@ -74,7 +74,7 @@ export function addContextCommands(contexts: Command, { io }: CommandContext): v
     .description("remove a context")
     .action(async (name: string) => {
       const { current, contexts: saved } = await readContexts(io.env);
-      contextNamed({ contexts: saved }, name);
+      requireContext({ contexts: saved }, name);
       const { [name]: _removed, ...rest } = saved;
       await writeContexts(io.env, { current: current === name ? undefined : current, contexts: rest });
       io.err(`Removed context ${name}\n`);

@@ -38,8 +38,8 @@ async function startCoordinator(
     tls: null,
   });
   atEnd(t, () => server.close(0));
-  const duckctl = (args: readonly string[], ask: ((question: string) => Promise<string>) | null = null) =>
-    runDuckctl(["-s", server.address, "coordinators", ...args], { ask, width: 300 });
+  const duckctl = (args: readonly string[], prompt: ((question: string) => Promise<string>) | null = null) =>
+    runDuckctl(["-s", server.address, "coordinators", ...args], { prompt, width: 300 });
   return { duckctl, removed };
 }
 

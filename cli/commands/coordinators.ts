@@ -42,12 +42,13 @@ export const COORDINATOR_LIST: Listing<typeof CoordinatorSchema> = {
   ],
 };
 
-/** Returns `-` if the queried coordinator has no regular contact with this one. */
+/** The time of the last contact, or `-` if the queried coordinator has no regular contact with this one. */
 function lastSeen({ lastHeardAt, state }: Coordinator): string {
   if (lastHeardAt !== undefined) return formatTimestamp(lastHeardAt);
   return state === "unknown" ? "-" : "never";
 }
 
+/** `duckctl coordinators`: shows and changes the membership and the leader, and prints logs. */
 export function addCoordinatorCommands(coordinators: Command, context: CommandContext): void {
   coordinators
     .command("list")
@@ -149,9 +150,9 @@ export function addCoordinatorCommands(coordinators: Command, context: CommandCo
     );
 }
 
-function printResult({ io, format }: CliSession, id: string, what: string): void {
-  if (format === "json" || format === "yaml") printData(io, format, { [what]: id });
-  else io.out(format === "name" ? `${id}\n` : `coordinator ${id} ${what}\n`);
+function printResult({ io, format }: CliSession, id: string, action: string): void {
+  if (format === "json" || format === "yaml") printData(io, format, { [action]: id });
+  else io.out(format === "name" ? `${id}\n` : `coordinator ${id} ${action}\n`);
 }
 
 /**
@@ -162,26 +163,26 @@ function printResult({ io, format }: CliSession, id: string, what: string): void
 async function confirmRemoval(
   { control, call, io }: CliSession,
   id: string,
-  isAgreed: boolean,
+  isConfirmed: boolean,
 ): Promise<void> {
-  if (isAgreed) return;
+  if (isConfirmed) return;
   const { coordinators } = await control.listCoordinators({}, call);
   const voters = coordinators.filter(({ role }) => role !== "learner");
   if (!voters.some((each) => each.id === id)) return;
-  const left = voters.filter((each) => each.id !== id);
-  const healthy = left.filter(({ state }) => state === "answers").length;
-  const quorum = majorityOf(left.length);
+  const remaining = voters.filter((each) => each.id !== id);
+  const healthy = remaining.filter(({ state }) => state === "answers").length;
+  const quorum = majorityOf(remaining.length);
   if (healthy > quorum) return;
   const consequence =
     healthy < quorum ? "the quorum would be lost immediately" : "one more failure would lose the quorum";
-  const impact = `This leaves ${counted(left.length, "voting coordinator")} (${healthy} healthy, quorum ${quorum}): ${consequence}`;
-  if (io.ask === null) {
+  const impact = `This leaves ${counted(remaining.length, "voting coordinator")} (${healthy} healthy, quorum ${quorum}): ${consequence}`;
+  if (io.prompt === null) {
     throw new ClusterduckError("INVALID_ARGUMENT", `Not removed: confirmation is required. ${impact}`, {
       // Do not suggest --yes if the quorum would be lost: the coordinators reject that removal.
       hint: `add another coordinator first (duckctl coordinators add ID)${healthy < quorum ? "" : `; or: duckctl coordinators remove ${id} --yes`}`,
     });
   }
-  const answer = await io.ask(`${impact}. Type the coordinator's ID to remove it: `);
+  const answer = await io.prompt(`${impact}. Type the coordinator's ID to remove it: `);
   if (answer.trim() !== id)
     throw new ClusterduckError("COMMAND_FAILED", `Cancelled: the answer was not ${JSON.stringify(id)}`);
 }

@@ -9,6 +9,7 @@ import { printData } from "../output/print.js";
 import { inSession } from "./command.js";
 import type { CommandContext } from "./command.js";
 
+/** `duckctl dashboard`: prints a single-use sign-in link for the web UI, and opens it if there is a browser. */
 export function defineDashboard(dashboard: Command, context: CommandContext): void {
   dashboard.action((_options, command: Command) =>
     inSession(context, command, async ({ control, call, io, format }) => {

@@ -16,8 +16,8 @@ export type EnvoySettings = {
   readonly tlsFolder: string | null;
 };
 
-const OPTIONS = "envoy.extensions.upstreams.http.v3.HttpProtocolOptions";
-const TLS = "envoy.extensions.transport_sockets.tls.v3.UpstreamTlsContext";
+const HTTP_OPTIONS_TYPE = "envoy.extensions.upstreams.http.v3.HttpProtocolOptions";
+const TLS_CONTEXT_TYPE = "envoy.extensions.transport_sockets.tls.v3.UpstreamTlsContext";
 
 /**
  * Renders Envoy's bootstrap file. Envoy switches to another coordinator immediately if its connection closes, and
@@ -25,7 +25,7 @@ const TLS = "envoy.extensions.transport_sockets.tls.v3.UpstreamTlsContext";
  */
 export function envoyBootstrap({ balancer, proxy, coordinators, admin, tlsFolder }: EnvoySettings): string {
   const endpoints = coordinators.map((address) => socketAddress(address));
-  const hasNames = endpoints.some(({ host }) => isIP(host) === 0);
+  const hasHostNames = endpoints.some(({ host }) => isIP(host) === 0);
   const lines = [
     `# Envoy bootstrap for load balancer ${balancer}. Start with: envoy -c FILE`,
     "# If several Envoys share this file, give each its own name: envoy -c FILE --service-node NAME",
@@ -50,11 +50,11 @@ export function envoyBootstrap({ balancer, proxy, coordinators, admin, tlsFolder
     "static_resources:",
     "  clusters:",
     `    - name: ${COORDINATORS_CLUSTER}`,
-    `      type: ${hasNames ? "STRICT_DNS" : "STATIC"}`,
+    `      type: ${hasHostNames ? "STRICT_DNS" : "STATIC"}`,
     "      connect_timeout: 0.5s",
     "      typed_extension_protocol_options:",
-    `        ${OPTIONS}:`,
-    `          "@type": type.googleapis.com/${OPTIONS}`,
+    `        ${HTTP_OPTIONS_TYPE}:`,
+    `          "@type": type.googleapis.com/${HTTP_OPTIONS_TYPE}`,
     "          explicit_http_config:",
     "            http2_protocol_options: {connection_keepalive: {interval: 0.3s, timeout: 0.4s}}",
     "      load_assignment:",
@@ -74,7 +74,7 @@ function tlsLines(balancer: string, folder: string): readonly string[] {
     "      transport_socket:",
     "        name: tls",
     "        typed_config:",
-    `          "@type": type.googleapis.com/${TLS}`,
+    `          "@type": type.googleapis.com/${TLS_CONTEXT_TYPE}`,
     "          common_tls_context:",
     "            alpn_protocols: [h2]",
     "            tls_params: {tls_minimum_protocol_version: TLSv1_3, tls_maximum_protocol_version: TLSv1_3}",
@@ -87,7 +87,7 @@ function tlsLines(balancer: string, folder: string): readonly string[] {
   ];
 }
 
-/** @throws ClusterduckError INVALID_ARGUMENT for a malformed address. */
+/** An address in Envoy's syntax. A Unix socket gets a dummy IP as `host`, because it needs no DNS. */
 function socketAddress(address: string): { readonly host: string; readonly text: string } {
   const parsed = parseAddress(address);
   if (parsed.kind === "unix") return { host: "::1", text: `{pipe: {path: ${quote(parsed.path)}}}` };

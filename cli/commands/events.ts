@@ -28,8 +28,9 @@ type EventOptions = {
 };
 
 /** Event type prefixes: `agent` matches `agent.lost` and `agent.found`. */
-const TYPES = [...new Set(EVENT_TYPES.map((type) => type.replace(/\..*/, "")))];
+const TYPE_PREFIXES = [...new Set(EVENT_TYPES.map((type) => type.replace(/\..*/, "")))];
 
+/** `duckctl events`: lists or follows events. */
 export function defineEvents(events: Command, context: CommandContext): void {
   events
     .option("-f, --follow", "stream new events until Ctrl-C")
@@ -40,7 +41,7 @@ export function defineEvents(events: Command, context: CommandContext): void {
     )
     .addOption(
       new Option("--type <types>", "only these types, separated by commas")
-        .choices(TYPES)
+        .choices(TYPE_PREFIXES)
         // Overrides the parser of `choices` to accept lists and full type names. The coordinator validates them.
         .argParser((text: string) => text.split(",").map((type) => type.trim())),
     )
@@ -52,7 +53,7 @@ export function defineEvents(events: Command, context: CommandContext): void {
 
 type Since = EventPosition | { readonly atMs: number };
 
-const TIME = /^\d{4}-\d\d-\d\d(?:[T ]\d\d:\d\d(?::\d\d(?:\.\d+)?)?)?(?<zone>Z|[+-]\d\d:\d\d)?$/i;
+const TIME_PATTERN = /^\d{4}-\d\d-\d\d(?:[T ]\d\d:\d\d(?::\d\d(?:\.\d+)?)?)?(?<zone>Z|[+-]\d\d:\d\d)?$/i;
 const CLOCK_SKEW_MAX_MS = 60_000;
 
 /** Parses an event id, a time or an age. @throws InvalidArgumentError */
@@ -60,15 +61,15 @@ export function parseSince(text: string, nowMs: number): Since {
   const trimmed = text.trim();
   const cursor = parseEventPosition(trimmed);
   if (cursor !== null) return cursor;
-  const atMs = TIME.test(trimmed) ? parseTime(trimmed) : nowMs - parseAge(trimmed);
+  const atMs = TIME_PATTERN.test(trimmed) ? parseTime(trimmed) : nowMs - parseAge(trimmed);
   if (atMs <= nowMs + CLOCK_SKEW_MAX_MS) return { atMs };
   throw new InvalidArgumentError(`that time is ${formatAge(atMs - nowMs)} in the future.`);
 }
 
 /** A time without a zone is UTC, like all times that duckctl prints. */
 function parseTime(text: string): number {
-  const isDay = text.length === "2026-01-31".length;
-  const zone = isDay || TIME.exec(text)?.groups?.["zone"] !== undefined ? "" : "Z";
+  const isDateOnly = text.length === "2026-01-31".length;
+  const zone = isDateOnly || TIME_PATTERN.exec(text)?.groups?.["zone"] !== undefined ? "" : "Z";
   const atMs = Date.parse(`${text.replace(" ", "T")}${zone}`);
   if (!Number.isNaN(atMs)) return atMs;
   throw new InvalidArgumentError("that is not a valid date or time.");
@@ -87,7 +88,7 @@ function parseAge(text: string): number {
 function sinceRequest(since: Since | null) {
   if (since === null) return {};
   if ("atMs" in since) return { sinceTime: timestampFromMs(since.atMs) };
-  // Older coordinators ignore `sinceId` and resend all events of that log entry. `follow` skips those.
+  // Older coordinators ignore `sinceId` and resend all events of that log entry. `streamEvents` skips those.
   const sinceIndex = BigInt(since.ordinal === Infinity ? since.index : Math.max(0, since.index - 1));
   return { sinceIndex, sinceId: formatEventPosition(since) };
 }
@@ -95,17 +96,17 @@ function sinceRequest(since: Since | null) {
 async function showEvents(session: CliSession, options: EventOptions): Promise<void> {
   const { io, format } = session;
   const isFollowing = options.follow === true;
-  const isData = format === "json" || format === "yaml";
+  const isStructured = format === "json" || format === "yaml";
   const formatEvent = eventFormatter(io);
   const events: Event[] = [];
-  for await (const event of follow(session, options)) {
+  for await (const event of streamEvents(session, options)) {
     // A finite list is printed as one document, a followed stream as one record per event.
-    if (isData && !isFollowing) events.push(event);
-    else if (isData) printStreamed(io, format, eventData(event));
-    else if (format === "name") io.out(`${formatEventPosition(cursorOf(event))}\n`);
+    if (isStructured && !isFollowing) events.push(event);
+    else if (isStructured) printStreamed(io, format, eventData(event));
+    else if (format === "name") io.out(`${formatEventPosition(positionOf(event))}\n`);
     else io.out(formatEvent(event));
   }
-  if (isData && !isFollowing) printData(io, format, events.map(eventData));
+  if (isStructured && !isFollowing) printData(io, format, events.map(eventData));
 }
 
 /**
@@ -116,7 +117,7 @@ function eventData(event: Event): PlainObject {
   const cloudEvent = toPlain(EventSchema, event);
   return {
     ...cloudEvent,
-    ...cursorOf(event),
+    ...positionOf(event),
     term: Number(event.term),
     at: cloudEvent["time"] ?? null,
     cluster: event.cluster,
@@ -126,7 +127,7 @@ function eventData(event: Event): PlainObject {
 }
 
 /** Streams events. With --follow, reconnects after a failure and resumes after the last event. */
-async function* follow(session: CliSession, options: EventOptions): AsyncGenerator<Event> {
+async function* streamEvents(session: CliSession, options: EventOptions): AsyncGenerator<Event> {
   const { control, call } = session;
   const isFollowing = options.follow === true;
   // Fail early if no coordinator is reachable. After this call, connection errors are retried.
@@ -145,9 +146,9 @@ async function* follow(session: CliSession, options: EventOptions): AsyncGenerat
       for await (const { event, keptSince } of stream) {
         if (keptSince !== undefined)
           session.io.err(`Events before ${formatTimestamp(keptSince)} are no longer retained\n`);
-        if (event === undefined || (since !== null && "index" in since && !isAfter(cursorOf(event), since)))
+        if (event === undefined || (since !== null && "index" in since && !isAfter(positionOf(event), since)))
           continue;
-        since = cursorOf(event);
+        since = positionOf(event);
         yield event;
       }
     } catch (thrown) {
@@ -159,7 +160,7 @@ async function* follow(session: CliSession, options: EventOptions): AsyncGenerat
   }
 }
 
-function cursorOf({ index, ordinal }: Event): EventPosition {
+function positionOf({ index, ordinal }: Event): EventPosition {
   return { index: Number(index), ordinal };
 }
 

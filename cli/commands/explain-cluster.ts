@@ -17,11 +17,11 @@ export async function explainCluster({ io, format, control, call }: CliSession, 
     schema: ExplainClusterResponseSchema,
     message: answer,
     name,
-    toText: () => describe(answer, io),
+    toText: () => formatExplanation(answer, io),
   });
 }
 
-function describe(
+function formatExplanation(
   { cluster, nodes, protections, balancers, events }: ExplainClusterResponse,
   io: CliIo,
 ): string {
@@ -35,10 +35,10 @@ function describe(
       isDamped: rotationRule === "damping",
     })),
   );
-  const section = (title: string, lines: readonly string[], none: string): readonly string[] => [
+  const section = (title: string, lines: readonly string[], emptyText: string): readonly string[] => [
     "",
     paint(title, "bold", io),
-    ...(lines.length === 0 ? [none] : lines).map((line) => `  ${line}`),
+    ...(lines.length === 0 ? [emptyText] : lines).map((line) => `  ${line}`),
   ];
   const changes = events.map(
     (event) =>
@@ -70,7 +70,7 @@ function describe(
 function nodeLine(node: Node, io: CliIo): string {
   const role = node.role === "" ? "" : ` ${node.role}`;
   const state = `${paintState(stateName(node.state), io)}${role} (for ${age(node.since, io)}): ${formatCause(node.cause)}`;
-  const reasons = [node.overlay, node.rotationReason].filter((word) => word !== "").join(", ");
+  const reasons = [node.overlay, node.rotationReason].filter((reason) => reason !== "").join(", ");
   const routed = node.routedRole === "" ? "" : `; ${roleRoutingText(node.routedRole)}`;
   return `${node.addr}  ${state}${reasons === "" ? "" : `; ${reasons}`}${routed}`;
 }

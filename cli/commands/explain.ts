@@ -22,6 +22,7 @@ import { inSession } from "./command.js";
 import { explainCluster } from "./explain-cluster.js";
 import type { CommandContext } from "./command.js";
 
+/** `duckctl explain`: shows why a node or a cluster is in its state, with the evidence. */
 export function defineExplain(explain: Command, context: CommandContext): void {
   explain
     .option(
@@ -31,8 +32,8 @@ export function defineExplain(explain: Command, context: CommandContext): void {
     .action((first: string, second: string | undefined, options: { balancer?: string }, command: Command) =>
       inSession(context, command, async (session) => {
         const { balancer } = options;
-        const word = second === undefined ? first : `${first}/${second}`;
-        const server = balancer === undefined ? null : await findServer(session, balancer, word);
+        const serverName = second === undefined ? first : `${first}/${second}`;
+        const server = balancer === undefined ? null : await findServer(session, balancer, serverName);
         const node = server?.node ?? (await resolveScope(session, first, second));
         if (node.addr === "") {
           await explainCluster(session, node.cluster);
@@ -43,7 +44,7 @@ export function defineExplain(explain: Command, context: CommandContext): void {
           schema: ExplainResponseSchema,
           message: answer,
           name: answer.node === undefined ? "" : NODE_LIST.name(answer.node),
-          toText: () => `${server?.line ?? ""}${describe(answer, session.io)}`,
+          toText: () => `${server?.line ?? ""}${formatExplanation(answer, session.io)}`,
         });
       }),
     );
@@ -65,33 +66,39 @@ function withResolvedIp(addr: string, ip: string): string {
 async function findServer(
   { control, call }: CliSession,
   name: string,
-  word: string,
+  serverName: string,
 ): Promise<{ readonly node: NodeRef; readonly line: string }> {
   const [balancer] = (await control.listBalancers({ name, withConfig: true }, call)).balancers;
   const { nodes } = await control.listNodes({}, call);
   // Comments are stripped, so that they cannot match.
   const lines = balancer?.config.split("\n").map((line) => line.replace(/(^|\s)#.*/, "").trim()) ?? [];
-  const served = nodes.filter(({ cluster }) => balancer?.clusters.includes(cluster));
+  const balancedNodes = nodes.filter(({ cluster }) => balancer?.clusters.includes(cluster));
   // CLUSTER/ADDR, as duckctl prints it.
-  const named = served.find((node) => NODE_LIST.name(node) === word);
-  const match = lines.find((line) => tokensOf(line).includes(named?.addr ?? word));
+  const nodeByName = balancedNodes.find((node) => NODE_LIST.name(node) === serverName);
+  const match = lines.find((line) => tokensOf(line).includes(nodeByName?.addr ?? serverName));
   // Envoy's configuration has no server names, and HAProxy writes Unix sockets as `unix@PATH`.
   const node =
-    named ??
-    served.find(({ addr }) => addr === word) ??
+    nodeByName ??
+    balancedNodes.find(({ addr }) => addr === serverName) ??
     // A host name may be rendered as its resolved IP address.
-    served.find(({ addr, facts: { ip = "" } }) => ip !== "" && withResolvedIp(addr, ip) === word) ??
-    served.find(
+    balancedNodes.find(
+      ({ addr, facts: { ip = "" } }) => ip !== "" && withResolvedIp(addr, ip) === serverName,
+    ) ??
+    balancedNodes.find(
       ({ addr }) => match !== undefined && tokensOf(match).includes(addr.replace("unix:", "unix@")),
     );
   if (node !== undefined)
     return { node, line: match === undefined ? "" : `In the configuration of ${name}: ${match}\n\n` };
-  throw new ClusterduckError("NOT_FOUND", `Load balancer "${name}" has no server ${JSON.stringify(word)}`, {
-    hint: `duckctl balancers config ${name}`,
-  });
+  throw new ClusterduckError(
+    "NOT_FOUND",
+    `Load balancer "${name}" has no server ${JSON.stringify(serverName)}`,
+    {
+      hint: `duckctl balancers config ${name}`,
+    },
+  );
 }
 
-function describe(answer: ExplainResponse, io: CliIo): string {
+function formatExplanation(answer: ExplainResponse, io: CliIo): string {
   const { node } = answer;
   if (node === undefined) return "";
   const state = paintState(stateName(node.state), io);
@@ -137,36 +144,36 @@ export function rotationSentence(
   lateProxies: readonly string[],
 ): string {
   if (routedRole === "replica") return STANDBY_REPLICA;
-  const out =
+  const outOfRotationText =
     routedRole !== ""
       ? `Out of rotation, but ${roleRoutingText(routedRole)}`
       : lateProxies.length === 0
         ? "Out of rotation: receives no traffic"
         : `Out of rotation, but ${lateProxies.join(", ")} may still send requests to it`;
-  const what =
+  const summary =
     rotation === "in"
       ? "In rotation: receives traffic"
       : rotation === "out"
-        ? out
+        ? outOfRotationText
         : "Draining: receives no new traffic";
-  const why = [overlay, rotationReason].filter((word) => word !== "").join(", ");
-  return why === "" ? what : `${what}; ${why}`;
+  const reasons = [overlay, rotationReason].filter((serverName) => serverName !== "").join(", ");
+  return reasons === "" ? summary : `${summary}; ${reasons}`;
 }
 
 export function evidenceLines(evidence: readonly BallotEvidence[], io: CliIo): readonly string[] {
   if (evidence.length === 0) return ["  none: no observer has reported yet"];
   return evidence.map((each) => {
-    const word = outcomeName(each.outcome);
+    const serverName = outcomeName(each.outcome);
     // Inconclusive results do not count towards a threshold.
     const count =
-      word === "inconclusive" ? "" : `, ${each.consecutive} in a row (threshold ${each.threshold})`;
+      serverName === "inconclusive" ? "" : `, ${each.consecutive} in a row (threshold ${each.threshold})`;
     const notes = [
       each.isConclusive ? "conclusive" : "",
       each.isAbstaining ? "not counted" : "",
       formatReason(each.reason),
       each.detail,
     ].filter((note) => note !== "");
-    return `  ${observerLabel(each.observer)}: ${each.check} ${paintState(word, io)}${count}, ${formatMs(each.ageMs)} ago${notes.length === 0 ? "" : ` (${notes.join("; ")})`}`;
+    return `  ${observerLabel(each.observer)}: ${each.check} ${paintState(serverName, io)}${count}, ${formatMs(each.ageMs)} ago${notes.length === 0 ? "" : ` (${notes.join("; ")})`}`;
   });
 }
 
@@ -200,8 +207,8 @@ function ballotLines(ballot: Ballot, io: CliIo): readonly string[] {
 
 function consequenceLines(answer: ExplainResponse, io: CliIo): readonly string[] {
   const runs = answer.runs.map((run) => {
-    const end = run.error === "" ? `exit code ${run.exitCode ?? "-"}` : run.error;
-    return `  trigger ${run.trigger}, run ${run.id}: ${paintState(run.outcome, io)} (${end})`;
+    const result = run.error === "" ? `exit code ${run.exitCode ?? "-"}` : run.error;
+    return `  trigger ${run.trigger}, run ${run.id}: ${paintState(run.outcome, io)} (${result})`;
   });
   const lines = [
     ...runs,

@@ -99,10 +99,10 @@ async function resync(session: CliSession, node: NodeRef, flags: ResyncFlags): P
 }
 
 async function confirm({ io }: CliSession, { cluster }: NodeRef, impact: string): Promise<void> {
-  if (io.ask === null)
+  if (io.prompt === null)
     throw new ClusterduckError("INVALID_ARGUMENT", `${impact}, and needs confirmation`, {
       hint: "repeat the command with --yes",
     });
-  if ((await io.ask(`${impact}. Type the cluster's name to continue: `)).trim() !== cluster)
+  if ((await io.prompt(`${impact}. Type the cluster's name to continue: `)).trim() !== cluster)
     throw new ClusterduckError("COMMAND_FAILED", `Cancelled: the answer was not ${JSON.stringify(cluster)}`);
 }

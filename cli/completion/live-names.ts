@@ -1,7 +1,7 @@
 import type { LiveNames } from "./completion.js";
 import type { CliIo } from "../io.js";
-import { resolveAccess } from "../client/connection.js";
-import type { TierAccess } from "../client/connection.js";
+import { resolveConnectionSettings } from "../client/connection.js";
+import type { ConnectionSettings } from "../client/connection.js";
 import { createTierClient } from "../client/tier-client.js";
 
 /** Short, because the shell blocks on every Tab. */
@@ -10,13 +10,13 @@ const NAMES_TIMEOUT_MS = 700;
 /** Fetches resource names for completion. The lists are empty if no coordinator responds in time. */
 export async function liveNames(io: CliIo, server: string | undefined): Promise<LiveNames> {
   try {
-    return await fetchNames(await resolveAccess(server === undefined ? {} : { server }, io.env));
+    return await fetchNames(await resolveConnectionSettings(server === undefined ? {} : { server }, io.env));
   } catch {
     return { clusters: [], nodes: [], triggers: [], balancers: [] };
   }
 }
 
-async function fetchNames(connection: TierAccess): Promise<LiveNames> {
+async function fetchNames(connection: ConnectionSettings): Promise<LiveNames> {
   const client = createTierClient(connection, { isStale: true });
   const call = { timeoutMs: NAMES_TIMEOUT_MS };
   try {

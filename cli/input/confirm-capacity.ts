@@ -19,11 +19,11 @@ export async function confirmCapacity(
   const left = nodes.filter((each) => each.active && each.addr !== node.addr).length;
   if (!isInRotation || left * 2 >= nodes.length) return;
   const impact = `This leaves ${left} of ${counted(nodes.length, "node")} of cluster "${node.cluster}" in rotation`;
-  if (session.io.ask === null) {
+  if (session.io.prompt === null) {
     session.io.err(`warning: ${impact}\n`);
     return;
   }
-  const answer = await session.io.ask(
+  const answer = await session.io.prompt(
     `${impact}. Type the cluster's name to confirm (${request.verb} ${node.addr}): `,
   );
   if (answer.trim() !== node.cluster) {

@@ -25,7 +25,11 @@ export async function removeWithConfirmation<Response extends RemovalResponse>(
         : `The cluster switches over to ${to} before ${subject} is removed.`;
     io.err(`${from} is the primary of ${cluster}. ${next}\n`);
   }
-  if (!isAgreed && io.ask !== null && !/^y(es)?$/i.test((await io.ask(`Remove ${subject}? [y/N] `)).trim()))
+  if (
+    !isAgreed &&
+    io.prompt !== null &&
+    !/^y(es)?$/i.test((await io.prompt(`Remove ${subject}? [y/N] `)).trim())
+  )
     throw new ClusterduckError("COMMAND_FAILED", `Cancelled: ${subject} was not removed`);
   const done = await remove(false);
   for (const { cluster, from, to, problem } of done.switchovers)

@@ -6,12 +6,12 @@ const PLAIN = { hasColours: false };
 
 /** Wraps `io` so that terminal control sequences in untrusted text are escaped. */
 export function sanitizedIo(io: CliIo): CliIo {
-  const { ask } = io;
+  const { prompt } = io;
   return {
     ...io,
     out: (text) => io.out(sanitize(text, io)),
     err: (text) => io.err(sanitize(text, PLAIN)),
-    ask: ask === null ? null : (question) => ask(sanitize(question, PLAIN)),
+    prompt: prompt === null ? null : (question) => prompt(sanitize(question, PLAIN)),
   };
 }
 

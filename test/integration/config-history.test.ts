@@ -81,8 +81,8 @@ test("an interactive revert needs confirmation, and fails if the configuration c
   };
   const first = (await succeed(tier, "config", "history", "-o", "name")).trim();
   await apply("127.0.0.2:1");
-  const revert = (ask: () => Promise<string>) =>
-    runDuckctl(["config", "revert", first], { env: { DUCK_SERVER: tier.coordinator.grpcAddress }, ask });
+  const revert = (prompt: () => Promise<string>) =>
+    runDuckctl(["config", "revert", first], { env: { DUCK_SERVER: tier.coordinator.grpcAddress }, prompt });
 
   const refused = await revert(async () => {
     await apply("127.0.0.3:1");

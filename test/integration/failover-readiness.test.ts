@@ -48,7 +48,7 @@ test("removing the primary's agent needs confirmation, switches over without los
   const { tier, primary, replica } = await startCluster(t, "auto");
   const env = { DUCK_SERVER: tier.coordinator.grpcAddress };
   const answering = (answer: string) =>
-    runDuckctl(["agents", "remove", "first"], { env, ask: async () => answer });
+    runDuckctl(["agents", "remove", "first"], { env, prompt: async () => answer });
   const untilLost = (id: string) =>
     tier.eventually(["agents", "list"], ({ out }) => new RegExp(`^${id} +disconnected`, "m").test(out));
 
