@@ -6,7 +6,7 @@ import { test } from "node:test";
 import type { TestContext } from "node:test";
 
 import { runDuckctl } from "../../test/support/duckctl.js";
-import { readSelectedContext } from "./connection.js";
+import { readSelectedContext } from "./connection-settings.js";
 import { contextsFile, readContexts } from "./contexts.js";
 
 function home(t: TestContext) {

@@ -1,4 +1,4 @@
-import { resolveConnectionSettings } from "./connection.js";
+import { resolveConnectionSettings } from "./connection-settings.js";
 import { explainUnreachable } from "./explain-unreachable.js";
 import type { CliIo } from "../io.js";
 import { dataAgeOf } from "../output/data-age.js";

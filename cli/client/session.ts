@@ -1,4 +1,4 @@
-import type { ConnectionFlags } from "./connection.js";
+import type { ConnectionFlags } from "./connection-settings.js";
 import type { CliIo } from "../io.js";
 import type { Format } from "../output/format.js";
 import type { ControlClient } from "./tier-client.js";

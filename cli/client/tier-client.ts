@@ -8,12 +8,12 @@ import type {
   ListCoordinatorsResponse,
 } from "../../proto/gen/clusterduck/v1/control_pb.js";
 import { hedgedQuery } from "./query.js";
-import type { ConnectionSettings } from "./connection.js";
+import type { ConnectionSettings } from "./connection-settings.js";
 import { isTransientError, isNoLeaderError } from "./reconnect.js";
 import { retryMutation } from "./retry-mutation.js";
 import type { LeaderStatus } from "./retry-mutation.js";
-import { ServerList } from "./server-rotation.js";
-import type { Fields, ServerCursor } from "./server-rotation.js";
+import { ServerList } from "./server-list.js";
+import type { Fields, ServerCursor } from "./server-list.js";
 
 export type ControlClient = ServiceClient<typeof ControlService>;
 

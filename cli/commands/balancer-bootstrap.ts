@@ -8,7 +8,7 @@ import type { Address } from "../../common/model/address.js";
 import { findControlSocket } from "../../common/net/local-socket.js";
 import { isLoopbackHost } from "../../common/net/loopback.js";
 import { DEFAULT_TLS_FOLDER } from "../../common/tls/files.js";
-import { readSelectedContext, resolveTlsConfig } from "../client/connection.js";
+import { readSelectedContext, resolveTlsConfig } from "../client/connection-settings.js";
 import { envoyBootstrap } from "./envoy-bootstrap.js";
 import type { GlobalOptions } from "../client/session.js";
 import { parseTlsName } from "../input/options.js";

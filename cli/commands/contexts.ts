@@ -1,6 +1,11 @@
 import type { Command } from "commander";
 
-import { accessTokenOf, resolveTlsFiles, serversOf, resolveTlsConfig } from "../client/connection.js";
+import {
+  accessTokenOf,
+  resolveTlsFiles,
+  serversOf,
+  resolveTlsConfig,
+} from "../client/connection-settings.js";
 import { requireContext, contextsFile, readContexts, writeContexts } from "../client/contexts.js";
 import { printRows } from "../output/print.js";
 import type { GlobalOptions } from "../client/session.js";

@@ -1,7 +1,7 @@
 import type { LiveNames } from "./completion.js";
 import type { CliIo } from "../io.js";
-import { resolveConnectionSettings } from "../client/connection.js";
-import type { ConnectionSettings } from "../client/connection.js";
+import { resolveConnectionSettings } from "../client/connection-settings.js";
+import type { ConnectionSettings } from "../client/connection-settings.js";
 import { createTierClient } from "../client/tier-client.js";
 
 /** Short, because the shell blocks on every Tab. */

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
-import { serversOf, resolveTlsConfig } from "./connection.js";
+import { serversOf, resolveTlsConfig } from "./connection-settings.js";
 
 test("serversOf() prefers the flag, then the environment, then localhost", () => {
   assert.deepEqual(serversOf({ server: "a:1" }, { DUCK_SERVER: "b:2" }), ["a:1"]);

@@ -2,7 +2,7 @@ import { createGrpcClient } from "../../common/grpc/client.js";
 import type { GrpcClient } from "../../common/grpc/client.js";
 import type { CallOptions } from "../../common/grpc/service.js";
 import { ControlService } from "../../proto/gen/clusterduck/v1/control_pb.js";
-import type { ConnectionSettings } from "./connection.js";
+import type { ConnectionSettings } from "./connection-settings.js";
 
 export type Fields = Record<string, unknown>;
 type Unary = (request: Fields, options?: CallOptions) => Promise<unknown>;
