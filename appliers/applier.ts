@@ -12,7 +12,7 @@ export type {
 
 /** Manages one proxy on this host: validates, writes, reloads and verifies, and rolls back on failure. */
 export interface Applier {
-  /** Proxy and disk failures are reported in the outcome, never thrown. Updates of one proxy run one at a time. */
+  /** Applies a bundle (the rendered files), one at a time. Failures are reported in the outcome, never thrown. */
   apply(bundle: Bundle, signal: AbortSignal): Promise<ApplyOutcome>;
   /** Returns the generation on disk (applied) and the one that the proxy runs (observed). Changes neither. */
   observe(): Promise<{ appliedGeneration: string; observedGeneration: string; error: string }>;

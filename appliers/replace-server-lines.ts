@@ -5,17 +5,17 @@ const SERVER_LINES = /^[ \t]*server[ \t].*\n/gm;
  * @param block Matches the whole lines of one backend or upstream; the first group is its name.
  */
 export function replaceServerLines(text: string, wanted: string, block: RegExp): string {
-  const lines = new Map(
+  const serversByBlock = new Map(
     [...wanted.matchAll(block)].map(([section, name = ""]) => [name, section.match(SERVER_LINES)?.join("")]),
   );
   return text.replaceAll(block, (section: string, name: string) => {
-    let rest = lines.get(name);
-    if (rest === undefined) return section;
+    let unplacedLines = serversByBlock.get(name);
+    if (unplacedLines === undefined) return section;
     // All servers go where the first one was, because nginx requires some directives before them and others after.
     return section.replaceAll(SERVER_LINES, () => {
-      const here = rest ?? "";
-      rest = "";
-      return here;
+      const replacement = unplacedLines ?? "";
+      unplacedLines = "";
+      return replacement;
     });
   });
 }

@@ -16,7 +16,7 @@ const TIMEOUT_MS = 2_000;
 const STATS_PATH = "/stats?filter=(version_text|update_rejected)$";
 const WARMING_SECRETS_PATH = "/config_dump?resource=dynamic_warming_secrets";
 
-/** @returns An error message if the admin interface is unreachable. */
+/** Queries the state of Envoy's configuration. Returns an error message if the admin interface is unreachable. */
 export async function queryEnvoy(address: string): Promise<EnvoyAdminStatus | string> {
   const get = (path: string): Promise<string> =>
     withDeadline(systemClock, TIMEOUT_MS, async (signal) =>

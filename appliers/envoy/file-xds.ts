@@ -33,8 +33,8 @@ export function createFileXds(options: {
 }): FileXds {
   const { path, rendered } = options;
 
-  /** Null if the rendered file is missing or cannot be parsed. */
-  async function read(): Promise<{
+  /** Reads and splits the rendered file. Null if it is missing or cannot be parsed. */
+  async function readRendered(): Promise<{
     text: string;
     steps: readonly (readonly XdsFile[])[];
     admin: string;
@@ -49,7 +49,7 @@ export function createFileXds(options: {
   }
 
   async function inspect(): Promise<RuntimeStatus> {
-    const wanted = await read();
+    const wanted = await readRendered();
     if (wanted === null)
       return { kind: "unknown", problem: "no configuration has been written yet", why: "notConfigured" };
     const files = wanted.steps.flat();
@@ -82,7 +82,7 @@ export function createFileXds(options: {
   }
 
   async function reload({ clock }: ReloadContext): Promise<ReloadOutcome> {
-    const wanted = await read();
+    const wanted = await readRendered();
     if (wanted === null)
       return { kind: "rejected", problem: `"${rendered}" was modified while it was being applied` };
     const { steps, admin } = wanted;
@@ -104,11 +104,11 @@ export function createFileXds(options: {
       };
     return withDeadline(clock, LOAD_TIMEOUT_MS, async (expired) => {
       for (;;) {
-        const now = await queryEnvoy(admin);
-        if (typeof now === "string") return { kind: "notRunning", problem: now };
-        const [missing] = notLoadedBy(now, files);
+        const current = await queryEnvoy(admin);
+        if (typeof current === "string") return { kind: "notRunning", problem: current };
+        const [missing] = notLoadedBy(current, files);
         if (missing === undefined) return { kind: "reloaded", isProven: true };
-        const rejected = [...now.rejections].find(
+        const rejected = [...current.rejections].find(
           ([prefix, count]) => count > (before.rejections.get(prefix) ?? 0),
         );
         if (rejected !== undefined)
@@ -116,7 +116,7 @@ export function createFileXds(options: {
             kind: "rejected",
             problem: `Envoy rejected the update of ${rejected[0]}; see Envoy's log for the reason`,
           };
-        if (now.warming.has(missing.version)) {
+        if (current.warming.has(missing.version)) {
           const problem = `Envoy cannot load the certificate named in "${missing.path}"; check that the file exists and that Envoy can read it`;
           return { kind: "rejected", problem };
         }
@@ -151,7 +151,7 @@ async function changedOnDisk(files: readonly XdsFile[]): Promise<readonly XdsFil
 /** Envoy may run as any user, and these files contain no secrets, only the paths of certificates. */
 const FILE_MODE = 0o644;
 
-/** Replacing a file starts processes that copy its attributes, and there is a file for each cluster. */
+/** Limited because each replacement starts processes that copy attributes, and every cluster has a file. */
 const CONCURRENT_MOVES = 16;
 
 async function moveAll(files: readonly XdsFile[]): Promise<void> {
@@ -164,7 +164,7 @@ async function moveAll(files: readonly XdsFile[]): Promise<void> {
 /** Deletes the files of removed resources. This is safe because Envoy reads only files that are referenced. */
 async function removeUnusedFiles(path: string, files: readonly XdsFile[]): Promise<void> {
   const folder = xdsFolderOf(path);
-  const known = new Set(files.map((file) => file.path));
+  const usedPaths = new Set(files.map((file) => file.path));
   const onDisk = (await readdir(folder)).filter(isResourceFile).map((file) => join(folder, file));
-  await Promise.all(onDisk.filter((file) => !known.has(file)).map((file) => unlink(file)));
+  await Promise.all(onDisk.filter((file) => !usedPaths.has(file)).map((file) => unlink(file)));
 }

@@ -68,7 +68,7 @@ export function toXdsFiles(
   ];
 }
 
-/** File names have at most 255 bytes, including ".json" and the additions of `stageFile`. */
+/** File names have at most 255 bytes, including ".json" and the affixes of the temporary file in `stageFile`. */
 const FILE_LENGTH_MAX = 233;
 
 function fileNameOf(kind: "endpoints" | "routes" | "secrets", name: JsonValue | undefined): string {
@@ -83,8 +83,8 @@ export function isResourceFile(file: string): boolean {
 }
 
 /** Returns the rendering `good` with the endpoints of `wanted`, for the clusters that both contain. Pure. */
-export function withEndpoints(good: string, wanted: string): string {
-  const [old, next] = [good, wanted].map((text) => JSON.parse(text) as EnvoyResources) as [
+export function withEndpoints(lastGood: string, wanted: string): string {
+  const [old, next] = [lastGood, wanted].map((text) => JSON.parse(text) as EnvoyResources) as [
     EnvoyResources,
     EnvoyResources,
   ];

@@ -13,7 +13,9 @@ const stateSchema = z.object({
   path: z.string(),
   /** The fencing token of the newest accepted update. Older updates are rejected. */
   fencing: z.object({ term: z.number(), index: z.number() }),
-  /** The content that the proxy is known to have loaded. If the file's checksum differs, a reload is pending. */
+  /**
+   * The content that the proxy last loaded (see `ParsedProxyConfig`). Another checksum on disk means a pending reload.
+   */
   loaded: z
     .object({
       checksum: z.string(),
@@ -26,7 +28,7 @@ const stateSchema = z.object({
     .nullable(),
   /** The key of the last successful validation (see `validationKey`). Empty if there is none. */
   validated: z.string(),
-  /** Marker mode: checksums of the user's blocks that were overwritten. Null before the first write. */
+  /** Marker mode: checksums of user-written blocks that clusterduck took over. Null before its first write. */
   adopted: z.array(z.string()).nullable(),
   /** The file names in the last bundle. Empty for a single unnamed file, and before the first bundle. */
   files: z.array(z.string()).default([]),
@@ -43,7 +45,7 @@ export interface ApplierStateStore {
   saveLastGood(text: string): Promise<void>;
 }
 
-/** The path prefix of an applier's state files. Multi-file state is incompatible, so it has its own. */
+/** The path prefix of an applier's state files. Multi-file targets get their own, as their state is incompatible. */
 export function statePathPrefix(
   kind: ProxyType,
   stateDir: string,
@@ -79,7 +81,7 @@ export function applierStateStore(base: string, path: string): ApplierStateStore
   };
 }
 
-/** Null if the text is corrupt. */
+/** Parses and validates a JSON state file. Null if it is corrupt. */
 export function parseStateFile<Data>(schema: z.ZodType<Data>, text: string): Data | null {
   try {
     return schema.safeParse(JSON.parse(text)).data ?? null;

@@ -14,19 +14,19 @@ import type { AttemptResult } from "./apply-job.js";
 import { isRunningStructure, parseDiskState } from "./disk-state.js";
 import { updateServersOnly } from "./servers-only.js";
 
-/** The validator reports all errors in one run or in a few, so a few attempts are enough. */
+/** Each retry omits the lines that the validator rejected. It reports many per run, so a few attempts are enough. */
 const ATTEMPTS_MAX = 5;
 
 /**
- * Applies bundles to one proxy that is configured by a file. The steps of an update: 1. change servers through the
- * runtime API, which takes a millisecond; 2. validate and replace the file; 3. reload, if the change requires it; 4.
- * read the running state back.
+ * Applies bundles (rendered files) to one proxy that is configured by a file. An update first changes servers through
+ * the runtime API, which takes a millisecond. It then validates and replaces the file, reloads the proxy if the change
+ * requires it, and reads the running state back.
  */
 export function createFileApplier(proxy: ProxyDriver, options: ApplierOptions): Applier {
   const { balancer, target, clock } = options;
-  const base = statePathPrefix(proxy.kind, options.stateDir, balancer, target);
-  const store = applierStateStore(base, target.path);
-  const files = managedFiles(target, base);
+  const statePrefix = statePathPrefix(proxy.kind, options.stateDir, balancer, target);
+  const store = applierStateStore(statePrefix, target.path);
+  const files = managedFiles(target, statePrefix);
   const owners = pathsOf(target).map((path) => fileOwner(path, options.stateDir, clock));
   const reloads = { lastMs: null as number | null };
 
@@ -35,7 +35,7 @@ export function createFileApplier(proxy: ProxyDriver, options: ApplierOptions): 
     let result: AttemptResult;
     try {
       result = await attempt(bundle, signal);
-      for (let tries = 1; tries < ATTEMPTS_MAX && shouldRetry(result, signal); tries++)
+      for (let attempts = 1; attempts < ATTEMPTS_MAX && shouldRetry(result, signal); attempts++)
         result = await attempt(bundle, signal);
     } catch (thrown) {
       const onDisk = await observe().catch(() => null);
@@ -67,9 +67,9 @@ export function createFileApplier(proxy: ProxyDriver, options: ApplierOptions): 
       const message = `Cannot apply generation ${bundle.generation} (term ${bundle.fencing.term}, index ${bundle.fencing.index}): a newer update (term ${term}, index ${index}) was already applied`;
       throw new ClusterduckError("CONFLICT", message);
     }
-    const misplaced = pathMismatchOf(bundle.files, target);
-    if (misplaced !== null) {
-      const message = `Cannot apply generation ${bundle.generation} to load balancer "${balancer}": ${misplaced}`;
+    const pathMismatch = pathMismatchOf(bundle.files, target);
+    if (pathMismatch !== null) {
+      const message = `Cannot apply generation ${bundle.generation} to load balancer "${balancer}": ${pathMismatch}`;
       throw new ClusterduckError("CONFLICT", message);
     }
     for (const owner of owners) {

@@ -22,7 +22,7 @@ export type ApplyTools = {
   /** Monotonic time of the last reload by this process. */
   readonly reloads: { lastMs: number | null };
   readonly hasNewer: () => boolean;
-  /** Aborts when a newer bundle has a new primary. */
+  /** Aborts when a newer bundle that routes to a new Redis primary is waiting. */
   readonly preemption: AbortSignal;
 };
 
@@ -55,7 +55,7 @@ export async function storeLoaded(
   if (JSON.stringify(next) !== JSON.stringify(stored)) await tools.store.save(next);
 }
 
-/** The checksums of the adopted marker blocks after this job. */
+/** The value of `ApplierState.adopted` to store after this job. */
 export function adoptedOf({ desired, stored }: ApplyJob): string[] | null {
   return desired.adopted === null ? stored.adopted : [...desired.adopted];
 }

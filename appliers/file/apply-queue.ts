@@ -35,13 +35,13 @@ type PendingUpdate = {
 export function createApplyQueue({ clock, quietMs, quietMaxMs, execute }: ApplyQueueOptions): ApplyQueue {
   let waiting: PendingUpdate | null = null;
   let isRunning = false;
-  let chain: Promise<unknown> = Promise.resolve();
-  let wake: AbortController | null = null;
+  let lastTask: Promise<unknown> = Promise.resolve();
+  let debounceWakeup: AbortController | null = null;
   let preemption = new AbortController();
 
   function exclusively<Result>(work: () => Promise<Result>): Promise<Result> {
-    const result = chain.then(work);
-    chain = result.catch(() => undefined);
+    const result = lastTask.then(work);
+    lastTask = result.catch(() => undefined);
     return result;
   }
 
@@ -66,11 +66,11 @@ export function createApplyQueue({ clock, quietMs, quietMaxMs, execute }: ApplyQ
 
   async function debounce(): Promise<void> {
     while (waiting !== null && !waiting.isUrgent && !waiting.signal.aborted) {
-      const dueMs = Math.min(waiting.lastMs + quietMs, waiting.firstMs + quietMaxMs);
-      const waitMs = dueMs - clock.monotonicMs();
+      const applyAtMs = Math.min(waiting.lastMs + quietMs, waiting.firstMs + quietMaxMs);
+      const waitMs = applyAtMs - clock.monotonicMs();
       if (waitMs <= 0) return;
-      wake = new AbortController();
-      await withAnySignal([wake.signal, waiting.signal], (signal) => clock.sleep(waitMs, signal));
+      debounceWakeup = new AbortController();
+      await withAnySignal([debounceWakeup.signal, waiting.signal], (signal) => clock.sleep(waitMs, signal));
     }
   }
 
@@ -97,7 +97,7 @@ export function createApplyQueue({ clock, quietMs, quietMaxMs, execute }: ApplyQ
           waiting.resolvers.push(resolve);
         }
         if (bundle.hasNewPrimary === true) preemption.abort();
-        if (waiting.isUrgent) wake?.abort();
+        if (waiting.isUrgent) debounceWakeup?.abort();
         if (isRunning) return;
         isRunning = true;
         void drain();

@@ -8,7 +8,7 @@ import type { ApplierState } from "./applier-state.js";
 export type DiskState = ParsedProxyConfig & {
   readonly owned: "all" | "markers";
   readonly checksum: string;
-  /** Empty unless all marker blocks are intact and of the same generation. */
+  /** The generation of the content. In marker mode, empty unless all blocks are intact and of one generation. */
   readonly generation: string;
   /** Why a marker block is broken; empty if none is. */
   readonly error: string;

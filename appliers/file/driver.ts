@@ -23,8 +23,8 @@ export type ProxyDriver = {
   readonly beginUpdate?: () => void;
   /** Warnings about what `forHost` omitted, for the outcome of the update. */
   readonly warnings?: () => readonly string[];
-  /** Returns the text `good` with the servers of `wanted`. Null if the driver cannot identify servers. */
-  readonly withServers: ((good: string, wanted: string) => string) | null;
+  /** Returns the text `lastGood` with the servers of `wanted`. Null if the driver cannot identify servers. */
+  readonly withServers: ((lastGood: string, wanted: string) => string) | null;
   /** Validates the staged file with the proxy's own binary. */
   readonly validate: (temporaryPath: string, signal: AbortSignal) => Promise<Validation>;
   /** The listen addresses in a file that can be probed. */
@@ -34,9 +34,9 @@ export type ProxyDriver = {
    * @throws ClusterduckError UNREACHABLE or TIMED_OUT.
    */
   readonly traffic: (() => Promise<RunningTraffic | null>) | null;
-  /** Lists the servers in rotation that do not respond to the proxy. Optional. @throws Like `traffic`. */
+  /** Lists the servers in rotation that do not respond to the proxy. @throws Like `traffic`. */
   readonly unanswered?: (() => Promise<readonly string[]>) | null;
-  /** See `ProxyHealth.leaving`. Optional. @throws Like `traffic`. */
+  /** Counts the open connections of draining and disabled servers. @throws Like `traffic`. */
   readonly leaving?: (() => Promise<LeavingServers>) | null;
   /** What the operator should check if the proxy reports another generation after a reload. */
   readonly wrongFileHint?: string;
@@ -53,7 +53,7 @@ export type OwnedServer = {
   readonly weight: number | null;
   readonly isDisabled: boolean;
   /** Clients stay connected to this server until it is marked down. If absent, each request is balanced separately. */
-  readonly isBound?: true;
+  readonly hasPinnedClients?: true;
 };
 
 export type ParsedProxyConfig = {
@@ -97,7 +97,7 @@ export interface ProxyLink {
 export interface ProxyProcesses {
   /** The master to store in case the socket disappears later; null if it is unknown or not needed. */
   masterToStore(worker: string | null): Promise<ProcessId | null>;
-  /** Null unless the proxy could not be queried because its socket is gone. */
+  /** Describes the outage if `status` says that the control socket is missing, and returns null otherwise. */
   outageOf(status: RuntimeStatus, storedMaster: ProcessId | null): Promise<SocketOutage | null>;
   /** Resumes suspended workers that `worker` has replaced. Returns a warning for each one that it may not signal. */
   resumeOldWorkers(worker: string | null): Promise<readonly string[]>;
@@ -149,7 +149,7 @@ export function canQuery(status: RuntimeStatus): boolean {
 }
 
 export type ReloadOutcome =
-  /** The proxy loaded the file. If `isProven` is false, the reload was requested but cannot be verified. */
+  /** The proxy loaded the file. If `isVerified` is false, the reload was only requested. */
   | { readonly kind: "reloaded"; readonly isProven: boolean }
   /** The proxy keeps running its previous configuration. */
   | { readonly kind: "rejected"; readonly problem: string }

@@ -66,9 +66,9 @@ export function fileOwner(path: string, stateDir: string, clock: Pick<Clock, "wa
     if (owner !== null && isRunning(owner) && Math.abs(ageMs) < STALE_MS) {
       return `${MANAGED_ELSEWHERE}"${path}": process ${owner.pid} (state directory "${owner.stateDir}") already manages it; stop one of the two processes, or give them different files`;
     }
-    // Remove only a claim that was read above. One that appeared since belongs to a faster process.
-    const isOld = claimText !== "" || stats?.size === 0;
-    if (isOld && !(await removeStaleClaim(claimPath, claimText, ownClaim.pid))) return claim();
+    // Remove only a claim that was read above. One that appeared since belongs to a process that won the race.
+    const hasStaleClaim = claimText !== "" || stats?.size === 0;
+    if (hasStaleClaim && !(await removeStaleClaim(claimPath, claimText, ownClaim.pid))) return claim();
     // Coordinators on one host start concurrently. link() is atomic: the first wins, and readers see a complete file.
     const draftPath = `${claimPath}.${createHash("sha256").update(stateDir).digest("hex").slice(0, 8)}`;
     // If the claim cannot be written, writing the managed file fails too and reports the reason.

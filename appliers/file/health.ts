@@ -12,7 +12,7 @@ import { runUserCommand } from "./user-command.js";
 
 /** An error rate over fewer requests is not significant. */
 const REQUESTS_MIN = 20;
-/** An error rate of at least the first value is a spike, if the previous rate was at most the second. */
+/** An error rate of at least `SPIKE_ERROR_RATE` is a spike if the previous one was at most `NORMAL_ERROR_RATE`. */
 const SPIKE_ERROR_RATE = 0.5;
 const NORMAL_ERROR_RATE = 0.1;
 /** Even a slow health command must run several times while a rollout is watched. */
@@ -20,7 +20,7 @@ const COMMAND_PAUSE_MAX_MS = 5_000;
 
 /** A response normally takes a millisecond. With one query per second, a hang is detected within two. */
 const RESPONSE_TIMEOUT_MS = 1_000;
-/** How long queries may fail, as they do during a restart, before the proxy counts as silent. */
+/** How long queries may fail, as they do during a restart, before the proxy counts as unresponsive. */
 const RESTART_GRACE_MS = 2_000;
 
 /**
@@ -31,7 +31,7 @@ export function createProxyHealthCheck(
   proxy: ProxyDriver,
   { target, clock }: Pick<ApplierOptions, "target" | "clock">,
 ): () => Promise<ProxyHealth> {
-  let newest: RunningTraffic | null = null;
+  let latest: RunningTraffic | null = null;
   /** The counters of the previous worker. */
   let previous: ProxyTraffic | null = null;
   let respondedAtMs: number | null = null;
@@ -42,14 +42,14 @@ export function createProxyHealthCheck(
     if (proxy.traffic === null) return null;
     const queriedAtMs = clock.monotonicMs();
     const traffic = proxy.traffic().catch(() => "gone" as const);
-    const running = await raceDeadline(clock, RESPONSE_TIMEOUT_MS, traffic, "silent");
+    const running = await raceDeadline(clock, RESPONSE_TIMEOUT_MS, traffic, "timedOut");
     if (running === "gone") {
       // Tolerate a proxy that has not started yet, and a short restart.
       if (respondedAtMs !== null && clock.monotonicMs() - respondedAtMs >= RESTART_GRACE_MS)
         silentSinceMs ??= respondedAtMs;
       return null;
     }
-    if (running === "silent") {
+    if (running === "timedOut") {
       silentSinceMs ??= respondedAtMs ?? queriedAtMs;
       return null;
     }
@@ -88,8 +88,8 @@ export function createProxyHealthCheck(
       checkPorts(),
       runHealthCommand(),
     ]);
-    if (running !== null && newest !== null && running.worker !== newest.worker) previous = newest.traffic;
-    newest = running ?? newest;
+    if (running !== null && latest !== null && running.worker !== latest.worker) previous = latest.traffic;
+    latest = running ?? latest;
     // Skip further queries if the proxy did not respond.
     const unanswered = running === null ? [] : await (proxy.unanswered?.().catch(() => []) ?? []);
     const leaving = running === null ? null : await (proxy.leaving?.().catch(() => null) ?? null);
@@ -124,14 +124,14 @@ export function throttleByCost<Result>(
   pauseMaxMs = Infinity,
 ): () => Promise<Result> {
   let cached: Promise<Result> | null = null;
-  let dueMs = -Infinity;
+  let nextProbeMs = -Infinity;
   return async () => {
     const startedMs = clock.monotonicMs();
-    if (cached !== null && startedMs < dueMs) return cached;
-    dueMs = Infinity;
+    if (cached !== null && startedMs < nextProbeMs) return cached;
+    nextProbeMs = Infinity;
     cached = probe().finally(() => {
       const endedMs = clock.monotonicMs();
-      dueMs = endedMs + Math.min(pauseMaxMs, (endedMs - startedMs) / DUTY_CYCLE_MAX);
+      nextProbeMs = endedMs + Math.min(pauseMaxMs, (endedMs - startedMs) / DUTY_CYCLE_MAX);
     });
     return cached;
   };

@@ -12,7 +12,7 @@ export interface ManagedFiles {
   stage(text: string, modeWhenNew: number): Promise<StagedFile>;
 }
 
-/** @param base The path prefix of the journal that recovers an interrupted replacement. */
+/** @param base The path prefix of the journal, which is used to roll back an interrupted replacement. */
 export function managedFiles({ path, files }: ProxyTargetConfig, base: string): ManagedFiles {
   if (files !== undefined) return severalFiles(files, base);
   return {

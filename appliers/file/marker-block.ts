@@ -4,8 +4,8 @@ import { counted } from "../../common/text/plural.js";
 
 /*
  * Marker blocks: in a user's file, clusterduck manages only the lines between `#<servers>` (or `#<servers CLUSTER>`)
- * and `#</servers>`. The first of them is a header with a checksum of the others, so that manual edits are detected
- * instead of overwritten. Everything outside the markers is preserved byte for byte.
+ * and `#</servers>`. A block starts with a header line that has a checksum of its server lines, so that manual edits
+ * are detected instead of overwritten. Everything outside the markers is preserved byte for byte.
  */
 
 export type Marker = { readonly kind: "open"; readonly cluster: string | null } | { readonly kind: "close" };
@@ -104,12 +104,12 @@ function blockOf(open: OpenBlock, end: number): MarkerBlock {
   };
 }
 
-/** Takes trimmed lines, so that a change of indentation or line endings does not count as an edit. */
+/** The checksum of a block. Takes trimmed lines, so that indentation and line endings do not count as edits. */
 function checksumOf(lines: readonly string[]): string {
   return createHash("sha256").update(lines.join("\n")).digest("hex").slice(0, 16);
 }
 
-/** Parses the text of a bundle with role `servers` into the server lines of each cluster. */
+/** Parses rendered marker-mode text, which has one block per cluster, into the server lines of each cluster. */
 export function readBundleBlocks(text: string): ReadonlyMap<string, readonly string[]> {
   const clusters = new Map<string, string[]>();
   let lines: string[] | null = null;
@@ -128,9 +128,9 @@ export type Replacement =
   | { readonly kind: "refused"; readonly problem: string };
 
 /**
- * Replaces the server lines in all marker blocks. A block without a header is adopted (overwritten) only if it is
- * empty, if clusterduck has never written the file, or if the same lines were adopted before.
- * @param options.adopted Checksums returned by the previous call. Null if the file was never written.
+ * Replaces the server lines in all marker blocks. A block without a header was written by the user. It is adopted
+ * (overwritten) only if it is empty, on clusterduck's first write, or if the same lines were adopted before.
+ * @param options.adopted Checksums of the blocks adopted so far. Null if clusterduck has never written the file.
  */
 export function replaceBlocks(
   text: string,
@@ -139,7 +139,7 @@ export function replaceBlocks(
 ): Replacement {
   const search = findBlocks(text);
   if (search.kind === "broken") return { kind: "refused", problem: search.problem };
-  const adopted = new Set(options.adopted ?? []);
+  const adoptedChecksums = new Set(options.adopted ?? []);
   const filled = new Set<string>();
   const parts: string[] = [];
   let position = 0;
@@ -148,7 +148,7 @@ export function replaceBlocks(
     if (cluster.kind === "refused") return cluster;
     const problem = manualEditError(block, options.adopted);
     if (problem !== null) return { kind: "refused", problem };
-    if (block.header === null) adopted.add(block.checksum);
+    if (block.header === null) adoptedChecksums.add(block.checksum);
     filled.add(cluster.name);
     parts.push(
       text.slice(position, block.start),
@@ -165,7 +165,7 @@ export function replaceBlocks(
     }
   }
   parts.push(text.slice(position));
-  return { kind: "replaced", text: parts.join(""), adopted: [...adopted] };
+  return { kind: "replaced", text: parts.join(""), adopted: [...adoptedChecksums] };
 }
 
 function clusterOf(
@@ -187,10 +187,14 @@ function clusterOf(
 }
 
 /** Returns an error if the block was edited by hand, or null if it may be overwritten. */
-export function manualEditError(block: MarkerBlock, adopted: readonly string[] | null): string | null {
+export function manualEditError(
+  block: MarkerBlock,
+  adoptedChecksums: readonly string[] | null,
+): string | null {
   if (block.isEmpty) return null;
   if (block.header !== null && block.header.checksum === block.checksum) return null;
-  if (block.header === null && (adopted === null || adopted.includes(block.checksum))) return null;
+  if (block.header === null && (adoptedChecksums === null || adoptedChecksums.includes(block.checksum)))
+    return null;
   return (
     `the lines between the markers at line ${block.lineNumber} were edited by hand; move your lines outside ` +
     "the markers and empty the block, and clusterduck will fill it again"

@@ -60,7 +60,7 @@ export async function reloadAndVerify(
   // Reconcile again: a server state file or an earlier runtime command may override the file.
   const status = await reconcileNewWorker(tools, job, pending.status);
   if (status.kind === "unknown" && pending.outage !== null) {
-    return loadedDuringOutage(tools, job, { ...pending, outage: pending.outage }, outcome.isProven);
+    return finishReloadDuringOutage(tools, job, { ...pending, outage: pending.outage }, outcome.isProven);
   }
   if (status.kind === "unknown" && canQuery(status)) {
     return restore(tools, job, pending, `${title} does not respond after the reload: ${status.problem}`);
@@ -74,9 +74,9 @@ export async function reloadAndVerify(
   if (isCurrent || !canQuery(status)) {
     await Promise.all([storeLoaded(tools, job, pending.validated, status), store.saveLastGood(desired.text)]);
   }
-  const suspended =
+  const resumeWarnings =
     status.kind === "known" ? await proxy.processes?.resumeOldWorkers(status.running.worker) : [];
-  const warnings = [...pending.warnings, ...(suspended ?? [])];
+  const warnings = [...pending.warnings, ...(resumeWarnings ?? [])];
   const result = appliedResult(bundle, "reload", status, isCurrent, warnings);
   if (!isOwnFile) {
     const hint = proxy.wrongFileHint === undefined ? "" : `; ${proxy.wrongFileHint}`;
@@ -111,21 +111,21 @@ async function reconcileNewWorker(
 
 /** The error for `reload: none`, where the operator has to reload the proxy. */
 function notLoadedError(title: string, status: RuntimeStatus, { path }: ApplyTools["target"]): string {
-  const why =
+  const reason =
     status.kind === "unknown" ? status.problem : status.difference || "it is running an older version";
-  return `"${path}" was written, but ${title} has not loaded it (${why}); reload ${title} manually, because "reload" is set to none`;
+  return `"${path}" was written, but ${title} has not loaded it (${reason}); reload ${title} manually, because "reload" is set to none`;
 }
 
 /** The control socket was gone both before and after the reload, so only the process table can verify it. */
-async function loadedDuringOutage(
+async function finishReloadDuringOutage(
   tools: ApplyTools,
   job: ApplyJob,
   { validated, warnings, status, outage }: PendingReload & { readonly outage: SocketOutage },
-  isProven: boolean,
+  isVerified: boolean,
 ): Promise<AttemptResult> {
   await storeLoaded(tools, job, validated, status, outage);
   const result = appliedResult(job.bundle, "reload", status, false, warnings);
-  if (!isProven) return { ...result, error: outage.unverifiedError };
+  if (!isVerified) return { ...result, error: outage.unverifiedError };
   await tools.store.saveLastGood(job.desired.text);
   return { ...result, warnings: [...warnings, outage.warning] };
 }
@@ -135,8 +135,8 @@ async function awaitRateLimit(
   { target, clock, reloads, hasNewer, preemption }: ApplyTools,
   { bundle, signal }: ApplyJob,
 ): Promise<boolean> {
-  const dueMs = reloads.lastMs === null ? 0 : reloads.lastMs + target.reloadEveryMs;
-  const waitMs = dueMs - clock.monotonicMs();
+  const allowedAtMs = reloads.lastMs === null ? 0 : reloads.lastMs + target.reloadEveryMs;
+  const waitMs = allowedAtMs - clock.monotonicMs();
   if (waitMs <= 0 || bundle.hasNewPrimary === true) return true;
   await withAnySignal([signal, preemption], (either) => clock.sleep(waitMs, either));
   return !signal.aborted && !hasNewer();
@@ -160,23 +160,23 @@ async function restore(
   const { files, store, proxy } = tools;
   const { desired, stored, onDisk } = job;
   const warnings = pending.warnings;
-  const good = await lastGoodOf(tools, job);
-  if (good === null || good === desired.text) {
+  const lastGood = await chooseFileToRestore(tools, job);
+  if (lastGood === null || lastGood === desired.text) {
     const error = `${problem}; there is no previous file to restore`;
     return { ...refusedResult(error), appliedGeneration: job.bundle.generation, method: "reload", warnings };
   }
-  const staged = await files.stage(good, tools.proxy.newFileMode ?? NEW_FILE_MODE);
+  const staged = await files.stage(lastGood, tools.proxy.newFileMode ?? NEW_FILE_MODE);
   await staged.commit();
   // After a failed reload, the master keeps the broken configuration until it is reloaded with a good one.
   const outcome = await reloadNow(tools, job.signal, pending.outage);
   // The restored file has stale servers, so apply the wanted ones again through the runtime API.
   const status = await proxy.link.reconcile(desired.facts.servers, pending.before);
-  const { checksum, structure, generation } = parseDiskState(good, desired.owned, stored, proxy);
+  const { checksum, structure, generation } = parseDiskState(lastGood, desired.owned, stored, proxy);
   const loaded =
     outcome.kind === "reloaded"
       ? { checksum, structure, ...(await processesOf(tools, status, pending.outage)) }
       : stored.loaded;
-  // The restored file may contain adopted lines again, so keep their checksums.
+  // The restored file may contain the user's original marker blocks, so keep their checksums to overwrite them again.
   await store.save({
     ...stored,
     fencing: job.bundle.fencing,
@@ -184,9 +184,9 @@ async function restore(
     loaded,
     adopted: adoptedOf(job),
   });
-  const what = good === onDisk ? "the previous file" : "the last working file";
+  const restoredFile = lastGood === onDisk ? "the previous file" : "the last working file";
   return {
-    ...refusedResult(`${problem}; ${what} was restored`),
+    ...refusedResult(`${problem}; ${restoredFile} was restored`),
     appliedGeneration: generation,
     method: "restored",
     warnings,
@@ -194,7 +194,7 @@ async function restore(
 }
 
 /** Picks the file to restore. In marker mode only the content just replaced is safe, because the user owns the rest. */
-async function lastGoodOf(
+async function chooseFileToRestore(
   { store }: ApplyTools,
   { onDisk, stored, desired }: ApplyJob,
 ): Promise<string | null> {

@@ -9,7 +9,7 @@ import { isBindMounted } from "./bind-mount.js";
 
 /** New content in a temporary file, ready to replace the real file atomically. */
 export type StagedFile = {
-  /** In the same directory, so that the replacement is one rename. */
+  /** The temporary file. It is in the real file's directory, so that the replacement is one rename. */
   readonly temporaryPath: string;
   readonly warnings: readonly string[];
   /** @throws ClusterduckError DISK_FAILED. The old file then remains in place. */
@@ -114,7 +114,7 @@ export async function moveOver(from: string, to: string): Promise<void> {
   await unlink(from);
 }
 
-/** Not atomic: a concurrent reader may see partial content. Restores the old content on failure. */
+/** Overwrites a file in place, so a concurrent reader may see partial content. Restores the old content on failure. */
 async function overwrite(path: string, bytes: Buffer): Promise<void> {
   const old = await readFile(path);
   try {

@@ -22,25 +22,25 @@ export async function updateServersOnly(
   const isLoaded = onDisk !== null && stored.loaded?.checksum === checksumOf(onDisk);
   // A proxy that started after we wrote its first file has no recorded reload, but that file passed validation.
   const firstFile = stored.validated === "" ? null : onDisk;
-  const good = isLoaded ? onDisk : ((await store.loadLastGood()) ?? firstFile);
-  if (good === null) return result;
-  const unmarked = withServers(good, job.desired.text);
+  const lastGood = isLoaded ? onDisk : ((await store.loadLastGood()) ?? firstFile);
+  if (lastGood === null) return result;
+  const unmarked = withServers(lastGood, job.desired.text);
   const generation = generationOf(proxy.asRendered(unmarked));
-  const servers = await updateProxy(tools, {
+  const serverUpdate = await updateProxy(tools, {
     ...job,
     bundle: { ...job.bundle, generation, mustReload: false },
     stored,
     onDisk,
     desired: toDesiredFile(withMarker(unmarked, generation), "all", null, proxy),
   });
-  if (servers.error !== "") {
-    const error = `${result.error}; updating the servers in the last working configuration also failed: ${servers.error}`;
-    return servers.error === result.error ? result : { ...result, error };
+  if (serverUpdate.error !== "") {
+    const error = `${result.error}; updating the servers in the last working configuration also failed: ${serverUpdate.error}`;
+    return serverUpdate.error === result.error ? result : { ...result, error };
   }
   return {
     ...result,
-    appliedGeneration: servers.appliedGeneration,
+    appliedGeneration: serverUpdate.appliedGeneration,
     error: `${result.error}; until this is fixed, the proxy keeps its last working configuration and only its servers are updated`,
-    warnings: servers.warnings,
+    warnings: serverUpdate.warnings,
   };
 }

@@ -18,7 +18,7 @@ import type { StagedFile } from "./replace-file.js";
 
 type Replacement = {
   readonly place: string;
-  /** Null if the file is to be deleted. */
+  /** The new content. Null if the file is to be deleted. */
   readonly staged: StagedFile | null;
   readonly isNew: boolean;
 };
@@ -30,7 +30,7 @@ type Journal = readonly Pick<Replacement, "place" | "isNew">[];
 /** Implements `ManagedFiles` for several named paths. `base` is the path prefix of the journal. */
 export function severalFiles(paths: Readonly<Record<string, string>>, base: string) {
   const journalPath = `${base}.clusterduck-replacing`;
-  const folder = `${base}.clusterduck-new`;
+  const stagingFolder = `${base}.clusterduck-new`;
 
   async function recover(): Promise<void> {
     const text = await readOrNull(journalPath);
@@ -92,11 +92,11 @@ export function severalFiles(paths: Readonly<Record<string, string>>, base: stri
       const replacements: Replacement[] = [];
       const discard = async (): Promise<void> => {
         for (const { staged } of replacements) await staged?.discard();
-        await rm(folder, { recursive: true, force: true });
+        await rm(stagingFolder, { recursive: true, force: true });
       };
       try {
-        await rm(folder, { recursive: true, force: true });
-        await mkdir(folder, { recursive: true, mode: 0o700 });
+        await rm(stagingFolder, { recursive: true, force: true });
+        await mkdir(stagingFolder, { recursive: true, mode: 0o700 });
         const texts = splitTexts(joined);
         for (const [name, path] of Object.entries(paths)) {
           const text = texts[name];
@@ -105,14 +105,14 @@ export function severalFiles(paths: Readonly<Record<string, string>>, base: stri
           const [place, old] = [await resolveLinks(path), await readOrNull(path)];
           const staged = text === null || text === old ? null : await stageFile(path, text, modeWhenNew);
           if (text !== old) replacements.push({ place, staged, isNew: old === null });
-          if (text !== null) await symlink(staged?.temporaryPath ?? place, join(folder, name));
+          if (text !== null) await symlink(staged?.temporaryPath ?? place, join(stagingFolder, name));
         }
       } catch (thrown) {
         await discard();
-        throw toWriteError(folder, thrown);
+        throw toWriteError(stagingFolder, thrown);
       }
       return {
-        temporaryPath: folder,
+        temporaryPath: stagingFolder,
         warnings: replacements.flatMap(({ staged }) => staged?.warnings ?? []),
         commit: async () => {
           try {

@@ -35,14 +35,14 @@ export async function updateProxy(tools: ApplyTools, job: ApplyJob): Promise<Att
   }
   const outage = (await proxy.processes?.outageOf(status, stored.loaded?.master ?? null)) ?? null;
   if (isFileCurrent && hasLoaded && outage !== null) {
-    const result = await resultIfLoaded(tools, job, status, outage);
+    const result = await skipReloadIfLoaded(tools, job, status, outage);
     if (result !== null) return result;
   }
 
   let warnings: readonly string[] = [];
   let validated = stored.validated;
   if (!isFileCurrent) {
-    const written = await write(tools, job, isCurrent);
+    const written = await validateAndWrite(tools, job, isCurrent);
     if (written.kind === "refused") {
       return {
         ...refusedResult(written.problem),
@@ -60,7 +60,7 @@ export async function updateProxy(tools: ApplyTools, job: ApplyJob): Promise<Att
 }
 
 /** Avoids a second reload of an already loaded file during a socket outage. Null if the proxy may have exited since. */
-async function resultIfLoaded(
+async function skipReloadIfLoaded(
   tools: ApplyTools,
   job: ApplyJob,
   status: RuntimeStatus,
@@ -72,8 +72,8 @@ async function resultIfLoaded(
     await storeLoaded(tools, job, stored.validated, status, outage);
     return { ...unchanged, warnings: [outage.warning] };
   }
-  const isUnproven = stored.loaded?.worker === null && stored.loaded.master === null;
-  if (!isUnproven || tools.target.reload.kind !== "command") return null;
+  const isUnverified = stored.loaded?.worker === null && stored.loaded.master === null;
+  if (!isUnverified || tools.target.reload.kind !== "command") return null;
   await storeLoaded(tools, job, stored.validated, status, outage);
   return { ...unchanged, error: outage.unverifiedError };
 }
@@ -83,7 +83,11 @@ type WriteResult =
   | { readonly kind: "refused"; readonly problem: string };
 
 /** Validates the new file and, if it is valid, replaces the old one. */
-async function write(tools: ApplyTools, job: ApplyJob, needsNoReload: boolean): Promise<WriteResult> {
+async function validateAndWrite(
+  tools: ApplyTools,
+  job: ApplyJob,
+  needsNoReload: boolean,
+): Promise<WriteResult> {
   const { target, files, store } = tools;
   const { desired, stored, bundle, onDisk } = job;
   const key = await validationKey(desired.facts.structure, target);
@@ -94,7 +98,7 @@ async function write(tools: ApplyTools, job: ApplyJob, needsNoReload: boolean): 
     if (key !== stored.validated) {
       const [validation, bindProblem] = await Promise.all([
         validate(tools, job, staged.temporaryPath),
-        needsNoReload || desired.owned === "markers" ? null : bindProblemOf(tools, desired.text, onDisk),
+        needsNoReload || desired.owned === "markers" ? null : probeNewPorts(tools, desired.text, onDisk),
       ]);
       const problem = validation.kind === "invalid" ? validation.problem : bindProblem;
       if (problem !== null) {
@@ -121,7 +125,7 @@ async function write(tools: ApplyTools, job: ApplyJob, needsNoReload: boolean): 
   return { kind: "written", warnings, validated: key };
 }
 
-/** Aborts a hanging validator if a newer update is waiting, so that its runtime API changes are not blocked. */
+/** Runs the validator. Aborts a slow one if a newer update is waiting, so that its runtime API changes proceed. */
 async function validate(
   { target, proxy, clock, hasNewer }: ApplyTools,
   { signal, bundle }: ApplyJob,
@@ -146,7 +150,7 @@ async function validate(
   return { kind: "invalid", problem };
 }
 
-async function bindProblemOf(
+async function probeNewPorts(
   { store, proxy }: ApplyTools,
   text: string,
   onDisk: string | null,

@@ -7,7 +7,7 @@ import { runtimeChannelOf } from "./cli.js";
 import { bindEndpointsOf, parseHaproxyConfig } from "./config-parser.js";
 import { createDrainCounter } from "./draining.js";
 import { reloadByMaster } from "./master-reload.js";
-import { haproxyProcesses, newestWorkerOf } from "./processes.js";
+import { haproxyProcesses, findNewestWorker } from "./processes.js";
 import { createProxyLink } from "./proxy-link.js";
 import { RejectedServers, uncommentRejected } from "./rejected-servers.js";
 import { withoutStatsSocket, withStatsSocket } from "./stats-socket.js";
@@ -41,7 +41,7 @@ export function haproxyDriver({ target, clock }: Pick<ApplierOptions, "target" |
     canRetry: () => rejected.hasNewRejections,
     beginUpdate: () => rejected.forgetIfExpired(),
     warnings: () => rejected.warnings,
-    withServers: (good, wanted) => replaceServerLines(good, wanted, BACKEND),
+    withServers: (lastGood, wanted) => replaceServerLines(lastGood, wanted, BACKEND),
     validate: async (temporaryPath, signal) =>
       validateHaproxyConfig({
         ...target,
@@ -60,7 +60,7 @@ export function haproxyDriver({ target, clock }: Pick<ApplierOptions, "target" |
       const master = outage?.master ?? null;
       if (master === null) return reloadByProcess("haproxy", reload, context);
       // The runtime API is unreachable, so a new worker in the process table verifies the reload.
-      const worker = (): Promise<string | null> => newestWorkerOf(master);
+      const worker = (): Promise<string | null> => findNewestWorker(master);
       return reloadByProcess("haproxy", reload, { ...context, worker, settleMs: SETTLE_MS });
     },
   };

@@ -2,7 +2,7 @@ import { link, lstat, mkdir, readlink, stat, symlink, unlink } from "node:fs/pro
 import { dirname, join } from "node:path";
 
 import type { OwnedServer } from "../file/driver.js";
-import { processOf } from "./processes.js";
+import { findWorkerProcess } from "./processes.js";
 
 const UNIX_PREFIX = "unix@";
 
@@ -17,7 +17,7 @@ export async function linkIntoChroot(worker: string | null, servers: readonly Ow
     address.startsWith(`${UNIX_PREFIX}/`) ? [address.slice(UNIX_PREFIX.length)] : [],
   );
   if (paths.length === 0) return;
-  const workerProcess = await processOf(worker);
+  const workerProcess = await findWorkerProcess(worker);
   const root =
     workerProcess === null ? "/" : await readlink(`/proc/${workerProcess.pid}/root`).catch(() => "/");
   if (root === "/") return;

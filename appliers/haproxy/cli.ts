@@ -14,7 +14,7 @@ export interface RuntimeChannel {
   run(commands: readonly string[]): Promise<string>;
 }
 
-/** Prefers the stats socket over the master socket. Null if neither is configured. */
+/** Opens a channel through the stats socket, or else the master socket. Null if neither is configured. */
 export function runtimeChannelOf({
   statsSocket,
   reload,

@@ -36,9 +36,9 @@ export function parseHaproxyConfig(text: string, owned: "all" | "markers"): Pars
 
     const isManaged = owned === "all" || isInBlock;
     if (word === "server" && isManaged) {
-      const [server, rest] = parseServerLine(line, section);
+      const [server, structuralPart] = parseServerLine(line, section);
       servers.push(server);
-      hash.update(rest);
+      hash.update(structuralPart);
     } else if (!isManaged || !(isHeaderLine(line) || isGenerationLine(line))) {
       hash.update(raw);
     }
@@ -69,7 +69,7 @@ function parseServerLine(line: string, backend: string): readonly [OwnedServer, 
   const words = (comment < 0 ? line : line.slice(0, comment)).split(/\s+/);
   let weight: number | null = null;
   let isDisabled = false;
-  const rest: string[] = [];
+  const structuralPart: string[] = [];
   for (let at = 0; at < words.length; at++) {
     const word = words[at] ?? "";
     if (at > 2 && word === "weight") {
@@ -77,7 +77,7 @@ function parseServerLine(line: string, backend: string): readonly [OwnedServer, 
     } else if (at > 2 && word === "disabled") {
       isDisabled = true;
     } else {
-      rest.push(at === 2 ? word.replace(IP, "ip") : word);
+      structuralPart.push(at === 2 ? word.replace(IP, "ip") : word);
     }
   }
   const server = {
@@ -86,9 +86,9 @@ function parseServerLine(line: string, backend: string): readonly [OwnedServer, 
     address: words[2] ?? "",
     weight,
     isDisabled,
-    ...(rest.includes("on-marked-down") ? { isBound: true as const } : {}),
+    ...(structuralPart.includes("on-marked-down") ? { isBound: true as const } : {}),
   };
-  return [server, rest.join(" ")];
+  return [server, structuralPart.join(" ")];
 }
 
 /** The TCP endpoints of all `bind` lines. Skips variables, Unix sockets and port ranges. */

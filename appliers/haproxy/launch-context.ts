@@ -1,7 +1,7 @@
 import { readdir, readFile, readlink, realpath } from "node:fs/promises";
 import { dirname, join, resolve } from "node:path";
 
-import { masterOf, processOf } from "./processes.js";
+import { findMasterProcess, findWorkerProcess } from "./processes.js";
 
 type LaunchContext = {
   readonly folder: string;
@@ -20,11 +20,13 @@ const PRIVATE_VARIABLE = /^(NODE_|HAPROXY_(MWORKER|PROCESSES|LOAD_SUCCESS)|NOTIF
  * back to the directory of `path` and this process's environment.
  * @param worker The worker's identity as reported by the runtime API.
  */
-export async function launchContextOf(worker: string | null, path: string): Promise<LaunchContext> {
-  const own = Object.fromEntries(Object.entries(process.env).filter(([key]) => !PRIVATE_VARIABLE.test(key)));
+export async function readLaunchContext(worker: string | null, path: string): Promise<LaunchContext> {
+  const ownEnvironment = Object.fromEntries(
+    Object.entries(process.env).filter(([key]) => !PRIVATE_VARIABLE.test(key)),
+  );
   // Prefer the master, because a worker may have entered a chroot.
-  const found = (await masterOf(worker)) ?? (await processOf(worker));
-  if (found === null) return { folder: dirname(path), environment: own, flags: [], files: [] };
+  const found = (await findMasterProcess(worker)) ?? (await findWorkerProcess(worker));
+  if (found === null) return { folder: dirname(path), environment: ownEnvironment, flags: [], files: [] };
   const [text, root, folder, command] = await Promise.all([
     readFile(`/proc/${found.pid}/environ`, "utf8").catch(() => ""),
     readlink(`/proc/${found.pid}/root`).catch(() => "/"),
@@ -43,13 +45,13 @@ export async function launchContextOf(worker: string | null, path: string): Prom
   return {
     folder: workingFolder,
     // The validator binary is looked up in this process's PATH.
-    environment: text === "" ? own : { ...variables, PATH: own["PATH"] ?? "" },
+    environment: text === "" ? ownEnvironment : { ...variables, PATH: ownEnvironment["PATH"] ?? "" },
     flags: flagsOf(args),
-    files: await filesOf(args, workingFolder),
+    files: await resolveConfigFiles(args, workingFolder),
   };
 }
 
-async function filesOf(args: readonly string[], folder: string): Promise<readonly string[]> {
+async function resolveConfigFiles(args: readonly string[], folder: string): Promise<readonly string[]> {
   const paths = args.filter((_, index) => args[index - 1] === "-f").map((file) => resolve(folder, file));
   const found = paths.map(async (file) => {
     const inside = await readdir(file).catch(() => null);

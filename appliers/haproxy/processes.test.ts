@@ -1,11 +1,12 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
-import { processOf } from "./processes.js";
+import { findWorkerProcess } from "./processes.js";
 
 test("a worker is matched despite a slow configuration load, but another process with its ID is not", async () => {
   const startSec = Math.floor(performance.timeOrigin / 1_000);
-  const pidOf = async (reportedSec: number) => (await processOf(`${process.pid}@${reportedSec}`))?.pid;
+  const pidOf = async (reportedSec: number) =>
+    (await findWorkerProcess(`${process.pid}@${reportedSec}`))?.pid;
 
   assert.equal(await pidOf(startSec), process.pid);
   assert.equal(await pidOf(startSec - 5), process.pid);

@@ -22,7 +22,7 @@ const LOADING_MAX_SEC = 30;
 export function haproxyProcesses(reload: ReloadConfig): ProxyProcesses {
   return {
     // With a pid file or a master socket, the master can be found at any time.
-    masterToStore: async (worker) => (reload.kind === "command" ? masterOf(worker) : null),
+    masterToStore: async (worker) => (reload.kind === "command" ? findMasterProcess(worker) : null),
     outageOf: async (status, storedMaster) => {
       if (status.kind === "known" || status.why !== "socketGone") return null;
       const master =
@@ -39,32 +39,32 @@ export function haproxyProcesses(reload: ReloadConfig): ProxyProcesses {
   };
 }
 
-/** Null if the worker is not a process of this host: HAProxy in a container has its own process IDs. */
-export async function processOf(worker: string | null): Promise<ProcessId | null> {
-  const stat = await findWorker(worker);
+/** The worker's process. Null if it is not on this host: HAProxy in a container has its own process IDs. */
+export async function findWorkerProcess(worker: string | null): Promise<ProcessId | null> {
+  const stat = await readWorkerInfo(worker);
   return stat === null ? null : identifyProcess(stat.pid);
 }
 
-/** Null if the worker is not a process of this host, or has no master. */
-export async function masterOf(worker: string | null): Promise<ProcessId | null> {
-  const stat = await findWorker(worker);
+/** The worker's master process. Null if it has none, or if the worker is not a process of this host. */
+export async function findMasterProcess(worker: string | null): Promise<ProcessId | null> {
+  const stat = await readWorkerInfo(worker);
   const master = stat === null ? null : readUnlessInit(stat.parent);
   // Without master-worker mode the parent is the init process, or a shell.
   return master === null || master.name !== stat?.name ? null : identifyProcess(master.pid);
 }
 
 /** Identifies a master's newest worker without the runtime API; null if it has none. */
-export async function newestWorkerOf(master: ProcessId): Promise<string | null> {
-  const own = readUnlessInit(master.pid);
+export async function findNewestWorker(master: ProcessId): Promise<string | null> {
+  const masterInfo = readUnlessInit(master.pid);
   const [newest] = (await childProcessesOf(master.pid))
-    .filter((child) => child.name === own?.name && !child.isZombie)
+    .filter((child) => child.name === masterInfo?.name && !child.isZombie)
     .sort((left, right) => Number(right.start) - Number(left.start));
   return newest === undefined ? null : `process ${newest.pid} ${newest.start}`;
 }
 
-/** A worker that is suspended during a reload misses the signal to exit. It keeps its ports, and connections to it hang. */
+/** Resumes old workers that were suspended during a reload. They missed the signal to exit and keep their ports. */
 async function resumeOldWorkers(worker: string | null): Promise<readonly string[]> {
-  const newest = await findWorker(worker);
+  const newest = await readWorkerInfo(worker);
   if (newest === null) return [];
   const siblings = await childProcessesOf(newest.parent);
   return siblings.flatMap((other) => {
@@ -79,13 +79,13 @@ async function resumeOldWorkers(worker: string | null): Promise<readonly string[
   });
 }
 
-async function findWorker(worker: string | null): Promise<ProcessInfo | null> {
+async function readWorkerInfo(worker: string | null): Promise<ProcessInfo | null> {
   const [pid = "", startSec = ""] = worker?.split("@") ?? [];
   const stat = readUnlessInit(Number(pid));
   if (stat === null || startSec === "") return null;
   const bootSec = Number(/^btime (\d+)$/m.exec(await readOrEmpty("/proc/stat"))?.[1]);
-  const laterSec = bootSec + Number(stat.start) / TICKS_PER_SEC - Number(startSec);
-  return laterSec >= -START_TOLERANCE_SEC && laterSec <= LOADING_MAX_SEC ? stat : null;
+  const startDelaySec = bootSec + Number(stat.start) / TICKS_PER_SEC - Number(startSec);
+  return startDelaySec >= -START_TOLERANCE_SEC && startDelaySec <= LOADING_MAX_SEC ? stat : null;
 }
 
 function readUnlessInit(pid: number): ProcessInfo | null {

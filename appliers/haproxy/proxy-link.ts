@@ -23,7 +23,10 @@ export function createProxyLink(target: ProxyTargetConfig): ProxyLink {
   const send = async (commands: readonly string[]): Promise<string> =>
     (await withFallback(channel, fallback, (each) => each.run(commands))).result;
 
-  const read = async (wanted: readonly OwnedServer[], removed: readonly OwnedServer[]): Promise<Reading> => {
+  const queryAndPlan = async (
+    wanted: readonly OwnedServer[],
+    removed: readonly OwnedServer[],
+  ): Promise<PlannedState> => {
     const backends = new Set([...wanted, ...removed].map(({ backend }) => backend));
     const { result: running, note } = await withFallback(channel, fallback, (each) =>
       queryWorker(each, backends),
@@ -41,30 +44,30 @@ export function createProxyLink(target: ProxyTargetConfig): ProxyLink {
       void disconnectInOldWorkers(reload.socket, toDisconnect);
     // Removals go first: reading 10,000 servers takes 0.1 s, during which failed servers would still get requests.
     if (removals.length > 0) await send(removals);
-    const reading = await read(wanted, removed);
-    const commands = [...disableRemoved(removed, reading.running), ...reading.commands];
-    if (commands.length === 0) return statusOf(reading, removals.length);
+    const planned = await queryAndPlan(wanted, removed);
+    const commands = [...disableRemoved(removed, planned.running), ...planned.commands];
+    if (commands.length === 0) return statusOf(planned, removals.length);
     const response = messageOf((await send(commands)).trim());
-    return statusOf(await read(wanted, removed), removals.length + commands.length, response);
+    return statusOf(await queryAndPlan(wanted, removed), removals.length + commands.length, response);
   };
 
   return {
-    inspect: (wanted) => read(wanted, []).then((reading) => statusOf(reading, 0), failureOf),
+    inspect: (wanted) => queryAndPlan(wanted, []).then((planned) => statusOf(planned, 0), failureOf),
     reconcile: (wanted, before) => update(wanted, before).catch(failureOf),
-    worker: async () => (await read([], []).catch(() => null))?.running.worker ?? null,
+    worker: async () => (await queryAndPlan([], []).catch(() => null))?.running.worker ?? null,
   };
 }
 
 /** The running state, and the plan that would bring it to the wanted servers. */
-type Reading = RuntimePlan & { readonly running: RunningProxy; readonly note: string };
+type PlannedState = RuntimePlan & { readonly running: RunningProxy; readonly note: string };
 
 /** @param response HAProxy's response to the last commands. Empty if it accepted them. */
 function statusOf(
-  { running, note, commands, obstacles }: Reading,
+  { running, note, commands, reloadReasons }: PlannedState,
   sentCount: number,
   response = "",
 ): RuntimeStatus {
-  const differences = [...obstacles, ...commands.map((command) => `not applied: ${command}`)];
+  const differences = [...reloadReasons, ...commands.map((command) => `not applied: ${command}`)];
   const isMatched = differences.length === 0;
   if (!isMatched && response !== "") differences.unshift(response);
   const difference = differences.slice(0, 3).join("; ");
@@ -118,7 +121,7 @@ async function disconnectInOldWorkers(masterSocket: string, servers: readonly Ow
   await Promise.allSettled(oldWorkers.map(disconnect));
 }
 
-/** Without a socket, only the pid file can show that HAProxy has exited. */
+/** A link that only checks the pid file, which without a socket is the only way to see that HAProxy has exited. */
 function linkWithoutSocket(reload: ReloadConfig): ProxyLink {
   const checkPidFile = async (): Promise<RuntimeStatus> => {
     if (reload.kind === "pidFile") {

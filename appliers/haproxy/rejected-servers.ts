@@ -22,8 +22,8 @@ export class RejectedServers {
   readonly #clock: Pick<Clock, "monotonicMs">;
   /** Keyed by `identityOf` of the server line. */
   readonly #reasons = new Map<string, { readonly name: string; readonly why: string }>();
-  #rendered: ReadonlySet<string> = new Set();
-  #sinceMs = 0;
+  #renderedServers: ReadonlySet<string> = new Set();
+  #firstRejectedMs = 0;
   #hasNewRejections = false;
 
   constructor(clock: Pick<Clock, "monotonicMs">) {
@@ -37,12 +37,12 @@ export class RejectedServers {
 
   get warnings(): readonly string[] {
     return [...this.#reasons]
-      .filter(([line]) => this.#rendered.has(line))
-      .map(([, { name, why }]) => `server ${name} is omitted because HAProxy rejected it: ${why}`);
+      .filter(([line]) => this.#renderedServers.has(line))
+      .map(([, { name, why: reason }]) => `server ${name} is omitted because HAProxy rejected it: ${reason}`);
   }
 
   forgetIfExpired(): void {
-    if (this.#reasons.size === 0 || this.#clock.monotonicMs() - this.#sinceMs < RETRY_MS) return;
+    if (this.#reasons.size === 0 || this.#clock.monotonicMs() - this.#firstRejectedMs < RETRY_MS) return;
     this.#reasons.clear();
   }
 
@@ -50,31 +50,31 @@ export class RejectedServers {
   commentOut(text: string): string {
     this.#hasNewRejections = false;
     const rendered = new Set<string>();
-    const rest = text.replaceAll(SERVER_LINE, (line, indentation: string, server: string) => {
+    const result = text.replaceAll(SERVER_LINE, (line, indentation: string, server: string) => {
       const identity = identityOf(server);
       rendered.add(identity);
       return this.#reasons.has(identity) ? `${indentation}${REJECTED_PREFIX}${server}` : line;
     });
-    this.#rendered = rendered;
-    return rest;
+    this.#renderedServers = rendered;
+    return result;
   }
 
   /** Records the servers of `text` that the validator's `output` rejects. */
   recordAlerts(text: string, output: string): void {
     const lines = text.split("\n");
-    for (const [, number, why = ""] of output.matchAll(ALERT_BY_LINE))
-      this.#reject(lines[Number(number) - 1] ?? "", why);
-    for (const [, backend, server, why = ""] of output.matchAll(ALERT_BY_NAME))
-      this.#reject(findServerLine(lines, backend, server), why);
+    for (const [, number, reason = ""] of output.matchAll(ALERT_BY_LINE))
+      this.#reject(lines[Number(number) - 1] ?? "", reason);
+    for (const [, backend, server, reason = ""] of output.matchAll(ALERT_BY_NAME))
+      this.#reject(findServerLine(lines, backend, server), reason);
   }
 
-  #reject(rawLine: string, why: string): void {
+  #reject(rawLine: string, reason: string): void {
     const line = rawLine.trim();
     const identity = identityOf(line);
     // A line that was not rendered belongs to the user's part of the file.
-    if (!this.#rendered.has(identity) || this.#reasons.has(identity)) return;
-    if (this.#reasons.size === 0) this.#sinceMs = this.#clock.monotonicMs();
-    this.#reasons.set(identity, { name: nameIn(line), why: why.trim() });
+    if (!this.#renderedServers.has(identity) || this.#reasons.has(identity)) return;
+    if (this.#reasons.size === 0) this.#firstRejectedMs = this.#clock.monotonicMs();
+    this.#reasons.set(identity, { name: nameIn(line), why: reason.trim() });
     this.#hasNewRejections = true;
   }
 }

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 
 import { planRuntime } from "./runtime-commands.js";
-import { parseOrphans, parseServersState } from "./runtime-state.js";
+import { parseStaleAgentDown, parseServersState } from "./runtime-state.js";
 import { parseHaproxyConfig } from "./config-parser.js";
 
 const HEADER =
@@ -75,13 +75,13 @@ web,up,0,0,0,0,,0,0,0,,0,,0,0,0,0,no check,1,1,0,,,0,,,1,3,1,,0,,2,0,,0,,,,0,0,0
 
 `;
 
-  const orphans = new Set(parseOrphans(text));
+  const staleAgentDown = new Set(parseStaleAgentDown(text));
   const plan = planRuntime(wanted("server gone 10.0.0.1:80"), {
     ...running(agentRow("gone", 0)),
-    orphans,
+    staleAgentDown,
   });
 
-  assert.deepEqual([...orphans], ["web/gone"]);
+  assert.deepEqual([...staleAgentDown], ["web/gone"]);
   assert.deepEqual(plan.commands, ["set server web/gone agent up"]);
 });
 
@@ -91,7 +91,7 @@ test("a difference that no command can fix is reported as an obstacle", () => {
   const plan = planRuntime(servers, running(row("moved", 0, 1, 1), row("zero", 0, 0, 0)));
 
   assert.deepEqual(plan.commands, []);
-  assert.deepEqual(plan.obstacles, [
+  assert.deepEqual(plan.reloadReasons, [
     "server web/gone is missing from the running HAProxy",
     "server web/moved has a different port in the running HAProxy",
     "server web/zero was started with weight 0",

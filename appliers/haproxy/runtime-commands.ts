@@ -6,7 +6,7 @@ import { serverKey } from "./runtime-state.js";
 import type { RunningProxy } from "./runtime-state.js";
 
 export type RemovalPlan = {
-  /** Disable or drain servers. They are safe to send without reading the running state first. */
+  /** Commands that disable or drain servers. They are safe to send without reading the running state first. */
   readonly commands: readonly string[];
   /** Servers that are not in the new file. */
   readonly removed: readonly OwnedServer[];
@@ -21,7 +21,7 @@ export function planRemovals(wanted: readonly OwnedServer[], before: readonly Ow
   const toDisconnect: OwnedServer[] = [];
   const disable = (server: OwnedServer): void => {
     commands.push(disableCommand(server));
-    if (server.isBound === true) toDisconnect.push(server);
+    if (server.hasPinnedClients === true) toDisconnect.push(server);
   };
   for (const server of wanted) {
     const key = serverKey(server);
@@ -47,24 +47,24 @@ export type RuntimePlan = {
   /** Removals come first, so that a demoted server gets no new traffic once its successor is enabled. */
   readonly commands: readonly string[];
   /** Differences that need a reload: a missing server, another port, or an unknown default weight. */
-  readonly obstacles: readonly string[];
+  readonly reloadReasons: readonly string[];
 };
 
 /** Compares the wanted servers with those of the running worker. */
 export function planRuntime(wanted: readonly OwnedServer[], running: RunningProxy): RuntimePlan {
   const removals: string[] = [];
   const additions: string[] = [];
-  const obstacles: string[] = [];
+  const reloadReasons: string[] = [];
   for (const server of wanted) {
     const key = serverKey(server);
     const actual = running.servers.get(key);
     if (actual === undefined) {
-      obstacles.push(`server ${key} is missing from the running HAProxy`);
+      reloadReasons.push(`server ${key} is missing from the running HAProxy`);
       continue;
     }
     const address = splitIpAndPort(server.address);
     if (address !== null && address.port !== actual.port) {
-      obstacles.push(`server ${key} has a different port in the running HAProxy`);
+      reloadReasons.push(`server ${key} has a different port in the running HAProxy`);
       continue;
     }
     // Compare as text first, because parsing 20,000 addresses takes 0.1 s.
@@ -73,13 +73,13 @@ export function planRuntime(wanted: readonly OwnedServer[], running: RunningProx
     if (hasMoved) {
       const move = `set server ${key} addr ${ip}`;
       // Disable the server during the move, or its clients would stay connected to the old address.
-      const mustDisconnect = server.isBound === true && !actual.isDisabled;
+      const mustDisconnect = server.hasPinnedClients === true && !actual.isDisabled;
       removals.push(...(mustDisconnect ? [disableCommand(server), move] : [move]));
       if (mustDisconnect && !server.isDisabled) removals.push(`set server ${key} state ready`);
     }
     const weight = server.weight ?? actual.initialWeight;
     if (server.weight === null && actual.initialWeight === 0) {
-      obstacles.push(`server ${key} was started with weight 0`);
+      reloadReasons.push(`server ${key} was started with weight 0`);
     } else if (weight !== actual.weight) {
       (weight === 0 ? removals : additions).push(`set server ${key} weight ${weight}`);
     }
@@ -88,13 +88,13 @@ export function planRuntime(wanted: readonly OwnedServer[], running: RunningProx
     const isReturning = actual.isDisabled || actual.isDraining;
     if (isReturning) additions.push(`set server ${key} state ready`);
     // Clear a stale "down" from the agent check. If it still applies, the agent reports it again.
-    if ((isReturning && actual.hasAgent) || running.orphans.has(key))
+    if ((isReturning && actual.hasAgent) || running.staleAgentDown.has(key))
       additions.push(`set server ${key} agent up`);
   }
-  return { commands: [...removals, ...additions], obstacles };
+  return { commands: [...removals, ...additions], reloadReasons };
 }
 
-/** Null for host names, which HAProxy resolves itself, and for Unix sockets. */
+/** Splits `IP:PORT`. Null for host names, which HAProxy resolves itself, and for Unix sockets. */
 function splitIpAndPort(address: string): { readonly ip: string; readonly port: number } | null {
   const match = /^(?:\[([^\]]+)\]|([\d.]+)):(\d+)$/.exec(address);
   return match === null ? null : { ip: match[1] ?? match[2] ?? "", port: Number(match[3]) };

@@ -27,12 +27,12 @@ export type RunningProxy = {
   readonly worker: string | null;
   /** Value of the generation marker, empty when the configuration has none. */
   readonly marker: string;
-  /** Not determined, because the marker is better evidence. */
+  /** Always false: HAProxy reports its marker, which is better evidence than the worker's start time. */
   readonly isNewerThanFile: false;
   /** Key: `backend/name`. */
   readonly servers: ReadonlyMap<string, RunningServer>;
   /** Keys of servers that an agent check marked down before the agent went away, and that would stay down. */
-  readonly orphans: ReadonlySet<string>;
+  readonly staleAgentDown: ReadonlySet<string>;
 };
 
 /** How the runtime API names a server. */
@@ -61,23 +61,23 @@ export async function queryWorker(
     marker: new RegExp(`^${GENERATION_VARIABLE}=(.*)$`, "m").exec(text)?.[1] ?? "",
     isNewerThanFile: false,
     servers,
-    orphans: await orphansOf(channel, servers),
+    staleAgentDown: await queryStaleAgentDown(channel, servers),
   };
 }
 
-/** This needs `show stat`, which is expensive, so only backends with candidates are queried. */
-async function orphansOf(
+/** Finds `RunningProxy.staleAgentDown`. `show stat` is expensive, so only backends with candidates are queried. */
+async function queryStaleAgentDown(
   channel: RuntimeChannel,
   servers: ReadonlyMap<string, RunningServer>,
 ): Promise<ReadonlySet<string>> {
   const candidates = [...servers.values()].filter((each) => each.hasAgent && each.isDown && !each.isDisabled);
   const backends = new Set(candidates.map(({ backend }) => backend));
   const texts = [...backends].map((backend) => channel.run([`show stat ${backend} 4 -1`]));
-  return new Set((await Promise.all(texts)).flatMap(parseOrphans));
+  return new Set((await Promise.all(texts)).flatMap(parseStaleAgentDown));
 }
 
 /** Finds the servers in `show stat` that an agent check marked down and whose agent is now unreachable. */
-export function parseOrphans(text: string): readonly string[] {
+export function parseStaleAgentDown(text: string): readonly string[] {
   // Parsing all rows of 10,000 servers would block the process for about a second during an update.
   const lines = text
     .split("\n")
@@ -108,7 +108,7 @@ export function parseServersState(text: string): ReadonlyMap<string, RunningServ
     }
     if (!/^\d+ \S+ \d+ \S+ /.test(line)) continue;
     const cells = line.split(" ");
-    const [backend = "", name = "", host = "", port, admin, operation, agent, weight, initialWeight] =
+    const [backend = "", name = "", host = "", port, admin, operationalState, agent, weight, initialWeight] =
       indexes.map((index) => cells[index]);
     const server = {
       backend,
@@ -117,7 +117,7 @@ export function parseServersState(text: string): ReadonlyMap<string, RunningServ
       port: Number(port),
       isDisabled: (Number(admin) & FORCED_MAINTENANCE) !== 0,
       isDraining: (Number(admin) & FORCED_DRAIN) !== 0,
-      isDown: operation === "0",
+      isDown: operationalState === "0",
       hasAgent: (Number(agent) & AGENT_ENABLED) !== 0,
       weight: Number(weight),
       initialWeight: Number(initialWeight),

@@ -1,4 +1,4 @@
-/** Parses the CSV of `show stat` into rows keyed by column name. Drops quoted cells, which may contain commas. */
+/** Parses the CSV of `show stat` into rows keyed by column name. Quoted cells may contain commas and become empty. */
 export function parseStats(text: string): readonly Readonly<Record<string, string>>[] {
   const start = text.indexOf("# pxname,");
   if (start < 0) return [];

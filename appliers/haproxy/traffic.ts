@@ -9,7 +9,7 @@ export async function queryTraffic(channel: RuntimeChannel): Promise<RunningTraf
   return parseTraffic(await channel.run(["show info", `show stat -1 ${FRONTENDS_AND_BACKENDS} -1`]));
 }
 
-/** Null if the text is not the output of `show info` and `show stat`. */
+/** Sums the request and error counters in the output of `show info` and `show stat`. Null for any other text. */
 export function parseTraffic(text: string): RunningTraffic | null {
   const info = (name: string): string => new RegExp(`^${name}: (\\d+)$`, "m").exec(text)?.[1] ?? "";
   const lines = text.split("\n");

@@ -7,11 +7,11 @@ import { hasCode } from "../../common/errors.js";
 import { invalid, type Validation } from "../file/driver.js";
 import { interruptedValidation, outputSuffix, validateTimeoutOf } from "../file/user-command.js";
 import type { RejectedServers } from "./rejected-servers.js";
-import { launchContextOf } from "./launch-context.js";
+import { readLaunchContext } from "./launch-context.js";
 
 /** Large, because each of thousands of servers may get its own error line. */
 const OUTPUT_BYTES = 4 * 1024 * 1024;
-/** `[/etc/haproxy/haproxy.cfg:12]` */
+/** The file and line in an alert, such as `[/etc/haproxy/haproxy.cfg:12]`. */
 const LOCATION = /\[[^[\]]+:\d+\]/;
 /** Exit code for a configuration without an error and without a listener. */
 const NO_LISTENER = 2;
@@ -34,11 +34,11 @@ export async function validateHaproxyConfig(options: {
   readonly signal: AbortSignal;
 }): Promise<Validation> {
   const { program, temporaryPath, path, extraFiles, worker, rejected, signal } = options;
-  const launch = await launchContextOf(worker, path);
-  const real = await realpath(path).catch(() => path);
-  const isLoadedFile = extraFiles.length === 0 && launch.files.includes(real);
+  const launch = await readLaunchContext(worker, path);
+  const realPath = await realpath(path).catch(() => path);
+  const isLoadedFile = extraFiles.length === 0 && launch.files.includes(realPath);
   const files = isLoadedFile
-    ? launch.files.map((file) => (file === real ? temporaryPath : file))
+    ? launch.files.map((file) => (file === realPath ? temporaryPath : file))
     : [...extraFiles, temporaryPath];
   const problem = await chrootProblem(files, launch.folder);
   if (problem !== "") return invalid(problem);
@@ -72,15 +72,15 @@ export async function validateHaproxyConfig(options: {
   }
 }
 
-/** `haproxy -c` accepts a missing chroot directory, but every worker would then exit at startup. */
+/** Returns an error if the chroot is missing. `haproxy -c` accepts that, but every worker would exit at startup. */
 async function chrootProblem(files: readonly string[], folder: string): Promise<string> {
   for (const file of files) {
     const text = await readFile(file, "utf8").catch(() => "");
     const chroot = /^[ \t]*chroot[ \t]+"?([^\s"#$]+)"?[ \t]*(?:#.*)?$/m.exec(text)?.[1];
     if (chroot === undefined) continue;
     const stats = await stat(resolve(folder, chroot)).catch((thrown: unknown) => thrown);
-    const isGone = hasCode(stats, "ENOENT") || (stats instanceof Stats && !stats.isDirectory());
-    if (isGone)
+    const isMissing = hasCode(stats, "ENOENT") || (stats instanceof Stats && !stats.isDirectory());
+    if (isMissing)
       return `HAProxy cannot start: chroot "${chroot}" is not a directory; create it, or correct the chroot line`;
   }
   return "";
@@ -93,7 +93,7 @@ function linesOf(output: string, level: string): readonly string[] {
     .map((line) => line.replace(/^\[\w+\]\s*\(\d+\)\s*:\s*(config\s*:\s*)?/, "").trim());
 }
 
-/** Without an alert, either the program is not HAProxy or the failure is not about the configuration. */
+/** Describes a failed validation. Without an alert, the program is not HAProxy or the configuration is not at fault. */
 function describeFailure(program: string, code: number, output: string): string {
   const summary = summarizeAlerts(output);
   if (summary !== "") return `HAProxy rejected the configuration: ${summary}`;

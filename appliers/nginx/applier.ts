@@ -15,7 +15,7 @@ import { replaceServerLines } from "../replace-server-lines.js";
 import { validateStagedFile, validateIncludedFile } from "./validate.js";
 import { HalfClose } from "./half-close.js";
 import { hostLines } from "./host-lines.js";
-import { findUnresolved, dnsErrorOf, restoreNames, disableNames } from "./host-names.js";
+import { findUnresolved, readDnsError, restoreNames, disableNames } from "./host-names.js";
 import { checkNginxAlive, createProcessLink, notRunningError } from "./process-link.js";
 
 /** Applier for one nginx. Without a runtime API, every change is a reload, verified in the process table. */
@@ -28,7 +28,7 @@ export function createNginxApplier(options: ApplierOptions): Applier {
   );
   /** Reports an error while a server's host name is unresolved, so that the update is retried. */
   const withDnsError = async <Result extends { readonly error: string }>(result: Result): Promise<Result> =>
-    result.error === "" ? { ...result, error: await dnsErrorOf(path) } : result;
+    result.error === "" ? { ...result, error: await readDnsError(path) } : result;
   return {
     apply: async (bundle, signal) => {
       unresolved = await findUnresolved(bundle.files.map(({ text }) => text).join("\n"));

@@ -44,7 +44,7 @@ export function restoreNames(text: string): string {
 }
 
 /** An error that lists the commented-out servers of a file, or empty. */
-export async function dnsErrorOf(path: string): Promise<string> {
+export async function readDnsError(path: string): Promise<string> {
   const text = await readFile(path, "utf8").catch(() => "");
   const servers = text.split(PLACEHOLDER).slice(1);
   if (servers.length === 0) return "";

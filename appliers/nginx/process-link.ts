@@ -29,7 +29,7 @@ type PidSource = Pick<ApplierOptions["target"], "reload" | "path" | "extraFiles"
 export function createProcessLink({ target, mode }: Pick<ApplierOptions, "target" | "mode">): ProxyLink {
   const inspect = async (): Promise<RuntimeStatus> => {
     const { pidFile, master, command } = await findMaster(target);
-    const worker = command.startsWith(MASTER) ? await oldestWorkerOf(master) : null;
+    const worker = command.startsWith(MASTER) ? await findOldestWorker(master) : null;
     if (worker === null) {
       const hasPidFile = target.reload.kind === "pidFile";
       const problem = hasPidFile
@@ -63,7 +63,7 @@ export function createProcessLink({ target, mode }: Pick<ApplierOptions, "target
 }
 
 /** The base directory of relative paths (`-p`) of the running nginx. Null if it uses the compiled-in default. */
-export async function nginxPrefixOf(target: PidSource): Promise<string | null> {
+export async function findNginxPrefix(target: PidSource): Promise<string | null> {
   const { master, command } = await findMaster(target);
   const given = /^nginx: master process .* -p ?(\S+)/.exec(command)?.[1];
   if (given === undefined) return null;
@@ -86,20 +86,20 @@ export function notRunningError(pidFile: string): string {
 
 /** The process that the pid file names. Its `command` is empty if it does not exist. */
 async function findMaster(target: PidSource): Promise<{ pidFile: string; master: number; command: string }> {
-  const pidFile = await pidFileOf(target);
+  const pidFile = await findPidFile(target);
   const master = parsePidFile(await readFile(pidFile, "utf8").catch(() => ""));
   return { pidFile, master, command: await commandLineOf(master) };
 }
 
 /** The configured pid file, or else the one in nginx's main file, or else the default. */
-async function pidFileOf({ reload, path, extraFiles }: PidSource): Promise<string> {
+async function findPidFile({ reload, path, extraFiles }: PidSource): Promise<string> {
   if (reload.kind === "pidFile") return reload.path;
   const text = await readFile(extraFiles[0] ?? path, "utf8").catch(() => "");
   return /^[ \t]*pid\s+"?([^\s";]+)/m.exec(text)?.[1] ?? DEFAULT_PID_FILE;
 }
 
 /** The oldest worker that is not shutting down. It changes after a successful reload, but not a failed one. */
-async function oldestWorkerOf(
+async function findOldestWorker(
   master: number,
 ): Promise<{ readonly id: string; readonly startedMs: number } | null> {
   const children = await Promise.all(

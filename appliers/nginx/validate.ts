@@ -5,9 +5,9 @@ import { runCommand, type CommandOutcome } from "../../common/process/run-comman
 import { invalid, type Validation } from "../file/driver.js";
 import { interruptedValidation, outputSuffix, validateTimeoutOf } from "../file/user-command.js";
 import { isNginxMainFile } from "./host-lines.js";
-import { nginxPrefixOf } from "./process-link.js";
+import { findNginxPrefix } from "./process-link.js";
 
-/** `-T` prints the whole configuration. */
+/** Large, because `nginx -T` prints the whole configuration. */
 const OUTPUT_BYTES = 64 * 1024 * 1024;
 
 type Target = Pick<ProxyTargetConfig, "program" | "path" | "extraFiles" | "reload" | "validateTimeoutMs">;
@@ -45,7 +45,7 @@ export async function validateIncludedFile(target: Target): Promise<Validation> 
 }
 
 async function runNginx(target: Target, args: string[], signal?: AbortSignal): Promise<CommandOutcome> {
-  const prefix = await nginxPrefixOf(target);
+  const prefix = await findNginxPrefix(target);
   return runCommand({
     file: target.program,
     args: prefix === null ? args : ["-p", prefix, ...args],
@@ -77,7 +77,7 @@ function toValidation(target: Target, flag: "-t" | "-T", outcome: CommandOutcome
   }
 }
 
-/** Deduplicates, because nginx writes each message to stderr and to its log, which may also be stderr. */
+/** Extracts the messages of one level, without duplicates: nginx also writes each to its log, which may be stderr. */
 function messagesOf(output: string, level: "warn" | "emerg"): readonly string[] {
   const lines = output.matchAll(
     new RegExp(`^(?:nginx: |[0-9/]+ [0-9:]+ )\\[${level}\\] (?:\\d+#\\d+: )?(.*)$`, "gm"),

@@ -15,16 +15,16 @@ const OUTPUT_BYTES = 4 * 1024;
  * Coordinators know only the JSON's generation, so results report that instead of the files' generation.
  */
 export function withModule(
-  files: Applier,
+  fileApplier: Applier,
   module: ModuleConfig,
   { balancer, clock }: Pick<ApplierOptions, "balancer" | "clock">,
 ): Applier {
-  let newest = { input: "", written: "" };
+  let latestGenerations = { input: "", written: "" };
   /** Keeps bundles in arrival order, however long the module takes for each. */
   let previous: Promise<unknown> = Promise.resolve();
   const observe: Applier["observe"] = async () => {
-    const observed = await files.observe();
-    return { ...observed, ...toInputGenerations(observed, newest) };
+    const observed = await fileApplier.observe();
+    return { ...observed, ...toInputGenerations(observed, latestGenerations) };
   };
   return {
     apply: async (bundle, signal) => {
@@ -48,12 +48,12 @@ export function withModule(
         };
       }
       const generation = generationOf(combinedText(written));
-      const current = (newest = { input: bundle.generation, written: generation });
-      const outcome = await files.apply({ ...bundle, files: written, generation }, signal);
+      const current = (latestGenerations = { input: bundle.generation, written: generation });
+      const outcome = await fileApplier.apply({ ...bundle, files: written, generation }, signal);
       return { ...outcome, wantedGeneration: bundle.generation, ...toInputGenerations(outcome, current) };
     },
     observe,
-    health: () => files.health(),
+    health: () => fileApplier.health(),
   };
 }
 
@@ -90,9 +90,9 @@ async function generateFiles(
   const { value } = answer;
   if (typeof value === "string") return [{ role: "config", text: value }];
   const texts = Object.entries(isObject(value) ? value : {});
-  const files = texts.flatMap(([name, text]) =>
+  const fileApplier = texts.flatMap(([name, text]) =>
     typeof text === "string" ? [{ role: "config", name, text } as const] : [],
   );
-  const isValid = files.length > 0 && files.length === texts.length;
-  return isValid ? files : "it must return a string, or an object that maps file names to strings";
+  const isValid = fileApplier.length > 0 && fileApplier.length === texts.length;
+  return isValid ? fileApplier : "it must return a string, or an object that maps file names to strings";
 }

@@ -5,6 +5,7 @@ import type { Rendered } from "../render/rendering.js";
 /** `runtime` affects no connection. `reload` replaces the workers, and the old ones drain or time out. */
 export type PredictedMethod = "runtime" | "reload";
 
+/** Predicts, for a preview, how the proxies would apply the change from one rendering to another. */
 export function predictApplyMethod(
   { type, mode, target }: BalancerConfig,
   before: Rendered,

@@ -54,7 +54,7 @@ export class BalancerDelivery {
   readonly #deps: BalancerDependencies;
   #config: BalancerConfig;
   /** Rendered with the current settings. */
-  readonly #configured = new BundleTracker();
+  readonly #current = new BundleTracker();
   /** Rendered with the previous settings, while a rollout keeps some proxies on them. */
   #previous: BundleTracker | null = null;
   #rollout: RolloutRecord | undefined;
@@ -68,7 +68,7 @@ export class BalancerDelivery {
   }
 
   /** Records why delivery has not started yet. */
-  wait(reason: string): void {
+  setWaitReason(reason: string): void {
     this.#waitReason = reason;
   }
 
@@ -76,7 +76,7 @@ export class BalancerDelivery {
   update(config: BalancerConfig): void {
     this.#config = config;
     this.#waitReason = "";
-    this.#renderInto(this.#configured, config);
+    this.#renderInto(this.#current, config);
     const rollout = this.#deps.replica.state.rollouts.get(config.name);
     if (rollout === undefined || !isHolding(rollout)) this.#previous = null;
     else this.#renderInto((this.#previous ??= new BundleTracker()), rollout.before);
@@ -91,7 +91,7 @@ export class BalancerDelivery {
   status(): BalancerSyncStatus {
     // An operator requested the rollback, so the previous settings are the desired ones.
     const isManualRollback = this.#rollout?.phase === "returned" && this.#rollout.reason === "";
-    const { rendered, refusals } = (isManualRollback ? this.#previous : null) ?? this.#configured;
+    const { rendered, refusals } = (isManualRollback ? this.#previous : null) ?? this.#current;
     const proxies = this.#proxyStatuses();
     const unclaimed = proxies.length === 0 ? this.#noProxiesReason() : "";
     return {
@@ -126,7 +126,7 @@ export class BalancerDelivery {
 
   /** The render errors of the new settings. Empty if there are none, or if the previous settings fail too. */
   newSettingsError(): string {
-    const { refusals } = this.#configured;
+    const { refusals } = this.#current;
     if (this.#rollout === undefined || refusals.length === 0) return "";
     const previous = renderBalancer(this.#deps.replica.state, this.#rollout.before);
     return previous.kind === "refused" ? "" : refusals.join("; ");
@@ -134,7 +134,7 @@ export class BalancerDelivery {
 
   /** Forces a reload of all proxies. False if nothing has been rendered yet. */
   reload(): boolean {
-    if (this.#configured.bundle === null) return false;
+    if (this.#current.bundle === null) return false;
     this.#deps.envoys.retry(this.#config.name);
     // Only the leader sends updates to agents.
     if (this.#config.deliver === "agents" && !this.#deps.log.leadership().isLeader) return true;
@@ -142,14 +142,14 @@ export class BalancerDelivery {
     return true;
   }
 
-  agentFound(agentId: string): void {
+  onAgentConnected(agentId: string): void {
     if (this.#config.deliver !== "agents") return;
     this.#reconcileTargets();
     const bundle = this.#bundleFor(agentId);
     if (bundle !== null) this.#targets.get(agentId)?.onConnected(bundle);
   }
 
-  agentLost(agentId: string): void {
+  onAgentDisconnected(agentId: string): void {
     this.#targets.get(agentId)?.onDisconnected();
   }
 
@@ -220,13 +220,13 @@ export class BalancerDelivery {
   }
 
   #updateFencing(fencing: FencingToken): void {
-    this.#configured.updateFencing(fencing);
+    this.#current.updateFencing(fencing);
     this.#previous?.updateFencing(fencing);
   }
 
   #deliver(): void {
     const { name: balancer, deliver } = this.#config;
-    if (this.#configured.bundle === null && this.#previous?.bundle == null) return;
+    if (this.#current.bundle === null && this.#previous?.bundle == null) return;
     this.#reconcileTargets();
     const { envoys } = this.#deps;
     if (deliver === "ads") envoys.want(balancer, (proxy) => this.#bundleFor(proxy));
@@ -239,7 +239,7 @@ export class BalancerDelivery {
 
   #bundleFor(target: string): Bundle | null {
     const hold = rolloutHoldOf(this.#rollout, uniqueProxyName(target, this.#deps.coordinatorId));
-    return (hold === null ? this.#configured : this.#previous)?.bundle ?? null;
+    return (hold === null ? this.#current : this.#previous)?.bundle ?? null;
   }
 
   /** Creates a `ProxyDelivery` for each proxy, and closes those of removed proxies. */
@@ -338,8 +338,8 @@ export class BalancerDelivery {
     if (state === "converged") {
       logger.info("delivery.converged", { ...fields, ...failureLog.recovered() });
     } else {
-      const soFar = failureLog.failed(stableReasonOf(status));
-      if (soFar !== null) logger.warn(`delivery.${state}`, { ...fields, ...soFar, error });
+      const failureFields = failureLog.failed(stableReasonOf(status));
+      if (failureFields !== null) logger.warn(`delivery.${state}`, { ...fields, ...failureFields, error });
     }
     recorder.record(balancer, status);
   }

@@ -3,7 +3,7 @@ import type { BalancerConfig } from "../../common/config/model.js";
 import { frontendOf } from "../render/balancer-view.js";
 import type { Rendered, Rendering } from "../render/rendering.js";
 
-/** Holds the latest bundle for one version of a load balancer's settings. */
+/** Holds the latest bundle (rendered files and fencing token) for one version of a load balancer's settings. */
 export class BundleTracker {
   /** The last successful rendering, and its bundle. */
   rendered: Rendered | null = null;
@@ -39,7 +39,7 @@ export class BundleTracker {
     return "changed";
   }
 
-  /** Restamps the bundle, for a new leader or for proxies that have since received the other settings. */
+  /** Replaces the bundle's fencing token, for a new leader or for proxies that switch between old and new settings. */
   updateFencing(fencing: FencingToken): void {
     if (this.bundle !== null) this.bundle = { ...this.bundle, fencing };
   }
@@ -61,7 +61,7 @@ function urgencyOf(
   return { isUrgent: [...gaining].some((backend) => !serving.has(backend)) };
 }
 
-/** @param nodes Keys of the form `backend/address`. */
+/** The backends of the nodes that match `isWanted`. @param nodes Keys of the form `backend/address`. */
 function backendsOf(nodes: ReadonlySet<string>, isWanted: (node: string) => boolean): ReadonlySet<string> {
   const backends = new Set<string>();
   for (const node of nodes) if (isWanted(node)) backends.add(node.slice(0, node.indexOf("/")));

@@ -39,7 +39,7 @@ export function startDelivery(options: DeliveryOptions): Delivery {
 export class Delivery {
   readonly #options: DeliveryOptions;
   readonly #balancers = new Map<string, BalancerDelivery>();
-  readonly #ready = new Set<string>();
+  readonly #readyClusters = new Set<string>();
   readonly #waitingBalancers = new Set<string>();
   readonly #recorder: DeliveryRecorder;
   readonly #rollouts: Rollouts;
@@ -71,16 +71,16 @@ export class Delivery {
       replica.onApplied((applied) => {
         if (this.#caughtUpMs === null) return;
         const touched = clustersToRender(applied);
-        if (touched === "all") this.#evaluateAll();
-        else if (touched.size > 0) this.#evaluateClusters(touched);
+        if (touched === "all") this.#updateAll();
+        else if (touched.size > 0) this.#updateForClusters(touched);
       }),
       replica.onReplaced(() => {
-        if (this.#caughtUpMs !== null) this.#evaluateAll();
+        if (this.#caughtUpMs !== null) this.#updateAll();
       }),
       fleet.listen({
-        // Defer until the proxy reports in the agent's Hello, which are emitted next, have been handled.
-        onFound: (session) => queueMicrotask(() => this.#agentFound(session.id, session.proxies)),
-        onLost: (session) => this.#agentLost(session.id),
+        // The proxy reports in the agent's Hello are emitted after this event. Defer, so that they are handled first.
+        onFound: (session) => queueMicrotask(() => this.#onAgentConnected(session.id, session.proxies)),
+        onLost: (session) => this.#onAgentDisconnected(session.id),
         onApplied: (agentId, outcome) => {
           const isKnown = this.#balancers.get(outcome.balancer)?.onAgentOutcome(agentId, outcome) === true;
           // Keep only unsolicited reports. The outcome of an unknown update is useless.
@@ -90,7 +90,7 @@ export class Delivery {
       }),
       log.onLeadership((leadership) => {
         if (!leadership.isLeader || this.#caughtUpMs === null) return;
-        this.#evaluateAll();
+        this.#updateAll();
         for (const balancer of this.#balancers.values()) balancer.onElected();
       }),
     );
@@ -134,13 +134,13 @@ export class Delivery {
     }
     if (signal.aborted) return;
     this.#caughtUpMs = clock.monotonicMs();
-    this.#evaluateAll();
+    this.#updateAll();
     const everyMs = this.#options.observeEveryMs ?? OBSERVE_EVERY_MS;
     while (!signal.aborted) {
       await clock.sleep(everyMs, signal);
       if (signal.aborted) return;
       // A snapshot or an expired override can change the state without a log entry.
-      this.#evaluateAll();
+      this.#updateAll();
       for (const balancer of this.#balancers.values()) await balancer.checkLocalDrift();
     }
   }
@@ -153,10 +153,11 @@ export class Delivery {
     }
   }
 
-  #evaluateAll(): void {
+  #updateAll(): void {
     const { balancers, clusters } = this.#options.replica.state.config.value;
     // A cluster that is added again must wait for its first health results again.
-    for (const name of this.#ready) if (!Object.hasOwn(clusters, name)) this.#ready.delete(name);
+    for (const name of this.#readyClusters)
+      if (!Object.hasOwn(clusters, name)) this.#readyClusters.delete(name);
     for (const [name, balancer] of this.#balancers) {
       if (Object.hasOwn(balancers, name)) continue;
       // The proxies of a removed load balancer keep their last configuration.
@@ -164,20 +165,20 @@ export class Delivery {
       this.#options.envoys.forget(name);
       this.#balancers.delete(name);
     }
-    for (const config of Object.values(balancers)) this.#evaluate(config);
+    for (const config of Object.values(balancers)) this.#updateBalancer(config);
   }
 
-  #evaluateClusters(clusters: ReadonlySet<string>): void {
+  #updateForClusters(clusters: ReadonlySet<string>): void {
     for (const config of Object.values(this.#options.replica.state.config.value.balancers)) {
-      if (config.clusters.some((cluster) => clusters.has(cluster))) this.#evaluate(config);
+      if (config.clusters.some((cluster) => clusters.has(cluster))) this.#updateBalancer(config);
     }
   }
 
-  #evaluate(config: BalancerConfig): void {
-    const balancer = this.#deliveryOf(config);
+  #updateBalancer(config: BalancerConfig): void {
+    const balancer = this.#ensureDelivery(config);
     const unready = config.clusters.filter((cluster) => !this.#isReady(cluster));
     if (unready.length > 0) {
-      balancer.wait(`Waiting for the first health check results of ${unready.join(", ")}`);
+      balancer.setWaitReason(`Waiting for the first health check results of ${unready.join(", ")}`);
       this.#pollReady(config.name);
       return;
     }
@@ -185,23 +186,23 @@ export class Delivery {
     this.#rollouts.wake();
   }
 
-  #agentFound(agentId: string, proxies: readonly string[]): void {
+  #onAgentConnected(agentId: string, proxies: readonly string[]): void {
     if (this.#caughtUpMs === null) return;
-    for (const name of proxies) this.#balancers.get(name)?.agentFound(agentId);
+    for (const name of proxies) this.#balancers.get(name)?.onAgentConnected(agentId);
   }
 
-  #agentLost(agentId: string): void {
+  #onAgentDisconnected(agentId: string): void {
     for (const key of this.#reports.keys()) if (key.endsWith(`@${agentId}`)) this.#reports.delete(key);
-    for (const balancer of this.#balancers.values()) balancer.agentLost(agentId);
+    for (const balancer of this.#balancers.values()) balancer.onAgentDisconnected(agentId);
   }
 
   #isReady(cluster: string): boolean {
     if (this.#caughtUpMs === null) return false;
-    if (this.#ready.has(cluster)) return true;
+    if (this.#readyClusters.has(cluster)) return true;
     const { replica, clock } = this.#options;
     const waitedMs = clock.monotonicMs() - this.#caughtUpMs;
     if (!hasFirstRound(replica.state, cluster, waitedMs)) return false;
-    this.#ready.add(cluster);
+    this.#readyClusters.add(cluster);
     return true;
   }
 
@@ -215,12 +216,12 @@ export class Delivery {
       const { balancers } = this.#options.replica.state.config.value;
       for (const name of names) {
         const config = Object.hasOwn(balancers, name) ? balancers[name] : undefined;
-        if (config !== undefined) this.#evaluate(config);
+        if (config !== undefined) this.#updateBalancer(config);
       }
     });
   }
 
-  #deliveryOf(config: BalancerConfig): BalancerDelivery {
+  #ensureDelivery(config: BalancerConfig): BalancerDelivery {
     const existing = this.#balancers.get(config.name);
     if (existing !== undefined) return existing;
     const created = new BalancerDelivery(config, {
