@@ -1,18 +1,14 @@
 import { isIP } from "node:net";
-import { create, fromBinary, toBinary } from "@bufbuild/protobuf";
+import { create, toBinary } from "@bufbuild/protobuf";
 import { Client, connectivityState, credentials, Metadata, type ChannelOptions } from "@grpc/grpc-js";
 import { systemClock, type Clock } from "../common/async/clock.js";
 import { grpcOptions, type GrpcOptions } from "../common/config/checks/grpc.js";
 import { formatAddress, publicHost, type Address } from "../common/model/address.js";
 import type { Observation } from "../common/model/observation.js";
-import {
-  HealthCheckRequestSchema,
-  HealthCheckResponse_ServingStatus,
-  HealthCheckResponseSchema,
-  type HealthCheckResponse,
-} from "../proto/gen/grpc/health/v1/health_pb.js";
+import { HealthCheckRequestSchema, type HealthCheckResponse } from "../proto/gen/grpc/health/v1/health_pb.js";
 import { CertificateCheck } from "./certificate.js";
 import type { HealthCheck, CheckContext } from "./check.js";
+import { decodeResponse } from "./grpc/decode-response.js";
 import { evaluateCallError, evaluateServingStatus } from "./grpc/grpc-status.js";
 import { peekCertificate } from "./grpc/peek-certificate.js";
 import { parseOptions } from "./parse-options.js";
@@ -190,18 +186,6 @@ class GrpcCheck implements HealthCheck {
 
 function encodeRequest(service: string): Buffer {
   return Buffer.from(toBinary(HealthCheckRequestSchema, create(HealthCheckRequestSchema, { service })));
-}
-
-/** @throws Error, which grpc-js reports as INTERNAL, for malformed bytes or a status that the protocol does not define. */
-function decodeResponse(message: Buffer): HealthCheckResponse {
-  let response: HealthCheckResponse;
-  try {
-    response = fromBinary(HealthCheckResponseSchema, message);
-  } catch (cause) {
-    throw new Error("the response is not a valid HealthCheckResponse", { cause });
-  }
-  if (response.status in HealthCheckResponse_ServingStatus) return response;
-  throw new Error(`the health service returned an unknown status: ${response.status}`);
 }
 
 function targetOf(address: Address): string {
