@@ -37,7 +37,7 @@ export function addGenTlsCommand(
       }
       await createCertificate(tls, { role: options.role, name: id });
       io.out([tls.ca, tls.cert, tls.key].map((each) => `${each}\n`).join(""));
-      if (options.role === "member") await createAdminCertificate(io, file, tls.ca);
+      if (options.role === "member") await createAdminCert(io, file, tls.ca);
       if (configured === null) {
         io.err(
           `Add to ${file}:\n  ${options.section}: {tls: {ca: ${tls.ca}, cert: ${tls.cert}, key: ${tls.key}}}\n`,
@@ -56,11 +56,7 @@ function defaultFiles(configFile: string, role: TlsRole): TlsConfig {
 }
 
 /** With TLS, a coordinator accepts commands only with a client certificate, so this creates one for an admin. */
-async function createAdminCertificate(
-  io: DaemonCommands["io"],
-  configFile: string,
-  ca: string,
-): Promise<void> {
+async function createAdminCert(io: DaemonCommands["io"], configFile: string, ca: string): Promise<void> {
   const tls = { ...defaultFiles(configFile, "client"), ca };
   if ((await readPem(tls.cert)) !== null) return;
   await createCertificate(tls, { role: "client", name: "admin" });

@@ -107,13 +107,13 @@ export async function handleReloadRequests(
   try {
     result = { kind: "done", remarks: await reload({ isAgreed }) };
   } catch (thrown) {
-    const expectedError = thrown instanceof ClusterduckError ? thrown : null;
+    const error = thrown instanceof ClusterduckError ? thrown : null;
     const message = thrown instanceof Error ? thrown.message : String(thrown);
     result = {
       kind: "refused",
-      code: expectedError?.code ?? "COMMAND_FAILED",
+      code: error?.code ?? "COMMAND_FAILED",
       message,
-      hint: expectedError?.hint ?? "",
+      hint: error?.hint ?? "",
     };
   }
   for (const { id } of requests) writeResponse(join(stateDir, `reload-${id}.answer`), result);

@@ -47,11 +47,11 @@ export async function runWithSystemd(
     await systemctl("daemon-reload");
   }
   await systemctl("enable", unit);
-  // A running service is not interrupted.
+  // Reloads a running service without interrupting it, and starts a stopped one.
   await systemctl("reload-or-restart", unit);
 }
 
-/** @throws ClusterduckError NOT_FOUND for the single executable, which has no deploy folder. */
+/** Reads our unit file. @throws ClusterduckError NOT_FOUND in the single executable, which has no deploy folder. */
 async function readUnit(program: string): Promise<string> {
   try {
     return await readFile(join(packageRoot(), "deploy", "systemd", `${program}.service`), "utf8");

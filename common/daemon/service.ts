@@ -12,9 +12,9 @@ import { handleSignals } from "./signals.js";
 import type { StopSignal } from "./signals.js";
 import { createServiceManager } from "./systemd.js";
 
-/** How long to wait for a dying watchdog's pid file. Exiting can take seconds, such as with a core dump. */
-const INHERIT_TIMEOUT_MS = 60_000;
-const INHERIT_RETRY_MS = 50;
+/** How long to wait until a dying watchdog releases its pid file. Exiting takes seconds with a core dump. */
+const TAKEOVER_TIMEOUT_MS = 60_000;
+const TAKEOVER_RETRY_MS = 50;
 
 export type ServiceOptions = {
   readonly program: string;
@@ -42,8 +42,8 @@ export interface Service {
 }
 
 /**
- * Call once, after reading the configuration and before opening any resource.
- * @throws ClusterduckError ALREADY_RUNNING, DISK_FAILED
+ * Claims the pid file and installs the signal handlers. Call once, after reading the configuration and before opening
+ * any resource. @throws ClusterduckError ALREADY_RUNNING, DISK_FAILED
  */
 export function initService(options: ServiceOptions): Service {
   const { program, logger } = options;
@@ -96,7 +96,7 @@ export function initService(options: ServiceOptions): Service {
 
   /** Retries, because a dying watchdog closes its IPC channel before its pid file becomes stale. */
   async function takeOverPidFile(path: string): Promise<void> {
-    const deadlineMs = systemClock.monotonicMs() + INHERIT_TIMEOUT_MS;
+    const deadlineMs = systemClock.monotonicMs() + TAKEOVER_TIMEOUT_MS;
     for (;;) {
       try {
         pidFile = claimPidFile(path, program);
@@ -108,12 +108,12 @@ export function initService(options: ServiceOptions): Service {
           return;
         }
       }
-      await systemClock.sleep(INHERIT_RETRY_MS, closing.signal);
+      await systemClock.sleep(TAKEOVER_RETRY_MS, closing.signal);
       if (closing.signal.aborted) return;
     }
   }
 
-  /** Never rejects. */
+  /** Handles SIGHUP: reloads and responds to pending `reload` commands. Never rejects. */
   async function reload(): Promise<void> {
     await manager.reloading();
     await handleReloadRequests(options.stateDir(), options.onReload);

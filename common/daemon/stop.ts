@@ -92,7 +92,7 @@ export function findRunningDaemon(
   });
 }
 
-/** @throws ClusterduckError COMMAND_FAILED if this user may not signal the process. */
+/** Signals the process, unless it has exited. @throws ClusterduckError COMMAND_FAILED if that is not permitted. */
 export function signalDaemon(program: string, pid: number, name: "SIGTERM" | "SIGKILL" | "SIGHUP"): void {
   try {
     process.kill(pid, name);

@@ -67,7 +67,7 @@ export function createServiceManager(options: ServiceManagerOptions): ServiceMan
   };
 }
 
-/** A child with these variables could report to systemd in our name, for example that our service is stopping. */
+/** Removes systemd's notification variables, with which a child could report, say, that our service is stopping. */
 export function withoutServiceManager(env: ProcessEnvironment): ProcessEnvironment {
   return { ...env, NOTIFY_SOCKET: undefined, WATCHDOG_PID: undefined, WATCHDOG_USEC: undefined };
 }

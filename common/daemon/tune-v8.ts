@@ -32,7 +32,7 @@ const POLL_MS = 500;
 
 /** Sets V8's flags for a daemon. Call it before the rest of the daemon is loaded. */
 export function tuneV8(): void {
-  // After a flag has changed, V8 rejects Node's code cache of built-in modules. The bundler would drop unused imports.
+  // Load these first: once a flag changes, V8 rejects their cached code. The bundler would drop unused imports.
   const load = createRequire(import.meta.url);
   for (const name of BUILT_INS) load(`node:${name}`);
   setFlagsFromString(`--heap-growing-percent=${HEAP_GROWING_PERCENT}`);

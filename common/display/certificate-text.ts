@@ -1,7 +1,7 @@
 import { expiryDay } from "../model/node-certificate.js";
 import type { CertificateReport } from "../model/node-certificate.js";
 
-/** For events and notifications. It has no relative time, so it stays true while an alert is open. */
+/** Describes a node certificate's expiry. It has no relative time, so it stays true while an alert is open. */
 export function certificateText(report: CertificateReport): {
   readonly title: string;
   readonly text: string;

@@ -30,7 +30,7 @@ export function failoverSummary(report: FailoverReport, nowMs: number): string {
   return `${failoverTitle(report)} ${time}${outage}`;
 }
 
-const ATTEMPTS: Readonly<Record<FailoverKind, string>> = {
+const ATTEMPT_NAMES: Readonly<Record<FailoverKind, string>> = {
   failover: "failover",
   switchover: "switchover",
   resumed: "resuming writes on",
@@ -44,7 +44,7 @@ export function failoverTitle({ cluster, kind, outcome, from, to }: FailoverRepo
   if (kind === "initial" && outcome === "under way")
     return `${cluster}: setup of ${to} as the initial primary has been in progress`;
   if (outcome !== "done") {
-    const attempt = `${ATTEMPTS[kind]} ${kind === "failover" || kind === "switchover" ? route : to}`;
+    const attempt = `${ATTEMPT_NAMES[kind]} ${kind === "failover" || kind === "switchover" ? route : to}`;
     return `${cluster}: ${attempt} ${outcome === "undone" ? "was aborted" : "has been in progress"}`;
   }
   const replacing = from === null || from === to ? "" : ` in place of ${from}`;

@@ -9,16 +9,16 @@ import { andList } from "../text/name-list.js";
 import { formatUtcTime } from "../text/time-format.js";
 
 export type IncidentText = {
-  /** For a list, a subject or a small screen. */
+  /** A short form, for a list, an email subject or a small screen. */
   readonly title: string;
   /** The affected nodes with their causes, how many are healthy, and when the incident began. */
   readonly text: string;
 };
 
-/** A longer list ends with "and N more". */
+/** The most names in a list. A longer list ends with "and N more". */
 const NAMED_MAX = 4;
 
-/** @param nowMs Unix milliseconds. */
+/** Describes an incident in its current phase. @param nowMs Unix milliseconds. */
 export function incidentText(report: IncidentReport, nowMs: number): IncidentText {
   const { phase, sinceMs, untilMs, clusters, acknowledged, aside } = report;
   const names = shortList(clusters.map(({ name }) => name));
@@ -107,7 +107,7 @@ function perCluster(
 function clusterStatus(cluster: AffectedCluster, isOneOfSeveral: boolean): string {
   const { name, nodes, lost, healthy, lacksPrimary } = cluster;
   if (lost === 0) return `${name} has no healthy primary`;
-  const failed = failedNodes(cluster, ["is", "are"]);
+  const failed = describeFailedNodes(cluster, ["is", "are"]);
   if (lost === nodes) return `${failed}. No healthy nodes remain`;
   // Records of older coordinators do not count the healthy nodes.
   const left =
@@ -120,15 +120,15 @@ function clusterStatus(cluster: AffectedCluster, isOneOfSeveral: boolean): strin
 function clusterPeak(cluster: AffectedCluster): string {
   return cluster.lost === 0
     ? `${cluster.name} had no healthy primary`
-    : failedNodes(cluster, ["was", "were"]);
+    : describeFailedNodes(cluster, ["was", "were"]);
 }
 
 /** `A and B in web are down (refused); C is degraded (slow); 7 more nodes are unhealthy` */
-function failedNodes(
+function describeFailedNodes(
   { name, lost, examples }: AffectedCluster,
   [is, are]: readonly [string, string],
 ): string {
-  const clauses = [...groupBy(examples, conditionOf)].map(([condition, nodes], at) => {
+  const clauses = [...groupBy(examples, describeCondition)].map(([condition, nodes], at) => {
     const addrs = shortList(nodes.map(({ addr }) => addr));
     return `${addrs}${at === 0 ? ` in ${name}` : ""} ${nodes.length === 1 ? is : are} ${condition}`;
   });
@@ -137,7 +137,7 @@ function failedNodes(
   return clauses.join("; ");
 }
 
-function conditionOf({ state, cause }: UnhealthyNode): string {
+function describeCondition({ state, cause }: UnhealthyNode): string {
   // The cause of a node that flap damping holds back describes its last successful check.
   if (state !== "down" && state !== "degraded") return "out of rotation (flapping)";
   return cause === "" ? state : `${state} (${shortCause(cause)})`;

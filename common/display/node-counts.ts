@@ -1,9 +1,9 @@
 /** The one way to count a cluster's nodes, shared by the status headline, incidents and the web UI. */
 
 export type NodeCounts = {
-  /** Without the nodes that are set aside. */
+  /** The number of nodes, without those that are set aside. */
   readonly nodes: number;
-  /** Of `nodes`. A standby replica counts; a node that flap damping keeps out of rotation does not. */
+  /** How many of `nodes` are healthy. A standby replica counts; a node held back by flap damping does not. */
   readonly healthy: number;
   /** Spares, and nodes that an operator has disabled, drained or put into maintenance. */
   readonly setAside: number;

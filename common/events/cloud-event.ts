@@ -19,6 +19,7 @@ export type CloudEvent = {
 };
 
 export type CloudEventInput = {
+  /** The ID of the installation (the coordinator tier), not of a cluster of nodes. */
   readonly clusterId: string;
   readonly index: number;
   readonly ordinal: number;

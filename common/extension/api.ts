@@ -171,6 +171,7 @@ export type ProxiedNode = {
   /** The path of the node's Unix socket, if it has one. */
   readonly path?: string;
   readonly attributes: { readonly [name: string]: JsonValue };
+  /** Whether the node is in rotation, draining or out of rotation. */
   readonly place: "in" | "draining" | "out";
   readonly active: boolean;
 };

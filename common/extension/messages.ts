@@ -7,14 +7,14 @@ export type ModuleExport = "action" | "check" | "proxyKind";
 export type ModuleCall = {
   readonly id: number;
   readonly part: ModuleExport;
-  /** `options` only validates the options. `run` also calls the export's `run` or `render`. */
+  /** The operation: `options` only validates the options, and `run` also calls the export's `run` or `render`. */
   readonly wish: "options" | "run";
   readonly options: JsonObject;
   /** The first argument of `run` or `render`. Null if only the options are validated. */
   readonly subject: JsonValue;
 };
 
-/** Both sides come from the same build, so messages are not validated. */
+/** A message from the daemon to the module. Both come from the same build, so messages are not validated. */
 export type ToModule =
   | ({ readonly kind: "call" } & ModuleCall)
   /** The call has timed out. */

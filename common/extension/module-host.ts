@@ -8,7 +8,7 @@ import type { ModuleChannel } from "./run-module.js";
 const LOAD_TIMEOUT_MS = 30_000;
 /** A process that ignores pings for this long is hung. Shorter silences happen on a busy host. */
 const HANG_MS = 1_000;
-/** The delay doubles with each exit until the module answers a call again. */
+/** The restart delay. It doubles with each exit until the module answers a call again. */
 const RESTARTS = { firstMs: 500, maxMs: 30_000 };
 /** How much of the end of the output is kept, to explain an exit. */
 const OUTPUT_BYTES = 4 * 1024;
@@ -57,7 +57,7 @@ export class ModuleHost {
     this.#supervisor = new Supervisor(RESTARTS, clock);
   }
 
-  /** Never rejects. After `pingAfterMs` without a result the module is pinged, and has half as long to respond. */
+  /** Calls the module; never rejects. After `pingAfterMs` it is pinged, and has half as long to answer the ping. */
   call(
     call: Omit<ModuleCall, "id">,
     { signal, pingAfterMs }: { readonly signal: AbortSignal; readonly pingAfterMs: number },

@@ -4,7 +4,7 @@ import { runCommand } from "../process/run-command.js";
 import type { CommandOutcome, CommandRequest } from "../process/run-command.js";
 import type { ModuleResult, ModuleCall, FromModule, ToModule } from "./messages.js";
 
-/** scripts/build.mjs sets the name of the bundled file. */
+/** The path of the program that hosts a module. scripts/build.mjs sets the name of the bundled file. */
 const PROGRAM = fileURLToPath(
   new URL(import.meta.url.endsWith(".ts") ? "./module-program.ts" : "./duck-module.js", import.meta.url),
 );
@@ -49,7 +49,7 @@ export function runModule({ path, onMessage, ...request }: ModuleRequest): Promi
   });
 }
 
-/** If the hard limit is already lower, it stays in force. */
+/** Limits the data segment to $0 KiB, then runs the command. A lower hard limit stays in force. */
 const ULIMIT_SCRIPT = 'ulimit -d "$0" 2>/dev/null; exec "$@"';
 
 export type ModuleCallOutcome = {

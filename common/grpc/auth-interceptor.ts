@@ -24,7 +24,7 @@ export type AuthInterceptorOptions = {
   readonly readToken?: TokenAuthenticator;
   /** Why the peer's certificate was rejected, or null if it is valid. */
   readonly refusalOf: (peer: string) => ClusterduckError | null;
-  /** Called when the peer has authenticated with a token instead. */
+  /** Called when the peer has authenticated with a token, so its connection needs no valid certificate. */
   readonly admit: (peer: string) => void;
 };
 
@@ -37,11 +37,11 @@ export function authInterceptor(
   const { services, logger, readToken } = options;
   const tls = options.tls ?? null;
   const refusalLog = new RefusalLog(logger);
-  const callers = new Map<string, BoundService["callers"]>(
-    services.map((service) => [service.desc.typeName, service.callers]),
+  const rolesByService = new Map<string, BoundService["allowedRoles"]>(
+    services.map((service) => [service.desc.typeName, service.allowedRoles]),
   );
-  const forSelf = new Set(
-    services.flatMap(({ desc, forSelf: names }) =>
+  const selfCallablePaths = new Set(
+    services.flatMap(({ desc, selfCallable: names }) =>
       desc.methods.filter(({ localName }) => names.includes(localName)).map(methodPath),
     ),
   );
@@ -53,7 +53,7 @@ export function authInterceptor(
   ): string | ClusterduckError => {
     if (isCompressed(call)) return compressedError();
     const service = path.split("/")[1] ?? "";
-    const allowedRoles = callers.get(service) ?? null;
+    const allowedRoles = rolesByService.get(service) ?? null;
     if (allowedRoles === "anybody") return "";
     const isForOperators = allowedRoles?.includes("client") ?? true;
     const token = tokenOf(metadata);
@@ -72,8 +72,8 @@ export function authInterceptor(
     const caller = callerCertificate(call)?.identity ?? null;
     const denied = authorise({
       service,
-      callers: allowedRoles,
-      isForSelf: forSelf.has(path),
+      allowedRoles,
+      isSelfCallable: selfCallablePaths.has(path),
       caller,
       own: tls.material.identity,
     });
@@ -109,7 +109,7 @@ export function authInterceptor(
   };
 }
 
-/** grpc-js hides this header, and would decompress all buffered data in one go, up to a thousandfold. */
+/** Whether requests are compressed. grpc-js hides the header, and would inflate them up to a thousandfold. */
 function isCompressed(call: object): boolean {
   const { incomingEncoding = "identity" } = call as { readonly incomingEncoding?: string };
   return incomingEncoding !== "identity";

@@ -5,11 +5,11 @@ import type { TlsIdentity, TlsRole } from "../tls/identity.js";
 import { authorise } from "./authorise.js";
 
 const identityOf = (role: TlsRole, cluster = "prod"): TlsIdentity => ({ role, name: "x1", cluster });
-const check = (callers: readonly TlsRole[] | null, caller: TlsIdentity | null, isForSelf = false) =>
+const check = (allowedRoles: readonly TlsRole[] | null, caller: TlsIdentity | null, isSelfCallable = false) =>
   authorise({
-    isForSelf,
+    isSelfCallable,
     service: "clusterduck.v1.AgentService",
-    callers,
+    allowedRoles,
     caller,
     own: { role: "member", name: "c1", cluster: "prod" },
   });

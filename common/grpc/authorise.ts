@@ -7,9 +7,9 @@ export type Authorisation = {
   /** The full name of the service that is called: `clusterduck.v1.AgentService`. */
   readonly service: string;
   /** The certificate roles that may call the service. Null allows all roles. */
-  readonly callers: readonly TlsRole[] | null;
+  readonly allowedRoles: readonly TlsRole[] | null;
   /** Whether the method is a status query, which the server's own certificate may also call. */
-  readonly isForSelf: boolean;
+  readonly isSelfCallable: boolean;
   /** Null if the certificate is trusted but contains no identity. */
   readonly caller: TlsIdentity | null;
   /** The server's identity. */
@@ -19,12 +19,12 @@ export type Authorisation = {
 /** Checks a client certificate's identity against a service's rules. Returns null if the call is allowed. */
 export function authorise({
   service,
-  callers,
-  isForSelf,
+  allowedRoles,
+  isSelfCallable,
   caller,
   own,
 }: Authorisation): ClusterduckError | null {
-  const needed = callers?.[0] ?? "client";
+  const needed = allowedRoles?.[0] ?? "client";
   if (caller === null) {
     return denied(
       `it contains no clusterduck identity, such as clusterduck://${own.cluster}/${needed}/NAME`,
@@ -37,13 +37,13 @@ export function authorise({
       "Check the address: this coordinator belongs to a different installation",
     );
   }
-  if (callers === null || callers.includes(caller.role)) return null;
+  if (allowedRoles === null || allowedRoles.includes(caller.role)) return null;
   // `duck-coordinator status` uses the coordinator's own certificate, which has no operator rights.
-  if (isForSelf && caller.role === own.role && caller.name === own.name) return null;
+  if (isSelfCallable && caller.role === own.role && caller.name === own.name) return null;
   const short = service.split(".").at(-1) ?? service;
   return denied(
-    `it is for ${describeIdentity(caller)}, but ${short} ${callers.length === 0 ? "accepts no callers" : `requires a certificate for ${withArticle(callers)}`}`,
-    callers.length === 0
+    `it is for ${describeIdentity(caller)}, but ${short} ${allowedRoles.length === 0 ? "accepts no callers" : `requires a certificate for ${withArticle(allowedRoles)}`}`,
+    allowedRoles.length === 0
       ? "Check that both programs have the same version"
       : `Issue one with ${issueCommand(needed)}`,
   );

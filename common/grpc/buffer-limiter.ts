@@ -2,7 +2,7 @@ import { constants } from "node:http2";
 import type { ServerHttp2Stream } from "node:http2";
 import type { Metadata } from "@grpc/grpc-js";
 
-/** The largest message is a 16 MB configuration, and those are rare. */
+/** Each of the two limits below. The largest message is a 16 MB configuration, and those are rare. */
 const BYTES_MAX = 128 * 1024 * 1024;
 /** The approximate overhead of an open call. */
 const CALL_BYTES = 16 * 1024;
@@ -47,7 +47,7 @@ export class BufferLimiter {
     this.#bytesMax = bytesMax;
   }
 
-  /** @param name Distinguishes callers that share an address. */
+  /** Tracks a call's buffers until it closes. @param name Distinguishes callers that share an address. */
   watch(metadata: Metadata, call: { getPeer(): string }, name: string): void {
     const { stream, decoder, readQueue } = call as GrpcCallInternals;
     if (stream === undefined || decoder === undefined || readQueue === undefined) return;

@@ -26,7 +26,7 @@ export function tokenOf(metadata: Metadata): string | null {
   return bearerToken(metadata.get("authorization")[0]);
 }
 
-/** Identifies a caller that sent no token. @param user The unverified name from `USER_KEY`. */
+/** Identifies a caller without a token, as a guest if unauthenticated. @param user The unverified `USER_KEY`. */
 export function callerWithoutToken(
   transport: CallTransport,
   identity: TlsIdentity | null,

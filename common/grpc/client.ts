@@ -38,7 +38,7 @@ export type GrpcClientOptions = {
   readonly connectMs?: number;
   /** A separate timeout that starts once TCP is connected. If omitted, `connectMs` covers the handshake too. */
   readonly handshakeMs?: number;
-  /** Null or omitted for no client certificate. */
+  /** The client certificate and CA for mutual TLS. Null or omitted for no client certificate. */
   readonly tls?: TlsSource | null;
   /** With TLS, the coordinator id that the server's certificate must have. Default: any coordinator. */
   readonly member?: string;
@@ -60,7 +60,7 @@ export type GrpcClient<S extends DescService> = {
   readonly call: ServiceClient<S>;
   /** The hex SHA-256 of the last server certificate seen. Empty without TLS or before the first call. */
   serverFingerprint(): string;
-  /** Also cancels calls in flight. */
+  /** Closes the connection and cancels the calls in flight. */
   close(): void;
 };
 
@@ -145,15 +145,15 @@ function methodStub(server: Server, method: DescMethod): unknown {
       return async (request: MessageFields, options?: CallOptions) => {
         let last: Message | null = null;
         // Read to the end, because the status comes last.
-        for await (const response of responsesOf(server, method, once(request), options)) last = response;
+        for await (const response of makeCall(server, method, once(request), options)) last = response;
         return last ?? create(method.output);
       };
     case "server_streaming":
       return (request: MessageFields, options?: CallOptions) =>
-        responsesOf(server, method, once(request), options);
+        makeCall(server, method, once(request), options);
     case "bidi_streaming":
       return (requests: AsyncIterable<MessageFields>, options?: CallOptions) =>
-        responsesOf(server, method, requests, options);
+        makeCall(server, method, requests, options);
     case "client_streaming":
       throw new Error(`Method ${method.name}: client streaming is not used here`);
   }
@@ -164,7 +164,7 @@ async function* once(request: MessageFields): AsyncGenerator<MessageFields> {
 }
 
 /** Makes a call and yields its responses. Leaving the loop cancels the call. */
-async function* responsesOf(
+async function* makeCall(
   server: Server,
   method: DescMethod,
   requests: AsyncIterable<MessageFields>,
@@ -201,7 +201,7 @@ async function* responsesOf(
     call.on("response", onHeaders).on("trailers", onHeaders);
     abandoned.signal.addEventListener("abort", () => endCall(call, abandoned.signal.reason));
     void writeAll(call, method, requests);
-    for await (const bytes of messagesOf(call, server)) yield decode(method.output, bytes, address);
+    for await (const bytes of readMessages(call, server)) yield decode(method.output, bytes, address);
     const ended = status as GrpcStatus | null;
     if (ended?.code !== "OK") throw errorOf(ended ?? new Error("Connection dropped"), true);
   } catch (thrown) {
@@ -262,7 +262,7 @@ async function writeAll(
 const PREFIX_BYTES = 5;
 
 /** Splits the stream into messages. @throws ClusterduckError INVALID_ARGUMENT if a length exceeds the limit. */
-async function* messagesOf(
+async function* readMessages(
   call: ClientHttp2Stream,
   { address, messageBytesMax }: Server,
 ): AsyncGenerator<Buffer> {

@@ -28,7 +28,7 @@ export class GrpcConnection {
   #connecting: Socket | null = null;
   #ready: Promise<ClientHttp2Session> | null = null;
   /** Whether the session uses the plaintext port because no control socket was accessible. */
-  #isAtPort = false;
+  #usesPlainPort = false;
   #isClosed = false;
 
   /** @throws ClusterduckError INVALID_ARGUMENT for an invalid address. */
@@ -43,16 +43,16 @@ export class GrpcConnection {
 
   /** Resolves to a session that accepts calls. Rejects with the system error if connecting fails. */
   async session(): Promise<ClientHttp2Session> {
-    const ready = this.#current();
-    const isAtPort = this.#isAtPort;
+    const ready = this.#ensureSession();
+    const usesPlainPort = this.#usesPlainPort;
     const session = await ready;
     // Switch to the control socket if it has appeared, because the port refuses privileged calls.
-    if (!isAtPort || findControlSocket(this.#address) === null) return session;
+    if (!usesPlainPort || findControlSocket(this.#address) === null) return session;
     session.close();
-    return this.#current();
+    return this.#ensureSession();
   }
 
-  #current(): Promise<ClientHttp2Session> {
+  #ensureSession(): Promise<ClientHttp2Session> {
     if (this.#isClosed) throw new Error("the client was closed");
     // After a GOAWAY, a session finishes its calls but takes no new ones.
     const isUsable = this.#session?.closed === false && !this.#session.destroyed;
@@ -73,7 +73,7 @@ export class GrpcConnection {
     const host =
       this.#address.kind === "tcp" ? formatAddress(this.#address).replace(/%[^\]]*/, "") : "localhost";
     const path = open === undefined ? findControlSocket(this.#address) : null;
-    this.#isAtPort = open === undefined && path === null;
+    this.#usesPlainPort = open === undefined && path === null;
     const socket = open?.(this.#address) ?? connectPlain(path === null ? this.#address : { path });
     const session = connect(`${open === undefined ? "http" : "https"}://${host}`, {
       createConnection: () => socket,

@@ -5,7 +5,7 @@ import type { ControlService } from "../../proto/gen/clusterduck/v1/control_pb.j
 type Methods = typeof ControlService.method;
 export type ControlMethod = keyof Methods;
 
-/** Changes that add no command to the log, so the state machine cannot recognise a repeated request by an ID. */
+/** Write methods that add no command to the log, so the state machine cannot deduplicate them by request ID. */
 export const CHANGES_WITHOUT_REQUEST_ID = [
   "promoteCoordinator",
   "transferLeadership",
@@ -17,5 +17,5 @@ type ChangeWithRequestId = {
   [Name in ControlMethod]: "requestId" extends keyof MessageShape<Methods[Name]["input"]> ? Name : never;
 }[ControlMethod];
 
-/** The methods that a client must not simply send again when it gets no response. */
+/** The control API's write methods. A client must not blindly resend one that got no response. */
 export type ControlChange = ChangeWithRequestId | (typeof CHANGES_WITHOUT_REQUEST_ID)[number];

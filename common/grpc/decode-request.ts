@@ -3,7 +3,7 @@ import type { DescMessage, Message } from "@bufbuild/protobuf";
 import { BinaryReader, WireType } from "@bufbuild/protobuf/wire";
 import { ClusterduckError } from "../errors.js";
 
-/** Enough for 10,000 nodes with a few attributes each. */
+/** The most fields in one request. Enough for 10,000 nodes with a few attributes each. */
 const FIELDS_MAX = 100_000;
 /** A field takes at least two bytes, so a shorter message cannot exceed the limit. */
 const COUNTED_FROM_BYTES = 2 * FIELDS_MAX;
@@ -16,8 +16,8 @@ export function decodeRequest(desc: DescMessage, bytes: Uint8Array): Message {
     if (bytes.length > COUNTED_FROM_BYTES) assertFieldLimit(desc, bytes);
     return fromBinary(desc, bytes);
   } catch (cause) {
-    const why = cause instanceof TooManyFields ? `has more than ${FIELDS_MAX} fields` : "is malformed";
-    throw new ClusterduckError("INVALID_ARGUMENT", `Cannot read a ${desc.name}: the message ${why}`, {
+    const problem = cause instanceof TooManyFields ? `has more than ${FIELDS_MAX} fields` : "is malformed";
+    throw new ClusterduckError("INVALID_ARGUMENT", `Cannot read a ${desc.name}: the message ${problem}`, {
       cause,
     });
   }

@@ -1,3 +1,4 @@
+/** Encodes large responses without stalling the event loop, and shared responses only once. */
 import { create, toBinary } from "@bufbuild/protobuf";
 import type { DescMessage } from "@bufbuild/protobuf";
 import { nextTurn } from "../async/next-turn.js";
@@ -6,18 +7,18 @@ import { nextTurn } from "../async/next-turn.js";
 const SLICE_LENGTH = 500;
 
 /** The encodings of shared responses. Null until the first use. */
-const shared = new WeakMap<object, Uint8Array | null>();
+const sharedEncodings = new WeakMap<object, Uint8Array | null>();
 
 /** Marks a response that many callers receive, so that it is encoded once. It must not be modified afterwards. */
-export function sharedResponse<Response extends object>(response: Response): Response {
-  shared.set(response, null);
+export function markShared<Response extends object>(response: Response): Response {
+  sharedEncodings.set(response, null);
   return response;
 }
 
 export function encodeResponse(desc: DescMessage, response: Record<string, unknown>): Uint8Array {
-  const cached = shared.get(response);
+  const cached = sharedEncodings.get(response);
   const bytes = cached ?? toBinary(desc, create(desc, response));
-  if (cached === null) shared.set(response, bytes);
+  if (cached === null) sharedEncodings.set(response, bytes);
   return bytes;
 }
 

@@ -5,14 +5,14 @@ import { ClusterduckError } from "../errors.js";
 import { USER_KEY } from "./caller.js";
 
 /**
- * The control socket that a caller at the port has not tried; null if it has. Programs that look for the socket
- * always send their user name. Older programs and third-party clients do neither.
+ * Returns `socketPath` if a caller at the port has not tried that control socket, or else null. Programs that look for
+ * the socket always send their user name. Older programs and third-party clients do neither.
  */
 export function untriedSocket(metadata: Metadata, socketPath: string | null): string | null {
   return metadata.get(USER_KEY).length === 0 ? socketPath : null;
 }
 
-/** For agents and coordinators. The remedy is part of the message because `duck-agent status` shows no hints. */
+/** Refuses an agent or coordinator. The remedy is in the message because `duck-agent status` shows no hints. */
 export function daemonRefusal(service: string, untried: string | null): ClusterduckError {
   const name = service.split(".").at(-1) ?? service;
   const remedy =
@@ -25,7 +25,7 @@ export function daemonRefusal(service: string, untried: string | null): Clusterd
   );
 }
 
-/** Extends the refusal of a guest that might have been accepted at the control socket. */
+/** Adds advice to the refusal of an unauthenticated caller that the control socket might have accepted. */
 export function withSocketAdvice(refusal: ClusterduckError, untried: string): ClusterduckError {
   return new ClusterduckError(
     refusal.code,

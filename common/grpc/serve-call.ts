@@ -62,7 +62,7 @@ export function toGrpcHandler(
     case "unary":
       return (call: ServerUnaryCall<Bytes, Bytes>, callback: sendUnaryData<Bytes>) => {
         const run = handler as (request: Message, context: CallContext) => Promise<MessageFields>;
-        const context = contextOf(call, options);
+        const context = createContext(call, options);
         void Promise.resolve()
           .then(() => run(decodeRequest(method.input, call.request), context))
           .then(async (response) => {
@@ -83,7 +83,7 @@ export function toGrpcHandler(
       return (call: ServerDuplexStream<Bytes, Bytes>) => {
         options.limiter.onStream(call);
         if (options.onCall !== undefined) {
-          const context = contextOf(call, options);
+          const context = createContext(call, options);
           return options.onCall({
             stream: call,
             context,
@@ -115,7 +115,7 @@ async function respond(
   // Not AbortSignal.any: in Node.js 20 the long-lived `stopping` would retain every derived signal.
   const ending = new AbortController();
   if (options.stopping.aborted) ending.abort(options.stopping.reason);
-  const context = contextOf(call, options, ending);
+  const context = createContext(call, options, ending);
   const { signal } = context;
   const stop = () => {
     fail(call, options.stopping.reason, method, options);
@@ -137,7 +137,7 @@ async function respond(
   }
 }
 
-/** Ends without an error when the caller disconnects. The context's signal reports that. */
+/** Decodes a call's requests. Ends without an error when the caller disconnects; `signal` reports that. */
 async function* requestsOf(
   call: ServerDuplexStream<Bytes, Bytes>,
   method: DescMethod,
@@ -153,7 +153,7 @@ async function* requestsOf(
   }
 }
 
-function contextOf(
+function createContext(
   call: ServerUnaryCall<Bytes, Bytes> | StreamingCall,
   { transport, readToken, socketPath }: ServeOptions,
   controller = new AbortController(),
@@ -238,7 +238,7 @@ export function grpcServiceDefinition(desc: DescService): ServiceDefinition {
   );
 }
 
-/** Does not copy. */
+/** Wraps the bytes in a Buffer without copying them. */
 function asBuffer(bytes: Uint8Array): Buffer {
   return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength);
 }

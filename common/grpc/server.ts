@@ -101,7 +101,7 @@ export async function createGrpcServer(options: GrpcServerOptions): Promise<Grpc
       );
     } catch (thrown) {
       if (tls === null) {
-        // "Address in use" is the more helpful error.
+        // If the port is taken too, report that: "address in use" is the more helpful error.
         if (listen.port !== 0) await assertCanListen(listen);
         throw thrown;
       }
@@ -226,7 +226,9 @@ async function bindTls(listener: TlsListener, { host, port }: ListenConfig): Pro
   }
 }
 
-/** Lets a server that starts later fail early. @throws ClusterduckError LISTEN_FAILED */
+/**
+ * Test-binds the address, so that a conflict is found before the server starts. @throws ClusterduckError LISTEN_FAILED
+ */
 export async function assertCanListen(listen: ListenConfig): Promise<void> {
   silenceGrpcLogs();
   const server = new Server();
@@ -251,14 +253,14 @@ function listenError(listen: ListenConfig, cause: Error): ClusterduckError {
   const address = formatAddress({ kind: "tcp", ...listen });
   // grpc-js reports the system's error code only inside its message.
   const code = (cause as NodeJS.ErrnoException).code ?? cause.message;
-  const [why, hint] = /EADDRINUSE/.test(code)
+  const [reason, hint] = /EADDRINUSE/.test(code)
     ? ["the address is in use", "Stop the program that listens there, or configure another port"]
     : /EACCES/.test(code)
       ? ["permission denied", "Ports below 1024 require privileges; configure a higher port"]
       : /EADDRNOTAVAIL|ENOTFOUND|EAI_AGAIN/.test(code)
         ? ["this host does not have that address", "Configure an address of this host"]
         : [messageOf(cause), "Configure another address"];
-  return new ClusterduckError("LISTEN_FAILED", `Cannot listen on ${address}: ${why}`, { cause, hint });
+  return new ClusterduckError("LISTEN_FAILED", `Cannot listen on ${address}: ${reason}`, { cause, hint });
 }
 
 /** grpc-js prints errors that are also logged as events. Silence it unless GRPC_VERBOSITY is set. */

@@ -1,3 +1,4 @@
+/** The types for implementing and calling a gRPC service, derived from its protobuf descriptor. */
 import type { Caller } from "../auth/roles.js";
 import type { Certificate } from "../tls/certificate.js";
 import type { TlsIdentity, TlsRole } from "../tls/identity.js";
@@ -6,7 +7,7 @@ import type { DescMethod, DescService, MessageInitShape, MessageShape } from "@b
 export type CallContext = {
   /** Aborts when the caller disconnects, the call ends, or the server stops. */
   readonly signal: AbortSignal;
-  /** A description of `who` for logs, with its name and address. */
+  /** The caller as text for logs, with its name and address. `who` is the structured form. */
   readonly caller: string;
   /** The identity in the caller's certificate. Null without TLS, or if the caller used a token. */
   readonly identity: TlsIdentity | null;
@@ -14,9 +15,9 @@ export type CallContext = {
   readonly certifiedHosts?: readonly string[];
   /** The caller's certificate, if it authenticated with one. */
   readonly certificate?: Pick<Certificate, "fingerprint" | "notBeforeMs" | "notAfterMs">;
-  /** The authenticated caller and its permissions. */
+  /** The caller with its role and permitted clusters. Authorization uses this; `caller` is only for display. */
   readonly who: Caller;
-  /** Path of the control socket, if the caller is a guest that has not tried it. */
+  /** The control socket's path, if an unauthenticated caller used the plaintext port without trying the socket. */
   readonly untriedSocket?: string | null;
 };
 
@@ -64,20 +65,20 @@ export type ServiceClient<S extends DescService> = {
 export type BoundService = {
   readonly desc: DescService;
   readonly handlers: Readonly<Record<string, unknown>>;
-  /** With TLS, the certificate roles that may call it. `anybody` means that the handlers authenticate each call. */
-  readonly callers: readonly TlsRole[] | "anybody";
+  /** The certificate roles that may call it over TLS. `anybody` skips all checks: the handlers must authenticate. */
+  readonly allowedRoles: readonly TlsRole[] | "anybody";
   /** The methods that the server's own certificate may also call, whatever its role. */
-  readonly forSelf: readonly string[];
+  readonly selfCallable: readonly string[];
 };
 
 /** Pairs a service with its handlers for `createGrpcServer`. By default, no certificate may call it. */
 export function bindService<S extends DescService>(
   desc: S,
   handlers: ServiceHandlers<S>,
-  callers: BoundService["callers"] = [],
-  forSelf: readonly (keyof S["method"] & string)[] = [],
+  allowedRoles: BoundService["allowedRoles"] = [],
+  selfCallable: readonly (keyof S["method"] & string)[] = [],
 ): BoundService {
-  return { desc, handlers, callers, forSelf };
+  return { desc, handlers, allowedRoles, selfCallable };
 }
 
 export function methodPath(method: DescMethod): string {

@@ -33,7 +33,7 @@ export async function listenAtSocket(
   paths: () => readonly string[],
   group: string | null,
 ): Promise<SocketListener> {
-  const gid = group === null ? null : groupId(group);
+  const gid = group === null ? null : resolveGroupId(group);
   const injector = server.createConnectionInjector(ServerCredentials.createInsecure());
   const sockets = new Set<Socket>();
   const acceptor = createServer((socket) => {
@@ -55,7 +55,7 @@ export async function listenAtSocket(
   };
   const open = async (): Promise<void> => {
     try {
-      // The previous name first: another installation may be about to recreate its socket under the other one.
+      // Try the previous path first: another installation may be about to recreate its socket at the other.
       const candidates = paths().toSorted((left, right) => Number(right === path) - Number(left === path));
       path = await listenAtFirstFree(acceptor, candidates);
       identity = fileIdentity(path) ?? "";
@@ -120,7 +120,7 @@ function closeWithoutUnlink(acceptor: NetServer, path: string): void {
 
 async function listenAtFirstFree(acceptor: NetServer, paths: readonly string[]): Promise<string> {
   for (const path of paths) {
-    if (await isInUse(path)) continue;
+    if (await isInUseOrRemoveStale(path)) continue;
     try {
       await listen(acceptor, path);
       return path;
@@ -133,7 +133,7 @@ async function listenAtFirstFree(acceptor: NetServer, paths: readonly string[]):
 }
 
 /** Whether a process listens at `path`. Removes a stale socket. */
-async function isInUse(path: string): Promise<boolean> {
+async function isInUseOrRemoveStale(path: string): Promise<boolean> {
   const identity = fileIdentity(path);
   const connection = await probeSocket(path);
   // A full backlog, or another user's socket.
@@ -158,8 +158,8 @@ async function listen(acceptor: NetServer, path: string): Promise<void> {
   await listening;
 }
 
-/** @throws ClusterduckError LISTEN_FAILED */
-function groupId(group: string): number {
+/** Resolves a group name or number to its ID. @throws ClusterduckError LISTEN_FAILED */
+function resolveGroupId(group: string): number {
   if (/^\d{1,10}$/.test(group)) return Number(group);
   const lines = readFileSync("/etc/group", "utf8").split("\n");
   const gid = lines.map((line) => line.split(":")).find(([name]) => name === group)?.[2];

@@ -65,7 +65,7 @@ export type GrpcStatus = {
   readonly own: { readonly code: ErrorCode; readonly hint: string | null } | null;
 };
 
-/** The nearest gRPC code is for third-party clients. The exact code and the hint go into the trailers. */
+/** Converts an error to the nearest gRPC code, for third-party clients. The exact code and hint go in trailers. */
 export function statusFromError(error: ClusterduckError): {
   readonly code: number;
   readonly details: string;
@@ -79,7 +79,7 @@ export function statusFromError(error: ClusterduckError): {
   };
 }
 
-/** Returns null if the headers contain no status. */
+/** Parses the status in a response's headers or trailers. Null if they contain none. */
 export function statusFromHeaders(headers: IncomingHttpHeaders): GrpcStatus | null {
   const code = textOf(headers["grpc-status"]);
   if (code === null) return null;
@@ -162,7 +162,7 @@ function isStatus(thrown: unknown): thrown is GrpcStatus {
   return typeof thrown === "object" && thrown !== null && "own" in thrown && "details" in thrown;
 }
 
-/** A lone surrogate makes grpc-js throw while it encodes the status. */
+/** Replaces lone surrogates, which make grpc-js throw while it encodes the status. */
 function wellFormed(text: string): string {
   return Buffer.from(text).toString();
 }

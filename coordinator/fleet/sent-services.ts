@@ -1,4 +1,4 @@
-import { sharedResponse } from "../../common/grpc/encode-response.js";
+import { markShared } from "../../common/grpc/encode-response.js";
 import type { FencingToken } from "../../common/model/delivery.js";
 import type { Services } from "../../common/model/services.js";
 import { servicesDigest, encodeServices, hasServiceChanges } from "../../common/wire/services.js";
@@ -60,7 +60,7 @@ function responseOf(position: FencingToken, before: Services | null, after: Serv
   if (cached?.index === position.index) return cached.response;
   const value = encodeServices(position, before, after);
   const response = hasServiceChanges(value)
-    ? sharedResponse<AgentResponse>({ message: { case: "services", value } })
+    ? markShared<AgentResponse>({ message: { case: "services", value } })
     : null;
   byPrevious.set(before ?? NO_SERVICES, { index: position.index, response });
   return response;

@@ -198,9 +198,9 @@ export function createHttpAuth(options: HttpAuthOptions): HttpAuth {
 /** Null if accepted. As over gRPC, certificates of agents, coordinators and proxies grant no API access. */
 function certificateRejection(caller: TlsIdentity, tls: TlsSource): string | null {
   const own = tls.material.identity;
-  const callers = ["client"] as const;
+  const allowedRoles = ["client"] as const;
   const { typeName: service } = ControlService;
-  return authorise({ service, callers, isForSelf: false, caller, own })?.message ?? null;
+  return authorise({ service, allowedRoles, isSelfCallable: false, caller, own })?.message ?? null;
 }
 
 function addressOf({ socket }: IncomingMessage): string {

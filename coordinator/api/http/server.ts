@@ -191,8 +191,8 @@ function authorizeMetrics({ raw }: FastifyRequest, reply: FastifyReply, tls: Tls
     const caller = certificate?.identity ?? null;
     const denied = authorise({
       service: "metrics",
-      callers: ["client"],
-      isForSelf: true,
+      allowedRoles: ["client"],
+      isSelfCallable: true,
       caller,
       own: tls.material.identity,
     });

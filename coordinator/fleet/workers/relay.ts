@@ -95,7 +95,7 @@ export class StreamRelay {
     const tls = { config: names, material, wallMs: Date.now, onChange };
     onChange((next) => (tls.material = next));
     this.#server = createRelayServer({
-      services: [{ desc: AgentService, handlers: {}, callers: ["agent"], forSelf: [] }],
+      services: [{ desc: AgentService, handlers: {}, allowedRoles: ["agent"], selfCallable: [] }],
       tls,
       messageBytesMax,
       logger: forwardingLogger((...line) => this.#batcher.add(["log", ...line])),
