@@ -1,6 +1,7 @@
 import { ClusterduckError } from "../../common/errors.js";
 import type { LogEntry } from "./replicated-log.js";
 
+/** The log that `CommittedEntries` reads from. */
 export type EntrySource = {
   readonly commitIndex: () => number;
   /** The index just before the first available entry. A snapshot covers everything up to it. */
@@ -18,8 +19,8 @@ export class CommittedEntries {
     this.#source = source;
   }
 
-  /** Wakes the readers. Call it after the commit index has advanced. */
-  advance(): void {
+  /** Call it after the commit index has advanced. */
+  wakeReaders(): void {
     for (const wake of this.#waiters) wake();
     this.#waiters.clear();
   }
@@ -27,13 +28,13 @@ export class CommittedEntries {
   /** Readers receive the remaining committed entries, and then end or throw `error`. */
   close(error: ClusterduckError | null): void {
     this.#end ??= { error };
-    this.advance();
+    this.wakeReaders();
   }
 
   /** Implements `ReplicatedLog.entries`. */
   async *read(afterIndex: number, signal: AbortSignal): AsyncGenerator<LogEntry> {
     let index = afterIndex;
-    const onAbort = (): void => this.advance();
+    const onAbort = (): void => this.wakeReaders();
     signal.addEventListener("abort", onAbort);
     try {
       while (!signal.aborted) {

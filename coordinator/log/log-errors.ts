@@ -18,7 +18,7 @@ export function stoppingError(action: string): ClusterduckError {
   return new ClusterduckError("STOPPING", `${action}: the coordinator is stopping`);
 }
 
-/** The request had no effect. */
+/** A timeout while waiting for a leader. The request had no effect. */
 export function noLeaderError(action: string, waitedMs: number): ClusterduckError {
   return new ClusterduckError(
     "NOT_LEADER",
@@ -45,9 +45,9 @@ export function outcomeUnknownError(action: string, reason: string): Clusterduck
   );
 }
 
-/** The request had no effect. */
-export function overloadedError(action: string, waiting: string): ClusterduckError {
-  return new ClusterduckError("OVERLOADED", `${action}: ${waiting} are already waiting`, {
+/** The request had no effect. @param backlog The queued work, such as "100000 reads". */
+export function overloadedError(action: string, backlog: string): ClusterduckError {
+  return new ClusterduckError("OVERLOADED", `${action}: ${backlog} are already waiting`, {
     hint: "Try again in a moment. Requests pile up while the coordinators have no quorum",
   });
 }

@@ -29,15 +29,18 @@ export type Leadership = {
 /** A problem that an operator must fix, with a hint on how. */
 export type MemberProblem = { readonly message: string; readonly hint: string };
 
-/** A fault that a running member reports about itself, to explain why its log is not responding. */
+/**
+ * A fault that a running member reports about itself, to explain why its log is not responding. "Trouble" is the name
+ * of such a fault in the coordinators' heartbeats.
+ */
 export type MemberTrouble = MemberProblem & {
-  /** `disk-full`, `disk-slow`, `disk-low`, `etcd-away`, `cannot-commit`, or a kind from a newer version. */
+  /** `disk-full`, `disk-slow`, `disk-low`, `etcd-away` (etcd is unavailable), `cannot-commit`, or a newer kind. */
   readonly kind: string;
-  /** Unix milliseconds, by that member's clock. */
+  /** When the fault began, in Unix milliseconds by that member's clock. */
   readonly sinceMs: number;
 };
 
-/** The local member's current view of a member. */
+/** What this coordinator knows about one member (a coordinator that shares the log), which may be itself. */
 export type MemberStatus = Member & {
   /**
    * Time since its last message: 0 for the local member, null if none has arrived since startup. While there is a
@@ -61,7 +64,7 @@ export type LogStatus = {
   /** All members, including learners and the local member, sorted by ID. */
   readonly members: readonly MemberStatus[];
   /** Peers that are not members of this tier, and whose connections were refused. */
-  readonly strangers?: readonly { readonly id: string; readonly problem: MemberProblem }[];
+  readonly refusedPeers?: readonly { readonly id: string; readonly problem: MemberProblem }[];
   /** The local member's current fault, if any. */
   readonly trouble?: MemberTrouble;
   /**

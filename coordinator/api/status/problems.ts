@@ -101,7 +101,7 @@ function leadershipProblems({ log, tier, clock }: ControlContext): Problem[] {
 
 /** Problems of individual coordinators. A peer from another installation is an error: both would update proxies. */
 function memberProblems({ log, tier }: ControlContext): Problem[] {
-  const foreignPeers = (log.status().strangers ?? []).map(({ id, problem }): Problem => ({
+  const foreignPeers = (log.status().refusedPeers ?? []).map(({ id, problem }): Problem => ({
     severity: "error",
     subject: `coordinator ${id}`,
     ...problem,

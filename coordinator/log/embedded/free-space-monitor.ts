@@ -8,12 +8,12 @@ import { RESERVE_BYTES } from "../storage/log-storage.js";
 import { SEGMENT_BYTES } from "../storage/segment.js";
 
 const CHECK_INTERVAL_MS = 2_000;
-/** With less, the log cannot create its next segment. */
+/** The free space that the log needs to create its next segment. */
 const REQUIRED_BYTES = SEGMENT_BYTES + RESERVE_BYTES;
-const LOW_SHARE = 0.1;
-/** A tenth of a large disk is more than the log will ever need. */
+const LOW_SPACE_SHARE = 0.1;
+/** Caps the warning threshold, because a tenth of a large disk is more than the log will ever need. */
 const LOW_BYTES_MAX = 1e9;
-/** More than twice what is required, which leaves time to act. */
+/** The lowest warning threshold: more than twice `REQUIRED_BYTES`, which leaves time to act. */
 const LOW_BYTES_MIN = 100e6;
 const LOW_INODES = 100;
 
@@ -23,7 +23,7 @@ type FileSystemStats = Readonly<Record<"bsize" | "blocks" | "bavail" | "files" |
 /** Describes the shortage of space or inodes, or returns null if there is none. */
 export function describeShortage({ bsize, blocks, bavail, files, ffree }: FileSystemStats): string | null {
   const [freeBytes, totalBytes] = [bavail * bsize, blocks * bsize];
-  const lowBytes = Math.max(LOW_BYTES_MIN, Math.min(LOW_SHARE * totalBytes, LOW_BYTES_MAX));
+  const lowBytes = Math.max(LOW_BYTES_MIN, Math.min(LOW_SPACE_SHARE * totalBytes, LOW_BYTES_MAX));
   if (freeBytes < lowBytes)
     return `${formatBytes(freeBytes)} of ${formatBytes(totalBytes)} free, and the log needs ${formatBytes(REQUIRED_BYTES)} to grow`;
   return files > 0 && ffree < LOW_INODES ? `${counted(ffree, "inode")} free` : null;

@@ -29,7 +29,7 @@ type LogWriterOptions = {
  */
 export class LogWriter {
   readonly #options: LogWriterOptions;
-  #retry = new AbortController();
+  #retrySleep = new AbortController();
 
   constructor(options: LogWriterOptions) {
     this.#options = options;
@@ -37,7 +37,7 @@ export class LogWriter {
 
   /** If the disk is full, retries the pending write now instead of at the next interval. */
   retry(): void {
-    if (this.#options.diskMonitor.fullError !== null) this.#retry.abort();
+    if (this.#options.diskMonitor.fullError !== null) this.#retrySleep.abort();
   }
 
   /** Calls must not overlap. Rejects on any failure except a full disk, and if `signal` aborts the retries. */
@@ -56,8 +56,10 @@ export class LogWriter {
         }
         this.markFull(thrown);
       }
-      this.#retry = new AbortController();
-      await withAnySignal([this.#retry.signal, signal], (either) => clock.sleep(DISK_FULL_RETRY_MS, either));
+      this.#retrySleep = new AbortController();
+      await withAnySignal([this.#retrySleep.signal, signal], (either) =>
+        clock.sleep(DISK_FULL_RETRY_MS, either),
+      );
       signal.throwIfAborted();
     }
   }
@@ -117,7 +119,7 @@ export class DiskMonitor {
     this.#full = { sinceMs: this.#full?.sinceMs ?? this.#options.clock.wallMs(), error };
   }
 
-  /** Also called after a fatal error, which stops the log and is not reported as a temporary fault. */
+  /** Clears any reported fault. Call it after a successful write, and after a fatal error, which stops the log. */
   onWriteEnd(): void {
     this.#writeStart = null;
     this.#full = null;

@@ -39,7 +39,7 @@ export class MembershipChanges {
     throwIfStopped(action);
     const { index, term } = await this.#propose(action, change);
     runner.wake();
-    const isCommitted = await runner.until(() => core.commit >= index, timeoutMs);
+    const isCommitted = await runner.until(() => core.commitIndex >= index, timeoutMs);
     throwIfStopped(action);
     if (!isCommitted)
       throw outcomeUnknownError(action, "a quorum of coordinators has not stored the change yet");
@@ -56,7 +56,7 @@ export class MembershipChanges {
     const action = "Cannot transfer leadership";
     throwIfStopped(action);
     const result = core.transferLeadership(to ?? undefined);
-    if (!result.isAccepted) throw transferRefused(action, result.reason, to, core.leaderId);
+    if (!result.isAccepted) throw transferRefusedError(action, result.reason, to, core.leaderId);
     // The core itself gives up after one election timeout.
     const isDone = await this.#waitForNewLeader(electionMs * 2);
     throwIfStopped(action);
@@ -86,7 +86,7 @@ export class MembershipChanges {
       if (result.isAccepted) return result.position;
       const remainingMs = deadlineMs - clock.monotonicMs();
       if (!TRANSIENT_REFUSALS.has(result.reason) || remainingMs <= 0)
-        throw changeRefused(action, result.reason, core.leaderId);
+        throw changeRefusedError(action, result.reason, core.leaderId);
       await runner.until(() => this.#mayChange, remainingMs);
       throwIfStopped(action);
     }
@@ -135,25 +135,29 @@ const TRANSFER_REFUSALS: Readonly<Record<Exclude<TransferRefusal, "notLeader">, 
   notInContact: ["it is unreachable", "Start it, or choose another coordinator"],
 };
 
-function changeRefused(action: string, reason: MembershipRefusal, leaderId: string | null): ClusterduckError {
-  if (reason === "notLeader") return notLeader(action, leaderId);
-  return conflict(action, MEMBERSHIP_REFUSALS[reason]);
+function changeRefusedError(
+  action: string,
+  reason: MembershipRefusal,
+  leaderId: string | null,
+): ClusterduckError {
+  if (reason === "notLeader") return notLeaderError(action, leaderId);
+  return conflictError(action, MEMBERSHIP_REFUSALS[reason]);
 }
 
-/** @param to Null if the caller named no target. */
-function transferRefused(
+/** The error for a refused transfer. @param to The requested successor, or null if the caller named none. */
+function transferRefusedError(
   action: string,
   reason: TransferRefusal,
   to: string | null,
   leaderId: string | null,
 ): ClusterduckError {
-  if (reason === "notLeader") return notLeader(action, leaderId);
+  if (reason === "notLeader") return notLeaderError(action, leaderId);
   if (to === null)
-    return conflict(action, ["no other voter is reachable", "Start or add another coordinator first"]);
-  return conflict(`${action} to "${to}"`, TRANSFER_REFUSALS[reason]);
+    return conflictError(action, ["no other voter is reachable", "Start or add another coordinator first"]);
+  return conflictError(`${action} to "${to}"`, TRANSFER_REFUSALS[reason]);
 }
 
-function notLeader(action: string, leaderId: string | null): ClusterduckError {
+function notLeaderError(action: string, leaderId: string | null): ClusterduckError {
   const leader =
     leaderId === null ? "no leader is elected" : `the leader is "${leaderId}", not this coordinator`;
   return new ClusterduckError("NOT_LEADER", `${action}: ${leader}`, {
@@ -161,6 +165,6 @@ function notLeader(action: string, leaderId: string | null): ClusterduckError {
   });
 }
 
-function conflict(action: string, [problem, hint]: RefusalText): ClusterduckError {
+function conflictError(action: string, [problem, hint]: RefusalText): ClusterduckError {
   return new ClusterduckError("CONFLICT", `${action}: ${problem}`, hint === undefined ? {} : { hint });
 }

@@ -22,7 +22,7 @@ import type { PeerTransport } from "../transport/peer-transport.js";
 type RaftLogOptions = BootstrapOptions & {
   /** The data directory. It is created if missing. */
   readonly dir: string;
-  /** Identifies the tier. A directory that belongs to another tier is rejected. Empty if there is no ID yet. */
+  /** The ID of the coordinator tier, or empty if it has none yet. A directory with another ID is rejected. */
   readonly clusterId: string;
   readonly clock: Clock;
   readonly random: Random;
@@ -48,7 +48,7 @@ const TIMEOUT_MS = 10_000;
 const SLOW_WRITE_MS = 2_000;
 
 /**
- * When this resolves, a sole voter is already the leader. In a larger tier, the election may still be running.
+ * Opens the log. A sole voter is the leader when this resolves. In a larger tier, the election may still be running.
  * @throws ClusterduckError as `LogStorage.open`, or CONFIG_INVALID for invalid timing.
  */
 export async function openRaftLog(options: RaftLogOptions): Promise<RaftLog> {
@@ -61,7 +61,7 @@ export async function openRaftLog(options: RaftLogOptions): Promise<RaftLog> {
     const { heartbeatTicks, electionTicks } = ticks;
     const config = { ...RAFT_DEFAULTS, ...options.limits, heartbeatTicks, electionTicks };
     const core = new RaftCore({ ...config, id: memberId, random: options.random }, restored);
-    const { term, commit } = core;
+    const { term, commitIndex } = core;
     const members = voterIds(core.membership);
     const log = new EmbeddedRaftLog({
       memberId,
@@ -81,7 +81,7 @@ export async function openRaftLog(options: RaftLogOptions): Promise<RaftLog> {
     logger.info("log.opened", {
       directory: options.dir,
       term,
-      commit,
+      commit: commitIndex,
       snapshot: storage.base.index,
       members,
     });
@@ -99,8 +99,8 @@ type SingleMemberLogOptions = Pick<
 >;
 
 /**
- * Opens a single-member log without a transport. The member becomes the leader in a new term at every start, so its
- * fencing tokens always increase. An entry commits once it is synced to the local disk.
+ * Opens a single-member log without a transport. The member becomes the leader in a new term at every start, so terms,
+ * which serve as fencing tokens, always increase. An entry commits once it is synced to the local disk.
  * @throws ClusterduckError as `openRaftLog`.
  */
 export function openSingleMemberLog(options: SingleMemberLogOptions): Promise<RaftLog> {
@@ -123,8 +123,8 @@ type BootstrapOptions = {
 };
 
 /**
- * Returns the Raft core's initial state. First appends a membership entry if the log is new, or if it has the old
- * standalone format, which has no membership.
+ * Returns the Raft core's initial state. First appends a membership entry if the log is new, or if it comes from a
+ * release without Raft, which recorded no membership.
  * @throws ClusterduckError DISK_FULL, DISK_FAILED.
  */
 async function restoreState(storage: LogStorage, options: BootstrapOptions): Promise<RestoredState> {

@@ -37,15 +37,15 @@ export type ProposalLimits = {
  * error and decides.
  */
 export class ProposalQueue {
-  /** Identifies this run of this member in forwarded requests. */
+  /** Identifies this process in forwarded requests. It changes at every restart. */
   readonly #clientId: string;
   readonly #limits: ProposalLimits;
   #queue: Proposal[] = [];
   /** Sorted by index. */
   #appended: AppendedProposal[] = [];
   readonly #forwarded = new Map<number, Proposal>();
-  #sequence = 0;
-  #added = 0;
+  #forwardSequence = 0;
+  #nextOrder = 0;
   #pendingBytes = 0;
   /** Set when the leader refuses a proposal, as during a transfer. Cleared by the next tick or a new leader. */
   #isPaused = false;
@@ -66,7 +66,7 @@ export class ProposalQueue {
     }
     this.#pendingBytes += bytes;
     return new Promise((resolve, reject) => {
-      this.#queue.push({ order: this.#added++, payload, createdAtMs: nowMs, resolve, reject });
+      this.#queue.push({ order: this.#nextOrder++, payload, createdAtMs: nowMs, resolve, reject });
     });
   }
 
@@ -97,8 +97,8 @@ export class ProposalQueue {
 
   /** Resolves, retries or rejects the proposals whose index is committed. */
   settle(core: RaftCore): void {
-    const { commit } = core;
-    const firstUncommitted = this.#appended.findIndex(({ position }) => position.index > commit);
+    const { commitIndex } = core;
+    const firstUncommitted = this.#appended.findIndex(({ position }) => position.index > commitIndex);
     const settled = this.#appended.splice(
       0,
       firstUncommitted === -1 ? this.#appended.length : firstUncommitted,
@@ -137,12 +137,12 @@ export class ProposalQueue {
     }
   }
 
-  /** Rejects the proposals that certainly had no effect. */
+  /** Rejects the proposals that are still queued. They certainly had no effect. */
   rejectQueued(error: ClusterduckError): void {
     for (const proposal of this.#queue.splice(0)) this.#reject(proposal, error);
   }
 
-  /** Rejects the proposals whose outcome is unknown. */
+  /** Rejects the proposals that were appended or forwarded. Their outcome is unknown. */
   rejectSubmitted(error: ClusterduckError): void {
     for (const { proposal } of this.#appended.splice(0)) this.#reject(proposal, error);
     for (const proposal of this.#forwarded.values()) this.#reject(proposal, error);
@@ -168,7 +168,7 @@ export class ProposalQueue {
 
   #forward(core: RaftCore): void {
     for (const proposal of this.#queue.splice(0)) {
-      const sequence = ++this.#sequence;
+      const sequence = ++this.#forwardSequence;
       this.#forwarded.set(sequence, proposal);
       core.forward({ client: this.#clientId, sequence }, proposal.payload);
     }

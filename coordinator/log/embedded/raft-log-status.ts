@@ -36,13 +36,13 @@ type StatusSource = {
   readonly activity: PeerActivity;
   readonly trouble: MemberTrouble | null;
   readonly links: readonly PeerLink[];
-  readonly delivered: number;
+  readonly deliveredIndex: number;
 };
 
 const LIST_MEMBERS_HINT = "duckctl coordinators list -o wide";
 
 export function raftLogStatus(source: StatusSource): RaftLogStatus {
-  const { core, storage, activity, trouble, delivered, links } = source;
+  const { core, storage, activity, trouble, deliveredIndex, links } = source;
   return {
     commitIndex: core.commit,
     firstIndex: storage.base.index + 1,
@@ -53,7 +53,7 @@ export function raftLogStatus(source: StatusSource): RaftLogStatus {
     votedFor: core.vote,
     lastIndex: core.last.index,
     persistedIndex: core.persisted,
-    appliedIndex: delivered,
+    appliedIndex: deliveredIndex,
     snapshot: storage.base,
     ...(trouble === null ? {} : { trouble }),
     members: core.membership.map((member): RaftMemberStatus => {
@@ -72,7 +72,7 @@ export function raftLogStatus(source: StatusSource): RaftLogStatus {
         ...problemOf(progress, links, member.id),
       };
     }),
-    strangers: links
+    refusedPeers: links
       .filter(({ id, isRefused }) => isRefused && !core.membership.some((member) => member.id === id))
       .map(({ id, problem }) => ({ id, problem: { message: problem ?? "", hint: LIST_MEMBERS_HINT } })),
   };
@@ -83,7 +83,7 @@ function problemOf(
   links: readonly PeerLink[],
   id: string,
 ): { readonly problem?: MemberProblem } {
-  if (progress?.hasForgotten === true) {
+  if (progress?.hasLostEntries === true) {
     return {
       problem: {
         message: `Coordinator "${id}" has lost log entries that it acknowledged: its data directory was wiped or restored from an older copy. It may also have lost its election votes, so it must not keep running under this ID`,

@@ -70,9 +70,9 @@ export class EmbeddedRaftLog implements RaftLog {
       baseIndex: () => storage.base.index,
       entry: (index) => this.#entry(index),
     });
-    const client = `${memberId}/${randomUUID()}`;
-    this.#proposals = new ProposalQueue(client, { maxPendingBytes: MAX_PENDING_BYTES, timeoutMs });
-    this.#reads = new ReadBarriers(client, timeoutMs);
+    const clientId = `${memberId}/${randomUUID()}`;
+    this.#proposals = new ProposalQueue(clientId, { maxPendingBytes: MAX_PENDING_BYTES, timeoutMs });
+    this.#reads = new ReadBarriers(clientId, timeoutMs);
     this.#activity = new PeerActivity(clock);
     this.#runner = new RaftRunner({
       ...options,
@@ -82,9 +82,9 @@ export class EmbeddedRaftLog implements RaftLog {
       tickMs: ticks.tickMs,
       onDelivered: (index) => {
         this.#deliveredIndex = index;
-        this.#committed.advance();
+        this.#committed.wakeReaders();
       },
-      onLeadership: () => this.#announce(),
+      onLeadership: () => this.#announceLeadership(),
       onFailure: (failure) => this.#onFailure(failure),
     });
     this.#membership = new MembershipChanges({
@@ -95,7 +95,7 @@ export class EmbeddedRaftLog implements RaftLog {
     });
   }
 
-  /** Waits until a sole voter is the leader; others do not wait. @throws ClusterduckError DISK_FULL, DISK_FAILED. */
+  /** Waits for a sole voter to become the leader, else returns. @throws ClusterduckError DISK_FULL, DISK_FAILED. */
   async waitUntilReady(): Promise<void> {
     const { core, diskMonitor, memberId, timeoutMs } = this.#options;
     const isSoleVoter = voterIds(core.membership).every((id) => id === memberId);
@@ -103,7 +103,7 @@ export class EmbeddedRaftLog implements RaftLog {
     await this.#runner.until(
       () =>
         diskMonitor.fullError !== null ||
-        (core.role === "leader" && this.#deliveredIndex === core.last.index),
+        (core.role === "leader" && this.#deliveredIndex === core.lastPosition.index),
       timeoutMs,
     );
     const problem = diskMonitor.fullError ?? this.#failure;
@@ -141,7 +141,10 @@ export class EmbeddedRaftLog implements RaftLog {
   async saveSnapshot(snapshot: LogSnapshot): Promise<void> {
     const { core, storage } = this.#options;
     const { last } = snapshot;
-    assertSnapshotAllowed(core, last, { newest: storage.base.index, delivered: this.#deliveredIndex });
+    assertSnapshotAllowed(core, last, {
+      snapshotIndex: storage.base.index,
+      deliveredIndex: this.#deliveredIndex,
+    });
     const { membership } = core.snapshotMetaAt(last.index);
     try {
       await storage.saveSnapshot(snapshot, membership);
@@ -157,8 +160,8 @@ export class EmbeddedRaftLog implements RaftLog {
   leadership(): Leadership {
     const { term, leaderId, role } = this.#options.core;
     // A stopping leader still reports itself as the leader, until it has transferred leadership.
-    const hasLeft = this.#isStopping && role !== "leader";
-    if (this.#failure !== null || hasLeft) return { leaderId: null, term, isLeader: false };
+    const isStoppingFollower = this.#isStopping && role !== "leader";
+    if (this.#failure !== null || isStoppingFollower) return { leaderId: null, term, isLeader: false };
     return { leaderId, term, isLeader: role === "leader" };
   }
 
@@ -178,7 +181,7 @@ export class EmbeddedRaftLog implements RaftLog {
       activity: this.#activity,
       trouble: diskMonitor.trouble,
       links: transport.links(),
-      delivered: this.#deliveredIndex,
+      deliveredIndex: this.#deliveredIndex,
     });
   }
 
@@ -217,7 +220,7 @@ export class EmbeddedRaftLog implements RaftLog {
     this.#reads.rejectAll(stoppingError("Cannot read the latest state"));
     await transport.close();
     await storage.close();
-    this.#announce();
+    this.#announceLeadership();
     this.#committed.close(null);
   }
 
@@ -231,10 +234,10 @@ export class EmbeddedRaftLog implements RaftLog {
     this.#committed.close(error);
     void this.#runner.stop();
     void this.#options.transport.close();
-    this.#announce();
+    this.#announceLeadership();
   }
 
-  #announce(): void {
+  #announceLeadership(): void {
     this.#listeners.announce(this.leadership());
   }
 

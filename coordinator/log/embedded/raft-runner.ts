@@ -51,7 +51,7 @@ const SINGLE_MEMBER_TICK_FACTOR = 10;
  */
 export class RaftRunner implements TransportHandler {
   readonly #options: RaftRunnerOptions;
-  /** The clock for proposal and read timeouts, which does not count process stalls. Its period is the longest tick. */
+  /** The clock for proposal and read timeouts. It does not count the time during which the process was stalled. */
   readonly time: RunningTime;
   readonly #ticker: Ticker;
   readonly #stateChange: ConditionVariable;
@@ -99,7 +99,7 @@ export class RaftRunner implements TransportHandler {
     this.#isScheduled = true;
     setImmediate(() => {
       this.#isScheduled = false;
-      this.#guarded(() => this.#iterate());
+      this.#runOrFail(() => this.#iterate());
     });
   }
 
@@ -109,7 +109,7 @@ export class RaftRunner implements TransportHandler {
   }
 
   onMessages(messages: readonly RaftMessage[]): void {
-    this.#guarded(() => {
+    this.#runOrFail(() => {
       for (const message of messages) this.#step(message);
     });
     this.wake();
@@ -118,25 +118,26 @@ export class RaftRunner implements TransportHandler {
   async onSnapshot(message: MessageOf<"installSnapshot">, data: ByteChunks): Promise<void> {
     const { core, storage } = this.#options;
     const { last, membership, term } = message;
-    const draft = await storage.stageSnapshot({ last, data }, membership).catch((thrown: unknown) => {
+    const staged = await storage.stageSnapshot({ last, data }, membership).catch((thrown: unknown) => {
       if (storage.failure !== null) this.#fail(storage.failure);
-      // Only a member that lacks entries is sure to write again, which is what clears the disk-full state.
-      const isNeeded = term >= core.term && last.index > core.last.index;
+      // Only a successful write clears the disk-full state, so set it only if this member is behind and must write
+      // again.
+      const isNeeded = term >= core.term && last.index > core.lastPosition.index;
       if (isDiskFull(thrown) && isNeeded) this.#writer.markFull(thrown);
       throw thrown;
     });
-    await this.#offerSnapshot(message, draft).finally(() => void storage.discardSnapshot(draft));
+    await this.#offerSnapshot(message, staged).finally(() => void storage.discardSnapshot(staged));
   }
 
-  async #offerSnapshot(message: MessageOf<"installSnapshot">, draft: PendingSnapshot): Promise<void> {
+  async #offerSnapshot(message: MessageOf<"installSnapshot">, staged: PendingSnapshot): Promise<void> {
     const { core, storage } = this.#options;
     const { last } = message;
     let installed = Promise.resolve();
-    this.#guarded(() => {
+    this.#runOrFail(() => {
       this.#step(message);
-      const isAccepted = core.base.index === last.index && core.last.index === last.index;
+      const isAccepted = core.base.index === last.index && core.lastPosition.index === last.index;
       if (isAccepted && last.index > storage.base.index) {
-        installed = this.#incomingSnapshots.add(draft);
+        installed = this.#incomingSnapshots.add(staged);
       }
     });
     if (this.#isStopped) throw notInstalledError();
@@ -145,13 +146,13 @@ export class RaftRunner implements TransportHandler {
   }
 
   onUnreachable(peer: string): void {
-    this.#guarded(() => this.#options.core.reportUnreachable(peer));
+    this.#runOrFail(() => this.#options.core.reportUnreachable(peer));
     this.wake();
   }
 
   onDisconnected(peer: string): void {
     this.#options.activity.onDisconnected(peer);
-    this.#guarded(() => this.#options.core.reportDisconnected(peer));
+    this.#runOrFail(() => this.#options.core.reportDisconnected(peer));
     this.wake();
   }
 
@@ -175,7 +176,7 @@ export class RaftRunner implements TransportHandler {
   #onTicks(count: number): void {
     const { core, proposals, reads } = this.#options;
     this.time.tick();
-    this.#guarded(() => {
+    this.#runOrFail(() => {
       for (let tick = 0; tick < count; tick++) core.tick();
       proposals.tick(this.time.nowMs());
       reads.tick(this.time.nowMs());
@@ -185,20 +186,20 @@ export class RaftRunner implements TransportHandler {
 
   #iterate(): void {
     const { core, proposals, reads } = this.#options;
-    if (!this.#holdsProposals) proposals.submit(core);
+    if (!this.#shouldDeferProposals) proposals.submit(core);
     reads.submit(core);
-    this.#drain();
+    this.#processReady();
   }
 
   /**
    * A single member holds proposals back during a write, so that they all share the next one. With peers, proposals are
    * submitted immediately, because they can be replicated in the meantime.
    */
-  get #holdsProposals(): boolean {
+  get #shouldDeferProposals(): boolean {
     return this.#writing !== null && this.#transportMembership.length < 2;
   }
 
-  #drain(): void {
+  #processReady(): void {
     const { core, proposals } = this.#options;
     for (let ready = core.ready(); !isIdle(ready); ready = core.ready()) this.#handleReady(ready);
     proposals.settle(core);
@@ -245,8 +246,8 @@ export class RaftRunner implements TransportHandler {
 
   #send(messages: readonly RaftMessage[]): void {
     if (messages.length === 0) return;
-    const plain = messages.filter((message) => message.kind !== "installSnapshot");
-    this.#options.transport.send(plain);
+    const nonSnapshots = messages.filter((message) => message.kind !== "installSnapshot");
+    this.#options.transport.send(nonSnapshots);
     for (const message of messages) {
       if (message.kind === "installSnapshot") void this.#sendSnapshot(message);
     }
@@ -255,7 +256,7 @@ export class RaftRunner implements TransportHandler {
   async #sendSnapshot(message: MessageOf<"installSnapshot">): Promise<void> {
     const isInstalled = await this.#snapshotSender.send(message);
     // The core does not send this peer another snapshot until it has the result.
-    this.#guarded(() => this.#options.core.reportSnapshot(message.to, isInstalled));
+    this.#runOrFail(() => this.#options.core.reportSnapshot(message.to, isInstalled));
     this.wake();
   }
 
@@ -268,12 +269,12 @@ export class RaftRunner implements TransportHandler {
     }
     if (this.#isStopped) return;
     this.#writing = null;
-    this.#guarded(() => {
+    this.#runOrFail(() => {
       this.#options.core.persisted(write.id);
       this.#send(write.messages);
       if (write.snapshot !== undefined) this.#onInstalled(write.snapshot);
       // Queued proposals are not submitted yet, so that the callers resolved here can join the same batch.
-      this.#drain();
+      this.#processReady();
     });
     this.wake();
   }
@@ -281,7 +282,7 @@ export class RaftRunner implements TransportHandler {
   #onDiskFull(error: ClusterduckError, isFirst: boolean): void {
     const { core, proposals } = this.#options;
     // Another member may have disk space.
-    if (isFirst) this.#guarded(() => core.transferLeadership());
+    if (isFirst) this.#runOrFail(() => core.transferLeadership());
     // A follower's proposals can still commit on the other members' disks.
     if (core.role === "leader" || core.leaderId === null) {
       proposals.rejectQueued(error);
@@ -299,7 +300,7 @@ export class RaftRunner implements TransportHandler {
     logger.info("raft.snapshot_installed", { index: last.index, term: last.term });
   }
 
-  #guarded(work: () => void): void {
+  #runOrFail(work: () => void): void {
     if (this.#isStopped) return;
     try {
       work();

@@ -22,19 +22,19 @@ export class ReadBarriers {
   #queue: Barrier[] = [];
   readonly #inFlight = new Map<number, readonly Barrier[]>();
   #sequence = 0;
-  #pending = 0;
+  #pendingCount = 0;
   #isPaused = false;
 
-  /** @param clientId Identifies this run of this member in requests to the leader. */
+  /** @param clientId Identifies this process in requests to the leader. It changes at every restart. */
   constructor(clientId: string, timeoutMs: number) {
     this.#clientId = clientId;
     this.#timeoutMs = timeoutMs;
   }
 
   add(nowMs: number): Promise<number> {
-    if (this.#pending >= MAX_PENDING_READS)
-      return Promise.reject(overloadedError(ACTION, `${this.#pending} reads`));
-    this.#pending++;
+    if (this.#pendingCount >= MAX_PENDING_READS)
+      return Promise.reject(overloadedError(ACTION, `${this.#pendingCount} reads`));
+    this.#pendingCount++;
     return new Promise((resolve, reject) => {
       this.#queue.push({ createdAtMs: nowMs, resolve, reject });
     });
@@ -53,7 +53,7 @@ export class ReadBarriers {
     if (barriers === undefined) return;
     this.#inFlight.delete(sequence);
     if (outcome.kind === "confirmed") {
-      this.#pending -= barriers.length;
+      this.#pendingCount -= barriers.length;
       for (const { resolve } of barriers) resolve(outcome.index);
     } else {
       this.#queue = [...barriers, ...this.#queue];
@@ -92,7 +92,7 @@ export class ReadBarriers {
   }
 
   #reject(barriers: readonly Barrier[], error: ClusterduckError): void {
-    this.#pending -= barriers.length;
+    this.#pendingCount -= barriers.length;
     for (const { reject } of barriers) reject(error);
   }
 }

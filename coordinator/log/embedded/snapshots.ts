@@ -34,7 +34,7 @@ export class SnapshotSender {
   /**
    * Sends the latest snapshot, which may be newer than the one in `message`. Resolves with whether the peer installed
    * it. If the local snapshot is unreadable, resolves with false after a backoff, because the core retries immediately.
-   * Never rejects: this member needs the snapshot only at a restart.
+   * Never rejects: an unreadable snapshot does not affect this member until it restarts.
    */
   async send(message: MessageOf<"installSnapshot">): Promise<boolean> {
     const { storage, transport, clock, logger, signal } = this.#options;
@@ -62,7 +62,7 @@ export class SnapshotSender {
 }
 
 type IncomingSnapshot = {
-  readonly draft: PendingSnapshot;
+  readonly staged: PendingSnapshot;
   readonly resolve: () => void;
   readonly reject: (error: ClusterduckError) => void;
 };
@@ -75,23 +75,23 @@ export class IncomingSnapshots {
   #pending: IncomingSnapshot[] = [];
 
   /** Resolves when this snapshot, or a later one, is installed. */
-  add(draft: PendingSnapshot): Promise<void> {
+  add(staged: PendingSnapshot): Promise<void> {
     return new Promise((resolve, reject) => {
-      this.#pending.push({ draft, resolve, reject });
+      this.#pending.push({ staged, resolve, reject });
     });
   }
 
   stagedFileOf({ last }: SnapshotMeta): PendingSnapshot {
     const incoming = this.#pending.find(
-      ({ draft }) => draft.last.index === last.index && draft.last.term === last.term,
+      ({ staged }) => staged.last.index === last.index && staged.last.term === last.term,
     );
     if (incoming === undefined) throw new Error(`The data of snapshot ${last.index} is missing`);
-    return incoming.draft;
+    return incoming.staged;
   }
 
   onInstalled(index: number): void {
-    const installed = this.#pending.filter(({ draft }) => draft.last.index <= index);
-    this.#pending = this.#pending.filter(({ draft }) => draft.last.index > index);
+    const installed = this.#pending.filter(({ staged }) => staged.last.index <= index);
+    this.#pending = this.#pending.filter(({ staged }) => staged.last.index > index);
     for (const { resolve } of installed) resolve();
   }
 
@@ -118,25 +118,25 @@ export function compactionIndex(core: RaftCore, index: number): number {
 
 /**
  * Throws CONFLICT unless a snapshot at `last` covers only committed entries and is newer than the stored one.
- * @param newest The index of the latest snapshot on disk.
- * @param delivered The last index that is committed and on the local disk.
+ * @param snapshotIndex The index of the latest snapshot on disk.
+ * @param deliveredIndex The last index that is committed and on the local disk.
  */
 export function assertSnapshotAllowed(
   core: RaftCore,
   last: LogPosition,
-  { newest, delivered }: { readonly newest: number; readonly delivered: number },
+  { snapshotIndex, deliveredIndex }: { readonly snapshotIndex: number; readonly deliveredIndex: number },
 ): void {
-  if (last.index <= newest || last.index <= core.base.index) {
+  if (last.index <= snapshotIndex || last.index <= core.base.index) {
     throw new ClusterduckError(
       "CONFLICT",
-      `Cannot save a snapshot at index ${last.index}: one at index ${newest} already exists`,
+      `Cannot save a snapshot at index ${last.index}: one at index ${snapshotIndex} already exists`,
     );
   }
   const term = core.termAt(last.index);
-  if (last.index <= delivered && term === last.term) return;
+  if (last.index <= deliveredIndex && term === last.term) return;
   const reason =
-    last.index > delivered
-      ? `the log is only committed up to index ${delivered}`
+    last.index > deliveredIndex
+      ? `the log is only committed up to index ${deliveredIndex}`
       : `that log entry has term ${term}`;
   throw new ClusterduckError(
     "CONFLICT",

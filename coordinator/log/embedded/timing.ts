@@ -70,13 +70,13 @@ const MAX_CATCH_UP_TICKS = 3;
 /** Generates ticks from the monotonic clock. A late timer does not delay the following ticks. */
 export class Ticker {
   readonly #options: TickerOptions;
-  #dueMs: number;
+  #nextTickAtMs: number;
   #cancel: () => void = () => undefined;
   #isStopped = false;
 
   constructor(options: TickerOptions) {
     this.#options = options;
-    this.#dueMs = options.clock.monotonicMs() + options.tickMs();
+    this.#nextTickAtMs = options.clock.monotonicMs() + options.tickMs();
     this.#schedule();
   }
 
@@ -86,18 +86,18 @@ export class Ticker {
   }
 
   #schedule(): void {
-    const waitMs = Math.max(0, this.#dueMs - this.#options.clock.monotonicMs());
+    const waitMs = Math.max(0, this.#nextTickAtMs - this.#options.clock.monotonicMs());
     this.#cancel = this.#options.clock.after(waitMs, () => this.#onTimer());
   }
 
   #onTimer(): void {
     const { clock, onTicks } = this.#options;
     const tickMs = this.#options.tickMs();
-    const lateMs = clock.monotonicMs() - this.#dueMs;
+    const lateMs = clock.monotonicMs() - this.#nextTickAtMs;
     // Timers may fire a fraction of a millisecond early.
     const count = Math.max(1, Math.floor(lateMs / tickMs) + 1);
     const isStall = count > MAX_CATCH_UP_TICKS;
-    this.#dueMs = isStall ? clock.monotonicMs() + tickMs : this.#dueMs + count * tickMs;
+    this.#nextTickAtMs = isStall ? clock.monotonicMs() + tickMs : this.#nextTickAtMs + count * tickMs;
     onTicks(Math.min(count, MAX_CATCH_UP_TICKS));
     if (!this.#isStopped) this.#schedule();
   }

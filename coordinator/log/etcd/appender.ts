@@ -22,14 +22,14 @@ type AppenderOptions = EtcdContext & {
   readonly catchUp: () => Promise<void>;
   /** Called after a failed attempt. The retry waits for it. */
   readonly onFailed: (thrown: unknown) => Promise<void>;
-  /** Why this coordinator cannot renew or get a lease; null if it can. */
+  /** Why this coordinator cannot renew or get its etcd lease; null if it can. */
   readonly sessionFailure: () => unknown;
 };
 
 type Proposal = {
   /**
-   * Its sequence number for each request size limit under which it was written. The number is part of the keys of a
-   * large payload, and parts of different sizes must not share keys.
+   * Maps each request size limit under which the proposal was written to the sequence number it used. The keys of a
+   * large payload's parts include that number, and parts of different sizes must not share keys.
    */
   readonly sequences: Map<number, bigint>;
   readonly payload: Uint8Array;
@@ -55,7 +55,7 @@ const OVERLOAD_RETRY_MS = 500;
  */
 export class Appender {
   readonly #options: AppenderOptions;
-  /** Identifies this run of this coordinator in the entries that it writes. */
+  /** Identifies this process in the entries that it writes. */
   readonly #writerId = randomBytes(8);
   readonly #wakeup = new Wakeup();
   #queue: Proposal[] = [];
@@ -155,12 +155,12 @@ export class Appender {
     const { client, keys, memberId, entries, leader, catchUp } = this.#options;
     const currentLeader = leader();
     const { last, revision } = entries;
-    const batch = this.#batch(limits);
+    const batch = this.#nextBatch(limits);
     if (currentLeader === null || revision === 0n) return catchUp();
     const stored = [];
     const { term } = currentLeader;
     for (const [at, proposal] of batch.entries())
-      stored.push(await this.#store(proposal, { index: last.index + 1 + at, term }, limits));
+      stored.push(await this.#prepareEntry(proposal, { index: last.index + 1 + at, term }, limits));
     const puts = stored.map((value, at) => ({ key: keys.entry(last.index + 1 + at), value }));
     const unsent = batch.filter(({ isSent }) => !isSent);
     for (const proposal of unsent) proposal.isSent = true;
@@ -189,8 +189,8 @@ export class Appender {
     for (const proposal of batch) proposal.isSent = false;
   }
 
-  /** The oldest proposals that fit into one transaction. A large one is only ever the first. */
-  #batch(limits: RequestLimits): readonly Proposal[] {
+  /** The oldest proposals that fit into one transaction. A proposal that is stored in parts always starts a batch. */
+  #nextBatch(limits: RequestLimits): readonly Proposal[] {
     let bytes = 0;
     const end = this.#queue.findIndex(({ payload }, at) => {
       bytes += payload.length;
@@ -199,7 +199,8 @@ export class Appender {
     return this.#queue.slice(0, end === -1 ? this.#queue.length : end);
   }
 
-  async #store(
+  /** Returns the encoded entry. A large payload is first written to etcd in parts, which the entry refers to. */
+  async #prepareEntry(
     { payload, sequences }: Proposal,
     { index, term }: LogPosition,
     limits: RequestLimits,

@@ -20,16 +20,16 @@ export type EtcdEvent = Event & { readonly kv: KeyValue };
 const CALL_OPTIONS = { timeoutMs: ETCD_TIMEOUT_MS } as const;
 /** Keys per range response. */
 const PAGE_SIZE = 500;
-/** An administrator's script can invalidate several tokens in a row. */
+/** Attempts per call while etcd rejects the auth token. A script that changes users can invalidate several in a row. */
 const TOKEN_ATTEMPTS = 4;
 
-/** A watch that starts at `revision + 1` misses no change. */
+/** The keys in a range. A watch that starts at `revision + 1` misses no change. */
 export type RangeResult = { readonly kvs: readonly KeyValue[]; readonly revision: bigint };
 
 /**
- * Uses one etcd member at a time, and moves all calls and watches to the next one when it fails. A call is repeated only
- * if etcd has rejected its token: after other failures, only the caller knows whether a retry is safe. All methods throw
- * ClusterduckError.
+ * An etcd client with failover: it uses one etcd member at a time, and moves all calls and watches to the next one when
+ * that member fails. A call is repeated only if etcd has rejected its auth token: after other failures, only the caller
+ * knows whether a retry is safe. All methods except `metrics` throw ClusterduckError.
  */
 export class EtcdClient {
   readonly #config: EtcdConfig;
@@ -145,7 +145,7 @@ export class EtcdClient {
     for (const each of [signal, connection.retired]) each.addEventListener("abort", end);
     let token = "";
     try {
-      await this.#credentials.ensure(connection.api);
+      await this.#credentials.ensureLoggedIn(connection.api);
       token = this.#credentials.token;
       const responses = connection.api.watch(singleRequest(request, ended.signal), { signal: ended.signal });
       for await (const { canceled, compactRevision, cancelReason, events } of responses) {
@@ -157,7 +157,8 @@ export class EtcdClient {
       throw new ClusterduckError("UNREACHABLE", "etcd closed the watch");
     } catch (thrown) {
       const error = classifyEtcdError(thrown, this.#config);
-      if (!signal.aborted && !this.#credentials.refresh(error, token)) this.#onFailure(connection, error);
+      if (!signal.aborted && !this.#credentials.discardIfRejected(error, token))
+        this.#onFailure(connection, error);
       throw error;
     } finally {
       for (const each of [signal, connection.retired]) each.removeEventListener("abort", end);
@@ -176,7 +177,7 @@ export class EtcdClient {
       let token = "";
       try {
         const response = await connection.use(async () => {
-          await this.#credentials.ensure(connection.api);
+          await this.#credentials.ensureLoggedIn(connection.api);
           token = this.#credentials.token;
           return send(connection.api);
         });
@@ -184,7 +185,7 @@ export class EtcdClient {
         return response;
       } catch (thrown) {
         const error = classifyEtcdError(thrown, this.#config);
-        if (this.#credentials.refresh(error, token) && attempt < TOKEN_ATTEMPTS) continue;
+        if (this.#credentials.discardIfRejected(error, token) && attempt < TOKEN_ATTEMPTS) continue;
         this.#onFailure(connection, error);
         throw error;
       }
@@ -208,7 +209,7 @@ export class EtcdClient {
     connection.retire();
     // After a restore, etcd does not reject an old simple token: it waits for the Raft index that the token names.
     if (!(error instanceof EtcdError) && ++this.#failedMembers >= this.#config.endpoints.length)
-      this.#credentials.forget();
+      this.#credentials.discardToken();
   }
 
   #connectToNext(): EtcdConnection {

@@ -78,8 +78,10 @@ export class EtcdConnection {
   }
 
   /**
-   * etcd does not publish its request limits, so they are halved whenever it rejects a request as too large.
-   * @returns Whether a smaller request than one within `used` can be tried.
+   * etcd does not publish its request limits, so this halves the assumed limit when etcd rejects a request as too
+   * large.
+   * @param used The limits under which the rejected request was built.
+   * @returns Whether to retry with the lower limits.
    */
   lowerLimits(thrown: unknown, used: RequestLimits): boolean {
     if (!isEtcdError(thrown, "tooLarge", "tooManyOperations")) return false;

@@ -11,7 +11,7 @@ export type EtcdContext = {
   /** The local copy of the membership, leader and snapshot keys. It is loaded before the log opens. */
   readonly record: TierRecord;
   readonly memberId: string;
-  /** When the leader's lease expires, another coordinator takes over. */
+  /** The TTL of this coordinator's etcd lease. When the leader's lease expires, another coordinator takes over. */
   readonly leaseTtlMs: number;
   /** How long a proposal or a read may wait. */
   readonly timeoutMs: number;

@@ -5,10 +5,10 @@ import { ETCD_TIMEOUT_MS } from "./connection.js";
 import type { EtcdApi } from "./connection.js";
 import { classifyEtcdError, isEtcdError } from "./errors.js";
 
-/** Each attempt costs etcd a bcrypt comparison, so a rejected password is not retried sooner. */
+/** Each login costs etcd a bcrypt comparison, so a rejected password is not retried before this delay. */
 const REJECTED_RETRY_MS = 2_000;
 
-/** The auth token, which etcd invalidates when it expires, when a member restarts, and when users or roles change. */
+/** Logs in and caches the auth token. etcd invalidates it on expiry, member restarts, and user or role changes. */
 export class EtcdCredentials {
   readonly #config: EtcdConfig;
   /** Null if a login is needed. Empty if etcd's authentication is disabled. */
@@ -20,13 +20,13 @@ export class EtcdCredentials {
     this.#config = config;
   }
 
-  /** Empty if there is none. */
+  /** The current auth token, or an empty string if there is none. */
   get token(): string {
     return this.#token ?? "";
   }
 
   /** Logs in if needed. Concurrent calls to one member share the login. */
-  async ensure(api: EtcdApi): Promise<void> {
+  async ensureLoggedIn(api: EtcdApi): Promise<void> {
     const { user } = this.#config;
     if (user === null || this.#token !== null) return;
     if (this.#login?.api !== api) {
@@ -38,24 +38,23 @@ export class EtcdCredentials {
     await this.#login.done;
   }
 
-  forget(): void {
+  discardToken(): void {
     this.#token = null;
   }
 
   /**
-   * Forgets the token if etcd has rejected a request because of it.
-   * @param used The token at the start of that request.
-   * @returns Whether the request may succeed if it is repeated.
+   * @param usedToken The token at the start of the failed request.
+   * @returns Whether etcd rejected the request because of its token, so that a retry may succeed.
    */
-  refresh(thrown: unknown, used: string): boolean {
+  discardIfRejected(thrown: unknown, usedToken: string): boolean {
     // Without a token, etcd takes the client certificate's common name as the user, who may lack the permission.
     const lackedToken =
       this.#config.user !== null &&
       (isEtcdError(thrown, "noUser") ||
-        (isEtcdError(thrown, "permissionDenied") && (used === "" || used !== this.token)));
+        (isEtcdError(thrown, "permissionDenied") && (usedToken === "" || usedToken !== this.token)));
     // A request with only a certificate is also stale if a user or role changes while it is in flight.
     if (!lackedToken && !isEtcdError(thrown, "staleToken")) return false;
-    if (used === this.#token) this.forget();
+    if (usedToken === this.#token) this.discardToken();
     return true;
   }
 

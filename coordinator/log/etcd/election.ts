@@ -5,7 +5,7 @@ import { isAbsent, isPresent, put } from "./operations.js";
 import type { LeaderKey } from "./tier-record.js";
 
 type ElectionOptions = EtcdContext & {
-  /** This coordinator's lease, or null if it has no valid one. */
+  /** This coordinator's etcd lease, or null if it has no valid one. */
   readonly lease: () => bigint | null;
   /** Reads all committed entries and the leader key. */
   readonly catchUp: () => Promise<void>;
@@ -21,7 +21,7 @@ export class EtcdElection {
   /** The revision of the leader key under which this coordinator has read all earlier entries. */
   #caughtUpRevision = 0n;
   #isCampaigning = false;
-  /** Keeps the term known after the leader key has expired. */
+  /** The leadership last reported to the listeners. It keeps the term known after the leader key has expired. */
   #announced: Leadership | null = null;
 
   constructor(options: ElectionOptions) {
@@ -29,7 +29,7 @@ export class EtcdElection {
     this.listeners = new LeadershipListeners(options.logger);
   }
 
-  /** Null if no leader is known. This coordinator counts as the leader only after it has caught up. */
+  /** The current leader, or null if unknown. This coordinator counts as the leader only after it has caught up. */
   leader(): (LeaderKey & { readonly term: number }) | null {
     const { record, memberId, signal } = this.#options;
     const { leader } = record;

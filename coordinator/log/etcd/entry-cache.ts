@@ -66,7 +66,7 @@ export class EntryCache {
     return this.#entries.get(index);
   }
 
-  /** Null if the entry's payload is inline. */
+  /** The stored entry at `index` if its payload is split into parts, otherwise null. */
   largeAt(index: number): StoredEntry | null {
     return this.#large.get(index) ?? null;
   }

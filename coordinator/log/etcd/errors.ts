@@ -126,7 +126,7 @@ export function classifyEtcdError(thrown: unknown, config: EtcdConfig): unknown 
   return new EtcdError(kind, message, { cause: thrown, hint: rule?.hint?.(config) ?? CHECK_ETCD_HINT });
 }
 
-/** The message continues a sentence whose subject is etcd. */
+/** Describes a failure for operators. The message lacks its subject, "etcd", as in "is unreachable: …". */
 export function describeEtcdFailure(thrown: unknown): MemberProblem {
   const { code, hint } = thrown instanceof ClusterduckError ? thrown : {};
   const isLocal = code === "CONFIG_UNREADABLE" || code === "CONFIG_INVALID";

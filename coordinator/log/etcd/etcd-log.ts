@@ -27,6 +27,7 @@ import { WriteCheck } from "./write-check.js";
 type EtcdLogDependencies = Omit<EtcdContext, "signal"> & {
   /** The revision at which this start registered the coordinator, or null if it was already a member. */
   readonly registeredRevision: bigint | null;
+  /** The value of this coordinator's presence key, which exists only while the coordinator runs. */
   readonly presence: string;
   /** Whether the leader compacts etcd's history. */
   readonly compacts: boolean;
@@ -73,7 +74,7 @@ export class EtcdLog implements ReplicatedLog {
       lease: () => this.#session.lease,
       catchUp,
       onFailed,
-      onCampaigned: () => this.#notify(),
+      onCampaigned: () => this.#publishChange(),
     });
     this.#appender = new Appender({
       ...context,
@@ -194,7 +195,7 @@ export class EtcdLog implements ReplicatedLog {
       stoppingError("Cannot confirm whether the change was committed"),
     );
     await Promise.all(this.#running);
-    await this.#session.end().catch(() => undefined);
+    await this.#session.revokeLease().catch(() => undefined);
     this.#context.client.close();
     this.#election.announce();
     this.#changed.close();
@@ -209,7 +210,7 @@ export class EtcdLog implements ReplicatedLog {
   async #releaseLeaseIfRefused(thrown: unknown): Promise<void> {
     if (!isWriteBlocked(thrown)) return;
     // A lease that cannot be revoked expires.
-    await this.#session.end().catch(() => undefined);
+    await this.#session.revokeLease().catch(() => undefined);
     this.#election.announce();
   }
 
@@ -224,10 +225,10 @@ export class EtcdLog implements ReplicatedLog {
     this.#mirror.checkIdentity();
     this.#trackAbsentMembers();
     void this.#election.campaign();
-    this.#notify();
+    this.#publishChange();
   }
 
-  #notify(): void {
+  #publishChange(): void {
     this.#election.announce();
     this.#appender.wake();
     this.#changed.check();

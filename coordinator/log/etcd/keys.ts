@@ -74,10 +74,10 @@ export class EtcdKeys {
 
   /** All parts of that kind, except those of one value. */
   partsExcept(kind: DataKind, index: number, name: string): readonly KeyRange[] {
-    const [all, own] = [this.allParts(kind), this.parts(kind, index, name)];
+    const [all, excluded] = [this.allParts(kind), this.parts(kind, index, name)];
     return [
-      { from: all.from, to: own.from },
-      { from: own.to, to: all.to },
+      { from: all.from, to: excluded.from },
+      { from: excluded.to, to: all.to },
     ];
   }
 

@@ -9,7 +9,7 @@ type LeaderContext = EtcdContext & {
   readonly leader: LeaderKey | null;
 };
 
-/** Coordinators register themselves, so adding one is rejected. Write access to the prefix is all they need. */
+/** Removes a member or changes its address. Adding one is rejected, because coordinators register themselves. */
 export async function changeMembership(context: LeaderContext, change: MembershipChange): Promise<void> {
   const { client, keys, record } = context;
   const { kind, id } = change;
@@ -45,15 +45,15 @@ export async function transferLeadership(context: LeaderContext, to: string | nu
   if (to === memberId)
     throw new ClusterduckError("CONFLICT", `${action} to "${to}": it is already the leader`);
   const others = record.members().filter(({ id }) => id !== memberId && record.presence(id) !== null);
-  const next = others.find(({ id }) => to === null || id === to);
-  if (next === undefined) throw noSuccessorError(action, to);
-  const presence = record.presence(next.id);
+  const successor = others.find(({ id }) => to === null || id === to);
+  if (successor === undefined) throw noSuccessorError(action, to);
+  const presence = record.presence(successor.id);
   const { succeeded } = await client.transact({
     compare: [
       isUnchanged(keys.leader, leader.revision),
-      isUnchanged(keys.presence(next.id), presence?.modRevision ?? 0n),
+      isUnchanged(keys.presence(successor.id), presence?.modRevision ?? 0n),
     ],
-    success: [put(keys.leader, next.id, presence?.lease)],
+    success: [put(keys.leader, successor.id, presence?.lease)],
   });
   if (!succeeded) throw notLeaderError(action);
 }

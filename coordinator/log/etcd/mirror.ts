@@ -36,7 +36,7 @@ export class EtcdMirror {
     this.#identityRevision = record.revisionOf(keys.identity);
     const { index = 0, term = 0 } = record.snapshot ?? {};
     this.entries = new EntryCache(keys, { index, term }, (position, entry) => {
-      this.#committed.advance();
+      this.#committed.wakeReaders();
       onEntry(position, entry);
     });
     this.#committed = new CommittedEntries({
@@ -107,7 +107,7 @@ export class EtcdMirror {
     const { client, keys, record, clock, signal, onSkipped, onChange } = this.#options;
     for (;;) {
       try {
-        const [tier, { kvs }] = await Promise.all([client.range(keys.tier), this.#newestEntries()]);
+        const [tier, { kvs }] = await Promise.all([client.range(keys.tier), this.#readNewestEntries()]);
         record.reset(tier);
         if (this.entries.add(kvs)) break;
         // Entries are missing, so a snapshot must have replaced them.
@@ -130,7 +130,7 @@ export class EtcdMirror {
    * Reads the entries from the last known one on. The newest entry is never deleted or rewritten, and etcd's revision
    * never decreases, so either event means that etcd has lost data.
    */
-  async #newestEntries(isSecondRead = false): Promise<RangeResult> {
+  async #readNewestEntries(isSecondRead = false): Promise<RangeResult> {
     const { client, keys, record } = this.#options;
     const { last, revision } = this.entries;
     const { newestRevision } = record;
@@ -144,7 +144,7 @@ export class EtcdMirror {
     const hasEntry = first !== undefined && !isRewritten;
     if (hasEntry && result.revision >= newestRevision) return result;
     // One stale response, as from a member that was paused, must not stop the coordinator.
-    if (!isSecondRead) return this.#newestEntries(true);
+    if (!isSecondRead) return this.#readNewestEntries(true);
     const dataLossError = new ClusterduckError(
       "LOG_CORRUPT",
       hasEntry
@@ -158,7 +158,7 @@ export class EtcdMirror {
 
   async #watchEntries(): Promise<void> {
     const { client, keys, signal, onChange } = this.#options;
-    const { kvs, revision } = await this.#newestEntries();
+    const { kvs, revision } = await this.#readNewestEntries();
     if (!this.entries.add(kvs)) return this.catchUp();
     onChange();
     const range = keys.entriesFrom(0);

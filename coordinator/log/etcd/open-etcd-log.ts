@@ -18,11 +18,11 @@ import type { TierIdentity } from "./tier-record.js";
 export type EtcdLogOptions = {
   readonly etcd: EtcdConfig;
   readonly memberId: string;
-  /** Where the other coordinators reach this one. */
+  /** The address at which the other coordinators reach this one. */
   readonly address: string;
   /** The ID of this coordinator's data directory. Null for a new directory, which adopts the registered ID. */
   readonly diskId: string | null;
-  /** With `diskId`, identifies a presence key that an earlier process on this host left behind. */
+  /** This host's name. With `diskId`, it identifies a presence key that an earlier process left behind. */
   readonly host: string;
   /** A coordinator counts as down after this long without a keep-alive. etcd uses whole seconds, at least 2. */
   readonly leaseTtlMs: number;
@@ -89,7 +89,7 @@ export async function openEtcdLog(options: EtcdLogOptions): Promise<OpenedEtcdLo
       registeredRevision,
       clock,
       logger,
-      presence: presenceOf(options, diskId),
+      presence: encodePresence(options, diskId),
       leaseTtlMs: options.leaseTtlMs,
       compacts: etcd.compacts ?? true,
       onClosed: options.onClosed ?? (async () => undefined),
@@ -123,7 +123,9 @@ async function createTier(client: EtcdClient, keys: EtcdKeys): Promise<void> {
   });
 }
 
-/** Writes this coordinator's member key, after any other lease with its ID has ended. */
+/**
+ * Writes this coordinator's member key. First waits for the presence key of any other process with its ID to expire.
+ */
 async function register(
   options: EtcdLogOptions,
   tier: { readonly client: EtcdClient; readonly keys: EtcdKeys; readonly record: TierRecord },
@@ -146,7 +148,7 @@ async function register(
     const presence = record.presence(memberId);
     if (presence === null) break;
     // Same host and data directory, which this process has locked: the key belongs to a process that died.
-    if (Buffer.from(presence.value).toString() === presenceOf(options, options.diskId ?? "")) {
+    if (Buffer.from(presence.value).toString() === encodePresence(options, options.diskId ?? "")) {
       await client.revokeLease(presence.lease).catch(() => undefined);
     } else if (clock.monotonicMs() >= waitUntilMs) {
       throw new ClusterduckError(
@@ -175,7 +177,7 @@ async function register(
   return { diskId, registeredRevision: existing === null ? record.revisionOf(keys.member(memberId)) : null };
 }
 
-function presenceOf({ host }: EtcdLogOptions, diskId: string): string {
+function encodePresence({ host }: EtcdLogOptions, diskId: string): string {
   return JSON.stringify({ host, diskId });
 }
 

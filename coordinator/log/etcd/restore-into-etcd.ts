@@ -55,7 +55,7 @@ export async function restoreIntoEtcd(options: RestoreOptions): Promise<void> {
     }
     if (oldIdentity !== null) await confirm(oldIdentity.clusterId);
     const snapshotRef = await writeSnapshot(client, keys, snapshot);
-    // Proxies and agents reject orders from a lower term than the last one they saw.
+    // The term must increase, because proxies and agents reject messages with a lower term than they have seen.
     const termBase = termBeyond(last.term, (oldIdentity?.termBase ?? 0) + Number(tierKeys.revision));
     const list: MemberList = { members: [...members], removed };
     const pendingMembers = await writeValue(client, keys, last.index, Buffer.from(JSON.stringify(list)));

@@ -33,7 +33,7 @@ export class EtcdSession {
     this.#lastResponseAtMs = options.clock.monotonicMs();
   }
 
-  /** Null if there is no lease, or if it may have expired. */
+  /** The ID of the etcd lease. Null if there is none, or if it may have expired. */
   get lease(): bigint | null {
     return this.#options.clock.monotonicMs() < this.#expiresAtMs && this.#lease !== 0n ? this.#lease : null;
   }
@@ -48,7 +48,7 @@ export class EtcdSession {
     return this.#failure;
   }
 
-  /** Set while those attempts have failed for long enough to report an outage. */
+  /** The current outage: set once renewals have failed for `OUTAGE_AFTER_MS`, otherwise null. */
   get outage(): EtcdFailure | null {
     return this.#outage;
   }
@@ -73,7 +73,7 @@ export class EtcdSession {
   }
 
   /** Revokes the lease, so that the other coordinators need not wait for it to expire. */
-  async end(): Promise<void> {
+  async revokeLease(): Promise<void> {
     const lease = this.#lease;
     this.#lease = 0n;
     if (lease !== 0n) await this.#options.client.revokeLease(lease);
@@ -106,7 +106,7 @@ export class EtcdSession {
     await this.#acquire();
   }
 
-  /** A removed coordinator gets no presence key, and does not use the lease. */
+  /** Gets a new lease and writes the presence key. A removed coordinator gets no key, and does not use the lease. */
   async #acquire(): Promise<void> {
     const { client, keys, memberId, presence, clock, leaseTtlMs } = this.#options;
     const requestedAtMs = clock.monotonicMs();

@@ -22,7 +22,7 @@ export async function loadSnapshot(context: EtcdContext): Promise<LogSnapshot | 
   }
 }
 
-/** Also deletes the entries and the snapshots that the new snapshot replaces. */
+/** Stores a snapshot, unless one as recent exists, and deletes the entries and the snapshots that it replaces. */
 export async function saveSnapshot(
   context: EtcdContext,
   entries: EntryCache,

@@ -9,7 +9,7 @@ export const ETCD_FORMAT = 1;
 /** The format while a restore is unfinished, so that versions that cannot finish it refuse to start. */
 export const RESTORING_FORMAT = 2;
 
-/** Stored as JSON in the identity key. */
+/** Stored as JSON in the identity key. `clusterId` is the ID of the coordinator tier. */
 export type TierIdentity = {
   readonly format: number;
   readonly clusterId: string;
@@ -80,7 +80,7 @@ export class TierRecord {
     return this.#get(this.#keys.removed(id)) !== null;
   }
 
-  /** Null if the coordinator is not running, or cannot reach etcd. */
+  /** The coordinator's presence key, which expires with its etcd lease. Null if it is stopped or cannot reach etcd. */
   presence(id: string): KeyValue | null {
     return this.#get(this.#keys.presence(id));
   }

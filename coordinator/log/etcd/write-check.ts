@@ -17,7 +17,7 @@ type WriteCheckOptions = {
   readonly onRefused: (thrown: unknown) => Promise<void>;
 };
 
-/** `sinceMs` is in Unix milliseconds. */
+/** An ongoing failure to use etcd. `sinceMs` is when it began, in Unix milliseconds. */
 export type EtcdFailure = { readonly error: unknown; readonly sinceMs: number };
 
 const CHECK_INTERVAL_MS = 3_000;
@@ -33,7 +33,7 @@ export class WriteCheck {
     this.#options = options;
   }
 
-  /** A lasting failure other than a refusal, such as a timeout. */
+  /** The current failure, such as a timeout, once it has repeated. Refusals go to `onRefused` instead. */
   get failure(): EtcdFailure | null {
     return this.#failed !== null && this.#failed.count >= FAILURES_TO_REPORT ? this.#failed : null;
   }

@@ -279,7 +279,7 @@ test("three members converge despite lost, delayed and reordered messages", () =
     const logs = ["a", "b", "c"].map((id) => tier.terms(id));
     assert.deepEqual(logs[1], logs[0], `seed ${seed}`);
     assert.deepEqual(logs[2], logs[0], `seed ${seed}`);
-    assert.equal(tier.core("a").commit, logs[0]?.length, `seed ${seed}`);
+    assert.equal(tier.core("a").commitIndex, logs[0]?.length, `seed ${seed}`);
   }
 });
 

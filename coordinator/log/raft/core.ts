@@ -31,7 +31,7 @@ export class RaftCore {
   readonly #roles: RoleMachine;
   readonly #forwarded: ForwardedRequests;
   #deliveredIndex: number;
-  #applied: number;
+  #appliedIndex: number;
   #reportedLeadership: LeadershipView;
 
   constructor(config: RaftConfig, restored: RestoredState) {
@@ -40,7 +40,7 @@ export class RaftCore {
     this.#forwarded = new ForwardedRequests(this.#self);
     this.#roles = new RoleMachine(this.#self, this.#forwarded);
     this.#deliveredIndex = restored.base.last.index;
-    this.#applied = restored.base.last.index;
+    this.#appliedIndex = restored.base.last.index;
   }
 
   // Inputs from the clock and the transport
@@ -122,9 +122,9 @@ export class RaftCore {
   ready(): Ready {
     this.#roles.leader?.flush();
     const { outbox, durability, log, hardState } = this.#self;
-    const write = durability.next(log, hardState, () => outbox.takeDeferred());
+    const write = durability.beginWrite(log, hardState, () => outbox.takeDeferred());
     const messages = outbox.takeMessages();
-    // If no write is in flight, all state is durable and deferred messages can be sent immediately.
+    // Deferred messages (votes and acknowledgements) wait for the disk. With no write in flight, all state is durable.
     const deferred = durability.isWriting ? [] : outbox.takeDeferred();
     return {
       messages: [...messages, ...deferred],
@@ -132,31 +132,31 @@ export class RaftCore {
       committed: this.#takeCommitted(),
       reads: outbox.takeReads(),
       forwarded: outbox.takeForwarded(),
-      leadership: this.#takeLeadership(),
+      leadership: this.#takeLeadershipChange(),
     };
   }
 
   /** Reports that the write is durable. */
   persisted(writeId: number): void {
-    this.#self.durability.finish(writeId);
+    this.#self.durability.finishWrite(writeId);
     this.#roles.onPersisted();
   }
 
   /** Reports that the state machine has applied entries, or a snapshot, up to `index`. */
   applied(index: number): void {
     invariant(
-      index >= this.#applied && index <= this.#deliveredIndex,
-      `Entry ${index} was reported as applied, expected an index from ${this.#applied} to ${this.#deliveredIndex}`,
+      index >= this.#appliedIndex && index <= this.#deliveredIndex,
+      `Entry ${index} was reported as applied, expected an index from ${this.#appliedIndex} to ${this.#deliveredIndex}`,
     );
-    this.#applied = index;
+    this.#appliedIndex = index;
   }
 
   /**
-   * Discards entries up to `upTo`. `snapshot` is the position of a durable snapshot and must be applied. Keeping some
-   * entries before it lets slightly lagging peers catch up without a snapshot transfer.
+   * Discards entries up to `upTo`. `snapshot` is the position of a durable snapshot, and must already have been
+   * applied. Keeping some entries before it lets slightly lagging peers catch up without a snapshot transfer.
    */
   compact(upTo: number, snapshot: Position): void {
-    invariant(snapshot.index <= this.#applied, `Snapshot ${snapshot.index} is not applied yet`);
+    invariant(snapshot.index <= this.#appliedIndex, `Snapshot ${snapshot.index} is not applied yet`);
     this.#self.log.compact(upTo, snapshot);
   }
 
@@ -175,7 +175,7 @@ export class RaftCore {
     return this.#self.leaderId;
   }
 
-  get commit(): number {
+  get commitIndex(): number {
     return this.#self.log.commit;
   }
 
@@ -184,7 +184,7 @@ export class RaftCore {
     return this.#self.log.base;
   }
 
-  get last(): Position {
+  get lastPosition(): Position {
     return this.#self.lastPosition;
   }
 
@@ -193,12 +193,12 @@ export class RaftCore {
     return this.#self.membership;
   }
 
-  /** Undefined at or before the log's base, and after its last entry. */
+  /** The entry at `index`. Undefined at or before `base`, and after the last entry. */
   entry(index: number): RaftEntry | undefined {
     return this.#self.log.entry(index);
   }
 
-  /** 0 at index 0. Null for an index outside the log. */
+  /** The term of the entry at `index`: 0 at index 0, and null for an index outside the log. */
   termAt(index: number): number | null {
     return this.#self.log.termAt(index);
   }
@@ -216,7 +216,7 @@ export class RaftCore {
       id,
       vote,
       commit: log.commit,
-      applied: this.#applied,
+      applied: this.#appliedIndex,
       persisted: durability.persisted,
       base: log.base,
       last: lastPosition,
@@ -244,12 +244,16 @@ export class RaftCore {
     return committed;
   }
 
-  #takeLeadership(): LeadershipView | null {
-    const now = this.#roles.leadership;
+  #takeLeadershipChange(): LeadershipView | null {
+    const current = this.#roles.leadership;
     const reported = this.#reportedLeadership;
-    if (now.role === reported.role && now.term === reported.term && now.leaderId === reported.leaderId)
+    if (
+      current.role === reported.role &&
+      current.term === reported.term &&
+      current.leaderId === reported.leaderId
+    )
       return null;
-    this.#reportedLeadership = now;
-    return now;
+    this.#reportedLeadership = current;
+    return current;
   }
 }

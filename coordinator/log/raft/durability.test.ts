@@ -13,26 +13,26 @@ const NO_MESSAGES = () => [];
 test("no write is issued if nothing changed, or only the commit index did", () => {
   const { durability, log } = fresh();
 
-  assert.equal(durability.next(log, NO_HARD_STATE, NO_MESSAGES), null);
+  assert.equal(durability.beginWrite(log, NO_HARD_STATE, NO_MESSAGES), null);
   log.append(1, "command", [new Uint8Array(1)]);
   const state = { term: 1, vote: null, commit: 0 };
-  durability.finish(durability.next(log, state, NO_MESSAGES)?.id ?? 0);
+  durability.finishWrite(durability.beginWrite(log, state, NO_MESSAGES)?.id ?? 0);
   log.commitTo(1);
 
-  assert.equal(durability.next(log, { ...state, commit: 1 }, NO_MESSAGES), null);
+  assert.equal(durability.beginWrite(log, { ...state, commit: 1 }, NO_MESSAGES), null);
 });
 
 test("a second write waits for the first and batches everything appended meanwhile", () => {
   const { durability, log } = fresh();
   log.append(1, "command", [new Uint8Array(1)]);
-  const first = durability.next(log, NO_HARD_STATE, NO_MESSAGES);
+  const first = durability.beginWrite(log, NO_HARD_STATE, NO_MESSAGES);
   log.append(1, "command", [new Uint8Array(1), new Uint8Array(1)]);
   log.append(1, "command", [new Uint8Array(1)]);
 
-  assert.equal(durability.next(log, NO_HARD_STATE, NO_MESSAGES), null);
-  durability.finish(first?.id ?? 0);
+  assert.equal(durability.beginWrite(log, NO_HARD_STATE, NO_MESSAGES), null);
+  durability.finishWrite(first?.id ?? 0);
   assert.equal(durability.persisted, 1);
-  const second = durability.next(log, NO_HARD_STATE, NO_MESSAGES);
+  const second = durability.beginWrite(log, NO_HARD_STATE, NO_MESSAGES);
 
   assert.deepEqual(
     second?.entries.map((entry) => entry.index),
@@ -43,25 +43,25 @@ test("a second write waits for the first and batches everything appended meanwhi
 test("finishing a write that is not in flight throws", () => {
   const { durability, log } = fresh();
   log.append(1, "command", [new Uint8Array(1)]);
-  const write = durability.next(log, NO_HARD_STATE, NO_MESSAGES);
+  const write = durability.beginWrite(log, NO_HARD_STATE, NO_MESSAGES);
 
-  assert.throws(() => durability.finish((write?.id ?? 0) + 1), InvariantViolation);
-  durability.finish(write?.id ?? 0);
-  assert.throws(() => durability.finish(write?.id ?? 0), InvariantViolation);
+  assert.throws(() => durability.finishWrite((write?.id ?? 0) + 1), InvariantViolation);
+  durability.finishWrite(write?.id ?? 0);
+  assert.throws(() => durability.finishWrite(write?.id ?? 0), InvariantViolation);
 });
 
 test("a write does not mark entries durable that overwrote its own (ABA)", () => {
   const { durability, log } = fresh();
   log.append(1, "command", [new Uint8Array(1), new Uint8Array(1), new Uint8Array(1)]);
-  const first = durability.next(log, NO_HARD_STATE, NO_MESSAGES);
+  const first = durability.beginWrite(log, NO_HARD_STATE, NO_MESSAGES);
   log.accept({ index: 1, term: 1 }, [entry(2, 2), entry(3, 2)]);
 
-  durability.finish(first?.id ?? 0);
+  durability.finishWrite(first?.id ?? 0);
 
   assert.equal(durability.persisted, 1);
-  const second = durability.next(log, NO_HARD_STATE, NO_MESSAGES);
+  const second = durability.beginWrite(log, NO_HARD_STATE, NO_MESSAGES);
   assert.equal(second?.truncateAfter, 1);
-  durability.finish(second.id);
+  durability.finishWrite(second.id);
   assert.equal(durability.persisted, 3);
 });
 
@@ -70,7 +70,7 @@ test("entries overwritten before they were written need no truncation", () => {
   log.append(1, "command", [new Uint8Array(1), new Uint8Array(1)]);
   log.accept({ index: 1, term: 1 }, [entry(2, 2)]);
 
-  const write = durability.next(log, NO_HARD_STATE, NO_MESSAGES);
+  const write = durability.beginWrite(log, NO_HARD_STATE, NO_MESSAGES);
 
   assert.equal(write?.truncateAfter, undefined);
   assert.deepEqual(
@@ -82,16 +82,16 @@ test("entries overwritten before they were written need no truncation", () => {
 test("a snapshot invalidates all earlier entries, including those of the in-flight write", () => {
   const { durability, log } = fresh();
   log.append(1, "command", [new Uint8Array(1), new Uint8Array(1)]);
-  const first = durability.next(log, NO_HARD_STATE, NO_MESSAGES);
+  const first = durability.beginWrite(log, NO_HARD_STATE, NO_MESSAGES);
   const snapshot = { last: { index: 9, term: 4 }, membership: [] };
   log.restore(snapshot);
   log.accept(snapshot.last, [entry(10, 4)]);
 
-  durability.finish(first?.id ?? 0);
+  durability.finishWrite(first?.id ?? 0);
   assert.equal(durability.persisted, 0);
-  const second = durability.next(log, NO_HARD_STATE, NO_MESSAGES);
+  const second = durability.beginWrite(log, NO_HARD_STATE, NO_MESSAGES);
   assert.deepEqual([second?.snapshot, second?.truncateAfter], [snapshot, undefined]);
-  durability.finish(second?.id ?? 0);
+  durability.finishWrite(second?.id ?? 0);
 
   assert.equal(durability.persisted, 10);
 });
@@ -101,13 +101,13 @@ test("writeTicks is the age of the in-flight write", () => {
   durability.tick();
   assert.equal(durability.writeTicks, 0);
   log.append(1, "command", [new Uint8Array(1)]);
-  const write = durability.next(log, NO_HARD_STATE, NO_MESSAGES);
+  const write = durability.beginWrite(log, NO_HARD_STATE, NO_MESSAGES);
 
   durability.tick();
   durability.tick();
 
   assert.equal(durability.writeTicks, 2);
-  durability.finish(write?.id ?? 0);
+  durability.finishWrite(write?.id ?? 0);
   assert.equal(durability.writeTicks, 0);
 });
 
@@ -154,12 +154,12 @@ test("a disk that executes the writes always holds every entry reported as durab
             log.restore({ last: { index: log.last.index + 1 + act.ahead, term }, membership: [] });
             break;
           case "begin":
-            running ??= durability.next(log, NO_HARD_STATE, NO_MESSAGES);
+            running ??= durability.beginWrite(log, NO_HARD_STATE, NO_MESSAGES);
             break;
           case "finish":
             if (running === null) break;
             disk.take(running);
-            durability.finish(running.id);
+            durability.finishWrite(running.id);
             running = null;
         }
 
@@ -169,10 +169,10 @@ test("a disk that executes the writes always holds every entry reported as durab
       }
       // After the remaining writes, disk and memory match.
       for (const write of [running, null]) {
-        const last = write ?? durability.next(log, NO_HARD_STATE, NO_MESSAGES);
+        const last = write ?? durability.beginWrite(log, NO_HARD_STATE, NO_MESSAGES);
         if (last === null) continue;
         disk.take(last);
-        durability.finish(last.id);
+        durability.finishWrite(last.id);
       }
       assert.deepEqual([disk.last, durability.persisted], [log.last.index, log.last.index]);
     }),

@@ -23,23 +23,23 @@ type InFlightWrite = {
  */
 export class Durability {
   /** Last durable index. */
-  #persisted: number;
+  #persistedIndex: number;
   /** Last index that is durable or part of the in-flight write. */
-  #submitted: number;
+  #submittedIndex: number;
   #truncateAfter: number | null = null;
   #snapshot: SnapshotMeta | null = null;
   #hardState: HardState;
   #inFlight: InFlightWrite | null = null;
-  #writes = 0;
+  #lastWriteId = 0;
 
   constructor(last: number, hardState: HardState) {
-    this.#persisted = last;
-    this.#submitted = last;
+    this.#persistedIndex = last;
+    this.#submittedIndex = last;
     this.#hardState = hardState;
   }
 
   get persisted(): number {
-    return this.#persisted;
+    return this.#persistedIndex;
   }
 
   /** The durable term and vote. */
@@ -62,28 +62,32 @@ export class Durability {
 
   /** Records that the entries after `index` were overwritten or dropped. */
   truncatedAfter(index: number): void {
-    this.#persisted = Math.min(this.#persisted, index);
+    this.#persistedIndex = Math.min(this.#persistedIndex, index);
     if (this.#inFlight !== null) this.#inFlight.last = Math.min(this.#inFlight.last, index);
-    if (this.#submitted <= index) return;
-    this.#submitted = index;
+    if (this.#submittedIndex <= index) return;
+    this.#submittedIndex = index;
     this.#truncateAfter = Math.min(this.#truncateAfter ?? index, index);
   }
 
   /** Records that a snapshot replaced the whole log. */
   replacedBy(snapshot: SnapshotMeta): void {
-    this.#persisted = 0;
+    this.#persistedIndex = 0;
     if (this.#inFlight !== null) this.#inFlight.last = 0;
-    this.#submitted = snapshot.last.index;
+    this.#submittedIndex = snapshot.last.index;
     this.#truncateAfter = null;
     this.#snapshot = snapshot;
   }
 
-  /** The next write with its deferred messages, or null if nothing changed or a write is in flight. */
-  next(log: LogView, hardState: HardState, takeDeferred: () => readonly RaftMessage[]): RaftWrite | null {
+  /** Starts the next write, with its deferred messages. Returns null if nothing changed or a write is in flight. */
+  beginWrite(
+    log: LogView,
+    hardState: HardState,
+    takeDeferred: () => readonly RaftMessage[],
+  ): RaftWrite | null {
     if (this.#inFlight !== null || !this.#isDirty(log, hardState)) return null;
-    const entries = log.entriesAfter(this.#submitted);
+    const entries = log.entriesAfter(this.#submittedIndex);
     const write: RaftWrite = {
-      id: ++this.#writes,
+      id: ++this.#lastWriteId,
       ...(this.#snapshot === null ? {} : { snapshot: this.#snapshot }),
       ...(this.#truncateAfter === null ? {} : { truncateAfter: this.#truncateAfter }),
       entries,
@@ -91,19 +95,19 @@ export class Durability {
       messages: takeDeferred(),
     };
     this.#inFlight = { id: write.id, last: log.last.index, hardState, ageTicks: 0 };
-    this.#submitted = log.last.index;
+    this.#submittedIndex = log.last.index;
     this.#truncateAfter = null;
     this.#snapshot = null;
     return write;
   }
 
   /** Records that the write is durable. */
-  finish(id: number): void {
+  finishWrite(id: number): void {
     invariant(
       this.#inFlight?.id === id,
       `Write ${id} was reported as durable, but it is not the write in progress`,
     );
-    this.#persisted = Math.max(this.#persisted, this.#inFlight.last);
+    this.#persistedIndex = Math.max(this.#persistedIndex, this.#inFlight.last);
     this.#hardState = this.#inFlight.hardState;
     this.#inFlight = null;
   }
@@ -113,7 +117,7 @@ export class Durability {
     return (
       this.#snapshot !== null ||
       this.#truncateAfter !== null ||
-      log.last.index > this.#submitted ||
+      log.last.index > this.#submittedIndex ||
       hardState.term !== this.#hardState.term ||
       hardState.vote !== this.#hardState.vote
     );

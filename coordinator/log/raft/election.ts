@@ -18,7 +18,7 @@ export class Election {
     this.#voters = voters;
   }
 
-  /** Only a voter's first response counts. */
+  /** Records a vote and returns the result so far. Only a voter's first response counts. */
   record(voter: string, isGranted: boolean): ElectionResult {
     if (!this.#votes.has(voter)) this.#votes.set(voter, isGranted);
     return tallyElection(this.#voters, this.#votes);

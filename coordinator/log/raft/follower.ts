@@ -41,10 +41,10 @@ function withoutCommitted(
  */
 function assertNotDiverged({ log }: LocalMember, { index, term }: Position): void {
   if (index > log.commit) return;
-  const own = log.termAt(index);
+  const localTerm = log.termAt(index);
   invariant(
-    own === null || own === term,
-    `Entry ${index} is committed here with term ${own}, but the leader has it with term ${term}: the logs have diverged`,
+    localTerm === null || localTerm === term,
+    `Entry ${index} is committed here with term ${localTerm}, but the leader has it with term ${term}: the logs have diverged`,
   );
 }
 

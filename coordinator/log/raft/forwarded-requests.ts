@@ -42,11 +42,11 @@ export class ForwardedRequests {
   }
 
   onProposeReply({ request, outcome }: MessageOf<"proposeReply">): void {
-    if (this.#settle("proposal", request)) this.#self.outbox.finishForwarded({ request, outcome });
+    if (this.#removePending("proposal", request)) this.#self.outbox.finishForwarded({ request, outcome });
   }
 
   onReadIndexReply({ request, index }: MessageOf<"readIndexReply">): void {
-    if (!this.#settle("read", request)) return;
+    if (!this.#removePending("read", request)) return;
     this.#self.outbox.finishRead(
       index === null ? { request, kind: "failed" } : { request, kind: "confirmed", index },
     );
@@ -55,12 +55,12 @@ export class ForwardedRequests {
   tick(): void {
     const { electionTicks } = this.#self.config;
     for (const pending of this.#pending.values()) pending.ageTicks++;
-    this.#giveUp((pending) => pending.ageTicks >= electionTicks);
+    this.#failWhere((pending) => pending.ageTicks >= electionTicks);
   }
 
   /** Fails all pending requests when the leader is lost. */
   abandon(): void {
-    this.#giveUp(() => true);
+    this.#failWhere(() => true);
   }
 
   #add(kind: Kind, request: RequestId): void {
@@ -68,14 +68,14 @@ export class ForwardedRequests {
   }
 
   /** Removes a pending request. Returns false if it is not pending, as with a duplicate reply. */
-  #settle(kind: Kind, request: RequestId): boolean {
+  #removePending(kind: Kind, request: RequestId): boolean {
     return this.#pending.delete(`${kind} ${requestKey(request)}`);
   }
 
-  #giveUp(isExpired: (pending: Pending) => boolean): void {
+  #failWhere(shouldFail: (pending: Pending) => boolean): void {
     const { outbox } = this.#self;
     for (const [key, pending] of this.#pending) {
-      if (!isExpired(pending)) continue;
+      if (!shouldFail(pending)) continue;
       this.#pending.delete(key);
       const { kind, request } = pending;
       if (kind === "read") outbox.finishRead({ request, kind: "failed" });

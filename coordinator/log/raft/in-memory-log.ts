@@ -13,7 +13,7 @@ export class InMemoryLog {
   readonly #durability: Durability;
   #base: Position;
   #entries: RaftEntry[] = [];
-  #commit: number;
+  #commitIndex: number;
   #uncommittedBytes = 0;
   #snapshot: SnapshotMeta;
   #history: MembershipHistory;
@@ -23,7 +23,7 @@ export class InMemoryLog {
     this.#durability = durability;
     this.#base = base.last;
     this.#snapshot = base;
-    this.#commit = commit;
+    this.#commitIndex = commit;
     this.#history = new MembershipHistory({ index: base.last.index, membership: base.membership });
     for (const entry of entries) this.#push(entry);
     invariant(
@@ -42,7 +42,7 @@ export class InMemoryLog {
   }
 
   get commit(): number {
-    return this.#commit;
+    return this.#commitIndex;
   }
 
   /** The latest snapshot, which is sent to peers that need entries at or before `base`. */
@@ -58,12 +58,12 @@ export class InMemoryLog {
     return this.#uncommittedBytes;
   }
 
-  /** Undefined at or before the base, and after the last entry. */
+  /** The entry at `index`. Undefined at or before the base, and after the last entry. */
   entry(index: number): RaftEntry | undefined {
     return this.#entries[index - this.#base.index - 1];
   }
 
-  /** 0 at index 0. Null for an index that is compacted or after the last entry. */
+  /** The term of the entry at `index`: 0 at index 0, and null if it is compacted or after the last entry. */
   termAt(index: number): number | null {
     if (index === this.#base.index) return this.#base.term;
     return this.entry(index)?.term ?? null;
@@ -124,32 +124,35 @@ export class InMemoryLog {
    */
   accept(previous: Position, entries: readonly RaftEntry[]): void {
     invariant(this.has(previous), `Entries follow entry ${previous.index}, which is not in the log`);
-    const known = entries.findIndex((entry) => !this.has(entry));
-    if (known === -1) return;
-    const first = previous.index + 1 + known;
-    if (first <= this.last.index) this.#truncateAfter(first - 1);
-    for (const entry of entries.slice(known)) this.#push(entry);
+    const firstNew = entries.findIndex((entry) => !this.has(entry));
+    if (firstNew === -1) return;
+    const firstNewIndex = previous.index + 1 + firstNew;
+    if (firstNewIndex <= this.last.index) this.#truncateAfter(firstNewIndex - 1);
+    for (const entry of entries.slice(firstNew)) this.#push(entry);
   }
 
   /** Advances the commit index. It never decreases. */
   commitTo(index: number): void {
-    if (index <= this.#commit) return;
+    if (index <= this.#commitIndex) return;
     invariant(
       index <= this.last.index,
       `Entry ${index} is committed, but the log ends with ${this.last.index}`,
     );
-    for (let at = this.#commit + 1; at <= index; at++) this.#uncommittedBytes -= this.#bytesAt(at);
-    this.#commit = index;
+    for (let at = this.#commitIndex + 1; at <= index; at++) this.#uncommittedBytes -= this.#bytesAt(at);
+    this.#commitIndex = index;
   }
 
   /** Replaces the whole log with a snapshot whose last entry the log does not contain. */
   restore(snapshot: SnapshotMeta): void {
     const { last, membership } = snapshot;
-    invariant(last.index > this.#commit, `Snapshot ${last.index} is older than committed ${this.#commit}`);
+    invariant(
+      last.index > this.#commitIndex,
+      `Snapshot ${last.index} is older than committed ${this.#commitIndex}`,
+    );
     this.#base = last;
     this.#snapshot = snapshot;
     this.#entries = [];
-    this.#commit = last.index;
+    this.#commitIndex = last.index;
     this.#uncommittedBytes = 0;
     this.#history = new MembershipHistory({ index: last.index, membership });
     this.#durability.replacedBy(snapshot);
@@ -161,8 +164,8 @@ export class InMemoryLog {
    */
   compact(upTo: number, snapshot: Position): void {
     invariant(
-      upTo <= snapshot.index && snapshot.index <= this.#commit,
-      `Compaction up to ${upTo} with a snapshot of ${snapshot.index}, where ${this.#commit} is committed`,
+      upTo <= snapshot.index && snapshot.index <= this.#commitIndex,
+      `Compaction up to ${upTo} with a snapshot of ${snapshot.index}, where ${this.#commitIndex} is committed`,
     );
     if (snapshot.index > this.#snapshot.last.index) {
       invariant(this.has(snapshot), `Snapshot ${snapshot.index} has term ${snapshot.term}, unlike the log`);
@@ -177,7 +180,7 @@ export class InMemoryLog {
 
   #truncateAfter(index: number): void {
     invariant(
-      index >= this.#commit,
+      index >= this.#commitIndex,
       `Entry ${index + 1} is committed, but the leader sent a conflicting entry`,
     );
     for (let at = index + 1; at <= this.last.index; at++) this.#uncommittedBytes -= this.#bytesAt(at);
@@ -191,7 +194,7 @@ export class InMemoryLog {
     invariant(entry.index === index + 1, `Entry ${entry.index} follows entry ${index}`);
     invariant(entry.term >= term, `Entry ${entry.index} has term ${entry.term}, after one of term ${term}`);
     this.#entries.push(entry);
-    if (entry.index > this.#commit) this.#uncommittedBytes += entryBytes(entry);
+    if (entry.index > this.#commitIndex) this.#uncommittedBytes += entryBytes(entry);
     this.#history.append(entry);
   }
 

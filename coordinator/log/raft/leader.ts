@@ -23,7 +23,7 @@ export class RaftLeader {
   readonly #self: LocalMember;
   readonly #replication: Replication;
   readonly #reads = new ReadQueue();
-  readonly #proposals = new Map<string, Position>();
+  readonly #acceptedForwards = new Map<string, Position>();
   readonly #transfer: LeadershipTransfer;
   #ticksToHeartbeat: number;
 
@@ -40,7 +40,7 @@ export class RaftLeader {
     return this.#replication.peers;
   }
 
-  /** Null unless a leadership transfer is in progress. */
+  /** The target of the leadership transfer in progress, or null if there is none. */
   get transferringTo(): string | null {
     return this.#transfer.successor;
   }
@@ -53,7 +53,7 @@ export class RaftLeader {
 
   /** Appends all payloads or none. */
   propose(payloads: readonly Uint8Array[]): ProposeResult {
-    const reason = this.#refusal(payloads);
+    const reason = this.#refusalReason(payloads);
     if (reason !== null) return { isAccepted: false, reason };
     const first = { index: this.#self.log.last.index + 1, term: this.#self.term };
     this.#append("command", payloads);
@@ -63,14 +63,14 @@ export class RaftLeader {
   /** Like `propose`, but idempotent: a duplicate of an accepted request returns the same position. */
   proposeOnce(request: RequestId, payload: Uint8Array): ForwardOutcome {
     const key = requestKey(request);
-    const known = this.#proposals.get(key);
+    const known = this.#acceptedForwards.get(key);
     if (known !== undefined) return { kind: "appended", position: known };
     const result = this.propose([payload]);
     if (!result.isAccepted) return { kind: "refused", reason: result.reason };
-    this.#proposals.set(key, result.first);
-    const [oldest] = this.#proposals.keys();
-    const isTooMany = this.#proposals.size > MAX_REMEMBERED_PROPOSALS;
-    if (isTooMany && oldest !== undefined) this.#proposals.delete(oldest);
+    this.#acceptedForwards.set(key, result.first);
+    const [oldest] = this.#acceptedForwards.keys();
+    const isTooMany = this.#acceptedForwards.size > MAX_REMEMBERED_PROPOSALS;
+    if (isTooMany && oldest !== undefined) this.#acceptedForwards.delete(oldest);
     return { kind: "appended", position: result.first };
   }
 
@@ -78,7 +78,7 @@ export class RaftLeader {
     const validated = validateReconfiguration(this.#self, this.#replication, change);
     if (!validated.isAccepted) return validated;
     const payload = encodeMembership(validated.membership);
-    const reason = this.#refusal([payload]);
+    const reason = this.#refusalReason([payload]);
     if (reason !== null) return { isAccepted: false, reason };
     const position = this.#append("members", [payload]);
     this.#replication.syncMembership();
@@ -141,7 +141,7 @@ export class RaftLeader {
     this.#replication.flush();
   }
 
-  /** Called after its own removal: sends the commit index to the peers and tells one of them to campaign. */
+  /** Call it once the leader's own removal commits. Sends the commit index to the peers and tells one to campaign. */
   handOff(): void {
     this.#replication.flush();
     this.#transfer.handOff();
@@ -156,17 +156,18 @@ export class RaftLeader {
     return this.#self.log.append(this.#self.term, kind, payloads);
   }
 
-  #refusal(payloads: readonly Uint8Array[]): ProposalRefusal | null {
+  #refusalReason(payloads: readonly Uint8Array[]): ProposalRefusal | null {
     if (this.#transfer.successor !== null) return "transferring";
     const { log, config } = this.#self;
     const bytes = payloads.reduce((sum, payload) => sum + entryBytes({ payload }), 0);
     // A single batch may exceed the limit, or a large one could never be proposed.
-    const isTooMuch = log.uncommittedBytes > 0 && log.uncommittedBytes + bytes > config.maxUncommittedBytes;
-    return isTooMuch ? "tooManyUncommitted" : null;
+    const exceedsLimit =
+      log.uncommittedBytes > 0 && log.uncommittedBytes + bytes > config.maxUncommittedBytes;
+    return exceedsLimit ? "tooManyUncommitted" : null;
   }
 
   /**
-   * Only entries of the current term are committed by counting replicas. An older entry can be on a quorum and still be
+   * Commits an entry of the current term once a quorum stores it. An older entry can be on a quorum and still be
    * overwritten, so it commits only indirectly. Source: Raft paper, section 5.4.2 and figure 8.
    */
   #advanceCommit(): void {
@@ -183,7 +184,7 @@ export class RaftLeader {
   }
 
   #confirmReads(): void {
-    if (!this.#replication.hasAnsweredRound(this.#reads.round)) return;
+    if (!this.#replication.hasQuorumAckedRound(this.#reads.round)) return;
     for (const { read, index } of this.#reads.confirm()) this.#finishRead(read, index);
   }
 

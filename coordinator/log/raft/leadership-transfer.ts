@@ -19,7 +19,9 @@ export class LeadershipTransfer {
     this.#replication = replication;
   }
 
-  /** Null unless a transfer is in progress. The leader appends nothing meanwhile, so the successor catches up. */
+  /**
+   * The target of the transfer in progress, or null. The leader appends nothing meanwhile, so the target catches up.
+   */
   get successor(): string | null {
     return this.#transfer?.to ?? null;
   }

@@ -25,9 +25,9 @@ export class LocalMember {
   /** @throws InvariantViolation if the configuration or the restored state is inconsistent. */
   constructor(config: RaftConfig, { hardState, base, entries }: RestoredState) {
     const { heartbeatTicks, electionTicks } = config;
-    const isSane = heartbeatTicks >= 1 && electionTicks > heartbeatTicks;
+    const isValid = heartbeatTicks >= 1 && electionTicks > heartbeatTicks;
     invariant(
-      isSane,
+      isValid,
       `electionTicks (${electionTicks}) must be greater than heartbeatTicks (${heartbeatTicks}), which must be at least 1`,
     );
     this.config = config;

@@ -39,14 +39,14 @@ export class MembershipHistory {
   }
 
   truncateAfter(index: number): void {
-    const kept = this.#changes.filter((change) => change.index <= index);
-    invariant(kept.length > 0, `Cannot truncate entry ${index + 1}: it is before the start of the log`);
-    this.#changes = kept;
+    const remaining = this.#changes.filter((change) => change.index <= index);
+    invariant(remaining.length > 0, `Cannot truncate entry ${index + 1}: it is before the start of the log`);
+    this.#changes = remaining;
   }
 
   compact(index: number): void {
-    const oldest = this.#changes.findLastIndex((change) => change.index <= index);
-    this.#changes = this.#changes.slice(Math.max(0, oldest));
+    const baseChangeAt = this.#changes.findLastIndex((change) => change.index <= index);
+    this.#changes = this.#changes.slice(Math.max(0, baseChangeAt));
   }
 
   get #newest(): IndexedMembership {

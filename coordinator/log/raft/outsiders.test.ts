@@ -11,11 +11,11 @@ const PAYLOAD = new TextEncoder().encode("drain all");
 describe("a removed member", () => {
   test("has its proposals refused", () => {
     const tier = withoutC();
-    const { last } = tier.core("a");
+    const { lastPosition } = tier.core("a");
 
     send(tier, "a", { kind: "propose", request: REQUEST, payload: PAYLOAD });
 
-    assert.deepEqual(tier.core("a").last, last);
+    assert.deepEqual(tier.core("a").lastPosition, lastPosition);
     assert.deepEqual(replies(tier), [
       { kind: "proposeReply", request: REQUEST, outcome: { kind: "refused", reason: "notLeader" } },
     ]);
@@ -67,7 +67,7 @@ describe("a peer that may be a member", () => {
     send(tier, "a", { kind: "propose", request: REQUEST, payload: PAYLOAD }, 1, "d");
 
     assert.equal(
-      new TextDecoder().decode(tier.core("a").entry(tier.core("a").last.index)?.payload),
+      new TextDecoder().decode(tier.core("a").entry(tier.core("a").lastPosition.index)?.payload),
       "drain all",
     );
   });

@@ -165,7 +165,7 @@ describe("section 8 and dissertation, section 6.3, proposals", () => {
 
     const outcome = { kind: "appended", position: { index: 2, term: 1 } };
     assert.deepEqual(forwarded(tier, "b"), [{ request: FIRST, outcome }]);
-    assert.equal(tier.core("b").commit, 2);
+    assert.equal(tier.core("b").commitIndex, 2);
   });
 
   test("a duplicated proposal is appended once", () => {
@@ -178,7 +178,7 @@ describe("section 8 and dissertation, section 6.3, proposals", () => {
     tier.give(message);
     tier.settle();
 
-    assert.equal(tier.core("a").last.index, 2);
+    assert.equal(tier.core("a").lastPosition.index, 2);
     assert.equal(forwarded(tier, "b").length, 1);
   });
 
@@ -203,7 +203,7 @@ describe("section 8 and dissertation, section 6.3, proposals", () => {
 
     assert.deepEqual(forwarded(tier, "b"), [{ request: FIRST, outcome: { kind: "unknown" } }]);
     tier.pass(50);
-    assert.equal(tier.core("a").last.index, 1);
+    assert.equal(tier.core("a").lastPosition.index, 1);
   });
 
   test("a proposal is refused if there is no leader", () => {
@@ -224,7 +224,7 @@ describe("section 8 and dissertation, section 6.3, proposals", () => {
     const refused = tier.propose("a", "y".repeat(60), "z".repeat(60));
 
     assert.deepEqual(refused, { isAccepted: false, reason: "tooManyUncommitted" });
-    assert.equal(tier.core("a").last.index, 2);
+    assert.equal(tier.core("a").lastPosition.index, 2);
   });
 
   test("a single batch may exceed the limit on uncommitted bytes", () => {

@@ -29,10 +29,10 @@ describe("section 5.3, log replication", () => {
     tier.propose("a", "x");
 
     tier.deliver((message) => message.to === "b");
-    assert.equal(tier.core("a").commit, 1);
+    assert.equal(tier.core("a").commitIndex, 1);
     tier.deliver((message) => message.from === "b");
 
-    assert.equal(tier.core("a").commit, 2);
+    assert.equal(tier.core("a").commitIndex, 2);
   });
 
   test("a leader counts only its durable entries toward the quorum", () => {
@@ -43,10 +43,10 @@ describe("section 5.3, log replication", () => {
 
     tier.deliver((message) => message.to === "b");
     tier.deliver((message) => message.from === "b");
-    assert.equal(tier.core("a").commit, 1);
+    assert.equal(tier.core("a").commitIndex, 1);
     tier.member("a").persist();
 
-    assert.equal(tier.core("a").commit, 2);
+    assert.equal(tier.core("a").commitIndex, 2);
   });
 
   test("a follower acknowledges only durable entries", () => {
@@ -74,7 +74,7 @@ describe("section 5.3, log replication", () => {
     tier.pass(1);
 
     assert.deepEqual(
-      tier.members.map((member) => member.core.commit),
+      tier.members.map((member) => member.core.commitIndex),
       [3, 3, 3],
     );
     assert.deepEqual(applied(tier, "c"), ["2 x", "3 y"]);
@@ -120,10 +120,10 @@ describe("section 5.3, log replication", () => {
     tier.given("a", 1, [1, 1, 1, 1]);
 
     tier.give(append({ term: 1, previous: { index: 1, term: 1 }, entries: [entry(2, 1)], commit: 4 }));
-    assert.equal(tier.core("a").commit, 2);
+    assert.equal(tier.core("a").commitIndex, 2);
     tier.give(append({ term: 1, previous: { index: 4, term: 1 }, entries: [], commit: 3 }));
 
-    assert.equal(tier.core("a").commit, 3);
+    assert.equal(tier.core("a").commitIndex, 3);
   });
 
   test("a committed entry is never replaced, whatever a message holds", () => {
@@ -178,7 +178,7 @@ describe("section 5.3, log replication", () => {
 
       assert.deepEqual(tier.terms("a"), [...leaderTerms, 8]);
       assert.deepEqual(tier.terms("b"), [...leaderTerms, 8]);
-      assert.equal(tier.core("b").commit, 11);
+      assert.equal(tier.core("b").commitIndex, 11);
     });
   }
 });
@@ -204,12 +204,12 @@ describe("section 5.4.2, committing entries from previous terms", () => {
     for (const from of ["b", "c"]) {
       tier.give({ from, to: "a", term: 4, kind: "appendReply", isAccepted: true, match: 2 });
     }
-    assert.equal(tier.core("a").commit, 0);
+    assert.equal(tier.core("a").commitIndex, 0);
     for (const from of ["b", "c"]) {
       tier.give({ from, to: "a", term: 4, kind: "appendReply", isAccepted: true, match: 3 });
     }
 
-    assert.equal(tier.core("a").commit, 3);
+    assert.equal(tier.core("a").commitIndex, 3);
   });
 });
 
@@ -288,7 +288,7 @@ describe("section 7, log compaction", () => {
     tier.give({ from: "b", to: "a", term: 3, kind: "installSnapshot", ...snapshotAt(2, 3) });
 
     assert.deepEqual(tier.terms("a"), [1, 3, 3, 3]);
-    assert.equal(tier.core("a").commit, 2);
+    assert.equal(tier.core("a").commitIndex, 2);
   });
 
   test("an old snapshot changes nothing", () => {

@@ -111,7 +111,7 @@ describe("dissertation, section 4.1, safety of membership changes", () => {
     tier.deliver((message) => message.to === "b");
 
     assert.deepEqual(voterIds(tier.core("b").membership), ["a", "b"]);
-    assert.equal(tier.core("b").commit, 1);
+    assert.equal(tier.core("b").commitIndex, 1);
   });
 
   test("overwriting a change restores the previous membership", () => {
@@ -227,7 +227,7 @@ describe("dissertation, section 4.2.1, catching up new members", () => {
     tier.isolate("d");
 
     tier.propose("a", "x");
-    assert.equal(tier.core("a").commit, 3);
+    assert.equal(tier.core("a").commitIndex, 3);
     tier.heal();
     tier.pass(2);
 
@@ -270,7 +270,7 @@ describe("dissertation, section 4.2.1, catching up new members", () => {
       tier
         .core("a")
         .status()
-        .peers.find((peer) => peer.id === "d")?.hasForgotten,
+        .peers.find((peer) => peer.id === "d")?.hasLostEntries,
       true,
     );
   });
@@ -404,7 +404,7 @@ describe("availability during membership changes", () => {
 
     change(tier, "a", { kind: "demote", id: "b" });
 
-    assert.equal(tier.core("a").commit, 2);
+    assert.equal(tier.core("a").commitIndex, 2);
   });
 
   test("a membership entry is readable JSON, sorted by id", () => {

@@ -8,10 +8,10 @@ describe("a peer in the probe state", () => {
   test("gets one append at a time", () => {
     const progress = new PeerProgress(11, LIMITS);
 
-    assert.equal(progress.wantsAppend(12, 10), true);
+    assert.equal(progress.shouldSendAppend(12, 10), true);
     progress.onAppendSent(12, 100, 10);
 
-    assert.equal(progress.wantsAppend(12, 10), false);
+    assert.equal(progress.shouldSendAppend(12, 10), false);
     assert.equal(progress.next, 11);
   });
 
@@ -21,26 +21,26 @@ describe("a peer in the probe state", () => {
 
     progress.onHeartbeatReply(1, 0, 12, 10);
 
-    assert.equal(progress.wantsAppend(12, 10), true);
+    assert.equal(progress.shouldSendAppend(12, 10), true);
   });
 
   test("is probed at the retry index after a rejection", () => {
     const progress = new PeerProgress(11, LIMITS);
     progress.onAppendSent(12, 100, 10);
 
-    progress.rejected(10, 6);
+    progress.onRejected(10, 6);
 
-    assert.deepEqual([progress.state, progress.next, progress.wantsAppend(12, 10)], ["probe", 6, true]);
+    assert.deepEqual([progress.state, progress.next, progress.shouldSendAppend(12, 10)], ["probe", 6, true]);
   });
 
   test("is not affected by a stale rejection", () => {
     const progress = new PeerProgress(11, LIMITS);
-    progress.rejected(10, 6);
+    progress.onRejected(10, 6);
     progress.onAppendSent(12, 100, 10);
 
-    progress.rejected(10, 3);
+    progress.onRejected(10, 3);
 
-    assert.deepEqual([progress.next, progress.wantsAppend(12, 10)], [6, false]);
+    assert.deepEqual([progress.next, progress.shouldSendAppend(12, 10)], [6, false]);
   });
 
   test("switches to the replicate state when it accepts an append", () => {
@@ -64,26 +64,26 @@ describe("a peer in the replicate state", () => {
     const progress = replicating();
 
     progress.onAppendSent(11, 10, 10);
-    assert.equal(progress.wantsAppend(13, 10), true);
+    assert.equal(progress.shouldSendAppend(13, 10), true);
     progress.onAppendSent(12, 10, 10);
 
     assert.deepEqual(
-      [progress.next, progress.canSendEntries, progress.wantsAppend(13, 10)],
+      [progress.next, progress.canSendEntries, progress.shouldSendAppend(13, 10)],
       [13, false, false],
     );
     progress.onAccepted(11, 0);
-    assert.equal(progress.wantsAppend(13, 10), true);
+    assert.equal(progress.shouldSendAppend(13, 10), true);
   });
 
   test("is sent a new commit index once", () => {
     const progress = replicating();
-    assert.equal(progress.wantsAppend(10, 10), false);
+    assert.equal(progress.shouldSendAppend(10, 10), false);
     progress.onAppendSent(11, 10, 10);
-    assert.equal(progress.wantsAppend(11, 11), true);
+    assert.equal(progress.shouldSendAppend(11, 11), true);
 
     progress.onAppendSent(11, 0, 11);
 
-    assert.equal(progress.wantsAppend(11, 11), false);
+    assert.equal(progress.shouldSendAppend(11, 11), false);
   });
 
   test("gets an empty append after a heartbeat reply if it is behind, even at the in-flight limit", () => {
@@ -93,20 +93,20 @@ describe("a peer in the replicate state", () => {
 
     progress.onHeartbeatReply(1, 10, 12, 10);
 
-    assert.deepEqual([progress.wantsAppend(12, 10), progress.canSendEntries], [true, false]);
+    assert.deepEqual([progress.shouldSendAppend(12, 10), progress.canSendEntries], [true, false]);
     progress.onAppendSent(12, 0, 10);
-    assert.equal(progress.wantsAppend(12, 10), false);
+    assert.equal(progress.shouldSendAppend(12, 10), false);
   });
 
   test("is sent the commit index again if its own lags", () => {
     const progress = replicating();
 
     progress.onHeartbeatReply(1, 9, 10, 10);
-    assert.equal(progress.wantsAppend(10, 10), true);
+    assert.equal(progress.shouldSendAppend(10, 10), true);
     progress.onAppendSent(10, 0, 10);
     progress.onHeartbeatReply(2, 10, 10, 10);
 
-    assert.equal(progress.wantsAppend(10, 10), false);
+    assert.equal(progress.shouldSendAppend(10, 10), false);
   });
 
   test("returns to probing after a lost append", () => {
@@ -114,7 +114,7 @@ describe("a peer in the replicate state", () => {
     progress.onAppendSent(11, 10, 10);
     progress.onAppendSent(12, 10, 10);
 
-    progress.rejected(12, 11);
+    progress.onRejected(12, 11);
 
     assert.deepEqual([progress.state, progress.next, progress.inflightMessages], ["probe", 11, 0]);
   });
@@ -123,7 +123,7 @@ describe("a peer in the replicate state", () => {
     const progress = replicating();
     progress.onAppendSent(12, 10, 10);
 
-    progress.rejected(12, 3);
+    progress.onRejected(12, 3);
 
     assert.equal(progress.next, 11);
   });
@@ -132,10 +132,10 @@ describe("a peer in the replicate state", () => {
     const progress = replicating();
     progress.onAppendSent(10, 0, 10);
 
-    progress.rejected(10, 1);
+    progress.onRejected(10, 1);
 
-    assert.deepEqual([progress.hasForgotten, progress.next], [true, 11]);
-    assert.equal(progress.wantsAppend(10, 10), false);
+    assert.deepEqual([progress.hasLostEntries, progress.next], [true, 11]);
+    assert.equal(progress.shouldSendAppend(10, 10), false);
   });
 
   test("returns to probing when the transport drops in-flight messages", () => {
@@ -169,17 +169,20 @@ describe("a peer that needs a snapshot", () => {
     const progress = installing();
     progress.onHeartbeatReply(1, 0, 30, 30);
 
-    assert.deepEqual([progress.state, progress.wantsAppend(30, 30)], ["snapshot", false]);
+    assert.deepEqual([progress.state, progress.shouldSendAppend(30, 30)], ["snapshot", false]);
   });
 
   test("is probed after the snapshot's index once it replies to a heartbeat", () => {
     const progress = installing();
 
     progress.onSnapshotEnded(true);
-    assert.deepEqual([progress.state, progress.next, progress.wantsAppend(30, 30)], ["probe", 21, false]);
+    assert.deepEqual(
+      [progress.state, progress.next, progress.shouldSendAppend(30, 30)],
+      ["probe", 21, false],
+    );
     progress.onHeartbeatReply(1, 0, 30, 30);
 
-    assert.equal(progress.wantsAppend(30, 30), true);
+    assert.equal(progress.shouldSendAppend(30, 30), true);
   });
 
   test("is probed from its match index if the transfer fails", () => {
@@ -213,9 +216,9 @@ test("silentTicks counts from the peer's last message", () => {
   const progress = new PeerProgress(1, LIMITS);
   progress.tick();
   progress.tick();
-  assert.deepEqual([progress.silentTicks, progress.hasAnswered], [2, false]);
+  assert.deepEqual([progress.silentTicks, progress.hasResponded], [2, false]);
 
   progress.recordContact();
 
-  assert.deepEqual([progress.silentTicks, progress.hasAnswered], [0, true]);
+  assert.deepEqual([progress.silentTicks, progress.hasResponded], [0, true]);
 });

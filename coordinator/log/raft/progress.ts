@@ -16,13 +16,13 @@ export class PeerProgress {
   /** In `probe`: wait for the reply to the append in flight, or at most until the next heartbeat reply. */
   #isProbePaused = false;
   /** In `replicate`: the peer is behind, so an append must check whether earlier ones were lost. */
-  #isCheckDue = false;
+  #needsLossCheck = false;
   #sentCommit = 0;
   #snapshotIndex = 0;
   #silentTicks = 0;
-  #hasAnswered = false;
-  #answeredRound = 0;
-  #hasForgotten = false;
+  #hasResponded = false;
+  #ackedRound = 0;
+  #hasLostEntries = false;
 
   /** `next` is the first index to try, initially one after the leader's last entry. */
   constructor(next: number, limits: InflightLimits) {
@@ -50,21 +50,21 @@ export class PeerProgress {
   }
 
   /** Whether the peer has sent any message in this term. */
-  get hasAnswered(): boolean {
-    return this.#hasAnswered;
+  get hasResponded(): boolean {
+    return this.#hasResponded;
   }
 
   /** The latest heartbeat round that the peer has acknowledged. */
-  get answeredRound(): number {
-    return this.#answeredRound;
+  get ackedRound(): number {
+    return this.#ackedRound;
   }
 
   /**
    * Whether the peer rejects entries that it acknowledged earlier, as happens after its disk is wiped. It cannot catch
    * up: the operator must remove it and add it again under another id.
    */
-  get hasForgotten(): boolean {
-    return this.#hasForgotten;
+  get hasLostEntries(): boolean {
+    return this.#hasLostEntries;
   }
 
   /** The commit index last sent to the peer. */
@@ -83,7 +83,7 @@ export class PeerProgress {
 
   /** Whether the next append needs a reply even if it is empty. */
   get needsReply(): boolean {
-    return this.#state !== "replicate" || this.#isCheckDue;
+    return this.#state !== "replicate" || this.#needsLossCheck;
   }
 
   tick(): void {
@@ -92,16 +92,16 @@ export class PeerProgress {
 
   recordContact(): void {
     this.#silentTicks = 0;
-    this.#hasAnswered = true;
+    this.#hasResponded = true;
   }
 
   /** Whether to send an append now, given the leader's last index and commit index. */
-  wantsAppend(last: number, commit: number): boolean {
+  shouldSendAppend(last: number, commit: number): boolean {
     switch (this.#state) {
       case "probe":
         return !this.#isProbePaused;
       case "replicate":
-        if (this.#isCheckDue) return true;
+        if (this.#needsLossCheck) return true;
         return (
           this.canSendEntries && (this.#next <= last || this.#sentCommit < Math.min(commit, this.#next - 1))
         );
@@ -116,7 +116,7 @@ export class PeerProgress {
       this.#isProbePaused = true;
       return;
     }
-    this.#isCheckDue = false;
+    this.#needsLossCheck = false;
     this.#sentCommit = Math.min(commit, last);
     if (last < this.#next) return;
     this.#next = last + 1;
@@ -124,42 +124,42 @@ export class PeerProgress {
   }
 
   onSnapshotSent(index: number): void {
-    this.#become("snapshot");
+    this.#enterState("snapshot");
     this.#snapshotIndex = index;
   }
 
   /** `base` is the index before the leader's first uncompacted entry. */
   onAccepted(match: number, base: number): void {
-    this.#hasForgotten = false;
+    this.#hasLostEntries = false;
     this.#match = Math.max(this.#match, match);
     this.#next = Math.max(this.#next, this.#match + 1);
     if (this.#state === "replicate") this.#inflights.freeUpTo(this.#match);
-    else if (this.#state === "probe" || this.#match >= base) this.#become("replicate");
+    else if (this.#state === "probe" || this.#match >= base) this.#enterState("replicate");
   }
 
-  /** The peer lacks the entry at `rejected`. Backs up to `retry`, unless the rejection is stale. */
-  rejected(rejected: number, retry: number): void {
+  /** The peer lacks the entry at `rejectedIndex`. Backs up to `retryIndex`, unless the rejection is stale. */
+  onRejected(rejectedIndex: number, retryIndex: number): void {
     if (this.#state === "snapshot") return;
-    if (rejected <= this.#match) {
-      this.#hasForgotten = this.#match > 0;
+    if (rejectedIndex <= this.#match) {
+      this.#hasLostEntries = this.#match > 0;
       return;
     }
-    if (this.#state === "probe" && rejected !== this.#next - 1) return;
-    this.#become("probe");
-    this.#next = Math.max(this.#match + 1, Math.min(rejected, retry));
+    if (this.#state === "probe" && rejectedIndex !== this.#next - 1) return;
+    this.#enterState("probe");
+    this.#next = Math.max(this.#match + 1, Math.min(rejectedIndex, retryIndex));
   }
 
   /** If the peer's log or commit index is behind, schedules an append in case an earlier one was lost. */
   onHeartbeatReply(round: number, peerCommit: number, last: number, commit: number): void {
-    this.#answeredRound = Math.max(this.#answeredRound, round);
+    this.#ackedRound = Math.max(this.#ackedRound, round);
     this.#isProbePaused = false;
-    this.#isCheckDue = this.#match < last || peerCommit < Math.min(commit, this.#match);
+    this.#needsLossCheck = this.#match < last || peerCommit < Math.min(commit, this.#match);
   }
 
   /** Falls back to probing, because the in-flight appends may be lost. */
   onUnreachable(): void {
     if (this.#state !== "replicate") return;
-    this.#become("probe");
+    this.#enterState("probe");
     this.#next = this.#match + 1;
   }
 
@@ -167,16 +167,16 @@ export class PeerProgress {
   onSnapshotEnded(isInstalled: boolean): void {
     if (this.#state !== "snapshot") return;
     const known = isInstalled ? Math.max(this.#match, this.#snapshotIndex) : this.#match;
-    this.#become("probe");
+    this.#enterState("probe");
     this.#next = known + 1;
     // Wait for a heartbeat reply first, or a failed transfer would be retried in a tight loop.
     this.#isProbePaused = true;
   }
 
-  #become(state: ProgressState): void {
+  #enterState(state: ProgressState): void {
     this.#state = state;
     this.#isProbePaused = false;
-    this.#isCheckDue = false;
+    this.#needsLossCheck = false;
     this.#sentCommit = 0;
     this.#snapshotIndex = 0;
     this.#inflights.clear();

@@ -9,8 +9,8 @@ export function quorumIndex(matches: readonly number[]): number {
   return descending[quorumOf(matches.length) - 1] ?? 0;
 }
 
-export function hasQuorum(voters: readonly string[], counts: (voter: string) => boolean): boolean {
-  return voters.filter(counts).length >= quorumOf(voters.length);
+export function hasQuorum(voters: readonly string[], isCounted: (voter: string) => boolean): boolean {
+  return voters.filter(isCounted).length >= quorumOf(voters.length);
 }
 
 export type ElectionResult = "pending" | "won" | "lost";

@@ -18,7 +18,7 @@ export type Ready = {
   readonly committed: readonly RaftEntry[];
   readonly reads: readonly ReadOutcome[];
   readonly forwarded: readonly ForwardResult[];
-  /** Null if unchanged. */
+  /** The new role, term and leader, or null if none of them changed. */
   readonly leadership: LeadershipView | null;
 };
 

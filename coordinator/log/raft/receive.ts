@@ -7,6 +7,7 @@ import type { RoleMachine } from "./roles.js";
 import type { LocalMember } from "./local-member.js";
 import { grantsPreVote, grantsVote } from "./voter.js";
 
+/** The parts of the Raft core that an incoming message can affect. */
 export type Receiver = {
   readonly self: LocalMember;
   readonly roles: RoleMachine;

@@ -33,9 +33,9 @@ function checkLag(
   learner: string,
 ): MembershipRefusal | null {
   const progress = replication.peers.get(learner);
-  if (progress?.state !== "replicate" || progress.hasForgotten) return "learnerLags";
-  const isClose = log.last.index - progress.match <= config.maxPromotionLag;
-  return isClose && replication.isInContact(learner) ? null : "learnerLags";
+  if (progress?.state !== "replicate" || progress.hasLostEntries) return "learnerLags";
+  const isCaughtUp = log.last.index - progress.match <= config.maxPromotionLag;
+  return isCaughtUp && replication.isInContact(learner) ? null : "learnerLags";
 }
 
 /** A quorum of the new voters must be reachable, or neither this change nor its reversal could commit. */
@@ -45,6 +45,6 @@ function checkQuorum(
   nextVoters: readonly string[],
 ): MembershipRefusal | null {
   const isReachable = (voter: string): boolean =>
-    voter === id || (replication.isInContact(voter) && replication.peers.get(voter)?.hasAnswered === true);
+    voter === id || (replication.isInContact(voter) && replication.peers.get(voter)?.hasResponded === true);
   return hasQuorum(nextVoters, isReachable) ? null : "quorumAway";
 }

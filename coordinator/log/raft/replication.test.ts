@@ -39,7 +39,7 @@ test("the leader respects the limit on in-flight messages", () => {
 
   assert.equal(appends(tier).length, 2);
   tier.settle();
-  assert.equal(tier.core("b").last.index, 6);
+  assert.equal(tier.core("b").lastPosition.index, 6);
 });
 
 test("the leader respects the limit on in-flight bytes", () => {
@@ -65,7 +65,7 @@ test("a peer at the in-flight limit is checked with an empty append", () => {
     [[2, 0]],
   );
   tier.settle();
-  assert.equal(tier.core("b").commit, 3);
+  assert.equal(tier.core("b").commitIndex, 3);
 });
 
 test("an unreachable peer gets only heartbeats", () => {

@@ -56,12 +56,9 @@ export class Replication {
     return hasQuorum(voters, (voter) => voter === id || this.isInContact(voter));
   }
 
-  hasAnsweredRound(round: number): boolean {
+  hasQuorumAckedRound(round: number): boolean {
     const { voters, id } = this.#self;
-    return hasQuorum(
-      voters,
-      (voter) => voter === id || (this.#peers.get(voter)?.answeredRound ?? 0) >= round,
-    );
+    return hasQuorum(voters, (voter) => voter === id || (this.#peers.get(voter)?.ackedRound ?? 0) >= round);
   }
 
   /** The highest index that is durable on a quorum. The leader counts only its own durable entries. */
@@ -83,7 +80,7 @@ export class Replication {
       );
       progress.onAccepted(reply.match, log.base.index);
     } else {
-      progress.rejected(reply.rejected, log.lastPossibleMatch(reply.hint) + 1);
+      progress.onRejected(reply.rejected, log.lastPossibleMatch(reply.hint) + 1);
     }
   }
 
@@ -103,7 +100,7 @@ export class Replication {
 
   #flushPeer(peer: string, progress: PeerProgress): void {
     const { log } = this.#self;
-    while (progress.wantsAppend(log.last.index, log.commit)) {
+    while (progress.shouldSendAppend(log.last.index, log.commit)) {
       const append = this.#nextAppend(progress);
       if (append === null) {
         this.#sendSnapshot(peer, progress);
@@ -116,7 +113,7 @@ export class Replication {
     }
   }
 
-  /** Null if the peer needs compacted entries. */
+  /** The next append for a peer, or null if the peer needs entries that are compacted. */
   #nextAppend(progress: PeerProgress): Append | null {
     const { log, config } = this.#self;
     const index = progress.next - 1;

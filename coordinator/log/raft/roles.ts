@@ -29,7 +29,7 @@ export class RoleMachine {
   #state: RoleState = FOLLOWER;
   /** Ticks since the last message from the leader, granted vote or start of a campaign. */
   #silentTicks = 0;
-  #campaignTicks = 0;
+  #campaignAfterTicks = 0;
   #ticksToResend = 0;
   /** True if the connection to the leader closed and no message from it has arrived since. */
   #isLeaderDisconnected = false;
@@ -70,9 +70,9 @@ export class RoleMachine {
       return;
     }
     this.#silentTicks++;
-    const isTimedOut = this.#silentTicks >= this.#campaignTicks;
-    const isAlone = this.#state.name === "follower" && this.#self.isOnlyVoter;
-    if (this.#mayCampaign && (isTimedOut || isAlone)) this.campaign();
+    const isTimedOut = this.#silentTicks >= this.#campaignAfterTicks;
+    const isSoleVoterFollower = this.#state.name === "follower" && this.#self.isOnlyVoter;
+    if (this.#mayCampaign && (isTimedOut || isSoleVoterFollower)) this.campaign();
     else if (isTimedOut) this.becomeFollower(this.#self.term, null);
     else if (this.#state.name !== "follower") this.#tickElection(this.#state.election);
   }
@@ -107,7 +107,7 @@ export class RoleMachine {
       .indexOf(id);
     this.#isLeaderDisconnected = true;
     const delayTicks = 1 + Math.max(0, rank) * Math.ceil(config.electionTicks * CAMPAIGN_STAGGER);
-    this.#campaignTicks = Math.min(this.#campaignTicks, this.#silentTicks + delayTicks);
+    this.#campaignAfterTicks = Math.min(this.#campaignAfterTicks, this.#silentTicks + delayTicks);
   }
 
   onPreVoteReply(voter: string, isGranted: boolean): void {
@@ -210,6 +210,6 @@ export class RoleMachine {
     const { electionTicks, random } = this.#self.config;
     this.#silentTicks = 0;
     this.#isLeaderDisconnected = false;
-    this.#campaignTicks = electionTicks + Math.floor(random() * electionTicks);
+    this.#campaignAfterTicks = electionTicks + Math.floor(random() * electionTicks);
   }
 }

@@ -37,10 +37,10 @@ export type PeerStatus = {
   readonly inflightMessages: number;
   readonly silentTicks: number;
   /** The peer lost acknowledged entries, as after a disk wipe. Remove it and add it under another id. */
-  readonly hasForgotten: boolean;
+  readonly hasLostEntries: boolean;
 };
 
 export function peerStatus(id: string, progress: PeerProgress): PeerStatus {
-  const { state, match, next, inflightMessages, silentTicks, hasForgotten } = progress;
-  return { id, state, match, next, inflightMessages, silentTicks, hasForgotten };
+  const { state, match, next, inflightMessages, silentTicks, hasLostEntries } = progress;
+  return { id, state, match, next, inflightMessages, silentTicks, hasLostEntries };
 }

@@ -1,3 +1,4 @@
+/** The rules for granting votes and pre-votes, as pure functions. */
 import { isLogUpToDate } from "./entry.js";
 import type { Position } from "./entry.js";
 
@@ -18,18 +19,18 @@ export function grantsVote(
   voter: VoterState,
   candidate: { readonly id: string; readonly last: Position },
 ): boolean {
-  const isFree = voter.vote === null ? voter.leaderId === null : voter.vote === candidate.id;
-  return isFree && isLogUpToDate(candidate.last, voter.last);
+  const isVoteAvailable = voter.vote === null ? voter.leaderId === null : voter.vote === candidate.id;
+  return isVoteAvailable && isLogUpToDate(candidate.last, voter.last);
 }
 
 /**
- * Whether this member would vote in the term after `askedTerm`. It would not while in contact with a leader, since then
- * only the candidate has lost contact. Source: dissertation, sections 4.2.3 and 9.6.
+ * Whether this member would vote in the term after `askedTerm`, the candidate's current term. It would not while in
+ * contact with a leader, since then only the candidate has lost contact. Source: dissertation, sections 4.2.3 and 9.6.
  */
 export function grantsPreVote(
   voter: VoterState,
   candidate: { readonly askedTerm: number; readonly last: Position; readonly isLeaderHeard: boolean },
 ): boolean {
-  const isNewer = candidate.askedTerm >= voter.term;
-  return isNewer && !candidate.isLeaderHeard && isLogUpToDate(candidate.last, voter.last);
+  const isTermCurrent = candidate.askedTerm >= voter.term;
+  return isTermCurrent && !candidate.isLeaderHeard && isLogUpToDate(candidate.last, voter.last);
 }

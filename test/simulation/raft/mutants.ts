@@ -120,8 +120,8 @@ export const MUTANTS: readonly Mutant[] = [
   },
   {
     name: "ccf-5674: a stale append truncates entries that a quorum holds",
-    from: `    if (known === -1) return;`,
-    to: `    if (known === -1) {
+    from: `    if (firstNew === -1) return;`,
+    to: `    if (firstNew === -1) {
       const end = previous.index + entries.length;
       if (end < this.last.index) this.#truncateAfter(end);
       return;
@@ -137,8 +137,8 @@ export const MUTANTS: readonly Mutant[] = [
   },
   {
     name: "d-engine-381: a read is answered before a quorum has confirmed the leader",
-    from: `(voter) => voter === id || (this.#peers.get(voter)?.answeredRound ?? 0) >= round,`,
-    to: `(voter) => voter === id || (this.#peers.get(voter)?.answeredRound ?? 0) >= round - round,`,
+    from: `(voter) => voter === id || (this.#peers.get(voter)?.ackedRound ?? 0) >= round,`,
+    to: `(voter) => voter === id || (this.#peers.get(voter)?.ackedRound ?? 0) >= round - round,`,
     mode: "safety",
   },
   {
@@ -191,9 +191,9 @@ export const MUTANTS: readonly Mutant[] = [
   },
   {
     name: "etcd-8243: vote requests of a lower term get no reply",
-    from: `const candidate = { askedTerm: term, last, isLeaderHeard: roles.isLeaderHeard };`,
+    from: `const candidate = { askedTerm: term, last, hasLeaderContact: roles.hasLeaderContact };`,
     to: `if (term < self.term) return;
-  const candidate = { askedTerm: term, last, isLeaderHeard: roles.isLeaderHeard };`,
+  const candidate = { askedTerm: term, last, hasLeaderContact: roles.hasLeaderContact };`,
     mode: "scenarios",
   },
   {

@@ -182,14 +182,14 @@ export class SimulatedRaftGroup {
   /** Whether there is a leader, and every member with an intact disk has applied the leader's whole log. */
   isSettled(): boolean {
     const leader = this.leader();
-    if (leader?.core == null || leader.core.commit !== leader.core.last.index) return false;
-    const { membership, commit } = leader.core;
+    if (leader?.core == null || leader.core.commitIndex !== leader.core.lastPosition.index) return false;
+    const { membership, commitIndex } = leader.core;
     return (
       voterIds(membership).includes(leader.id) &&
       membership.every(({ id }) => {
         const member = this.members.get(id);
         if (member === undefined || member.disk.isDamaged) return true;
-        return member.machine.appliedIndex === commit && member.core?.term === leader.core?.term;
+        return member.machine.appliedIndex === commitIndex && member.core?.term === leader.core?.term;
       })
     );
   }
@@ -199,7 +199,7 @@ export class SimulatedRaftGroup {
       .map(({ id, core, machine, disk, isPaused }) =>
         core === null
           ? `${id} down${disk.isDamaged ? ", damaged" : ""}`
-          : `${id} ${core.role}${isPaused ? ", paused" : ""} term ${core.term} last ${core.last.index} commit ${core.commit} applied ${machine.appliedIndex} disk ${disk.mode}`,
+          : `${id} ${core.role}${isPaused ? ", paused" : ""} term ${core.term} last ${core.lastPosition.index} commit ${core.commitIndex} applied ${machine.appliedIndex} disk ${disk.mode}`,
       )
       .join("; ");
   }

@@ -23,9 +23,9 @@ export function describeMember(member: SteppedMember): string {
 /** Groups consecutive entries of one term: `1-3/1 4/2`. The last compacted position comes first, in brackets. */
 function describeLog({ core }: SteppedMember): string {
   const parts: string[] = [];
-  const { base, last } = core;
+  const { base, lastPosition } = core;
   if (base.index > 0) parts.push(`[${base.index}/${base.term}]`);
-  for (let first = base.index + 1; first <= last.index;) {
+  for (let first = base.index + 1; first <= lastPosition.index;) {
     const term = core.termAt(first);
     let end = first;
     while (core.termAt(end + 1) === term) end++;
@@ -38,7 +38,7 @@ function describeLog({ core }: SteppedMember): string {
 export function describePeers({ core }: SteppedMember): readonly string[] {
   return core.status().peers.map((peer) => {
     const inflight = peer.inflightMessages === 0 ? "" : `, ${peer.inflightMessages} on the way`;
-    const forgotten = peer.hasForgotten ? ", has forgotten what it acknowledged" : "";
+    const forgotten = peer.hasLostEntries ? ", has forgotten what it acknowledged" : "";
     return `${peer.id}: ${peer.state}, match ${peer.match}, next ${peer.next}${inflight}${forgotten}`;
   });
 }

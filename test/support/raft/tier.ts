@@ -144,8 +144,8 @@ export class SteppedTier {
 
   /** The term of each entry in a member's log, excluding compacted entries. */
   terms(id: string): readonly number[] {
-    const { base, last } = this.core(id);
-    const count = last.index - base.index;
+    const { base, lastPosition } = this.core(id);
+    const count = lastPosition.index - base.index;
     return Array.from({ length: count }, (_, at) => this.core(id).termAt(base.index + at + 1) ?? 0);
   }
 

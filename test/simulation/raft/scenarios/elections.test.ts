@@ -131,7 +131,7 @@ test("dragonboat-256: a wiped member with its old id does not help elect a leade
   tier.isolate("b");
   tier.propose("a", "x");
   tier.settle();
-  assert.equal(tier.core("a").commit, 2);
+  assert.equal(tier.core("a").commitIndex, 2);
 
   tier.member("c").wipe([]);
   tier.crash("a");
@@ -180,7 +180,7 @@ test("etcd-8501: a member that reached a high term without pre-vote does not blo
 
   assert.ok(leader === "a" || leader === "b");
   assert.deepEqual(leaderIds(tier).length, 1);
-  assert.ok(tier.members.every(({ core }) => core.commit === tier.core(leader).last.index));
+  assert.ok(tier.members.every(({ core }) => core.commitIndex === tier.core(leader).lastPosition.index));
 });
 
 test("openraft-1796: a long log with a low term and a short log with a high term do not block each other", () => {
@@ -203,7 +203,7 @@ test("openraft-2080: an old leader that reaches only one member does not block a
   tier.propose(leader, "x");
   tier.pass(3);
 
-  assert.equal(tier.core(leader).commit, tier.core(leader).last.index);
+  assert.equal(tier.core(leader).commitIndex, tier.core(leader).lastPosition.index);
 });
 
 test("redpanda-30815: a rejected append still resets the follower's election timer", () => {

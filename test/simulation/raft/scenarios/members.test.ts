@@ -175,7 +175,7 @@ test("redisraft-13: a command forwarded to a former leader is not forwarded agai
     .filter(({ kind }) => kind === "forwarded");
   assert.equal(results.length, 1);
   const copies = tier.members.map(({ core }) =>
-    Array.from({ length: core.last.index }, (_, at) => core.entry(at + 1)).filter(
+    Array.from({ length: core.lastPosition.index }, (_, at) => core.entry(at + 1)).filter(
       (entry) => entry?.kind === "command",
     ),
   );

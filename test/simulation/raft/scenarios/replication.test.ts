@@ -40,10 +40,10 @@ test("logcabin-44: an entry of an earlier term is not committed by counting (fig
   assert.deepEqual(leaderIds(tier), ["a"]);
   const holders = ["a", "b", "c", "d"].filter((id) => tier.core(id).termAt(2) === 2);
   assert.ok(holders.length >= 3, holders.join());
-  assert.ok(tier.core("a").commit < 2, `commit ${tier.core("a").commit}`);
+  assert.ok(tier.core("a").commitIndex < 2, `commit ${tier.core("a").commitIndex}`);
   tier.pass(3);
 
-  assert.equal(tier.core("a").commit, 3);
+  assert.equal(tier.core("a").commitIndex, 3);
 });
 
 test("etcd-14370: a single member acknowledges after its own sync", () => {
@@ -53,7 +53,7 @@ test("etcd-14370: a single member acknowledges after its own sync", () => {
   discardEvents(tier);
 
   tier.propose("a", "x");
-  assert.equal(tier.core("a").commit, 1);
+  assert.equal(tier.core("a").commitIndex, 1);
   assert.deepEqual(takeAppliedCommands(tier, "a"), []);
   tier.member("a").persist();
 
@@ -105,7 +105,7 @@ test("scylladb-9965: a follower commits nothing beyond what the message has veri
 
   tier.give(from("a", "c", 2, { kind: "append", previous: at(1, 1), entries: [], commit: 3 }));
 
-  assert.equal(tier.core("c").commit, 1);
+  assert.equal(tier.core("c").commitIndex, 1);
 });
 
 test("ra-508: an ex-leader acknowledges and commits only what it has compared with the new leader's log", () => {
@@ -118,7 +118,7 @@ test("ra-508: an ex-leader acknowledges and commits only what it has compared wi
   tier.heal();
   tier.give(from("b", "a", 2, { kind: "append", previous: at(1, 1), entries: [], commit: 3 }));
 
-  assert.equal(tier.core("a").commit, 1);
+  assert.equal(tier.core("a").commitIndex, 1);
   const replies = tier.queue.filter((message) => message.kind === "appendReply");
   assert.deepEqual(
     replies.map((message) => message.isAccepted && message.match),
@@ -145,7 +145,7 @@ test("camunda-6092: a stale snapshot keeps the entries after it", () => {
   tier.give(from("a", "b", 1, { kind: "installSnapshot", last: at(3, 1), membership }));
 
   assert.deepEqual(tier.terms("b"), [1, 1, 1, 1, 1]);
-  assert.equal(tier.core("b").commit, 3);
+  assert.equal(tier.core("b").commitIndex, 3);
 });
 
 test("yugabyte-32876: matching entries at the start of an append do not hide a later conflict", () => {
@@ -175,8 +175,8 @@ test("hashicorp-raft-697: a snapshot replaces a conflicting log, and is sent onl
   }
 
   assert.equal(sent.filter((kind) => kind === "installSnapshot").length, 1);
-  assert.deepEqual(tier.core("b").last, tier.core("a").last);
-  assert.equal(tier.core("b").commit, tier.core("a").commit);
+  assert.deepEqual(tier.core("b").lastPosition, tier.core("a").lastPosition);
+  assert.equal(tier.core("b").commitIndex, tier.core("a").commitIndex);
 });
 
 test("camunda-10202: after a snapshot from the leader, the log continues at the snapshot's index", () => {
@@ -199,7 +199,7 @@ test("camunda-10202: after a snapshot from the leader, the log continues at the 
   );
   tier.crash("b");
   tier.restart("b");
-  assert.equal(tier.core("b").last.index, 8);
+  assert.equal(tier.core("b").lastPosition.index, 8);
 });
 
 test("openraft-1246: a single member reapplies its committed entries after a restart", () => {
@@ -227,7 +227,7 @@ test("hashicorp-raft-503: a leader whose disk hangs steps down even though it ca
   assert.deepEqual(leaderIds(tier), [leader]);
   tier.propose(leader, "y");
   tier.pass(2);
-  assert.equal(tier.core(leader).commit, tier.core(leader).last.index);
+  assert.equal(tier.core(leader).commitIndex, tier.core(leader).lastPosition.index);
 });
 
 test("hashicorp-raft-503: a follower whose disk hangs does not count towards the leader's quorum", () => {
@@ -242,5 +242,5 @@ test("hashicorp-raft-503: a follower whose disk hangs does not count towards the
   tier.propose(leader, "y");
   tier.pass(3);
 
-  assert.equal(tier.core(leader).commit, tier.core(leader).last.index);
+  assert.equal(tier.core(leader).commitIndex, tier.core(leader).lastPosition.index);
 });
