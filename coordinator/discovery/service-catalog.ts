@@ -12,7 +12,7 @@ import { serviceNodesOf } from "./service-nodes.js";
 type Options = {
   readonly replica: Pick<Replica, "state" | "onApplied" | "onReplaced">;
   readonly log: Pick<ReplicatedLog, "onLeadership">;
-  /** The network identity of this coordinator. */
+  /** This coordinator's network identity: processes with the same identity share a loopback interface. */
   readonly networkIdentity: string;
   readonly clock: Clock;
 };

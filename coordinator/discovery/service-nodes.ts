@@ -8,7 +8,7 @@ import type { NodeRecord, StateView } from "../state/model.js";
 import { isAssessed } from "../state/state.js";
 
 /** Load balancers skip a node with this weight, and so does service discovery. */
-const NO_TRAFFIC = 0;
+const NO_TRAFFIC_WEIGHT = 0;
 const WEIGHT_DEFAULT = 1;
 
 /**
@@ -26,11 +26,12 @@ export function serviceNodesOf(
     readonly nowMs: number;
   },
 ): { readonly nodes: ServiceNodes; readonly isWaiting: boolean } {
-  const noVerdict = !records.some((record) => record.overlay === null && isAssessed(record));
+  const hasNoVerdict = !records.some((record) => record.overlay === null && isAssessed(record));
   const newestMs = Math.max(...records.map(({ sinceMs }) => sinceMs));
-  const isWaiting = noVerdict && cluster.checks.length > 0 && context.nowMs - newestMs < NO_VERDICT_GRACE_MS;
-  const placed = records.map((record) => {
-    const isAssumedUp = !isAssessed(record) && (cluster.checks.length === 0 || (noVerdict && !isWaiting));
+  const isWaiting =
+    hasNoVerdict && cluster.checks.length > 0 && context.nowMs - newestMs < NO_VERDICT_GRACE_MS;
+  const withRotation = records.map((record) => {
+    const isAssumedUp = !isAssessed(record) && (cluster.checks.length === 0 || (hasNoVerdict && !isWaiting));
     return {
       addr: record.addr,
       attributes: record.attributes,
@@ -39,7 +40,7 @@ export function serviceNodesOf(
   });
   const { hasRoles } = CLUSTER_TYPES[cluster.type];
   const addrsWithRole = (role: "primary" | "replica"): ReadonlySet<string> => {
-    const nodes = hasRoles ? placeNodesByRole(role, placed, context.state, cluster.name) : [];
+    const nodes = hasRoles ? placeNodesByRole(role, withRotation, context.state, cluster.name) : [];
     return new Set(nodes.filter(({ place }) => place === "in").map(({ addr }) => addr));
   };
   const [primaries, replicas] = [addrsWithRole("primary"), addrsWithRole("replica")];
@@ -47,10 +48,10 @@ export function serviceNodesOf(
   for (const [at, record] of records.entries()) {
     const { addr, attributes, ip = "" } = record;
     const weight = typeof attributes["weight"] === "number" ? attributes["weight"] : WEIGHT_DEFAULT;
-    const isActive = placed[at]?.place === "in";
+    const isActive = withRotation[at]?.place === "in";
     const [isPrimary, isReplica] = [primaries.has(addr), replicas.has(addr)];
     const network = networkScopeOf(record, context);
-    if (weight === NO_TRAFFIC || network === null || !(isActive || isPrimary || isReplica)) continue;
+    if (weight === NO_TRAFFIC_WEIGHT || network === null || !(isActive || isPrimary || isReplica)) continue;
     const isBackup = attributes["backup"] === true;
     nodes.set(addr, { addr, ip, weight, isBackup, isActive, isPrimary, isReplica, networkIdentity: network });
   }

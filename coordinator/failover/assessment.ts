@@ -17,27 +17,29 @@ export type Assessment = {
   }[];
 };
 
-/** @param primaryAddr Outside `failover: auto` the primary need not be the committed one. */
+/** @param primaryAddr The current primary. Without `failover: auto` it may differ from the committed one. */
 export function assess(observed: ClusterView, primaryAddr: string | undefined): Assessment {
   const primary =
     serverAt(observed, primaryAddr ?? "") ??
     observed.servers.find(({ status }) => status?.role === "primary");
-  const isTracked = observed.mode === "auto" && primary === observed.primary;
-  const view = isTracked ? observed : { ...observed, primary, evidence: undefined };
-  // Without evidence a replica's link has to prove that it is in sync with this primary.
-  const whyNot = (server: ServerView): string | null => {
+  const hasEvidence = observed.mode === "auto" && primary === observed.primary;
+  const view = hasEvidence ? observed : { ...observed, primary, evidence: undefined };
+  // // placeholder
+  const ineligibilityOf = (server: ServerView): string | null => {
     if (server === primary) return "is the primary";
-    const isOfPrimary =
-      isTracked || !isLive(primary) || server.status?.replicationId === primary.status.replicationId;
-    return ineligibility(view, server) ?? (isOfPrimary ? null : "does not replicate from the primary");
+    const replicatesFromPrimary =
+      hasEvidence || !isLive(primary) || server.status?.replicationId === primary.status.replicationId;
+    return (
+      ineligibility(view, server) ?? (replicatesFromPrimary ? null : "does not replicate from the primary")
+    );
   };
   return {
     primary: primary?.addr ?? null,
-    wouldPromote: eligibleReplicas(view).find((server) => whyNot(server) === null)?.addr ?? null,
+    wouldPromote: eligibleReplicas(view).find((server) => ineligibilityOf(server) === null)?.addr ?? null,
     nodes: view.servers.map((server) => ({
       addr: server.addr,
-      isEligible: whyNot(server) === null,
-      ineligibleBecause: whyNot(server) ?? "",
+      isEligible: ineligibilityOf(server) === null,
+      ineligibleBecause: ineligibilityOf(server) ?? "",
       fencing: server.agent === null ? "noAgent" : isFenceable(server) ? "agent" : "agentUnable",
       isProcessVisible: server.agent?.liveness?.isProcessVisible ?? false,
     })),

@@ -31,9 +31,14 @@ const DISK_RESERVE_BYTES = 256 * 2 ** 20;
 /** Bounds the memory for one batch of keys. */
 const REPLY_BYTES_MAX = 256 * 2 ** 20;
 const STALL_MS = 30_000;
-const PARTIAL = ".partial";
+const PARTIAL_SUFFIX = ".partial";
 
-export function backupsIn(dataDir: string, coordinator: string, clock: Clock, logger: Logger): SaveDataset {
+export function createDatasetSaver(
+  dataDir: string,
+  coordinator: string,
+  clock: Clock,
+  logger: Logger,
+): SaveDataset {
   return async (request) => {
     const { node, policy, kind } = request;
     const folder = join(dataDir, "redis-backups", node.cluster);
@@ -43,10 +48,10 @@ export function backupsIn(dataDir: string, coordinator: string, clock: Clock, lo
       `${new Date(clock.wallMs()).toISOString().replaceAll(":", "")}-${server}-${kind}.rdb`,
     );
     // One name per server, so that the next attempt replaces what a crash left behind.
-    const partial = join(folder, server + PARTIAL);
+    const partial = join(folder, server + PARTIAL_SUFFIX);
     await mkdir(folder, { recursive: true, mode: 0o700 });
     try {
-      const bytes = await write(partial, folder, request, clock);
+      const bytes = await exportToFile(partial, folder, request, clock);
       await rename(partial, path);
       await syncDirectory(folder);
       const older = (await readdir(folder))
@@ -63,11 +68,16 @@ export function backupsIn(dataDir: string, coordinator: string, clock: Clock, lo
   };
 }
 
-async function write(path: string, folder: string, request: BackupRequest, clock: Clock): Promise<number> {
+async function exportToFile(
+  path: string,
+  folder: string,
+  request: BackupRequest,
+  clock: Clock,
+): Promise<number> {
   const { node, checks, policy, signal } = request;
   const { bavail, bsize } = await statfs(folder);
-  const replies = { bytesMax: REPLY_BYTES_MAX, encoding: "latin1" } as const;
-  const connection = new RedisConnection(endpointLoader(checks, node.addr), () => undefined, replies);
+  const replyOptions = { bytesMax: REPLY_BYTES_MAX, encoding: "latin1" } as const;
+  const connection = new RedisConnection(endpointLoader(checks, node.addr), () => undefined, replyOptions);
   const abandon = (): void =>
     connection.destroy(new ConnectionError("socket", "the server stopped responding"));
   const file = await open(path, "w", 0o600);

@@ -3,7 +3,7 @@ import { test } from "node:test";
 
 import { aServer } from "../../test/support/failover-views.js";
 import { nodeRecord } from "../../test/support/fake-replica.js";
-import { firstPrimary } from "./bootstrap.js";
+import { chooseFirstPrimary } from "./bootstrap.js";
 import type { ServerView } from "./view.js";
 
 const primary = (addr: string, keys = 0, replicationId = addr) =>
@@ -59,7 +59,7 @@ const CHOSEN: readonly (readonly [what: string, nodes: readonly ServerView[], ad
 
 for (const [what, nodes, addr, why] of CHOSEN) {
   test(`the first primary is ${what}`, () => {
-    const choice = firstPrimary(nodes);
+    const choice = chooseFirstPrimary(nodes);
 
     assert.ok(choice.kind === "chosen", JSON.stringify(choice));
     assert.equal(choice.addr, addr);
@@ -84,7 +84,7 @@ const UNDECIDED: readonly (readonly [what: string, nodes: readonly ServerView[],
 
 for (const [why, nodes, problem] of UNDECIDED) {
   test(`no primary is chosen when ${why}`, () => {
-    const choice = firstPrimary(nodes);
+    const choice = chooseFirstPrimary(nodes);
 
     assert.ok(choice.kind === "undecided", JSON.stringify(choice));
     assert.match(choice.problem.message, problem);
@@ -94,7 +94,7 @@ for (const [why, nodes, problem] of UNDECIDED) {
 test("a rejected login is named as the reason that no primary is chosen", () => {
   const failure = { kind: "rejected", message: "WRONGPASS invalid username-password pair" } as const;
 
-  const choice = firstPrimary([aServer("a", null, { failure }), aServer("b", null, { failure })]);
+  const choice = chooseFirstPrimary([aServer("a", null, { failure }), aServer("b", null, { failure })]);
 
   assert.ok(choice.kind === "undecided");
   assert.match(choice.problem.message, /because a, b rejected the login \(WRONGPASS/);

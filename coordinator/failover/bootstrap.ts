@@ -10,39 +10,39 @@ export type FirstPrimary =
 const ALREADY_PRIMARY = "already the primary when discovered";
 
 /** @param servers In order of preference. */
-export function firstPrimary(servers: readonly ServerView[]): FirstPrimary {
+export function chooseFirstPrimary(servers: readonly ServerView[]): FirstPrimary {
   const ready = servers.filter(isLive).filter(({ status }) => !status.isLoading);
-  const absent = servers.filter((server) => !ready.some((each) => each === server));
+  const unavailable = servers.filter((server) => !ready.some((each) => each === server));
   // A server that was started fenced, to wait for its role, may be the primary too.
   const primaries = ready.filter(({ status }) => status.role === "primary" || status.role === "fenced");
   const withData = primaries.filter(({ status }) => status.keys > 0);
   if (withData.length > 1) return conflictingPrimaries(withData);
   const hasReplica = (primary: LiveServer): boolean => ready.some((server) => isReplicaOf(server, primary));
-  const found = withData[0] ?? primaries.find(hasReplica);
+  const candidate = withData[0] ?? primaries.find(hasReplica);
   // The first sync would overwrite this replica's dataset with a smaller one.
   const largerReplica = ready.find(
     ({ status }) =>
-      status.role === "replica" && !status.isLinkUp && status.keys > (found?.status.keys ?? Infinity),
+      status.role === "replica" && !status.isLinkUp && status.keys > (candidate?.status.keys ?? Infinity),
   );
   if (
-    found !== undefined &&
+    candidate !== undefined &&
     largerReplica !== undefined &&
-    (found.status.role === "fenced" || found.status.keys === 0)
+    (candidate.status.role === "fenced" || candidate.status.keys === 0)
   ) {
     return undecided(
-      `No primary is chosen yet, because ${found.addr} has ${counted(found.status.keys, "key")} and the disconnected replica ${largerReplica.addr} has ${largerReplica.status.keys}`,
+      `No primary is chosen yet, because ${candidate.addr} has ${counted(candidate.status.keys, "key")} and the disconnected replica ${largerReplica.addr} has ${largerReplica.status.keys}`,
       "Choose the node whose data you need with duckctl nodes promote",
     );
   }
-  if (found !== undefined)
+  if (candidate !== undefined)
     return {
       kind: "chosen",
-      addr: found.addr,
-      reason: hasReplica(found) ? ALREADY_PRIMARY : "the only node with data",
+      addr: candidate.addr,
+      reason: hasReplica(candidate) ? ALREADY_PRIMARY : "the only node with data",
     };
   const [first] = primaries;
-  if (first === undefined) return withoutPrimary(ready, absent);
-  if (absent.length > 0) return waitingForNodes(absent);
+  if (first === undefined) return withoutPrimary(ready, unavailable);
+  if (unavailable.length > 0) return waitingForNodes(unavailable);
   const reason = primaries.length === 1 ? ALREADY_PRIMARY : `the first of ${primaries.length} empty servers`;
   return { kind: "chosen", addr: first.addr, reason };
 }
@@ -55,18 +55,20 @@ function isReplicaOf({ status }: LiveServer, primary: LiveServer): boolean {
   );
 }
 
-function withoutPrimary(ready: readonly LiveServer[], absent: readonly ServerView[]): FirstPrimary {
+function withoutPrimary(ready: readonly LiveServer[], unavailable: readonly ServerView[]): FirstPrimary {
   const replicas = ready.filter(({ status }) => status.role === "replica");
   const isReplica = (addr: string): boolean => replicas.some((each) => each.addr === addr);
   const roots = [...new Set(replicas.map(({ status }) => status.source))].filter((addr) => !isReplica(addr));
-  const [former, another] = absent.filter(({ addr, node }) => node.role === "primary" || addr === roots[0]);
+  const [former, another] = unavailable.filter(
+    ({ addr, node }) => node.role === "primary" || addr === roots[0],
+  );
   if (replicas.length > 0 && roots.length <= 1 && former !== undefined && another === undefined)
     return {
       kind: "chosen",
       addr: former.addr,
       reason: "the other nodes replicate from it, although it does not respond",
     };
-  if (absent.length > 0) return waitingForNodes(absent);
+  if (unavailable.length > 0) return waitingForNodes(unavailable);
   if (replicas.length === 0)
     return undecided(
       "No node reports the role of primary or replica",
@@ -79,9 +81,9 @@ function withoutPrimary(ready: readonly LiveServer[], absent: readonly ServerVie
 }
 
 function conflictingPrimaries(withData: readonly LiveServer[]): FirstPrimary {
-  const named = withData.map(({ addr, status }) => `${addr} (${counted(status.keys, "key")})`);
+  const descriptions = withData.map(({ addr, status }) => `${addr} (${counted(status.keys, "key")})`);
   return undecided(
-    `Cannot choose a primary: ${named.join(" and ")} are each a primary with its own data. Nothing was changed`,
+    `Cannot choose a primary: ${descriptions.join(" and ")} are each a primary with its own data. Nothing was changed`,
     "Keep the one whose data you need, and empty each of the others: redis-cli -h HOST -p PORT FLUSHALL",
   );
 }
@@ -89,18 +91,18 @@ function conflictingPrimaries(withData: readonly LiveServer[]): FirstPrimary {
 /** Redis replies to a wrong or missing password. */
 const LOGIN_REJECTED = /WRONGPASS|NOAUTH|invalid password|invalid username-password/i;
 
-function waitingForNodes(absent: readonly ServerView[]): FirstPrimary {
-  const rejecting = absent.filter(({ failure }) => LOGIN_REJECTED.test(failure?.message ?? ""));
+function waitingForNodes(unavailable: readonly ServerView[]): FirstPrimary {
+  const rejecting = unavailable.filter(({ failure }) => LOGIN_REJECTED.test(failure?.message ?? ""));
   if (rejecting.length > 0)
     return undecided(
       `No primary is chosen yet, because ${rejecting.map(({ addr }) => addr).join(", ")} rejected the login (${rejecting[0]?.failure?.message})`,
       "Correct `password` in the cluster's configuration: duckctl config edit",
     );
-  const named = absent.map(
+  const descriptions = unavailable.map(
     ({ addr, failure }) => `${addr} (${failure?.message ?? "it is loading its data"})`,
   );
   return undecided(
-    `No primary is chosen yet, because data may be on ${named.join(", ")}`,
+    `No primary is chosen yet, because data may be on ${descriptions.join(", ")}`,
     "Start the missing nodes or wait until they have loaded their data, or remove them from the cluster",
   );
 }

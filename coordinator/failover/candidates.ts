@@ -1,4 +1,4 @@
-/** Which replicas automatic failover may promote, and in which order. */
+/** Which replicas automatic failover may promote, and in which order, given the `ReplicationEvidence`. */
 import { formatDuration } from "../../common/text/duration.js";
 import type { ServerStatus } from "../../redis/status.js";
 import { NO_BACKLOG_ID, positionIn } from "./replication-history.js";
@@ -98,7 +98,7 @@ export function rankCandidates(view: ClusterView, servers: readonly LiveServer[]
     positionIn(view.evidence?.history ?? [], server.status) ?? -1,
     server.status.offset,
     server.status.offset === 0 ? server.status.keys : 0,
-    Number(server.addr === view.underWay?.to),
+    Number(server.addr === view.inProgress?.to),
     -server.status.priority,
     Number(zone !== "" && server.agent?.zone === zone),
   ];
@@ -110,8 +110,11 @@ export function rankCandidates(view: ClusterView, servers: readonly LiveServer[]
 }
 
 /** Whether the target of the failover in progress is already promoted. It may have accepted writes since. */
-export function wasPromotedByUs({ underWay, evidence }: ClusterView, { addr, status }: ServerView): boolean {
-  if (underWay?.to !== addr || status === null || status.previous === null || status.role === "replica")
+export function wasPromotedByUs(
+  { inProgress, evidence }: ClusterView,
+  { addr, status }: ServerView,
+): boolean {
+  if (inProgress?.to !== addr || status === null || status.previous === null || status.role === "replica")
     return false;
   const history = evidence?.history ?? [];
   if (history.some(({ id }) => id === status.replicationId)) return false;
@@ -143,7 +146,7 @@ export function isKnownBehind(view: ClusterView, { addr, status }: LiveServer): 
 /** Whether an eligible replica lacks at most the writes that were in flight when the primary was lost. */
 export function isUpToDate(view: ClusterView, server: LiveServer): boolean {
   const { addr, status } = server;
-  if (view.underWay?.to === addr) return true;
+  if (view.inProgress?.to === addr) return true;
   const hasRestarted = status.linkDownMs === null && view.evidence?.replicas[addr]?.runId !== status.runId;
   return !hasRestarted && !isKnownBehind(view, server);
 }
@@ -155,7 +158,7 @@ export function hasFewerKeys({ evidence }: ClusterView, { keys }: ServerStatus):
   return keys < evidence.keys * (evidence.lastSeen === undefined ? 0.5 : KEYS_TOLERANCE);
 }
 
-/** A server whose agent cannot reach the leader would be fenced as soon as it was promoted. */
+/** False if the server's agent cannot reach the leader. That agent would fence it right after a promotion. */
 export function canHoldLease({ agentMissedMs }: ServerView): boolean {
   return agentMissedMs === null;
 }

@@ -50,7 +50,7 @@ export class DrainedPrimaries {
         if (this.#inProgress.has(key)) continue;
         this.#inProgress.add(key);
         this.#switchOver(id, key)
-          // The next leader retries.
+          // The outcome could not be committed. The next leader retries.
           .catch((thrown: unknown) =>
             logger.warn("drain.not_noted", { agent: id, node: key, message: messageOf(thrown) }),
           )
@@ -88,6 +88,6 @@ function refOf(key: NodeKey): NodeRef {
 }
 
 /** Whether an operator has taken a node out of service, or is draining its host. */
-export function isLeaving(state: Pick<StateView, "nodes" | "agents">, key: NodeKey): boolean {
+export function isOutOfService(state: Pick<StateView, "nodes" | "agents">, key: NodeKey): boolean {
   return state.nodes.get(key)?.overlay !== null || pendingSwitchovers(state).includes(key);
 }

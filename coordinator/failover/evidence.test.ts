@@ -81,7 +81,7 @@ test("a replica in its first sync has no evidence, and one that was promoted by 
     watch(2, () => syncing),
     undefined,
   );
-  tracker.attached("b:1", aStatus(syncing));
+  tracker.recordAttach("b:1", aStatus(syncing));
   assert.equal(
     watch(2, () => syncing),
     "syncing",

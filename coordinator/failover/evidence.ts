@@ -30,7 +30,7 @@ export class EvidenceTracker {
   #samples: Sample[] = [];
   readonly #replicaOffsets = new Map<string, number>();
   #seenWallMs = 0;
-  #keysGrewMs = 0;
+  #keysNotHalvedAtMs = 0;
 
   constructor(recordId: string, committed: ReplicationEvidence | undefined) {
     this.recordId = recordId;
@@ -49,8 +49,8 @@ export class EvidenceTracker {
     const history = epochsOf(primary, before?.history ?? [], isSameProcess);
     const entries = replicas.flatMap(({ addr, status }) => {
       const known = isSameProcess ? before.replicas[addr] : undefined;
-      const isTainted = status !== null && mayHoldOwnWrites(status, known, history);
-      const entry = isTainted ? undefined : this.#evaluateReplica(addr, status, known, observation);
+      const mayHaveDiverged = status !== null && mayHoldOwnWrites(status, known, history);
+      const entry = mayHaveDiverged ? undefined : this.#evaluateReplica(addr, status, known, observation);
       return entry === undefined ? [] : [[addr, entry] as const];
     });
     this.#evidence = {
@@ -66,7 +66,7 @@ export class EvidenceTracker {
   }
 
   /** Stores the last observation of the primary as `lastSeen`. */
-  primaryLost(): void {
+  recordPrimaryLoss(): void {
     const last = this.#samples.at(-1);
     if (this.#evidence === undefined || last === undefined || this.#evidence.lastSeen !== undefined) return;
     const settledOffset = this.#offsetAt(last.atMs - SETTLE_MS) ?? 0;
@@ -74,8 +74,8 @@ export class EvidenceTracker {
     this.#evidence = { ...this.#evidence, lastSeen };
   }
 
-  /** Records that the leader has allowed the primary to overwrite a replica's dataset. */
-  attached(addr: string, { runId, replicationId }: ServerStatus): void {
+  /** Records that the leader pointed a server at the primary, whose sync may now overwrite its dataset. */
+  recordAttach(addr: string, { runId, replicationId }: ServerStatus): void {
     const known = this.#evidence?.replicas[addr];
     if (this.#evidence === undefined || known?.exclusion === null) return;
     const entry = { runId, behindSinceMs: null, exclusion: "syncing", releasedId: replicationId } as const;
@@ -87,12 +87,12 @@ export class EvidenceTracker {
     const current = this.#evidence;
     if (current === undefined) return false;
     if (committed === undefined || current.keys > 2 * committed.keys) return true;
-    if (current.keys >= committed.keys / 2) this.#keysGrewMs = nowMs;
-    else if (nowMs - this.#keysGrewMs >= SHRINK_COMMIT_MS) return true;
+    if (current.keys >= committed.keys / 2) this.#keysNotHalvedAtMs = nowMs;
+    else if (nowMs - this.#keysNotHalvedAtMs >= SHRINK_COMMIT_MS) return true;
     return !isDeepStrictEqual({ ...current, keys: 0, term: 0 }, { ...committed, keys: 0, term: 0 });
   }
 
-  /** Returns undefined if the replica has not completed a sync from this primary. */
+  /** The updated evidence about one replica. Undefined if it has not completed a sync from this primary. */
   #evaluateReplica(
     addr: string,
     status: ServerStatus | null,

@@ -40,7 +40,7 @@ export type ExecutorOptions = {
   readonly signal: AbortSignal;
 };
 
-export type Executable = Exclude<FailoverAction, { kind: "wait" | "probeAgain" | "refuse" }>;
+export type ExecutableAction = Exclude<FailoverAction, { kind: "wait" | "probeAgain" | "refuse" }>;
 
 const BACKOFF = { firstMs: 1_000, maxMs: 60_000 };
 /** A backup reads the whole dataset, so a failed one is repeated less often. */
@@ -59,33 +59,33 @@ export class Executor {
    * @param caller The author of `view.request`.
    * @throws ClusterduckError when the action fails. A server that rejects a command is retried with backoff.
    */
-  async execute(action: Executable, view: ClusterView, caller: Requester | null): Promise<void> {
+  async execute(action: ExecutableAction, view: ClusterView, caller: Requester | null): Promise<void> {
     const { observer, journal } = this.#options;
     switch (action.kind) {
       case "fence":
-        return this.#attempt(view, action.addr, async ({ addr, status }) => {
+        return this.#runWithBackoff(view, action.addr, async ({ addr, status }) => {
           await observer
             .driverOf(addr)
             .fence({ hasRestarted: addr !== view.primary?.addr || hasRestarted(view, status) });
           journal.step(`${addr} was fenced`);
         });
       case "detach":
-        return this.#attempt(view, action.addr, ({ addr }) => observer.driverOf(addr).detach());
+        return this.#runWithBackoff(view, action.addr, ({ addr }) => observer.driverOf(addr).detach());
       case "expireLeases":
         return this.#expireLeases(view, action);
       case "begin":
         return this.#begin(view, null, action.choice, caller).then(() => undefined);
       case "promote":
-        return this.#promote(view, view.underWay as FailoverRecord, action.lostBytes);
+        return this.#promote(view, view.inProgress as FailoverRecord, action.lostBytes);
       case "abort":
-        return this.#abort(view, view.underWay as FailoverRecord, action.note);
+        return this.#abort(view, view.inProgress as FailoverRecord, action.note);
       case "switchover":
         observer.noteAttempt(action.choice.addr, { switchoverAtMs: view.nowMs + BACKOFF.maxMs });
         return this.#switchOver(view, action.from, action.choice, caller);
       case "backUp":
         return void this.#backUp(view, serverAt(view, action.addr) as LiveServer);
       case "attach":
-        return this.#attempt(view, action.addr, (server) =>
+        return this.#runWithBackoff(view, action.addr, (server) =>
           this.#attach(view, server, action.isConfirmed ? caller : null),
         );
       case "authenticate": {
@@ -110,7 +110,7 @@ export class Executor {
     leases.transfer(view.name, null, next);
     for (const addr of revoke) leases.revoke({ cluster: view.name, addr });
     if (detach === null) return;
-    await this.#attempt(view, detach, () => observer.driverOf(detach).detach());
+    await this.#runWithBackoff(view, detach, () => observer.driverOf(detach).detach());
     journal.step(`${detach} was detached, so that the agent of the old primary fences it`);
   }
 
@@ -145,11 +145,13 @@ export class Executor {
     leases.transfer(cluster, to, to);
     const role = serverAt(view, to)?.status?.role ?? "primary";
     if (role !== "primary") {
-      await this.#attempt(view, to, () => observer.driverOf(to).promote()).catch(async (thrown: unknown) => {
-        // Without a reply the promotion may have happened. The next cycle finds out.
-        if (isRejection(thrown)) await this.#abort(view, record, messageOf(thrown), true);
-        throw thrown;
-      });
+      await this.#runWithBackoff(view, to, () => observer.driverOf(to).promote()).catch(
+        async (thrown: unknown) => {
+          // Without a reply the promotion may have happened. The next cycle finds out.
+          if (isRejection(thrown)) await this.#abort(view, record, messageOf(thrown), true);
+          throw thrown;
+        },
+      );
     }
     if (lostBytes > 0) journal.recordLoss(lostBytes);
     await this.#complete(view, record, from === null ? outageMs(view, record, clock.monotonicMs()) : null);
@@ -223,7 +225,7 @@ export class Executor {
     if (before !== null && before.role !== "primary") await driver.persistConfig();
   }
 
-  /** @param isUntouched The target was certainly not promoted. */
+  /** Resumes writes on the old primary and records the abort. `isUntouched`: the target was certainly not promoted. */
   async #abort(view: ClusterView, record: FailoverRecord, note: string, isUntouched = false): Promise<void> {
     const { observer, journal, leases } = this.#options;
     const from = serverAt(view, record.from ?? "");
@@ -242,7 +244,7 @@ export class Executor {
     leases.endTransfer(view.name);
   }
 
-  /** @param confirmedBy The operator who agreed to discard the dataset. */
+  /** Makes a server a replica of the primary. `confirmedBy` is the operator who agreed to discard its dataset. */
   async #attach(view: ClusterView, server: LiveServer, confirmedBy: Requester | null): Promise<void> {
     const { observer, journal, logger, checkNow, clock } = this.#options;
     const { addr, status, node } = server;
@@ -270,7 +272,7 @@ export class Executor {
     checkNow([node]);
   }
 
-  /** Runs in the background, so that a failover does not wait for it. Never rejects. */
+  /** Saves a server's dataset in the background, so that a failover does not wait for it. Never rejects. */
   async #backUp(view: ClusterView, server: LiveServer): Promise<void> {
     const { observer, journal, replica, clock, logger, saveDataset, signal, onChange } = this.#options;
     const { addr, status, node } = server;
@@ -321,7 +323,7 @@ export class Executor {
     journal.recordLoss(bytes);
   }
 
-  async #attempt(
+  async #runWithBackoff(
     view: ClusterView,
     addr: string,
     work: (server: LiveServer) => Promise<void>,

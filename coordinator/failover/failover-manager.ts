@@ -34,7 +34,7 @@ const PREVIEW_RETRY_MS = 100;
 export class FailoverManager {
   readonly #options: FailoverOptions;
   readonly #leases: Leases;
-  readonly #drained: DrainedPrimaries;
+  readonly #drainedPrimaries: DrainedPrimaries;
   readonly #reconcilers = new Map<string, Reconciler>();
   readonly #stopping = new Set<Promise<void>>();
   readonly #unsubscribe: readonly (() => void)[];
@@ -48,16 +48,17 @@ export class FailoverManager {
       onChange: (cluster) => this.#reconcilers.get(cluster)?.wake(),
     });
     this.#unsubscribe = [
-      log.onLeadership(({ isLeader }) => this.#sync(isLeader)),
-      replica.onReplaced(() => this.#sync(log.leadership().isLeader)),
+      log.onLeadership(({ isLeader }) => this.#syncReconcilers(isLeader)),
+      replica.onReplaced(() => this.#syncReconcilers(log.leadership().isLeader)),
       replica.onApplied(({ command, result }) => {
         if (command === null || !result.isAccepted || !log.leadership().isLeader) return;
-        if (command.type === "applyConfig" || command.type === "raiseFeatureLevel") this.#sync(true);
+        if (command.type === "applyConfig" || command.type === "raiseFeatureLevel")
+          this.#syncReconcilers(true);
         for (const cluster of clustersOf(command)) this.#reconcilers.get(cluster)?.wake();
       }),
     ];
-    this.#sync(log.leadership().isLeader);
-    this.#drained = new DrainedPrimaries({
+    this.#syncReconcilers(log.leadership().isLeader);
+    this.#drainedPrimaries = new DrainedPrimaries({
       ...options,
       switchOverFrom: (node, by) => this.switchOverFrom(node, by),
     });
@@ -132,14 +133,14 @@ export class FailoverManager {
   }
 
   async close(): Promise<void> {
-    this.#drained.close();
+    this.#drainedPrimaries.close();
     for (const unsubscribe of this.#unsubscribe) unsubscribe();
-    this.#sync(false);
+    this.#syncReconcilers(false);
     this.#leases.close();
     await Promise.all(this.#stopping);
   }
 
-  #sync(isLeader: boolean): void {
+  #syncReconcilers(isLeader: boolean): void {
     const configured = Object.values(this.#options.replica.state.config.value.clusters);
     const wanted = new Set(
       configured.filter(({ type }) => isLeader && CLUSTER_TYPES[type].hasFailover).map(({ name }) => name),

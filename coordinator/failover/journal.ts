@@ -20,7 +20,7 @@ type Note = Omit<Extract<Command, { type: "noteFailover" }>, "type" | "id" | "st
 
 export class Journal {
   readonly #options: JournalOptions;
-  /** Committed by `flush`, off the critical path. If the leader dies before that, only this text is lost. */
+  /** Buffered steps, which `flush` commits off the critical path. A leader crash loses only this text. */
   #steps: FailoverStep[] = [];
   #lostBytes: number | undefined;
   /** The record that `#steps` belong to. Null if none has begun yet. */
@@ -43,7 +43,7 @@ export class Journal {
     this.#recordId = recordId;
   }
 
-  /** @throws ClusterduckError as `Replica.propose`, or CONFLICT. */
+  /** Commits the intent to change the primary. @throws ClusterduckError as `Replica.propose`, or CONFLICT. */
   async begin(
     change: Pick<FailoverRecord, "from" | "to"> & { readonly reason: string },
     { by, requestId }: Requester,
@@ -63,7 +63,7 @@ export class Journal {
     return record;
   }
 
-  /** @throws as `begin`. */
+  /** Commits the outcome: completed or aborted. @throws as `begin`. */
   async end(
     record: FailoverRecord,
     end: Omit<FailoverEnd, "atMs">,
@@ -90,7 +90,7 @@ export class Journal {
     );
   }
 
-  /** Omits fields that coordinators of an older version could not apply. @throws as `Replica.propose`. */
+  /** Commits additions to a record, except fields that the feature level forbids. @throws as `Replica.propose`. */
   async note(id: string, steps: readonly FailoverStep[], note: Note): Promise<void> {
     const { replica } = this.#options;
     const { backup: _backup, replication: _replication, ...older } = note;

@@ -34,9 +34,9 @@ export type LeaseOptions = {
 /** A connected agent acknowledges within milliseconds. */
 const ACK_TIMEOUT_MS = 1_000;
 /** Coordinators below feature level 15 grant leases of this length. */
-const OLDER_LEASE_MS = 1_500;
+const LEGACY_LEASE_MS = 1_500;
 /** Reports of removed nodes are deleted once this many reports are stored. */
-const SWEEP_THRESHOLD = 100;
+const PRUNE_THRESHOLD = 100;
 
 type Report = FencingReport & {
   readonly agentId: string;
@@ -46,7 +46,7 @@ type Report = FencingReport & {
   readonly writableMs: number | null;
 };
 
-/** Overrides the committed record as to who holds the lease, while the primary changes. */
+/** While the primary changes, `holder` gets the lease instead of the committed primary. Null withholds it. */
 type Transfer = {
   readonly holder: string | null;
   readonly next: string;
@@ -60,7 +60,7 @@ export class Leases {
   readonly #options: LeaseOptions;
   /** Followers collect reports too, so that a new leader knows how long an agent has been silent. */
   readonly #reports = new Map<NodeKey, Report>();
-  #sweepThreshold = SWEEP_THRESHOLD;
+  #pruneThreshold = PRUNE_THRESHOLD;
   readonly #grantedUntilMs = new Map<NodeKey, number>();
   readonly #transfers = new Map<string, Transfer>();
   readonly #waiters = new Set<Wakeup>();
@@ -87,13 +87,13 @@ export class Leases {
     ];
   }
 
-  /** Null if no agent fences the node. A partitioned agent still does; an exited or hung one is `unable`. */
+  /** The agent that fences the node, or null. A partitioned agent still fences; an exited or hung one is `unable`. */
   agentOf(node: NodeRef): (AgentView & Pick<Report, "respondedMs" | "writableMs">) | null {
     const report = this.#reportOf(node);
     if (report === undefined) return null;
     const inheritedMs = allows(this.#options.replica.state, "replicationEvidence")
       ? LEASE_MS
-      : OLDER_LEASE_MS;
+      : LEGACY_LEASE_MS;
     const leaseUntilMs = Math.max(
       this.#grantedUntilMs.get(nodeKey(node)) ?? 0,
       this.#leaderSinceMs + inheritedMs,
@@ -105,7 +105,7 @@ export class Leases {
     };
   }
 
-  /** Since when no lease is granted in the cluster. Null if leases are granted. */
+  /** Since when this leader has withheld all leases in the cluster. Null if it grants them. */
   withheldSinceMs(cluster: string): number | null {
     const transfer = this.#transfers.get(cluster);
     return transfer?.holder === null ? transfer.sinceMs : null;
@@ -165,8 +165,8 @@ export class Leases {
 
   async #onRequest(agentId: string, askedAtMs: number, nodes: readonly GuardedNode[]): Promise<void> {
     const { log, replica, clock, fleet } = this.#options;
-    for (const node of nodes) this.#store(agentId, node);
-    if (this.#reports.size >= this.#sweepThreshold) this.#sweep();
+    for (const node of nodes) this.#storeReport(agentId, node);
+    if (this.#reports.size >= this.#pruneThreshold) this.#pruneRemovedNodes();
     for (const waiter of this.#waiters) waiter.wake();
     if (!log.leadership().isLeader) return;
     // A leader that was deposed without noticing fails here.
@@ -202,7 +202,7 @@ export class Leases {
     return mayPredateRestore(state, record) ? "ignore" : "refuse";
   }
 
-  #store(agentId: string, { node, ...report }: GuardedNode): void {
+  #storeReport(agentId: string, { node, ...report }: GuardedNode): void {
     const { clock, onChange } = this.#options;
     const before = this.#reports.get(nodeKey(node));
     const reportedMs = clock.monotonicMs();
@@ -225,7 +225,7 @@ export class Leases {
     onChange(node.cluster);
   }
 
-  /** An agent that was partitioned before this coordinator started is known only from the committed state. */
+  /** The agent's last report, or a placeholder if the agent has been unreachable since this coordinator started. */
   #reportOf(node: NodeRef): Report | undefined {
     const report = this.#reports.get(nodeKey(node));
     if (report !== undefined) return report;
@@ -243,10 +243,10 @@ export class Leases {
     };
   }
 
-  #sweep(): void {
+  #pruneRemovedNodes(): void {
     const { nodes } = this.#options.replica.state;
     for (const known of [this.#reports, this.#grantedUntilMs])
       for (const key of known.keys()) if (!nodes.has(key)) known.delete(key);
-    this.#sweepThreshold = Math.max(SWEEP_THRESHOLD, 2 * this.#reports.size);
+    this.#pruneThreshold = Math.max(PRUNE_THRESHOLD, 2 * this.#reports.size);
   }
 }

@@ -13,7 +13,7 @@ import { allows } from "../state/features.js";
 import type { FailoverRecord, NodeRecord, ReplicationEvidence } from "../state/model.js";
 import { failoverPolicyOf, primaryRecord } from "../state/failover/primary.js";
 import { clusterConfig, clusterNodes } from "../state/state.js";
-import { isLeaving } from "./drained-primaries.js";
+import { isOutOfService } from "./drained-primaries.js";
 import { EvidenceTracker } from "./evidence.js";
 import type { Leases } from "./leases.js";
 import { isServing } from "./primary-health.js";
@@ -32,8 +32,9 @@ export type ObserverOptions = {
 
 export const COMMAND_TIMEOUT_MS = 2_000;
 
+/** A server that has not responded to its agent for this long gets a shorter probe timeout. */
 const SUSPECT_MS = 800;
-/** Redis counts its uptime in whole seconds. */
+/** A server with less uptime has only just started. Redis counts its uptime in whole seconds. */
 const FRESH_START_MS = 2_000;
 
 const NO_ATTEMPTS: ServerAttempts = {
@@ -84,8 +85,12 @@ export class ClusterObserver {
     const { state } = replica;
     const record = primaryRecord(state, cluster);
     const records = recordsOf(state, cluster);
-    const later = records.filter(({ id, end }) => Number(id) > Number(record?.id ?? 0) && end !== null);
-    const servers = clusterNodes(state, cluster).flatMap((node) => this.#serverView(node, later) ?? []);
+    const abortedRecords = records.filter(
+      ({ id, end }) => Number(id) > Number(record?.id ?? 0) && end !== null,
+    );
+    const servers = clusterNodes(state, cluster).flatMap(
+      (node) => this.#serverView(node, abortedRecords) ?? [],
+    );
     if (record?.id !== this.#tracker?.recordId)
       this.#tracker = record === undefined ? null : new EvidenceTracker(record.id, record.replication);
     const mode = clusterConfig(state, cluster)?.failover ?? "manual";
@@ -101,13 +106,13 @@ export class ClusterObserver {
       record,
       mayBeRestored: record !== undefined && mayPredateRestore(state, record),
       formerPrimary: formerPrimary(records),
-      underWay: failoverInProgress(state, cluster),
+      inProgress: failoverInProgress(state, cluster),
       evidence: this.#tracker?.evidence,
       cooldownUntilMs: cooldownUntilMs(records, wallMs),
       withheldSinceMs: leases.withheldSinceMs(cluster),
       request,
     };
-    return this.#withEvidence(view);
+    return this.#updateEvidence(view);
   }
 
   /** The evidence that should be committed now. Null if the committed evidence is recent enough. */
@@ -130,7 +135,7 @@ export class ClusterObserver {
   }
 
   noteAttached(addr: string, status: ServerStatus): void {
-    this.#tracker?.attached(addr, status);
+    this.#tracker?.recordAttach(addr, status);
   }
 
   /** Closes all connections. The next `refresh` opens them again. */
@@ -139,7 +144,7 @@ export class ClusterObserver {
     this.#servers.clear();
   }
 
-  #withEvidence(view: ClusterView): ClusterView {
+  #updateEvidence(view: ClusterView): ClusterView {
     const { primary, servers, policy, nowMs, wallMs } = view;
     const tracker = this.#tracker;
     if (primary === undefined || tracker === null) return view;
@@ -148,11 +153,11 @@ export class ClusterObserver {
       const { term } = this.#options.replica.state;
       tracker.observe({ primary: primary.status, replicas, policy, nowMs, wallMs, term });
       (this.#servers.get(primary.addr) as TrackedServer).writableMs = primary.probedMs;
-    } else tracker.primaryLost();
+    } else tracker.recordPrimaryLoss();
     return { ...view, evidence: tracker.evidence };
   }
 
-  #serverView(node: NodeRecord, abandoned: readonly FailoverRecord[]): ServerView | undefined {
+  #serverView(node: NodeRecord, abortedRecords: readonly FailoverRecord[]): ServerView | undefined {
     const { replica, leases, clock } = this.#options;
     const nowMs = clock.monotonicMs();
     const server = this.#servers.get(node.addr);
@@ -187,8 +192,10 @@ export class ClusterObserver {
       wasFoundWritable: server.wasFoundWritable,
       agentMissedMs: server.agentMissedMs,
       isForeign: isForeignNode(replica.state, node),
-      wasCandidate: abandoned.some(({ to, end }) => to === node.addr && end?.isUntouched !== true),
-      isLeaving: isLeaving(replica.state, nodeKey(node)),
+      mayHaveBeenPromoted: abortedRecords.some(
+        ({ to, end }) => to === node.addr && end?.isUntouched !== true,
+      ),
+      isOutOfService: isOutOfService(replica.state, nodeKey(node)),
       attempts: server.attempts,
     };
   }

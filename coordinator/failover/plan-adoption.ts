@@ -1,8 +1,8 @@
-/** Adopts an existing primary without promoting it: at bootstrap, and after external role changes. */
+/** Plans adoption: recording an existing primary as the committed one, at bootstrap or after external role changes. */
 import { BY_ADOPTION, BY_FIRST_CHOICE } from "../../common/model/failover.js";
-import { firstPrimary } from "./bootstrap.js";
+import { chooseFirstPrimary } from "./bootstrap.js";
 import { compareData } from "./replication-history.js";
-import { planRecord } from "./plan-promotion.js";
+import { planCommitOrPromote } from "./plan-promotion.js";
 import { isServing, mayBeSlow } from "./primary-health.js";
 import { operatorDecision } from "./problems.js";
 import { isLive, serverAt, wait } from "./view.js";
@@ -12,9 +12,9 @@ export function planBootstrap(view: ClusterView): FailoverAction {
   if (view.servers.length === 0) return wait();
   if (view.servers.some((server) => mayBeSlow(view, server))) return { kind: "probeAgain" };
   const inServiceFirst = view.servers.toSorted(
-    (left, right) => Number(left.isLeaving) - Number(right.isLeaving),
+    (left, right) => Number(left.isOutOfService) - Number(right.isOutOfService),
   );
-  const choice = firstPrimary(inServiceFirst);
+  const choice = chooseFirstPrimary(inServiceFirst);
   // Without its primary a cluster has fenced replicas of any age, which the rules for a new cluster cannot compare.
   const isFoundRunning = choice.kind === "chosen" && serverAt(view, choice.addr)?.status?.role === "primary";
   if (view.record !== undefined && !isFoundRunning && view.servers.some(({ status }) => status?.keys !== 0))
@@ -22,7 +22,7 @@ export function planBootstrap(view: ClusterView): FailoverAction {
   if (choice.kind === "undecided") return wait(choice.problem);
   const { problem, retryAtMs = 0 } = serverAt(view, choice.addr)?.attempts ?? {};
   if (view.nowMs < retryAtMs) return problem == null ? wait() : wait(problem);
-  return planRecord(view, { addr: choice.addr, by: BY_FIRST_CHOICE, reason: choice.reason });
+  return planCommitOrPromote(view, { addr: choice.addr, by: BY_FIRST_CHOICE, reason: choice.reason });
 }
 
 /** Adopts another primary if the live topology contradicts the record. Null if the record is correct. */
@@ -32,7 +32,7 @@ export function planAdoption(view: ClusterView, primary: ServerView): FailoverAc
   if (
     primary.status?.isLinkUp === true &&
     source?.status?.role === "primary" &&
-    view.underWay?.to !== primary.addr &&
+    view.inProgress?.to !== primary.addr &&
     source.addr !== view.formerPrimary
   )
     return adopt(view, source, `${primary.addr} replicates from it`);
@@ -47,14 +47,14 @@ export function planAdoption(view: ClusterView, primary: ServerView): FailoverAc
     ({ isForeign, status }) => isForeign && status?.role === "primary" && status.keys > 0,
   );
   if (withData === undefined || second !== undefined) return null;
-  return planRecord(view, {
+  return planCommitOrPromote(view, {
     addr: withData.addr,
     by: BY_FIRST_CHOICE,
     reason: `the only node with data (${primary.addr} was empty)`,
   });
 }
 
-/** A backup lacks later failovers. The replicas show which primary the lost coordinators chose last. */
+/** A restored state lacks later failovers, so the replication links show which primary was chosen last. */
 function planAfterRestore(view: ClusterView, primary: ServerView): FailoverAction | null {
   if (view.servers.some((server) => mayBeSlow(view, server))) return { kind: "probeAgain" };
   const live = view.servers.filter(isLive);
@@ -80,5 +80,5 @@ function planAfterRestore(view: ClusterView, primary: ServerView): FailoverActio
 }
 
 function adopt(view: ClusterView, { addr }: ServerView, reason: string): FailoverAction {
-  return planRecord(view, { addr, by: BY_ADOPTION, reason });
+  return planCommitOrPromote(view, { addr, by: BY_ADOPTION, reason });
 }

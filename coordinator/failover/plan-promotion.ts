@@ -1,7 +1,10 @@
-/** The steps from a choice to a promotion. No node is promoted while another one may accept writes. */
+/**
+ * Plans the steps that lead to a promotion. No node is promoted while another one may accept writes.
+ * The "failsafe" lets a primary without a lease accept writes while all other nodes replicate from it.
+ */
 import { FAILSAFE_MS } from "../../common/model/lease.js";
 import { knownLossBytes } from "./candidates.js";
-import { isProcessGone, hasRestarted, hasFreshReport } from "./primary-health.js";
+import { hasProcessExited, hasRestarted, hasFreshReport } from "./primary-health.js";
 import { unfencedWriter } from "./problems.js";
 import { isLive, serverAt, wait } from "./view.js";
 import type { FailoverAction, PrimaryChoice, ClusterView, ServerView } from "./view.js";
@@ -24,13 +27,15 @@ export function planPromotion(view: ClusterView, choice: PrimaryChoice, isForced
     if (!isForced) return wait(problem ?? unfencedWriter(view, writer, choice.addr));
   }
   // 2. Wait until the agents of unreachable servers have fenced them.
-  const suspects = others.filter((server) => mayAcceptWrites(view, server));
-  const unfenceable = suspects.find((server) => !isFenceable(server));
+  const possibleWriters = others.filter((server) => mayAcceptWrites(view, server));
+  const unfenceable = possibleWriters.find((server) => !isFenceable(server));
   if (unfenceable !== undefined && !isForced) return wait(unfencedWriter(view, unfenceable, choice.addr));
-  const unconfirmed = suspects.filter((server) => isFenceable(server) && !isConfirmedFenced(view, server));
+  const unconfirmed = possibleWriters.filter(
+    (server) => isFenceable(server) && !isConfirmedFenced(view, server),
+  );
   const untilMs = Math.max(...unconfirmed.map((server) => fencedAtMs(view, server)));
   if (unconfirmed.length > 0 && (withheldSinceMs === null || nowMs < untilMs)) {
-    const detach = untilMs === Infinity ? replicaToDetach(view, choice.addr, suspects) : null;
+    const detach = untilMs === Infinity ? replicaToDetach(view, choice.addr, possibleWriters) : null;
     const { problem = null, retryAtMs = 0 } = serverAt(view, detach ?? "")?.attempts ?? {};
     if (problem !== null && nowMs < retryAtMs)
       return { kind: "wait", problems: [problem], untilMs: retryAtMs };
@@ -53,14 +58,14 @@ export function planPromotion(view: ClusterView, choice: PrimaryChoice, isForced
       status.keys > 0 &&
       attempts.retryAtMs <= nowMs,
   );
-  if (exposed !== undefined && !isResumed && view.underWay?.from !== exposed.addr)
+  if (exposed !== undefined && !isResumed && view.inProgress?.from !== exposed.addr)
     return { kind: "detach", addr: exposed.addr };
-  return planRecord(view, choice);
+  return planCommitOrPromote(view, choice);
 }
 
 /** Commits the intent first. The servers are probed again before the promotion, because a commit can take long. */
-export function planRecord(view: ClusterView, choice: PrimaryChoice): FailoverAction {
-  if (view.underWay === undefined) return { kind: "begin", choice };
+export function planCommitOrPromote(view: ClusterView, choice: PrimaryChoice): FailoverAction {
+  if (view.inProgress === undefined) return { kind: "begin", choice };
   const status = serverAt(view, choice.addr)?.status ?? null;
   return {
     kind: "promote",
@@ -74,8 +79,10 @@ export function mayAcceptWrites(view: ClusterView, server: ServerView): boolean 
   const { status, node } = server;
   if (status === null)
     return (
-      (server === view.primary || server.wasCandidate || (node.role === "primary" && !server.isForeign)) &&
-      !isProcessGone(view, server)
+      (server === view.primary ||
+        server.mayHaveBeenPromoted ||
+        (node.role === "primary" && !server.isForeign)) &&
+      !hasProcessExited(view, server)
     );
   return (
     server === view.primary && status.role === "fenced" && isFenceable(server) && !hasRestarted(view, status)
@@ -99,11 +106,11 @@ function fencedAtMs({ servers }: ClusterView, server: ServerView): number {
   return Math.max(server.agent?.leaseUntilMs ?? 0, detachedSinceMs + FAILSAFE_MS) + FENCING_MS;
 }
 
-/** The target comes last: while it stays attached, it receives the writes that the old primary still accepts. */
-function replicaToDetach(view: ClusterView, target: string, suspects: readonly ServerView[]): string {
+/** Picks a replica to detach, which ends the failsafe. The target comes last, as it still receives writes. */
+function replicaToDetach(view: ClusterView, target: string, possibleWriters: readonly ServerView[]): string {
   const isUsable = (server: ServerView): boolean =>
     server.addr !== target &&
-    !suspects.includes(server) &&
+    !possibleWriters.includes(server) &&
     server.status?.role === "replica" &&
     !server.status.isLoading &&
     !server.isForeign &&

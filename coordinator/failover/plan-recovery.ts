@@ -28,7 +28,7 @@ export function planRecovery(view: ClusterView, primary: ServerView): FailoverAc
   if (!isLive(primary)) {
     const diagnosis = diagnose(view, primary);
     if (diagnosis.kind === "failed") return planFailover(view, diagnosis.reason);
-    if (view.underWay !== undefined && view.underWay.to !== primary.addr) return planFailover(view, "");
+    if (view.inProgress !== undefined && view.inProgress.to !== primary.addr) return planFailover(view, "");
     return {
       kind: "wait",
       problems: [],
@@ -48,12 +48,12 @@ export function planRecovery(view: ClusterView, primary: ServerView): FailoverAc
 function planForResponsivePrimary(view: ClusterView, primary: LiveServer): FailoverAction {
   const { addr, status } = primary;
   const promoted = view.servers.find((server) => server !== primary && wasPromotedByUs(view, server));
-  if (promoted !== undefined) return promote(view, promoted, "");
+  if (promoted !== undefined) return planAutoPromotion(view, promoted, "");
   if (mayBeSlow(view, primary)) return { kind: "probeAgain" };
   if (!canHoldLease(primary))
     return planFailover(view, `${addr} is fenced, and its agent cannot reach the leader`);
   if (hasRestarted(view, status) || status.role === "replica") return planAfterRestart(view, primary);
-  return promote(view, primary, `${addr} was fenced, and no other node has accepted writes`);
+  return planAutoPromotion(view, primary, `${addr} was fenced, and no other node has accepted writes`);
 }
 
 /** The primary is unavailable: promote the best eligible replica, or leave the decision to the operator. */
@@ -65,8 +65,8 @@ function planFailover(view: ClusterView, reason: string): FailoverAction {
   const usable = eligible.filter(({ attempts }) => attempts.retryAtMs <= nowMs);
   // A replica that is out of service would get no traffic as the primary.
   const inService =
-    usable[0]?.isLeaving === true
-      ? usable.find((server) => !server.isLeaving && isUpToDate(view, server))
+    usable[0]?.isOutOfService === true
+      ? usable.find((server) => !server.isOutOfService && isUpToDate(view, server))
       : undefined;
   const best = inService ?? usable[0] ?? eligible[0];
   if (best === undefined)
@@ -87,7 +87,7 @@ function planFailover(view: ClusterView, reason: string): FailoverAction {
       ),
     );
   }
-  return promote(view, best, reason);
+  return planAutoPromotion(view, best, reason);
 }
 
 /** The primary responds, but may have lost data. The newest data wins; if unclear, the primary stays. */
@@ -104,7 +104,7 @@ function planAfterRestart(view: ClusterView, primary: LiveServer): FailoverActio
   );
   const upToDate = eligibleReplicas(view).find((server) => isUpToDate(view, server));
   if (upToDate !== undefined && newer.includes(upToDate))
-    return promote(view, upToDate, `${event}, and may hold less data than ${upToDate.addr}`);
+    return planAutoPromotion(view, upToDate, `${event}, and may hold less data than ${upToDate.addr}`);
   // Writes since the restart hide how many keys the primary came back with.
   if (
     upToDate !== undefined &&
@@ -120,22 +120,23 @@ function planAfterRestart(view: ClusterView, primary: LiveServer): FailoverActio
       ),
     );
   // Unless an up-to-date replica is reachable, any unreachable server may hold the newest writes.
-  const isSmaller = hasFewerKeys(view, status);
-  const absent = others.filter(
+  const hasLostKeys = hasFewerKeys(view, status);
+  const unavailable = others.filter(
     (server) =>
       (server.status === null || server.status.isLoading) &&
-      (isSmaller || view.evidence === undefined || view.evidence.replicas[server.addr]?.exclusion === null),
+      (hasLostKeys || view.evidence === undefined || view.evidence.replicas[server.addr]?.exclusion === null),
   );
-  if (upToDate === undefined && absent.length > 0 && !isIntact(view, primary)) {
-    const names = absent.map((server) => server.addr).join(" or ");
+  if (upToDate === undefined && unavailable.length > 0 && !isIntact(view, primary)) {
+    const names = unavailable.map((server) => server.addr).join(" or ");
     return wait(operatorDecision(view, `${event} and may have lost data that ${names} still holds`));
   }
   const [best] = newer;
-  if (best === undefined) return promote(view, primary, `${event}, and no replica holds newer data`);
+  if (best === undefined)
+    return planAutoPromotion(view, primary, `${event}, and no replica holds newer data`);
   const reason = `${event} with less data than ${best.addr}`;
   const isProvenNewer = areComparable(view, best, primary) && best.status.priority > 0 && canHoldLease(best);
   return isProvenNewer || ineligibility(view, best) === null
-    ? promote(view, best, reason)
+    ? planAutoPromotion(view, best, reason)
     : wait(operatorDecision(view, `${reason}, which is not eligible for automatic failover`));
 }
 
@@ -185,9 +186,9 @@ export function planRejectingPrimary(view: ClusterView, primary: LiveServer): Fa
   };
 }
 
-function promote(view: ClusterView, server: ServerView, reason: string): FailoverAction {
+function planAutoPromotion(view: ClusterView, server: ServerView, reason: string): FailoverAction {
   const { cooldownUntilMs, wallMs, nowMs } = view;
-  if (server !== view.primary && view.underWay === undefined && wallMs < cooldownUntilMs) {
+  if (server !== view.primary && view.inProgress === undefined && wallMs < cooldownUntilMs) {
     const until = formatUtcTime(cooldownUntilMs, wallMs);
     return wait(
       operatorDecision(view, `${reason}. The last failover was recent, so the next one waits until ${until}`),

@@ -50,13 +50,13 @@ function planServer(view: ClusterView, server: LiveServer, primary: LiveServer):
 /** Whether a resync could destroy more writes than the policy allows. */
 function needsBackup(view: ClusterView, server: LiveServer): boolean {
   const { evidence, policy } = view;
-  const { addr, status, wasCandidate } = server;
+  const { addr, status, mayHaveBeenPromoted } = server;
   if (status.keys === 0 || mayOverwrite(view, server)) return false;
   const entry = evidence?.replicas[addr];
   if (entry?.releasedId === status.replicationId) return false;
   const bytes = divergedBytes(evidence?.history ?? [], status);
   // A replica of this primary process holds nothing else, even if a restart has erased its offset.
-  return bytes === null ? entry === undefined || wasCandidate : bytes > policy.maxDiscardBytes;
+  return bytes === null ? entry === undefined || mayHaveBeenPromoted : bytes > policy.maxDiscardBytes;
 }
 
 /** The operator, not a failover, pointed the replica at this primary. */

@@ -8,7 +8,7 @@ import { isServing, mayBeSlow } from "./primary-health.js";
 import { isLive, serverAt, wait } from "./view.js";
 import type { FailoverAction, ClusterView, LiveServer, OperatorRequest } from "./view.js";
 
-/** `wait` means that the request needs no action. */
+/** Returns the next action for a request. `wait` means that the request needs no action. */
 export function planRequest(view: ClusterView, request: OperatorRequest): FailoverAction {
   const server = serverAt(view, request.addr);
   if (server === undefined)
@@ -42,7 +42,7 @@ function planPromote(view: ClusterView, target: LiveServer, isForced: boolean): 
     );
   const primaries = workingPrimaries(view);
   const from = primaries.find((server) => server !== target);
-  const isRecorded = (view.primary ?? target) === target && view.underWay === undefined;
+  const isRecorded = (view.primary ?? target) === target && view.inProgress === undefined;
   if (from === undefined && primaries.length === 1 && isRecorded) return wait();
   if (from !== undefined && primaries.length === 1) {
     return status.isLinkUp
@@ -90,7 +90,7 @@ function planSwitchOverFrom(view: ClusterView, from: LiveServer): FailoverAction
     server.status.isLinkUp &&
     server.status.replicationId === from.status.replicationId &&
     server.status.priority > 0 &&
-    !server.isLeaving &&
+    !server.isOutOfService &&
     canHoldLease(server);
   // A switchover waits for the replica to catch up, so small differences in offset do not matter.
   const suitable = rankCandidates(view, view.servers.filter(isLive).filter(isSuitable));
@@ -123,7 +123,7 @@ function planResync(view: ClusterView, { addr, status }: LiveServer): FailoverAc
   return isAttached ? wait() : { kind: "attach", addr, isConfirmed: true };
 }
 
-/** Excludes a committed primary that has restarted, because it may have lost data. */
+/** The servers that work as primaries, except a committed primary that has restarted and may have lost data. */
 function workingPrimaries(view: ClusterView): readonly LiveServer[] {
   return view.servers
     .filter(isLive)

@@ -356,7 +356,7 @@ test("a failed switchover does not delay a failover, and a replica in service is
   const tried = { ...replica, attempts: { ...replica.attempts, switchoverAtMs: NOW_MS + 60_000 } };
 
   assert.equal(planned([exited(), tried]), "begin b:1");
-  assert.equal(planned([exited(), { ...replica, isLeaving: true }, aServer("c:1", {})]), "begin c:1");
+  assert.equal(planned([exited(), { ...replica, isOutOfService: true }, aServer("c:1", {})]), "begin c:1");
 });
 
 test("forcing the promotion of a replica that was promoted by hand records it", () => {

@@ -10,23 +10,23 @@ import type { FailoverAction, ClusterView } from "./view.js";
 
 export function plan(view: ClusterView): FailoverAction {
   const action = desiredAction(view);
-  const { underWay } = view;
-  if (underWay === undefined || isStepTowards(action, underWay.to)) return action;
+  const { inProgress } = view;
+  if (inProgress === undefined || isStepTowards(action, inProgress.to)) return action;
   const problem =
     action.kind === "refuse" ? action.problem : action.kind === "wait" ? action.problems[0] : undefined;
   return { kind: "abort", note: problem?.message ?? "the servers changed before it could be completed" };
 }
 
 function desiredAction(view: ClusterView): FailoverAction {
-  const { mode, primary, request, underWay } = view;
+  const { mode, primary, request, inProgress } = view;
   if (mode === "off") return wait();
   // 1. Finish or abandon a switchover that was interrupted.
-  if (underWay !== undefined && underWay.from !== null)
-    return planInterruptedSwitchover(view, underWay.from, underWay.to);
+  if (inProgress !== undefined && inProgress.from !== null)
+    return planInterruptedSwitchover(view, inProgress.from, inProgress.to);
   // 2. Carry out an operator's request, whether this leader or an earlier one received it.
-  if (underWay !== undefined && request?.addr !== underWay.to && isOperator(underWay.by))
-    return planRequest(view, { kind: "promote", addr: underWay.to, isForced: false });
-  if (request !== null && (underWay === undefined || underWay.to === request.addr))
+  if (inProgress !== undefined && request?.addr !== inProgress.to && isOperator(inProgress.by))
+    return planRequest(view, { kind: "promote", addr: inProgress.to, isForced: false });
+  if (request !== null && (inProgress === undefined || inProgress.to === request.addr))
     return planRequest(view, request);
   // 3. Choose the first primary.
   if (primary === undefined) return mode === "auto" ? planBootstrap(view) : wait();

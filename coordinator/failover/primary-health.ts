@@ -41,40 +41,43 @@ export type Diagnosis =
 export function diagnose(view: ClusterView, primary: ServerView): Diagnosis {
   const { policy, nowMs } = view;
   const { addr, agent, failure, node, respondedMs } = primary;
-  if (isProcessGone(view, primary))
+  if (hasProcessExited(view, primary))
     return { kind: "failed", reason: `${addr} is down: ${formatCause(node.cause)}` };
-  const after = (timeoutMs: number, sinceMs: number, what: string): Diagnosis =>
+  const failedAfter = (timeoutMs: number, sinceMs: number, symptom: string): Diagnosis =>
     nowMs - sinceMs >= timeoutMs
-      ? { kind: "failed", reason: `${addr} ${what} for ${formatDuration(timeoutMs)}` }
+      ? { kind: "failed", reason: `${addr} ${symptom} for ${formatDuration(timeoutMs)}` }
       : { kind: "uncertain", untilMs: sinceMs + timeoutMs };
   if (failure?.kind === "busy")
-    return after(policy.busyTimeoutMs, respondedMs + CHECK_INTERVAL_MS, "was busy");
+    return failedAfter(policy.busyTimeoutMs, respondedMs + CHECK_INTERVAL_MS, "was busy");
   if (failure?.kind === "rejected") return { kind: "uncertain" };
   if (agent?.reportedMs === Number.NEGATIVE_INFINITY)
-    return after(Math.max(policy.downAfterMs, RECONNECT_MS), respondedMs, "was unreachable");
+    return failedAfter(Math.max(policy.downAfterMs, RECONNECT_MS), respondedMs, "was unreachable");
   if (agent === null || !hasFreshReport(view, primary))
-    return after(policy.downAfterMs, respondedMs, "was unreachable");
+    return failedAfter(policy.downAfterMs, respondedMs, "was unreachable");
   switch (agent.liveness?.activity ?? "unknown") {
     case "responsive":
       // Only the leader cannot reach it. That is no reason for a failover while it accepts writes.
       return agent.state === "leading" || agent.state === "unable"
         ? { kind: "uncertain", untilMs: agent.reportedMs + REPORT_FRESH_MS }
-        : after(policy.downAfterMs, primary.writableMs ?? 0, "was unreachable and rejected writes");
+        : failedAfter(policy.downAfterMs, primary.writableMs ?? 0, "was unreachable and rejected writes");
     case "busy":
-      return after(policy.busyTimeoutMs, respondedMs + CHECK_INTERVAL_MS, "was busy");
+      return failedAfter(policy.busyTimeoutMs, respondedMs + CHECK_INTERVAL_MS, "was busy");
     case "unknown":
-      return after(policy.busyTimeoutMs, respondedMs, "did not respond");
+      return failedAfter(policy.busyTimeoutMs, respondedMs, "did not respond");
     case "stopped":
-      return after(policy.downAfterMs, respondedMs, "was stopped");
+      return failedAfter(policy.downAfterMs, respondedMs, "was stopped");
     case "stuck":
-      return after(policy.downAfterMs, respondedMs, "was hung");
+      return failedAfter(policy.downAfterMs, respondedMs, "was hung");
     case "gone":
-      return after(policy.downAfterMs, respondedMs, "refused connections");
+      return failedAfter(policy.downAfterMs, respondedMs, "refused connections");
   }
 }
 
-/** Health checks proved the process gone. A verdict from before the last promotion needs confirming. */
-export function isProcessGone({ record }: ClusterView, { node, status, failure }: ServerView): boolean {
+/**
+ * Whether health checks proved that the process exited. A verdict older than the last promotion also needs a refused
+ * probe.
+ */
+export function hasProcessExited({ record }: ClusterView, { node, status, failure }: ServerView): boolean {
   if (status !== null || node.state !== "down" || !node.isConclusive) return false;
   return failure?.kind === "refused" || node.cutIndex > (record?.end.index ?? 0);
 }
@@ -83,7 +86,7 @@ export function hasFreshReport({ nowMs }: ClusterView, { agent }: ServerView): b
   return agent !== null && nowMs - agent.reportedMs < REPORT_FRESH_MS;
 }
 
-/** The server or its agent has not responded, but only for a moment. */
+/** Whether the server or its agent has been silent for so short a time that it may only be slow. */
 export function mayBeSlow(
   { nowMs }: ClusterView,
   { status, failure, probedMs, agentMissedMs }: ServerView,

@@ -37,7 +37,7 @@ export class Probe {
   }
 
   /**
-   * Resolves to true if the wait timed out, which makes the results of other servers stale.
+   * Probes the server. Resolves to true if the wait timed out, which makes other servers' results stale.
    * @param isSuspect The server's agent has gone silent, so its host is probably lost.
    */
   async refresh(isSuspect: boolean): Promise<boolean> {

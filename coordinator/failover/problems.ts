@@ -5,13 +5,13 @@ import { divergedBytes, positionIn } from "./replication-history.js";
 import { isLive } from "./view.js";
 import type { ClusterView, LiveServer, FailoverProblem, ServerView } from "./view.js";
 
-/** Lists every node that could be promoted, with what that would lose. */
+/** The problem that asks the operator to choose a primary. It lists each candidate and the data it would lose. */
 export function operatorDecision(view: ClusterView, situation: string): FailoverProblem {
   const { name, primary } = view;
   const options = rankCandidates(view, view.servers.filter(isLive)).filter(({ status }) => !status.isLoading);
   const described = options.map((server) => {
-    const why = server === primary ? null : ineligibility(view, server);
-    return `${server.addr} ${why === null ? "" : `${why}, and `}${lossOf(view, server)}`;
+    const reason = server === primary ? null : ineligibility(view, server);
+    return `${server.addr} ${reason === null ? "" : `${reason}, and `}${describeLoss(view, server)}`;
   });
   const hint =
     options.length === 0
@@ -20,7 +20,7 @@ export function operatorDecision(view: ClusterView, situation: string): Failover
   return { message: [situation, ...described].join(". "), hint };
 }
 
-function lossOf({ evidence }: ClusterView, { status }: LiveServer): string {
+function describeLoss({ evidence }: ClusterView, { status }: LiveServer): string {
   const has = `has ${counted(status.keys, "key")}`;
   if (evidence === undefined) return has;
   const { lastSeen } = evidence;
@@ -39,16 +39,16 @@ export function unfencedWriter({ name }: ClusterView, { addr }: ServerView, next
   };
 }
 
-/** @param why Why there is no backup. */
+/** The problem of a diverged server without a backup. `reason` says why there is no backup. */
 export function divergedDataset(
   { name, evidence, primary }: ClusterView,
   { addr, status }: LiveServer,
-  why: string,
+  reason: string,
 ): FailoverProblem {
   const bytes = divergedBytes(evidence?.history ?? [], status);
   const holds = bytes === null ? "may hold writes" : `holds ${counted(bytes, "byte")} of writes`;
   return {
-    message: `${addr} stays fenced because it ${holds} that ${primary?.addr} lacks, and its dataset was not backed up: ${why}`,
+    message: `${addr} stays fenced because it ${holds} that ${primary?.addr} lacks, and its dataset was not backed up: ${reason}`,
     hint: `Save its data with BGSAVE and copy the file if you need it. Then discard it: duckctl nodes resync ${name} ${addr}`,
   };
 }

@@ -7,7 +7,7 @@ import { primaryRecord } from "../state/failover/primary.js";
 import type { Requester } from "../state/requests.js";
 import { clusterConfig } from "../state/state.js";
 import { Executor } from "./executor.js";
-import type { Executable, ExecutorOptions } from "./executor.js";
+import type { ExecutableAction, ExecutorOptions } from "./executor.js";
 import { Journal } from "./journal.js";
 import { ClusterObserver } from "./observer.js";
 import type { ObserverOptions } from "./observer.js";
@@ -24,12 +24,12 @@ const RETRY_MS = 50;
 /** An action is planned again if confirming the leadership took longer than this. */
 const VIEW_AGE_MAX_MS = 1_000;
 
-type Resolvers<Result> = {
+type PromiseResolvers<Result> = {
   readonly resolve: (result: Result) => void;
   readonly reject: (error: unknown) => void;
 };
 
-type PendingRequest = Resolvers<ClusterView> & {
+type PendingRequest = PromiseResolvers<ClusterView> & {
   readonly request: OperatorRequest;
   readonly caller: Requester;
   /** The failover record that this request started. */
@@ -44,7 +44,7 @@ export class Reconciler {
   readonly #wakeup = new Wakeup();
   readonly #stopping = new AbortController();
   readonly #requests: PendingRequest[] = [];
-  readonly #inspections: Resolvers<ClusterView>[] = [];
+  readonly #inspections: PromiseResolvers<ClusterView>[] = [];
   readonly #running: Promise<void>;
   #problems: readonly FailoverProblem[] = [];
   #lastError = "";
@@ -127,21 +127,21 @@ export class Reconciler {
       pending === undefined || this.#isCompleted(pending) ? null : pending.request,
     );
     for (const { resolve } of inspections) resolve(view);
-    // The failover was a false alarm. Repairs must not keep the primary waiting for its lease.
-    const isIdle = view.underWay === undefined && view.request === null;
+    // If the primary works again, the failover was a false alarm: renew its lease before any repairs.
+    const isIdle = view.inProgress === undefined && view.request === null;
     if (isIdle && view.primary !== undefined && isServing(view, view.primary))
       this.#options.leases.endTransfer(view.name);
     const action = plan(view);
     if (action.kind === "probeAgain") return RETRY_MS;
     if (action.kind === "wait") return this.#onIdle(view, action, pending);
-    if (action.kind === "refuse") return this.#reject(refusal(action.problem));
+    if (action.kind === "refuse") return this.#rejectRequest(refusal(action.problem));
     if (!(await this.#isStillCurrent(view, action))) return 0;
     try {
       await this.#executor.execute(action, view, pending?.caller ?? null);
     } catch (thrown) {
       if (view.request === null || (action.kind === "promote" && !this.#hasEnded(pending?.record)))
         throw thrown;
-      return this.#reject(thrown);
+      return this.#rejectRequest(thrown);
     }
     this.#lastError = "";
     if (
@@ -176,13 +176,13 @@ export class Reconciler {
     if (pending === undefined)
       return Math.max(1, Math.min(POLL_MS[view.mode], (action.untilMs ?? Infinity) - clock.monotonicMs()));
     const end = this.#options.replica.state.failovers.get(pending.record?.id ?? "")?.end;
-    if (end?.isDone === false) return this.#reject(new ClusterduckError("CONFLICT", end.note));
+    if (end?.isDone === false) return this.#rejectRequest(new ClusterduckError("CONFLICT", end.note));
     this.#requests.shift()?.resolve(view);
     return 0;
   }
 
   /** A leader that was deposed while it was stalled must not act on a stale view. */
-  async #isStillCurrent(view: ClusterView, action: Executable): Promise<boolean> {
+  async #isStillCurrent(view: ClusterView, action: ExecutableAction): Promise<boolean> {
     const { replica, log, clock } = this.#options;
     if (action.kind === "authenticate") return true;
     await replica.readBarrier();
@@ -191,12 +191,12 @@ export class Reconciler {
       log.leadership().isLeader &&
       !this.#stopping.signal.aborted &&
       primaryRecord(state, view.name)?.id === view.record?.id &&
-      failoverInProgress(state, view.name)?.id === view.underWay?.id &&
+      failoverInProgress(state, view.name)?.id === view.inProgress?.id &&
       clock.monotonicMs() - view.nowMs <= VIEW_AGE_MAX_MS
     );
   }
 
-  #reject(error: unknown): number {
+  #rejectRequest(error: unknown): number {
     this.#requests.shift()?.reject(error);
     return 0;
   }

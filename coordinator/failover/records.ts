@@ -9,7 +9,7 @@ import type { PrimaryRecord } from "../state/failover/primary.js";
 const COOLDOWN = { firstMs: 60_000, maxMs: Infinity };
 const HOUR_MS = 3_600_000;
 
-/** Oldest first. */
+/** A cluster's failover records, oldest first. */
 export function recordsOf(
   { failovers }: Pick<StateView, "failovers">,
   cluster: string,
@@ -36,8 +36,8 @@ export function formerPrimary(records: readonly FailoverRecord[]): string | null
 }
 
 /**
- * A restore raises the Raft term by `TERM_JUMP`. Terms in a busy etcd can grow that much too, so this only means that
- * the record has to be checked against the servers.
+ * Whether the coordinators may have been restored from a backup since the record was confirmed. A restore raises the
+ * Raft term by `TERM_JUMP`, but a busy etcd can do so too, so the record must be checked against the servers.
  */
 export function mayPredateRestore(
   { term, events }: Pick<StateView, "term" | "events">,

@@ -48,7 +48,7 @@ export function divergedBytes(history: History, server: ServerStatus): number | 
   return position === null || !isCounted ? null : server.offset - position;
 }
 
-/** Positive when `left` holds newer data than `right`. The key count decides only where offsets are gone. */
+/** Positive when `left` holds newer data than `right`. The key count decides only if offsets are unavailable. */
 export function compareData(history: History, left: ServerStatus, right: ServerStatus): number {
   const [leftPosition, rightPosition] = [positionIn(history, left), positionIn(history, right)];
   if (leftPosition !== null && rightPosition !== null && leftPosition !== rightPosition)

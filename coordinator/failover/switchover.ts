@@ -4,7 +4,7 @@ import { counted } from "../../common/text/plural.js";
 import { isForbidden } from "../../redis/driver.js";
 import type { RedisDriver } from "../../redis/driver.js";
 
-/** The pause ends by itself if the leader dies. */
+/** The timeout of the write pause, so that writes resume if the leader dies. */
 const PAUSE_MAX_MS = 3_000;
 /** After this the pause may end before the demotion arrives, and the writes in between would be lost. */
 const DEMOTE_WITHIN_MS = 2_000;

@@ -21,7 +21,7 @@ export type ClusterView = {
   /** The node that was the primary before the committed one. */
   readonly formerPrimary: string | null;
   /** The failover or switchover that has begun but not ended. An earlier leader may have begun it. */
-  readonly underWay: FailoverRecord | undefined;
+  readonly inProgress: FailoverRecord | undefined;
   /** The committed evidence, updated with this leader's observations. */
   readonly evidence: ReplicationEvidence | undefined;
   /** The earliest time for the next automatic failover, Unix milliseconds. */
@@ -53,15 +53,16 @@ export type ServerView = {
   readonly agentMissedMs: number | null;
   /** The server has never been part of this cluster's replication, so its data is unrelated. */
   readonly isForeign: boolean;
-  /** Its promotion was begun after the committed primary took over, so it may have accepted writes. */
-  readonly wasCandidate: boolean;
+  /** An aborted failover to this server is newer than the committed primary, so it may have accepted writes. */
+  readonly mayHaveBeenPromoted: boolean;
   /** When the leader first saw this process, it was a writable primary that had been up for seconds. */
   readonly wasFoundWritable: boolean;
-  /** An operator is taking the node out of service. */
-  readonly isLeaving: boolean;
+  /** An operator has taken the node out of service, or is draining its host. */
+  readonly isOutOfService: boolean;
   readonly attempts: ServerAttempts;
 };
 
+/** `refused`: the connection was refused or closed. `silent`: no reply. `busy`, `rejected`: an error reply. */
 export type ProbeFailure = {
   readonly kind: "refused" | "silent" | "busy" | "rejected";
   readonly message: string;
@@ -107,7 +108,7 @@ export type FailoverAction =
   /** A relevant server has not responded yet. A failover in progress continues. */
   | { readonly kind: "probeAgain" }
   | { readonly kind: "refuse"; readonly problem: FailoverProblem }
-  /** Fences a server that reports role:master but must not accept writes. */
+  /** `fence` stops writes on a server with role:master. `detach` stops a replica's replication. */
   | { readonly kind: "fence"; readonly addr: string }
   | { readonly kind: "detach"; readonly addr: string }
   /** Withholds leases, so that `next` can be promoted by `untilMs`. The agents of `revoke` fence now. */

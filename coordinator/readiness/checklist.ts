@@ -34,11 +34,11 @@ export async function buildChecklist(
     const record = state.nodes.get(nodeKey(ref));
     const registered = state.agents.get(fleet.localAgentOf(ref) ?? record?.declaredBy ?? "");
     // An agent stops fencing when it disconnects, but its loss is committed only after a grace period.
-    const hasLeft =
+    const isDisconnected =
       registered !== undefined &&
       node.fencing === "agentUnable" &&
       !fleet.sessions().some(({ id, isConnected }) => id === registered.id && isConnected);
-    const agent = hasLeft ? { ...registered, state: "lost" as const } : registered;
+    const agent = isDisconnected ? { ...registered, state: "lost" as const } : registered;
     return { ...node, agent, isOut: record?.overlay !== null || record.state === "down" };
   });
   const policy = failoverPolicyOf(state, cluster.name);

@@ -17,17 +17,17 @@ export type MonitorOptions = ChecklistSources & {
   readonly inspect?: typeof inspectCluster;
 };
 
-/** Debounces related changes, and keeps probes from competing with a failover. */
+/** The delay of an evaluation after a change. It batches changes, and keeps probes from competing with a failover. */
 const AFTER_CHANGE_MS = 1_000;
-/** Between evaluations. Each one assesses replication and agents; only some inspect the servers. */
+/** The interval between evaluations. Each one assesses replication and agents; only some inspect the servers. */
 const EVALUATE_MS = { healthy: 5_000, withProblem: 1_000 };
-/** Between inspections of the servers. */
+/** The interval between inspections, which connect to the servers and read their settings. */
 const INSPECT_MS = { healthy: 30_000, withProblem: 10_000 };
-/** Between probes of denied commands that status does not report. Each such probe adds to the server's ACL LOG. */
+/** How often denied commands are probed again, unless status reports a server problem. Each probe adds to ACL LOG. */
 const RETRY_DENIED_MS = 600_000;
 /** A problem that also occurs in normal operation, such as during a first sync, must last this long to be reported. */
 const GRACE_MS = 3_000;
-const WITH_GRACE: ReadonlySet<CheckName> = new Set(["replicas", "fencing"]);
+const CHECKS_WITH_GRACE: ReadonlySet<CheckName> = new Set(["replicas", "fencing"]);
 
 /** Keeps the checklist of one cluster up to date. Times are on the monotonic clock. */
 export class ClusterMonitor {
@@ -75,7 +75,7 @@ export class ClusterMonitor {
     this.#schedule(AFTER_CHANGE_MS);
   }
 
-  /** @throws ClusterduckError NOT_FOUND if the cluster has been removed. */
+  /** Inspects the servers and evaluates immediately. @throws ClusterduckError NOT_FOUND for a removed cluster. */
   checkNow(): Promise<Checklist> {
     return this.#enqueue(true);
   }
@@ -124,26 +124,26 @@ export class ClusterMonitor {
       await clock.sleep(EVALUATE_MS.withProblem, signal);
       checklist = await buildChecklist(cluster, inspection, this.#options);
     }
-    this.#record(checklist.items.filter(({ isInStatus }) => isInStatus));
+    this.#updateProblems(checklist.items.filter(({ isInStatus }) => isInStatus));
     if (this.#hasServerProblem() || inspection.uninspected.length > 0)
       this.#inspectAtMs = Math.min(this.#inspectAtMs, startMs + INSPECT_MS.withProblem);
     this.#schedule(this.#foundAtMs.size > 0 ? EVALUATE_MS.withProblem : EVALUATE_MS.healthy);
     return checklist;
   }
 
-  #record(found: readonly ReadinessItem[]): void {
+  #updateProblems(findings: readonly ReadinessItem[]): void {
     const nowMs = this.#options.clock.monotonicMs();
-    for (const name of WITH_GRACE) {
-      if (!found.some(({ check }) => check === name)) this.#foundAtMs.delete(name);
+    for (const name of CHECKS_WITH_GRACE) {
+      if (!findings.some(({ check }) => check === name)) this.#foundAtMs.delete(name);
       else if (!this.#foundAtMs.has(name)) this.#foundAtMs.set(name, nowMs);
     }
-    this.#problems = found.filter(
+    this.#problems = findings.filter(
       ({ check }) => nowMs - (this.#foundAtMs.get(check) ?? -Infinity) >= GRACE_MS,
     );
   }
 
   #hasServerProblem(): boolean {
-    return this.#problems.some(({ check }) => !WITH_GRACE.has(check));
+    return this.#problems.some(({ check }) => !CHECKS_WITH_GRACE.has(check));
   }
 }
 

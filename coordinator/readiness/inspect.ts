@@ -34,7 +34,7 @@ export type InspectedServer = {
   readonly user: string;
   readonly info: InfoFields;
   readonly rights: Permissions;
-  /** Empty if CONFIG GET is denied. */
+  /** The values from CONFIG GET. Empty if that command is denied. */
   readonly settings: Readonly<Partial<Record<(typeof SETTINGS)[number], string>>>;
   /** `replica-announce-ip` is set and names another host than `addr` does. */
   readonly announcesOtherHost: boolean;
@@ -66,7 +66,7 @@ export type InspectOptions = {
   readonly earlier?: Inspection | undefined;
 };
 
-type Probed = Omit<InspectedServer, "replicationLogin"> & {
+type ProbedServer = Omit<InspectedServer, "replicationLogin"> & {
   readonly endpoint: RedisEndpoint;
   /** The password that the server accepted. Undefined if it needs none. */
   readonly password: string | undefined;
@@ -86,7 +86,10 @@ export async function inspectCluster(addrs: readonly string[], options: InspectO
   return { servers: await Promise.all(servers), uninspected: results.filter((result) => "error" in result) };
 }
 
-async function inspectServer(addr: string, options: InspectOptions): Promise<Probed | UninspectedServer> {
+async function inspectServer(
+  addr: string,
+  options: InspectOptions,
+): Promise<ProbedServer | UninspectedServer> {
   try {
     const endpoint = await endpointLoader(options.checks, addr)();
     const found = await withConnection(endpoint, options, async (connection) => {
@@ -143,8 +146,8 @@ async function isOtherHost(
 
 /** Logs in to `peer` with the credentials that `own` would use as its replica. */
 async function tryReplicationLogin(
-  own: Probed,
-  peer: Probed | undefined,
+  own: ProbedServer,
+  peer: ProbedServer | undefined,
   options: InspectOptions,
 ): Promise<ReplicationLogin> {
   if (peer === undefined) return { kind: "unverified" };

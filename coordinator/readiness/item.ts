@@ -25,13 +25,13 @@ export type ReadinessItem = {
   readonly hint: string;
 
   readonly nodes: readonly string[];
-  /** `duckctl status` reports it too. Advice, and problems that status reports in another way, are left out. */
+  /** Whether `duckctl status` shows it too. False for `advice()`, and for problems that status reports otherwise. */
   readonly isInStatus: boolean;
 };
 
 export type CheckFinding = Omit<ReadinessItem, "check" | "nodes">;
 
-/** A limit that only `duckctl failovers check` shows. */
+/** A warning that only `duckctl failovers check` shows, not `duckctl status`. */
 export function advice(message: string, hint: string): CheckFinding {
   return { result: "warning", message, hint, isInStatus: false };
 }

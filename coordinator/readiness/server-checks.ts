@@ -62,7 +62,7 @@ function checkCommands(server: InspectedServer): CheckFinding[] {
   const { rights, info } = server;
   const findings = [
     ...(isDenied(rights.SLAVEOF)
-      ? denied(
+      ? deniedFindings(
           server,
           ["REPLICAOF"],
           "nodes cannot be promoted, demoted or fenced (SLAVEOF is denied too)",
@@ -71,14 +71,22 @@ function checkCommands(server: InspectedServer): CheckFinding[] {
       : []),
     ...(isOlderThan(server, 6, 2)
       ? []
-      : denied(
+      : deniedFindings(
           server,
           ["CLIENT PAUSE", "CLIENT UNPAUSE"],
           "clients get READONLY errors during a switchover",
         )),
-    ...denied(server, ["CLIENT KILL"], "clients stay connected to the former primary"),
-    ...denied(server, ["CONFIG GET", "CONFIG SET"], "masterauth and replica-read-only cannot be managed"),
-    ...denied(server, ["CONFIG REWRITE"], "a restarted server returns to the role in its configuration file"),
+    ...deniedFindings(server, ["CLIENT KILL"], "clients stay connected to the former primary"),
+    ...deniedFindings(
+      server,
+      ["CONFIG GET", "CONFIG SET"],
+      "masterauth and replica-read-only cannot be managed",
+    ),
+    ...deniedFindings(
+      server,
+      ["CONFIG REWRITE"],
+      "a restarted server returns to the role in its configuration file",
+    ),
   ];
   if (info.get("config_file") !== "") return findings;
   const withoutFile = advice(
@@ -89,7 +97,7 @@ function checkCommands(server: InspectedServer): CheckFinding[] {
 }
 
 /** One finding for the commands that an ACL forbids, and one for those that the server does not have. */
-function denied(
+function deniedFindings(
   { rights, user }: InspectedServer,
   commands: readonly ProbedCommand[],
   consequence: string,
@@ -156,7 +164,7 @@ function checkAnnouncedAddress({ addr, settings, announcesOtherHost }: Inspected
 }
 
 function checkPersistence({ checks }: ClusterConfig, servers: readonly InspectedServer[]): ReadinessItem[] {
-  const isMixed = servers.some((server) => isPersistent(server) === true);
+  const isAnyPersistent = servers.some((server) => isPersistent(server) === true);
   // The `info` health check reports failed writes itself.
   const reportFailing = checks.some(({ type }) => type === "info") ? advice : warning;
   return checkEach("persistence", servers, "Every node saves its data to disk", (server) => {
@@ -173,7 +181,7 @@ function checkPersistence({ checks }: ClusterConfig, servers: readonly Inspected
     if (state === null) return advice(`AOF is off on ${AFFECTED}, and the RDB setting cannot be read`, hint);
     if (state) return [];
     return advice(
-      isMixed
+      isAnyPersistent
         ? `Persistence is off on ${AFFECTED} but enabled on other nodes: how much data survives a restart depends on which node is the primary`
         : `Persistence is off on ${AFFECTED}: all data is lost if every node restarts`,
       hint,
@@ -181,7 +189,7 @@ function checkPersistence({ checks }: ClusterConfig, servers: readonly Inspected
   });
 }
 
-/** Null if unknown. */
+/** Whether the server saves its data with AOF or RDB. Null if the RDB setting cannot be read. */
 function isPersistent({ info, settings }: InspectedServer): boolean | null {
   if (info.get("aof_enabled") === "1") return true;
   return settings.save === undefined ? null : settings.save !== "";
@@ -197,7 +205,7 @@ function checkBackups(
   const consequence = `no backup is possible, so ${confirm}`;
   return checkEach("backups", servers, "A diverged dataset can be backed up before a resync", (server) => {
     const functions = isOlderThan(server, 7, 0) ? [] : (["FUNCTION DUMP"] as const);
-    const findings = denied(server, ["SCAN", "DUMP", "PTTL", "SELECT", ...functions], consequence);
+    const findings = deniedFindings(server, ["SCAN", "DUMP", "PTTL", "SELECT", ...functions], consequence);
     if (server.settings["replica-serve-stale-data"] === "no")
       findings.push(
         advice(

@@ -34,7 +34,7 @@ export function topologyChecks(
     ),
     ...checkMinReplicas(topology, inspection),
     ...checkEach("busy-detection", withAgent, "Agents can distinguish a busy Redis from a hung one", (node) =>
-      checkProcess(node, policy),
+      checkBusyDetection(node, policy),
     ),
   ];
   // Without a working primary, status reports the outage and what the failover is waiting for.
@@ -74,8 +74,8 @@ function checkFencing(
 ): CheckFinding | [] {
   if (fencing === "agent") return [];
   // An agent starts to fence once the cluster has `failover: auto` and the node has completed its first sync.
-  const isDue = failover === "auto" && addr === primary;
-  if (fencing === "noAgent" && agent?.state === "connected" && !isDue) return [];
+  const shouldBeFencing = failover === "auto" && addr === primary;
+  if (fencing === "noAgent" && agent?.state === "connected" && !shouldBeFencing) return [];
   const [cause, hint] =
     agent === undefined
       ? ["no agent runs on the same host", "Start duck-agent on the host of every Redis node"]
@@ -110,7 +110,7 @@ function checkMinReplicas({ nodes }: Topology, { servers }: Inspection): Readine
   );
 }
 
-function checkProcess(
+function checkBusyDetection(
   { isProcessVisible }: TopologyNode,
   { busyTimeoutMs }: FailoverPolicy,
 ): CheckFinding | [] {

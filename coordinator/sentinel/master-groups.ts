@@ -10,7 +10,7 @@ import { heldStateOf, clusterNodes } from "../state/state.js";
 import type { ServerReport } from "./server-reports.js";
 
 type State = Pick<StateView, "config" | "nodes" | "failovers">;
-/** By `nodeKey()`. */
+/** The latest health check data of each server, by `nodeKey()`. */
 type Reports = ReadonlyMap<string, ServerReport>;
 
 /** The Redis clusters as Sentinel clients see them. `before` is the previous result. */
@@ -42,9 +42,10 @@ function groupOf(
   if (primary === undefined) return null;
 
   const record = primaryRecord(state, name);
-  const hasReplacedOne = record?.to === current && (record?.replaced ?? record?.from ?? current) !== current;
+  const hasReplacedPrimary =
+    record?.to === current && (record?.replaced ?? record?.from ?? current) !== current;
   const isPromoted =
-    hasReplacedOne || last?.isPromoted === true || (last !== undefined && primary !== lastPrimary);
+    hasReplacedPrimary || last?.isPromoted === true || (last !== undefined && primary !== lastPrimary);
   const pending = failoverInProgress(state, name);
   const target = pending === undefined ? undefined : instances.get(pending.to);
   return {
@@ -60,7 +61,7 @@ function groupOf(
   };
 }
 
-/** Empty for a node at a Unix socket, which the protocol cannot express. */
+/** The node as a Sentinel instance, keyed by address. Empty for a Unix socket, which the protocol cannot express. */
 function entriesOf(node: NodeRecord, reports: Reports): readonly (readonly [addr: string, Instance])[] {
   const address = parseAddress(node.addr);
   if (address.kind !== "tcp") return [];

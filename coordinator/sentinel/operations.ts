@@ -26,7 +26,7 @@ export function sentinelOperations({
   readonly state: StateView;
   /** The control service as API clients reach it. */
   readonly control: BoundService;
-  readonly audit: (caller: Pick<Caller, "name" | "from">, what: string, why: string) => void;
+  readonly audit: (caller: Pick<Caller, "name" | "from">, action: string, reason: string) => void;
   readonly checkNow: (nodes: readonly NodeRef[]) => void;
 }): SentinelOperations {
   const promote = control.handlers["promoteNode"] as Promote;

@@ -11,7 +11,7 @@ import { masterGroups } from "./master-groups.js";
 
 type Options = {
   readonly replica: Pick<Replica, "state" | "onApplied" | "onReplaced">;
-  /** Null until health checking has started. */
+  /** The source of health check results. Returns null until health checking has started. */
   readonly checks: () => Pick<DecisionLoop, "factsOf" | "evidenceOf"> | null;
   readonly clock: Clock;
 };

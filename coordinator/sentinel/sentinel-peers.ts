@@ -31,7 +31,7 @@ export function sentinelTierOf({
 }): SentinelTier {
   const members = watch.members();
   const { answering, voters, missing, needed } = quorumStatusOf(members);
-  // A follower hears only from the leader, which implies a quorum. So count all that are not known to be missing.
+  // A follower has contact only with the leader, which implies a quorum. So count all voters not known to be missing.
   const usable = log.leadership().leaderId === null ? answering : voters - missing;
   const others = sentinelsOf(state, self).filter(({ id }) => id !== self.id);
   const listed = reachableFrom(self.networkIdentity, others).map((other) => {

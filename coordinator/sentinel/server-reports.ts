@@ -1,4 +1,4 @@
-/** Turns the facts of the `info` health check into what Sentinel reports about a server. */
+/** Turns the facts (INFO fields) that the `info` health check collects into Sentinel's report about a server. */
 import type { NodeRef } from "../../common/model/node.js";
 import type { Facts } from "../../common/model/observation.js";
 import { parseAddress } from "../../common/model/address.js";
@@ -6,7 +6,7 @@ import type { HostAndPort, Progress, ServerInfo } from "../../sentinel/known-clu
 
 export type ServerReport = { readonly info: ServerInfo; readonly progress: Progress };
 
-/** Null if no `info` health check has reached the server. */
+/** Builds the report for one server. Null if no `info` health check has reached it. */
 export function serverReport(node: NodeRef, facts: Facts, repliedAtMs: number): ServerReport | null {
   const runId = facts["run_id"];
   if (runId === undefined) return null;

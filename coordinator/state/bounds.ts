@@ -15,12 +15,12 @@ export const MAX_FINISHED_FAILOVERS = 200;
 export const MAX_FAILOVER_STEPS = 40;
 export const MAX_CLOSED_INCIDENTS = 200;
 export const MAX_INCIDENT_NOTIFICATIONS = 40;
-/** Pending and started runs do not count, and are always kept. */
+/** A run is one execution of a trigger. Pending and started runs do not count, and are always kept. */
 export const MAX_FINISHED_RUNS_PER_CLUSTER = 1_000;
 /** In characters of JSON. A count alone is not enough, because a trigger's output can be long. */
 export const MAX_FINISHED_RUNS_SIZE_PER_CLUSTER = 1024 * 1024;
 /** How long finished runs are kept for a cluster that was removed from the configuration. */
-export const REMOVED_CLUSTER_RUNS_KEPT_MS = 86_400_000;
+export const REMOVED_CLUSTER_RUNS_TTL_MS = 86_400_000;
 /** Once a trigger has this many pending runs, new events are merged into them. */
 export const MAX_WAITING_RUNS = 10;
 /** How many characters are kept from the end of a run's output. */
@@ -29,7 +29,7 @@ export const MAX_OUTPUT_TAIL = 16_384;
 /** Results kept by request ID, for clients that retry after a lost response. */
 export const MAX_REQUESTS = 10_000;
 /** How long a request's result is kept, measured by the timestamps of log entries. */
-export const REQUESTS_KEPT_MS = 600_000;
+export const REQUEST_TTL_MS = 600_000;
 
 /** Audit log records of accepted changes. */
 export const MAX_AUDIT = 10_000;
@@ -67,13 +67,13 @@ export function trimFairly<T>(list: T[], count: number, ownerOf: (item: T) => st
   const counts = new Map<string, number>();
   for (const item of list) counts.set(ownerOf(item), (counts.get(ownerOf(item)) ?? 0) + 1);
   const quota = quotaOf([...counts.values()], Math.floor(count * (1 - TRIM_SHARE)));
-  const kept = list.filter((item) => {
+  const remaining = list.filter((item) => {
     const owner = ownerOf(item);
     const newer = (counts.get(owner) ?? 0) - 1;
     counts.set(owner, newer);
     return newer < quota;
   });
-  list.splice(0, list.length, ...kept);
+  list.splice(0, list.length, ...remaining);
   listSizes.delete(list);
 }
 

@@ -86,7 +86,7 @@ export class ApplyContext {
     return change;
   }
 
-  /** False if the node does not exist. */
+  /** Whether the node is in rotation. False if it does not exist. */
   isActive(node: NodeRef): boolean {
     const record = this.state.nodes.get(nodeKey(node));
     return record !== undefined && isActive(record);
@@ -121,8 +121,8 @@ export class ApplyContext {
     };
     this.events.push(record);
     this.state.events.push(record);
-    const lost = keepLast(this.state.events, MAX_EVENTS);
-    if (lost !== undefined) this.state.eventsLostTo = lost.index;
+    const dropped = keepLast(this.state.events, MAX_EVENTS);
+    if (dropped !== undefined) this.state.eventsLostTo = dropped.index;
     return record;
   }
 }

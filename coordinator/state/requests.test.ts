@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { clusterOf } from "../../test/support/cluster-config.js";
 import { restoreMachine, snapshotOf } from "../../test/support/snapshots.js";
-import { MAX_REQUESTS, REQUESTS_KEPT_MS } from "./bounds.js";
+import { MAX_REQUESTS, REQUEST_TTL_MS } from "./bounds.js";
 import { encodeCommand } from "./codec.js";
 import type { Command } from "./commands.js";
 import { StateMachine } from "./machine.js";
@@ -74,11 +74,11 @@ test("closing a request rejects it if it arrives later, but keeps its result if 
 test("results expire by the timestamps of the log", () => {
   const { machine, propose } = tier();
   propose(add, "r1", 0);
-  propose(remove, "r2", REQUESTS_KEPT_MS - 1);
+  propose(remove, "r2", REQUEST_TTL_MS - 1);
   assert.equal(machine.view.requests.has("r1"), true);
   // A timestamp in the past does not move the state's time back.
   propose(remove, "r3", 1);
-  propose(remove, "r4", REQUESTS_KEPT_MS);
+  propose(remove, "r4", REQUEST_TTL_MS);
 
   assert.deepEqual([...machine.view.requests.keys()], ["r2", "r3", "r4"]);
 });

@@ -1,6 +1,6 @@
 /** Deduplicates commands by request ID, so that a client can safely retry a change. */
 import { nodeKey } from "../../common/model/node.js";
-import { MAX_REQUESTS, REQUESTS_KEPT_MS } from "./bounds.js";
+import { MAX_REQUESTS, REQUEST_TTL_MS } from "./bounds.js";
 import type { Command } from "./commands.js";
 import { refused } from "./context.js";
 import type { ApplyContext } from "./context.js";
@@ -39,7 +39,7 @@ export function rememberRequest(
   // Attributes are omitted, because they may be large and there may be thousands of requests.
   requests.set(requestId, node === undefined ? record : { ...record, node: { ...node, attributes: {} } });
   for (const [id, oldest] of requests) {
-    if (requests.size <= MAX_REQUESTS && oldest.atMs + REQUESTS_KEPT_MS > atMs) break;
+    if (requests.size <= MAX_REQUESTS && oldest.atMs + REQUEST_TTL_MS > atMs) break;
     requests.delete(id);
   }
 }

@@ -3,7 +3,7 @@ import { managesRoles } from "../../../common/config/cluster-types.js";
 import { ClusterduckError, messageOf } from "../../../common/errors.js";
 import { nodeKey } from "../../../common/model/node.js";
 import type { NodeRef } from "../../../common/model/node.js";
-import { isLeaving } from "../../failover/drained-primaries.js";
+import { isOutOfService } from "../../failover/drained-primaries.js";
 import { fencingAgentOf } from "../../state/agents/agents.js";
 import type { NodeRecord } from "../../state/model.js";
 import { currentPrimary } from "../../state/failover/primary.js";
@@ -105,7 +105,7 @@ async function planSwitchover(
 ): Promise<Switchover> {
   const { wouldPromote, nodes } = await failovers.assess(cluster);
   const staying = clusterNodes(replica.state, cluster).filter(
-    (node) => !affects(node) && !isLeaving(replica.state, nodeKey(node)),
+    (node) => !affects(node) && !isOutOfService(replica.state, nodeKey(node)),
   );
   const candidates = nodes.filter(({ addr }) => staying.some((node) => node.addr === addr));
   const eligible = candidates.filter(({ isEligible }) => isEligible);

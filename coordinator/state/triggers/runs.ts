@@ -4,7 +4,7 @@ import {
   MAX_FINISHED_RUNS_PER_CLUSTER,
   MAX_FINISHED_RUNS_SIZE_PER_CLUSTER,
   MAX_OUTPUT_TAIL,
-  REMOVED_CLUSTER_RUNS_KEPT_MS,
+  REMOVED_CLUSTER_RUNS_TTL_MS,
 } from "../bounds.js";
 import { ACCEPTED, refused } from "../context.js";
 import type { ApplyContext } from "../context.js";
@@ -122,7 +122,7 @@ export function pruneRunsOfRemovedClusters({ state, atMs }: ApplyContext): void 
   if (!allows(state, "boundedRuns")) return;
   for (const { id, cluster, finishedAtMs, outcome } of state.runs.values()) {
     const isFinished = outcome === "succeeded" || outcome === "failed";
-    const isOld = finishedAtMs !== null && finishedAtMs + REMOVED_CLUSTER_RUNS_KEPT_MS <= atMs;
+    const isOld = finishedAtMs !== null && finishedAtMs + REMOVED_CLUSTER_RUNS_TTL_MS <= atMs;
     if (isFinished && isOld && clusterConfig(state, cluster) === undefined) state.runs.delete(id);
   }
 }
