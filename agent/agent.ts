@@ -31,7 +31,7 @@ import type { StreamHandlers } from "./stream/stream.js";
 import { PrimariesCache } from "./primaries-cache.js";
 import { TriggerRuns } from "./trigger-runs.js";
 
-const ADDRESSES_EVERY_MS = 5_000;
+const ADDRESS_POLL_MS = 5_000;
 
 /** Connects the agent's components to each other and to the coordinators' streams. `run-agent.ts` starts it. */
 export class Agent {
@@ -45,7 +45,7 @@ export class Agent {
   readonly #primaries: PrimariesCache;
   readonly #proxies: LocalProxies;
   readonly #fencers: Fencers;
-  readonly #servers: HostServers;
+  readonly #supervisedServers: HostServers;
   readonly #triggerRuns: TriggerRuns;
   readonly #pool: PoolServers;
   #config: AgentConfig;
@@ -94,7 +94,7 @@ export class Agent {
       memories: new Map(Object.entries(state.fencing)),
       onMemoryChange: () => this.#saver.saveState(),
     });
-    this.#servers = new HostServers({
+    this.#supervisedServers = new HostServers({
       clock,
       logger: logger.child("servers"),
       stateDir: config.stateDir,
@@ -121,7 +121,7 @@ export class Agent {
     const handlers = this.#streamHandlers();
     this.#coordinators = new CoordinatorStreams({
       logger,
-      onRemoved: () => this.#assign(),
+      onRemoved: () => this.#applyAssignments(),
       onDiscovered: () => this.#saver.saveState(),
       createStream: (address) =>
         new CoordinatorStream({ address, connect, clock, random, logger: logger.child("stream"), handlers }),
@@ -158,7 +158,7 @@ export class Agent {
         this.#proxies.run(signal),
         this.#watchAddresses(signal),
         this.#fencers.run(signal),
-        this.#servers.run(signal),
+        this.#supervisedServers.run(signal),
       ]);
     } finally {
       this.#schedule.close();
@@ -183,7 +183,7 @@ export class Agent {
       checks: { ...checks, tainted: checks.stalls },
       selfDoubt: this.#schedule.selfDoubt(),
       proxies: this.#proxies.dispatcher.states(),
-      servers: this.#servers.all().map(({ name, cluster, addr, phase }) => {
+      servers: this.#supervisedServers.all().map(({ name, cluster, addr, phase }) => {
         const isRegistered = this.#findNode(nodeKey({ cluster, addr })) !== null;
         return { name, cluster, addr, phase, isRegistered };
       }),
@@ -211,7 +211,10 @@ export class Agent {
     const { dispatcher } = this.#proxies;
     return {
       hello: () => {
-        const config = { ...this.#config, nodes: [...this.#config.nodes, ...this.#servers.nodes()] };
+        const config = {
+          ...this.#config,
+          nodes: [...this.#config.nodes, ...this.#supervisedServers.nodes()],
+        };
         return buildHello(this.#identity, config, dispatcher.states(), this.#clusterId, this.#addresses);
       },
       heartbeat: () => {
@@ -237,7 +240,7 @@ export class Agent {
         if (this.services.update(services)) this.#saver.saveServices();
       },
       onPoolOrders: (orders) => this.#pool.applyOrders(orders),
-      onAssignment: () => this.#assign(),
+      onAssignment: () => this.#applyAssignments(),
       onProbe: (node, durationMs) => this.#schedule.probe(node, durationMs),
       onBundle: (message) => dispatcher.receive(message),
       onLease: (lease) => this.#fencers.onLease(lease),
@@ -263,7 +266,7 @@ export class Agent {
   /** Polls the addresses, because a stream over another interface or a local socket survives their change. */
   async #watchAddresses(signal: AbortSignal): Promise<void> {
     while (!signal.aborted) {
-      await this.#options.clock.sleep(ADDRESSES_EVERY_MS, signal);
+      await this.#options.clock.sleep(ADDRESS_POLL_MS, signal);
       if (!signal.aborted && this.#updateAddresses()) this.#coordinators.resendHello();
     }
   }
@@ -287,7 +290,10 @@ export class Agent {
     if (forwarded.length > 0) this.#coordinators.report(forwarded);
   }
 
-  /** @throws ClusterduckError CONFLICT for a coordinator of another installation. */
+  /**
+   * Adopts the installation ID of the first coordinator that welcomes the agent.
+   * @throws ClusterduckError CONFLICT for a coordinator of another installation.
+   */
   #onWelcome(address: string, welcome: Welcome): void {
     if (this.#clusterId !== "" && welcome.clusterId !== this.#clusterId) {
       throw new ClusterduckError(
@@ -304,7 +310,8 @@ export class Agent {
     this.#saver.saveState();
   }
 
-  #assign(): void {
+  /** Merges the coordinators' assignments and, if the result differs, applies and saves it. */
+  #applyAssignments(): void {
     const merged = mergeAssignments(
       this.#coordinators
         .streams()

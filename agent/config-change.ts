@@ -10,7 +10,7 @@ const HELLO_KEYS = ["zone", "labels", "nodes", "proxies", "commands"] as const;
 /** What a running agent must do to apply a new configuration. */
 export function reloadActionFor(before: AgentConfig, after: AgentConfig): "restart" | "resendHello" | "none" {
   const differs = (key: keyof AgentConfig): boolean => !isDeepStrictEqual(before[key], after[key]);
-  // The restart reports an empty list of coordinators as an error.
+  // An empty list of coordinators is invalid. The restart fails on it and so reports the error.
   if (after.coordinators.length === 0 || [...STARTUP_KEYS, ...LISTENER_KEYS].some(differs)) return "restart";
   return HELLO_KEYS.some(differs) ? "resendHello" : "none";
 }

@@ -21,7 +21,7 @@ export type AgentDeps = {
   readonly connect: ConnectStream;
   /** The current problem with the configuration file. Default: none. */
   readonly fileTrouble?: () => FileTrouble | null;
-  /** Called once, when the agent starts to check and to connect. */
+  /** Called once, when the agent starts its health checks and its connections to the coordinators. */
   readonly onStarted?: (agent: RunningAgent) => void;
   /** How often proxies are checked for drift. Milliseconds. The default is in `local-proxies.ts`. */
   readonly observeEveryMs?: number;

@@ -19,8 +19,8 @@ export type RunningAgentProgram = RunningAgent & {
 };
 
 /**
- * Runs the agent with real checks, proxies and connections. Used by duck-agent and by the embedded agent.
- * @throws ClusterduckError like `runAgentWith`, and if the certificates are unusable.
+ * Runs the agent with real checks, proxies and connections. Used by duck-agent and by the agent that is embedded in a
+ * coordinator. @throws ClusterduckError like `runAgentWith`, and if the certificates are unusable.
  */
 export async function runAgent(options: AgentOptions): Promise<void> {
   const { config, clock, random, logger, signal } = options;

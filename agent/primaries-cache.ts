@@ -25,7 +25,7 @@ export class PrimariesCache {
   readonly clusters: KnownClusters;
   readonly #clock: Pick<Clock, "monotonicMs">;
   /** When a Sentinel query first found the stream to a coordinator disconnected, by coordinator ID. */
-  readonly #lostAtMs = new Map<string, number>();
+  readonly #disconnectedAtMs = new Map<string, number>();
   #stored: StoredPrimaries;
   #position: FencingToken = { term: 0, index: 0 };
 
@@ -49,6 +49,7 @@ export class PrimariesCache {
     return !isDeepStrictEqual(before, this.#stored);
   }
 
+  /** Describes the coordinators as the other sentinels, for replies to Redis Sentinel clients. */
   tier(
     self: { readonly id: string; readonly networkIdentity: string },
     streams: readonly StreamState[],
@@ -59,20 +60,20 @@ export class PrimariesCache {
     const usable = streams.some(({ hasLeader }) => hasLeader) ? Math.max(connected, quorum) : 0;
     const others = reachableFrom(self.networkIdentity, sentinels).map((sentinel) => ({
       ...sentinel,
-      downMs: this.#downMs(sentinel.id, streams),
+      downMs: this.#trackDowntimeMs(sentinel.id, streams),
     }));
     return { id: self.id, others, quorum, usable };
   }
 
-  #downMs(id: string, streams: readonly StreamState[]): number | null {
+  #trackDowntimeMs(id: string, streams: readonly StreamState[]): number | null {
     const matching = streams.filter(({ coordinatorId }) => coordinatorId === id);
     if (matching.length === 0 || matching.some(({ isConnected }) => isConnected)) {
-      this.#lostAtMs.delete(id);
+      this.#disconnectedAtMs.delete(id);
       return null;
     }
     const nowMs = this.#clock.monotonicMs();
-    const lostAtMs = this.#lostAtMs.get(id) ?? nowMs;
-    this.#lostAtMs.set(id, lostAtMs);
+    const lostAtMs = this.#disconnectedAtMs.get(id) ?? nowMs;
+    this.#disconnectedAtMs.set(id, lostAtMs);
     return nowMs - lostAtMs;
   }
 }

@@ -16,7 +16,7 @@ export type AgentServiceOptions = {
   readonly program: string;
   readonly file: string;
   readonly config: AgentConfig;
-  /** Null if no PID file is written. */
+  /** Where to write the process ID, or null for no PID file. */
   readonly pidFile: string | null;
   readonly logger: Logger;
 };

@@ -4,7 +4,7 @@ import type { Logger } from "../common/logging/logger.js";
 import type { StoredServices } from "./discovery/known-services.js";
 import type { AgentState, StateStore } from "./state-store.js";
 
-/** The saved services of a killed agent are at most this old. Milliseconds. */
+/** The delay from a change of the services to their write. A killed agent loses the changes of this period. */
 const SERVICES_DELAY_MS = 2_000;
 
 type StateSaverOptions = {
@@ -23,7 +23,7 @@ export class StateSaver {
   #stateWrite: Promise<void> | null = null;
   /** The latest write of the services. It finishes after all earlier ones. */
   #servicesWrite: Promise<void> | null = null;
-  /** Null if the current services are saved or being saved. */
+  /** Cancels the scheduled write of the services. Null if none is scheduled. */
   #cancelServicesTimer: (() => void) | null = null;
 
   constructor(options: StateSaverOptions) {
@@ -36,7 +36,7 @@ export class StateSaver {
     this.#stateWrite ??= this.#writeState();
   }
 
-  /** Debounced. Losing the last changes is harmless, because any reachable coordinator resends the services. */
+  /** Schedules a write, unless one is scheduled. A lost change is harmless: the coordinators resend the services. */
   saveServices(): void {
     this.#cancelServicesTimer ??= this.#options.clock.after(SERVICES_DELAY_MS, () => this.#writeServices());
   }

@@ -20,14 +20,14 @@ export type AgentState = {
   readonly nodes: readonly ScheduledNode[];
   /** Addresses learned from coordinators. They are saved because all configured ones may have been replaced. */
   readonly coordinators: readonly string[];
-  /** By node key. */
+  /** What fencing remembers about each local Redis server, by node key. */
   readonly fencing: Readonly<Record<string, FencingMemory>>;
   /** Served to Redis Sentinel clients. */
   readonly primaries: StoredPrimaries;
   readonly addresses: AddressHistory;
 };
 
-/** Raise it only for a change that older agents must not ignore: they skip unknown fields. */
+/** The file format version. Raise it only for a change that older agents must not ignore: they skip unknown fields. */
 const FORMAT = 1;
 const STATE_FILE = "assignment.json";
 /** A separate file, because it can be large and changes whenever any node of the installation does. */
@@ -175,7 +175,7 @@ export class StateStore {
     return this.#write(STATE_FILE, { version: FORMAT, ...state, runs });
   }
 
-  /** Null if the file is missing or unusable. That must not prevent a start: the coordinators resend the services. */
+  /** Reads the discovery cache. An unusable file gives null, not an error: the coordinators resend the services. */
   async loadServices(): Promise<StoredServices | null> {
     const saved = await this.#read(SERVICES_FILE, servicesSchema).catch(() => null);
     if (saved === null) return null;

@@ -20,7 +20,7 @@ export function addAgentStatusCommand({ program, io, exit, withCommonFlags }: Da
     });
 }
 
-/** Whether all coordinators are connected, the agent is not fully overloaded, and no proxy has an error. */
+/** Whether all coordinators are connected, overload is below its highest level, and no proxy has an error. */
 function isHealthy(status: AgentStatus): boolean {
   return (
     status.streams.every(({ state }) => state === "connected") &&

@@ -52,16 +52,16 @@ export async function serveStatus(
     response.writeHead(isStatusRequest ? 200 : 404, { "content-type": "application/json" });
     response.end(isStatusRequest ? JSON.stringify(status()) : "{}");
   });
-  let folder: FileHandle | null = null;
+  let directory: FileHandle | null = null;
   try {
-    folder = await open(stateDir);
-    if ((await probeSocket(socketIn(folder))) === "open") throw alreadyRunning(stateDir);
+    directory = await open(stateDir);
+    if ((await probeSocket(socketPathIn(directory))) === "open") throw alreadyRunning(stateDir);
     // A killed process may have left a stale socket.
     await rm(path, { force: true });
-    server.listen(socketIn(folder));
+    server.listen(socketPathIn(directory));
     await once(server, "listening");
   } catch (cause) {
-    await folder?.close();
+    await directory?.close();
     if (cause instanceof ClusterduckError) throw cause;
     throw new ClusterduckError("LISTEN_FAILED", `Cannot listen on "${path}": ${messageOf(cause)}`, { cause });
   }
@@ -69,14 +69,12 @@ export async function serveStatus(
     close: async () => {
       server.closeAllConnections();
       await new Promise((resolve) => server.close(resolve));
-      await folder.close();
+      await directory.close();
     },
   };
 }
 
-/**
- * Two agents with one state directory would displace each other's streams, and supervisors would query the wrong one.
- */
+/** Two agents with one state directory would displace each other's streams and confuse the server supervisors. */
 function alreadyRunning(stateDir: string): ClusterduckError {
   return new ClusterduckError("ALREADY_RUNNING", `An agent is already running with state_dir "${stateDir}"`, {
     hint: "To start a supervised server on this host, give its command: duck-agent run -- COMMAND",
@@ -84,16 +82,16 @@ function alreadyRunning(stateDir: string): ClusterduckError {
 }
 
 /** Goes through the directory's file descriptor, because a socket path is limited to 107 bytes. */
-function socketIn(folder: FileHandle): string {
-  return `/proc/self/fd/${folder.fd}/${SOCKET}`;
+function socketPathIn(directory: FileHandle): string {
+  return `/proc/self/fd/${directory.fd}/${SOCKET}`;
 }
 
 /** Queries the agent that uses this state directory. @throws ClusterduckError NOT_RUNNING if it does not respond. */
 export async function readStatus(stateDir: string): Promise<AgentStatus> {
-  let folder: FileHandle | null = null;
+  let directory: FileHandle | null = null;
   try {
-    folder = await open(stateDir);
-    const socketPath = socketIn(folder);
+    directory = await open(stateDir);
+    const socketPath = socketPathIn(directory);
     return await withDeadline(systemClock, RESPONSE_TIMEOUT_MS, async (signal) => {
       const outgoing = request({ socketPath, path: "/status", signal });
       outgoing.end();
@@ -110,6 +108,6 @@ export async function readStatus(stateDir: string): Promise<AgentStatus> {
       },
     );
   } finally {
-    await folder?.close();
+    await directory?.close();
   }
 }

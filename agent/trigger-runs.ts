@@ -43,11 +43,11 @@ type TriggerRunsOptions = {
 /** The latest run of one trigger, as it is stored. */
 type StoredRun = {
   readonly start: RunStart;
-  /** The host's boot ID when the run started. Run notes survive a process crash, but not a host crash. */
+  /** The host's boot ID when the run started. The keeper's run files survive a process crash, but not a host crash. */
   readonly boot: string;
 };
 
-/** `outcome` is null if this agent process does not know it yet. */
+/** The latest run with its outcome, which is null if this agent process does not know it yet. */
 type LatestRun = StoredRun & { readonly outcome: ActionOutcome | null };
 
 const FILE = "begun.json";
@@ -79,8 +79,8 @@ export class TriggerRuns {
   /** Must be called before the first order is handled. */
   async load(): Promise<void> {
     try {
-      const known = JSON.parse((await this.#startedRuns.read()) ?? "[]") as readonly StoredRun[];
-      for (const { start, boot } of known)
+      const storedRuns = JSON.parse((await this.#startedRuns.read()) ?? "[]") as readonly StoredRun[];
+      for (const { start, boot } of storedRuns)
         this.#latestRuns.set(start.trigger, { start, boot, outcome: null });
     } catch (thrown) {
       const path = join(this.#options.dir, FILE);
@@ -98,7 +98,7 @@ export class TriggerRuns {
       return;
     }
     this.#inFlight.add(start.trigger);
-    void this.#perform(order, latest).then((outcome) => {
+    void this.#startOrRecover(order, latest).then((outcome) => {
       this.#inFlight.delete(start.trigger);
       if (this.#closing.signal.aborted) return;
       this.#latestRuns.set(start.trigger, { start, boot: this.#boot, outcome });
@@ -113,21 +113,21 @@ export class TriggerRuns {
     });
   }
 
-  /** Running commands continue. */
+  /** Stops waiting for commands. Those that are running continue. */
   close(): void {
     this.#closing.abort();
     this.#keeper.detach();
   }
 
-  /** Never rejects. */
-  async #perform(order: RunOrder, latest: LatestRun | undefined): Promise<ActionOutcome> {
+  /** Starts a new run, or recovers one that the previous agent process began. Never rejects. */
+  async #startOrRecover(order: RunOrder, latest: LatestRun | undefined): Promise<ActionOutcome> {
     const { start } = order;
     try {
       if (latest !== undefined && compareStarts(start, latest.start) === 0) {
         const inherited = await this.#keeper.inherited(attemptOf(start), this.#closing.signal);
         if (inherited.kind === "ended") return inherited.outcome;
         if (inherited.kind === "stillRunning") return EMPTY_OUTCOME;
-        // The previous agent died before the command started, unless a host crash lost the run's note.
+        // No process was recorded. Unless a host crash lost that record, the command never started and can run now.
         if (latest.boot !== this.#boot)
           return failedOutcome("The host restarted while the command was running; its result is unknown");
       } else {
@@ -135,18 +135,20 @@ export class TriggerRuns {
         await this.#save();
         if (latest !== undefined) await this.#keeper.forget(attemptOf(latest.start));
       }
-      return await this.#run(order);
+      return await this.#runCommands(order);
     } catch (thrown) {
       return failedOutcome(`Cannot run the command: ${messageOf(thrown)}`);
     }
   }
 
-  async #run({ start, commands: names, env, input }: RunOrder): Promise<ActionOutcome> {
+  async #runCommands({ start, commands: names, env, input }: RunOrder): Promise<ActionOutcome> {
     const commands = this.#options.commands();
     const unknown = names.find((name) => !Object.hasOwn(commands, name));
     if (unknown !== undefined) {
-      const known = Object.keys(commands).sort().join(", ") || "none";
-      return failedOutcome(`agent.commands on this host has no command "${unknown}" (available: ${known})`);
+      const available = Object.keys(commands).sort().join(", ") || "none";
+      return failedOutcome(
+        `agent.commands on this host has no command "${unknown}" (available: ${available})`,
+      );
     }
     const baseEnv = { ...pickVariables(this.#options.env, ALWAYS_PASSED), ...allowedVariablesOf(env) };
     const actions = names.flatMap((name) => {
@@ -163,8 +165,8 @@ export class TriggerRuns {
   /** Serializes writes, so that an older one never overwrites a newer one. Rejects on a disk error. */
   #save(): Promise<void> {
     const write = async (): Promise<void> => {
-      const known = [...this.#latestRuns.values()].map(({ start, boot }) => ({ start, boot }));
-      await this.#startedRuns.write(JSON.stringify(known));
+      const storedRuns = [...this.#latestRuns.values()].map(({ start, boot }) => ({ start, boot }));
+      await this.#startedRuns.write(JSON.stringify(storedRuns));
     };
     const written = this.#saving.then(write);
     this.#saving = written.catch(() => undefined);

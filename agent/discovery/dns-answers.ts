@@ -39,12 +39,12 @@ export async function replyTo(question: Question, zone: DnsZone, bytesMax: numbe
   // No services have been received yet. A resolver would treat NXDOMAIN as final.
   if (!services.hasData && isServiceName(question.name)) return { rcode: "SERVFAIL" };
   const target = parseZoneName(question.name, services.all);
-  const records = await recordsOf(target, question, zone, Math.ceil(bytesMax / RECORD_BYTES_MIN));
+  const records = await buildRecords(target, question, zone, Math.ceil(bytesMax / RECORD_BYTES_MIN));
   if (records.answers.length > 0) return { rcode: "NOERROR", ...records };
   return { rcode: target.kind === "nothing" ? "NXDOMAIN" : "NOERROR", authorities: [soaRecord(services)] };
 }
 
-async function recordsOf(
+async function buildRecords(
   target: NameTarget,
   { name, type }: Question,
   zone: DnsZone,
@@ -52,7 +52,7 @@ async function recordsOf(
 ): Promise<Records> {
   const matchesType = (record: Answer): boolean => type === ANY || record.type === type;
   const addresses = (ips: readonly string[]): Records => {
-    const matching = ips.filter((ip) => type === ANY || typeOf(ip) === type);
+    const matching = ips.filter((ip) => type === ANY || addressTypeOf(ip) === type);
     return { answers: [...new Set(matching)].slice(0, recordsMax).map((ip) => addressRecord(name, ip)) };
   };
   switch (target.kind) {
@@ -68,7 +68,7 @@ async function recordsOf(
       const nodes = weightedShuffle(zone.services.nodesOf(target.cluster, target.role), zone.random);
       if (type === "SRV") return serviceRecords(name, nodes, recordsMax);
       const wantsAddresses = type === "A" || type === "AAAA" || type === ANY;
-      return addresses(wantsAddresses ? await ipsOfNodes(preferredNodes(nodes), zone) : []);
+      return addresses(wantsAddresses ? await resolveNodeIps(preferredNodes(nodes), zone) : []);
     }
     case "parent":
     case "nothing":
@@ -101,8 +101,8 @@ function serviceRecords(name: string, nodes: readonly ServiceNode[], recordsMax:
   return { answers, additionals: [...additionals.values()] };
 }
 
-/** Preserves the order of the nodes. */
-async function ipsOfNodes(nodes: readonly ServiceNode[], { ipsOf }: DnsZone): Promise<readonly string[]> {
+/** Resolves nodes to IP addresses, in the order of the nodes. */
+async function resolveNodeIps(nodes: readonly ServiceNode[], { ipsOf }: DnsZone): Promise<readonly string[]> {
   const hosts = nodes.map(ipsOrHostNameOf);
   const names = new Set(hosts.filter((host) => typeof host === "string"));
   const resolved = new Map(
@@ -127,10 +127,10 @@ function ipsOrHostNameOf(node: ServiceNode): readonly string[] | string {
 }
 
 function addressRecord(name: string, ip: string): Answer {
-  return { name, type: typeOf(ip), ttl: TTL_S, data: ip };
+  return { name, type: addressTypeOf(ip), ttl: TTL_S, data: ip };
 }
 
-function typeOf(ip: string): "A" | "AAAA" {
+function addressTypeOf(ip: string): "A" | "AAAA" {
   return ip.includes(":") ? "AAAA" : "A";
 }
 

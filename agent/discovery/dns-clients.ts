@@ -37,8 +37,8 @@ export class DnsClients {
     return PRIVATE_RANGES.has(range) ? "private" : "public";
   }
 
-  /** How many bytes of a UDP response may be sent now. A large response counts against the rate limit. */
-  allowance(
+  /** Returns how many bytes of a UDP response may be sent now. A large response uses a token of the rate limit. */
+  reserveBytes(
     kind: DnsClientKind,
     { queryBytes, responseBytes }: { readonly queryBytes: number; readonly responseBytes: number },
   ): number {

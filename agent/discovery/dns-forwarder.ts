@@ -24,9 +24,9 @@ import type { DnsQuery } from "./dns-message.js";
 
 /** Per recursor. glibc waits 5 seconds for the agent, so a second recursor can still respond in time. */
 const TIMEOUT_MS = 2_000;
-/** Each upstream query holds a socket, and health checks need file descriptors too. */
+/** The limit on upstream queries in flight. Each holds a socket, and health checks need file descriptors too. */
 const PENDING_MAX = 256;
-/** Clients that wait for a response, including those that share one. */
+/** The limit on clients that wait for a response, including those that share an upstream query. */
 const WAITING_MAX = 4_096;
 const FORWARDED_FLAGS = RECURSION_DESIRED | AUTHENTIC_DATA | CHECKING_DISABLED;
 const TRY_NEXT_RCODES: ReadonlySet<number> = new Set([RCODES.SERVFAIL, RCODES.NOTIMP, RCODES.REFUSED]);
@@ -36,7 +36,7 @@ export class DnsForwarder {
   #recursors: readonly ListenConfig[];
   readonly #clock: Clock;
   readonly #log: RefusalLog;
-  /** Key: the transport and the upstream query. */
+  /** The upstream queries in flight, keyed by transport and query bytes. */
   readonly #pending = new Map<string, Promise<Buffer | null>>();
   readonly #closing = new AbortController();
   #waiting = 0;
@@ -111,10 +111,14 @@ export class DnsForwarder {
   }
 }
 
-type Request = { readonly query: Buffer; readonly questionBytes: number; readonly isTcp: boolean };
+type UpstreamRequest = { readonly query: Buffer; readonly questionBytes: number; readonly isTcp: boolean };
 
 /** Sends one query on a socket of its own. Rejects on a network error, and when `signal` aborts. */
-function exchange({ host, port }: ListenConfig, request: Request, signal: AbortSignal): Promise<Buffer> {
+function exchange(
+  { host, port }: ListenConfig,
+  request: UpstreamRequest,
+  signal: AbortSignal,
+): Promise<Buffer> {
   signal.throwIfAborted();
   let close = (): void => undefined;
   return new Promise<Buffer>((resolve, reject) => {
@@ -145,7 +149,7 @@ function exchange({ host, port }: ListenConfig, request: Request, signal: AbortS
   }).finally(() => close());
 }
 
-function isResponseTo({ query, questionBytes }: Request, message: Buffer): boolean {
+function isResponseTo({ query, questionBytes }: UpstreamRequest, message: Buffer): boolean {
   if (message.length < HEADER_BYTES || message.readUInt16BE(0) !== query.readUInt16BE(0)) return false;
   if ((message.readUInt16BE(2) & RESPONSE_FLAG) === 0) return false;
   // Some servers leave the question out of an error.
@@ -163,7 +167,7 @@ function rcodeOf(message: Buffer): number {
   return message.readUInt8(3) & 0xf;
 }
 
-/** Only ASCII letters have a case in DNS (RFC 4343). No length byte of a label is as high as a letter. */
+/** Lowercases the name's ASCII letters (RFC 4343). Label length bytes (at most 63) are below "A" and stay unchanged. */
 function inLowerCase(question: Buffer): Buffer {
   const name = question.subarray(0, -TYPE_AND_CLASS_BYTES).toString("latin1");
   const lower = name.replaceAll(/[A-Z]/g, (letter) => letter.toLowerCase());

@@ -44,7 +44,7 @@ const SRV_TARGET_OFFSET = 16;
 export type DnsQuery = {
   readonly id: number;
   readonly flags: number;
-  /** Null unless the query has exactly one readable question. `bytes` is the question as the client wrote it. */
+  /** The only question, or null unless there is exactly one readable question. `bytes` is its original encoding. */
   readonly question: (Question & { readonly bytes: Buffer }) | null;
   readonly edns: { readonly udpBytes: number; readonly wantsDnssec: boolean } | null;
   /** Why the query cannot be answered, whatever its name is. */
@@ -58,7 +58,7 @@ export type DnsReply = {
   readonly additionals?: readonly Answer[];
 };
 
-/** Null for a message that gets no response: it is too short, or a response itself. */
+/** Parses a query. Returns null for a message that gets no response: it is too short, or is itself a response. */
 export function readQuery(data: Buffer): DnsQuery | null {
   if (data.length < HEADER_BYTES) return null;
   const [id, flags] = [data.readUInt16BE(0), data.readUInt16BE(2)];
@@ -112,8 +112,8 @@ export type DnsResponseOptions = {
 };
 
 /**
- * Additional records are included all or not at all, and leaving them out is no truncation (RFC 2181, section 9). A
- * truncated response keeps the answers that fit, for clients that do not retry over TCP, and always its OPT record.
+ * Encodes a response. Additional records are included all or not at all, and omitting them is no truncation (RFC 2181,
+ * section 9). A truncated response keeps its OPT record, and the answers that fit for clients that never use TCP.
  */
 export function writeResponse(query: DnsQuery, reply: DnsReply, options: DnsResponseOptions): Buffer {
   const { rcode, answers = [], authorities = [], additionals = [] } = reply;
@@ -124,7 +124,7 @@ export function writeResponse(query: DnsQuery, reply: DnsReply, options: DnsResp
   names.remember(query.question?.name ?? "", HEADER_BYTES);
   let offset = HEADER_BYTES + question.length;
   const endMax = options.bytesMax - (opt[0]?.length ?? 0);
-  const fitting = (records: readonly Answer[]): readonly Buffer[] => {
+  const encodeWhileFitting = (records: readonly Answer[]): readonly Buffer[] => {
     const written: Buffer[] = [];
     for (const record of records) {
       const bytes = names.encode(record, offset);
@@ -134,9 +134,9 @@ export function writeResponse(query: DnsQuery, reply: DnsReply, options: DnsResp
     }
     return written;
   };
-  const [answered, authority] = [fitting(answers), fitting(authorities)];
+  const [encodedAnswers, encodedAuthorities] = [encodeWhileFitting(answers), encodeWhileFitting(authorities)];
   const isTruncated = offset > endMax && !options.isTcp;
-  const extra = fitting(additionals);
+  const extra = encodeWhileFitting(additionals);
   const additional = extra.length === additionals.length ? [...extra, ...opt] : opt;
   const flags =
     RESPONSE_FLAG |
@@ -147,8 +147,8 @@ export function writeResponse(query: DnsQuery, reply: DnsReply, options: DnsResp
     (RCODES[rcode] & 0xf);
   return writeMessage(query.id, flags, [
     query.question === null ? [] : [question],
-    answered,
-    authority,
+    encodedAnswers,
+    encodedAuthorities,
     additional,
   ]);
 }
@@ -161,7 +161,7 @@ export function writeMessage(id: number, flags: number, sections: readonly (read
   return Buffer.concat([header, ...sections.flat()]);
 }
 
-/** @param rcode The OPT record holds the bits that do not fit into the header. */
+/** Encodes an EDNS OPT record. @param rcode The record holds the bits that do not fit into the header. */
 export function optRecord({ udpBytes, wantsDnssec }: NonNullable<DnsQuery["edns"]>, rcode = 0): Buffer {
   const opt: Answer = {
     type: "OPT",
@@ -181,9 +181,9 @@ export function withLengthPrefix(message: Buffer): Buffer {
   return Buffer.concat([Buffer.of(message.length >> 8, message.length & 0xff), message]);
 }
 
-/** Compresses the owner names of one message. SRV targets stay whole, as RFC 2782 requires. */
+/** Compresses the owner names of one message. SRV targets stay uncompressed, as RFC 2782 requires. */
 class NameCompressor {
-  /** Key: a name in lower case. */
+  /** The message offset of each name written so far, by lower-case name. */
   readonly #offsets = new Map<string, number>();
 
   /** Notes that an uncompressed name, and so each of its suffixes, is written at this offset. */

@@ -41,7 +41,7 @@ export class DnsResponder {
       config.recursors.length === 0 ? null : new DnsForwarder(config.recursors, clock, this.#log);
   }
 
-  /** Returns null if the message is not a query. */
+  /** Returns the encoded response, or null if the message is not a query. */
   async respond(
     data: Buffer,
     { address, isTcp, datagramBytesMax = Infinity }: DnsClient,
@@ -57,7 +57,7 @@ export class DnsResponder {
       if (Buffer.isBuffer(reply)) return reply;
       const response = writeResponse(query, reply, options);
       if (isTcp) return response;
-      const allowed = this.#clients.allowance(kind, {
+      const allowed = this.#clients.reserveBytes(kind, {
         queryBytes: data.length,
         responseBytes: response.length,
       });

@@ -44,7 +44,7 @@ export async function serveDiscoveryHttp(
   };
 }
 
-/** Returns null if the client has disconnected. */
+/** Builds the response, after waiting if it is a blocking query. Returns null if the client has disconnected. */
 async function handleRequest(
   request: IncomingMessage,
   { services, clock }: Deps,
@@ -91,7 +91,7 @@ async function handleRequest(
   return { status: 200, body: nodes, index: services.indexOf(cluster) };
 }
 
-/** `index` is 0 if the client has no previous response. */
+/** The parameters of a request for nodes. `index` is 0 if the client has no previous response. */
 type NodesQuery = { readonly index: number; readonly waitMs: number; readonly role: ServiceRole | null };
 
 /** @throws ClusterduckError INVALID_ARGUMENT */

@@ -8,7 +8,7 @@ import { isSameNodes } from "../../common/wire/services.js";
 export type StoredServices = {
   readonly position: FencingToken;
   readonly services: Services;
-  /** The result of `indexOf`, by cluster. */
+  /** The version of each cluster's node list (see `indexOf`). */
   readonly indexes: ReadonlyMap<string, number>;
 };
 

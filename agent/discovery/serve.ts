@@ -61,8 +61,8 @@ function ipsOfListener({ host }: ListenConfig): readonly string[] {
 }
 
 /**
- * Returns null if the listener is disabled or its default address cannot be bound: another agent or Consul may use that
- * port. Only a failure on a non-default address is an error.
+ * Starts one listener. Returns null if it is disabled or its default address cannot be bound: another agent or Consul
+ * may use that port. Only a failure on a non-default address is an error.
  */
 async function listen(
   kind: "dns" | "http",

@@ -37,7 +37,7 @@ export function parseZoneName(name: string, services: Services): NameTarget {
   if (lowerName === NAME_SERVER) return { kind: "nameServer" };
   if (lowerName === SERVICES || lowerName === ADDRESSES) return { kind: "parent" };
   if (isServiceName(lowerName))
-    return serviceOf(lowerName.slice(0, -SERVICES.length - 1), clustersOf(services));
+    return serviceOf(lowerName.slice(0, -SERVICES.length - 1), clustersByLowerName(services));
   const ip = lowerName.endsWith(`.${ADDRESSES}`)
     ? addressOfLabel(lowerName.slice(0, -ADDRESSES.length - 1))
     : null;
@@ -70,7 +70,7 @@ function findService(name: string, clusters: ReadonlyMap<string, string>): NameT
 const clusterNameCache = new WeakMap<Services, ReadonlyMap<string, string>>();
 
 /** Maps each cluster's lower-case name to its real name. Cached per snapshot. */
-function clustersOf(services: Services): ReadonlyMap<string, string> {
+function clustersByLowerName(services: Services): ReadonlyMap<string, string> {
   const cached = clusterNameCache.get(services);
   if (cached !== undefined) return cached;
   const clusters = new Map([...services.keys()].sort().map((name) => [name.toLowerCase(), name]));
@@ -84,7 +84,7 @@ export function nameOfAddress(ip: string): string {
 }
 
 function addressOfLabel(label: string): string | null {
-  // With dots it would be a name whose parents do not exist.
+  // An address name is a single label. With dots, its parent names would not exist.
   if (label.includes(".")) return null;
   const [ipv4, ipv6] = [label.replaceAll("-", "."), label.replaceAll("-", ":")];
   if (isIPv4(ipv4)) return ipv4;

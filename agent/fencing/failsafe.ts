@@ -6,7 +6,10 @@ import type { Clock } from "../../common/async/clock.js";
 import type { RedisDriver } from "../../redis/driver.js";
 import type { ServerStatus } from "../../redis/status.js";
 
-/** Whether all other nodes are replicas of the server. `configured`: they are, but some are not connected. */
+/**
+ * `replicating`: all other nodes are connected replicas of the server. `configured`: all are its replicas, but some are
+ * disconnected. `no`: a node is unreachable or not its replica.
+ */
 export type FailsafeResult = "replicating" | "configured" | "no";
 
 type Peer = Pick<RedisDriver, "status" | "close">;
@@ -28,21 +31,23 @@ export class Failsafe {
   }
 
   /** @param others The other nodes of the cluster. An empty list disables the failsafe. */
-  async check(others: readonly string[], own: ServerStatus): Promise<FailsafeResult> {
+  async check(others: readonly string[], localStatus: ServerStatus): Promise<FailsafeResult> {
     if (others.length === 0) return "no";
     // A hard limit that a process stall does not extend, because fencing waits for this result.
     const timeout = new AbortController();
     const replicas = await Promise.race([
-      Promise.all(others.map((addr) => this.#peer(addr).status())).catch(() => null),
+      Promise.all(others.map((addr) => this.#ensurePeer(addr).status())).catch(() => null),
       this.#clock.sleep(CHECK_TIMEOUT_MS, timeout.signal).then(() => null),
     ]);
     timeout.abort();
     const isInSync = (replica: ServerStatus): boolean =>
-      replica.isLinkUp && replica.replicationId === own.replicationId;
+      replica.isLinkUp && replica.replicationId === localStatus.replicationId;
     if (replicas === null || !replicas.every((each) => isInSync(each) || each.source === this.#addr))
       return "no";
     // A replica in a full sync reports its link as down, but the primary counts it as connected.
-    return replicas.every(isInSync) || own.connectedReplicas >= others.length ? "replicating" : "configured";
+    return replicas.every(isInSync) || localStatus.connectedReplicas >= others.length
+      ? "replicating"
+      : "configured";
   }
 
   close(): void {
@@ -50,7 +55,7 @@ export class Failsafe {
     this.#peers.clear();
   }
 
-  #peer(addr: string): Peer {
+  #ensurePeer(addr: string): Peer {
     const peer = this.#peers.get(addr) ?? this.#connect(addr);
     this.#peers.set(addr, peer);
     return peer;

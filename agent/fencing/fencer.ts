@@ -52,7 +52,7 @@ export class Fencer {
   /** The other nodes of the cluster. An empty list disables the failsafe. */
   others: readonly string[] = [];
   readonly #options: FencerOptions;
-  /** A server that has not been seen yet may be the primary. */
+  /** "leading" means primary, "following" replica, "unable" that fencing fails. An unseen server may be the primary. */
   #state: FencingState = "leading";
   #lastStatus: ServerStatus | null = null;
   #leaseUntilMs = Number.NEGATIVE_INFINITY;
@@ -65,7 +65,7 @@ export class Fencer {
   #isFencing = false;
   /** The server was fenced only because its lease expired, so the failsafe may make it the primary again. */
   #isResumable = false;
-  /** Set from a resume until the replicas have reconnected. */
+  /** When the server last resumed as primary after a fence. Reset once its replicas have reconnected. */
   #resumedMs = Number.NEGATIVE_INFINITY;
   #sleep = new AbortController();
   #cancelFence = (): void => undefined;
@@ -241,7 +241,8 @@ export class Fencer {
     this.#isResumable = reason === "expired" && this.others.length > 0;
     this.#pendingFence = reason;
     this.#isFencing = true;
-    // A paused server finds the command in its socket, and one that has exited is fenced when it starts.
+    // Report the fence now: a paused server reads the command when it resumes, and one that has exited is fenced when
+    // it starts.
     if (this.#state !== "unable") this.#setState("fenced");
     try {
       await fenced;

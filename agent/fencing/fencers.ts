@@ -27,8 +27,8 @@ export type FencersOptions = Pick<LocalRedisOptions, "connect" | "findProcess"> 
   readonly onMemoryChange: () => void;
 };
 
-/** Longer than any process runs. */
-const EPOCH_MAX_MS = 2 ** 40;
+/** The upper bound of the random time origin, far longer than any process runs. */
+const TIME_ORIGIN_MAX_MS = 2 ** 40;
 /** How many unassigned servers keep their `FencingMemory`, because they may be assigned again. */
 const FORMER_SERVERS_MAX = 100;
 const PEER_TIMEOUT_MS = 2_000;
@@ -45,12 +45,12 @@ export class Fencers {
   readonly #entries = new Map<NodeKey, FencerEntry>();
   readonly #memories: Map<NodeKey, FencingMemory>;
   /** A random origin for request times, so that a late response to the agent's previous process is not accepted. */
-  readonly #epochMs: number;
+  readonly #timeOriginMs: number;
 
   constructor(options: FencersOptions) {
     this.#options = options;
     this.#memories = new Map(options.memories);
-    this.#epochMs = 1 + Math.floor(options.random() * EPOCH_MAX_MS);
+    this.#timeOriginMs = 1 + Math.floor(options.random() * TIME_ORIGIN_MAX_MS);
   }
 
   get memories(): ReadonlyMap<NodeKey, FencingMemory> {
@@ -75,11 +75,11 @@ export class Fencers {
     for (const key of former.slice(0, -FORMER_SERVERS_MAX)) this.#memories.delete(key);
   }
 
-  /** Returns null if no server needs a lease. */
+  /** Builds the lease request for all local servers, or returns null if there are none. */
   leaseRequest(): MessageInitShape<typeof LeaseRequestSchema> | null {
     if (this.#entries.size === 0) return null;
     return {
-      askedAtMs: this.#epochMs + this.#options.clock.monotonicMs(),
+      askedAtMs: this.#timeOriginMs + this.#options.clock.monotonicMs(),
       nodes: [...this.#entries.values()].map(({ node, fencer }) =>
         encodeFencingReport(node.node, fencer.report()),
       ),
@@ -89,7 +89,7 @@ export class Fencers {
   /** @throws ClusterduckError INVALID_ARGUMENT for a malformed message. */
   onLease(lease: Lease): void {
     const durationMs = fromDuration(lease.durationMs, "the lease duration");
-    const askedAtMs = lease.askedAtMs === 0 ? 0 : lease.askedAtMs - this.#epochMs;
+    const askedAtMs = lease.askedAtMs === 0 ? 0 : lease.askedAtMs - this.#timeOriginMs;
     if (askedAtMs < 0 || askedAtMs > this.#options.clock.monotonicMs()) return;
     for (const node of lease.granted)
       this.#entries.get(nodeKey(fromNodeRef(node)))?.fencer.onLeaseGranted(askedAtMs, durationMs);
@@ -106,7 +106,7 @@ export class Fencers {
     }
   }
 
-  /** Do not call `assign` afterwards. */
+  /** Stops all fencers. Do not call `assign` afterwards. */
   close(): void {
     for (const { stopping } of this.#entries.values()) stopping.abort();
   }
@@ -115,7 +115,7 @@ export class Fencers {
     const { clock, logger, requestLeases, connect, findProcess } = this.#options;
     const { addr } = node.node;
     const { checks } = node;
-    const memory = this.#memoryOf(key);
+    const memory = this.#memoryStoreFor(key);
     const driverFor = (peer: string, onLoss = (): void => undefined): RedisDriver =>
       new RedisDriver({ addr: peer, checks, clock, connect, onLoss, timeoutMs: PEER_TIMEOUT_MS });
     const fencer: Fencer = new Fencer({
@@ -147,7 +147,7 @@ export class Fencers {
     return entry;
   }
 
-  #memoryOf(key: NodeKey): FencingMemoryStore {
+  #memoryStoreFor(key: NodeKey): FencingMemoryStore {
     const read = (): FencingMemory => this.#memories.get(key) ?? { runId: "" };
     return {
       read,

@@ -20,26 +20,26 @@ export type LocalRedisOptions = Pick<DriverOptions, "addr" | "checks" | "clock" 
 
 /** A server that has not replied for this long is examined in /proc. */
 const OVERDUE_MS = 100;
-/** Work that alternates with disk waits, such as SAVE, counts as busy throughout. */
+/** A server counts as busy for this long after it was seen busy, because work such as SAVE includes disk waits. */
 const BUSY_MEMORY_MS = 1_000;
-/** ACLs and settings can change at run time. */
+/** How often the server's ACL and settings are read again, because they can change at run time. */
 const INSPECT_EVERY_MS = 30_000;
 const READ_ONLY = "replica-read-only";
 
-/** Requests never time out, so a paused server finds the fence in its socket. Throws like `RedisDriver`. */
+/** Requests never time out, so a paused server reads the fence command when it resumes. Throws like `RedisDriver`. */
 export class LocalRedis {
   readonly #options: LocalRedisOptions;
   readonly #clock: Clock;
   readonly #driver: RedisDriver;
   #process: RedisProcess | null = null;
-  #inspected = { runId: "", atMs: Number.NEGATIVE_INFINITY };
-  #hasRoleCommand = true;
+  #lastInspection = { runId: "", atMs: Number.NEGATIVE_INFINITY };
+  #canChangeRole = true;
   #canSetReadOnly = true;
   #allowsReplicaWrites = false;
   #respondedAtMs: number | null = null;
   /** When the oldest unanswered request was sent. */
   #pendingSinceMs: number | null = null;
-  #isGone = false;
+  #hasExited = false;
   #busyAtMs = Number.NEGATIVE_INFINITY;
 
   constructor(options: LocalRedisOptions) {
@@ -57,13 +57,13 @@ export class LocalRedis {
   }
 
   get canFence(): boolean {
-    return this.#hasRoleCommand && (this.#canSetReadOnly || !this.#allowsReplicaWrites);
+    return this.#canChangeRole && (this.#canSetReadOnly || !this.#allowsReplicaWrites);
   }
 
   liveness(): Liveness {
     const nowMs = this.#clock.monotonicMs();
     return {
-      activity: this.#activity(nowMs),
+      activity: this.#sampleActivity(nowMs),
       silentMs: this.#respondedAtMs === null ? null : nowMs - this.#respondedAtMs,
       isProcessVisible: this.#process !== null,
     };
@@ -72,15 +72,15 @@ export class LocalRedis {
   async status(): Promise<ServerStatus> {
     this.#pendingSinceMs ??= this.#clock.monotonicMs();
     const fields = await this.#driver.info().catch((thrown: unknown) => {
-      this.#isGone = isConnectionRefused(driverCause(thrown)) || isHangUp(driverCause(thrown));
+      this.#hasExited = isConnectionRefused(driverCause(thrown)) || isHangUp(driverCause(thrown));
       if (replyErrorOf(thrown).startsWith("BUSY")) this.#busyAtMs = this.#clock.monotonicMs();
       throw thrown;
     });
     this.#respondedAtMs = this.#clock.monotonicMs();
     this.#pendingSinceMs = null;
-    this.#isGone = false;
+    this.#hasExited = false;
     const status = parseStatus(fields);
-    const { runId, atMs } = this.#inspected;
+    const { runId, atMs } = this.#lastInspection;
     // Not awaited: a restarted server has to be fenced first.
     if (status.runId !== runId || this.#respondedAtMs - atMs >= INSPECT_EVERY_MS)
       void this.#inspect(fields, status);
@@ -91,7 +91,7 @@ export class LocalRedis {
     this.#pendingSinceMs ??= this.#clock.monotonicMs();
     if (this.#allowsReplicaWrites) void this.#makeReadOnly();
     await this.#driver.fence({ hasRestarted }).catch((thrown: unknown) => {
-      if (isForbidden(thrown)) this.#hasRoleCommand = false;
+      if (isForbidden(thrown)) this.#canChangeRole = false;
       throw thrown;
     });
   }
@@ -140,13 +140,13 @@ export class LocalRedis {
 
   async #inspect(fields: InfoFields, { runId }: ServerStatus): Promise<void> {
     const { findProcess = findRedisProcess, memory } = this.#options;
-    const isNewProcess = runId !== this.#inspected.runId;
-    this.#inspected = { runId, atMs: this.#clock.monotonicMs() };
-    const [hasRoleCommand, readOnly] = await Promise.all([
+    const isNewProcess = runId !== this.#lastInspection.runId;
+    this.#lastInspection = { runId, atMs: this.#clock.monotonicMs() };
+    const [canChangeRole, readOnly] = await Promise.all([
       this.#driver.canChangeRole(),
       this.#driver.getConfig(READ_ONLY).catch(() => ""),
     ]);
-    this.#hasRoleCommand = hasRoleCommand;
+    this.#canChangeRole = canChangeRole;
     if (readOnly !== "") {
       this.#allowsReplicaWrites = readOnly === "no" || memory.read().wasWritableReplica === true;
       this.#canSetReadOnly = true;
@@ -154,8 +154,8 @@ export class LocalRedis {
     if (isNewProcess || this.#process === null) this.#process = findProcess(fields);
   }
 
-  #activity(nowMs: number): Activity {
-    if (this.#isGone) return "gone";
+  #sampleActivity(nowMs: number): Activity {
+    if (this.#hasExited) return "gone";
     if (this.#pendingSinceMs === null || nowMs - this.#pendingSinceMs < OVERDUE_MS) return "responsive";
     const activity = this.#process?.activity() ?? "unknown";
     if (activity === "stopped") return activity;

@@ -1,6 +1,6 @@
 /** What the agent stores about one local Redis server, so that fencing survives an agent restart. */
 export type FencingMemory = {
-  /** The last `run_id` that was fenced or found harmless. Empty if the server has never been seen. */
+  /** The last `run_id` that was fenced or needed no fence. Empty if the server has never been seen. */
   readonly runId: string;
   /** The primary process that the server replicates from. */
   readonly upstream?: UpstreamPrimary | undefined;

@@ -21,14 +21,14 @@ export class UpstreamWatch {
   readonly #options: UpstreamWatchOptions;
   #driver: ReturnType<UpstreamWatchOptions["connect"]> | null = null;
   #replicationId = "";
-  /** Connected to the remembered process, or connecting. */
+  /** Whether the connection to the primary process in `FencingMemory.upstream` is open or being opened. */
   #isWatching = false;
 
   constructor(options: UpstreamWatchOptions) {
     this.#options = options;
   }
 
-  /** Call with every status of the local server. */
+  /** Watches the primary that the local server replicates from. Call it with every status of that server. */
   follow({ source, replicationId }: Replica): void {
     const { connect, memory } = this.#options;
     this.#replicationId = replicationId;
@@ -59,13 +59,13 @@ export class UpstreamWatch {
         : "unreachable";
     });
     if (driver !== this.#driver) return;
-    const known = memory.read().upstream?.runId;
+    const knownRunId = memory.read().upstream?.runId;
     if (typeof primary !== "string") {
-      if (primary.runId === known) return;
-      if (known === undefined || primary.replicationId === this.#replicationId)
+      if (primary.runId === knownRunId) return;
+      if (knownRunId === undefined || primary.replicationId === this.#replicationId)
         return memory.update({ upstream: { addr: driver.addr, runId: primary.runId } });
     }
     this.#isWatching = false;
-    if (primary !== "unreachable" && known !== undefined) onUnsafe(driver.addr);
+    if (primary !== "unreachable" && knownRunId !== undefined) onUnsafe(driver.addr);
   }
 }

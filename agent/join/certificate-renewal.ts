@@ -49,7 +49,7 @@ export function isDueForRenewal({ notBeforeMs, notAfterMs }: Certificate, wallMs
   return wallMs > (notBeforeMs + notAfterMs) / 2;
 }
 
-/** @throws ClusterduckError if every coordinator is unreachable or refuses. */
+/** Refreshes the CAs, and the certificate if it is due. @throws ClusterduckError if no coordinator accepts the call. */
 async function renew({ tls, coordinators, signal }: RenewalOptions): Promise<void> {
   const { own, identity } = tls.material;
   const next = isDueForRenewal(own, tls.wallMs()) ? await makeOwnCertificate(identity, tls.wallMs()) : null;

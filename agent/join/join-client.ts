@@ -1,3 +1,4 @@
+/** The agent's side of joining: exchanges a join token for an accepted certificate. */
 import { rename } from "node:fs/promises";
 import { jitteredBackoffMs } from "../../common/async/backoff.js";
 import type { Clock } from "../../common/async/clock.js";
@@ -98,7 +99,7 @@ function isRetryable(thrown: unknown): boolean {
 async function joinAt(address: string, options: AgentJoinOptions, token: string): Promise<readonly string[]> {
   const { agentId, files } = options;
   const { tier, trusted } = await fetchPinnedCa(address, decodeJoinToken(token).authority);
-  const own = await pendingCertificate(options, tier);
+  const own = await ensurePendingCertificate(options, tier);
   const client = createGrpcClient(AgentJoinService, address, { authority: trusted.x509.toString() });
   try {
     const request = { token, agentId, certificate: own.cert };
@@ -132,7 +133,7 @@ async function fetchPinnedCa(
 }
 
 /** Saved before the request, so that a retry after a lost response uses the same certificate and keeps the name. */
-async function pendingCertificate(options: AgentJoinOptions, tier: string): Promise<OwnCertificate> {
+async function ensurePendingCertificate(options: AgentJoinOptions, tier: string): Promise<OwnCertificate> {
   const { agentId, files, clock } = options;
   const file = pendingFile(files);
   const identity = { role: "agent", name: agentId, cluster: tier } as const;

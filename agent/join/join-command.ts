@@ -51,15 +51,17 @@ export function addJoinCommand({ program, io, withCommonFlags, launch }: DaemonC
       const options = { addresses, agentId, files, clock: systemClock, random: systemRandom };
       const isJoined = await hasJoined(options);
       const coordinators = isJoined ? agent.coordinators : await joinWithToken(options, flags);
-      const nodes = await Promise.all((flags.node ?? []).map((node) => nodeOf(node, addresses[0] ?? "")));
+      const nodes = await Promise.all(
+        (flags.node ?? []).map((node) => resolveNode(node, addresses[0] ?? "")),
+      );
       const joined = {
         id: agentId,
-        coordinators: unionOf(addresses, coordinators),
+        coordinators: mergeCoordinators(addresses, coordinators),
         tls: files,
         nodes,
       };
-      const written = withJoinSettings(text, file, joined);
-      if (written !== text) await replaceFile(file, written, 0o644);
+      const updatedText = withJoinSettings(text, file, joined);
+      if (updatedText !== text) await replaceFile(file, updatedText, 0o644);
       io.out(`Agent "${agentId}" ${isJoined ? "has already joined" : "has joined"}\n`);
       for (const { cluster, addr } of nodes) io.out(`Node ${cluster}/${addr} is declared in ${file}\n`);
       if (!flags.start) {
@@ -71,13 +73,15 @@ export function addJoinCommand({ program, io, withCommonFlags, launch }: DaemonC
     });
 }
 
-/** Uses the same restricted mode as the agent. The parent stays readable: a coordinator may share it. */
+/**
+ * Creates the state directory with the agent's restricted mode. The parent stays readable: a coordinator may share it.
+ */
 async function makeStateDir(stateDir: string): Promise<void> {
   try {
     await mkdir(dirname(stateDir), { recursive: true, mode: 0o755 });
     await mkdir(stateDir, { mode: 0o750 });
   } catch {
-    // Either the directory exists, or writing the certificate reports the error.
+    // Either the directory exists, or writing the certificate fails later and reports the error.
   }
 }
 
@@ -91,14 +95,14 @@ async function joinWithToken(options: AgentJoinOptions, flags: TokenFlags): Prom
 }
 
 /** The addresses given on the command line come first, because they are known to work. */
-function unionOf(given: readonly string[], reported: readonly string[]): readonly string[] {
+function mergeCoordinators(given: readonly string[], reported: readonly string[]): readonly string[] {
   const isDefault = reported.length === 1 && reported[0] === CONFIG_DEFAULTS.agent.coordinators[0];
   return [...new Set([...given, ...(isDefault ? [] : reported)])];
 }
 
-async function nodeOf({ cluster, host, port }: NodeFlag, coordinator: string): Promise<NodeRef> {
-  const own = host ?? (await sourceAddressFor(coordinator));
-  const bare = own.replace(/^\[|\]$/g, "");
+async function resolveNode({ cluster, host, port }: NodeFlag, coordinator: string): Promise<NodeRef> {
+  const nodeHost = host ?? (await sourceAddressFor(coordinator));
+  const bare = nodeHost.replace(/^\[|\]$/g, "");
   return { cluster, addr: canonicalAddress(bare.includes(":") ? `[${bare}]:${port}` : `${bare}:${port}`) };
 }
 
