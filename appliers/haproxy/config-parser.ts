@@ -86,7 +86,7 @@ function parseServerLine(line: string, backend: string): readonly [OwnedServer, 
     address: words[2] ?? "",
     weight,
     isDisabled,
-    ...(structuralPart.includes("on-marked-down") ? { isBound: true as const } : {}),
+    ...(structuralPart.includes("on-marked-down") ? { hasPinnedClients: true as const } : {}),
   };
   return [server, structuralPart.join(" ")];
 }

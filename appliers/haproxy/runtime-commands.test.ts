@@ -14,7 +14,7 @@ function running(...rows: readonly string[]) {
     marker: "",
     isNewerThanFile: false as const,
     servers: parseServersState([HEADER, ...rows, ""].join("\n")),
-    orphans: new Set<string>(),
+    staleAgentDown: new Set<string>(),
   };
 }
 
@@ -51,7 +51,7 @@ test("states and weights that differ become commands, removals first", () => {
       "set server web/back weight 7",
       "set server web/back state ready",
     ],
-    obstacles: [],
+    reloadReasons: [],
   });
 });
 
@@ -62,7 +62,7 @@ test('a "down" from the agent check is left alone, and is cleared when the serve
 
   assert.deepEqual(plan, {
     commands: ["set server web/returning state ready", "set server web/returning agent up"],
-    obstacles: [],
+    reloadReasons: [],
   });
 });
 
@@ -115,7 +115,7 @@ test("a server with a new IP address is updated, and its persistent connections 
       "set server web/bound state ready",
       "set server web/out addr 10.0.0.2",
     ],
-    obstacles: [],
+    reloadReasons: [],
   });
 });
 
@@ -124,7 +124,7 @@ test("the addresses of host names and Unix sockets are not compared", () => {
 
   const plan = planRuntime(servers, running(row("name", 0, 1, 1), row("unix", 0, 1, 1, 0)));
 
-  assert.deepEqual(plan, { commands: [], obstacles: [] });
+  assert.deepEqual(plan, { commands: [], reloadReasons: [] });
 });
 
 test("the structure ignores weight, disabled, IP address and the generation marker, and nothing else", () => {
