@@ -5,10 +5,7 @@ import type { GlobalOptions } from "../client/session.js";
 /** Short, because the suggested command is useful even without the replica's address. */
 const TIMEOUT_MS = 3_000;
 
-/**
- * The replica that a failover would promote, for the `nodes promote` command that duckctl suggests when the user types
- * another tool's failover command. Null if there is none, or if the request fails.
- */
+/** The replica to name in a suggested `nodes promote` command. Null if there is none, or if the request fails. */
 export function findReplica(io: CliIo, options: GlobalOptions, cluster: string): Promise<string | null> {
   return withSession(
     io,

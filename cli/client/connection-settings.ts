@@ -33,10 +33,7 @@ export type ConnectionSettings = {
 
 const DEFAULT_PORT = "7400";
 
-/**
- * Resolves addresses and credentials from the flags, the environment and the context, and reads the TLS files.
- * @throws ClusterduckError INVALID_ARGUMENT, NOT_FOUND, CONFIG_INVALID, CONFIG_UNREADABLE
- */
+/** Resolves addresses and credentials, and reads the TLS files. @throws ClusterduckError for invalid settings */
 export async function resolveConnectionSettings(
   flags: ConnectionFlags,
   env: CliIo["env"],
@@ -102,8 +99,8 @@ export function serversOf(
   ];
   const source = sources.find(({ text }) => (text ?? "").trim() !== "");
   if (source === undefined) return [DEFAULT_SERVER];
-  const text = (source.text ?? "").split(",").map((each) => each.trim());
-  return [...new Set(text.filter((each) => each !== "").map((each) => parseServer(each, source.prefix)))];
+  const items = (source.text ?? "").split(",").map((each) => each.trim());
+  return [...new Set(items.filter((each) => each !== "").map((each) => parseServer(each, source.prefix)))];
 }
 
 function parseServer(text: string, prefix: string): string {

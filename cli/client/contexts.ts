@@ -41,9 +41,7 @@ export async function readContexts(env: CliIo["env"]): Promise<CliContexts> {
     throw new ClusterduckError(
       "CONFIG_UNREADABLE",
       `Cannot read contexts from ${file}: ${messageOf(cause)}`,
-      {
-        cause,
-      },
+      { cause },
     );
   }
   const found = await parseYaml(raw, file);

@@ -19,7 +19,7 @@ export type HedgedQuery = {
   readonly hedgeDelayMs?: number;
 };
 
-type Reply = { readonly turn: number } & ({ readonly answer: unknown } | { readonly thrown: unknown });
+type Reply = { readonly attempt: number } & ({ readonly response: unknown } | { readonly thrown: unknown });
 
 /**
  * Sends a hedged read: tries the servers in order and returns the first response. If a server is slow, the next one is
@@ -39,30 +39,30 @@ export async function hedgedQuery({
   const startAttempt = async (attempt: number): Promise<Reply> => {
     const signal = AbortSignal.any([done.signal, ...(options.signal === undefined ? [] : [options.signal])]);
     try {
-      return { turn: attempt, answer: await send(attempt, { ...remaining(), signal }) };
+      return { attempt, response: await send(attempt, { ...remaining(), signal }) };
     } catch (thrown) {
-      return { turn: attempt, thrown };
+      return { attempt, thrown };
     }
   };
-  const inFlight = new Map<number, { readonly end: Promise<Reply>; readonly atMs: number }>();
+  const inFlight = new Map<number, { readonly reply: Promise<Reply>; readonly startMs: number }>();
   let bestError: unknown = null;
   let next = 0;
   try {
     for (;;) {
-      if (next < servers) inFlight.set(next, { end: startAttempt(next++), atMs: performance.now() });
+      if (next < servers) inFlight.set(next, { reply: startAttempt(next++), startMs: performance.now() });
       if (inFlight.size === 0) throw bestError;
       const pending = [...inFlight.values()];
       const finalWaitMs = isNoLeaderError(bestError) ? RESPONSE_GRACE_MS : Infinity;
       const waitUntilMs =
-        Math.max(...pending.map(({ atMs }) => atMs)) + (next < servers ? hedgeDelayMs : finalWaitMs);
+        Math.max(...pending.map(({ startMs }) => startMs)) + (next < servers ? hedgeDelayMs : finalWaitMs);
       const reply = await firstReply(
-        pending.map((each) => each.end),
+        pending.map((each) => each.reply),
         waitUntilMs - performance.now(),
       );
       if (reply === null && next >= servers) throw bestError;
       if (reply === null) continue;
-      inFlight.delete(reply.turn);
-      if ("answer" in reply) return reply.answer;
+      inFlight.delete(reply.attempt);
+      if ("response" in reply) return reply.response;
       if (!isTransientError(reply.thrown)) throw reply.thrown;
       if (bestError === null || errorRank(reply.thrown) >= errorRank(bestError)) bestError = reply.thrown;
     }

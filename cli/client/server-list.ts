@@ -49,23 +49,23 @@ export class ServerList {
 
   /** Each call gets its own cursor, so that concurrent calls do not make each other skip a server. */
   createCursor(index: number = this.#preferred): ServerCursor {
-    let serverIndex = index;
+    let at = index;
     const peek: ServerCursor["peek"] = (name, request, options) =>
-      (this.#ensureClient(serverIndex)[name] as Unary)(request, options);
+      (this.#ensureClient(at)[name] as Unary)(request, options);
     return {
       peek,
       send: async (name, request, options) => {
         try {
           const response = await peek(name, request, options);
-          this.#recordSuccess(serverIndex);
+          this.#recordSuccess(at);
           return response;
         } catch (thrown) {
-          this.#failures.set(this.#address(serverIndex), thrown);
+          this.#failures.set(this.#address(at), thrown);
           throw thrown;
         }
       },
-      stream: (name, request, options) => this.#stream(serverIndex, name, request, options),
-      next: () => void serverIndex++,
+      stream: (name, request, options) => this.#stream(at, name, request, options),
+      next: () => void at++,
     };
   }
 
@@ -77,37 +77,32 @@ export class ServerList {
     for (const client of this.#clients.values()) client.close();
   }
 
-  async *#stream(
-    serverIndex: number,
-    name: string,
-    request: Fields,
-    options?: CallOptions,
-  ): AsyncIterable<unknown> {
+  async *#stream(at: number, name: string, request: Fields, options?: CallOptions): AsyncIterable<unknown> {
     let hasReceived = false;
     try {
-      for await (const response of (this.#ensureClient(serverIndex)[name] as Streaming)(request, options)) {
-        if (!hasReceived) this.#recordSuccess(serverIndex);
+      for await (const response of (this.#ensureClient(at)[name] as Streaming)(request, options)) {
+        if (!hasReceived) this.#recordSuccess(at);
         hasReceived = true;
         yield response;
       }
     } catch (thrown) {
-      this.#failures.set(this.#address(serverIndex), thrown);
+      this.#failures.set(this.#address(at), thrown);
       throw thrown;
     }
   }
 
-  #recordSuccess(serverIndex: number): void {
-    this.#preferred = serverIndex;
-    this.#failures.delete(this.#address(serverIndex));
+  #recordSuccess(at: number): void {
+    this.#preferred = at;
+    this.#failures.delete(this.#address(at));
   }
 
-  #address(serverIndex: number): string {
+  #address(at: number): string {
     const { servers } = this.#connection;
-    return servers[serverIndex % servers.length] ?? "";
+    return servers[at % servers.length] ?? "";
   }
 
-  #ensureClient(serverIndex: number): Fields {
-    const address = this.#address(serverIndex);
+  #ensureClient(at: number): Fields {
+    const address = this.#address(at);
     const client = this.#clients.get(address) ?? createGrpcClient(ControlService, address, this.#connection);
     this.#clients.set(address, client);
     return client.call;

@@ -30,7 +30,7 @@ type Method = (typeof ControlService.methods)[number];
 const REQUEST_ID_FEATURE_LEVEL = 1;
 /** Short, because a coordinator answers GetStatus locally, and operators need it most when some servers hang. */
 const STATUS_HEDGE_DELAY_MS = 300;
-const PROBE_TIMEOUT_MS = 3_000;
+const PROBE_MS = 3_000;
 
 export type StaleReadListener = (status: GetStatusResponse, reason: string) => void;
 
@@ -157,13 +157,10 @@ async function warnOfStaleRead(
 /** Selects the server to try first: one that responds, and that knows a leader if possible. Never rejects. */
 async function preferResponsiveServer(
   servers: ServerList,
-  { signal, timeoutMs = PROBE_TIMEOUT_MS }: CallOptions = {},
+  { signal, timeoutMs = PROBE_MS }: CallOptions = {},
 ): Promise<void> {
   if (servers.count < 2) return;
-  const call = {
-    ...(signal === undefined ? {} : { signal }),
-    timeoutMs: Math.min(PROBE_TIMEOUT_MS, timeoutMs),
-  };
+  const call = { ...(signal === undefined ? {} : { signal }), timeoutMs: Math.min(PROBE_MS, timeoutMs) };
   await fetchStatus(servers, call).catch(() => undefined);
 }
 

@@ -13,7 +13,7 @@ import type { Listing } from "../output/print.js";
 import { inSession } from "./command.js";
 import type { CommandContext } from "./command.js";
 
-const DEFAULT_VALIDITY_MS = 30 * 86_400_000;
+const VALIDITY_MS = 30 * 86_400_000;
 const TOKEN_BYTES = 32;
 
 const TOKENS: Listing<typeof AccessTokenSchema> = {
@@ -56,7 +56,7 @@ export function addAccessCommands(access: Command, context: CommandContext): voi
     .addOption(roleOption("the token's role").default("viewer"))
     .addOption(clusterOption("limit the token to these clusters"))
     .addOption(
-      durationOption("--valid <duration>", "how long the token is valid").default(DEFAULT_VALIDITY_MS, "30d"),
+      durationOption("--valid <duration>", "how long the token is valid").default(VALIDITY_MS, "30d"),
     )
     .description("create an access token; it is shown only once")
     .action((name: string, options: GrantOptions & { valid: number }, command: Command) =>

@@ -122,9 +122,7 @@ async function waitForDrain(
       throw new ClusterduckError(
         "CONFLICT",
         `The drain of the host of agent "${id}" was cancelled or has expired`,
-        {
-          hint: "duckctl audit list",
-        },
+        { hint: "duckctl audit list" },
       );
     for (const node of drain?.nodes ?? []) {
       const progress = describeProgress(node);

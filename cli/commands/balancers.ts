@@ -76,8 +76,8 @@ export function addBalancerCommands(balancers: Command, context: CommandContext)
     .action((name: string, { undo }: { undo?: true }, command: Command) =>
       inSession(context, command, async ({ control, call, io, format }) => {
         const isUndone = undo === true;
-        const answer = await control.rollBackBalancer({ name, isUndone }, call);
-        const revision = Number(answer.revision);
+        const response = await control.rollBackBalancer({ name, isUndone }, call);
+        const revision = Number(response.revision);
         if (format === "json" || format === "yaml")
           printData(io, format, { balancer: name, revision, isUndone });
         else if (format === "name") io.out(`${name}\n`);
@@ -100,8 +100,8 @@ export function addBalancerCommands(balancers: Command, context: CommandContext)
           const { printBalancerDiff } = await import("./balancer-diff.js");
           return printBalancerDiff(session, name, diff);
         }
-        const answer = await session.control.listBalancers({ name, withConfig: true }, session.call);
-        const [balancer] = answer.balancers;
+        const response = await session.control.listBalancers({ name, withConfig: true }, session.call);
+        const [balancer] = response.balancers;
         if (balancer === undefined) throw notFound("balancer", name, []);
         for (const warning of balancer.warnings) session.io.err(`warning: ${warning}\n`);
         printOne(session.io, session.format, {

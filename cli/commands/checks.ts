@@ -36,8 +36,8 @@ export function addCheckCommands(checks: Command, context: CommandContext): void
     .action((first: string | undefined, second: string | undefined, _options, command: Command) =>
       inSession(context, command, async (session) => {
         const request = await resolveScope(session, first, second);
-        const answer = await session.control.listChecks(request, session.call);
-        printList(session.io, session.format, CHECK_LIST, answer.checks);
+        const response = await session.control.listChecks(request, session.call);
+        printList(session.io, session.format, CHECK_LIST, response.checks);
       }),
     );
 
@@ -50,9 +50,9 @@ export function addCheckCommands(checks: Command, context: CommandContext): void
     .action((first: string, second: string | undefined, options: { check?: string }, command: Command) =>
       inSession(context, command, async (session) => {
         const node = await resolveNode(session, first, second);
-        const answer = await session.control.runCheck({ node, check: options.check ?? "" }, session.call);
-        printList(session.io, session.format, OBSERVATIONS, answer.observations);
-        if (answer.observations.some(hasFailed)) context.exit(EXIT.degraded);
+        const response = await session.control.runCheck({ node, check: options.check ?? "" }, session.call);
+        printList(session.io, session.format, OBSERVATIONS, response.observations);
+        if (response.observations.some(hasFailed)) context.exit(EXIT.degraded);
       }),
     );
 }

@@ -13,8 +13,8 @@ export function addClusterCommands(clusters: Command, context: CommandContext): 
     .description("list clusters")
     .action((_options, command: Command) =>
       inSession(context, command, async (session) => {
-        const answer = await session.control.listClusters({}, session.call);
-        printList(session.io, session.format, CLUSTER_LIST, answer.clusters);
+        const response = await session.control.listClusters({}, session.call);
+        printList(session.io, session.format, CLUSTER_LIST, response.clusters);
       }),
     );
 
@@ -24,8 +24,8 @@ export function addClusterCommands(clusters: Command, context: CommandContext): 
     .description("show one cluster")
     .action((name: string, _options, command: Command) =>
       inSession(context, command, async (session) => {
-        const answer = await session.control.listClusters({}, session.call);
-        printNamed(session, CLUSTER_LIST, answer.clusters, { kind: "cluster", name });
+        const response = await session.control.listClusters({}, session.call);
+        printNamed(session, CLUSTER_LIST, response.clusters, { kind: "cluster", name });
       }),
     );
 }

@@ -67,22 +67,22 @@ export function addConfigCommands(config: Command, context: CommandContext): voi
     .command("show")
     .description("print the active configuration, with secrets masked")
     .addOption(
-      revisionOrTimeOption(
+      whenOption(
         "--at <revision-or-time>",
         "print an earlier revision: 4711, 2h (ago) or 2026-01-31T19:24:05Z",
         io,
       ),
     )
-    .action(({ at }: { at?: RevisionOrTime }, command: Command) =>
+    .action(({ at }: { at?: When }, command: Command) =>
       inSession(context, command, async (session) => {
         const revision = at === undefined ? {} : { revision: await resolveRevision(session, at) };
-        const answer = await session.control.getConfig(revision, session.call);
-        if (isTableFormat(session)) io.err(`# revision ${answer.revision}, from ${answer.source}\n`);
+        const response = await session.control.getConfig(revision, session.call);
+        if (isTableFormat(session)) io.err(`# revision ${response.revision}, from ${response.source}\n`);
         printOne(io, session.format, {
           schema: GetConfigResponseSchema,
-          message: answer,
-          name: String(answer.revision),
-          toText: () => answer.yaml,
+          message: response,
+          name: String(response.revision),
+          toText: () => response.yaml,
         });
       }),
     );
@@ -104,30 +104,17 @@ export function addConfigCommands(config: Command, context: CommandContext): voi
       "show what a file would change, or compare two revisions; exits with 1 if there are differences",
     )
     .addOption(
-      revisionOrTimeOption(
-        "--from <revision-or-time>",
-        "the older revision (default: the one before --to)",
-        io,
-      ),
+      whenOption("--from <revision-or-time>", "the older revision (default: the one before --to)", io),
     )
-    .addOption(
-      revisionOrTimeOption("--to <revision-or-time>", "the newer revision (default: the active one)", io),
-    )
-    .action(
-      (
-        file: string | undefined,
-        { from, to }: { from?: RevisionOrTime; to?: RevisionOrTime },
-        command: Command,
-      ) =>
-        inSession(context, command, async (session) => {
-          if (file !== undefined && (from !== undefined || to !== undefined))
-            throw new ClusterduckError("INVALID_ARGUMENT", "Cannot combine a file with --from or --to");
-          const hasChanges =
-            file === undefined
-              ? await printRevisionDiff(session, from, to)
-              : await printFileDiff(session, file);
-          if (hasChanges) context.exit(EXIT.failed);
-        }),
+    .addOption(whenOption("--to <revision-or-time>", "the newer revision (default: the active one)", io))
+    .action((file: string | undefined, { from, to }: { from?: When; to?: When }, command: Command) =>
+      inSession(context, command, async (session) => {
+        if (file !== undefined && (from !== undefined || to !== undefined))
+          throw new ClusterduckError("INVALID_ARGUMENT", "Cannot combine a file with --from or --to");
+        const hasChanges =
+          file === undefined ? await diffRevisions(session, from, to) : await diffFile(session, file);
+        if (hasChanges) context.exit(EXIT.failed);
+      }),
     );
 
   config
@@ -142,11 +129,7 @@ export function addConfigCommands(config: Command, context: CommandContext): voi
       inSession(context, command, async (session) => {
         const yaml = await readConfigArgument(file, io);
         const { reason = "" } = options;
-        await applyConfigInput(
-          session,
-          { yaml, fileName: fileLabel(file), reason },
-          toApplySettings(options),
-        );
+        await applyConfigInput(session, { yaml, fileName: fileLabel(file), reason }, settingsOf(options));
       }),
     );
 
@@ -162,11 +145,11 @@ export function addConfigCommands(config: Command, context: CommandContext): voi
     .option("--reason <text>", REASON_HELP)
     .option("-y, --yes", "do not ask for confirmation")
     .description("apply an earlier configuration as a new revision")
-    .action((revisionOrTime: RevisionOrTime, options: ApplyOptions, command: Command) =>
+    .action((when: When, options: ApplyOptions, command: Command) =>
       inSession(context, command, async (session) => {
         const { reason = "" } = options;
-        const input = { revertTo: await resolveRevision(session, revisionOrTime), reason };
-        await applyConfigInput(session, input, { ...toApplySettings(options), alwaysPrompts: true });
+        const input = { revertTo: await resolveRevision(session, when), reason };
+        await applyConfigInput(session, input, { ...settingsOf(options), alwaysPrompts: true });
       }),
     );
 
@@ -192,7 +175,7 @@ function ifRevisionOption(): Option {
   return countOption("--if-revision <revision>", "apply only if this is still the active revision", 0);
 }
 
-function toApplySettings({ dryRun, ifRevision, yes }: ApplyOptions) {
+function settingsOf({ dryRun, ifRevision, yes }: ApplyOptions) {
   return { isDryRun: dryRun === true, ifRevision, isAgreed: yes === true };
 }
 
@@ -205,7 +188,8 @@ export async function editConfig(session: CliSession, reason = ""): Promise<void
   });
 }
 
-async function printFileDiff(session: CliSession, file: string): Promise<boolean> {
+/** Prints what applying the file would change. Like `diffRevisions`, returns whether there are differences. */
+async function diffFile(session: CliSession, file: string): Promise<boolean> {
   const yaml = await readConfigArgument(file, session.io);
   const request = { yaml, fileName: fileLabel(file), isDryRun: true };
   const plan = await session.control.applyConfig(request, session.call);
@@ -214,25 +198,25 @@ async function printFileDiff(session: CliSession, file: string): Promise<boolean
   return plan.changes.length > 0;
 }
 
-async function printRevisionDiff(
+async function diffRevisions(
   session: CliSession,
-  from: RevisionOrTime | undefined,
-  to: RevisionOrTime | undefined,
+  from: When | undefined,
+  to: When | undefined,
 ): Promise<boolean> {
   const { control, call, io, format } = session;
   const request = {
     ...(from === undefined ? {} : { from: await resolveRevision(session, from) }),
     ...(to === undefined ? {} : { to: await resolveRevision(session, to) }),
   };
-  const answer = await control.compareConfigs(request, call);
-  if (isTableFormat(session)) io.err(`# from revision ${answer.from} to ${answer.to}\n`);
+  const response = await control.compareConfigs(request, call);
+  if (isTableFormat(session)) io.err(`# from revision ${response.from} to ${response.to}\n`);
   printOne(io, format, {
     schema: CompareConfigsResponseSchema,
-    message: answer,
-    name: `${answer.from} ${answer.to}`,
-    toText: () => answer.changes.map((change) => formatChange(change, io)).join(""),
+    message: response,
+    name: `${response.from} ${response.to}`,
+    toText: () => response.changes.map((change) => formatChange(change, io)).join(""),
   });
-  return answer.changes.length > 0;
+  return response.changes.length > 0;
 }
 
 const REVISIONS: Listing<typeof ConfigRevisionSchema> = {
@@ -248,22 +232,20 @@ const REVISIONS: Listing<typeof ConfigRevisionSchema> = {
   ],
 };
 
-type RevisionOrTime = ReturnType<typeof parseSince>;
+/** Selects a configuration by its revision (`index`) or by a time at which it was active (`atMs`). */
+type When = ReturnType<typeof parseSince>;
 
-function revisionOrTimeOption(flags: string, description: string, io: CliIo): Option {
+function whenOption(flags: string, description: string, io: CliIo): Option {
   return new Option(flags, description).argParser((text: string) => parseSince(text, io.nowMs()));
 }
 
 /** The given revision (a log index), or the one active at the given time. @throws ClusterduckError NOT_FOUND */
-async function resolveRevision(
-  { control, call }: CliSession,
-  revisionOrTime: RevisionOrTime,
-): Promise<bigint> {
-  if ("index" in revisionOrTime) return BigInt(revisionOrTime.index);
+async function resolveRevision({ control, call }: CliSession, when: When): Promise<bigint> {
+  if ("index" in when) return BigInt(when.index);
   const { revisions } = await control.listConfigs({}, call);
-  const active = revisions.find(({ at }) => at !== undefined && timestampMs(at) <= revisionOrTime.atMs);
+  const active = revisions.find(({ at }) => at !== undefined && timestampMs(at) <= when.atMs);
   if (active !== undefined) return active.revision;
-  const time = new Date(revisionOrTime.atMs).toISOString();
+  const time = new Date(when.atMs).toISOString();
   throw new ClusterduckError("NOT_FOUND", `The history has no configuration that was active at ${time}`, {
     hint: "duckctl config history",
   });

@@ -12,12 +12,12 @@ import { balancerLines } from "./balancer-lines.js";
 
 /** Prints which nodes are in rotation and why, the active safeguards, and recent changes. */
 export async function explainCluster({ io, format, control, call }: CliSession, name: string): Promise<void> {
-  const answer = await control.explainCluster({ name }, call);
+  const response = await control.explainCluster({ name }, call);
   printOne(io, format, {
     schema: ExplainClusterResponseSchema,
-    message: answer,
+    message: response,
     name,
-    toText: () => formatExplanation(answer, io),
+    toText: () => formatExplanation(response, io),
   });
 }
 

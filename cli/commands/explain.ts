@@ -39,12 +39,12 @@ export function defineExplain(explain: Command, context: CommandContext): void {
           await explainCluster(session, node.cluster);
           return;
         }
-        const answer = await session.control.explain({ node }, session.call);
+        const response = await session.control.explain({ node }, session.call);
         printOne(session.io, session.format, {
           schema: ExplainResponseSchema,
-          message: answer,
-          name: answer.node === undefined ? "" : NODE_LIST.name(answer.node),
-          toText: () => `${server?.line ?? ""}${formatExplanation(answer, session.io)}`,
+          message: response,
+          name: response.node === undefined ? "" : NODE_LIST.name(response.node),
+          toText: () => `${server?.line ?? ""}${formatExplanation(response, session.io)}`,
         });
       }),
     );
@@ -72,19 +72,17 @@ async function findServer(
   const { nodes } = await control.listNodes({}, call);
   // Comments are stripped, so that they cannot match.
   const lines = balancer?.config.split("\n").map((line) => line.replace(/(^|\s)#.*/, "").trim()) ?? [];
-  const balancedNodes = nodes.filter(({ cluster }) => balancer?.clusters.includes(cluster));
+  const backends = nodes.filter(({ cluster }) => balancer?.clusters.includes(cluster));
   // CLUSTER/ADDR, as duckctl prints it.
-  const nodeByName = balancedNodes.find((node) => NODE_LIST.name(node) === serverName);
+  const nodeByName = backends.find((node) => NODE_LIST.name(node) === serverName);
   const match = lines.find((line) => tokensOf(line).includes(nodeByName?.addr ?? serverName));
   // Envoy's configuration has no server names, and HAProxy writes Unix sockets as `unix@PATH`.
   const node =
     nodeByName ??
-    balancedNodes.find(({ addr }) => addr === serverName) ??
+    backends.find(({ addr }) => addr === serverName) ??
     // A host name may be rendered as its resolved IP address.
-    balancedNodes.find(
-      ({ addr, facts: { ip = "" } }) => ip !== "" && withResolvedIp(addr, ip) === serverName,
-    ) ??
-    balancedNodes.find(
+    backends.find(({ addr, facts: { ip = "" } }) => ip !== "" && withResolvedIp(addr, ip) === serverName) ??
+    backends.find(
       ({ addr }) => match !== undefined && tokensOf(match).includes(addr.replace("unix:", "unix@")),
     );
   if (node !== undefined)
@@ -92,40 +90,38 @@ async function findServer(
   throw new ClusterduckError(
     "NOT_FOUND",
     `Load balancer "${name}" has no server ${JSON.stringify(serverName)}`,
-    {
-      hint: `duckctl balancers config ${name}`,
-    },
+    { hint: `duckctl balancers config ${name}` },
   );
 }
 
-function formatExplanation(answer: ExplainResponse, io: CliIo): string {
-  const { node } = answer;
+function formatExplanation(response: ExplainResponse, io: CliIo): string {
+  const { node } = response;
   if (node === undefined) return "";
   const state = paintState(stateName(node.state), io);
   const sections = [
     [
       `${paint(NODE_LIST.name(node), "bold", io)} is ${state} (for ${age(node.since, io)}): ${formatCause(node.cause)}`,
-      `  ${rotationSentence(node, answer.lateProxies)}`,
-      answer.hold === "" ? "" : `  State not changed: ${answer.hold}`,
+      `  ${rotationSentence(node, response.lateProxies)}`,
+      response.hold === "" ? "" : `  State not changed: ${response.hold}`,
     ],
     [
       "",
       paint("Latest health checks", "bold", io),
-      ...evidenceLines(answer.current?.evidence ?? [], io),
-      ...verdictLines(answer.current, io),
+      ...evidenceLines(response.current?.evidence ?? [], io),
+      ...verdictLines(response.current, io),
     ],
     [
       "",
       paint("Decisions", "bold", io),
-      ...(answer.cuts.length === 0
+      ...(response.cuts.length === 0
         ? ["  none yet"]
-        : answer.cuts.flatMap((decision, at) => decisionLines(decision, at === 0, io))),
+        : response.cuts.flatMap((decision, at) => decisionLines(decision, at === 0, io))),
     ],
-    ["", paint("Actions after the last decision", "bold", io), ...consequenceLines(answer, io)],
-    answer.failovers.length === 0
+    ["", paint("Actions after the last decision", "bold", io), ...consequenceLines(response, io)],
+    response.failovers.length === 0
       ? []
-      : ["", paint("Failover history", "bold", io), ...answer.failovers.map(failoverLine)],
-    ["", paint("Rules", "bold", io), ...answer.rules.map((rule) => `  ${rule}`)],
+      : ["", paint("Failover history", "bold", io), ...response.failovers.map(failoverLine)],
+    ["", paint("Rules", "bold", io), ...response.rules.map((rule) => `  ${rule}`)],
   ];
   return `${sections.flatMap((lines, at) => lines.filter((line, row) => line !== "" || (at > 0 && row === 0))).join("\n")}\n`;
 }
@@ -156,24 +152,24 @@ export function rotationSentence(
       : rotation === "out"
         ? outOfRotationText
         : "Draining: receives no new traffic";
-  const reasons = [overlay, rotationReason].filter((serverName) => serverName !== "").join(", ");
+  const reasons = [overlay, rotationReason].filter((reason) => reason !== "").join(", ");
   return reasons === "" ? summary : `${summary}; ${reasons}`;
 }
 
 export function evidenceLines(evidence: readonly BallotEvidence[], io: CliIo): readonly string[] {
   if (evidence.length === 0) return ["  none: no observer has reported yet"];
   return evidence.map((each) => {
-    const serverName = outcomeName(each.outcome);
+    const outcome = outcomeName(each.outcome);
     // Inconclusive results do not count towards a threshold.
     const count =
-      serverName === "inconclusive" ? "" : `, ${each.consecutive} in a row (threshold ${each.threshold})`;
+      outcome === "inconclusive" ? "" : `, ${each.consecutive} in a row (threshold ${each.threshold})`;
     const notes = [
       each.isConclusive ? "conclusive" : "",
       each.isAbstaining ? "not counted" : "",
       formatReason(each.reason),
       each.detail,
     ].filter((note) => note !== "");
-    return `  ${observerLabel(each.observer)}: ${each.check} ${paintState(serverName, io)}${count}, ${formatMs(each.ageMs)} ago${notes.length === 0 ? "" : ` (${notes.join("; ")})`}`;
+    return `  ${observerLabel(each.observer)}: ${each.check} ${paintState(outcome, io)}${count}, ${formatMs(each.ageMs)} ago${notes.length === 0 ? "" : ` (${notes.join("; ")})`}`;
   });
 }
 
@@ -205,14 +201,14 @@ function ballotLines(ballot: Ballot, io: CliIo): readonly string[] {
   ];
 }
 
-function consequenceLines(answer: ExplainResponse, io: CliIo): readonly string[] {
-  const runs = answer.runs.map((run) => {
+function consequenceLines(response: ExplainResponse, io: CliIo): readonly string[] {
+  const runs = response.runs.map((run) => {
     const result = run.error === "" ? `exit code ${run.exitCode ?? "-"}` : run.error;
     return `  trigger ${run.trigger}, run ${run.id}: ${paintState(run.outcome, io)} (${result})`;
   });
   const lines = [
     ...runs,
-    ...answer.balancers.flatMap((each) => balancerLines(each, io)).map((line) => `  ${line}`),
+    ...response.balancers.flatMap((each) => balancerLines(each, io)).map((line) => `  ${line}`),
   ];
   return lines.length === 0 ? ["  none: no trigger or load balancer was affected"] : lines;
 }

@@ -19,24 +19,21 @@ export async function removeWithConfirmation<Response extends RemovalResponse>(
   const plan = await remove(true);
   if (!plan.isConfirmationNeeded) return plan;
   for (const { cluster, from, to, problem } of plan.switchovers) {
-    const next =
+    const consequence =
       to === ""
         ? `It cannot be replaced, so writes may stop: ${problem}.`
         : `The cluster switches over to ${to} before ${subject} is removed.`;
-    io.err(`${from} is the primary of ${cluster}. ${next}\n`);
+    io.err(`${from} is the primary of ${cluster}. ${consequence}\n`);
   }
-  if (
-    !isAgreed &&
-    io.prompt !== null &&
-    !/^y(es)?$/i.test((await io.prompt(`Remove ${subject}? [y/N] `)).trim())
-  )
+  const question = `Remove ${subject}? [y/N] `;
+  if (!isAgreed && io.prompt !== null && !/^y(es)?$/i.test((await io.prompt(question)).trim()))
     throw new ClusterduckError("COMMAND_FAILED", `Cancelled: ${subject} was not removed`);
-  const done = await remove(false);
-  for (const { cluster, from, to, problem } of done.switchovers)
+  const result = await remove(false);
+  for (const { cluster, from, to, problem } of result.switchovers)
     io.err(
       to === ""
         ? `warning: ${cluster}: no switchover from ${from}: ${problem}\n`
         : `${cluster}: switched over from ${from} to ${to}\n`,
     );
-  return done;
+  return result;
 }

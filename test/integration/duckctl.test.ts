@@ -205,7 +205,7 @@ test("an interactive user must confirm taking the last node out of rotation", as
   const questions: string[] = [];
   const io = (answer: string) => ({
     env: { DUCK_SERVER: tier.coordinator.grpcAddress },
-    ask: async (question: string) => {
+    prompt: async (question: string) => {
       questions.push(question);
       return answer;
     },
