@@ -2,7 +2,7 @@ import { timestampMs } from "@bufbuild/protobuf/wkt";
 
 import { formatOutage } from "../../common/text/duration.js";
 import { formatBackup, formatLoss } from "../../common/display/failover-text.js";
-import { BY_ADOPTION, BY_AUTO_FAILOVER, BY_FIRST_CHOICE } from "../../common/model/failover.js";
+import { BY_ADOPTION, BY_AUTO_FAILOVER, BY_INITIAL_PRIMARY } from "../../common/model/failover.js";
 import type { Failover } from "../../proto/gen/clusterduck/v1/control_pb.js";
 import { stateLabel } from "./paint.js";
 
@@ -14,7 +14,7 @@ export function describeFailover(failover: Failover): string {
     ...[began, steps[0]?.at].flatMap((at) => (at === undefined ? [] : timestampMs(at))),
     Date.now(),
   );
-  const isAutomatic = [BY_AUTO_FAILOVER, BY_ADOPTION, BY_FIRST_CHOICE].includes(by);
+  const isAutomatic = [BY_AUTO_FAILOVER, BY_ADOPTION, BY_INITIAL_PRIMARY].includes(by);
   const details = [
     ["Reason", reason],
     ["Note", note === reason ? "" : note],

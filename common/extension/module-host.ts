@@ -26,7 +26,7 @@ type PendingCall = {
 
 type ModuleProcess = {
   readonly abort: AbortController;
-  readonly sinceMs: number;
+  readonly startedAtMs: number;
   /** Null while the module is loading. */
   channel: ModuleChannel | null;
   /** When a ping first went unanswered, or null if the process is responsive. */
@@ -89,10 +89,10 @@ export class ModuleHost {
   }
 
   #start(): void {
-    const sinceMs = this.#clock.monotonicMs();
+    const fromMs = this.#clock.monotonicMs();
     const running: ModuleProcess = {
       abort: new AbortController(),
-      sinceMs,
+      startedAtMs: fromMs,
       channel: null,
       silentSinceMs: null,
       exitReason: "",
@@ -142,8 +142,8 @@ export class ModuleHost {
     this.#settle(id, { kind: "broken", error });
     if (running === null) return;
     const nowMs = this.#clock.monotonicMs();
-    const sinceMs = isStarting ? running.sinceMs : (running.silentSinceMs ??= nowMs);
-    if (nowMs - sinceMs < (isStarting ? LOAD_TIMEOUT_MS : HANG_MS)) return;
+    const fromMs = isStarting ? running.startedAtMs : (running.silentSinceMs ??= nowMs);
+    if (nowMs - fromMs < (isStarting ? LOAD_TIMEOUT_MS : HANG_MS)) return;
     running.exitReason = error;
     running.abort.abort();
   }

@@ -23,7 +23,7 @@ export function tlsConnector(
   member?: string,
   protocols: readonly string[] = [],
 ): TlsConnector {
-  return connectorWith(
+  return verifyingConnector(
     { address, member },
     () => ({ ...tlsContextOptions(tls.material), ALPNProtocols: ["h2", ...protocols] }),
     () => tls.material.identity.cluster,
@@ -33,7 +33,7 @@ export function tlsConnector(
 
 /** TLS without a client certificate, for callers with a token. @param ca The trusted CA, in PEM. */
 export function caOnlyConnector(address: string, ca: string): TlsConnector {
-  return connectorWith(
+  return verifyingConnector(
     { address, member: undefined },
     () => ({ ca, minVersion: "TLSv1.3" }),
     () => null,
@@ -55,8 +55,8 @@ export type TlsConnector = {
   readonly serverFingerprint: () => string;
 };
 
-/** @param tier The installation that the server must belong to. Null accepts any that the CA has signed. */
-function connectorWith(
+/** Verifies the server. @param tier The installation that it must belong to; null accepts any that the CA signed. */
+function verifyingConnector(
   { address, member }: Pick<Target, "address" | "member">,
   context: () => ConnectionOptions,
   tier: () => string | null,
@@ -94,11 +94,11 @@ type Target = { readonly address: string; readonly host: string; readonly member
 function checkServer(
   { address, host, member }: Target,
   given: PeerCertificate,
-  cluster: string | null,
+  installation: string | null,
 ): ClusterduckError | undefined {
   const { identity, commonName, hosts } = parsePeerCertificate(given.raw);
-  const untrusted = (why: string, hint: string): ClusterduckError =>
-    new ClusterduckError("UNAUTHENTICATED", `Cannot trust ${address}: ${why}`, { hint });
+  const untrusted = (reason: string, hint: string): ClusterduckError =>
+    new ClusterduckError("UNAUTHENTICATED", `Cannot trust ${address}: ${reason}`, { hint });
   if (identity?.role !== "member") {
     const subject = identity === null ? JSON.stringify(commonName) : describeIdentity(identity);
     return untrusted(
@@ -106,20 +106,20 @@ function checkServer(
       `Check the address, or issue a member certificate for the coordinator: ${issueCommand("member")}`,
     );
   }
-  const who = describeIdentity(identity);
-  if (cluster !== null && identity.cluster !== cluster)
+  const serverName = describeIdentity(identity);
+  if (installation !== null && identity.cluster !== installation)
     return untrusted(
-      `it is ${who} of "${identity.cluster}", not of "${cluster}"`,
+      `it is ${serverName} of "${identity.cluster}", not of "${installation}"`,
       "Check the address: this coordinator belongs to a different installation",
     );
   if (member !== undefined && identity.name !== member)
     return untrusted(
-      `its certificate is for ${who}, but coordinator "${member}" was expected`,
+      `its certificate is for ${serverName}, but coordinator "${member}" was expected`,
       "Correct the coordinator's address (duckctl coordinators list), or give each coordinator its own certificate",
     );
   if (checkServerIdentity(host, given) === undefined) return undefined;
   return untrusted(
-    `the certificate of ${who} is valid for ${hosts.join(", ") || "no host"}, not for ${host}`,
+    `the certificate of ${serverName} is valid for ${hosts.join(", ") || "no host"}, not for ${host}`,
     `Connect with one of these names, or issue a new certificate: duckctl tls issue member ${identity.name} --host ${host} --replace`,
   );
 }
@@ -129,17 +129,17 @@ export function explainTls(error: ClusterduckError, address: string, tls: TlsSou
   const cert = tlsFileLabel(tls.config, "cert");
   if (error.code === "UNAUTHENTICATED" || error.code === "PERMISSION_DENIED") {
     // The server's message is about this client's certificate.
-    const what = error.code === "UNAUTHENTICATED" ? "rejected" : "does not allow this request with";
+    const verb = error.code === "UNAUTHENTICATED" ? "rejected" : "does not allow this request with";
     return authError(
-      `${address} ${what} the certificate ${cert}: ${error.message}`,
+      `${address} ${verb} the certificate ${cert}: ${error.message}`,
       error,
       error.hint,
       error.code,
     );
   }
   if (!(error instanceof TransportError) || error.code !== "UNREACHABLE") return error;
-  const untrusted = (why: string, hint: string): ClusterduckError =>
-    authError(`Cannot trust ${address}: ${why}`, error, hint);
+  const untrusted = (reason: string, hint: string): ClusterduckError =>
+    authError(`Cannot trust ${address}: ${reason}`, error, hint);
   switch (error.reason) {
     case "certificateExpired":
       return untrusted(

@@ -23,9 +23,7 @@ export type TlsListener = {
   listen(at: ListenConfig): Promise<number>;
   /** Serves a connection that another process has accepted. */
   take(socket: Socket): void;
-  /**
-   * The error for a peer (`address:port`) with a bad certificate, whose connection then closes. Null if it is valid.
-   */
+  /** The error for a peer (`address:port`) with a bad certificate; also schedules its disconnect. Null if valid. */
   refusalOf(peer: string): ClusterduckError | null;
   /** Keeps a peer's connection open because it sent a valid token. Its calls without a token are still refused. */
   admit(peer: string): void;
@@ -42,7 +40,7 @@ export type CertificateSummary = Pick<Certificate, "identity" | "fingerprint" | 
 export interface StreamOffloader {
   /** Whether it can take connections now. If not, the ClientHello is not inspected. */
   isAccepting(): boolean;
-  /** Returns false to leave the connection to the listener. @param clientHello The bytes read so far. */
+  /** Offers a connection; false leaves it to the listener. @param clientHello The bytes read so far. */
   take(socket: Socket, clientHello: Uint8Array): boolean;
 }
 
@@ -158,8 +156,8 @@ export function createTlsListener(server: Server, options: TlsListenOptions): Tl
         clearTimeout(timer);
         refusals.delete(peer);
       });
-      const waiting = [...refusals.values()].filter((each) => !each.isAdmitted());
-      if (waiting.length > UNAUTHENTICATED_MAX) chooseEviction(waiting)?.evict();
+      const unauthenticated = [...refusals.values()].filter((each) => !each.isAdmitted());
+      if (unauthenticated.length > UNAUTHENTICATED_MAX) chooseEviction(unauthenticated)?.evict();
     }
     injector.injectConnection(socket);
   };
@@ -198,6 +196,7 @@ export function createTlsListener(server: Server, options: TlsListenOptions): Tl
   };
 }
 
+/** A connection whose certificate was rejected. It stays open briefly, or for good once a token admits it. */
 type Refusal = {
   readonly error: ClusterduckError;
   /** The peer's IP address. */
@@ -212,10 +211,10 @@ type Refusal = {
  * Chooses the connection to evict: the oldest one of the address that has the most. A flood from one address then
  * cannot lock out a client with a token.
  */
-function chooseEviction(waiting: readonly Refusal[]): Refusal | undefined {
-  const countOf = (from: string): number => waiting.filter((each) => each.from === from).length;
-  const most = Math.max(...waiting.map(({ from }) => countOf(from)));
-  return waiting.find(({ from }) => countOf(from) === most);
+function chooseEviction(unauthenticated: readonly Refusal[]): Refusal | undefined {
+  const countOf = (from: string): number => unauthenticated.filter((each) => each.from === from).length;
+  const most = Math.max(...unauthenticated.map(({ from }) => countOf(from)));
+  return unauthenticated.find(({ from }) => countOf(from) === most);
 }
 
 function refusalFor(

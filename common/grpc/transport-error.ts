@@ -48,7 +48,7 @@ export class TransportError extends ClusterduckError {
   }
 }
 
-/** By the error codes of the operating system, Node and OpenSSL. */
+/** Maps the error codes of the operating system, Node.js and OpenSSL to reasons. */
 const REASONS: Readonly<Record<string, TransportReason>> = {
   ECONNREFUSED: "refused",
   ENOTFOUND: "unknownHost",
@@ -84,7 +84,7 @@ export function transportReason(thrown: unknown): TransportReason {
   return REASONS[code] ?? "other";
 }
 
-/** Whether a call certainly did not reach the server. Such a call can be repeated elsewhere, even if it is a change. */
+/** Whether a call certainly did not reach the server. Such a call can be retried elsewhere, even if it is a write. */
 export function isUnsent(thrown: unknown): boolean {
   return thrown instanceof TransportError && !thrown.isSent;
 }

@@ -17,7 +17,7 @@ export class FailureLogThrottle {
     this.#clock = clock;
   }
 
-  /** Records a failed attempt. Returns null if it should not be logged. */
+  /** Records a failed attempt. Returns the streak so far if it should be logged, or else null. */
   failed(reason: string): FailureStreak | null {
     const nowMs = this.#clock.monotonicMs();
     if (this.#streak === null) {

@@ -13,7 +13,7 @@ const STANDARD_KEYS = new Set(["level", "time", "program", "part", "event"]);
 /** Hashes are shortened to this many digits. */
 const HASH_DIGITS = 12;
 
-/** Returns null if the line is not a JSON object. */
+/** Parses a JSON log line for display. Null if it is not a JSON object. */
 export function parseLogLine(json: string): ParsedLogLine | null {
   const line = parse(json);
   if (line === null) return null;

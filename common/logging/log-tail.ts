@@ -8,16 +8,16 @@ const LINES_MAX = 500;
 export class LogTail {
   #lines: string[] = [];
   #size = 0;
-  readonly #followers = new Set<(line: string) => void>();
+  readonly #subscribers = new Set<(line: string) => void>();
 
-  /** @param line JSON, with or without its newline. */
+  /** Buffers a line and passes it to the subscribers. @param line JSON, with or without its newline. */
   add(line: string): void {
     const text = line.trimEnd();
     this.#lines.push(text);
     this.#size += text.length;
     while (this.#lines.length > LINES_MAX || this.#size > SIZE_MAX)
       this.#size -= this.#lines.shift()?.length ?? 0;
-    for (const listener of this.#followers) listener(text);
+    for (const listener of this.#subscribers) listener(text);
   }
 
   get lines(): readonly string[] {
@@ -45,7 +45,7 @@ export class LogTail {
 
   /** Subscribes to new lines. The returned function unsubscribes. */
   follow(listener: (line: string) => void): () => void {
-    this.#followers.add(listener);
-    return () => void this.#followers.delete(listener);
+    this.#subscribers.add(listener);
+    return () => void this.#subscribers.delete(listener);
   }
 }

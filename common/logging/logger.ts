@@ -42,7 +42,7 @@ export type LoggerOptions = {
 
 /** The limit for each string field. */
 const TEXT_MAX_CHARS = 10_000;
-/** A field with one of these names gets a trailing underscore. */
+/** The logger's own keys. A field with one of these names gets a trailing underscore. */
 const RESERVED = new Set(["level", "time", "program", "part", "event"]);
 
 /**
@@ -135,7 +135,7 @@ function describeError(error: Error): Record<string, unknown> {
   };
 }
 
-/** A string may quote untrusted input, which could fill the disk. */
+/** Truncates a string, because it may quote untrusted input, which could fill the disk. */
 function limitLength(value: unknown): unknown {
   return typeof value === "string" ? truncate(value, TEXT_MAX_CHARS) : value;
 }

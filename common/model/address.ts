@@ -39,7 +39,7 @@ export function parseAddress(text: string): Address {
   return { kind: "tcp", host, port };
 }
 
-/** Host names are case-insensitive. */
+/** Validates a host name and converts it to lower case. Null if it is invalid. */
 function hostName(name: string): string | null {
   return HOST.test(name) ? name.toLowerCase() : null;
 }

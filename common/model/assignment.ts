@@ -4,13 +4,13 @@ import type { NodeRef } from "./node.js";
 /** A node and the checks that an observer must run against it. */
 export type ScheduledNode = {
   readonly node: NodeRef;
-  /** A node removed and added again has a new epoch and starts with fresh counters. */
+  /** Counts up when a node is removed and added again, so that it starts with fresh counters. */
   readonly epoch: number;
   readonly clusterType: ClusterType;
   readonly checks: readonly CheckConfig[];
-  /** The node's zone, if known. An observer that loses nodes in several zones together suspects itself. */
+  /** The node's zone, if known. Failures in several zones together suggest a problem of the observer itself. */
   readonly zone?: string;
-  /** Set if this Redis may accept writes only while its local agent holds a lease. */
+  /** The fencing policy. Set if this Redis may accept writes only while its local agent holds a lease. */
   readonly guard?: FencingPolicy;
 };
 
@@ -29,9 +29,7 @@ export const PROCESS_CHECK: CheckConfig = {
 };
 
 export type FencingPolicy = {
-  /**
-   * The cluster's other nodes. While all of them replicate from this one, it needs no lease. If empty, it always does.
-   */
+  /** The cluster's other nodes. While there are some and all replicate from this one, it needs no lease. */
   readonly others: readonly string[];
   /** The same nodes by their configured addresses. Absent if they equal `others`, and from older coordinators. */
   readonly peers?: readonly string[];

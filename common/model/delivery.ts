@@ -18,16 +18,17 @@ export type Bundle = {
 };
 
 export type RenderedFile = {
-  /** `config`: the whole file or include file. `servers`: the lines for the seed's marker block. */
+  /** `config`: a whole file or include file. `servers`: the lines for the marker block in the operator's own file. */
   readonly role: "config" | "servers";
   /** The file's name, if several files are replaced together. */
   readonly name?: string;
   readonly text: string;
 };
 
-/** A fencing token: the position of the log entry that caused an order. */
+/** A fencing token: the position of the log entry that caused a bundle or command. */
 export type FencingToken = { readonly term: number; readonly index: number };
 
+/** The result of applying a bundle to one proxy. */
 export type ApplyOutcome = {
   readonly balancer: string;
   readonly wantedGeneration: string;
@@ -35,7 +36,7 @@ export type ApplyOutcome = {
   readonly appliedGeneration: string;
   /** The generation that the running proxy reports. Empty if it cannot be queried. */
   readonly observedGeneration: string;
-  /** Empty on success. */
+  /** Why applying failed. Empty on success. */
   readonly error: string;
   readonly warnings: readonly string[];
   readonly method: "reload" | "runtime" | "unchanged" | "restored" | "refused";
@@ -45,17 +46,17 @@ export type ApplyOutcome = {
 
 /** The health of a running proxy, independent of its generation. */
 export type ProxyHealth = {
-  /** Empty if no problem is known. */
+  /** What is wrong with the proxy. Empty if no problem is known. */
   readonly problem: string;
   /** The servers in use that do not respond to the proxy, by its own names for them. */
   readonly unanswered: readonly string[];
   /** When an unresponsive proxy last responded, in monotonic time. Null if it responds or cannot be queried. */
   readonly silentSinceMs: number | null;
-  /** Counters since its workers started. Null if unknown. */
+  /** Request counters since the proxy's workers started. Null if unknown. */
   readonly traffic: ProxyTraffic | null;
   /** Open client connections. Null if unknown. */
   readonly connections: number | null;
-  /** Absent if unknown. */
+  /** The open connections to servers that are out of rotation or draining. Absent if unknown. */
   readonly leaving?: LeavingServers;
 };
 

@@ -1,6 +1,6 @@
 import type { JsonObject, JsonValue } from "../config/model.js";
 
-/** In the order that Envoy must receive them in. */
+/** The kinds of xDS resource, in the order in which Envoy must receive them. */
 export const XDS_KINDS = ["clusters", "endpoints", "listeners", "routes", "secrets"] as const;
 export type XdsKind = (typeof XDS_KINDS)[number];
 

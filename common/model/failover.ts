@@ -1,12 +1,10 @@
-/**
- * The `by` of a record that chose a cluster's first primary. That is not a failover, so it does not delay the next one.
- */
-export const BY_FIRST_CHOICE = "first choice";
+/** The `by` (initiator) of a failover record for a cluster's first primary. It does not delay the next failover. */
+export const BY_INITIAL_PRIMARY = "first choice";
 
-/** The `by` of a record that automatic failover made. */
+/** The `by` of a record that automatic failover created. */
 export const BY_AUTO_FAILOVER = "failover: auto";
 
-/** The `by` of a record made when the live topology was taken over, after a restore or a manual change. */
+/** The `by` of a record that accepts the running primary as it is, after a restore or a manual change. */
 export const BY_ADOPTION = "adopted";
 
 /**
@@ -23,6 +21,7 @@ export type FailoverReport = {
   readonly id: string;
   readonly cluster: string;
   readonly kind: FailoverKind;
+  /** "under way" means in progress, and "undone" means aborted. */
   readonly outcome: "under way" | "done" | "undone";
   /** The previous primary, or null if it is unknown. */
   readonly from: string | null;
@@ -31,7 +30,7 @@ export type FailoverReport = {
   readonly atMs: number;
   /** How long writes were unavailable, or null if that is unknown. */
   readonly pauseMs: number | null;
-  /** Empty if none was recorded. */
+  /** Why the primary changed. Empty if no reason was recorded. */
   readonly reason: string;
   readonly note: string;
   /** Bytes of the replication stream that the new primary never received, or null if that is unknown. */

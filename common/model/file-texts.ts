@@ -2,7 +2,7 @@ import type { RenderedFile } from "./delivery.js";
 
 /* A set of files is compared, validated, hashed and rolled back as one string. A single file is its own content. */
 
-/** File contents by name. Null if the file does not exist. */
+/** File contents by name. A value is null if that file does not exist. */
 export type FileTexts = Readonly<Record<string, string | null>>;
 
 export function joinTexts(texts: FileTexts): string {

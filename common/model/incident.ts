@@ -1,6 +1,6 @@
 import type { NodeState } from "./node.js";
 
-/** The reason for a notification about an incident. */
+/** The reason for a notification about an incident. "over" means resolved. */
 export type IncidentPhase =
   | "opened"
   /** More nodes have failed since the last notification, or no healthy node is left. */

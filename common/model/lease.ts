@@ -1,9 +1,9 @@
-/** The right of a Redis to accept writes: what agents and coordinators must agree on. */
+/** Leases, which permit a Redis primary to accept writes: the timings and types that agents and coordinators share. */
 import type { NodeRef } from "./node.js";
 
 /** How long a lease lasts, counted from the agent's request. */
 export const LEASE_MS = 1_200;
-/** Short enough that several requests may get lost. */
+/** How often the agent renews a lease. Short enough that several requests may get lost. */
 export const RENEW_EVERY_MS = 300;
 /**
  * Without a lease, a primary accepts writes for this long after it has seen all other nodes replicate from it. Before a
@@ -11,7 +11,7 @@ export const RENEW_EVERY_MS = 300;
  */
 export const FAILSAFE_MS = 1_000;
 
-/** These are wire values. */
+/** A Redis server's state as its agent reports it. These are wire values; "following" means a replica. */
 export type FencingState =
   /** A primary that accepts writes. */
   | "leading"
@@ -23,7 +23,7 @@ export type FencingState =
   /** The agent cannot fence it. */
   | "unable";
 
-/** What a server is doing, as its local agent sees it. `unknown`: it does not respond, and its process is not visible. */
+/** A server's state as its agent sees it. `gone`: it has exited. `unknown`: no response, and no visible process. */
 export type Activity = "responsive" | "busy" | "stopped" | "stuck" | "gone" | "unknown";
 
 export type Liveness = {
@@ -35,9 +35,9 @@ export type Liveness = {
 
 export type FencingReport = {
   readonly state: FencingState;
-  /** The server is fenced, but the failsafe may make it the primary again. */
+  /** The server is fenced, but may accept writes again without a lease (see `FAILSAFE_MS`). */
   readonly isResumable: boolean;
-  /** Null from older agents. */
+  /** Whether the server responds and its process runs. Null from older agents. */
   readonly liveness: Liveness | null;
 };
 

@@ -1,7 +1,7 @@
 /** The TLS certificates that health checks see on nodes. */
 import { DAY_MS } from "../text/duration.js";
 
-/** The fact in which a check reports when the node's certificate expires, in ISO 8601. */
+/** The key in a check's `Facts` that holds the expiry time of the node's certificate, in ISO 8601. */
 export const EXPIRY_FACT = "certificate_expires";
 
 export const EXPIRY_WARNING_DAYS = 14;
@@ -22,7 +22,7 @@ export type CertificateExpiry = {
   readonly endsAtMs: number;
   /** When it was reported. Unix milliseconds. */
   readonly sinceMs: number;
-  /** The first of the affected nodes, sorted. */
+  /** The first few of the affected nodes, sorted. */
   readonly addrs: readonly string[];
   /** The number of affected nodes. */
   readonly nodes: number;
@@ -30,7 +30,7 @@ export type CertificateExpiry = {
 
 export type CertificateReport = CertificateExpiry & { readonly phase: "expiring" | "resolved" };
 
-/** Such as `2026-03-01`. With the cluster, it identifies a report. */
+/** The UTC day of an expiry, such as `2026-03-01`. With the cluster, it identifies a report. */
 export function expiryDay(endsAtMs: number): string {
   return new Date(endsAtMs).toISOString().slice(0, 10);
 }

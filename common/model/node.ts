@@ -16,7 +16,7 @@ export type Overlay = {
 /** The replication role that a node reports. */
 export type NodeRole = "primary" | "replica";
 
-/** Whether a node gets traffic, and the rule that decided it. */
+/** Whether a node gets traffic (`place`: in rotation, draining or out), and the rule that decided it. */
 export type Rotation = {
   readonly place: "in" | "draining" | "out";
   readonly rule: RotationRule;
@@ -25,7 +25,7 @@ export type Rotation = {
 };
 
 export type RotationRule =
-  /** The place follows from the node's state. */
+  /** The node's health state alone decides. */
   | "state"
   /** Out: its failure is conclusive. */
   | "certain"

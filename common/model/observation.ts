@@ -33,7 +33,7 @@ export type CheckReason =
  */
 export type Facts = Readonly<Record<string, string>>;
 
-/** The result of one check run. */
+/** The result of running a health check once. */
 export type Observation =
   | {
       readonly outcome: "passed";
@@ -80,7 +80,7 @@ export type ObservationReport = {
   readonly node: NodeRef;
   readonly check: string;
   readonly observation: Observation;
-  /** Consecutive runs on the same side (passed or degraded, or else failing), including this one. */
+  /** Consecutive results on the same side (passed or degraded, or else failing), including this one. */
   readonly consecutive: number;
   /** Consecutive refused connections that were at least 100 ms apart. */
   readonly refusals: number;

@@ -1,6 +1,6 @@
 /** A server that an agent must run for a cluster's pool. */
 export type PoolOrder = {
-  /** Never reused. */
+  /** The server's ID. Never reused. */
   readonly id: string;
   readonly cluster: string;
   /** A key of `commands` in the agent's own configuration. */
@@ -12,7 +12,7 @@ export type PoolOrder = {
 
 /** An agent's report on one pool server. */
 export type PoolServerReport = {
-  /** Empty until the server responds. */
+  /** The server's address. Empty until it responds. */
   readonly addr: string;
   /** Why the server is not running. Empty if it is running or starting. */
   readonly error: string;

@@ -6,9 +6,9 @@ export type ServiceNode = {
   readonly weight: number;
   /** Used only when no other node is available. */
   readonly isBackup: boolean;
-  /** Returned for queries by cluster. */
+  /** In rotation: returned for queries by cluster. */
   readonly isActive: boolean;
-  /** Returned for queries by role. */
+  /** `isPrimary` and `isReplica` select the nodes for queries by role. */
   readonly isPrimary: boolean;
   readonly isReplica: boolean;
   /** For a loopback or Unix address, the `networkIdentity` of the host on which it is valid. Otherwise empty. */

@@ -26,7 +26,7 @@ export function localAddresses(): readonly string[] {
   return [...new Set(addresses)].sort();
 }
 
-/** Empty if the system has none. The host name then distinguishes machines. */
+/** The system's machine ID. Empty if it has none: the host name then distinguishes machines. */
 function machineId(): string {
   for (const path of MACHINE_ID_FILES) {
     try {

@@ -3,7 +3,7 @@ import { backoffMs, type Backoff } from "../../common/async/backoff.js";
 import type { Clock } from "../../common/async/clock.js";
 import { ClusterduckError, assertNever, messageOf } from "../../common/errors.js";
 import type { Logger } from "../../common/logging/logger.js";
-import { BY_ADOPTION, BY_FIRST_CHOICE } from "../../common/model/failover.js";
+import { BY_ADOPTION, BY_INITIAL_PRIMARY } from "../../common/model/failover.js";
 import type { NodeRef } from "../../common/model/node.js";
 import { counted } from "../../common/text/plural.js";
 import type { Replica } from "../replica/replica.js";
@@ -198,7 +198,7 @@ export class Executor {
     if (status?.runId !== before?.runId)
       throw new ClusterduckError("UNREACHABLE", `${to} restarted during its promotion`);
     journal.step(`${to} is the primary`);
-    const note = by === BY_FIRST_CHOICE || by === BY_ADOPTION ? reason : "";
+    const note = by === BY_INITIAL_PRIMARY || by === BY_ADOPTION ? reason : "";
     const end: Omit<FailoverEnd, "atMs"> = {
       isDone: true,
       note,
@@ -357,7 +357,7 @@ function outageMs(
   { by }: FailoverRecord,
   endMs: number,
 ): number | null {
-  if (by === BY_FIRST_CHOICE || by === BY_ADOPTION) return null;
+  if (by === BY_INITIAL_PRIMARY || by === BY_ADOPTION) return null;
   const old = primary ?? servers.find(({ node }) => node.role === "primary");
   if (old?.writableMs != null) return endMs - old.writableMs;
   const lostAtMs = evidence?.lastSeen?.atMs ?? (old?.node.state === "down" ? old.node.sinceMs : null);

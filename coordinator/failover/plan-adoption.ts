@@ -1,5 +1,5 @@
 /** Plans adoption: recording an existing primary as the committed one, at bootstrap or after external role changes. */
-import { BY_ADOPTION, BY_FIRST_CHOICE } from "../../common/model/failover.js";
+import { BY_ADOPTION, BY_INITIAL_PRIMARY } from "../../common/model/failover.js";
 import { chooseFirstPrimary } from "./bootstrap.js";
 import { compareData } from "./replication-history.js";
 import { planCommitOrPromote } from "./plan-promotion.js";
@@ -22,7 +22,7 @@ export function planBootstrap(view: ClusterView): FailoverAction {
   if (choice.kind === "undecided") return wait(choice.problem);
   const { problem, retryAtMs = 0 } = serverAt(view, choice.addr)?.attempts ?? {};
   if (view.nowMs < retryAtMs) return problem == null ? wait() : wait(problem);
-  return planCommitOrPromote(view, { addr: choice.addr, by: BY_FIRST_CHOICE, reason: choice.reason });
+  return planCommitOrPromote(view, { addr: choice.addr, by: BY_INITIAL_PRIMARY, reason: choice.reason });
 }
 
 /** Adopts another primary if the live topology contradicts the record. Null if the record is correct. */
@@ -41,7 +41,7 @@ export function planAdoption(view: ClusterView, primary: ServerView): FailoverAc
     if (action !== null) return action;
   }
   // Agents register nodes one by one, so an empty server may have been chosen before the one with data.
-  if (view.record?.by !== BY_FIRST_CHOICE || !isServing(view, primary) || primary.status.keys > 0)
+  if (view.record?.by !== BY_INITIAL_PRIMARY || !isServing(view, primary) || primary.status.keys > 0)
     return null;
   const [withData, second] = view.servers.filter(
     ({ isForeign, status }) => isForeign && status?.role === "primary" && status.keys > 0,
@@ -49,7 +49,7 @@ export function planAdoption(view: ClusterView, primary: ServerView): FailoverAc
   if (withData === undefined || second !== undefined) return null;
   return planCommitOrPromote(view, {
     addr: withData.addr,
-    by: BY_FIRST_CHOICE,
+    by: BY_INITIAL_PRIMARY,
     reason: `the only node with data (${primary.addr} was empty)`,
   });
 }

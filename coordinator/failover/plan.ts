@@ -1,5 +1,5 @@
 /** Decides the next step for one Redis cluster. Pure. Start here: the rules are in order of priority. */
-import { BY_ADOPTION, BY_AUTO_FAILOVER, BY_FIRST_CHOICE } from "../../common/model/failover.js";
+import { BY_ADOPTION, BY_AUTO_FAILOVER, BY_INITIAL_PRIMARY } from "../../common/model/failover.js";
 import { planAdoption, planBootstrap } from "./plan-adoption.js";
 import { planRecovery, planRejectingPrimary } from "./plan-recovery.js";
 import { planRepairs } from "./plan-repairs.js";
@@ -54,7 +54,7 @@ function planInterruptedSwitchover(view: ClusterView, from: string, to: string):
 }
 
 function isOperator(by: string): boolean {
-  return ![BY_AUTO_FAILOVER, BY_ADOPTION, BY_FIRST_CHOICE].includes(by);
+  return ![BY_AUTO_FAILOVER, BY_ADOPTION, BY_INITIAL_PRIMARY].includes(by);
 }
 
 /** Whether an action is a step of the change to `target`. */

@@ -2,7 +2,7 @@ import type { MessageInitShape } from "@bufbuild/protobuf";
 import { timestampFromMs } from "@bufbuild/protobuf/wkt";
 
 import { failoverSummary, failoverText } from "../../../common/display/failover-text.js";
-import { BY_FIRST_CHOICE } from "../../../common/model/failover.js";
+import { BY_INITIAL_PRIMARY } from "../../../common/model/failover.js";
 import type { FailoverSchema } from "../../../proto/gen/clusterduck/v1/control_pb.js";
 import { failoverReport } from "../../state/failover/failover-report.js";
 import type { FailoverRecord } from "../../state/model.js";
@@ -54,7 +54,9 @@ export function recentFailoverViews(context: ViewContext): FailoverView[] {
   const sinceMs = context.clock.wallMs() - RECENT_MS;
   const isRecent = ({ cluster, by, end, backups }: FailoverRecord): boolean => {
     if (end?.isDone !== true || clusterConfig(state, cluster) === undefined) return false;
-    return (by !== BY_FIRST_CHOICE && end.atMs > sinceMs) || (backups?.at(-1)?.atMs ?? -Infinity) > sinceMs;
+    return (
+      (by !== BY_INITIAL_PRIMARY && end.atMs > sinceMs) || (backups?.at(-1)?.atMs ?? -Infinity) > sinceMs
+    );
   };
   return [...state.failovers.values()]
     .filter(isRecent)

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 
 import { parseConfigText } from "../../../common/config/load.js";
-import { BY_ADOPTION, BY_FIRST_CHOICE } from "../../../common/model/failover.js";
+import { BY_ADOPTION, BY_INITIAL_PRIMARY } from "../../../common/model/failover.js";
 import { MAX_WAITING_RUNS } from "../bounds.js";
 import { encodeCommand } from "../codec.js";
 import type { Command } from "../commands.js";
@@ -167,6 +167,6 @@ clusters:
   const config = parseConfigText(yaml, "test.yaml", {}).replicated;
   apply({ type: "raiseFeatureLevel", level, version: "" });
   apply({ type: "applyConfig", config, yaml, source: "api", fileHash: "", ifRevision: null });
-  change({ to: "a:1", by: BY_FIRST_CHOICE });
+  change({ to: "a:1", by: BY_INITIAL_PRIMARY });
   return { machine, apply, change, runs: () => [...machine.view.runs.values()] };
 }

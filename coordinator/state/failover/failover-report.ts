@@ -1,5 +1,5 @@
 /** Turns stored failover records into reports. */
-import { BY_ADOPTION, BY_FIRST_CHOICE } from "../../../common/model/failover.js";
+import { BY_ADOPTION, BY_INITIAL_PRIMARY } from "../../../common/model/failover.js";
 import type { FailoverKind, FailoverReport } from "../../../common/model/failover.js";
 import type { FailoverRecord, StateView } from "../model.js";
 
@@ -37,7 +37,7 @@ export function previousPrimary(state: History, record: FailoverRecord): string 
 }
 
 function kindOf({ by, from, to }: FailoverRecord, previous: string | null): FailoverKind {
-  if (by === BY_FIRST_CHOICE) return "initial";
+  if (by === BY_INITIAL_PRIMARY) return "initial";
   if (by === BY_ADOPTION) return "adopted";
   if (previous === to) return "resumed";
   return from === null ? "failover" : "switchover";
