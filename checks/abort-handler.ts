@@ -4,11 +4,11 @@ export type AbortHandler = { handle: (() => void) | null };
 const handlers = new WeakMap<AbortSignal, AbortHandler>();
 
 /**
- * Returns the handler of a signal that consecutive runs reuse. One listener serves all runs, because adding and
- * removing a listener costs more than the rest of a fast run. A signal has only one handler, so the caller must have
- * exclusive use of the signal.
+ * Returns the handler of a signal that consecutive health checks reuse, and installs it on first use. One listener
+ * serves all of them, because adding and removing a listener costs more than the rest of a fast check. A signal has
+ * only one handler, so the caller must have exclusive use of the signal.
  */
-export function abortHandlerOf(signal: AbortSignal): AbortHandler {
+export function ensureAbortHandler(signal: AbortSignal): AbortHandler {
   const existing = handlers.get(signal);
   if (existing !== undefined) return existing;
   const handler: AbortHandler = { handle: null };

@@ -8,8 +8,8 @@ import { DAY_MS } from "../common/text/duration.js";
 /** How often to reconnect near expiry: an open connection still shows the old certificate after a renewal. */
 const RECONNECT_EVERY_MS = 30_000;
 
-/** Adds the expiry of a node's TLS certificate to the observations of one check. */
-export class CertificateCheck {
+/** Adds the expiry of a node's TLS certificate to the observations of one `http`, `tcp` or other TLS check. */
+export class CertificateMonitor {
   readonly #expiryDays: ExpiryDays;
   readonly #clock: Clock;
   #expiresAtMs: number | null = null;
@@ -23,8 +23,10 @@ export class CertificateCheck {
     this.#reconnectedAtMs = clock.monotonicMs();
   }
 
-  /** Whether the caller must close its idle connections now, so that it sees a renewed certificate. */
-  takeReconnect(): boolean {
+  /**
+   * Whether the caller must close its idle connections now, to see a renewed certificate. True restarts the interval.
+   */
+  claimReconnect(): boolean {
     if (this.#expiresAtMs === null || !isExpiring(this.#expiresAtMs, this.#expiryDays, this.#clock.wallMs()))
       return false;
     const nowMs = this.#clock.monotonicMs();
@@ -33,13 +35,16 @@ export class CertificateCheck {
     return true;
   }
 
-  /** @param expiresAtMs Expiry of the connection's certificate in Unix milliseconds, or null if it has none. */
-  apply(observation: Observation, expiresAtMs: number | null): Observation {
+  /**
+   * Adds the expiry to the observation's facts (node metadata), and warns or degrades the node if it is near.
+   * @param expiresAtMs Expiry of the connection's certificate in Unix milliseconds, or null if it has none.
+   */
+  annotate(observation: Observation, expiresAtMs: number | null): Observation {
     if (expiresAtMs === null) return observation;
     if (expiresAtMs !== this.#expiresAtMs)
       this.#facts = { [EXPIRY_FACT]: new Date(expiresAtMs).toISOString() };
     this.#expiresAtMs = expiresAtMs;
-    // New facts replace all old ones, so a problem without facts must not erase a node's role.
+    // Reported facts replace all stored ones. Adding ours to a failure that has none would erase the node's role.
     const hasFacts = observation.outcome === "passed" || observation.facts !== undefined;
     const result = hasFacts
       ? { ...observation, facts: { ...observation.facts, ...this.#facts } }

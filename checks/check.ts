@@ -7,9 +7,9 @@ import type { Observation } from "../common/model/observation.js";
 export interface HealthCheck {
   /**
    * Runs the check once. A failure of the service is returned as an observation, never thrown. Must settle soon after
-   * `signal` aborts; the caller then counts the run as timed out. Runs may overlap: when a response is overdue, the
-   * next run uses a standby connection. A signal that did not abort may be reused for a later run, so a run must remove
-   * its listeners before it settles.
+   * `signal` aborts; the caller then counts it as timed out. Calls may overlap: when a response is overdue, the next
+   * call uses a second connection. A signal that did not abort may be reused later, so each call must remove its
+   * listeners before it settles.
    */
   run(signal: AbortSignal): Promise<Observation>;
   /** Closes connections and stops child processes. Idempotent. */

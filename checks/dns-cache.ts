@@ -44,8 +44,8 @@ export class DnsCache {
    * The IP addresses of a name, or none if it does not resolve. They are sorted, IPv4 first, so that all observers
    * check the same address. Waits for the resolver only if no address is cached.
    */
-  async ipsOf(name: string): Promise<readonly string[]> {
-    const entry = this.#entryOf(name);
+  async resolveIps(name: string): Promise<readonly string[]> {
+    const entry = this.#ensureEntry(name);
     this.#refreshIfOlder(name, entry, entry.ips.length === 0 ? RETRY_MS : TTL_MS);
     if (entry.ips.length === 0) await entry.inFlight;
     return entry.ips;
@@ -53,10 +53,10 @@ export class DnsCache {
 
   /** Resolves a name again early, because none of its addresses responds and the service may have moved. */
   refresh(name: string): void {
-    this.#refreshIfOlder(name, this.#entryOf(name), RETRY_MS);
+    this.#refreshIfOlder(name, this.#ensureEntry(name), RETRY_MS);
   }
 
-  #entryOf(name: string): CacheEntry {
+  #ensureEntry(name: string): CacheEntry {
     if (!this.#entries.has(name)) this.#evictUnused();
     const entry = this.#entries.get(name) ?? {
       ips: [],
@@ -68,7 +68,7 @@ export class DnsCache {
     return entry;
   }
 
-  /** Bounds the cache where short-lived nodes each have their own name. */
+  /** Keeps the cache small when short-lived nodes each have their own name. */
   #evictUnused(): void {
     const nowMs = this.#clock.monotonicMs();
     for (const [name, { queriedAtMs, inFlight }] of this.#entries)
@@ -87,8 +87,8 @@ export class DnsCache {
       entry.ips = sortAddresses(await this.#resolve(name));
       entry.resolvedAtMs = this.#clock.monotonicMs();
     } catch (thrown) {
-      const isGone = thrown instanceof Error && "code" in thrown && thrown.code === "ENOTFOUND";
-      if (isGone && this.#clock.monotonicMs() - entry.resolvedAtMs >= NOT_FOUND_GRACE_MS) entry.ips = [];
+      const isNotFound = thrown instanceof Error && "code" in thrown && thrown.code === "ENOTFOUND";
+      if (isNotFound && this.#clock.monotonicMs() - entry.resolvedAtMs >= NOT_FOUND_GRACE_MS) entry.ips = [];
     }
   }
 }

@@ -16,7 +16,7 @@ const OUTPUT_BYTES = 4 * 1024;
 /** Delay between SIGTERM and SIGKILL. Both go to the whole process group. */
 const KILL_AFTER_MS = 1_000;
 /** Safety limit as a multiple of the check's timeout, in case the caller's signal never aborts. */
-const RUN_TIMEOUTS_MAX = 10;
+const SAFETY_TIMEOUT_FACTOR = 10;
 const TIMED_OUT = "the command timed out (the limit is the check's timeout)";
 const ABORTED: CommandOutcome = { kind: "aborted", output: "", durationMs: 0 };
 
@@ -58,7 +58,7 @@ async function execute(
       args,
       env: environment(command, context),
       outputBytes: OUTPUT_BYTES,
-      timeoutMs: context.config.timeoutMs * RUN_TIMEOUTS_MAX,
+      timeoutMs: context.config.timeoutMs * SAFETY_TIMEOUT_FACTOR,
       killAfterMs: KILL_AFTER_MS,
       killsBackground: true,
       signal,

@@ -6,7 +6,7 @@ import { grpcOptions, type GrpcOptions } from "../common/config/checks/grpc.js";
 import { formatAddress, publicHost, type Address } from "../common/model/address.js";
 import type { Observation } from "../common/model/observation.js";
 import { HealthCheckRequestSchema, type HealthCheckResponse } from "../proto/gen/grpc/health/v1/health_pb.js";
-import { CertificateCheck } from "./certificate.js";
+import { CertificateMonitor } from "./certificate.js";
 import type { HealthCheck, CheckContext } from "./check.js";
 import { decodeResponse } from "./grpc/decode-response.js";
 import { evaluateCallError, evaluateServingStatus } from "./grpc/grpc-status.js";
@@ -20,7 +20,7 @@ const MAX_MESSAGE_BYTES = 64 * 1024;
 
 type CallResult = {
   readonly response: HealthCheckResponse;
-  /** Null without TLS, and for a certificate that failed verification: grpc-js does not expose it. */
+  /** Unix milliseconds. Null without TLS, and for an unverified certificate, which grpc-js does not expose. */
   readonly certificateEndMs: number | null;
 };
 
@@ -37,7 +37,7 @@ class GrpcCheck implements HealthCheck {
   readonly #context: CheckContext;
   readonly #clock: Clock;
   readonly #options: GrpcOptions;
-  readonly #certificate: CertificateCheck;
+  readonly #certificate: CertificateMonitor;
   readonly #clients = new Set<Client>();
   /** A working channel that no run is using. */
   #idle: Client | null = null;
@@ -51,14 +51,14 @@ class GrpcCheck implements HealthCheck {
     this.#context = context;
     this.#clock = clock;
     this.#options = parseOptions(grpcOptions, context.config);
-    this.#certificate = new CertificateCheck(this.#options.certificate_expiry_days, clock);
+    this.#certificate = new CertificateMonitor(this.#options.certificate_expiry_days, clock);
   }
 
   async run(signal: AbortSignal): Promise<Observation> {
     const startedAtMs = this.#clock.monotonicMs();
     let reused = this.#idle;
     this.#idle = null;
-    if (reused !== null && this.#certificate.takeReconnect()) {
+    if (reused !== null && this.#certificate.claimReconnect()) {
       this.#closeClient(reused);
       reused = null;
     }
@@ -74,7 +74,7 @@ class GrpcCheck implements HealthCheck {
       this.#keepOrClose(client);
       if (reused === null && certificateEndMs === null) void this.#readCertificateExpiry();
       const latencyMs = this.#clock.monotonicMs() - startedAtMs;
-      return this.#certificate.apply(
+      return this.#certificate.annotate(
         { ...evaluateServingStatus(response.status, service), latencyMs },
         certificateEndMs ?? this.#peekedExpiryMs,
       );
@@ -90,7 +90,7 @@ class GrpcCheck implements HealthCheck {
     for (const client of this.#clients) this.#closeClient(client);
   }
 
-  /** @throws ClusterduckError CONFIG_UNREADABLE for a TLS file. */
+  /** Opens a new channel. @throws ClusterduckError CONFIG_UNREADABLE if a TLS file cannot be read. */
   async #open(): Promise<Client> {
     const { address, reach } = this.#context;
     const tls = await loadClientTls(this.#options.tls, address);
@@ -200,7 +200,7 @@ function authorityOf(address: Address): string {
     : formatAddress({ ...address, host: publicHost(address.host) });
 }
 
-/** Converts a TLS file, which `loadTls` reads as text, for grpc-js. */
+/** Converts the text of a PEM file to the Buffer that grpc-js expects. */
 function toBuffer(material: unknown): Buffer | null {
   return typeof material === "string" ? Buffer.from(material) : null;
 }

@@ -88,8 +88,8 @@ test("the cache survives a resolver outage, and drops the addresses of a deleted
   });
   const resolveAfter = async (ms: number) => {
     await clock.advance(ms);
-    await dns.ipsOf("web.test");
-    return dns.ipsOf("web.test");
+    await dns.resolveIps("web.test");
+    return dns.resolveIps("web.test");
   };
   assert.deepEqual(await resolveAfter(0), ["10.0.0.1"]);
 
@@ -106,11 +106,11 @@ test("the cache evicts an unused name when a new one is added", async () => {
   const clock = new VirtualClock();
   let answer = records("10.0.0.1");
   const dns = new DnsCache(clock, async () => answer);
-  await dns.ipsOf("old.test");
+  await dns.resolveIps("old.test");
 
   answer = records("10.0.0.2");
   await clock.advance(600_000);
-  await dns.ipsOf("new.test");
+  await dns.resolveIps("new.test");
 
-  assert.deepEqual(await dns.ipsOf("old.test"), ["10.0.0.2"]);
+  assert.deepEqual(await dns.resolveIps("old.test"), ["10.0.0.2"]);
 });

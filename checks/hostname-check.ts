@@ -6,49 +6,49 @@ import type { DnsCache } from "./dns-cache.js";
 type AddressCheck = { readonly check: HealthCheck; runs: number };
 
 /**
- * Checks a node whose address is a host name. Reports the IP address that responded as the fact `ip`, so that load
- * balancers route to the same one. Stays with that address while it passes. Otherwise it tries the other addresses, and
- * resolves the name again if all fail.
+ * Checks a node whose address is a host name. Reports the IP address that responded in the observation's `facts.ip`, so
+ * that load balancers route to the same one. Stays with that address while it passes. Otherwise it tries the other
+ * addresses, and resolves the name again if all fail.
  */
 export class HostnameCheck implements HealthCheck {
   readonly #context: CheckContext;
-  readonly #name: string;
+  readonly #hostname: string;
   readonly #create: CheckFactory;
   readonly #dns: DnsCache;
   readonly #checksByHost = new Map<string, AddressCheck>();
   /** The IP address to try first. Empty before the first run. */
-  #preferred = "";
+  #preferredIp = "";
 
   /** `name` is the host in `context.address`. @throws ClusterduckError CONFIG_INVALID for invalid options. */
   constructor(context: CheckContext, name: string, create: CheckFactory, dns: DnsCache) {
     this.#context = context;
-    this.#name = name;
+    this.#hostname = name;
     this.#create = create;
     this.#dns = dns;
-    this.#checkFor(name);
+    this.#ensureCheck(name);
   }
 
   async run(signal: AbortSignal): Promise<Observation> {
-    const ips = await this.#dns.ipsOf(this.#name);
+    const ips = await this.#dns.resolveIps(this.#hostname);
     // Connect by name, so that the check reports the DNS error.
-    if (ips.length === 0) return this.#run(this.#name, signal);
+    if (ips.length === 0) return this.#run(this.#hostname, signal);
     this.#closeAllExcept(ips);
-    const from = Math.max(0, ips.indexOf(this.#preferred));
+    const startIndex = Math.max(0, ips.indexOf(this.#preferredIp));
     let firstFailure: Observation | null = null;
     for (let tried = 0; tried < ips.length; tried++) {
-      const ip = ips[(from + tried) % ips.length] ?? "";
+      const ip = ips[(startIndex + tried) % ips.length] ?? "";
       // If this address hangs, an overlapping run starts with the next one.
-      this.#preferred = ips[(from + tried + 1) % ips.length] ?? "";
+      this.#preferredIp = ips[(startIndex + tried + 1) % ips.length] ?? "";
       const observation = await this.#run(ip, signal);
       if (observation.outcome === "passed" || observation.outcome === "degraded") {
-        this.#preferred = ip;
+        this.#preferredIp = ip;
         return { ...observation, facts: { ...observation.facts, ip } };
       }
       firstFailure ??= observation;
       if (signal.aborted) break;
     }
-    this.#dns.refresh(this.#name);
-    return firstFailure ?? this.#run(this.#name, signal);
+    this.#dns.refresh(this.#hostname);
+    return firstFailure ?? this.#run(this.#hostname, signal);
   }
 
   close(): void {
@@ -57,7 +57,7 @@ export class HostnameCheck implements HealthCheck {
   }
 
   async #run(ip: string, signal: AbortSignal): Promise<Observation> {
-    const entry = this.#checkFor(ip);
+    const entry = this.#ensureCheck(ip);
     entry.runs += 1;
     try {
       return await entry.check.run(signal);
@@ -66,7 +66,7 @@ export class HostnameCheck implements HealthCheck {
     }
   }
 
-  #checkFor(host: string): AddressCheck {
+  #ensureCheck(host: string): AddressCheck {
     const existing = this.#checksByHost.get(host);
     if (existing !== undefined) return existing;
     const { address } = this.#context;
@@ -79,7 +79,7 @@ export class HostnameCheck implements HealthCheck {
   /** Closes the idle checks of addresses that are missing from the latest DNS response. */
   #closeAllExcept(ips: readonly string[]): void {
     for (const [host, { check, runs }] of this.#checksByHost) {
-      if (runs > 0 || host === this.#name || ips.includes(host)) continue;
+      if (runs > 0 || host === this.#hostname || ips.includes(host)) continue;
       this.#checksByHost.delete(host);
       check.close();
     }

@@ -42,7 +42,7 @@ export function createModuleCheck(context: CheckContext, clock: Clock = systemCl
       const startedAtMs = clock.monotonicMs();
       const response = await shared.host.call(
         { part: "check", wish: "run", options, subject },
-        // Detect a hung module before the check times out: it is no evidence against the node.
+        // Detect a hung module before the check times out, so that the hang does not count against the node.
         { signal, pingAfterMs: config.timeoutMs / 2 },
       );
       return toObservation(response, name, clock.monotonicMs() - startedAtMs);

@@ -7,7 +7,7 @@ export type { ScheduledNode, ObserverOverload } from "../common/model/assignment
 export type ScheduleStats = {
   readonly checks: number;
   readonly runs: number;
-  /** Median delay between the scheduled and the actual start of a run, over the last ten seconds. */
+  /** Median delay between the scheduled and the actual start of a check, over the last ten seconds. */
   readonly latenessP50Ms: number;
   /** The 99th percentile of the same delay. */
   readonly latenessP99Ms: number;

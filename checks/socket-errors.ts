@@ -59,7 +59,7 @@ const REASON_OF_PREFIX: readonly (readonly [prefix: string, reason: CheckReason]
 /** Failures of the resolver itself. The name may well exist. */
 const RESOLVER_CODES: ReadonlySet<string> = new Set(["EAI_AGAIN", "EAI_FAIL", "EAI_MEMORY", "EAI_SYSTEM"]);
 
-/** An unknown error counts as the observer's fault, so that it never removes a node from rotation. */
+/** Classifies an error. An unknown one counts as the observer's fault, so it never removes a node from rotation. */
 export function reasonOfError(error: unknown): ErrorReason {
   // For example, a local file that an option refers to is unreadable.
   if (error instanceof ClusterduckError) {

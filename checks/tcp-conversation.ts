@@ -50,17 +50,17 @@ export function unescapeToBytes(text: string): Buffer {
 export function runConversation(socket: Socket, steps: readonly TcpStep[]): Promise<ConversationEnd> {
   return new Promise((resolve) => {
     let received = Buffer.alloc(0);
-    let next = 0;
+    let stepIndex = 0;
     const finish = (end: ConversationEnd): void => {
       socket.off("data", onData).off("error", onError).off("close", onClose);
       resolve(end);
     };
     const describeMismatch = (): string => {
-      const step = steps[next];
+      const step = steps[stepIndex];
       return step?.kind === "expect" ? `expected ${step.text}, received ${formatBytes(received)}` : "";
     };
     const advance = (): void => {
-      for (let step = steps[next]; step !== undefined; step = steps[++next]) {
+      for (let step = steps[stepIndex]; step !== undefined; step = steps[++stepIndex]) {
         if (step.kind === "send") {
           socket.write(step.bytes);
           continue;

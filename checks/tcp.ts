@@ -4,7 +4,7 @@ import { systemClock, type Clock } from "../common/async/clock.js";
 import { tcpOptions, type TcpOptions } from "../common/config/checks/tcp.js";
 import { connectOptionsOf, type Address } from "../common/model/address.js";
 import type { Observation, CheckReason } from "../common/model/observation.js";
-import { CertificateCheck } from "./certificate.js";
+import { CertificateMonitor } from "./certificate.js";
 import type { HealthCheck, CheckContext } from "./check.js";
 import { parseOptions } from "./parse-options.js";
 import { observationOfError } from "./socket-errors.js";
@@ -27,7 +27,7 @@ class TcpCheck implements HealthCheck {
   readonly #clock: Clock;
   readonly #options: TcpOptions;
   readonly #steps: readonly TcpStep[];
-  readonly #certificate: CertificateCheck;
+  readonly #certificate: CertificateMonitor;
   readonly #sockets = new Set<Socket>();
   /** The connection that a persistent check keeps between runs. Null while a run uses it. */
   #idle: Socket | null = null;
@@ -38,12 +38,12 @@ class TcpCheck implements HealthCheck {
     this.#clock = clock;
     this.#options = parseOptions(tcpOptions, context.config);
     this.#steps = tcpStepsOf(this.#options);
-    this.#certificate = new CertificateCheck(this.#options.certificate_expiry_days, clock);
+    this.#certificate = new CertificateMonitor(this.#options.certificate_expiry_days, clock);
   }
 
   async run(signal: AbortSignal): Promise<Observation> {
     const startedAtMs = this.#clock.monotonicMs();
-    if (this.#certificate.takeReconnect()) this.#takeIdle()?.destroy();
+    if (this.#certificate.claimReconnect()) this.#takeIdle()?.destroy();
     const reused = this.#takeIdle();
     const observation = await this.#attempt(reused, signal, startedAtMs);
     // The server may have closed the reused connection, so retry once on a new one.
@@ -93,7 +93,7 @@ class TcpCheck implements HealthCheck {
           socket instanceof TLSSocket ? certificateExpiryMs(socket.getPeerCertificate()) : null;
         this.#keepOrClose(socket);
         const latencyMs = this.#clock.monotonicMs() - startedAtMs;
-        return this.#certificate.apply({ outcome: "passed", latencyMs }, certificateEndMs);
+        return this.#certificate.annotate({ outcome: "passed", latencyMs }, certificateEndMs);
       }
       case "error":
         return this.#failureOfError(end.error, startedAtMs);

@@ -29,7 +29,7 @@ export async function serveDiscovery(options: Options): Promise<readonly { close
   const { config, services, clock, random, logger } = options;
   const names = new DnsCache(clock);
   const ipsOf = (name: string): Promise<readonly string[]> =>
-    raceDeadline(clock, NAME_TIMEOUT_MS, names.ipsOf(name), []);
+    raceDeadline(clock, NAME_TIMEOUT_MS, names.resolveIps(name), []);
   const servers = [
     await listen("dns", config.dns, options, async (listener) => {
       const { serveDns } = await import("./dns-server.js");

@@ -15,7 +15,10 @@ export type AuthorizationOptions = {
   readonly bearer_token_file?: string | undefined;
 };
 
-/** Secret files are reread on change. The result rejects with CONFIG_UNREADABLE if one is empty or unreadable. */
+/**
+ * Builds the Authorization header from basic auth or a bearer token. Secret files are reread on change. The returned
+ * function rejects with CONFIG_UNREADABLE if one is empty or unreadable.
+ */
 export function createAuthorization(options: AuthorizationOptions, clock: Clock): AuthorizationSource {
   const { basic_auth: basic, bearer_token_file: tokenFile } = options;
   if (tokenFile !== undefined) {
@@ -40,7 +43,7 @@ function secretFileReader(path: string, option: string, clock: Clock): () => Pro
   let checkedAtMs = Number.NEGATIVE_INFINITY;
   return async () => {
     if (cached !== null && clock.monotonicMs() - checkedAtMs < RECHECK_MS) return cached.secret;
-    const version = await versionOf(path, option);
+    const version = await readFileVersion(path, option);
     if (cached?.version !== version) {
       const secret = (await readOptionFile(path, option)).trim();
       // The HTTP client would also reject an invalid header value, but without naming the file.
@@ -57,7 +60,7 @@ function secretFileReader(path: string, option: string, clock: Clock): () => Pro
   };
 }
 
-async function versionOf(path: string, option: string): Promise<string> {
+async function readFileVersion(path: string, option: string): Promise<string> {
   try {
     const { ino, size, mtimeMs, ctimeMs } = await stat(path);
     return `${ino} ${size} ${mtimeMs} ${ctimeMs}`;

@@ -8,7 +8,7 @@ export type BodyText =
 
 /** Guards against compression bombs: a body that expands beyond this multiple of `max_body` is discarded. */
 const EXPANSION_MAX = 16;
-const META_BYTES = 1024;
+const CHARSET_SCAN_BYTES = 1024;
 const LOOKS_LIKE_ASCII = /^(?:utf-16|iso-2022)/i;
 const CHARSET_DECLARATION = /(?:charset|encoding)\s*=\s*["']?([\w.:-]+)/i;
 
@@ -75,18 +75,18 @@ function decodeText(bytes: Buffer, contentType: string): string {
   const bomCharset = bytes[0] === 0xff && bytes[1] === 0xfe ? "utf-16le" : "utf-16be";
   const hasBom = bomCharset === "utf-16le" || (bytes[0] === 0xfe && bytes[1] === 0xff);
   // UTF-16 and ISO-2022 can pass for valid UTF-8, so they are tried first if marked or declared.
-  const first = hasBom ? bomCharset : LOOKS_LIKE_ASCII.test(declared) ? declared : "utf-8";
+  const preferredCharset = hasBom ? bomCharset : LOOKS_LIKE_ASCII.test(declared) ? declared : "utf-8";
   const documentCharset = (): string =>
-    CHARSET_DECLARATION.exec(bytes.toString("latin1", 0, META_BYTES))?.[1] ?? "";
+    CHARSET_DECLARATION.exec(bytes.toString("latin1", 0, CHARSET_SCAN_BYTES))?.[1] ?? "";
   return (
-    decodeAs(first, bytes) ??
+    decodeAs(preferredCharset, bytes) ??
     decodeAs(declared, bytes) ??
     decodeAs(documentCharset(), bytes) ??
     bytes.toString("latin1")
   );
 }
 
-/** Null if the character set is unknown or the bytes are invalid in it. */
+/** Decodes the bytes, or returns null if the character set is unknown or the bytes are invalid in it. */
 function decodeAs(charset: string, bytes: Buffer): string | null {
   try {
     // `stream` allows a truncated body to end in the middle of a character.

@@ -2,7 +2,7 @@ import type { ConnectionOptions, HttpConnection } from "./connection.js";
 import { Http1Connection } from "./http1-connection.js";
 import { UndiciConnection } from "./undici-connection.js";
 
-/** One connection for the current run and a standby for an overlapping run. Others are closed after use. */
+/** One idle connection for the next request and one for a request that overlaps it. Others are closed after use. */
 const IDLE_MAX = 2;
 
 /** The connection pool of one HTTP check. */
@@ -37,12 +37,13 @@ export class HttpConnectionPool {
 
   release(connection: HttpConnection): void {
     if (this.#isClosed || connection.isClosed || this.#idle.length >= IDLE_MAX) return this.drop(connection);
+    // A second response on the same socket proves that the server keeps connections alive.
     if (connection.responseCount > 1) this.#hasKeepAlive = true;
     this.#idle.push(connection);
   }
 
   /** Replaces the oldest idle connection with this one, because DNS may have changed since it was opened. */
-  adopt(connection: HttpConnection): void {
+  replaceOldestIdle(connection: HttpConnection): void {
     const oldest = this.#idle.shift();
     if (oldest !== undefined) this.drop(oldest);
     this.release(connection);

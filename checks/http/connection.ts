@@ -12,7 +12,7 @@ export type ConnectionOptions = {
   readonly isTls: boolean;
   readonly version: HttpVersion;
   readonly clock: Clock;
-  /** Connects. `onBytes` receives the data and must not retain the buffer. If null, read the socket as a stream. */
+  /** Opens the socket. `onBytes` gets its data and must not retain the buffer. If null, the caller reads the stream. */
   readonly dial: (signal: AbortSignal, onBytes: ((bytes: Buffer) => void) | null) => Promise<DialResult>;
   /** Called when the server unexpectedly closes the idle connection. */
   readonly onLost: (responseCount: number) => void;

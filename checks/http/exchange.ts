@@ -4,10 +4,10 @@ export type HttpResponseHead = {
   readonly location: string | null;
   /** The body's codings in the order they were applied, such as `br, gzip`. Empty if there are none. */
   readonly encoding: string;
-  /** Empty if the header is missing. */
+  /** The Content-Type header, or empty if it is missing. */
   readonly contentType: string;
   /** Whether Content-Length determines the length of the body. */
-  readonly isSized: boolean;
+  readonly hasContentLength: boolean;
 };
 
 /** The result of one HTTP request. */
@@ -15,7 +15,7 @@ export type ExchangeResult =
   | {
       readonly kind: "answered";
       readonly head: HttpResponseHead;
-      /** At most `maxBodyBytes`. Empty unless `isBodyWanted` was set. */
+      /** The first `maxBodyBytes` of the body. Empty unless `isBodyWanted` was set. */
       readonly body: Buffer;
       readonly isTruncated: boolean;
     }
@@ -37,7 +37,13 @@ export class ExchangeState {
   readonly #limits: BodyLimits;
   readonly #settle: (exchange: ExchangeResult) => void;
   #phase: ExchangePhase = "connecting";
-  #head: HttpResponseHead = { status: 0, location: null, encoding: "", contentType: "", isSized: false };
+  #head: HttpResponseHead = {
+    status: 0,
+    location: null,
+    encoding: "",
+    contentType: "",
+    hasContentLength: false,
+  };
   #chunks: Buffer[] = [];
   #bytesRead = 0;
   #isSettled = false;
@@ -75,7 +81,7 @@ export class ExchangeState {
 
   abort(): void {
     // An endless body, such as an event or audio stream, is no timeout if the check ignores the body.
-    const isStream = this.#bytesRead > 0 && !this.#head.isSized;
+    const isStream = this.#bytesRead > 0 && !this.#head.hasContentLength;
     if (isStream && !this.#limits.isBodyWanted) return this.#complete(true);
     this.#finish({ kind: "aborted", phase: this.#phase, bytesRead: this.#bytesRead });
   }

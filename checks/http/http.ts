@@ -6,7 +6,7 @@ import { nodeKey } from "../../common/model/node.js";
 import type { Facts, Observation } from "../../common/model/observation.js";
 import { counted } from "../../common/text/plural.js";
 import type { HealthCheck, CheckContext } from "../check.js";
-import { CertificateCheck } from "../certificate.js";
+import { CertificateMonitor } from "../certificate.js";
 import { parseOptions } from "../parse-options.js";
 import { createAuthorization } from "./authorization.js";
 import type { AuthorizationSource } from "./authorization.js";
@@ -49,7 +49,7 @@ class HttpCheck implements HealthCheck {
   readonly #pool: HttpConnectionPool;
   #freshProbe: FreshProbeState;
   #capacity = UNTESTED_CAPACITY;
-  readonly #certificate: CertificateCheck;
+  readonly #certificate: CertificateMonitor;
   #factsStatus = 0;
   #facts: Facts = {};
 
@@ -79,7 +79,7 @@ class HttpCheck implements HealthCheck {
       },
       onConnectionLost,
     );
-    this.#certificate = new CertificateCheck(options.certificate_expiry_days, clock);
+    this.#certificate = new CertificateMonitor(options.certificate_expiry_days, clock);
     this.#freshProbe = initialFreshProbe(options.fresh_every, nodeKey(node));
   }
 
@@ -89,7 +89,7 @@ class HttpCheck implements HealthCheck {
     if (every === 1 || blocksOtherClients(this.#capacity)) return this.#checkWithoutKeepAlive(signal);
     const { probe, isDue } = countRun(this.#freshProbe, every);
     this.#freshProbe = probe;
-    if (this.#certificate.takeReconnect()) this.#pool.dropIdle();
+    if (this.#certificate.claimReconnect()) this.#pool.dropIdle();
     const connection = this.#pool.acquire();
     const socketsBefore = connection.connectCount;
     // If this run opens a connection anyway, it serves as the probe.
@@ -101,7 +101,7 @@ class HttpCheck implements HealthCheck {
     if (this.#capacity.isYielding) this.#pool.drop(connection);
     else this.#pool.release(connection);
     // We now hold an idle connection. Test immediately whether it blocks other clients: the next run may be far off.
-    const isUntested = every > 0 && !this.#capacity.isProven && !this.#capacity.isYielding;
+    const isUntested = every > 0 && !this.#capacity.acceptsSecondConnection && !this.#capacity.isYielding;
     if (isUntested && this.#pool.hasIdle && !this.#freshProbe.isInFlight) {
       this.#freshProbe = { ...this.#freshProbe, isInFlight: true };
       void this.#runFreshProbe(observation.latencyMs);
@@ -135,7 +135,8 @@ class HttpCheck implements HealthCheck {
     // The result shows spare capacity only if we still hold another connection.
     if (this.#pool.hasIdle) this.#capacity = onSecondConnection(this.#capacity, observation, isConnected);
     if (this.#capacity.isYielding) this.#pool.dropIdle();
-    if (observation.outcome === "passed" || observation.outcome === "degraded") this.#pool.adopt(connection);
+    if (observation.outcome === "passed" || observation.outcome === "degraded")
+      this.#pool.replaceOldestIdle(connection);
     else this.#pool.drop(connection);
   }
 
@@ -224,7 +225,7 @@ class HttpCheck implements HealthCheck {
       degradation: fresh.kind === "degraded" ? { reason: fresh.reason, detail: fresh.detail } : null,
       facts: this.#factsOf(result.head.status),
     });
-    return this.#certificate.apply(observation, connection.certificateEndMs);
+    return this.#certificate.annotate(observation, connection.certificateEndMs);
   }
 }
 

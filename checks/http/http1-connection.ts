@@ -1,5 +1,5 @@
 import type { Socket } from "node:net";
-import { abortHandlerOf } from "../abort-handler.js";
+import { ensureAbortHandler } from "../abort-handler.js";
 import { HttpResponseParser } from "./response-parser.js";
 import { KEEP_ALIVE_MARGIN_MS } from "./connection.js";
 import type { ConnectionOptions, HttpConnection, HttpRequest } from "./connection.js";
@@ -33,7 +33,7 @@ export class Http1Connection implements HttpConnection {
 
   exchange(request: HttpRequest, limits: BodyLimits, signal: AbortSignal): Promise<ExchangeResult> {
     return new Promise((resolve) => {
-      const abort = abortHandlerOf(signal);
+      const abort = ensureAbortHandler(signal);
       const state = new ExchangeState(limits, (exchange) => {
         abort.handle = null;
         this.#pending = null;

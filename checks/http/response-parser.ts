@@ -125,8 +125,8 @@ export class HttpResponseParser {
     if (status < 200) return;
     this.#isKeepAlive = fields.isKeepAlive;
     const { location, encoding, contentType } = fields;
-    const isSized = fields.length !== null && !fields.isChunked;
-    this.#events.onHead({ status, location, encoding, contentType, isSized }, fields.keepAliveMs);
+    const hasContentLength = fields.length !== null && !fields.isChunked;
+    this.#events.onHead({ status, location, encoding, contentType, hasContentLength }, fields.keepAliveMs);
     if (!this.#hasBody || status === 204 || status === 304) this.#end(this.#isKeepAlive);
     else if (fields.isChunked) this.#state = "chunkSize";
     else if (fields.length === null) this.#state = "untilClose";

@@ -121,7 +121,7 @@ function handlerFor(state: ExchangeState): Dispatcher.DispatchHandler {
         location: first("location") ?? null,
         encoding: [headers["content-encoding"] ?? ""].flat().join(),
         contentType: first("content-type") ?? "",
-        isSized: first("content-length") !== undefined,
+        hasContentLength: first("content-length") !== undefined,
       });
     },
     onResponseData: (_controller, chunk) => state.onBody(chunk),

@@ -1,8 +1,8 @@
 import type { Clock } from "../../common/async/clock.js";
 import type { Observation } from "../../common/model/observation.js";
-import { CertificateCheck } from "../certificate.js";
+import { CertificateMonitor } from "../certificate.js";
 import type { CheckContext } from "../check.js";
-import { abortHandlerOf } from "../abort-handler.js";
+import { ensureAbortHandler } from "../abort-handler.js";
 import { loadEndpoint, type RedisOptions } from "../../redis/endpoint.js";
 import { ConnectionError } from "../../redis/resp/connection-error.js";
 import { RedisConnectionPool, abandonedError, type ConnectionLease } from "./connection-pool.js";
@@ -20,7 +20,7 @@ export class RedisSession {
   readonly #clock: Clock;
   readonly #pool: RedisConnectionPool;
   readonly #freshProbe: RedisFreshProbe;
-  readonly #certificate: CertificateCheck;
+  readonly #certificate: CertificateMonitor;
   readonly #process: LocalProcess;
   readonly #readServerInfo: () => Promise<InfoFields>;
   /** Connect with a minimal handshake, because the server closed a new connection, as Redis proxies do. */
@@ -38,7 +38,7 @@ export class RedisSession {
     });
     const onLost = context.onConnectionLost;
     this.#clock = clock;
-    this.#certificate = new CertificateCheck(options.certificate_expiry_days, clock);
+    this.#certificate = new CertificateMonitor(options.certificate_expiry_days, clock);
     this.#pool = new RedisConnectionPool(() => new RedisConnection(load, onLost));
     this.#process = new LocalProcess(context.reach);
     // On a short-lived, unnamed connection, because Redis proxies close the connection that sends INFO.
@@ -73,12 +73,12 @@ export class RedisSession {
     else if (!lease.connection.isOpen) this.#isBrief = false;
     // One promise instead of an async chain: most runs are one round trip and a few microseconds of work.
     return new Promise((resolve) => {
-      const abort = abortHandlerOf(signal);
+      const abort = ensureAbortHandler(signal);
       const settle = (finding: RedisFinding): void => {
         if (abort.handle === onAbort) abort.handle = null;
         const latencyMs = this.#clock.monotonicMs() - startedAtMs;
         const observation = this.#toObservation(this.#process.explain(finding), lease, latencyMs);
-        resolve(this.#certificate.apply(observation, this.#freshProbe.certificateEndMs));
+        resolve(this.#certificate.annotate(observation, this.#freshProbe.certificateEndMs));
       };
       const onAbort = (): void => {
         lease.abandon();

@@ -5,7 +5,7 @@ import type { WebsocketOptions } from "../../common/config/checks/websocket.js";
 import { messageOf } from "../../common/errors.js";
 import type { Observation } from "../../common/model/observation.js";
 import type { HealthCheck, CheckContext } from "../check.js";
-import { CertificateCheck } from "../certificate.js";
+import { CertificateMonitor } from "../certificate.js";
 import { createAuthorization } from "../http/authorization.js";
 import type { AuthorizationSource } from "../http/authorization.js";
 import { codeOf, isClosedByPeer, observationOfHttpError } from "../http/http-errors.js";
@@ -28,7 +28,7 @@ export function createWebsocketCheck(context: CheckContext, clock: Clock = syste
 class WebsocketCheck implements HealthCheck {
   readonly #options: WebsocketOptions;
   readonly #clock: Clock;
-  readonly #certificate: CertificateCheck;
+  readonly #certificate: CertificateMonitor;
   readonly #flow: Flow;
   readonly #authorization: AuthorizationSource;
   readonly #sessionOptions: Omit<WebSocketSessionOptions, "headers">;
@@ -40,7 +40,7 @@ class WebsocketCheck implements HealthCheck {
   constructor(context: CheckContext, options: WebsocketOptions, clock: Clock) {
     this.#options = options;
     this.#clock = clock;
-    this.#certificate = new CertificateCheck(options.certificate_expiry_days, clock);
+    this.#certificate = new CertificateMonitor(options.certificate_expiry_days, clock);
     this.#flow = compileFlow(options);
     this.#authorization = createAuthorization(options, clock);
     const target = httpTargetOf(options.url, options.tls, context.address);
@@ -92,7 +92,7 @@ class WebsocketCheck implements HealthCheck {
   async #runFlow(
     signal: AbortSignal,
   ): Promise<{ readonly result: FlowResult; readonly certificateEndMs: number | null }> {
-    if (this.#certificate.takeReconnect()) for (const session of this.#idle.splice(0)) session.close();
+    if (this.#certificate.claimReconnect()) for (const session of this.#idle.splice(0)) session.close();
     const reused = this.#idle.pop();
     if (reused !== undefined) {
       try {
@@ -133,7 +133,7 @@ class WebsocketCheck implements HealthCheck {
 
   #observe(result: FlowResult, certificateEndMs: number | null, latencyMs: number): Observation {
     const findings = { latencyMs, slowMs: this.#options.slow, warnings: [], degradation: null };
-    return this.#certificate.apply(toHttpObservation(result, findings), certificateEndMs);
+    return this.#certificate.annotate(toHttpObservation(result, findings), certificateEndMs);
   }
 }
 
