@@ -111,7 +111,7 @@ function printablePreview(payload: Uint8Array): string {
 
 /**
  * Requires confirmation if the tier has other members. If they are still running, the restore causes split brain: a
- * second tier with the same ID, whose orders the proxies follow.
+ * second tier with the same ID and a higher term, which the proxies follow.
  */
 async function confirmRestore(id: string, directory: string, isConfirmed: boolean): Promise<void> {
   const tier = await readTierSummary(directory);
@@ -128,7 +128,7 @@ async function confirmRestore(id: string, directory: string, isConfirmed: boolea
   });
 }
 
-/** Null if the directory belongs to no tier. `others` is null if the members cannot be read from the log. */
+/** The tier's ID and its other members (null if the log does not show them). Null if the directory has no tier. */
 async function readTierSummary(
   directory: string,
 ): Promise<{ readonly clusterId: string; readonly others: readonly string[] | null } | null> {

@@ -40,7 +40,7 @@ export type Survivor = {
   readonly problem: string | null;
 };
 
-/** Read-only. @throws ClusterduckError DISK_FAILED. */
+/** Inspects each data directory without changing it. @throws ClusterduckError DISK_FAILED. */
 export async function readSurvivors(directories: readonly string[]): Promise<readonly Survivor[]> {
   const unique = [...new Set(directories.map((directory) => resolve(directory)))];
   return Promise.all(unique.map(readSurvivor));

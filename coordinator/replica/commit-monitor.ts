@@ -8,7 +8,7 @@ import { formatUtcTime } from "../../common/text/time-format.js";
 import { encodeCommand } from "../state/codec.js";
 import type { LogPosition, MemberTrouble, ReplicatedLog } from "../log/replicated-log.js";
 
-/** A commit normally takes milliseconds, and a leader election less than this. */
+/** How long a commit may take before it is reported. Both a commit and a leader election normally take less. */
 const STALLED_AFTER_MS = 3_000;
 const PROBE_INTERVAL_MS = 1_000;
 
@@ -30,11 +30,11 @@ export class CommitMonitor {
 
   constructor(options: CommitMonitorOptions) {
     this.#options = options;
-    // Time without a leader is reported as such, and does not count against the next leader.
-    this.#unsubscribe = options.log.onLeadership(() => this.#restart());
+    // A missing leader is reported separately, so the wait starts again under each new leader.
+    this.#unsubscribe = options.log.onLeadership(() => this.#restartWait());
   }
 
-  /** Null while commits succeed, and while there is no leader. */
+  /** The fault to report if commits have stalled. Null while commits succeed, and while there is no leader. */
   get trouble(): MemberTrouble | null {
     const { log, clock } = this.#options;
     const sinceMs = this.#waitingSinceMs;
@@ -58,13 +58,13 @@ export class CommitMonitor {
     // A synchronous error means an invalid request or a shutdown, so it is not tracked.
     const proposal = this.#options.log.propose(payload);
     this.#pendingCount++;
-    if (this.#waitingSinceMs === null) this.#restart();
+    if (this.#waitingSinceMs === null) this.#restartWait();
     try {
       const position = await proposal.finally(() => this.#pendingCount--);
-      this.#restart();
+      this.#restartWait();
       return position;
     } catch (thrown) {
-      if (thrown instanceof ClusterduckError && thrown.code === "INVALID_ARGUMENT") this.#restart();
+      if (thrown instanceof ClusterduckError && thrown.code === "INVALID_ARGUMENT") this.#restartWait();
       else this.#lastError = thrown;
       throw thrown;
     }
@@ -76,7 +76,7 @@ export class CommitMonitor {
     this.#cancelTimer();
   }
 
-  #restart(): void {
+  #restartWait(): void {
     const { clock } = this.#options;
     this.#cancelTimer();
     this.#isStalled = false;
@@ -98,7 +98,7 @@ export class CommitMonitor {
     };
   }
 
-  /** After a failure, an idle coordinator learns of the recovery only by trying. The command changes nothing. */
+  /** Proposes a no-op command, because after a failure an idle coordinator learns of the recovery only by trying. */
   #probe(): void {
     const { log, clock } = this.#options;
     if (this.#pendingCount > 0 || log.leadership().leaderId === null) return;

@@ -85,6 +85,7 @@ type Waiter = {
   readonly reject: (error: Error) => void;
 };
 
+/** Implements `Replica`: this coordinator's copy of the replicated state (not a Redis replica). */
 class LogReplica implements OpenReplica {
   readonly #options: ReplicaOptions;
   readonly #machine: StateMachine;

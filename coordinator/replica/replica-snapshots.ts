@@ -25,8 +25,8 @@ export class Snapshotter {
   readonly #log: ReplicatedLog;
   readonly #machine: StateMachine;
   readonly #options: SnapshotterOptions;
-  #entries = 0;
-  #bytes = 0;
+  #entriesSinceSave = 0;
+  #bytesSinceSave = 0;
   #savedAtMs: number;
   #saving: Promise<void> | null = null;
 
@@ -38,22 +38,25 @@ export class Snapshotter {
   }
 
   onApplied(bytes: number): void {
-    this.#entries++;
-    this.#bytes += bytes;
+    this.#entriesSinceSave++;
+    this.#bytesSinceSave += bytes;
     const { clock, snapshotEntries } = this.#options;
     const isDue =
-      this.#entries >= snapshotEntries ||
-      this.#bytes >= SNAPSHOT_AFTER_BYTES ||
+      this.#entriesSinceSave >= snapshotEntries ||
+      this.#bytesSinceSave >= SNAPSHOT_AFTER_BYTES ||
       clock.monotonicMs() - this.#savedAtMs >= SNAPSHOT_AFTER_MS;
-    if (!isDue || this.#saving !== null || this.#isLeftToLeader()) return;
+    if (!isDue || this.#saving !== null || this.#deferToLeader()) return;
     // The log reports disk failures itself. After a full disk, the snapshot is retried when the next one is due.
     this.save().catch((thrown: unknown) => {
       this.#options.logger.warn("replica.snapshot_failed", { error: messageOf(thrown) });
     });
   }
 
-  /** A shared store needs only the leader's snapshot. A follower takes one only if that is overdue. */
-  #isLeftToLeader(): boolean {
+  /**
+   * With etcd, the leader's snapshot serves all. A follower skips its own and resets the counters, unless one is
+   * overdue.
+   */
+  #deferToLeader(): boolean {
     const { firstIndex, storeSilentMs } = this.#log.status();
     if (storeSilentMs === undefined || this.#log.leadership().isLeader) return false;
     const isOverdue = this.#machine.view.index - firstIndex >= 2 * this.#options.snapshotEntries - 1;
@@ -62,8 +65,8 @@ export class Snapshotter {
   }
 
   #resetCounters(): void {
-    this.#entries = 0;
-    this.#bytes = 0;
+    this.#entriesSinceSave = 0;
+    this.#bytesSinceSave = 0;
     this.#savedAtMs = this.#options.clock.monotonicMs();
   }
 

@@ -15,8 +15,8 @@ export interface Replica {
   /** A live view: it changes with every applied entry. */
   readonly state: StateView;
   /**
-   * Commits and applies a command, and resolves with its result and log position. A repeated `requestId` changes
-   * nothing and returns the original result.
+   * Commits and applies a command, and resolves with its result and log position. `by` names the command's author. A
+   * repeated `requestId` changes nothing and returns the original result.
    * @throws ClusterduckError NOT_LEADER, STOPPING or DISK_FAILED, as `ReplicatedLog.propose`.
    */
   propose(

@@ -5,6 +5,7 @@ import type { HostChanges } from "./host-changes.js";
 import { tlsFiles } from "./host-plan.js";
 import type { HostPlan } from "./host-plan.js";
 
+/** What is needed to issue certificates: the CA's certificate and key, and the current time. */
 export type Issuer = {
   /** The name of the coordinator tier in certificates. */
   readonly tier: string;
@@ -14,20 +15,20 @@ export type Issuer = {
 
 /** Writes the CA and the coordinator and admin certificates, in the layout that `duckctl tls` uses. */
 export async function writeCertificates(plan: HostPlan, issuer: Issuer, changes: HostChanges): Promise<void> {
-  const { tier: cluster, authority, wallMs } = issuer;
-  const member = await issueCertificate(authority, {
+  const { tier: cluster, authority: ca, wallMs } = issuer;
+  const member = await issueCertificate(ca, {
     identity: { role: "member", name: plan.id, cluster },
     hosts: withLoopback("member", [plan.host]),
     wallMs,
   });
-  const admin = await issueCertificate(authority, {
+  const admin = await issueCertificate(ca, {
     identity: { role: "client", name: "admin", cluster },
     hosts: [],
     wallMs,
   });
   await changes.ensureDirectory(plan.tlsDir, { mode: 0o755 });
   for (const [files, pair, isForService] of [
-    [authorityFiles(plan.tlsDir), authority, true],
+    [authorityFiles(plan.tlsDir), ca, true],
     [tlsFiles(plan, "member"), member, true],
     [tlsFiles(plan, "client"), admin, false],
   ] as const) {

@@ -9,7 +9,7 @@ import { ClusterduckError } from "../../common/errors.js";
 import { isHostName } from "../../common/net/host-name.js";
 import { readTierFile } from "../members/tier-file.js";
 import { joinConfigured, parseRaftAddress } from "../offline/tier-commands.js";
-import { isAgentOnly, readOwnConfig } from "./preflight.js";
+import { isAgentOnly, readCustomConfig } from "./preflight.js";
 import type * as Setup from "./set-up-host.js";
 
 type JoinFlags = CommonFlags & TokenFlags & Setup.SetupFlags;
@@ -53,9 +53,12 @@ function loadSetup(): Promise<typeof Setup> {
   return import("./set-up-host.js");
 }
 
-/** Whether the operator has configured a coordinator in this file. @throws ClusterduckError CONFLICT after a setup. */
+/**
+ * Whether the operator has configured a coordinator in this file.
+ * @throws ClusterduckError CONFLICT if `init` or `join` has already set up this host.
+ */
 async function isHandWritten(file: string): Promise<boolean> {
-  const text = await readOwnConfig(file);
+  const text = await readCustomConfig(file);
   if (text === null || isAgentOnly(text)) return false;
   const { id, caKey, dataDir } = readFileConfig(file).coordinator;
   if (caKey === null || ((await readTierFile(dataDir))?.clusterId ?? "") === "") return true;

@@ -51,7 +51,7 @@ export function enrollService(options: EnrollOptions): BoundService {
           const member = decodeMember(request.member);
           assertMayEnroll(replica.state, token, member);
           // Read the key first, so that a missing key does not use up the token.
-          const authorityKey = await readAuthorityKey(options);
+          const authorityKey = await readCaKey(options);
           const join = create(JoinRequestSchema, { member: request.member, token: request.token });
           const joined = await handleJoin(options, join, { ...context, identity: null });
           const by = auditCallerOf({ name: `coordinator "${member.id}"`, from });
@@ -115,8 +115,10 @@ function assertMayEnroll(state: Pick<StateView, "members">, token: JoinToken, me
   );
 }
 
-/** @throws ClusterduckError CONFIG_INVALID unless it is the key of the CA that join tokens pin. */
-async function readAuthorityKey({ caKey, tls, self }: EnrollOptions): Promise<string> {
+/**
+ * Reads the CA's private key. @throws ClusterduckError CONFIG_INVALID unless it belongs to the CA that join tokens pin.
+ */
+async function readCaKey({ caKey, tls, self }: EnrollOptions): Promise<string> {
   let problem = "the file does not exist";
   try {
     const pem = await readPem(caKey);

@@ -12,7 +12,7 @@ import { joinedFile, joiningMemberOf } from "../members/join-tier.js";
 import type { TierFile } from "../members/tier-file.js";
 import type { Issuer } from "./certificates.js";
 
-/** A coordinator's address, and the pinned CA that must have issued its certificate. */
+/** A coordinator's address, and the certificate (PEM) of the pinned CA that must have issued its certificate. */
 export type EnrollTarget = { readonly address: string; readonly authority: string };
 
 const FIRST_CONTACT_TIMEOUT_MS = 10_000;
@@ -34,7 +34,10 @@ const REFUSAL_CODES: ReadonlySet<ErrorCode> = new Set(["NOT_ADMITTED", "INVALID_
 /** The coordinators have certainly not admitted this host. After any other error, the token may be used up. */
 export class EnrollRefusal extends ClusterduckError {}
 
-/** @param attempt Counts from 0. An earlier attempt may have been committed although its response was lost. */
+/**
+ * Turns a definite refusal into an `EnrollRefusal`. Only the first attempt (0) qualifies, because an earlier attempt
+ * may have been committed although its response was lost.
+ */
 export function classifyFailure(thrown: unknown, attempt: number): unknown {
   if (attempt > 0 || !(thrown instanceof ClusterduckError) || !REFUSAL_CODES.has(thrown.code)) return thrown;
   const { code, message, hint } = thrown;
@@ -84,20 +87,23 @@ function addJoinHint(thrown: unknown, address: string): unknown {
 
 export type EnrollRequest = {
   readonly token: string;
-  /** Already on disk, so that a repeated request has the same disk ID. */
+  /** This host's tier.json. It is already on disk, so that a repeated request has the same disk ID. */
   readonly file: TierFile;
   readonly raftAddress: string;
   readonly clock: Clock;
 };
 
-/** Uses up the token. @throws ClusterduckError with the coordinators' reason. */
+/**
+ * Joins the tier and receives the CA key, which uses up the token. @throws ClusterduckError with the coordinators'
+ * reason.
+ */
 export async function enroll(
-  { address, authority }: EnrollTarget,
+  { address, authority: caPem }: EnrollTarget,
   { token, file, raftAddress, clock }: EnrollRequest,
 ): Promise<{ readonly joined: TierFile; readonly issuer: Issuer }> {
   const member = joiningMemberOf(file, { address: raftAddress, version: VERSION });
   for (let attempt = 0; ; attempt++) {
-    const client = createGrpcClient(EnrollService, address, { authority });
+    const client = createGrpcClient(EnrollService, address, { authority: caPem });
     try {
       const { joined, tier, authorities, authorityKey, now } = await client.call.enroll(
         { token, member },

@@ -1,3 +1,4 @@
+/** Plans the paths, addresses and configuration file of a new coordinator host. */
 import { isIP } from "node:net";
 import { dirname, join, resolve } from "node:path";
 import { Document } from "yaml";
@@ -10,7 +11,7 @@ import { isLoopbackHost } from "../../common/net/loopback.js";
 import { authorityFiles, leafFiles } from "../../common/tls/files.js";
 
 export type PlanOptions = {
-  /** Default: the system-wide directories. */
+  /** One directory for all files (`--dir`). Default: the system-wide directories. */
   readonly dir?: string;
   readonly port: number;
   readonly raftPort: number;
@@ -41,7 +42,7 @@ export function planHost(id: string, host: string, options: PlanOptions): HostPl
   const { dir } = options;
   const configFile = configFileIn(dir);
   const wildcard = isIP(host) === 6 ? "::" : "0.0.0.0";
-  const bound = isLoopbackHost(host) ? host : wildcard;
+  const bindHost = isLoopbackHost(host) ? host : wildcard;
   return {
     id,
     host,
@@ -51,14 +52,14 @@ export function planHost(id: string, host: string, options: PlanOptions): HostPl
     dataDir: dir === undefined ? CONFIG_DEFAULTS.coordinator.dataDir : resolve(dir, "coordinator"),
     agentDir: dir === undefined ? CONFIG_DEFAULTS.agent.stateDir : resolve(dir, "agent"),
     listen: {
-      grpc: { host: bound, port: options.port },
-      raft: { host: bound, port: options.raftPort },
+      grpc: { host: bindHost, port: options.port },
+      raft: { host: bindHost, port: options.raftPort },
       http: { host: CONFIG_DEFAULTS.coordinator.http.host, port: options.httpPort },
     },
   };
 }
 
-/** Prefers IPv4. @throws ClusterduckError INVALID_ARGUMENT unless there is exactly one address. */
+/** This host's only address, preferring IPv4. @throws ClusterduckError INVALID_ARGUMENT if it has none or several. */
 export function onlyAddress(addresses: readonly string[]): string {
   const v4 = addresses.filter((address) => isIP(address) === 4);
   const [only, ...others] = v4.length > 0 ? v4 : addresses;
@@ -80,7 +81,7 @@ export function tlsFiles({ tlsDir, id }: HostPlan, role: "member" | "client"): T
   return { ca: authorityFiles(tlsDir).cert, ...leafFiles(tlsDir, { role, name }) };
 }
 
-/** @param agentText The file that `duck-agent join` wrote on this host, to extend. Null if there is none. */
+/** Renders the configuration. @param agentText An existing file from `duck-agent join` to extend, or null. */
 export function configText(plan: HostPlan, agentText: string | null): string {
   const { id, listen } = plan;
   const document: Document = agentText === null ? new Document({}) : editableYaml(agentText);

@@ -20,7 +20,7 @@ const SAMPLES = [
 ];
 
 /** The text of a configuration file, or null if it is missing, empty or the unmodified sample. */
-export async function readOwnConfig(file: string): Promise<string | null> {
+export async function readCustomConfig(file: string): Promise<string | null> {
   const text = await readPem(file);
   if (text === null || text.trim() === "") return null;
   return (await Promise.all(SAMPLES.map(readPem))).includes(text) ? null : text;
@@ -36,14 +36,20 @@ export function isAgentOnly(text: string): boolean {
 }
 
 /**
- * @param authority Fingerprint of the CA that is being joined; null for `init`.
- * @returns The file of an agent that has joined the same coordinators; null if there is no configuration to keep.
+ * Checks that the setup would not overwrite a configuration.
+ * @param caFingerprint The CA of the coordinators that are being joined; null for `init`.
+ * @returns The text of the file if it configures only an agent of the same coordinators; null if there is nothing to
+ * keep.
  * @throws ClusterduckError CONFLICT for any other configuration.
  */
-export async function assertNoConfig(file: string, authority: string | null): Promise<string | null> {
-  const text = await readOwnConfig(file);
+export async function checkExistingConfig(
+  file: string,
+  caFingerprint: string | null,
+): Promise<string | null> {
+  const text = await readCustomConfig(file);
   if (text === null) return null;
-  if (authority !== null && isAgentOnly(text) && (await agentTrusts(text, file, authority))) return text;
+  if (caFingerprint !== null && isAgentOnly(text) && (await agentTrusts(text, file, caFingerprint)))
+    return text;
   throw new ClusterduckError(
     "CONFLICT",
     `Cannot set up a coordinator: the configuration "${file}" already exists`,
@@ -53,19 +59,20 @@ export async function assertNoConfig(file: string, authority: string | null): Pr
   );
 }
 
-async function agentTrusts(text: string, file: string, authority: string): Promise<boolean> {
+async function agentTrusts(text: string, file: string, caFingerprint: string): Promise<boolean> {
   const { tls } = parseConfigText(text, file).agent;
   const pem = tls === null ? null : await readPem(tls.ca);
   return (
-    pem !== null && parseCertificates(pem, "agent.tls.ca").some((each) => each.fingerprint === authority)
+    pem !== null && parseCertificates(pem, "agent.tls.ca").some((each) => each.fingerprint === caFingerprint)
   );
 }
 
 /**
+ * Checks that the directories are writable and empty, and that the ports are free.
  * @returns The tier file of an interrupted `join`, or null if the data directory is empty.
  * @throws ClusterduckError CONFLICT, DISK_FAILED, INVALID_ARGUMENT, LISTEN_FAILED
  */
-export async function assertHostIsFree(
+export async function checkHostIsFree(
   plan: HostPlan,
   { hasAgent }: { readonly hasAgent: boolean },
 ): Promise<TierFile | null> {

@@ -18,7 +18,7 @@ const run = promisify(execFile);
  * @throws ClusterduckError COMMAND_FAILED
  */
 export async function ensureServiceUser(): Promise<ServiceUser | null> {
-  const existing = await lookUp();
+  const existing = await findServiceUser();
   if (existing !== null || !canUseSystemd()) return existing;
   try {
     await run("systemd-sysusers", [join(packageRoot(), "deploy", "systemd", `${USER}.sysusers`)]);
@@ -28,10 +28,10 @@ export async function ensureServiceUser(): Promise<ServiceUser | null> {
       hint: `Create it, then run this command again: useradd --system --user-group ${USER}`,
     });
   }
-  return lookUp();
+  return findServiceUser();
 }
 
-async function lookUp(): Promise<ServiceUser | null> {
+async function findServiceUser(): Promise<ServiceUser | null> {
   try {
     const [, , uid, gid] = (await run("getent", ["passwd", USER])).stdout.split(":");
     return { uid: Number(uid), gid: Number(gid) };

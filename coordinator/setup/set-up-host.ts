@@ -25,7 +25,7 @@ import { EnrollRefusal, enroll, findTarget } from "./enroll.js";
 import { HostChanges } from "./host-changes.js";
 import { configFileIn, configText, onlyAddress, planHost, publicAddress } from "./host-plan.js";
 import type { HostPlan, PlanOptions } from "./host-plan.js";
-import { assertHostIsFree, assertNoConfig } from "./preflight.js";
+import { checkHostIsFree, checkExistingConfig } from "./preflight.js";
 import { ensureServiceUser } from "./service-user.js";
 import {
   ADMIN_CALL,
@@ -53,10 +53,10 @@ export async function initHost(flags: InitFlags, context: DaemonCommands): Promi
   const { id } = flags;
   for (const each of [id, ...flags.peers]) assertCoordinatorId(each, "coordinator ID");
   const peers = [...new Set(flags.peers)].filter((peer) => peer !== id);
-  await assertNoConfig(configFileIn(flags.dir), null);
+  await checkExistingConfig(configFileIn(flags.dir), null);
   const plan = planHost(id, flags.host ?? onlyAddress(localAddresses()), flags);
-  const text = checkedConfig(plan, null);
-  if ((await assertHostIsFree(plan, { hasAgent: flags.agent })) !== null) {
+  const text = renderValidConfig(plan, null);
+  if ((await checkHostIsFree(plan, { hasAgent: flags.agent })) !== null) {
     throw new ClusterduckError(
       "CONFLICT",
       `Cannot set up a coordinator: "${plan.dataDir}" has an unfinished join`,
@@ -74,7 +74,7 @@ export async function initHost(flags: InitFlags, context: DaemonCommands): Promi
   const laterSteps =
     peers.length === 0
       ? []
-      : [`Print a join command for each other host: ${duckctl(plan)} coordinators add ID`];
+      : [`Print a join command for each other host: ${duckctlCommand(plan)} coordinators add ID`];
   await startHost({ plan, flags, laterSteps, context }, async (control) => {
     if (peers.length === 0) return;
     io.err(
@@ -93,13 +93,13 @@ export async function joinHost(
   flags: SetupFlags & TokenFlags,
   context: DaemonCommands,
 ): Promise<void> {
-  const { token, id, authority } = await coordinatorToken(flags);
-  const agentText = await assertNoConfig(configFileIn(flags.dir), authority);
-  const target = await findTarget(addresses, authority);
+  const { token, id, caFingerprint } = await takeJoinToken(flags);
+  const agentText = await checkExistingConfig(configFileIn(flags.dir), caFingerprint);
+  const target = await findTarget(addresses, caFingerprint);
   const plan = planHost(id, await resolveOwnHost(target.address, flags.host), flags);
-  const text = checkedConfig(plan, agentText);
+  const text = renderValidConfig(plan, agentText);
   const agent = flags.agent && agentText === null;
-  const unfinished = await assertHostIsFree(plan, { hasAgent: agent });
+  const unfinished = await checkHostIsFree(plan, { hasAgent: agent });
   const file = unfinished?.coordinatorId === id ? unfinished : newTierFile(id);
   await changeHost(plan, async (changes) => {
     const tierFile = join(plan.dataDir, "tier.json");
@@ -121,17 +121,22 @@ export async function joinHost(
       throw thrown;
     }
   });
-  await startHost({ plan, flags: { ...flags, agent }, laterSteps: [], context }, async (_admin, voters) => {
-    const tolerated = Math.floor((voters - 1) / 2);
-    const advice = tolerated === 0 ? "add a third to tolerate a failure" : `${tolerated} can fail`;
-    context.io.out(`Coordinator "${id}" has joined. There are ${counted(voters, "voter")}; ${advice}\n`);
-  });
+  await startHost(
+    { plan, flags: { ...flags, agent }, laterSteps: [], context },
+    async (_admin, voterCount) => {
+      const tolerated = Math.floor((voterCount - 1) / 2);
+      const advice = tolerated === 0 ? "add a third to tolerate a failure" : `${tolerated} can fail`;
+      context.io.out(
+        `Coordinator "${id}" has joined. There are ${counted(voterCount, "voter")}; ${advice}\n`,
+      );
+    },
+  );
 }
 
-/** @throws ClusterduckError INVALID_ARGUMENT */
-async function coordinatorToken(
+/** Reads and decodes the join token, and removes it from the environment. @throws ClusterduckError INVALID_ARGUMENT */
+async function takeJoinToken(
   flags: TokenFlags,
-): Promise<{ readonly token: string; readonly id: string; readonly authority: string }> {
+): Promise<{ readonly token: string; readonly id: string; readonly caFingerprint: string }> {
   const token = await readTokenOption(flags);
   // The services and their triggers must not inherit the token.
   delete process.env[JOIN_TOKEN_VARIABLE];
@@ -148,7 +153,7 @@ async function coordinatorToken(
       "the coordinators do not use TLS",
       "Write this coordinator's configuration first, and pass it with -c",
     );
-  return { token, id, authority };
+  return { token, id, caFingerprint: authority };
 }
 
 async function resolveOwnHost(target: string, given: string | undefined): Promise<string> {
@@ -163,8 +168,8 @@ async function resolveOwnHost(target: string, given: string | undefined): Promis
   );
 }
 
-/** @throws ClusterduckError CONFIG_INVALID before anything is written, for example for a path that is too long. */
-function checkedConfig(plan: HostPlan, agentText: string | null): string {
+/** Renders and validates the configuration. @throws ClusterduckError CONFIG_INVALID, as for a path that is too long. */
+function renderValidConfig(plan: HostPlan, agentText: string | null): string {
   const text = configText(plan, agentText);
   parseConfigText(text, plan.configFile);
   return text;
@@ -192,10 +197,10 @@ type StartOptions = {
   readonly context: DaemonCommands;
 };
 
-/** Reports the new files and starts the services. If a step is skipped or fails, keeps the files and prints the rest. */
+/** Reports the new files and starts the services. If a step is skipped or fails, prints the remaining steps. */
 async function startHost(
   { plan, flags, laterSteps, context }: StartOptions,
-  finish: (control: AdminClient, voters: number) => Promise<void>,
+  finish: (control: AdminClient, voterCount: number) => Promise<void>,
 ): Promise<void> {
   const { io } = context;
   io.err(
@@ -203,7 +208,7 @@ async function startHost(
   );
   const file = plan.isSystemWide ? "" : ` -c ${shellArg(plan.configFile)}`;
   const start = usesSystemd(plan) ? "systemctl enable --now duck-coordinator" : `duck-coordinator -d${file}`;
-  const agent = `${duckctl(plan)} agents add -o name | duck-agent join ${shellArg(publicAddress(plan, "grpc"))} --token-file -${file}`;
+  const agent = `${duckctlCommand(plan)} agents add -o name | duck-agent join ${shellArg(publicAddress(plan, "grpc"))} --token-file -${file}`;
   const steps = [
     `Start the coordinator: ${start}`,
     ...(flags.agent ? [`Add this host's agent: ${agent}`] : []),
@@ -216,12 +221,12 @@ async function startHost(
   try {
     await startService(plan, context);
     steps.shift();
-    const voters = await waitUntilVoter(plan, client.call);
+    const voterCount = await waitUntilVoter(plan, client.call);
     if (flags.agent) {
       await joinAgent(plan, client.call, context);
       steps.shift();
     }
-    await finish(client.call, voters);
+    await finish(client.call, voterCount);
   } catch (thrown) {
     if (steps.length > 0) printSteps();
     throw thrown;
@@ -230,7 +235,7 @@ async function startHost(
   }
 }
 
-function duckctl({ listen: { grpc } }: HostPlan): string {
+function duckctlCommand({ listen: { grpc } }: HostPlan): string {
   return grpc.port === CONFIG_DEFAULTS.coordinator.grpc.port
     ? "duckctl"
     : `duckctl -s 127.0.0.1:${grpc.port}`;

@@ -38,9 +38,13 @@ export async function lockDirectory(directory: string): Promise<DiskLock> {
   }
 }
 
-async function takeOver(directory: string, dead: Holder | "unreadable", text: string): Promise<boolean> {
+async function takeOver(
+  directory: string,
+  staleHolder: Holder | "unreadable",
+  text: string,
+): Promise<boolean> {
   const path = join(directory, LOCK_FILE);
-  const nonce = dead === "unreadable" ? "unreadable" : dead.nonce;
+  const nonce = staleHolder === "unreadable" ? "unreadable" : staleHolder.nonce;
   const claim = join(directory, `${LOCK_FILE}.claim-${nonce}`);
   if (!(await createExclusively(claim, text))) {
     const claimant = await readHolder(claim);
@@ -50,8 +54,11 @@ async function takeOver(directory: string, dead: Holder | "unreadable", text: st
     return false;
   }
   try {
-    const now = await readHolder(path);
-    const isUnchanged = now === "unreadable" ? dead === "unreadable" : now !== null && now.nonce === nonce;
+    const currentHolder = await readHolder(path);
+    const isUnchanged =
+      currentHolder === "unreadable"
+        ? staleHolder === "unreadable"
+        : currentHolder !== null && currentHolder.nonce === nonce;
     if (!isUnchanged) return false;
     const next = join(directory, `${LOCK_FILE}.next-${nonce}`);
     await writeFile(next, text, { mode: 0o600 });
@@ -98,7 +105,7 @@ async function createExclusively(path: string, text: string): Promise<boolean> {
   }
 }
 
-/** Null if the file does not exist. "unreadable" if the host crashed before the content reached the disk. */
+/** Reads a lock or claim file. Null if it does not exist, "unreadable" if a crash left it without valid content. */
 async function readHolder(path: string): Promise<Holder | "unreadable" | null> {
   let text: string;
   try {

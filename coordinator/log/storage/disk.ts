@@ -54,12 +54,12 @@ export function isDiskFull(thrown: unknown): thrown is ClusterduckError {
 
 export const realDisk: Disk = {
   makeDirectory: async (path) => {
-    const first = await attempt("create directory", path, () =>
+    const firstCreated = await withDiskErrors("create directory", path, () =>
       mkdir(path, { recursive: true, mode: 0o700 }),
     );
-    if (first === undefined) return;
+    if (firstCreated === undefined) return;
     // A new directory is durable only once its parent is synced.
-    for (let each = resolve(path); each !== dirname(resolve(first)); each = dirname(each)) {
+    for (let each = resolve(path); each !== dirname(resolve(firstCreated)); each = dirname(each)) {
       await realDisk.syncDirectory(dirname(each));
     }
   },
@@ -68,40 +68,40 @@ export const realDisk: Disk = {
       return (await readdir(path)).sort();
     } catch (thrown) {
       if (codeOf(thrown) === "ENOENT") return [];
-      throw wrap("list", path, thrown);
+      throw diskError("list", path, thrown);
     }
   },
-  read: (path) => attempt("read", path, () => readFile(path)),
+  read: (path) => withDiskErrors("read", path, () => readFile(path)),
   openReader: async (path) => {
-    const handle = await attempt("read", path, () => open(path, "r"));
+    const handle = await withDiskErrors("read", path, () => open(path, "r"));
     return {
-      read: (length) => attempt("read", path, () => readAll(handle, length)),
-      close: () => attempt("close", path, () => handle.close()),
+      read: (length) => withDiskErrors("read", path, () => readAll(handle, length)),
+      close: () => withDiskErrors("close", path, () => handle.close()),
     };
   },
   open: async (path, mode) => {
     const flags = mode === "create" ? "w" : "r+";
-    const handle = await attempt("open", path, () => open(path, flags, 0o600));
+    const handle = await withDiskErrors("open", path, () => open(path, flags, 0o600));
     return realFile(handle, path);
   },
-  rename: (from, to) => attempt("rename", from, () => rename(from, to)),
+  rename: (from, to) => withDiskErrors("rename", from, () => rename(from, to)),
   remove: async (path) => {
     try {
       await unlink(path);
     } catch (thrown) {
-      if (codeOf(thrown) !== "ENOENT") throw wrap("remove", path, thrown);
+      if (codeOf(thrown) !== "ENOENT") throw diskError("remove", path, thrown);
     }
   },
   syncDirectory: async (path) => {
-    const handle = await attempt("open directory", path, () => open(path, "r"));
+    const handle = await withDiskErrors("open directory", path, () => open(path, "r"));
     try {
-      await attempt("sync directory", path, () => handle.sync());
+      await withDiskErrors("sync directory", path, () => handle.sync());
     } finally {
       await handle.close();
     }
   },
   freeBytes: async (path) => {
-    const { bavail, bsize } = await attempt("check the free space in", path, () => statfs(path));
+    const { bavail, bsize } = await withDiskErrors("check the free space in", path, () => statfs(path));
     return bavail * bsize;
   },
   lock: lockDirectory,
@@ -109,18 +109,20 @@ export const realDisk: Disk = {
 
 function realFile(handle: FileHandle, path: string): DiskFile {
   /** Opened with O_DSYNC, which saves the thread pool round trip of a separate sync. */
-  let durable: FileHandle | null = null;
+  let dsyncHandle: FileHandle | null = null;
   return {
     write: (bytes, position) => writeAll(handle, path, bytes, position),
     writeDurably: async (bytes, position) => {
-      durable ??= await attempt("open", path, () => open(path, constants.O_WRONLY | constants.O_DSYNC));
-      await writeAll(durable, path, bytes, position);
+      dsyncHandle ??= await withDiskErrors("open", path, () =>
+        open(path, constants.O_WRONLY | constants.O_DSYNC),
+      );
+      await writeAll(dsyncHandle, path, bytes, position);
     },
-    sync: () => attempt("sync", path, () => handle.datasync()),
+    sync: () => withDiskErrors("sync", path, () => handle.datasync()),
     close: async () => {
-      await attempt("close", path, () => handle.close());
-      const other = durable;
-      if (other !== null) await attempt("close", path, () => other.close());
+      await withDiskErrors("close", path, () => handle.close());
+      const other = dsyncHandle;
+      if (other !== null) await withDiskErrors("close", path, () => other.close());
     },
   };
 }
@@ -145,22 +147,22 @@ async function writeAll(
   let done = 0;
   while (done < bytes.length) {
     const start = done;
-    const { bytesWritten } = await attempt("write", path, () =>
+    const { bytesWritten } = await withDiskErrors("write", path, () =>
       handle.write(bytes, start, bytes.length - start, position + start),
     );
     done += bytesWritten;
   }
 }
 
-async function attempt<T>(action: string, path: string, work: () => Promise<T>): Promise<T> {
+async function withDiskErrors<T>(action: string, path: string, work: () => Promise<T>): Promise<T> {
   try {
     return await work();
   } catch (thrown) {
-    throw wrap(action, path, thrown);
+    throw diskError(action, path, thrown);
   }
 }
 
-function wrap(action: string, path: string, cause: unknown): ClusterduckError {
+function diskError(action: string, path: string, cause: unknown): ClusterduckError {
   const code = codeOf(cause);
   if (code === "ENOSPC" || code === "EDQUOT") {
     return new ClusterduckError("DISK_FULL", `Cannot ${action} "${path}": no space left on the disk`, {
@@ -212,7 +214,7 @@ export async function createAtomically(
 export type PendingFile = {
   /** Durably renames the file to its final path. Idempotent. */
   readonly publish: () => Promise<void>;
-  /** Has no effect after `publish`. Never rejects, because the next startup removes leftovers. */
+  /** Deletes the temporary file, unless it was published. Never rejects, because the next startup removes leftovers. */
   readonly discard: () => Promise<void>;
 };
 

@@ -21,24 +21,24 @@ const SECTOR_BYTES = 512;
 
 export type Frame = { readonly offset: number; readonly body: Uint8Array };
 
-/** What follows the last valid frame of a file. */
+/** What follows the last valid frame of a file. `chainCrc` is that frame's header crc; `found` describes the damage. */
 export type FrameEnd =
   /** Only zeros from `offset` on. */
-  | { readonly kind: "clean"; readonly offset: number; readonly chain: number }
+  | { readonly kind: "clean"; readonly offset: number; readonly chainCrc: number }
   /** A torn write. It was never acknowledged, so it is safe to discard. */
-  | { readonly kind: "torn"; readonly offset: number; readonly chain: number; readonly found: string }
+  | { readonly kind: "torn"; readonly offset: number; readonly chainCrc: number; readonly found: string }
   /** Data that was already synced is damaged. */
-  | { readonly kind: "corrupt"; readonly offset: number; readonly chain: number; readonly found: string };
+  | { readonly kind: "corrupt"; readonly offset: number; readonly chainCrc: number; readonly found: string };
 
 export function frameBytes(bodyBytes: number): number {
   return Math.ceil((FRAME_HEADER_BYTES + bodyBytes + 1) / 8) * 8;
 }
 
-/** Encodes records as one frame. `chain` is the chain value of the previous frame. */
+/** Encodes records as one frame. Takes the previous frame's header crc as `chainCrc`, and returns this frame's. */
 export function encodeFrame(
   records: readonly Uint8Array[],
-  chain: number,
-): { readonly bytes: Uint8Array; readonly chain: number } {
+  chainCrc: number,
+): { readonly bytes: Uint8Array; readonly chainCrc: number } {
   const bodyBytes = records.reduce((sum, record) => sum + record.length, 0);
   const bytes = Buffer.alloc(frameBytes(bodyBytes));
   let at = FRAME_HEADER_BYTES;
@@ -50,40 +50,40 @@ export function encodeFrame(
   bytes.writeUInt32BE(MAGIC, 0);
   bytes.writeUInt32BE(bytes.length, 4);
   bytes.writeUInt32BE(crc32(bytes.subarray(FRAME_HEADER_BYTES)), 8);
-  bytes.writeUInt32BE(chain, 12);
+  bytes.writeUInt32BE(chainCrc, 12);
   const next = crc32(bytes.subarray(0, 16));
   bytes.writeUInt32BE(next, 16);
   bytes.writeUInt32BE(HEADER_END, 20);
-  return { bytes, chain: next };
+  return { bytes, chainCrc: next };
 }
 
 /** Reads frames from `offset` up to the first invalid one. The bodies include their padding. */
 export function readFrames(
   file: Uint8Array,
   offset: number,
-  chain: number,
+  chainCrc: number,
 ): { readonly frames: readonly Frame[]; readonly end: FrameEnd } {
   const bytes = Buffer.from(file.buffer, file.byteOffset, file.byteLength);
   const frames: Frame[] = [];
   let at = offset;
-  let lastChain = chain;
+  let lastChainCrc = chainCrc;
   for (;;) {
-    const parsed = parseFrame(bytes, at, lastChain);
+    const parsed = parseFrame(bytes, at, lastChainCrc);
     if (parsed.kind !== "frame") {
-      return { frames, end: { ...classifyEnd(bytes, at, parsed), offset: at, chain: lastChain } };
+      return { frames, end: { ...classifyEnd(bytes, at, parsed), offset: at, chainCrc: lastChainCrc } };
     }
     frames.push({ offset: at, body: bytes.subarray(at + FRAME_HEADER_BYTES, at + parsed.length) });
     at += parsed.length;
-    lastChain = parsed.chain;
+    lastChainCrc = parsed.chainCrc;
   }
 }
 
 type ParsedFrame =
-  | { readonly kind: "frame"; readonly length: number; readonly chain: number }
+  | { readonly kind: "frame"; readonly length: number; readonly chainCrc: number }
   | { readonly kind: "clean" }
   | { readonly kind: "torn" | "corrupt"; readonly found: string };
 
-function parseFrame(bytes: Buffer, at: number, chain: number): ParsedFrame {
+function parseFrame(bytes: Buffer, at: number, chainCrc: number): ParsedFrame {
   const headerEnd = at + FRAME_HEADER_BYTES;
   if (isZero(bytes, at, Math.min(at + 8, bytes.length))) {
     if (isZero(bytes, at, bytes.length)) return { kind: "clean" };
@@ -102,11 +102,11 @@ function parseFrame(bytes: Buffer, at: number, chain: number): ParsedFrame {
       found: `a record of ${length} bytes, of which the file has only ${bytes.length - at}`,
     };
   }
-  const storedChain = bytes.readUInt32BE(at + 12);
-  if (storedChain !== chain) {
+  const storedChainCrc = bytes.readUInt32BE(at + 12);
+  if (storedChainCrc !== chainCrc) {
     return {
       kind: "corrupt",
-      found: `a record that expects the previous checksum to be ${hex(storedChain)} instead of ${hex(chain)}`,
+      found: `a record that expects the previous checksum to be ${hex(storedChainCrc)} instead of ${hex(chainCrc)}`,
     };
   }
   const stored = bytes.readUInt32BE(at + 8);
@@ -120,7 +120,7 @@ function parseFrame(bytes: Buffer, at: number, chain: number): ParsedFrame {
       found: `a record of ${length} bytes with checksum ${hex(actual)} instead of ${hex(stored)}`,
     };
   }
-  return { kind: "frame", length, chain: bytes.readUInt32BE(at + 16) };
+  return { kind: "frame", length, chainCrc: bytes.readUInt32BE(at + 16) };
 }
 
 /** A frame is written only after the previous one is synced, so damage before a valid frame is corruption. */

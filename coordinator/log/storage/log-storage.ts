@@ -23,7 +23,7 @@ export const RESERVE_BYTES = 32 * 1024 * 1024;
 export type LogStorageOptions = {
   readonly directory: string;
   readonly memberId: string;
-  /** The tier's ID. Empty if it is not known yet. */
+  /** The ID of the installation (the coordinator tier), not of a monitored cluster. Empty if it is not known yet. */
   readonly clusterId: string;
   readonly disk: Disk;
   readonly clock: Clock;
@@ -45,7 +45,7 @@ export class LogStorage {
   readonly #lock: DiskLock;
   readonly #failStop: FailStop;
   readonly #writer: SegmentWriter;
-  /** Whether a standalone-only version wrote this log, so that no entry or snapshot records the membership. */
+  /** Whether this log is from a release without Raft, so that no entry or snapshot records the membership. */
   readonly isStandaloneLog: boolean;
   #hardState: HardState;
   #base: LogPosition;
@@ -61,8 +61,8 @@ export class LogStorage {
     this.#lock = lock;
     const { directory, logger, segmentBytes = SEGMENT_BYTES, reserveBytes = RESERVE_BYTES } = options;
     this.#failStop = new FailStop(directory, logger);
-    const parts = { ...options, failStop: this.#failStop, segmentBytes, reserveBytes };
-    this.#writer = new SegmentWriter(parts, recovered.segment, recovered.segments);
+    const writerOptions = { ...options, failStop: this.#failStop, segmentBytes, reserveBytes };
+    this.#writer = new SegmentWriter(writerOptions, recovered.segment, recovered.segments);
     this.#hardState = recovered.hardState;
     this.#base = recovered.base;
     this.#membership = recovered.membership;
@@ -116,12 +116,12 @@ export class LogStorage {
     return this.#entries.at(-1) ?? this.#base;
   }
 
-  /** Undefined at or before `base`, and after the last entry. */
+  /** The entry at `index`. Undefined at or before `base`, and after the last entry. */
   entry(index: number): RaftEntry | undefined {
     return this.#entries[index - this.#base.index - 1];
   }
 
-  /** 0 at index 0. Null for an index outside the log. */
+  /** The term of the entry at `index`: 0 at index 0, and null for an index outside the log. */
   termAt(index: number): number | null {
     if (index === this.#base.index) return this.#base.term;
     return this.entry(index)?.term ?? null;
@@ -144,8 +144,8 @@ export class LogStorage {
   append(change: LogChange): Promise<void> {
     return this.#enqueueAppend(async () => {
       const { truncateAfter, entries, hardState } = change;
-      const end = { baseIndex: this.#base.index, lastIndex: this.last.index, term: this.#hardState.term };
-      assertFollows(change, end);
+      const bounds = { baseIndex: this.#base.index, lastIndex: this.last.index, term: this.#hardState.term };
+      assertValidChange(change, bounds);
       await this.#write(recordsOf(change));
       if (truncateAfter !== undefined) this.#entries.length = truncateAfter - this.#base.index;
       for (const entry of entries) this.#entries.push(entry);
@@ -165,7 +165,8 @@ export class LogStorage {
   }
 
   /**
-   * Streams a snapshot to a temporary file without blocking other writes. The caller must discard the result.
+   * Streams a snapshot to a temporary file without blocking other writes. The caller must later pass the result to
+   * `discardSnapshot`, which deletes the file unless it was installed.
    * @throws ClusterduckError DISK_FULL, DISK_FAILED, STOPPING, or an error from `data`. No file is left behind.
    */
   async stageSnapshot({ last, data }: LogSnapshot, membership: Membership): Promise<PendingSnapshot> {
@@ -185,12 +186,12 @@ export class LogStorage {
     return this.#enqueueSnapshot(() => this.#publish(pending, true));
   }
 
-  /** Has no effect on a snapshot that is installed or being installed. Never rejects. */
+  /** Deletes a staged snapshot, unless it is installed or being installed. Never rejects. */
   discardSnapshot(pending: PendingSnapshot): Promise<void> {
     return this.#enqueueSnapshot(pending.file.discard);
   }
 
-  /** @throws ClusterduckError LOG_CORRUPT with the file and offset. */
+  /** The latest snapshot, or null if there is none. @throws ClusterduckError LOG_CORRUPT with the file and offset. */
   async loadSnapshot(): Promise<SnapshotFile | null> {
     if (this.#base.index === 0) return null;
     const { disk, directory } = this.#options;
@@ -264,10 +265,13 @@ type LogChange = {
 
 type LogBounds = { readonly baseIndex: number; readonly lastIndex: number; readonly term: number };
 
-/** @throws ClusterduckError INVALID_ARGUMENT if an entry is too large. Asserts that the change fits `end`. */
-function assertFollows(change: LogChange, end: LogBounds): void {
+/**
+ * Asserts that the change stays within `bounds`, leaves no gap and does not lower the term.
+ * @throws ClusterduckError INVALID_ARGUMENT if an entry is too large.
+ */
+function assertValidChange(change: LogChange, bounds: LogBounds): void {
   const { truncateAfter } = change;
-  const { baseIndex, lastIndex, term } = end;
+  const { baseIndex, lastIndex, term } = bounds;
   if (truncateAfter !== undefined) {
     assert(truncateAfter >= baseIndex && truncateAfter <= lastIndex, "truncates beyond the log");
   }

@@ -29,12 +29,12 @@ export async function readDirectory(disk: Disk, directory: string): Promise<Dire
     .filter((name) => name !== null)
     .sort((a, b) => a.sequence - b.sequence);
   const segments: SegmentContent[] = [];
-  let chain: number | null = null;
+  let chainCrc: number | null = null;
   for (const name of names) {
     const path = join(directory, name.file);
-    const segment = readSegment(path, name, await disk.read(path), chain);
+    const segment = readSegment(path, name, await disk.read(path), chainCrc);
     segments.push(segment);
-    chain = segment.end.chain;
+    chainCrc = segment.end.chainCrc;
   }
   return {
     segments,
@@ -68,12 +68,12 @@ export async function readMembersOf(
   disk: Disk = realDisk,
 ): Promise<Membership | null> {
   if (replay.damage !== null) return null;
-  const newest = snapshots.at(-1);
-  if (newest === undefined) return newestMembers(NO_MEMBERS, replay.entries);
-  const checked = await checkSnapshotFile(disk, join(directory, newest.file));
+  const latestSnapshot = snapshots.at(-1);
+  if (latestSnapshot === undefined) return newestMembers(NO_MEMBERS, replay.entries);
+  const checked = await checkSnapshotFile(disk, join(directory, latestSnapshot.file));
   if (!checked.isIntact) return null;
-  const since = replay.entries.filter(({ index }) => index > newest.last.index);
-  return newestMembers(membersOf(checked.header), since);
+  const laterEntries = replay.entries.filter(({ index }) => index > latestSnapshot.last.index);
+  return newestMembers(membersOf(checked.header), laterEntries);
 }
 
 /** The location of corrupt data. `found` describes what is there. */

@@ -10,7 +10,7 @@ import type { LogPosition } from "../replicated-log.js";
 export type SegmentHeader = {
   readonly version: number;
   readonly memberId: string;
-  /** The tier's ID. Empty if it is not known yet. */
+  /** The ID of the coordinator tier. Empty if it is not known yet. */
   readonly clusterId: string;
   readonly sequence: number;
   /** The next log index at the time the segment was created. */

@@ -11,7 +11,7 @@ import { readDirectory } from "./read-directory.js";
 import type { LogDamage, DirectoryContent } from "./read-directory.js";
 import { createSegment } from "./segment.js";
 import type { Segment, SegmentName } from "./segment.js";
-import { checkSnapshotFile, snapshotCorrupt } from "./snapshot-file.js";
+import { checkSnapshotFile, snapshotCorruptError } from "./snapshot-file.js";
 import { assertNoUnfinishedRestore } from "./restore-snapshot.js";
 
 export type RecoverOptions = {
@@ -34,7 +34,7 @@ export type RecoveredLog = {
   readonly entries: readonly RaftEntry[];
   /** The log does not contain the latest snapshot's last entry, so the caller must write a `base` record. */
   readonly needsBaseRecord: boolean;
-  /** Whether a standalone-only version wrote this log, so that no entry or snapshot records the membership. */
+  /** Whether this log is from a release without Raft, so that no entry or snapshot records the membership. */
   readonly isStandaloneLog: boolean;
 };
 
@@ -67,7 +67,7 @@ export async function recover(options: RecoverOptions): Promise<RecoveredLog> {
   const { damage } = content.replay;
   if (damage !== null) throw corruptionError(damage, content, options);
   if (content.segments.length === 0) return createEmptyLog(options, content);
-  checkIdentity(options, content);
+  assertSameIdentity(options, content);
   const { base, membership, entries, needsBaseRecord } = await mergeSnapshot(options, content);
   return {
     segment: await openLastSegment(options, content),
@@ -101,7 +101,7 @@ async function createEmptyLog(options: RecoverOptions, content: DirectoryContent
     header: { memberId, clusterId, sequence: 1, firstIndex: 1 },
     hardState: NO_HARD_STATE,
     records: [],
-    chain: 0,
+    chainCrc: 0,
     bytes: options.segmentBytes,
   });
   const base = { index: 0, term: 0 };
@@ -118,7 +118,7 @@ async function createEmptyLog(options: RecoverOptions, content: DirectoryContent
   };
 }
 
-function checkIdentity(options: RecoverOptions, content: DirectoryContent): void {
+function assertSameIdentity(options: RecoverOptions, content: DirectoryContent): void {
   const { identity } = content.replay;
   if (identity === null) return;
   const { directory, memberId, clusterId } = options;
@@ -138,6 +138,7 @@ function checkIdentity(options: RecoverOptions, content: DirectoryContent): void
   }
 }
 
+/** Verifies the latest snapshot, and returns it as the base with the replayed entries that follow it. */
 async function mergeSnapshot(
   options: RecoverOptions,
   content: DirectoryContent,
@@ -146,8 +147,8 @@ async function mergeSnapshot(
 > {
   const { directory, disk } = options;
   const { base, entries } = content.replay;
-  const newest = content.snapshots.at(-1);
-  if (newest === undefined) {
+  const latestSnapshot = content.snapshots.at(-1);
+  if (latestSnapshot === undefined) {
     if (base.index === 0) return { base, membership: null, entries, needsBaseRecord: false };
     const [first] = content.segments;
     const file = join(directory, first?.name.file ?? "");
@@ -161,10 +162,10 @@ async function mergeSnapshot(
       options,
     );
   }
-  const path = join(directory, newest.file);
+  const path = join(directory, latestSnapshot.file);
   const checked = await checkSnapshotFile(disk, path);
   if (!checked.isIntact)
-    throw snapshotCorrupt(path, checked, await damagedSnapshotHint(options, content, path));
+    throw snapshotCorruptError(path, checked, await damagedSnapshotHint(options, content, path));
   const { last, membership = null } = checked.header;
   if (base.index > last.index) {
     const found = `a snapshot that ends at entry ${last.index}, while the log starts at entry ${base.index + 1}`;
@@ -209,7 +210,7 @@ async function openLastSegment(options: RecoverOptions, content: DirectoryConten
   // The previous process may have died before syncing, and these entries are treated as durable from now on.
   await file.sync();
   await options.disk.syncDirectory(options.directory);
-  return { name: last.name, path, file, bytes: last.bytes, offset: end.offset, chain: end.chain };
+  return { name: last.name, path, file, bytes: last.bytes, offset: end.offset, chainCrc: end.chainCrc };
 }
 
 /** A standalone coordinator has no tier ID. */
@@ -223,13 +224,13 @@ function corruptionError(
   options: RecoverOptions,
 ): ClusterduckError {
   const { directory } = options;
-  const newest = content.snapshots.at(-1);
+  const latestSnapshot = content.snapshots.at(-1);
   const hint = isTierMember(options)
     ? replaceMemberHint(options)
-    : newest === undefined
+    : latestSnapshot === undefined
       ? RESTORE_HINT
-      : `Restore a newer snapshot if you have one. Otherwise restore the latest in this directory, which ends at entry ${newest.last.index}: ` +
-        `duck-coordinator snapshot restore "${join(directory, newest.file)}"`;
+      : `Restore a newer snapshot if you have one. Otherwise restore the latest in this directory, which ends at entry ${latestSnapshot.last.index}: ` +
+        `duck-coordinator snapshot restore "${join(directory, latestSnapshot.file)}"`;
   return new ClusterduckError(
     "LOG_CORRUPT",
     `Log "${directory}" is damaged at offset ${damage.offset} of "${damage.file}": found ${damage.found}`,

@@ -62,7 +62,7 @@ export async function restoreSnapshot(
       header: { memberId, clusterId: header.clusterId, sequence: 1, firstIndex: last.index + 1 },
       hardState: { term: termBeyond(term), vote: null, commit: last.index },
       records: [{ kind: "base", position: last }],
-      chain: 0,
+      chainCrc: 0,
       bytes: options.segmentBytes ?? SEGMENT_BYTES,
     });
     await segment.file.close();
@@ -75,8 +75,9 @@ export async function restoreSnapshot(
 
 /** The other members are lost or continue separately, so the restored coordinator must not wait for them. */
 function soleMembership(memberId: string, { membership = [] }: SnapshotHeader): Membership {
-  const known = findMember(membership, memberId) ?? (membership.length === 1 ? membership[0] : undefined);
-  return [{ id: memberId, role: "voter", address: known?.address ?? "" }];
+  const knownTerms =
+    findMember(membership, memberId) ?? (membership.length === 1 ? membership[0] : undefined);
+  return [{ id: memberId, role: "voter", address: knownTerms?.address ?? "" }];
 }
 
 /** The highest term of the log being replaced. Best effort, because that log is often damaged. */
@@ -149,11 +150,11 @@ export async function assertNoUnfinishedRestore(disk: Disk, directory: string): 
 
 /**
  * Larger than any realistic number of elections. A restored coordinator does not know which term the others have
- * reached, and proxies and agents reject orders with a term below the highest they have seen.
+ * reached, and proxies and agents reject messages with a term below the highest they have seen.
  */
 export const TERM_JUMP = 2 ** 20;
 
-/** The starting term after a restore, above any that can have followed `known`. Terms are exact to 2 ** 53. */
-export function termBeyond(...known: readonly number[]): number {
-  return Math.max(0, ...known) + TERM_JUMP;
+/** The first term after a restore, above any that can have followed `knownTerms`. Terms are exact up to 2 ** 53. */
+export function termBeyond(...knownTerms: readonly number[]): number {
+  return Math.max(0, ...knownTerms) + TERM_JUMP;
 }

@@ -63,14 +63,14 @@ export class SegmentWriter {
       await this.#roll(bodyBytes, start);
     const segment = this.#segment;
     const { clock, logger } = this.#options;
-    const frame = encodeFrame(encoded, segment.chain);
+    const frame = encodeFrame(encoded, segment.chainCrc);
     const startedAtMs = clock.monotonicMs();
     await this.#writeFrame(segment, frame.bytes);
     const syncMs = clock.monotonicMs() - startedAtMs;
     if (syncMs > SLOW_SYNC_MS) {
       logger.warn("log.sync_slow", { durationMs: Math.round(syncMs), path: segment.path });
     }
-    this.#segment = { ...segment, offset: segment.offset + frame.bytes.length, chain: frame.chain };
+    this.#segment = { ...segment, offset: segment.offset + frame.bytes.length, chainCrc: frame.chainCrc };
   }
 
   /** Deletes obsolete snapshots and segments. */
@@ -122,7 +122,7 @@ export class SegmentWriter {
         header: { memberId, clusterId, sequence, firstIndex },
         hardState,
         records: [],
-        chain: this.#segment.chain,
+        chainCrc: this.#segment.chainCrc,
         bytes,
       });
     } catch (thrown) {
@@ -178,7 +178,10 @@ export class FailStop {
     return failure;
   }
 
-  /** Like `fail`, but returns DISK_FULL unchanged. Only for operations that have no effect on a full disk. */
+  /**
+   * Like `fail`, but returns DISK_FULL unchanged. Use it only if the operation changes nothing when it runs out of
+   * space.
+   */
   failUnlessFull(thrown: unknown): unknown {
     return isDiskFull(thrown) ? thrown : this.fail(thrown);
   }
@@ -196,7 +199,7 @@ export class FailStop {
 }
 
 /** If the latest snapshot is damaged, the previous one and the log after it can replace it. */
-const SNAPSHOTS_KEPT = 2;
+const RETAINED_SNAPSHOTS = 2;
 
 /**
  * Deletes all but the latest snapshots, and the segments that the oldest remaining snapshot covers.
@@ -205,15 +208,15 @@ const SNAPSHOTS_KEPT = 2;
  */
 async function prune(disk: Disk, directory: string, segments: SegmentName[]): Promise<void> {
   const snapshots = listSnapshots(await disk.list(directory));
-  const kept = snapshots.slice(-SNAPSHOTS_KEPT);
-  const oldest = kept.length < SNAPSHOTS_KEPT ? 0 : (kept[0]?.last.index ?? 0);
-  for (const snapshot of snapshots.slice(0, -SNAPSHOTS_KEPT)) {
+  const retained = snapshots.slice(-RETAINED_SNAPSHOTS);
+  const coveredIndex = retained.length < RETAINED_SNAPSHOTS ? 0 : (retained[0]?.last.index ?? 0);
+  for (const snapshot of snapshots.slice(0, -RETAINED_SNAPSHOTS)) {
     await disk.remove(join(directory, snapshot.file));
   }
   // A segment is obsolete once the next one starts at or before the first entry that is still needed.
   for (;;) {
     const [first, second] = segments;
-    if (first === undefined || second === undefined || second.firstIndex > oldest + 1) break;
+    if (first === undefined || second === undefined || second.firstIndex > coveredIndex + 1) break;
     await disk.remove(join(directory, first.file));
     segments.shift();
   }

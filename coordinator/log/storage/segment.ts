@@ -10,8 +10,8 @@ import { decodeRecords, encodeRecord } from "./record.js";
 import type { LogRecord, SegmentHeader } from "./record.js";
 
 /**
- * Raise this when older versions must not read the new format. Format 1 is the log of a standalone-only coordinator and
- * records no membership. Format 2 is the log of a Raft member.
+ * The segment format version. Raise it when older releases must not read the new format. Format 1 is from releases
+ * without Raft and records no membership. Format 2 is the log of a Raft member.
  */
 export const SEGMENT_VERSION = 2;
 /** Space allowed for a segment's first frame, which contains the member ID and the tier ID. */
@@ -30,14 +30,14 @@ export type SegmentContent = {
   readonly end: FrameEnd;
 };
 
-/** An open segment. The next frame is written at `offset`. */
+/** An open segment. The next frame is written at `offset`, and stores `chainCrc`, the previous frame's header crc. */
 export type Segment = {
   readonly name: SegmentName;
   readonly path: string;
   readonly file: DiskFile;
   readonly bytes: number;
   readonly offset: number;
-  readonly chain: number;
+  readonly chainCrc: number;
 };
 
 export function segmentFileName(sequence: number, firstIndex: number): string {
@@ -57,8 +57,8 @@ type CreateSegmentOptions = {
   readonly hardState: HardState;
   /** Additional records for the segment's first frame. */
   readonly records: readonly LogRecord[];
-  /** The previous segment's last chain value, or 0 for the first segment. */
-  readonly chain: number;
+  /** The header crc of the previous segment's last frame, or 0 for the first segment. */
+  readonly chainCrc: number;
   readonly bytes: number;
 };
 
@@ -77,7 +77,7 @@ export async function createSegment(options: CreateSegmentOptions): Promise<Segm
       encodeRecord({ kind: "hardState", hardState: options.hardState }),
       ...options.records.map(encodeRecord),
     ],
-    options.chain,
+    options.chainCrc,
   );
   await createAtomically(disk, path, async (file) => {
     for (let at = 0; at < options.bytes; at += ZEROS.length) {
@@ -91,7 +91,7 @@ export async function createSegment(options: CreateSegmentOptions): Promise<Segm
     file: await disk.open(path, "update"),
     bytes: options.bytes,
     offset: first.bytes.length,
-    chain: first.chain,
+    chainCrc: first.chainCrc,
   };
 }
 
@@ -111,24 +111,24 @@ export function readSegment(
   path: string,
   name: SegmentName,
   bytes: Uint8Array,
-  chain: number | null,
+  chainCrc: number | null,
 ): SegmentContent {
-  // The oldest segment's predecessor is deleted, so trust the chain value in its first frame.
-  const firstChain =
-    chain ?? (bytes.length >= 16 ? new DataView(bytes.buffer, bytes.byteOffset).getUint32(12) : 0);
-  const { frames, end } = readFrames(bytes, 0, firstChain);
+  // The oldest segment's predecessor is deleted, so trust the chain crc stored in its first frame.
+  const firstChainCrc =
+    chainCrc ?? (bytes.length >= 16 ? new DataView(bytes.buffer, bytes.byteOffset).getUint32(12) : 0);
+  const { frames, end } = readFrames(bytes, 0, firstChainCrc);
   const records: LogRecord[] = [];
   for (const frame of frames) {
     try {
       for (const record of decodeRecords(frame.body)) records.push(record);
     } catch (thrown) {
-      throw unsupported(path, frame.offset, messageOf(thrown));
+      throw unsupportedFormatError(path, frame.offset, messageOf(thrown));
     }
   }
   const first = records[0];
   const header = first?.kind === "header" ? first.header : null;
   if (header !== null && header.version > SEGMENT_VERSION) {
-    throw unsupported(
+    throw unsupportedFormatError(
       path,
       0,
       `it has format ${header.version}, and this version supports formats up to ${SEGMENT_VERSION}`,
@@ -137,7 +137,7 @@ export function readSegment(
   return { name, bytes: bytes.length, header, records, end };
 }
 
-function unsupported(path: string, offset: number, found: string): ClusterduckError {
+function unsupportedFormatError(path: string, offset: number, found: string): ClusterduckError {
   return new ClusterduckError(
     "VERSION_UNSUPPORTED",
     `Cannot read log segment "${path}" at offset ${offset}: ${found}`,

@@ -20,6 +20,7 @@ const HEADER_BYTES_MAX = 32 * 1024 * 1024;
 /** Digits reserved in the header for the data size, which is known only after the data is written. */
 const SIZE_DIGITS = 16;
 
+/** `memberId` is the coordinator that wrote the snapshot, `clusterId` its tier, and `bytes` the size of the data. */
 export type SnapshotHeader = {
   readonly version: number;
   readonly memberId: string;
@@ -27,7 +28,7 @@ export type SnapshotHeader = {
   readonly last: LogPosition;
   /** Voting members as of `last`. */
   readonly members: readonly string[];
-  /** All members as of `last`. Absent in snapshots from standalone-only versions. */
+  /** All members as of `last`. Absent in snapshots from releases without Raft. */
   readonly membership?: Membership;
   readonly bytes: number;
   /** Unix time in milliseconds. Informational only. */
@@ -41,7 +42,7 @@ export function headerMembers(
   return { members: voterIds(membership), membership };
 }
 
-/** Falls back to `members` for a snapshot from a standalone-only version. */
+/** The snapshot's membership. Falls back to `members` for a snapshot from a release without Raft. */
 export function membersOf({ membership, members }: SnapshotHeader): Membership {
   return membership ?? members.map((id) => ({ id, role: "voter", address: "" }));
 }
@@ -107,16 +108,18 @@ export async function* encodeSnapshot(origin: SnapshotOrigin, data: ByteChunks):
   yield* encodeChunks(data);
 }
 
-/** Throws like `checkSnapshotFile`, or LOG_CORRUPT if the file is damaged. Reading `data` can throw the same. */
+/**
+ * Verifies and opens a snapshot. Throws like `checkSnapshotFile`, or LOG_CORRUPT. Reading `data` can throw the same.
+ */
 export async function readSnapshotFile(disk: Disk, path: string): Promise<SnapshotFile> {
   const checked = await checkSnapshotFile(disk, path);
-  if (!checked.isIntact) throw snapshotCorrupt(path, checked);
+  if (!checked.isIntact) throw snapshotCorruptError(path, checked);
   const { header, checksum } = checked;
   async function* read(): AsyncGenerator<Uint8Array> {
     const end = yield* scan(disk, path);
-    if (!end.isIntact) throw snapshotCorrupt(path, end);
+    if (!end.isIntact) throw snapshotCorruptError(path, end);
     if (end.checksum !== checksum)
-      throw snapshotCorrupt(path, damaged(0, "data that changed while it was being read"));
+      throw snapshotCorruptError(path, damaged(0, "data that changed while it was being read"));
   }
   return { last: header.last, header, checksum, data: { [Symbol.asyncIterator]: read } };
 }
@@ -130,7 +133,7 @@ export async function checkSnapshotFile(disk: Disk, path: string): Promise<Intac
   }
 }
 
-export function snapshotCorrupt(
+export function snapshotCorruptError(
   path: string,
   damage: { readonly offset: number; readonly found: string },
   hint = "Restore another snapshot: duck-coordinator snapshot restore FILE",
@@ -149,18 +152,18 @@ async function* scan(disk: Disk, path: string): AsyncGenerator<Uint8Array, Intac
     const prefix = await file.read(16);
     if (prefix.length < 16 || !prefix.subarray(0, 8).equals(MAGIC)) return damaged(0, "no snapshot header");
     const length = prefix.readUInt32BE(8);
-    const text = await file.read(Math.min(length, HEADER_BYTES_MAX));
-    if (text.length < length) return damaged(8, `a header of ${length} bytes, which is too long`);
-    if (crc32(text) !== prefix.readUInt32BE(12)) return damaged(16, "a header with a wrong checksum");
+    const json = await file.read(Math.min(length, HEADER_BYTES_MAX));
+    if (json.length < length) return damaged(8, `a header of ${length} bytes, which is too long`);
+    if (crc32(json) !== prefix.readUInt32BE(12)) return damaged(16, "a header with a wrong checksum");
     if (length === 0) return damaged(8, "an empty header");
-    return yield* scanChunks(file, decodeHeader(text), 16 + length);
+    return yield* scanChunks(file, decodeHeader(json), 16 + length);
   } finally {
     await file.close();
   }
 }
 
-function decodeHeader(text: Buffer): SnapshotHeader {
-  const header = JSON.parse(text.toString()) as SnapshotHeader;
+function decodeHeader(json: Buffer): SnapshotHeader {
+  const header = JSON.parse(json.toString()) as SnapshotHeader;
   if (header.version <= VERSION) return header;
   throw new ClusterduckError(
     "VERSION_UNSUPPORTED",
@@ -212,8 +215,8 @@ export function snapshotPath(directory: string, last: LogPosition): string {
 /** Pads with spaces, so that the header's length does not depend on `bytes`. */
 function encodeHeader(origin: SnapshotOrigin, bytes: number): Buffer {
   const header: SnapshotHeader = { version: VERSION, bytes, ...origin };
-  const text = Buffer.from(JSON.stringify(header) + " ".repeat(SIZE_DIGITS - String(bytes).length));
-  return Buffer.concat([MAGIC, encodePrefix(text.length, crc32(text)), text]);
+  const json = Buffer.from(JSON.stringify(header) + " ".repeat(SIZE_DIGITS - String(bytes).length));
+  return Buffer.concat([MAGIC, encodePrefix(json.length, crc32(json)), json]);
 }
 
 async function* encodeChunks(data: ByteChunks): AsyncGenerator<Buffer> {

@@ -11,7 +11,7 @@ import { UNFINISHED_RESTORE } from "./restore-snapshot.js";
 /** What `duck-coordinator log verify` prints. */
 export type LogReport = {
   readonly directory: string;
-  /** Empty when no segment header can be read. */
+  /** The coordinator that owns the log. Empty if no segment header can be read. */
   readonly memberId: string;
   readonly term: number;
   readonly segments: readonly {
@@ -51,8 +51,11 @@ export async function verifyLog(directory: string, disk: Disk = realDisk): Promi
     const found = "the marker of an interrupted restore, so the log may be incomplete";
     damages.push({ file: join(directory, UNFINISHED_RESTORE), offset: 0, found });
   }
-  const newest = snapshots.filter((snapshot) => snapshot.isIntact).at(-1)?.last ?? { index: 0, term: 0 };
-  if (replay.base.index > newest.index && content.segments.length > 0) {
+  const snapshotPosition = snapshots.filter((snapshot) => snapshot.isIntact).at(-1)?.last ?? {
+    index: 0,
+    term: 0,
+  };
+  if (replay.base.index > snapshotPosition.index && content.segments.length > 0) {
     const found = `a log that starts at entry ${replay.base.index + 1}, with no intact snapshot of the earlier entries`;
     damages.push({ file: join(directory, content.segments[0]?.name.file ?? ""), offset: 0, found });
   }
@@ -75,8 +78,8 @@ export async function verifyLog(directory: string, disk: Disk = realDisk): Promi
     }),
     snapshots,
     last:
-      lastEntry === undefined || lastEntry.index < newest.index
-        ? newest
+      lastEntry === undefined || lastEntry.index < snapshotPosition.index
+        ? snapshotPosition
         : { index: lastEntry.index, term: lastEntry.term },
     torn:
       lastSegment?.end.kind === "torn" && replay.damage === null

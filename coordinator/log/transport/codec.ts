@@ -25,9 +25,9 @@ import { decodeMessage, unknownKind } from "./decode-message.js";
 
 /** An ordered batch of messages from one member to another. */
 type Envelope = {
-  /** The tier's ID. Empty if the sender does not know it yet. */
+  /** The ID of the coordinator tier. Empty if the sender does not know it yet. */
   readonly clusterId: string;
-  /** See `LocalIdentity.incarnation`. */
+  /** Distinguishes a restored copy of the tier from the original. See `LocalIdentity.incarnation`. */
   readonly incarnation?: string;
   readonly from: string;
   readonly to: string;
@@ -176,6 +176,7 @@ function encodeRequest({ client, sequence }: RequestId): MessageInitShape<typeof
   return { client, sequence: toUint64(sequence) };
 }
 
+/** Run-length encoding: consecutive entries with the same term and kind form one `EntryRun`. */
 function encodeRuns(entries: readonly RaftEntry[]): MessageInitShape<typeof EntryRunSchema>[] {
   const runs: { term: bigint; kind: EntryKind; payloads: Uint8Array[] }[] = [];
   let previous: RaftEntry | null = null;

@@ -1,3 +1,4 @@
+/** Decodes and validates the Raft messages that peers send. */
 import { fromName, fromUint64, invalidMessage } from "../../../common/wire/values.js";
 import { EntryKind, MemberRole, ProposalRefusal } from "../../../proto/gen/clusterduck/v1/raft_pb.js";
 import type {
@@ -120,7 +121,7 @@ function decodeAppend(wire: WireAppend): Omit<Extract<MessageBody, { kind: "appe
     const { term, kind } = decodeRun(run, last.term);
     for (const bytes of run.payloads) {
       const payload = copyPayload(bytes);
-      if (kind === "members") checkMembers(payload);
+      if (kind === "members") assertValidMembership(payload);
       const entry = { index: last.index + 1, term, kind, payload };
       entries.push(entry);
       last = entry;
@@ -206,16 +207,16 @@ function decodeRequest(wire: WireRequestId | undefined): RequestId {
 function decodeMembers(wire: WireSnapshotMark["members"]): Membership {
   const ids = new Set<string>();
   const members = wire.map(({ id, role, address }): Member => {
-    const known = ROLES[role];
-    if (known === undefined) throw invalidMessage(`member "${id}" has role ${role}, expected 1 or 2`);
+    const decodedRole = ROLES[role];
+    if (decodedRole === undefined) throw invalidMessage(`member "${id}" has role ${role}, expected 1 or 2`);
     if (ids.has(id)) throw invalidMessage(`member "${id}" is listed twice`);
     ids.add(id);
-    return { id: fromName(id, "a member's ID"), role: known, address };
+    return { id: fromName(id, "a member's ID"), role: decodedRole, address };
   });
   return members.sort((left, right) => (left.id < right.id ? -1 : 1));
 }
 
-function checkMembers(payload: Uint8Array): void {
+function assertValidMembership(payload: Uint8Array): void {
   try {
     decodeMembership(payload);
   } catch (cause) {

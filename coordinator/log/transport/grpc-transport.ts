@@ -64,7 +64,7 @@ class Transport implements GrpcTransport {
   readonly #lingering = new Map<string, () => void>();
   readonly #closing = new Set<Promise<void>>();
   /** For each peer, the number and kinds of its messages that this version does not know. */
-  readonly #unknown = new Map<string, { count: number; readonly kinds: Set<number> }>();
+  readonly #unknownMessages = new Map<string, { count: number; readonly kinds: Set<number> }>();
   #handler: TransportHandler | null = null;
   #roster = ALLOW_ALL;
   #isClosed = false;
@@ -95,7 +95,7 @@ class Transport implements GrpcTransport {
       roster: () => this.#roster,
       clock,
       onSnapshot: async (message, data) => {
-        if (this.#handler === null) throw notReady(own.memberId);
+        if (this.#handler === null) throw notReadyError(own.memberId);
         await this.#handler.onSnapshot(message, data);
       },
     });
@@ -119,10 +119,10 @@ class Transport implements GrpcTransport {
 
   setPeers(peers: readonly Peer[]): void {
     if (this.#isClosed) return;
-    const wanted = new Map(peers.map((peer) => [peer.id, peer]));
+    const peersById = new Map(peers.map((peer) => [peer.id, peer]));
     for (const [id, connection] of this.#connections) {
-      const peer = wanted.get(id);
-      if (peer === undefined) this.#linger(id, connection);
+      const peer = peersById.get(id);
+      if (peer === undefined) this.#closeAfterLinger(id, connection);
       else if (peer.address !== connection.address) this.#drop(id, connection);
     }
     for (const peer of peers) {
@@ -168,7 +168,7 @@ class Transport implements GrpcTransport {
         problem: connection?.problem ?? refused.get(id) ?? null,
         isRefused: connection?.isRefused === true || refused.has(id),
         droppedMessages: (connection?.dropped ?? 0) + (inbound?.dropped ?? 0),
-        unknownMessages: this.#unknown.get(id)?.count ?? 0,
+        unknownMessages: this.#unknownMessages.get(id)?.count ?? 0,
       };
     });
   }
@@ -196,7 +196,7 @@ class Transport implements GrpcTransport {
     context: CallContext,
   ): AsyncGenerator<MessageInitShape<typeof ExchangeResponseSchema>> {
     const { own, onMessages, onUnknown } = this.#connectionOptions;
-    if (this.#handler === null) throw notReady(own.memberId);
+    if (this.#handler === null) throw notReadyError(own.memberId);
     const roster = this.#roster;
     const accepting = InboundStream.accept(requests, { own, roster, context, onMessages, onUnknown });
     const stream = await accepting.catch((thrown: unknown) => {
@@ -226,18 +226,18 @@ class Transport implements GrpcTransport {
 
   /** Counts skipped messages. Logs each kind only once, because a newer peer keeps sending it. */
   #recordUnknown(peer: string, kinds: readonly number[]): void {
-    const known = this.#unknown.get(peer) ?? { count: 0, kinds: new Set() };
-    this.#unknown.set(peer, known);
-    known.count += kinds.length;
+    const stats = this.#unknownMessages.get(peer) ?? { count: 0, kinds: new Set() };
+    this.#unknownMessages.set(peer, stats);
+    stats.count += kinds.length;
     for (const kind of kinds) {
-      if (known.kinds.has(kind)) continue;
-      known.kinds.add(kind);
+      if (stats.kinds.has(kind)) continue;
+      stats.kinds.add(kind);
       const message = `Ignoring messages of type ${kind} from coordinator "${peer}": only newer versions support them`;
       this.#options.logger.warn("raft.message_unknown", { peer, kind, message });
     }
   }
 
-  #linger(id: string, connection: PeerConnection): void {
+  #closeAfterLinger(id: string, connection: PeerConnection): void {
     if (this.#lingering.has(id)) return;
     const cancel = this.#options.clock.after(LINGER_MS, () => {
       this.#lingering.delete(id);
@@ -255,6 +255,6 @@ class Transport implements GrpcTransport {
   }
 }
 
-function notReady(memberId: string): ClusterduckError {
+function notReadyError(memberId: string): ClusterduckError {
   return new ClusterduckError("UNREACHABLE", `Coordinator "${memberId}" is still starting`);
 }

@@ -10,14 +10,14 @@ export type MemberRoster = {
   readonly isMember: (id: string) => boolean;
   /** Removal is permanent, because IDs are never reused. */
   readonly isRemoved: (id: string) => boolean;
-  /** The proof for a coordinator, which only members can compute. Empty if this member cannot yet. */
+  /** The membership proof for a coordinator: a value that only members can compute. Empty if this member cannot yet. */
   readonly proofFor: (id: string) => Uint8Array;
 };
 
 /** How this member identifies itself to peers. */
 export type LocalIdentity = {
   readonly memberId: string;
-  /** The tier's ID. If it is empty (not assigned yet), it is not compared. */
+  /** The ID of the coordinator tier. If it is empty (not assigned yet), it is not compared. */
   readonly clusterId: string;
   /** Distinguishes a restored or recovered copy of the tier. Empty or absent for the original. */
   readonly incarnation?: string;
@@ -96,8 +96,9 @@ export function verifySender(own: LocalIdentity, sender: Sender, identity: TlsId
 const REMOVED_SUFFIX = "was removed from this tier";
 
 /**
- * A certificate proves identity, but not current membership. The transport must check that, because the Raft core has
- * to accept a leader that it does not know, and any certificate holder could claim to be one.
+ * Rejects a peer that was removed, or that is unknown and has no valid membership proof. A certificate proves only
+ * identity, and the Raft core has to accept a leader that it does not know, so any certificate holder could otherwise
+ * claim to be one.
  * @throws ClusterduckError PERMISSION_DENIED
  */
 export function refuseOutsider(id: string, proof: Uint8Array, roster: MemberRoster): void {
@@ -134,7 +135,7 @@ export function isMemberRemovedError({ code, message }: ClusterduckError): boole
 
 type TierIdentity = Pick<LocalIdentity, "clusterId" | "incarnation">;
 
-/** The original incarnation is named by the tier's ID, whether or not it was sent. Empty if not known yet. */
+/** The tier's incarnation. The original tier uses its ID as its incarnation. Empty if neither is known yet. */
 function incarnationOf({ clusterId, incarnation = "" }: TierIdentity): string {
   return incarnation === "" ? clusterId : incarnation;
 }

@@ -156,7 +156,7 @@ export class PeerConnection {
           const { messages, unknownKinds, ...sender } = decodeEnvelope(envelope);
           // The peer's certificate was already verified in the TLS handshake.
           verifySender(own, sender, null);
-          if (sender.from !== this.#peer.id) throw this.#wrongPeer(sender.from);
+          if (sender.from !== this.#peer.id) throw this.#wrongPeerError(sender.from);
           this.#onConnected();
           if (messages.length > 0) onMessages(messages);
           if (unknownKinds.length > 0) onUnknown(sender.from, unknownKinds);
@@ -203,10 +203,14 @@ export class PeerConnection {
     this.#options.logger.warn("raft.peer_unreachable", { peer: id, address, problem });
   }
 
-  #wrongPeer(found: string): ClusterduckError {
+  #wrongPeerError(actualId: string): ClusterduckError {
     const { id, address } = this.#peer;
-    return new ClusterduckError("CONFLICT", `${address} belongs to coordinator "${found}", not to "${id}"`, {
-      hint: `Check the Raft address of "${id}": duckctl coordinators list -o wide`,
-    });
+    return new ClusterduckError(
+      "CONFLICT",
+      `${address} belongs to coordinator "${actualId}", not to "${id}"`,
+      {
+        hint: `Check the Raft address of "${id}": duckctl coordinators list -o wide`,
+      },
+    );
   }
 }

@@ -41,9 +41,9 @@ class Lane {
     let bytes = 0;
     let count = 0;
     for (const message of this.#messages) {
-      const more = bytesOf(message);
-      if (count > 0 && bytes + more > maxBytes) break;
-      bytes += more;
+      const messageBytes = bytesOf(message);
+      if (count > 0 && bytes + messageBytes > maxBytes) break;
+      bytes += messageBytes;
       count++;
     }
     this.#bytes -= bytes;
@@ -112,9 +112,9 @@ export class SendQueue {
       return bytesOf(message) <= MAX_FRAME_BYTES - SMALL_BYTES && this.#bulky.push(message);
     }
     // A newer heartbeat supersedes a queued one.
-    const isOlder = ({ kind }: RaftMessage): boolean => kind === "heartbeat";
+    const isHeartbeat = ({ kind }: RaftMessage): boolean => kind === "heartbeat";
     return (
-      (message.kind === "heartbeat" && this.#small.replace(isOlder, message)) || this.#small.push(message)
+      (message.kind === "heartbeat" && this.#small.replace(isHeartbeat, message)) || this.#small.push(message)
     );
   }
 }

@@ -92,6 +92,7 @@ const SNAPSHOT_BYTES_MAX = 1024 * 1024 * 1024;
 /** How long a partial snapshot is kept. A sender retries within seconds unless it gave up or stepped down. */
 const PARTIAL_TTL_MS = 60_000;
 
+/** The first message of a transfer: the snapshot's Raft metadata, size and checksum. */
 type Opening = {
   readonly message: MessageOf<"installSnapshot">;
   readonly bytes: number;
@@ -199,10 +200,10 @@ export class SnapshotReceiver {
       for await (const { message } of requests) {
         if (message.case === "opening") {
           if (partial !== null) throw invalidMessage("the snapshot transfer was opened twice");
-          const opening = this.#open(message.value, context);
+          const opening = this.#validateOpening(message.value, context);
           const { from } = opening.message;
           stream = this.#replaceStream(from);
-          partial = this.#partialOf(opening);
+          partial = this.#resumeOrStartPartial(opening);
           yield { message: { case: "resumeOffset", value: BigInt(partial.received) } };
         } else if (message.case === "chunk") {
           if (partial === null)
@@ -224,7 +225,7 @@ export class SnapshotReceiver {
     }
   }
 
-  #open(wire: SnapshotOpening, context: CallContext): Opening {
+  #validateOpening(wire: SnapshotOpening, context: CallContext): Opening {
     const { from, to } = wire;
     const { own, roster } = this.#options;
     verifySender(own, wire, context.identity);
@@ -246,12 +247,12 @@ export class SnapshotReceiver {
     return stream;
   }
 
-  #partialOf(opening: Opening): PartialSnapshot {
+  #resumeOrStartPartial(opening: Opening): PartialSnapshot {
     const { from } = opening.message;
     this.#expiryTimers.get(from)?.();
     this.#expiryTimers.delete(from);
-    const known = this.#partials.get(from);
-    if (known?.canResume(opening) === true) return known;
+    const existing = this.#partials.get(from);
+    if (existing?.canResume(opening) === true) return existing;
     this.#discard(from);
     const partial = new PartialSnapshot(opening, this.#options.onSnapshot);
     this.#partials.set(from, partial);
