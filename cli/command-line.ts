@@ -121,7 +121,8 @@ export function buildProgram(context: CommandContext, writeErr: CliIo["err"] = c
     .allowUnknownOption()
     .action(async (words: string[]) => {
       const { completionsFor, serverIn } = await import("./completion/completion.js");
-      const names = async () => (await import("./completion/live-names.js")).liveNames(io, serverIn(words));
+      const names = async () =>
+        (await import("./completion/live-names.js")).fetchLiveNames(io, serverIn(words));
       const candidates = await completionsFor(program, words, { load: loadSubcommand, names });
       for (const { word, description } of candidates) io.out(`${word}\t${description}\n`);
     });

@@ -67,7 +67,7 @@ async function retryLoop(mutation: RetriedMutation, remaining: () => CallOptions
       }
       if (isRetryUnsafe) thrown = uncertainError;
       else {
-        if (noLeaderError !== null) leaderStatus = await askLeader(mutation, remaining());
+        if (noLeaderError !== null) leaderStatus = await fetchLeaderStatus(mutation, remaining());
         if (leaderStatus === "hasLeader") return await attempt(request, remaining());
       }
     } catch (error) {
@@ -101,7 +101,10 @@ async function checkDeduplication({ deduplicates, options }: RetriedMutation): P
 }
 
 /** A server that does not respond counts as having no quorum. The query changes nothing, so that is safe. */
-async function askLeader({ leaderStatus }: RetriedMutation, options: CallOptions): Promise<LeaderStatus> {
+async function fetchLeaderStatus(
+  { leaderStatus }: RetriedMutation,
+  options: CallOptions,
+): Promise<LeaderStatus> {
   try {
     const { timeoutMs = RESPONSE_GRACE_MS } = options;
     return await leaderStatus({ ...options, timeoutMs: Math.min(RESPONSE_GRACE_MS, timeoutMs) });

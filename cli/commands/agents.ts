@@ -1,7 +1,7 @@
 import type { Command } from "commander";
 
 import { removeWithConfirmation } from "../input/confirm-removal.js";
-import { quoteAddresses, validOption } from "./join-tokens.js";
+import { quoteAddresses, validityOption } from "./join-tokens.js";
 import { AGENT_LIST } from "../output/listings.js";
 import { countOption } from "../input/options.js";
 import { formatTimestamp, printData, printList } from "../output/print.js";
@@ -40,7 +40,7 @@ export function addAgentCommands(agents: Command, context: CommandContext): void
     .command("add")
     .argument("[names]", "the agent's name, or a pattern in which * matches any characters", "*")
     .addOption(countOption("--uses <count>", "how many agents may join with the token", 1).default(1))
-    .addOption(validOption())
+    .addOption(validityOption())
     .description("create a join token and print the command to run on the new host")
     .action((names: string, options: { uses: number; valid: number }, command: Command) =>
       inSession(context, command, async ({ control, call, io, format }) => {

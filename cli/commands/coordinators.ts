@@ -7,7 +7,7 @@ import { majorityOf } from "../../common/model/majority.js";
 import { counted } from "../../common/text/plural.js";
 import { CoordinatorSchema } from "../../proto/gen/clusterduck/v1/control_pb.js";
 import type { Coordinator } from "../../proto/gen/clusterduck/v1/control_pb.js";
-import { joinCommand, createCoordinatorToken, validOption } from "./join-tokens.js";
+import { joinCommand, createCoordinatorToken, validityOption } from "./join-tokens.js";
 import { paint, paintState } from "../output/paint.js";
 import { formatTimestamp, printData, printList, printStreamed } from "../output/print.js";
 import type { Listing } from "../output/print.js";
@@ -90,7 +90,7 @@ export function addCoordinatorCommands(coordinators: Command, context: CommandCo
   coordinators
     .command("add")
     .argument("<id>")
-    .addOption(validOption())
+    .addOption(validityOption())
     .description("create a join token and print the command to run on the new coordinator's host")
     .action((id: string, options: { valid: number }, command: Command) =>
       inSession(context, command, async ({ control, call, io, format }) => {

@@ -10,6 +10,7 @@ import { printReadiness } from "../output/print-readiness.js";
 import { inSession } from "./command.js";
 import type { CommandContext } from "./command.js";
 
+/** `duckctl failovers`: the history of Redis failovers, and the readiness check. */
 export function addFailoverCommands(failovers: Command, context: CommandContext): void {
   failovers
     .command("list")
@@ -18,8 +19,8 @@ export function addFailoverCommands(failovers: Command, context: CommandContext)
     .description("list failovers and switchovers, newest first")
     .action((cluster: string | undefined, _options, command: Command) =>
       inSession(context, command, async (session) => {
-        const answer = await session.control.listFailovers({ cluster: cluster ?? "" }, session.call);
-        printList(session.io, session.format, FAILOVER_LIST, answer.failovers);
+        const response = await session.control.listFailovers({ cluster: cluster ?? "" }, session.call);
+        printList(session.io, session.format, FAILOVER_LIST, response.failovers);
       }),
     );
 

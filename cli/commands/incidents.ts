@@ -22,8 +22,8 @@ export function addIncidentCommands(incidents: Command, context: CommandContext)
     .description("list incidents, newest first")
     .action((cluster: string | undefined, _options, command: Command) =>
       inSession(context, command, async (session) => {
-        const answer = await session.control.listIncidents({ cluster: cluster ?? "" }, session.call);
-        printList(session.io, session.format, INCIDENT_LIST, answer.incidents);
+        const response = await session.control.listIncidents({ cluster: cluster ?? "" }, session.call);
+        printList(session.io, session.format, INCIDENT_LIST, response.incidents);
       }),
     );
 
@@ -32,7 +32,7 @@ export function addIncidentCommands(incidents: Command, context: CommandContext)
     .argument("[id]", "an ID from `incidents list` (default: the newest)")
     .description("show an incident and the notifications sent for it")
     .action((id: string | undefined, _options, command: Command) =>
-      inSession(context, command, async (session) => print(session, await find(session, id))),
+      inSession(context, command, async (session) => printIncident(session, await findIncident(session, id))),
     );
 
   incidents
@@ -45,21 +45,21 @@ export function addIncidentCommands(incidents: Command, context: CommandContext)
     .action((id: string | undefined, options: { for?: number }, command: Command) =>
       inSession(context, command, async (session) => {
         const request = {
-          id: id ?? (await findOpen(session)),
+          id: id ?? (await findOpenId(session)),
           ...(options.for === undefined ? {} : { forMs: options.for }),
         };
         const { incident } = await session.control.acknowledgeIncident(request, session.call);
-        if (incident !== undefined) print(session, incident);
+        if (incident !== undefined) printIncident(session, incident);
       }),
     );
 }
 
-async function find({ control, call }: CliSession, id: string | undefined): Promise<Incident> {
+async function findIncident({ control, call }: CliSession, id: string | undefined): Promise<Incident> {
   const { incidents } = await control.listIncidents({ cluster: "" }, call);
   return byId(incidents, id, { kind: "incident", none: "No incidents" });
 }
 
-async function findOpen({ control, call }: CliSession): Promise<string> {
+async function findOpenId({ control, call }: CliSession): Promise<string> {
   const { incidents } = await control.listIncidents({ cluster: "" }, call);
   const [only, other] = incidents.filter(({ state }) => state !== "over");
   if (only !== undefined && other === undefined) return only.id;
@@ -68,16 +68,17 @@ async function findOpen({ control, call }: CliSession): Promise<string> {
   throw new ClusterduckError(code, message, { hint: "duckctl incidents list" });
 }
 
-function print({ io, format }: CliSession, incident: Incident): void {
+function printIncident({ io, format }: CliSession, incident: Incident): void {
   printOne(io, format, {
     schema: IncidentSchema,
     message: incident,
     name: incident.id,
-    toText: () => describe(incident, io.nowMs()),
+    toText: () => formatIncident(incident, io.nowMs()),
   });
 }
 
-function describe(incident: Incident, nowMs: number): string {
+/** `news` lists the incident's notifications. The state "over" means resolved. */
+function formatIncident(incident: Incident, nowMs: number): string {
   const { id, state, text, acknowledgedBy, acknowledgedUntil, news } = incident;
   const until =
     acknowledgedUntil === undefined ? "" : ` until ${formatUtcTime(timestampMs(acknowledgedUntil), nowMs)}`;
@@ -85,8 +86,8 @@ function describe(incident: Incident, nowMs: number): string {
     `Incident ${id}, ${stateLabel(state)}: ${text}`,
     acknowledgedBy === "" ? "Not acknowledged." : `Acknowledged by ${acknowledgedBy}${until}.`,
     ...news.map(({ at, phase, triggers }) => {
-      const when = at === undefined ? "" : formatUtcTime(timestampMs(at), nowMs);
-      return `  ${when}  ${stateLabel(phase)}: ${triggers.length === 0 ? "no notification sent" : `notified ${triggers.join(", ")}`}`;
+      const time = at === undefined ? "" : formatUtcTime(timestampMs(at), nowMs);
+      return `  ${time}  ${stateLabel(phase)}: ${triggers.length === 0 ? "no notification sent" : `notified ${triggers.join(", ")}`}`;
     }),
     "",
   ].join("\n");

@@ -6,7 +6,7 @@ import type { CliSession } from "../client/session.js";
 import { formatTimestamp } from "../output/print.js";
 
 /** One hour: long enough to log in to the new host and run the join command. */
-const VALID_MS = 3_600_000;
+const VALIDITY_MS = 3_600_000;
 
 export type NewJoinToken = {
   /** The public id, shown by `tokens list`. */
@@ -17,8 +17,8 @@ export type NewJoinToken = {
   readonly expiresAt: string;
 };
 
-export function validOption(): Option {
-  return durationOption("--valid <duration>", "how long the token is valid").default(VALID_MS, "1h");
+export function validityOption(): Option {
+  return durationOption("--valid <duration>", "how long the token is valid").default(VALIDITY_MS, "1h");
 }
 
 export async function createCoordinatorToken(

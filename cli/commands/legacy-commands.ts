@@ -7,7 +7,7 @@ import { splitNode } from "../input/node-argument.js";
 import { printData } from "../output/print.js";
 import { inSession } from "./command.js";
 import type { CommandContext } from "./command.js";
-import { printChanged, runRemoveNode, showNode } from "./nodes.js";
+import { printOutcome, runRemoveNode, showNode } from "./nodes.js";
 
 /* Commands of the original clusterduck, such as `insert-node`, kept for existing users and scripts. */
 
@@ -18,16 +18,16 @@ export function defineInsertNode(insertNode: Command, context: CommandContext): 
     .argument("[attributes...]", "NAME=VALUE")
     .action((cluster: string, node: string, words: string[], _options, command: Command) =>
       inSession(context, command, async (session) => {
-        const { addr, attributes } = readNode(node);
+        const { addr, attributes } = parseNode(node);
         const { parseAttributes } = await import("../input/attributes.js");
-        const answer = await session.control.addNode(
+        const response = await session.control.addNode(
           {
             node: { cluster, addr: splitNode(cluster, addr).addr },
             attributes: { ...attributes, ...parseAttributes(words, session.io) },
           },
           session.call,
         );
-        printChanged(session, answer, "added");
+        printOutcome(session, response, "added");
       }),
     );
 }
@@ -70,7 +70,7 @@ export function defineEdit(edit: Command, context: CommandContext): void {
 }
 
 /** Parses an address or a JSON node. @throws ClusterduckError INVALID_ARGUMENT for invalid JSON or no `addr`. */
-function readNode(text: string): { addr: string; attributes: Record<string, AttributeValue> } {
+function parseNode(text: string): { addr: string; attributes: Record<string, AttributeValue> } {
   if (!text.trimStart().startsWith("{")) return { addr: text, attributes: {} };
   try {
     const { addr, ...attributes } = JSON.parse(text) as Record<string, AttributeValue>;

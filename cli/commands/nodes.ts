@@ -23,6 +23,7 @@ import type { CommandContext } from "./command.js";
 const STATES = ["healthy", "degraded", "down", "unknown"] as const;
 type ListOptions = { readonly state?: (typeof STATES)[number]; readonly watch?: true };
 
+/** `duckctl nodes`: lists, adds and removes nodes, and sets their overrides (an "intent" in the API). */
 export function addNodeCommands(nodes: Command, context: CommandContext): void {
   nodes
     .command("list")
@@ -35,11 +36,11 @@ export function addNodeCommands(nodes: Command, context: CommandContext): void {
     .action((first: string | undefined, second: string | undefined, options: ListOptions, command: Command) =>
       inSession(context, command, async (session) => {
         const scope = await resolveScope(session, first, second);
-        const isWanted = (node: Node): boolean =>
+        const isMatch = (node: Node): boolean =>
           options.state === undefined || stateName(node.state) === options.state;
-        if (options.watch === true) return watchNodes(session, scope, isWanted);
+        if (options.watch === true) return watchNodes(session, scope, isMatch);
         const { nodes } = await session.control.listNodes(scope, session.call);
-        printList(session.io, session.format, NODE_LIST, nodes.filter(isWanted));
+        printList(session.io, session.format, NODE_LIST, nodes.filter(isMatch));
       }),
     );
 
@@ -61,7 +62,7 @@ export function addNodeCommands(nodes: Command, context: CommandContext): void {
         inSession(context, command, async (session) => {
           const parsed = splitNode(cluster, addr);
           const { parseAttributes } = await import("../input/attributes.js");
-          const answer = await session.control.addNode(
+          const response = await session.control.addNode(
             {
               node: { cluster, addr: parsed.addr },
               attributes: parseAttributes(words, session.io),
@@ -69,7 +70,7 @@ export function addNodeCommands(nodes: Command, context: CommandContext): void {
             },
             session.call,
           );
-          printChanged(session, answer, answer.isUnchanged ? "already exists" : "added");
+          printOutcome(session, response, response.isUnchanged ? "already exists" : "added");
         }),
     );
 
@@ -128,16 +129,16 @@ export function addNodeCommands(nodes: Command, context: CommandContext): void {
         const node = await resolveNode(session, first, second);
         if (setsOverride)
           await confirmCapacity(session, node, { verb: intent, isAgreed: options.yes === true });
-        const answer = await session.control.setNodeIntent(
+        const response = await session.control.setNodeIntent(
           { node, intent, reason: options.reason ?? "", durationMs: options.for ?? 0 },
           session.call,
         );
-        printChanged(
+        printOutcome(
           session,
-          answer,
-          `${answer.isUnchanged ? words.unchanged : words.done}${expiryText(options, answer.node)}`,
+          response,
+          `${response.isUnchanged ? words.unchanged : words.done}${expiryText(options, response.node)}`,
         );
-        if (!setsOverride) warnOfOverride(session, answer.node);
+        if (!setsOverride) warnOfOverride(session, response.node);
       }),
     );
   }
@@ -204,10 +205,10 @@ export async function runRemoveNode(
   else io.out(`node ${name} removed (index ${index})\n`);
 }
 
-export function printChanged(
+export function printOutcome(
   session: CliSession,
   { node }: { readonly node?: Node | undefined },
-  done: string,
+  outcome: string,
 ): void {
   if (node === undefined)
     throw new ClusterduckError("COMMAND_FAILED", "The coordinator's response contains no node");
@@ -215,6 +216,6 @@ export function printChanged(
     schema: NodeSchema,
     message: node,
     name: NODE_LIST.name(node),
-    toText: () => `node ${NODE_LIST.name(node)} ${done}\n`,
+    toText: () => `node ${NODE_LIST.name(node)} ${outcome}\n`,
   });
 }

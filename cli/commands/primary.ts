@@ -78,17 +78,17 @@ async function promote(
 
 async function resync(session: CliSession, node: NodeRef, flags: ResyncFlags): Promise<void> {
   const { io, format, control, call } = session;
-  let answer = await control.resyncNode({ node, isDryRun: true }, call);
-  const impact = `${counted(Number(answer.keys), "key")} of ${node.addr}`;
-  if (!answer.isUnchanged && flags.dryRun !== true) {
+  let response = await control.resyncNode({ node, isDryRun: true }, call);
+  const impact = `${counted(Number(response.keys), "key")} of ${node.addr}`;
+  if (!response.isUnchanged && flags.dryRun !== true) {
     if (flags.yes !== true)
-      await confirm(session, node, `This replaces the ${impact} with the data of ${answer.primary}`);
-    answer = await control.resyncNode({ node }, call);
+      await confirm(session, node, `This replaces the ${impact} with the data of ${response.primary}`);
+    response = await control.resyncNode({ node }, call);
   }
-  const { primary, isUnchanged } = answer;
+  const { primary, isUnchanged } = response;
   printOne(io, format, {
     schema: ResyncNodeResponseSchema,
-    message: answer,
+    message: response,
     name: node.addr,
     toText: () =>
       isUnchanged

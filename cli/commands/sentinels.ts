@@ -16,6 +16,7 @@ type AdoptFlags = TlsFlags & {
   readonly save: string;
 };
 
+/** `duckctl sentinels`: `adopt` takes over failover from Redis Sentinel, and `restore` gives it back. */
 export function addSentinelCommands(sentinels: Command, context: CommandContext): void {
   const { io } = context;
   sentinels

@@ -34,8 +34,8 @@ export function addSnapshotCommands(snapshot: Command, context: CommandContext):
 async function save(chunks: AsyncIterable<{ readonly chunk: Uint8Array }>, file: string): Promise<number> {
   const path = `${file}.${randomBytes(4).toString("hex")}.tmp`;
   const fail = (cause: unknown): never => {
-    const why = messageOf(cause).replace(path, () => file);
-    throw new ClusterduckError("COMMAND_FAILED", `Cannot write "${file}": ${why}`, { cause });
+    const reason = messageOf(cause).replace(path, () => file);
+    throw new ClusterduckError("COMMAND_FAILED", `Cannot write "${file}": ${reason}`, { cause });
   };
   const temporary = await open(path, "wx", 0o600).catch(fail);
   // Delete the temporary file on a signal: it contains passwords, and nightly backups would pile them up.
@@ -71,11 +71,11 @@ async function assertValidTarget(file: string): Promise<void> {
       hint: `give a file name, such as ${file.replace(/(?<!\/)\/+$/, "")}/clusterduck.snapshot`,
     });
   }
-  const irregular = irregularFile(file);
-  if (irregular !== null) {
+  const fileKind = irregularFile(file);
+  if (fileKind !== null) {
     throw new ClusterduckError(
       "INVALID_ARGUMENT",
-      `Cannot write "${file}": it is ${irregular}, which a snapshot would replace`,
+      `Cannot write "${file}": it is ${fileKind}, which a snapshot would replace`,
       { hint: "give the path of a new or regular file" },
     );
   }

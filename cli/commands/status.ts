@@ -71,11 +71,13 @@ function describeStatus(status: GetStatusResponse, io: CliIo): string {
     `clusterduck ${status.version}, coordinator ${status.coordinatorId}, ${leader}, term ${status.term}, ` +
     `index ${status.appliedIndex}, up ${formatAge(status.uptimeSeconds * 1000)}\n${staleNote}`;
   const sections = [
-    section("Clusters", CLUSTER_LIST, status.clusters, io),
-    section("Load balancers", BALANCER_LIST, perProxy(status.balancers), io),
-    section("Agents", AGENT_LIST, status.agents, io),
+    formatSection("Clusters", CLUSTER_LIST, status.clusters, io),
+    formatSection("Load balancers", BALANCER_LIST, perProxy(status.balancers), io),
+    formatSection("Agents", AGENT_LIST, status.agents, io),
     // A single coordinator is already named in the header.
-    status.coordinators.length < 2 ? "" : section("Coordinators", COORDINATOR_LIST, status.coordinators, io),
+    status.coordinators.length < 2
+      ? ""
+      : formatSection("Coordinators", COORDINATOR_LIST, status.coordinators, io),
   ];
   return [head, describeProblems(status.problems, io), recentFailovers(status, io), ...sections]
     .filter((text) => text !== "")
@@ -103,7 +105,7 @@ function describeProblems(problems: readonly Problem[], io: CliIo): string {
   return [paint(`Problems (${counts.join(", ")})`, "bold", io), ...lines, ""].join("\n");
 }
 
-function section<Desc extends DescMessage>(
+function formatSection<Desc extends DescMessage>(
   title: string,
   listing: Listing<Desc>,
   rows: readonly MessageShape<Desc>[],

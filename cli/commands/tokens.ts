@@ -1,7 +1,7 @@
 import type { Command } from "commander";
 
 import { JoinTokenSchema } from "../../proto/gen/clusterduck/v1/control_pb.js";
-import { joinCommand, createCoordinatorToken, validOption } from "./join-tokens.js";
+import { joinCommand, createCoordinatorToken, validityOption } from "./join-tokens.js";
 import { formatTimestamp, printData, printList } from "../output/print.js";
 import type { Listing } from "../output/print.js";
 import { inSession } from "./command.js";
@@ -33,7 +33,7 @@ export function addTokenCommands(tokens: Command, context: CommandContext): void
   tokens
     .command("create")
     .argument("<id>", "the ID of the new coordinator")
-    .addOption(validOption())
+    .addOption(validityOption())
     .description("create a join token for a coordinator; it is shown only once")
     .action((id: string, options: { valid: number }, command: Command) =>
       inSession(context, command, async ({ control, call, io, format }) => {

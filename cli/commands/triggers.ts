@@ -34,8 +34,8 @@ export function addTriggerCommands(triggers: Command, context: CommandContext): 
     .description("list triggers with the outcome of their last run")
     .action((cluster: string | undefined, _options, command: Command) =>
       inSession(context, command, async (session) => {
-        const answer = await session.control.listTriggers({ cluster: cluster ?? "" }, session.call);
-        printList(session.io, session.format, TRIGGER_LIST, answer.triggers);
+        const response = await session.control.listTriggers({ cluster: cluster ?? "" }, session.call);
+        printList(session.io, session.format, TRIGGER_LIST, response.triggers);
       }),
     );
 
@@ -54,8 +54,8 @@ export function addTriggerCommands(triggers: Command, context: CommandContext): 
       ) =>
         inSession(context, command, async (session) => {
           const request = { cluster: cluster ?? "", trigger: trigger ?? "", limit: options.limit };
-          const answer = await session.control.listRuns(request, session.call);
-          printList(session.io, session.format, RUN_LIST, answer.runs);
+          const response = await session.control.listRuns(request, session.call);
+          printList(session.io, session.format, RUN_LIST, response.runs);
         }),
     );
 
@@ -68,15 +68,15 @@ export function addTriggerCommands(triggers: Command, context: CommandContext): 
     .action((cluster: string, trigger: string, { dryRun }: { dryRun?: true }, command: Command) =>
       inSession(context, command, async (session) => {
         const isDryRun = dryRun === true;
-        const answer = await session.control.runTrigger({ cluster, trigger, isDryRun }, session.call);
+        const response = await session.control.runTrigger({ cluster, trigger, isDryRun }, session.call);
         printOne(session.io, session.format, {
           schema: RunTriggerResponseSchema,
-          message: answer,
-          name: answer.run || `${cluster}/${trigger}`,
+          message: response,
+          name: response.run || `${cluster}/${trigger}`,
           toText: () =>
             isDryRun
-              ? planOf(answer)
-              : `trigger ${cluster}/${trigger} started ${answer.run === "" ? "on each of its hosts" : `as run ${answer.run}`}; see duckctl triggers runs ${cluster} ${trigger}\n`,
+              ? formatPlan(response)
+              : `trigger ${cluster}/${trigger} started ${response.run === "" ? "on each of its hosts" : `as run ${response.run}`}; see duckctl triggers runs ${cluster} ${trigger}\n`,
         });
       }),
     );
@@ -95,7 +95,7 @@ export function addTriggerCommands(triggers: Command, context: CommandContext): 
     );
 }
 
-function planOf({ actions, event }: RunTriggerResponse): string {
+function formatPlan({ actions, event }: RunTriggerResponse): string {
   const planned = actions.map(({ does, env }) =>
     [does, ...Object.entries(env).map(([name, value]) => `  ${name}=${value}`)].join("\n"),
   );

@@ -40,11 +40,11 @@ export function defineWait(wait: Command, context: CommandContext): void {
           const { nodes } = await session.control.listNodes(scope, call);
           if (nodes.length === 0) return [`${scope.cluster} has no nodes`];
           // Standby replicas are meant to be out of rotation while their primary is in rotation.
-          const isServed =
+          const skipsStandby =
             scope.addr === "" && options.for === "in" && nodes.some(({ rotation }) => rotation === "in");
           return nodes
             .filter((node) => stateName(node.state) !== options.for && node.rotation !== options.for)
-            .filter(({ rotationRule }) => !isServed || rotationRule !== "standby")
+            .filter(({ rotationRule }) => !skipsStandby || rotationRule !== "standby")
             .map(
               (node) =>
                 `${node.cluster}/${node.addr} is ${stateName(node.state)} and ${rotationLabel(node.rotation)}`,
@@ -82,7 +82,7 @@ export function defineWait(wait: Command, context: CommandContext): void {
     );
 }
 
-/** Tolerates NOT_FOUND only while new coordinators have not loaded their first configuration. */
+/** Treats NOT_FOUND as an unmet condition while the coordinators have no configuration yet. Rethrows otherwise. */
 async function tolerateStartup({ control, call }: CliSession, thrown: unknown): Promise<readonly string[]> {
   if (!(thrown instanceof ClusterduckError) || thrown.code !== "NOT_FOUND") throw thrown;
   if ((await control.getStatus({}, call)).configRevision > 0n) throw thrown;
@@ -98,8 +98,8 @@ async function pollUntilMet(
   const { call, io } = session;
   const deadlineMs = performance.now() + call.timeoutMs;
   for (;;) {
-    const restMs = deadlineMs - performance.now();
-    const unmet = await check({ ...call, timeoutMs: Math.max(REQUEST_MIN_MS, restMs) }).catch((thrown) =>
+    const leftMs = deadlineMs - performance.now();
+    const unmet = await check({ ...call, timeoutMs: Math.max(REQUEST_MIN_MS, leftMs) }).catch((thrown) =>
       tolerateStartup(session, thrown),
     );
     if (unmet.length === 0) return true;

@@ -14,13 +14,13 @@ type Row = { readonly node: Node; readonly isRemoved: boolean };
 export function watchNodes(
   session: CliSession,
   scope: NodeRef,
-  isWanted: (node: Node) => boolean,
+  isMatch: (node: Node) => boolean,
 ): Promise<void> {
   const print = rowPrinter(session);
-  let known: ReadonlyMap<string, Node> = new Map();
+  let previous: ReadonlyMap<string, Node> = new Map();
   return watchAndShow(session, async () => {
     // A request for one node would fail once the node is removed.
-    const request = known.size === 0 ? scope : { cluster: scope.cluster };
+    const request = previous.size === 0 ? scope : { cluster: scope.cluster };
     const { nodes, index } = await session.control.listNodes(request, session.call);
     const current = new Map(
       nodes
@@ -28,19 +28,19 @@ export function watchNodes(
         .map((node) => [NODE_LIST.name(node), node]),
     );
     const rows: Row[] = [];
-    for (const [name, node] of new Map([...known, ...current])) {
-      const [before, isRemoved] = [known.get(name), !current.has(name)];
+    for (const [name, node] of new Map([...previous, ...current])) {
+      const [before, isRemoved] = [previous.get(name), !current.has(name)];
       const hasChanged = before === undefined || isRemoved || signatureOf(before) !== signatureOf(node);
-      if (hasChanged && (isWanted(node) || (before !== undefined && isWanted(before))))
+      if (hasChanged && (isMatch(node) || (before !== undefined && isMatch(before))))
         rows.push({ node, isRemoved });
     }
     print(rows);
-    known = current;
+    previous = current;
     return index;
   });
 }
 
-/** Latency and replication lag change with every health check, and do not count. */
+/** The fields whose change prints a row. Latency and replication lag change with every check and are left out. */
 function signatureOf({ state, rotation, rotationRule, role, attributes }: Node): string {
   return JSON.stringify([state, rotation, rotationRule, role, attributes]);
 }

@@ -1,5 +1,6 @@
 import type { Command } from "commander";
 
+/** One shell completion. */
 export type Candidate = { readonly word: string; readonly description: string };
 export type LiveNames = {
   readonly clusters: readonly string[];
@@ -105,16 +106,16 @@ async function argumentCandidates(
     case "balancer":
       return (await names()).balancers.map((word) => ({ word, description: "balancer" }));
     case "addr":
-      return within((await names()).nodes, cluster).map((word) => ({ word, description: "node" }));
+      return namesIn((await names()).nodes, cluster).map((word) => ({ word, description: "node" }));
     case "trigger":
-      return within((await names()).triggers, cluster).map((word) => ({ word, description: "trigger" }));
+      return namesIn((await names()).triggers, cluster).map((word) => ({ word, description: "trigger" }));
     default:
       return [];
   }
 }
 
 /** The `name` parts of those `cluster/name` entries that belong to `cluster`. */
-function within(names: readonly string[], cluster: string | undefined): readonly string[] {
+function namesIn(names: readonly string[], cluster: string | undefined): readonly string[] {
   const prefix = `${cluster ?? ""}/`;
   return names.filter((name) => name.startsWith(prefix)).map((name) => name.slice(prefix.length));
 }

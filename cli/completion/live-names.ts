@@ -8,7 +8,7 @@ import { createTierClient } from "../client/tier-client.js";
 const NAMES_TIMEOUT_MS = 700;
 
 /** Fetches resource names for completion. The lists are empty if no coordinator responds in time. */
-export async function liveNames(io: CliIo, server: string | undefined): Promise<LiveNames> {
+export async function fetchLiveNames(io: CliIo, server: string | undefined): Promise<LiveNames> {
   try {
     return await fetchNames(await resolveConnectionSettings(server === undefined ? {} : { server }, io.env));
   } catch {

@@ -16,9 +16,9 @@ export async function confirmCapacity(
   if (request.isAgreed) return;
   const { nodes } = await session.control.listNodes({ cluster: node.cluster }, session.call);
   const isInRotation = nodes.some((each) => each.addr === node.addr && each.active);
-  const left = nodes.filter((each) => each.active && each.addr !== node.addr).length;
-  if (!isInRotation || left * 2 >= nodes.length) return;
-  const impact = `This leaves ${left} of ${counted(nodes.length, "node")} of cluster "${node.cluster}" in rotation`;
+  const remaining = nodes.filter((each) => each.active && each.addr !== node.addr).length;
+  if (!isInRotation || remaining * 2 >= nodes.length) return;
+  const impact = `This leaves ${remaining} of ${counted(nodes.length, "node")} of cluster "${node.cluster}" in rotation`;
   if (session.io.prompt === null) {
     session.io.err(`warning: ${impact}\n`);
     return;

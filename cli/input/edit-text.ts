@@ -42,14 +42,16 @@ export async function editText(
 function runEditor(editor: string, file: string): Promise<void> {
   return new Promise((resolve, reject) => {
     const child = spawn("/bin/sh", ["-c", `${editor} "$1"`, "sh", file], { stdio: "inherit" });
-    child.once("error", (cause) => reject(failed(editor, messageOf(cause), cause)));
+    child.once("error", (cause) => reject(editorError(editor, messageOf(cause), cause)));
     child.once("exit", (code) => {
       if (code === 0) resolve();
-      else reject(failed(editor, `exit code ${code ?? "none"}`));
+      else reject(editorError(editor, `exit code ${code ?? "none"}`));
     });
   });
 }
 
-function failed(editor: string, why: string, cause?: unknown): ClusterduckError {
-  return new ClusterduckError("COMMAND_FAILED", `Editor ${JSON.stringify(editor)} failed: ${why}`, { cause });
+function editorError(editor: string, reason: string, cause?: unknown): ClusterduckError {
+  return new ClusterduckError("COMMAND_FAILED", `Editor ${JSON.stringify(editor)} failed: ${reason}`, {
+    cause,
+  });
 }

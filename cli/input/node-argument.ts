@@ -55,7 +55,7 @@ function isNodeText(text: string): boolean {
   return /[:/]/.test(text);
 }
 
-/** @throws ClusterduckError INVALID_ARGUMENT for a malformed address. */
+/** Parses a node argument. `cluster` is null for a bare address. @throws ClusterduckError INVALID_ARGUMENT */
 export function splitNode(
   first: string,
   second: string | undefined,

@@ -10,7 +10,7 @@ import { stateLabel } from "./paint.js";
 export function describeFailover(failover: Failover): string {
   const { by, reason, note, began, steps, backups } = failover;
   // Fencing starts before the change is recorded.
-  const beganMs = Math.min(
+  const startMs = Math.min(
     ...[began, steps[0]?.at].flatMap((at) => (at === undefined ? [] : timestampMs(at))),
     Date.now(),
   );
@@ -19,7 +19,7 @@ export function describeFailover(failover: Failover): string {
     ["Reason", reason],
     ["Note", note === reason ? "" : note],
     ["Requested by", isAutomatic ? "" : by.replace(/^api:/, "")],
-    [isAutomatic ? "Started automatically" : "Started", new Date(beganMs).toISOString()],
+    [isAutomatic ? "Started automatically" : "Started", new Date(startMs).toISOString()],
     ["Data loss", describeLoss(failover)],
     ...backups.map((each) => [
       "Backup",
@@ -27,13 +27,13 @@ export function describeFailover(failover: Failover): string {
     ]),
   ].flatMap(([label, value]) => (value === "" ? [] : [`  ${label}: ${value}`]));
   const timeline = steps.map(({ at, text }) => {
-    const sinceMs = at === undefined ? 0 : Math.max(0, Math.round(timestampMs(at) - beganMs));
-    return `  ${`+${formatOutage(sinceMs)}`.padStart(10)}  ${text}`;
+    const offsetMs = at === undefined ? 0 : Math.max(0, Math.round(timestampMs(at) - startMs));
+    return `  ${`+${formatOutage(offsetMs)}`.padStart(10)}  ${text}`;
   });
   return [failoverHeading(failover), ...details, ...timeline, ""].join("\n");
 }
 
-/** Older coordinators send no summary. */
+/** The one-line summary of a failover. Older coordinators send none, so it is then built here. */
 export function failoverHeading({ summary, cluster, to, outcome }: Failover): string {
   return summary === "" ? `${cluster}: promotion of ${to}: ${stateLabel(outcome)}` : summary;
 }

@@ -11,8 +11,8 @@ import { paintState } from "./paint.js";
 export function describeNode(node: Node, io: CliIo): string {
   const until =
     node.overlayUntil === undefined ? "" : ` until ${timestampDate(node.overlayUntil).toISOString()}`;
-  const why = [node.overlay, node.rotationReason].filter((word) => word !== "").join(": ");
-  const reason = why === "" ? "" : ` (${why})`;
+  const causes = [node.overlay, node.rotationReason].filter((cause) => cause !== "").join(": ");
+  const reason = causes === "" ? "" : ` (${causes})`;
   const fields: readonly (readonly [string, string])[] = [
     ["Node", `${node.cluster}/${node.addr}`],
     ["State", `${paintState(stateName(node.state), io)} for ${age(node.since, io)}`],

@@ -53,19 +53,19 @@ export function subtree(
     .map((part) => part.replace(/^\/+|(?<!\/)\/+$/g, ""))
     .filter((part) => part !== "")
     .join("/");
-  let here: Plain = tree;
+  let current: Plain = tree;
   const at: string[] = [];
   while (rest !== "") {
-    const names = childNames(here);
-    const step = names
+    const names = childNames(current);
+    const segment = names
       .filter((name) => rest === name || rest.startsWith(`${name}/`))
       .sort((left, right) => right.length - left.length)[0];
-    if (step === undefined) throw pathNotFound(rest, at, names);
-    at.push(step);
-    here = isBranch(here) ? (here[step] ?? null) : step;
-    rest = rest.slice(step.length + 1);
+    if (segment === undefined) throw pathNotFound(rest, at, names);
+    at.push(segment);
+    current = isBranch(current) ? (current[segment] ?? null) : segment;
+    rest = rest.slice(segment.length + 1);
   }
-  return { tree: here, at };
+  return { tree: current, at };
 }
 
 /** The paths of all leaves, in the form that `subtree` accepts. */
@@ -73,7 +73,7 @@ export function leafPaths(tree: Plain, at: readonly string[]): readonly string[]
   const isEmptyBranch = isBranch(tree) && Object.keys(tree).length === 0;
   if (Array.isArray(tree)) return tree.map((item) => [...at, formatValue(item)].join("/"));
   if (!isBranch(tree) || isEmptyBranch) return at.length === 0 || isEmptyBranch ? [] : [at.join("/")];
-  return Object.entries(tree).flatMap(([name, below]) => leafPaths(below, [...at, name]));
+  return Object.entries(tree).flatMap(([name, child]) => leafPaths(child, [...at, name]));
 }
 
 function childNames(tree: Plain): readonly string[] {
@@ -89,13 +89,11 @@ const NAMES_SHOWN = 8;
 
 function pathNotFound(rest: string, at: readonly string[], names: readonly string[]): ClusterduckError {
   const available = names.length === 0 ? "none" : commaList(names, NAMES_SHOWN);
-  const place = at.length === 0 ? "" : ` below ${at.join("/")}`;
+  const location = at.length === 0 ? "" : ` below ${at.join("/")}`;
   return new ClusterduckError(
     "NOT_FOUND",
-    `Nothing named ${JSON.stringify(rest)}${place} (available: ${available})`,
-    {
-      hint: ["duckctl ls", ...at].join(" "),
-    },
+    `Nothing named ${JSON.stringify(rest)}${location} (available: ${available})`,
+    { hint: ["duckctl ls", ...at].join(" ") },
   );
 }
 

@@ -28,7 +28,7 @@ import { paint, paintState } from "./paint.js";
 import type { Listing } from "./print.js";
 
 /** Generation hashes are abbreviated to this many characters, like Git commit ids. */
-const GENERATION_SHOWN = 12;
+const GENERATION_LENGTH = 12;
 
 export function stateName(state: NodeState): string {
   return enumWord(NodeStateSchema, state);
@@ -52,7 +52,7 @@ export function formatValue(value: unknown): string {
 }
 
 export function shortGeneration(generation: string): string {
-  return generation === "" ? "-" : generation.slice(0, GENERATION_SHOWN);
+  return generation === "" ? "-" : generation.slice(0, GENERATION_LENGTH);
 }
 
 export const CLUSTER_LIST: Listing<typeof ClusterSummarySchema> = {
@@ -77,8 +77,8 @@ export const CLUSTER_LIST: Listing<typeof ClusterSummarySchema> = {
 
 /** The rotation, plus the rule if an override or safeguard decided it: "out (maintenance)", "in (budget)". */
 function rotationCell({ rotation, rotationRule }: Node, io: CliIo): string {
-  const isPlain = ["state", "certain", "new", ""].includes(rotationRule);
-  return isPlain ? rotation : paint(`${rotation} (${rotationRule})`, "yellow", io);
+  const isByHealth = ["state", "certain", "new", ""].includes(rotationRule);
+  return isByHealth ? rotation : paint(`${rotation} (${rotationRule})`, "yellow", io);
 }
 
 export const NODE_LIST: Listing<typeof NodeSchema> = {
@@ -306,7 +306,7 @@ export const BALANCER_LIST: Listing<typeof BalancerSchema> = {
   ],
 };
 
-const COUNT = new Intl.NumberFormat("en-GB");
+const COUNT_FORMAT = new Intl.NumberFormat("en-GB");
 
 export const BALANCER_STATS: Listing<typeof BalancerSchema> = {
   schema: BalancerSchema,
@@ -323,7 +323,7 @@ export const BALANCER_STATS: Listing<typeof BalancerSchema> = {
 };
 
 function formatCount(count: bigint | undefined): string {
-  return count === undefined ? "-" : COUNT.format(count);
+  return count === undefined ? "-" : COUNT_FORMAT.format(count);
 }
 
 export function perProxy(balancers: readonly Balancer[]): readonly Balancer[] {

@@ -7,6 +7,7 @@ import { paintState } from "./paint.js";
 import { printOne } from "./print.js";
 import { formatTable } from "./table.js";
 
+/** Prints the checklist of `failovers check`: whether an automatic failover would work. */
 export function printReadiness(io: CliIo, format: Format, report: CheckFailoverResponse): void {
   printOne(io, format, {
     schema: CheckFailoverResponseSchema,
@@ -34,7 +35,7 @@ function describeReadiness(report: CheckFailoverResponse, io: CliIo): string {
     `Primary: ${primary || "none"}`,
     `Would promote: ${wouldPromote || "none"}`,
     "",
-    // No width limit, because truncation would cut off the advice at the end of a line.
+    // No width limit, because truncation would cut off the hint at the end of a line.
     formatTable(["RESULT", "CHECK", "DETAIL"], rows),
   ].join("\n");
 }

@@ -17,7 +17,7 @@ import type { SavedSettings } from "./saved-settings.js";
 import type { SentinelLink } from "./sentinel-connection.js";
 import type { TlsPlan } from "./tls.js";
 
-const POLL_EVERY_MS = 200;
+const POLL_INTERVAL_MS = 200;
 /** The time that health checks get to reach every node with the generated settings. */
 const ROLES_TIMEOUT_MS = 30_000;
 
@@ -32,7 +32,7 @@ export type AdoptOptions = {
   readonly isForced: boolean;
 };
 
-/** @throws ClusterduckError, after it has undone its changes or has printed what it could not undo. */
+/** Takes over the clusters. On failure, undoes its changes or prints what remains. @throws ClusterduckError */
 export async function adopt(session: CliSession, options: AdoptOptions): Promise<void> {
   const { control, call, io } = session;
   const { addresses, logins, tls, file } = options;
@@ -53,7 +53,7 @@ export async function adopt(session: CliSession, options: AdoptOptions): Promise
       clusters.map(({ name }) => name),
       "auto",
     );
-    for (const cluster of clusters) io.out(describe(cluster, staged));
+    for (const cluster of clusters) io.out(formatCluster(cluster, staged));
     io.out(`monitored by Sentinel at ${sentinels.map(({ address }) => address).join(", ")}\n`);
     // An invalid final configuration is refused before anything changes.
     await control.applyConfig({ yaml: final, isDryRun: true, ifRevision: config.revision }, call);
@@ -107,7 +107,7 @@ async function takeOver(
     });
     for (const [at, { watches }] of saved.sentinels.entries())
       for (const { name } of watches) await sentinels[at]?.remove(name);
-    // The next request may take effect even if it fails here, and then the Sentinels must stay out.
+    // No undo from here on: the next request may enable failover even if it fails, and Sentinel must not also run it.
     undo.splice(0);
     await control.applyConfig({ yaml: final, ifRevision: revision }, call).catch((thrown: unknown) => {
       io.err(
@@ -128,7 +128,7 @@ async function takeOver(
   }
 }
 
-function describe({ name, nodes, downAfterMs }: FoundCluster, yaml: string): string {
+function formatCluster({ name, nodes, downAfterMs }: FoundCluster, yaml: string): string {
   const policy = policyIn(yaml, name);
   const timeouts = Object.entries(timeoutsFor(downAfterMs)).map(([key, value]) =>
     policy[key] === value ? `${key} ${value}` : `${key} ${String(policy[key])} (already configured)`,
@@ -139,7 +139,7 @@ function describe({ name, nodes, downAfterMs }: FoundCluster, yaml: string): str
   );
 }
 
-/** @throws ClusterduckError COMMAND_FAILED */
+/** Waits until health checks have found each node's Redis role. @throws ClusterduckError COMMAND_FAILED */
 async function waitForRoles(
   { control, call }: CliSession,
   clusters: readonly FoundCluster[],
@@ -147,12 +147,13 @@ async function waitForRoles(
 ): Promise<void> {
   for (const { name, nodes } of clusters) {
     for (;;) {
-      const { nodes: seen } = await control.listNodes({ cluster: name }, call);
-      const unknown = nodes.filter((addr) => !seen.some((node) => node.addr === addr && node.role !== ""));
+      const { nodes: listed } = await control.listNodes({ cluster: name }, call);
+      const unknown = nodes.filter((addr) => !listed.some((node) => node.addr === addr && node.role !== ""));
       if (unknown.length === 0) break;
       if (expired.aborted) {
         const causes = unknown.map(
-          (addr) => `${addr} (${seen.find((node) => node.addr === addr)?.cause ?? `not a node of ${name}`})`,
+          (addr) =>
+            `${addr} (${listed.find((node) => node.addr === addr)?.cause ?? `not a node of ${name}`})`,
         );
         throw new ClusterduckError(
           "COMMAND_FAILED",
@@ -162,7 +163,7 @@ async function waitForRoles(
           },
         );
       }
-      await delay(POLL_EVERY_MS, undefined, { signal: call.signal });
+      await delay(POLL_INTERVAL_MS, undefined, { signal: call.signal });
     }
   }
 }

@@ -1,4 +1,4 @@
-/** Edits the configuration's text. Comments and everything unrelated stay as they are. */
+/** Edits the configuration's YAML text for `sentinels adopt` and `restore`, preserving comments. */
 import { isMap } from "yaml";
 
 import type { TlsOption } from "../../common/config/checks/common-options.js";

@@ -16,23 +16,23 @@ export async function connectAll(
   logins: Logins,
   tls: TlsPlan,
 ): Promise<readonly SentinelLink[]> {
-  const known = new Map<string, SentinelLink>();
+  const links = new Map<string, SentinelLink>();
   const queue = [...addresses];
   try {
     for (let address = queue.shift(); address !== undefined; address = queue.shift()) {
       const sentinel = await connectSentinel(address, logins.sentinel, (port) => tls.toSentinel(port));
-      if (known.has(sentinel.address)) {
+      if (links.has(sentinel.address)) {
         sentinel.close();
         continue;
       }
-      known.set(sentinel.address, sentinel);
+      links.set(sentinel.address, sentinel);
       for (const { name } of await sentinel.monitored()) queue.push(...(await sentinel.peers(name)));
     }
   } catch (thrown) {
-    for (const each of known.values()) each.close();
+    for (const each of links.values()) each.close();
     throw thrown;
   }
-  return [...known.values()];
+  return [...links.values()];
 }
 
 /** @throws ClusterduckError CONFLICT unless all Sentinels agree on a healthy primary; NOT_FOUND */
@@ -48,13 +48,13 @@ export async function discoverClusters(
       const before = found.get(name);
       const other = before?.nodes[0] ?? primary;
       if (flags !== "master" || other !== primary) {
-        const what =
+        const detail =
           flags === "master"
             ? `as the primary, but another Sentinel reports ${other}`
             : `with the flags ${flags}`;
         throw new ClusterduckError(
           "CONFLICT",
-          `Cannot take over ${name}: Sentinel ${address} reports ${primary} ${what}`,
+          `Cannot take over ${name}: Sentinel ${address} reports ${primary} ${detail}`,
           {
             hint: "Wait until all Sentinels report the same healthy primary",
           },

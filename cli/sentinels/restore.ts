@@ -3,11 +3,11 @@ import { ClusterduckError } from "../../common/errors.js";
 import type { CliSession } from "../client/session.js";
 import { withFailover } from "./clusters-yaml.js";
 import { readSaved } from "./saved-settings.js";
-import type { Monitored, SavedSettings } from "./saved-settings.js";
+import type { MonitoredPrimary, SavedSettings } from "./saved-settings.js";
 import { connectSentinel } from "./sentinel-connection.js";
 import type { SentinelLink } from "./sentinel-connection.js";
 
-/** @throws ClusterduckError */
+/** Turns automatic failover off, then makes the Sentinels monitor the current primaries. @throws ClusterduckError */
 export async function restore(session: CliSession, file: string): Promise<void> {
   const { control, call, io } = session;
   const saved = await readSaved(file);
@@ -19,7 +19,7 @@ export async function restore(session: CliSession, file: string): Promise<void> 
     await Promise.all(sentinels.map((sentinel) => sentinel.monitored()));
     const names = new Set(saved.sentinels.flatMap(({ watches }) => watches.map(({ name }) => name)));
     const primaries = new Map<string, string>();
-    for (const name of names) primaries.set(name, await primaryOf(session, name));
+    for (const name of names) primaries.set(name, await fetchPrimary(session, name));
     const { yaml, revision } = await control.getConfig({}, call);
     await control.applyConfig({ yaml: withFailover(yaml, [...names], "off"), ifRevision: revision }, call);
     await monitorAgain(sentinels, saved, primaries);
@@ -30,7 +30,7 @@ export async function restore(session: CliSession, file: string): Promise<void> 
   }
 }
 
-/** @param primaries The current primary by cluster. A cluster that is missing gets its saved primary. */
+/** Restores monitoring. @param primaries The current primary by cluster; the default is the saved one. */
 export async function monitorAgain(
   sentinels: readonly SentinelLink[],
   { sentinels: saved, logins }: SavedSettings,
@@ -41,16 +41,16 @@ export async function monitorAgain(
     const present = new Set((await sentinel.monitored()).map(({ name }) => name));
     for (const each of watches) {
       if (present.has(each.name)) continue;
-      await sentinel.monitor(movedTo(primaries.get(each.name), each), logins.redis[each.name]);
+      await sentinel.monitor(withAddress(primaries.get(each.name), each), logins.redis[each.name]);
     }
   }
 }
 
-/** Prefers the newest failover record, because health checks may not have seen the change yet. */
-async function primaryOf({ control, call }: CliSession, cluster: string): Promise<string> {
+/** The current primary. Prefers the newest failover record, because health checks may lag behind it. */
+async function fetchPrimary({ control, call }: CliSession, cluster: string): Promise<string> {
   const { failovers } = await control.listFailovers({ cluster }, call);
-  const chosen = failovers.find(({ outcome }) => outcome === "done");
-  if (chosen !== undefined) return chosen.to;
+  const latest = failovers.find(({ outcome }) => outcome === "done");
+  if (latest !== undefined) return latest.to;
   const { nodes } = await control.listNodes({ cluster }, call);
   const primary = nodes.find(({ role }) => role === "primary");
   if (primary !== undefined) return primary.addr;
@@ -59,7 +59,7 @@ async function primaryOf({ control, call }: CliSession, cluster: string): Promis
   });
 }
 
-function movedTo(addr: string | undefined, monitored: Monitored): Monitored {
+function withAddress(addr: string | undefined, monitored: MonitoredPrimary): MonitoredPrimary {
   const [, host, port] = /^\[?(.+?)\]?:(\d+)$/.exec(addr ?? "") ?? [];
   return host === undefined ? monitored : { ...monitored, host, port: Number(port) };
 }

@@ -15,7 +15,7 @@ const monitoredSchema = z.object({
   /** Keyed by the option names of `SENTINEL SET`. */
   settings: z.record(z.string(), z.string()),
 });
-export type Monitored = z.infer<typeof monitoredSchema>;
+export type MonitoredPrimary = z.infer<typeof monitoredSchema>;
 
 const savedSchema = z.object({
   version: z.literal(1),

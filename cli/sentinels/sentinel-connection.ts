@@ -7,7 +7,7 @@ import { loadClientTls } from "../../common/tls/client-options.js";
 import { parseAddress, formatAddress } from "../../common/model/address.js";
 import { ClusterduckError, messageOf } from "../../common/errors.js";
 import type { Logins } from "./logins.js";
-import type { Monitored } from "./saved-settings.js";
+import type { MonitoredPrimary } from "./saved-settings.js";
 
 const SETTINGS = ["down-after-milliseconds", "failover-timeout", "parallel-syncs"];
 const REPLY_TIMEOUT_MS = 3_000;
@@ -19,7 +19,7 @@ type Fields = ReadonlyMap<string, string>;
 export interface SentinelLink {
   readonly address: string;
   readonly tls: TlsOption;
-  monitored(): Promise<readonly Monitored[]>;
+  monitored(): Promise<readonly MonitoredPrimary[]>;
   /** The replicas' addresses. */
   replicas(name: string): Promise<readonly string[]>;
   /** The addresses of the other Sentinels that monitor this primary. */
@@ -27,21 +27,21 @@ export interface SentinelLink {
   /** Stops monitoring the primary, and with it this Sentinel's failovers. */
   remove(name: string): Promise<void>;
   /** Starts monitoring the primary with the given settings. */
-  monitor(primary: Monitored, login: Logins["redis"][string] | undefined): Promise<void>;
+  monitor(primary: MonitoredPrimary, login: Logins["redis"][string] | undefined): Promise<void>;
   close(): void;
 }
 
-/** @throws ClusterduckError INVALID_ARGUMENT, CONFIG_UNREADABLE */
+/** Creates a link that connects at its first command. @throws ClusterduckError INVALID_ARGUMENT, CONFIG_UNREADABLE */
 export async function connectSentinel(
   text: string,
   login: Logins["sentinel"],
-  tlsAt: (port: number) => TlsOption,
+  tlsForPort: (port: number) => TlsOption,
 ): Promise<SentinelLink> {
   const target = parseAddress(text);
   const address = formatAddress(target);
   if (target.kind === "unix")
     throw new ClusterduckError("INVALID_ARGUMENT", `Invalid Sentinel address ${address}: expected HOST:PORT`);
-  const tls = tlsAt(target.port);
+  const tls = tlsForPort(target.port);
   const material = await loadClientTls(tls, target);
   const client = new Redis(target.port, target.host, {
     ...login,
@@ -53,8 +53,8 @@ export async function connectSentinel(
     connectTimeout: 0,
     maxRetriesPerRequest: 0,
   });
-  let problem = "";
-  client.on("error", (error: Error) => (problem = messageOf(error)));
+  let lastError = "";
+  client.on("error", (error: Error) => (lastError = messageOf(error)));
   const send = async (...args: readonly (string | number)[]): Promise<unknown> => {
     try {
       const reply = await raceDeadline(
@@ -69,10 +69,10 @@ export async function connectSentinel(
       const isRefused = cause instanceof Error && cause.name === "ReplyError";
       const failure = isRefused
         ? `rejected SENTINEL ${args[0]}: ${messageOf(cause)}`
-        : `does not respond: ${problem || messageOf(cause)}`;
+        : `does not respond: ${lastError || messageOf(cause)}`;
       const hint = isRefused
         ? "If it needs a password, pass its configuration file with --sentinel-conf FILE"
-        : connectionHint(problem, tls);
+        : connectionHint(lastError, tls);
       throw new ClusterduckError("COMMAND_FAILED", `Sentinel ${address} ${failure}`, { cause, hint });
     }
   };
@@ -87,18 +87,18 @@ export async function connectSentinel(
     remove: async (name) => void (await send("remove", name)),
     monitor: async ({ name, host, port, quorum, settings }, redis) => {
       await send("monitor", name, host, port, quorum);
-      const wanted = Object.entries({ ...settings, ...redis }).flat();
-      if (wanted.length > 0) await send("set", name, ...wanted);
+      const options = Object.entries({ ...settings, ...redis }).flat();
+      if (options.length > 0) await send("set", name, ...options);
     },
     close: () => client.disconnect(),
   };
 }
 
-function connectionHint(problem: string, tls: TlsOption): string {
-  if (/ECONNREFUSED|UNREACH|ENOTFOUND/.test(problem) || (tls === false && /ETIMEDOUT/.test(problem)))
+function connectionHint(lastError: string, tls: TlsOption): string {
+  if (/ECONNREFUSED|UNREACH|ENOTFOUND/.test(lastError) || (tls === false && /ETIMEDOUT/.test(lastError)))
     return "Start this Sentinel, or run SENTINEL RESET NAME on each of the others so that they forget it";
   if (tls === false) return "If it uses TLS, pass --sentinel-conf FILE, or --tls with --tls-ca FILE";
-  return /altnames|does not match/.test(problem)
+  return /altnames|does not match/.test(lastError)
     ? "Unlike Redis, clusterduck verifies host names. Pass --tls-server-name NAME with a name from the certificate"
     : "Check that this port uses TLS, and that --tls-ca, --tls-cert and --tls-key are correct";
 }
@@ -111,7 +111,7 @@ function addressOf(fields: Fields): string {
   return formatAddress({ kind: "tcp", host: fields.get("ip") ?? "", port: Number(fields.get("port")) });
 }
 
-function toMonitored(fields: Fields): Monitored {
+function toMonitored(fields: Fields): MonitoredPrimary {
   return {
     name: fields.get("name") ?? "",
     host: fields.get("ip") ?? "",

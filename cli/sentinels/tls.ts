@@ -36,7 +36,7 @@ export function planTls(conf: string, flags: TlsFlags): TlsPlan {
     (!isConfigured && (tlsCa ?? tlsCert ?? tlsKey ?? tlsServerName ?? tlsSkipVerify) !== undefined);
   if (!isConfigured && !isForced) return { toRedis: false, toSentinel: () => false };
 
-  const option = certificates(settings, flags);
+  const option = toTlsOption(settings, flags);
   // Another port is a peer's, and Sentinels announce their TLS port if they have `tls-replication yes`.
   const isTlsPort = (port: number): boolean =>
     tlsPort !== 0 && (port === tlsPort || (port !== plainPort && (isOutgoingTls || plainPort === 0)));
@@ -46,7 +46,7 @@ export function planTls(conf: string, flags: TlsFlags): TlsPlan {
   };
 }
 
-function certificates(settings: ReadonlyMap<string, string>, flags: TlsFlags): TlsOption {
+function toTlsOption(settings: ReadonlyMap<string, string>, flags: TlsFlags): TlsOption {
   const pathOf = (flag: string | undefined, directive: string): string | undefined => {
     if (flag !== undefined) return resolve(flag);
     const path = settings.get(directive) ?? "";

@@ -9,7 +9,7 @@ import type { Format } from "../output/format.js";
 import { printRows } from "../output/print.js";
 import type { Column } from "../output/print.js";
 
-export function printCertificates(io: CliIo, format: Format, found: readonly CertificateFile[]): void {
+export function printCertificates(io: CliIo, format: Format, files: readonly CertificateFile[]): void {
   const wallMs = io.nowMs();
   const columns: readonly Column<CertificateFile>[] = [
     { header: "FILE", value: ({ file }) => file },
@@ -18,7 +18,7 @@ export function printCertificates(io: CliIo, format: Format, found: readonly Cer
     { header: "EXPIRES", value: ({ certificate }) => formatTimeLeft(certificate, wallMs) },
     { header: "HOSTS", value: ({ certificate }) => certificate.hosts.join(",") },
   ];
-  printRows(io, format, found, {
+  printRows(io, format, files, {
     none: "No certificates",
     name: ({ file }) => file,
     columns: () => columns,
@@ -57,11 +57,11 @@ function toData({ file, certificate }: CertificateFile, wallMs: number) {
 /** Formats all details of a certificate as `Label: value` lines. */
 export function certificateDetails({ file, certificate }: CertificateFile, wallMs: number): string {
   const { hosts, uris, notBeforeMs, notAfterMs, fingerprint, issuer } = certificate;
-  const [state, left] = [stateOf(certificate, wallMs), formatTimeLeft(certificate, wallMs)];
+  const [state, timeLeft] = [stateOf(certificate, wallMs), formatTimeLeft(certificate, wallMs)];
   const lines = [
     ["File:", file],
     ["For:", describeHolder(certificate)],
-    ["State:", state === "expired" ? left : `${state} (${left})`],
+    ["State:", state === "expired" ? timeLeft : `${state} (${timeLeft})`],
     ["Starts:", new Date(notBeforeMs).toISOString()],
     ["Expires:", new Date(notAfterMs).toISOString()],
     ["Hosts:", hosts.join(", ") || "none"],

@@ -1,3 +1,4 @@
+/** Implements `duckctl tls init`, `issue` and `renew`. Here, `cluster` is the installation's name. */
 import { ClusterduckError } from "../../common/errors.js";
 import { parseCertificates } from "../../common/tls/certificate.js";
 import { isRenewalDue } from "../../common/tls/renewal.js";
@@ -143,14 +144,14 @@ export async function renewCertificates(
               certificate.identity !== null && (options.all === true || isRenewalDue(certificate, wallMs)),
           );
   for (const found of selected) {
-    const { identity, hosts } = renewable(found, authority);
+    const { identity, hosts } = requireRenewable(found, authority);
     const pair = await issueCertificate(authority, {
       identity,
       hosts,
       wallMs,
       ...(options.lifetime === undefined ? {} : { lifetimeMs: options.lifetime }),
     });
-    renewed.push({ files: pairOf(found.file), pair });
+    renewed.push({ files: pairFilesOf(found.file), pair });
   }
   for (const each of renewed) await replaceKeyPairFiles(each.files, each.pair);
   if (renewed.length === 0) {
@@ -165,8 +166,8 @@ export async function renewCertificates(
   io.err("Copy the new files to the hosts that use them; running programs reload them automatically\n");
 }
 
-/** @throws ClusterduckError INVALID_ARGUMENT if this CA cannot renew the certificate. */
-function renewable(
+/** The identity and hosts for the new certificate. @throws ClusterduckError INVALID_ARGUMENT if it is not this CA's. */
+function requireRenewable(
   { file, certificate }: CertificateFile,
   authority: KeyPair,
 ): { readonly identity: TlsIdentity; readonly hosts: readonly string[] } {
@@ -180,8 +181,8 @@ function renewable(
       },
     );
   }
-  const [own] = parseCertificates(authority.cert, "the CA certificate");
-  const cluster = /^clusterduck CA (\S+) /.exec(own.commonName)?.[1];
+  const [caCert] = parseCertificates(authority.cert, "the CA certificate");
+  const cluster = /^clusterduck CA (\S+) /.exec(caCert.commonName)?.[1];
   if (cluster !== identity.cluster) {
     throw new ClusterduckError(
       "INVALID_ARGUMENT",
@@ -193,7 +194,7 @@ function renewable(
 }
 
 /** The key has the same path as its certificate, with the extension `.key`. */
-function pairOf(file: string): PairFiles {
+function pairFilesOf(file: string): PairFiles {
   return { cert: file, key: `${file.replace(/\.(crt|pem|cert)$/, "")}.key` };
 }
 
