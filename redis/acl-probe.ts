@@ -9,8 +9,8 @@ export type CommandAccess = "allowed" | "forbidden" | "missing" | "unverified";
 const PROBE_KEY = "{readiness-probe}clusterduck";
 
 /**
- * Redis checks that a command exists, then its arity, then the ACL, and only then its arguments. So an invalid argument
- * tests the permission and has no effect. Null if no argument could be invalid.
+ * An invalid argument for each command, or null if there can be none. Redis checks that a command exists, then its
+ * arity, then the ACL, and only then its arguments. So such a call tests the permission and has no effect.
  */
 const PROBE_ARGUMENTS = {
   REPLICAOF: ["probe", "not-a-port"],
@@ -63,7 +63,7 @@ export function isDenied(access: CommandAccess): boolean {
   return access === "forbidden" || access === "missing";
 }
 
-/** Null if the error is not about the permission to run the command. */
+/** Classifies an error reply as a denial. Null if it is not about the permission to run the command. */
 export function denialOf({ message }: ReplyError): "forbidden" | "missing" | null {
   if (/^(NOPERM|NOAUTH)/.test(message)) return "forbidden";
   return /^ERR unknown (sub)?command/i.test(message) ? "missing" : null;

@@ -32,7 +32,7 @@ export type DriverOptions = {
 export const ACL_HINT =
   "Grant these ACL rights to the user of the cluster's health checks: ACL SETUSER NAME +info +replicaof +client|pause +client|unpause +client|kill +config|get +config|set +config|rewrite";
 
-/** Fencing closes all client connections: once by the agent, and once more by the leader. */
+/** How often INFO reconnects. Fencing closes all client connections twice: by the agent, then by the leader. */
 const RECONNECTS_MAX = 2;
 /** Bounds the write pause of a restarted server if the process that fences it dies before lifting it. */
 const RESTART_PAUSE_MS = 1_000;
@@ -47,7 +47,7 @@ export class RedisDriver {
   readonly addr: string;
   readonly #options: DriverOptions;
   #connection: RedisSocket | null = null;
-  /** ACLs written for Sentinel allow only the older name. */
+  /** ACLs written for Sentinel allow only SLAVEOF, so the driver switches to it if REPLICAOF is denied. */
   #roleCommand: "REPLICAOF" | "SLAVEOF" = "REPLICAOF";
   #isClosed = false;
 
@@ -140,7 +140,7 @@ export class RedisDriver {
     await this.#send("CLIENT", "UNPAUSE");
   }
 
-  /** Many clients look for the new primary only when their connection closes. Best effort. */
+  /** Disconnects clients, because many look for the new primary only when their connection closes. Best effort. */
   async dropClients(): Promise<void> {
     await Promise.all(
       ["normal", "pubsub"].map((type) => this.#send("CLIENT", "KILL", "TYPE", type).catch(ignore)),
@@ -170,7 +170,7 @@ export class RedisDriver {
   async setMasterAuth(primary: RedisDriver): Promise<boolean> {
     try {
       const { username = "", passwords } = await endpointLoader(this.#options.checks, this.addr)();
-      const password = await primary.#acceptedPassword(passwords);
+      const password = await primary.#findAcceptedPassword(passwords);
       if (password === undefined) return false;
       const current = await this.getConfig("masterauth");
       if (current === password || (current !== "" && !passwords.includes(current))) return false;
@@ -191,7 +191,7 @@ export class RedisDriver {
    * Which of the configured passwords the server accepts now, or undefined if it needs none. An open connection stays
    * authenticated when the password changes, so this takes a new one.
    */
-  async #acceptedPassword(passwords: readonly string[]): Promise<string | undefined> {
+  async #findAcceptedPassword(passwords: readonly string[]): Promise<string | undefined> {
     if (passwords.every((each) => each === this.#connection?.password)) return passwords[0];
     const fresh = new RedisDriver({ ...this.#options, onLoss: ignore });
     try {
@@ -210,10 +210,10 @@ export class RedisDriver {
       const other = this.#roleCommand === "REPLICAOF" ? "SLAVEOF" : "REPLICAOF";
       await this.#send(other, host, port).then(
         () => (this.#roleCommand = other),
-        (again: unknown) => {
-          if (isForbidden(again)) throw thrown;
+        (retryError: unknown) => {
+          if (isForbidden(retryError)) throw thrown;
           this.#roleCommand = other;
-          throw again;
+          throw retryError;
         },
       );
     }

@@ -10,7 +10,7 @@ import type { RedisEndpoint } from "./resp/connection.js";
 /** The connection options that the `basic` and `info` checks share. */
 export type RedisOptions = Pick<InfoOptions, "username" | "password" | "password_file" | "tls" | "database">;
 
-/** Reads the files for every connection, so a rotated password applies from the next connection on. */
+/** Connects to `reach`, verifies TLS against `address`. Files are read on each call, so passwords can rotate. */
 export async function loadEndpoint(
   { address, reach }: { readonly address: Address; readonly reach: Address },
   options: RedisOptions,
@@ -32,11 +32,13 @@ export async function loadEndpoint(
 export function endpointLoader(checks: readonly CheckConfig[], addr: string): () => Promise<RedisEndpoint> {
   const options = checks.find(({ type }) => type === "info" || type === "basic")?.options ?? {};
   const { username, password, password_file, tls, database } = options;
-  const known = { username, password, password_file, tls, database };
-  const given = Object.fromEntries(Object.entries(known).filter(([, value]) => value !== undefined));
+  const connectionOptions = { username, password, password_file, tls, database };
+  const definedOptions = Object.fromEntries(
+    Object.entries(connectionOptions).filter(([, value]) => value !== undefined),
+  );
   const address = parseAddress(addr);
   return async () => ({
-    ...(await loadEndpoint({ address, reach: address }, infoOptions.parse(given))),
+    ...(await loadEndpoint({ address, reach: address }, infoOptions.parse(definedOptions))),
     isBrief: false,
   });
 }

@@ -27,7 +27,7 @@ export async function* exportDataset(
   nowMs: () => number,
 ): AsyncIterable<Buffer> {
   let hasHeader = false;
-  for await (const { bytes, version } of chunks(connection, nowMs)) {
+  for await (const { bytes, version } of readChunks(connection, nowMs)) {
     if (!hasHeader) yield header(version);
     hasHeader = true;
     yield bytes;
@@ -39,7 +39,7 @@ export async function* exportDataset(
 
 type RdbChunk = { readonly bytes: Buffer; readonly version: number };
 
-async function* chunks(connection: BinaryConnection, nowMs: () => number): AsyncIterable<RdbChunk> {
+async function* readChunks(connection: BinaryConnection, nowMs: () => number): AsyncIterable<RdbChunk> {
   const functions = await connection.send("FUNCTION", ["DUMP"]).catch((thrown: unknown) => {
     // Redis 6 has no functions, and the keys matter more than an ACL that forbids this command.
     if (thrown instanceof ReplyError) return null;
@@ -50,7 +50,7 @@ async function* chunks(connection: BinaryConnection, nowMs: () => number): Async
     const database = section.slice("db".length);
     await connection.send("SELECT", [database]);
     for await (const keys of scan(connection)) {
-      const entries = (await Promise.all(keys.map((key) => entryOf(connection, key, nowMs)))).flat();
+      const entries = (await Promise.all(keys.map((key) => readEntry(connection, key, nowMs)))).flat();
       const [first] = entries;
       if (first === undefined) continue;
       const select = [Buffer.of(OPCODE.selectDatabase), encodeLength(Number(database))];
@@ -76,8 +76,8 @@ async function* scan(connection: BinaryConnection): AsyncIterable<readonly strin
   } while (cursor !== "0");
 }
 
-/** Empty if the key has expired. */
-async function entryOf(
+/** Reads one key as an RDB entry. Returns an empty list if the key has expired. */
+async function readEntry(
   connection: BinaryConnection,
   key: string,
   nowMs: () => number,

@@ -22,7 +22,7 @@ export function numberOf(fields: InfoFields, name: string): number | undefined {
 }
 
 /** The number of keys in all databases. Needs the `keyspace` section. */
-export function keysOf(fields: InfoFields): number {
+export function countKeys(fields: InfoFields): number {
   let sum = 0;
   for (const [name, value] of fields)
     if (/^db\d+$/.test(name)) sum += Number(/(?:^|,)keys=(\d+)/.exec(value)?.[1] ?? 0);

@@ -27,33 +27,33 @@ type Stat = {
 };
 
 /**
- * Null if the process is not visible, for example because the agent runs in its own container.
+ * Finds the server's process. Null if it is not visible, for example from the agent's own container.
  * @param fields The `server` section of a recent INFO reply.
  */
 export function findRedisProcess(fields: InfoFields): RedisProcess | null {
-  const ownPid = numberOf(fields, "process_id");
+  const reportedPid = numberOf(fields, "process_id");
   const uptimeSeconds = numberOf(fields, "uptime_in_seconds");
-  if (ownPid === undefined || uptimeSeconds === undefined) return null;
-  const startSeconds = Number.parseFloat(read("/proc/uptime")) - uptimeSeconds;
+  if (reportedPid === undefined || uptimeSeconds === undefined) return null;
+  const startSeconds = Number.parseFloat(readOrEmpty("/proc/uptime")) - uptimeSeconds;
   const isServer = (pid: number): boolean => {
-    const stat = statOf(pid);
+    const stat = readStat(pid);
     return (
       stat !== null &&
       SERVER_NAME.test(stat.name) &&
       Math.abs(stat.startTicks / TICKS_PER_SECOND - startSeconds) <= UPTIME_TOLERANCE_SECONDS &&
-      innermostPid(pid) === ownPid
+      innermostPid(pid) === reportedPid
     );
   };
   // A server in a container reports its PID in that container's namespace.
-  const [pid, ambiguous] = isServer(ownPid) ? [ownPid] : visiblePids().filter(isServer);
-  return pid === undefined || ambiguous !== undefined ? null : watch(pid);
+  const [pid, ambiguous] = isServer(reportedPid) ? [reportedPid] : visiblePids().filter(isServer);
+  return pid === undefined || ambiguous !== undefined ? null : createSampler(pid);
 }
 
-function watch(pid: number): RedisProcess {
+function createSampler(pid: number): RedisProcess {
   let previous = { cpuTicks: 0, atMs: Number.NEGATIVE_INFINITY };
   return {
     activity: () => {
-      const stat = statOf(pid);
+      const stat = readStat(pid);
       if (stat === null) return "stuck";
       const atMs = performance.now();
       const hasProgressed = atMs - previous.atMs <= SAMPLE_AGE_MAX_MS && stat.cpuTicks > previous.cpuTicks;
@@ -64,9 +64,9 @@ function watch(pid: number): RedisProcess {
   };
 }
 
-/** Of the main thread only: background threads keep running while the event loop is blocked. */
-function statOf(pid: number): Stat | null {
-  const text = read(`/proc/${pid}/task/${pid}/stat`);
+/** Reads the main thread's stat file. Background threads keep running even while the event loop is blocked. */
+function readStat(pid: number): Stat | null {
+  const text = readOrEmpty(`/proc/${pid}/task/${pid}/stat`);
   const nameEnd = text.lastIndexOf(")");
   if (nameEnd === -1) return null;
   const fields = text.slice(nameEnd + 2).split(" ");
@@ -79,7 +79,7 @@ function statOf(pid: number): Stat | null {
 }
 
 function innermostPid(pid: number): number {
-  const line = read(`/proc/${pid}/status`)
+  const line = readOrEmpty(`/proc/${pid}/status`)
     .split("\n")
     .find((each) => each.startsWith("NSpid:"));
   return line === undefined ? pid : Number(line.split("\t").at(-1));
@@ -93,8 +93,7 @@ function visiblePids(): readonly number[] {
   }
 }
 
-/** Empty if the process has exited, or if /proc hides it. */
-function read(path: string): string {
+function readOrEmpty(path: string): string {
   try {
     return readFileSync(path, "latin1");
   } catch {

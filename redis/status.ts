@@ -1,5 +1,5 @@
 /** What failover and fencing need to know about a server, read from one INFO reply. */
-import { keysOf, numberOf } from "./info-text.js";
+import { countKeys, numberOf } from "./info-text.js";
 import type { InfoFields } from "./info-text.js";
 import { joinAddress } from "./role.js";
 
@@ -16,7 +16,7 @@ export type ServerStatus = {
   /** The address that a replica replicates from, as the replica reports it. Empty for other roles. */
   readonly source: string;
   readonly isLinkUp: boolean;
-  /** Zero while the link is up. Null if the server has not connected to a primary since it started. */
+  /** How long the link to the primary has been down: 0 while up, null if it was never up since the server started. */
   readonly linkDownMs: number | null;
   readonly replicationId: string;
   /** Bytes of the replication stream. */
@@ -65,7 +65,7 @@ export function parseStatus(fields: InfoFields): ServerStatus {
         : { id: previousId, endOffset: (numberOf(fields, "second_repl_offset") ?? 1) - 1 },
     hasBacklog: fields.get("repl_backlog_active") === "1",
     connectedReplicas: numberOf(fields, "connected_slaves") ?? 0,
-    keys: keysOf(fields),
+    keys: countKeys(fields),
     isLoading: fields.get("loading") === "1",
     hasAof: fields.get("aof_enabled") === "1",
     hasFailedToPersist: [fields.get("rdb_last_bgsave_status"), fields.get("aof_last_write_status")].includes(

@@ -118,7 +118,7 @@ async function joinAt(address: string, options: AgentJoinOptions, token: string)
  */
 async function fetchPinnedCa(
   address: string,
-  authority: string,
+  caFingerprint: string,
 ): Promise<{ readonly tier: string; readonly trusted: Certificate }> {
   const client = createGrpcClient(AgentJoinService, address, {
     authority: null,
@@ -126,7 +126,7 @@ async function fetchPinnedCa(
   });
   try {
     const { tier, authorities } = await client.call.getTier({}, { timeoutMs: CALL_TIMEOUT_MS });
-    return { tier, trusted: pinnedAuthority(address, authorities, authority) };
+    return { tier, trusted: pinnedAuthority(address, authorities, caFingerprint) };
   } finally {
     client.close();
   }

@@ -30,7 +30,7 @@ export async function makeOwnCertificate(identity: TlsIdentity, wallMs: number):
   return parseOwnCertificate(`${cert}${key}`);
 }
 
-/** Returns null if the file does not exist. @throws ClusterduckError CONFIG_UNREADABLE, CONFIG_INVALID */
+/** Reads a saved certificate, or null if there is none. @throws ClusterduckError CONFIG_UNREADABLE, CONFIG_INVALID */
 export async function readOwnCertificate(file: string): Promise<OwnCertificate | null> {
   const pem = await readPem(file);
   return pem === null ? null : parseOwnCertificate(pem, `"${file}"`);

@@ -63,7 +63,7 @@ export async function serveAgentCheck(
   };
 }
 
-/** Never "ready", "drain", "maint" or a weight: they would undo what the coordinators or an operator set. */
+/** Sends only up or down. "ready", "drain", "maint" or a weight would undo what coordinators or operators set. */
 function formatResponse(verdict: LocalVerdict): string {
   switch (verdict.kind) {
     case "up":

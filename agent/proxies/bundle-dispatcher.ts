@@ -31,8 +31,8 @@ export type DispatcherOptions = {
 };
 
 /**
- * Passes configuration bundles to the appliers of declared proxies, and rejects stale ones by fencing token. Each
- * applier coalesces bursts of updates and remembers the newest token across restarts.
+ * Passes bundles (the rendered files of one generation) to the appliers of declared proxies, and rejects stale ones by
+ * fencing token. Each applier coalesces bursts of updates and remembers the newest token across restarts.
  */
 export class BundleDispatcher {
   readonly #options: DispatcherOptions;
@@ -81,7 +81,7 @@ export class BundleDispatcher {
       const observed = await applier.observe();
       // The proxy may have been updated or removed in the meantime.
       if (this.#states.get(balancer) !== before || this.#inFlight.has(balancer)) continue;
-      // An empty generation means that the proxy cannot be queried. The previous one has been reported already.
+      // An empty generation means that the proxy cannot be queried. The last observed one was already reported.
       const expected = ["", before.appliedGeneration, before.observedGeneration];
       const isUnchanged =
         observed.error === "" &&
@@ -121,8 +121,8 @@ export class BundleDispatcher {
   }
 
   /**
-   * A newer coordinator may send a type of load balancer or file that this agent does not know. Only that bundle is
-   * refused, because the stream also carries health checks and Redis leases.
+   * Decodes and applies a bundle. If a newer coordinator sends an unknown type of load balancer or file, only that
+   * bundle is refused, because the stream also carries health checks and Redis leases.
    * @throws ClusterduckError INVALID_ARGUMENT for a message that does not identify its bundle.
    */
   receive(message: Apply): void {
@@ -168,7 +168,7 @@ export class BundleDispatcher {
     this.#inFlight.set(balancer, (this.#inFlight.get(balancer) ?? 0) + 1);
     try {
       const outcome = await applier.apply(bundle, signal);
-      this.#log(balancer, outcome.error, outcome);
+      this.#logOutcome(balancer, outcome.error, outcome);
       this.#states.set(balancer, {
         balancer,
         kind: bundle.kind,
@@ -180,17 +180,17 @@ export class BundleDispatcher {
     } catch (thrown) {
       // An applier may throw when the agent stops.
       if (signal.aborted) return;
-      this.#log(balancer, messageOf(thrown), { balancer, error: thrown });
+      this.#logOutcome(balancer, messageOf(thrown), { balancer, error: thrown });
       this.#reportRefusal(bundle, messageOf(thrown));
     } finally {
-      const left = (this.#inFlight.get(balancer) ?? 1) - 1;
-      if (left > 0) this.#inFlight.set(balancer, left);
+      const remaining = (this.#inFlight.get(balancer) ?? 1) - 1;
+      if (remaining > 0) this.#inFlight.set(balancer, remaining);
       else this.#inFlight.delete(balancer);
     }
   }
 
-  /** `problem` is empty on success. */
-  #log(balancer: string, problem: string, fields: LogFields): void {
+  /** Logs the outcome of an update. `problem` is empty on success. */
+  #logOutcome(balancer: string, problem: string, fields: LogFields): void {
     const { logger, clock } = this.#options;
     const throttle = this.#logThrottles.get(balancer) ?? new FailureLogThrottle(clock);
     this.#logThrottles.set(balancer, throttle);

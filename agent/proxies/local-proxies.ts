@@ -16,7 +16,7 @@ type LocalProxiesOptions = Omit<DispatcherOptions, "proxies"> & {
   readonly observeEveryMs?: number;
 };
 
-type Proxy = DeclaredProxy & { readonly target: AgentProxyConfig };
+type LocalProxy = DeclaredProxy & { readonly target: AgentProxyConfig };
 
 /** The proxies in `agent.proxies`: creates their appliers, and polls them for health and configuration drift. */
 export class LocalProxies {
@@ -24,17 +24,17 @@ export class LocalProxies {
   /** The result of the last poll, by load balancer. */
   health: ReadonlyMap<string, ProxyHealth> = new Map();
   readonly #options: LocalProxiesOptions;
-  #proxies: ReadonlyMap<string, Proxy> = new Map();
+  #proxies: ReadonlyMap<string, LocalProxy> = new Map();
 
   constructor(targets: AgentConfig["proxies"], options: LocalProxiesOptions) {
     this.#options = options;
-    this.#proxies = this.#proxiesFor(targets);
+    this.#proxies = this.#buildProxies(targets);
     this.dispatcher = new BundleDispatcher({ ...options, proxies: this.#proxies });
   }
 
-  /** Resolves when the state of every new proxy is known. */
+  /** Replaces the set of proxies. Resolves when the state of every new proxy is known. */
   configure(targets: AgentConfig["proxies"]): Promise<void> {
-    this.#proxies = this.#proxiesFor(targets);
+    this.#proxies = this.#buildProxies(targets);
     return this.dispatcher.replace(this.#proxies);
   }
 
@@ -43,8 +43,8 @@ export class LocalProxies {
   }
 
   /** An unchanged proxy keeps its applier, which knows what was applied last. */
-  #proxiesFor(targets: AgentConfig["proxies"]): ReadonlyMap<string, Proxy> {
-    const entries = Object.entries(targets).map(([balancer, target]): [string, Proxy] => {
+  #buildProxies(targets: AgentConfig["proxies"]): ReadonlyMap<string, LocalProxy> {
+    const entries = Object.entries(targets).map(([balancer, target]): [string, LocalProxy] => {
       const known = this.#proxies.get(balancer);
       if (known !== undefined && isDeepStrictEqual(known.target, target)) return [balancer, known];
       // Each bundle states whether it replaces the whole file or only the part between the markers.

@@ -42,7 +42,7 @@ export function localVerdictOf(input: LocalVerdictInput): LocalVerdict {
   return { kind: checks.length > 0 && isPassing ? "up" : "hold" };
 }
 
-/** Null if the report is missing or stale, or is a timeout seen by a fully overloaded observer. */
+/** The check's latest report. Null if it is missing, stale, or a timeout seen by a fully overloaded observer. */
 function freshReport(
   check: CheckConfig,
   { reports, selfDoubt, nowMs }: LocalVerdictInput,

@@ -28,12 +28,12 @@ const EXITED: Observation = {
   latencyMs: 0,
 };
 
-/** Watches the notes of the supervised servers on this host, so that the agent can declare them as nodes. */
+/** Watches the records (`ServerNote`) of this host's supervised servers, so the agent can declare them as nodes. */
 export class HostServers {
   readonly #options: HostServersOptions;
   readonly #notes: ServerNotes;
   #serving: readonly ServerNote[];
-  /** By server name. */
+  /** The latest process report of each server, by server name. */
   #reports: ReadonlyMap<string, ObservationReport> = new Map();
 
   constructor(options: HostServersOptions) {
@@ -83,11 +83,11 @@ export class HostServers {
     const hasChanged = !isDeepStrictEqual(nodesOf(serving), nodesOf(this.#serving));
     this.#serving = serving;
     if (hasChanged) this.#options.onChange();
-    this.#reports = new Map(serving.map((note) => [note.name, this.#reportOn(note)]));
+    this.#reports = new Map(serving.map((note) => [note.name, this.#buildReport(note)]));
     if (serving.length > 0) this.#options.onReports([...this.#reports.values()]);
   }
 
-  #reportOn({ name, cluster, addr, phase, server }: ServerNote): ObservationReport {
+  #buildReport({ name, cluster, addr, phase, server }: ServerNote): ObservationReport {
     const hasProcessExited = phase === "restarting" || server === null || !isRunning(server);
     const before = this.#reports.get(name);
     return {

@@ -1,10 +1,10 @@
-/** Two open files that a server's command inherits. They show later, through /proc, how a process was started. */
+/** Opens the standard input and marker file that a server inherits. In /proc they show how a process was started. */
 import { closeSync, constants, lstatSync, openSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { openFileOf } from "../../common/process/processes.js";
 import { tryOr } from "../../common/errors.js";
 
-/** Shell scripts and Node.js reuse or close the low numbers. */
+/** The marker file's descriptor. It is high because shell scripts and Node.js reuse or close the low numbers. */
 const MARKER_FD = 41;
 
 export type InheritedFiles = {
@@ -18,17 +18,23 @@ export function openInheritedFiles(
   output: "inherit" | "ignore",
 ): InheritedFiles {
   const input = openSync("/dev/null", "r+");
-  const marked = openMarker(join(dir, marker));
+  const markerFd = openMarker(join(dir, marker));
   return {
-    stdio: [input, output, output, ...Array.from({ length: MARKER_FD - 3 }, () => "ignore" as const), marked],
+    stdio: [
+      input,
+      output,
+      output,
+      ...Array.from({ length: MARKER_FD - 3 }, () => "ignore" as const),
+      markerFd,
+    ],
     close: () => {
       closeSync(input);
-      if (marked !== "ignore") closeSync(marked);
+      if (markerFd !== "ignore") closeSync(markerFd);
     },
   };
 }
 
-/** Redis and nginx overwrite their environment when they daemonize, but keep their open files. */
+/** Whether the process inherited the marker file. Daemons such as Redis overwrite their environment, but keep files. */
 export function holdsMarker(pid: number, marker: string): boolean {
   return openFileOf(pid, MARKER_FD).includes(marker);
 }

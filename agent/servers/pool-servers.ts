@@ -33,8 +33,8 @@ type PoolEntry = {
 };
 
 /**
- * Runs the pool servers that the coordinators order. The servers outlive the agent: the next agent adopts them through
- * their notes, and restarts dead ones once the coordinators confirm the order.
+ * Runs the servers that the coordinators order to keep a cluster at its minimum size. They outlive the agent: the next
+ * agent finds them by their `ServerNote`, and restarts dead ones once the coordinators confirm the order.
  */
 export class PoolServers {
   readonly #options: PoolServersOptions;
@@ -43,20 +43,20 @@ export class PoolServers {
   readonly #abandon = new AbortController();
   /** By order ID. */
   readonly #entries = new Map<string, PoolEntry>();
-  /** The log index of the newest orders. */
-  #index: number;
+  #newestOrdersIndex: number;
   #hasOrders = false;
 
   constructor(options: PoolServersOptions) {
     this.#options = options;
     this.#notes = new ServerNotes(options.stateDir);
     // A lagging coordinator may not know about the servers here yet, so its orders must be ignored.
-    this.#index = Math.max(0, ...this.#notes.all().map(({ order }) => Number(order?.id ?? 0)));
+    this.#newestOrdersIndex = Math.max(0, ...this.#notes.all().map(({ order }) => Number(order?.id ?? 0)));
   }
 
   /**
-   * Adopts the servers that the previous agent left running.
-   * @throws ClusterduckError CONFLICT if it had another ID: this agent has no orders for them and would stop them.
+   * Resumes supervising the servers that the previous agent left running.
+   * @throws ClusterduckError CONFLICT if that agent had another ID: this one has no orders for them and would stop
+   * them.
    */
   start(): void {
     for (const note of this.#notes.all()) {
@@ -70,8 +70,8 @@ export class PoolServers {
   }
 
   applyOrders(orders: PoolOrders): void {
-    if (orders.index < this.#index) return;
-    this.#index = orders.index;
+    if (orders.index < this.#newestOrdersIndex) return;
+    this.#newestOrdersIndex = orders.index;
     this.#hasOrders = true;
     const wanted = new Map(orders.servers.map((order) => [order.id, order]));
     for (const [id, entry] of this.#entries) {
@@ -83,16 +83,16 @@ export class PoolServers {
     for (const order of wanted.values())
       if (!order.isReplaced && !this.#entries.has(order.id)) this.#supervise(order);
     for (const { name, order } of this.#notes.all())
-      if (order !== undefined && !this.#entries.has(order.id)) this.#forget(name);
+      if (order !== undefined && !this.#entries.has(order.id)) this.#retire(name);
     this.#options.onReportChange();
   }
 
-  /** By order ID. Null until a coordinator has sent orders. */
+  /** The state of each server, by order ID. Null until a coordinator has sent orders. */
   reports(): ReadonlyMap<string, PoolServerReport> | null {
     return this.#hasOrders ? new Map([...this.#entries].map(([id, { report }]) => [id, report])) : null;
   }
 
-  /** The servers keep running. One that is draining gets SIGTERM now, and the next agent finishes a slow stop. */
+  /** Stops supervising. Servers keep running, but a draining one gets SIGTERM; the next agent finishes a slow stop. */
   async close(): Promise<void> {
     this.#closing.abort();
     const cancel = this.#options.clock.after(CLOSE_WAIT_MS, () => this.#abandon.abort());
@@ -100,19 +100,19 @@ export class PoolServers {
     cancel();
   }
 
-  #supervise(order: PoolOrder, isLeaving = false): void {
+  #supervise(order: PoolOrder, isStopping = false): void {
     const entry: PoolEntry = {
       order,
       stopping: new AbortController(),
       report: { addr: "", error: "" },
       running: Promise.resolve(),
     };
-    if (isLeaving) entry.stopping.abort();
+    if (isStopping) entry.stopping.abort();
     this.#entries.set(order.id, entry);
     entry.running = this.#run(entry);
   }
 
-  /** Never rejects. */
+  /** Supervises one server until it is stopped or the agent closes. Never rejects. */
   async #run(entry: PoolEntry): Promise<void> {
     const { logger, onReportChange } = this.#options;
     const { order, stopping } = entry;
@@ -131,7 +131,7 @@ export class PoolServers {
       logger.warn("server.failed", { server: nameOf(order), error: thrown });
     }
     if (entry.report.error === "" || stopping.signal.aborted) this.#entries.delete(order.id);
-    this.#forget(nameOf(order));
+    this.#retire(nameOf(order));
     onReportChange();
   }
 
@@ -140,9 +140,9 @@ export class PoolServers {
     const { order } = entry;
     const name = nameOf(order);
     const { id, commands, coordinators } = config();
-    const known = this.#notes.read(name)?.server ?? null;
+    const recordedProcess = this.#notes.read(name)?.server ?? null;
     // A running server stays supervised even if its command was removed from the configuration.
-    const isServerRunning = known !== null && isRunning(known);
+    const isServerRunning = recordedProcess !== null && isRunning(recordedProcess);
     const command = Object.hasOwn(commands, order.command) ? commands[order.command] : undefined;
     const ports = command?.ports ?? null;
     if (ports === null && !isServerRunning)
@@ -180,9 +180,9 @@ export class PoolServers {
     });
   }
 
-  #forget(name: string): void {
+  #retire(name: string): void {
     const { clock, logger } = this.#options;
-    this.#notes.forget(name, clock.wallMs()).catch((thrown: unknown) => {
+    this.#notes.retire(name, clock.wallMs()).catch((thrown: unknown) => {
       logger.warn("server.not_forgotten", { server: name, error: thrown });
     });
   }

@@ -36,7 +36,7 @@ export type RunServerRequest = {
 };
 
 const DEFAULT_PORTS: PortRange = { first: 7_000, last: 7_099 };
-const NAMES_MAX = 1_000;
+const NAME_SUFFIX_MAX = 1_000;
 const TIMEOUT_RANGE = { minMs: 0, maxMs: 86_400_000 };
 /** Added to the drain and stop timeouts when systemd is told how long the stop may take. */
 const STOP_MARGIN_MS = 15_000;
@@ -74,7 +74,7 @@ export async function runServer(argv: readonly string[], request: RunServerReque
   });
   warnIfInit(logger);
   const stopping = new AbortController();
-  const hurry = new AbortController();
+  const skipDrain = new AbortController();
   const manager = createServiceManager({ logger });
   const stop = (): void => {
     void manager.stopping(drainMs + stopTimeoutMs + STOP_MARGIN_MS);
@@ -84,7 +84,7 @@ export async function runServer(argv: readonly string[], request: RunServerReque
     onStop: stop,
     // SIGHUP means that the terminal has closed.
     onReload: stop,
-    exit: () => hurry.abort(),
+    exit: () => skipDrain.abort(),
   });
   let cancelJoinCheck = (): void => undefined;
   const warnUnlessJoined = async (addr: string): Promise<void> => {
@@ -116,7 +116,7 @@ export async function runServer(argv: readonly string[], request: RunServerReque
       await server.run(stopping.signal);
     } finally {
       cancelJoinCheck();
-      result = await server.stop(hurry.signal);
+      result = await server.stop(skipDrain.signal);
     }
     if (result === "killed")
       throw new ClusterduckError(
@@ -147,7 +147,7 @@ function onlyCluster({ replicated }: FileConfig): string {
   throw new ClusterduckError("INVALID_ARGUMENT", `Specify the server's cluster with --cluster NAME${known}`);
 }
 
-/** A server is adopted by its name. Unless the user chose the name, a second server gets a numeric suffix. */
+/** Locks a name, by which a later supervisor finds the server. A default name that is in use gets a number. */
 export function claimServerName(
   notes: ServerNotes,
   {
@@ -161,7 +161,7 @@ export function claimServerName(
       "INVALID_ARGUMENT",
       `${JSON.stringify(baseName)} is not a valid server name; set --name using letters, digits, _ . and -`,
     );
-  for (let number = 1; number <= (mayAddSuffix ? NAMES_MAX : 1); number++) {
+  for (let number = 1; number <= (mayAddSuffix ? NAME_SUFFIX_MAX : 1); number++) {
     const name = number === 1 ? baseName : `${baseName}-${number}`;
     const known = notes.read(name);
     // Skip a running server of another cluster: overwriting its note would deregister and orphan it.
@@ -191,7 +191,7 @@ function readPorts(text: string): PortRange {
   );
 }
 
-/** False if the agent is unreachable, so that a drain does not wait for deregistration. */
+/** Whether the agent lists the server as a node. False if the agent is unreachable, so a drain does not wait. */
 async function isRegistered(stateDir: string, addr: string): Promise<boolean> {
   try {
     const { servers } = await readStatus(stateDir);

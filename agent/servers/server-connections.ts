@@ -22,26 +22,26 @@ type DrainOptions = {
 const POLL_MS = 100;
 const CONNECT_TIMEOUT_MS = 1_000;
 /** The time that load balancers need to remove a deregistered node. */
-const PROXIES_UPDATED_MS = 1_000;
+const PROXY_UPDATE_DELAY_MS = 1_000;
 
-/** Waits until the server is deregistered and has no clients, the timeout expires, or `hurry` aborts. */
-export async function drainServer(drain: DrainOptions, hurry: AbortSignal): Promise<void> {
+/** Waits until the server is deregistered and has no clients, the timeout expires, or `skipDrain` aborts. */
+export async function drainServer(drain: DrainOptions, skipDrain: AbortSignal): Promise<void> {
   const { name, addr, timeout, isRegistered, clock, logger } = drain;
   const expired = new AbortController();
   const cancel = clock.after(timeout.ms, () => expired.abort());
-  await withAnySignal([hurry, expired.signal], async (signal) => {
+  await withAnySignal([skipDrain, expired.signal], async (signal) => {
     while (!signal.aborted && (await isRegistered(addr))) await clock.sleep(POLL_MS, signal);
-    await clock.sleep(PROXIES_UPDATED_MS, signal);
-    while (!signal.aborted && (await connectionsTo(addr)) > 0) await clock.sleep(POLL_MS, signal);
+    await clock.sleep(PROXY_UPDATE_DELAY_MS, signal);
+    while (!signal.aborted && (await countConnections(addr)) > 0) await clock.sleep(POLL_MS, signal);
   });
   cancel();
-  const connections = expired.signal.aborted ? await connectionsTo(addr) : 0;
+  const connections = expired.signal.aborted ? await countConnections(addr) : 0;
   if (connections === 0) return;
   const hint = `Raise ${timeout.setting} if clients need more than ${formatDuration(timeout.ms)} to finish`;
   logger.info("server.drain_timed_out", { server: name, connections, hint });
 }
 
-async function connectionsTo(addr: string): Promise<number> {
+async function countConnections(addr: string): Promise<number> {
   return (await readPortUsage([{ host: "", port: portOf(addr) }]))?.connections ?? 0;
 }
 

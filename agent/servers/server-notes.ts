@@ -16,15 +16,15 @@ export type ServerNote = {
   readonly addr: string;
   /** The duck-agent process that supervises the server. Not the trigger keeper. */
   readonly keeper: ProcessId;
-  /** Null between two starts. */
+  /** The server's main process. Null between an exit and the next start. */
   readonly server: ProcessId | null;
   /** The process that owned the port when the server became ready. It differs from `server` behind a wrapper. */
   readonly listener?: ProcessId | undefined;
-  /** Inherited by all processes of the server. Random, because containers on this host can have the same paths and names. */
+  /** A random ID that all the server's processes inherit. Paths and names would not be unique across containers. */
   readonly marker?: string;
   /** The processes that got SIGTERM in a stop that has not finished. */
   readonly signalled?: readonly ProcessId[] | undefined;
-  /** The server is a node while `serving` or `restarting` (it has exited and does not listen again yet). */
+  /** The server is a node while `serving` or `restarting` (exited, not yet listening). `leaving` means stopping. */
   readonly phase: "starting" | "serving" | "restarting" | "leaving";
   /** Set for a pool server. Absent if `duck-agent run` started the server. */
   readonly order?: PoolOrder;
@@ -35,6 +35,7 @@ export type ServerNote = {
 const RETIRED_SUFFIX = ".left";
 const RETENTION_MS = 86_400_000;
 
+/** Stores the notes, name and port locks, and data directories of supervised servers in `STATE_DIR/servers`. */
 export class ServerNotes {
   readonly dir: string;
 
@@ -83,7 +84,7 @@ export class ServerNotes {
    * Removes the note of a server that will never run again. Its data may be the last copy, so it is renamed, and a
    * later call deletes it after a day. `nowMs` is Unix time.
    */
-  async forget(name: string, nowMs: number): Promise<void> {
+  async retire(name: string, nowMs: number): Promise<void> {
     this.remove(name);
     await rename(this.dataDir(name), join(this.dir, `${name}${RETIRED_SUFFIX}`)).catch(() => undefined);
     for (const each of await readdir(this.dir)) {

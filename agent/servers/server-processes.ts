@@ -19,19 +19,19 @@ import { holdsMarker } from "./inherited-files.js";
 /** Set in the server's environment. It identifies the descendants that start a session of their own. */
 export const MARKER_VARIABLE = "DUCK_SUPERVISED";
 
-const NEVER = new AbortController().signal;
+const NEVER_ABORTED = new AbortController().signal;
 
 export type ServerIdentity = {
   readonly main: ProcessId;
   /** The process that owned the port when the server became ready. */
   readonly listener: ProcessId | undefined;
   readonly port: number;
-  /** Undefined if an older version started the server. */
+  /** The random ID that the server's processes inherit. Undefined if an older version started the server. */
   readonly marker: string | undefined;
 };
 
 export class ServerProcesses {
-  /** The server has exited when this process has: the command, or the daemon that it left. */
+  /** The command, or the daemon that it forked. The server counts as exited when this process exits. */
   main: ProcessId;
   listener: ProcessId | undefined;
   readonly #port: number;
@@ -54,7 +54,7 @@ export class ServerProcesses {
     return true;
   }
 
-  /** Oldest first. */
+  /** Scans /proc for all processes of the server, oldest first. */
   members(): readonly ProcessInfo[] {
     const all = listProcesses().toSorted(
       (left, right) => Number(left.start) - Number(right.start) || left.pid - right.pid,
@@ -69,23 +69,23 @@ export class ServerProcesses {
   }
 
   groups(): readonly number[] {
-    // The first entry is all that is known without /proc.
+    // Without /proc, only the server's session ID is known, which is also its first process group.
     return [...new Set([...this.#ownSession(), ...this.members().map(({ group }) => group)])];
   }
 
-  /** Continues the scripts that an interrupted stop left suspended. */
+  /** Sends SIGCONT to the scripts that an interrupted stop left suspended. */
   resume(): void {
     signalGroups(this.groups(), "SIGCONT");
   }
 
   /** The members that listen on the port, without the workers that inherited the socket from one of them. */
   async portOwners(): Promise<readonly ProcessInfo[]> {
-    const inodes = this.#sockets();
+    const inodes = this.#readSocketInodes();
     if (inodes.size === 0) return [];
     const members = this.members();
     const pids = members.map(({ pid }) => String(pid));
     const holders = new Set(
-      [...(await findSocketHolders(inodes, NEVER, pids)).values()].flat().map(({ pid }) => pid),
+      [...(await findSocketHolders(inodes, NEVER_ABORTED, pids)).values()].flat().map(({ pid }) => pid),
     );
     return members.filter(
       ({ pid }) => holders.has(pid) && !ancestorsOf(pid).some((ancestor) => holders.has(ancestor.pid)),
@@ -93,10 +93,10 @@ export class ServerProcesses {
   }
 
   isPortOpen(): boolean {
-    return this.#sockets().size > 0;
+    return this.#readSocketInodes().size > 0;
   }
 
-  #sockets(): ReadonlySet<string> {
+  #readSocketInodes(): ReadonlySet<string> {
     const sockets = readListeners(false).filter(({ port }) => port === this.#port);
     return new Set(sockets.map(({ inode }) => inode));
   }
@@ -106,7 +106,7 @@ export class ServerProcesses {
     return marker !== undefined && (holdsMarker(pid, marker) || hasEnvVariable(pid, MARKER_VARIABLE, marker));
   }
 
-  /** Empty if the session has ended and a newer process has got its number. */
+  /** The server's session ID as a list, which is empty if a newer process has reused the ID. */
   #ownSession(): readonly number[] {
     const leader = readProcess(this.#session);
     return leader !== null && Number(leader.start) > Number(this.main.start) ? [] : [this.#session];

@@ -23,7 +23,7 @@ export type ServerStop = ExitWait & {
   readonly onSignalled: (processes: readonly ProcessId[]) => void;
 };
 
-/** Returns the processes that got SIGKILL. */
+/** Stops the server, with SIGKILL after the deadline. Returns the processes that got SIGKILL. */
 export async function stopServer(
   server: ServerProcesses,
   request: ServerStop,
@@ -31,10 +31,10 @@ export async function stopServer(
   const isAbandoned = (): boolean => request.abandon?.aborted === true;
   let signalled = request.signalled ?? [];
   const terminate = (processes: readonly ProcessId[]): void => {
-    const fresh = without(processes, signalled);
-    signalled = [...signalled, ...fresh];
-    if (fresh.length > 0) request.onSignalled(signalled);
-    signalProcesses(fresh, "SIGTERM");
+    const unsignalled = without(processes, signalled);
+    signalled = [...signalled, ...unsignalled];
+    if (unsignalled.length > 0) request.onSignalled(signalled);
+    signalProcesses(unsignalled, "SIGTERM");
     signalProcesses(processes, "SIGCONT");
   };
   const members = server.members();
@@ -45,22 +45,22 @@ export async function stopServer(
   const owners = (await server.portOwners()).filter(({ ignoresTerm }) => !ignoresTerm);
   const wrappers = owners.flatMap(({ pid }) => ancestorsOf(pid));
   const script = stopScriptOf(server.main, members, owners);
-  const aboveScript = script === undefined ? [] : [script, ...ancestorsOf(script.pid)];
+  const scriptLineage = script === undefined ? [] : [script, ...ancestorsOf(script.pid)];
   if (script !== undefined) {
-    suspend(aboveScript.slice(1));
+    suspend(scriptLineage.slice(1));
     // A shell runs its trap only after its foreground command, such as `sleep` or `tail -f`, has exited.
     terminate([script, ...foregroundOf(script, members)]);
     await waitForScript(script, server, request);
   }
   if (script === undefined || (server.isPortOpen() && !isAbandoned())) {
-    suspend(without(wrappers, aboveScript));
+    suspend(without(wrappers, scriptLineage));
     terminate(owners);
   }
   // A server that an earlier duck-agent process has signalled may have closed its port.
-  await waitForExit([...owners, ...without(request.signalled ?? [], aboveScript)], request);
+  await waitForExit([...owners, ...without(request.signalled ?? [], scriptLineage)], request);
   if (script !== undefined && !isAbandoned()) {
     // The script may wait for its other programs. The commands of its trap are not among `members`, and can finish.
-    terminate(without(members, aboveScript));
+    terminate(without(members, scriptLineage));
     await waitForExit([script], request);
   }
   if (!isAbandoned()) return stopGroups(server.groups(), request);

@@ -62,15 +62,15 @@ export type ServerStopResult = "stopped" | "killed" | "abandoned";
 
 /**
  * Supervises one server: starts it, restarts it after an exit, and stops it. The server runs in its own session, so it
- * outlives the supervisor, and the next supervisor adopts it through its note.
+ * outlives the supervisor. The next supervisor adopts it (resumes supervising it) from its `ServerNote` on disk.
  */
 export class SupervisedServer {
   readonly #options: SupervisedServerOptions;
   readonly #claim: PidFile | null;
   #note: ServerNote;
-  /** Null if the main process is not our child, so that its exit code is unknown. */
+  /** The main process, if it is our child. Otherwise null, and its exit code is unknown. */
   #child: ChildProcess | null = null;
-  /** Null between two starts. */
+  /** The server's processes. Null between an exit and the next start. */
   #processes: ServerProcesses | null;
   /** Whether the server has ever accepted a connection, or may have before we adopted it. */
   #hasServed: boolean;
@@ -98,7 +98,8 @@ export class SupervisedServer {
     // Prefer the previous port, because the cluster knows the server by that address.
     const { port, claim } = await claimPort(notes, options.ports, known === null ? null : portOf(known.addr));
     const addr = formatAddress({ kind: "tcp", host, port });
-    const phase = known?.addr === addr && known.cluster === cluster ? afterExit(known.phase) : "starting";
+    const phase =
+      known?.addr === addr && known.cluster === cluster ? phaseAfterExit(known.phase) : "starting";
     const note = { name, cluster, addr, keeper, server: null, phase };
     return new SupervisedServer(options, { ...note, ...pooled }, claim);
   }
@@ -108,7 +109,7 @@ export class SupervisedServer {
   }
 
   /**
-   * Returns when `signal` aborts, leaving the server running, or when the server exits and may not restart.
+   * Keeps the server running until `signal` aborts (which does not stop it), or it exits and may not restart.
    * @throws ClusterduckError COMMAND_FAILED if the program cannot start, or a new pool server keeps exiting.
    */
   async run(signal: AbortSignal): Promise<void> {
@@ -119,7 +120,7 @@ export class SupervisedServer {
       const processes = this.#processes ?? (await this.#start());
       const cause = await this.#watch(processes, signal);
       if (cause === null) return "stop";
-      this.#updateNote({ phase: afterExit(this.#note.phase) });
+      this.#updateNote({ phase: phaseAfterExit(this.#note.phase) });
       const { crashes, uptimeMs, delayMs } = supervisor.recordCrash({ wasReady: this.#hasServed });
       const { pid } = processes.main;
       logger.warn("server.exited", { server: name, pid, cause, livedMs: uptimeMs, againMs: delayMs });
@@ -135,8 +136,8 @@ export class SupervisedServer {
     });
   }
 
-  /** Deregisters the server, drains it unless `hurry` aborts, and stops all of its processes. */
-  async stop(hurry: AbortSignal): Promise<ServerStopResult> {
+  /** Deregisters the server, drains it unless `skipDrain` aborts, and stops all of its processes. */
+  async stop(skipDrain: AbortSignal): Promise<ServerStopResult> {
     const { logger, name, notes } = this.#options;
     const processes = this.#processes;
     let result: ServerStopResult = "stopped";
@@ -144,7 +145,7 @@ export class SupervisedServer {
       this.#updateNote({ phase: "leaving" });
       if (processes.isRunning() && this.#note.signalled === undefined) {
         const { addr } = this;
-        await drainServer({ ...this.#options, addr, timeout: this.#options.timeouts().drain }, hurry);
+        await drainServer({ ...this.#options, addr, timeout: this.#options.timeouts().drain }, skipDrain);
       }
       result = await this.#terminate(processes);
       if (result === "stopped")
@@ -225,7 +226,7 @@ export class SupervisedServer {
     for (;;) {
       // Before the test of `signal`, so that a stop reaches a daemon that has just been forked.
       if (!processes.isRunning()) {
-        const { cause, mayHaveForked } = await this.#mainExit();
+        const { cause, mayHaveForked } = await this.#waitForMainExit();
         const daemon = mayHaveForked ? await this.#findDaemon(processes, isReady) : undefined;
         if (daemon === undefined) return signal.aborted ? null : cause;
         this.#adoptDaemon(processes, daemon);
@@ -236,7 +237,7 @@ export class SupervisedServer {
     }
   }
 
-  /** @returns False if the server has exited meanwhile. */
+  /** Marks the server as serving, which makes it a node. Returns false if it has exited meanwhile. */
   async #register(processes: ServerProcesses): Promise<boolean> {
     const { logger, name, onServing } = this.#options;
     const [listener] = await processes.portOwners();
@@ -254,7 +255,7 @@ export class SupervisedServer {
     return true;
   }
 
-  async #mainExit(): Promise<{ readonly cause: string; readonly mayHaveForked: boolean }> {
+  async #waitForMainExit(): Promise<{ readonly cause: string; readonly mayHaveForked: boolean }> {
     const child = this.#child;
     if (child === null)
       return { cause: "unknown (the server is not a child of this duck-agent process)", mayHaveForked: true };
@@ -314,11 +315,11 @@ export class SupervisedServer {
   }
 }
 
-function afterExit(phase: ServerNote["phase"]): ServerNote["phase"] {
+function phaseAfterExit(phase: ServerNote["phase"]): ServerNote["phase"] {
   return phase === "serving" ? "restarting" : phase;
 }
 
-/** Only these fields are stored in a note. */
+/** Reduces a process to the fields that a note stores. */
 function idOf({ pid, start, boot }: ProcessId): ProcessId {
   return { pid, start, boot };
 }

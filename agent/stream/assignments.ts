@@ -12,7 +12,7 @@ export type ReceivedAssignment = {
 };
 export const NO_ASSIGNMENT: ReceivedAssignment = { revision: 0, nodes: new Map() };
 
-/** Returns null for a delta against another revision: the stream must reconnect. Throws INVALID_ARGUMENT. */
+/** Applies a full or delta assignment. Null for a delta against another revision. Throws INVALID_ARGUMENT. */
 export function applyAssignment(assignment: ReceivedAssignment, wire: Assignment): ReceivedAssignment | null {
   const revision = fromUint64(wire.revision, "the assignment's revision");
   const base = fromUint64(wire.baseRevision, "the assignment's base revision");
@@ -40,9 +40,9 @@ export function mergeAssignments(
 ): readonly ScheduledNode[] | null {
   const received = assignments.filter(({ assignment }) => assignment.revision > 0);
   const connected = received.filter(({ isConnected }) => isConnected);
-  const counted = connected.length > 0 ? connected : received;
-  if (counted.length === 0) return null;
-  const byRevision = [...counted].sort((one, other) => one.assignment.revision - other.assignment.revision);
+  const effective = connected.length > 0 ? connected : received;
+  if (effective.length === 0) return null;
+  const byRevision = [...effective].sort((one, other) => one.assignment.revision - other.assignment.revision);
   return [...new Map(byRevision.flatMap(({ assignment }) => [...assignment.nodes])).values()];
 }
 

@@ -7,7 +7,7 @@ import { encodeObservationReport } from "../../common/wire/observation.js";
 import { toUint32, toUint64 } from "../../common/wire/values.js";
 import type { BufferedBatch } from "./observation-buffer.js";
 
-/** Parallel lists, one entry for each repeat. */
+/** The reports that repeat a check's previous result, as parallel lists. */
 type Repeats = {
   readonly numbers: number[];
   readonly latencyMs: number[];
@@ -44,7 +44,7 @@ export class BatchEncoder {
     const repeats: Repeats = { numbers: [], latencyMs: [], ageMs: [], consecutive: [] };
     this.#evictIdle(nowMs);
     for (const report of batch.reports) {
-      const slot = this.#slotFor(report, nowMs);
+      const slot = this.#touchSlot(report, nowMs);
       if (slot.sequence < batch.sequence && slot.report !== null && isRepeat(slot.report, report)) {
         addRepeat(repeats, slot.number, report, nowMs);
         continue;
@@ -65,17 +65,17 @@ export class BatchEncoder {
     });
   }
 
-  #slotFor({ node, check }: ObservationReport, nowMs: number): CheckSlot {
+  #touchSlot({ node, check }: ObservationReport, nowMs: number): CheckSlot {
     const key = `${nodeKey(node)}#${check}`;
     const known = this.#slots.get(key);
-    const slot = known ?? { number: this.#nextNumber(), report: null, sequence: 0, atMs: nowMs };
+    const slot = known ?? { number: this.#allocateNumber(), report: null, sequence: 0, atMs: nowMs };
     slot.atMs = nowMs;
     this.#slots.delete(key);
     this.#slots.set(key, slot);
     return slot;
   }
 
-  #nextNumber(): number {
+  #allocateNumber(): number {
     return this.#freeNumbers.pop() ?? this.#slots.size + 1;
   }
 

@@ -14,7 +14,7 @@ export type CoordinatorStreamsOptions = {
   readonly logger: Logger;
 };
 
-/** The first results of a streak decide a failure or a recovery. Later ones can wait to be batched. */
+/** Up to this many equal results in a row are sent immediately: they decide a failure or a recovery. */
 const URGENT_STREAK_MAX = 10;
 
 type StreamEntry = {
@@ -25,12 +25,12 @@ type StreamEntry = {
   running: Promise<void>;
 };
 
-/** Keeps a stream to each configured coordinator and each member they report, so one address finds them all. */
+/** Keeps a stream to each configured coordinator and to those they report, so one address is enough to find all. */
 export class CoordinatorStreams {
   readonly #options: CoordinatorStreamsOptions;
   /** By address. */
   readonly #entries = new Map<string, StreamEntry>();
-  /** Null until `run` is called. */
+  /** The signal that stops all streams. Null until `run` is called. */
   #signal: AbortSignal | null = null;
 
   constructor(options: CoordinatorStreamsOptions) {

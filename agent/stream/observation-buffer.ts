@@ -28,8 +28,8 @@ export class ObservationBuffer {
   readonly #options: BufferOptions;
   /** Unacknowledged batches, oldest first. The first `#sent` of them were sent on the current stream. */
   #batches: BufferedBatch[] = [];
-  #sent = 0;
-  #waiting: ObservationReport[] = [];
+  #sentBatches = 0;
+  #unbatched: ObservationReport[] = [];
   #count = 0;
   #countAfterCompaction = 0;
   #nextSequence = 1;
@@ -54,7 +54,7 @@ export class ObservationBuffer {
   }
 
   add(reports: readonly ObservationReport[]): void {
-    for (const report of reports) this.#waiting.push(report);
+    for (const report of reports) this.#unbatched.push(report);
     this.#count += reports.length;
     // The factor 2 keeps an agent with many checks from compacting at every report.
     if (this.#count > Math.max(this.#options.reportsMax, 2 * this.#countAfterCompaction)) this.#compact();
@@ -66,19 +66,19 @@ export class ObservationBuffer {
     this.add(latest.filter((report) => !known.has(checkKey(report))));
   }
 
-  /** The next batch to send. Null if there is none, or if too many reports are in flight (back pressure). */
+  /** Marks the next batch as sent and returns it. Null if there is none, or too many reports are in flight. */
   next(): BufferedBatch | null {
-    const unsent = this.#batches[this.#sent];
+    const unsent = this.#batches[this.#sentBatches];
     if (unsent !== undefined) {
-      this.#sent += 1;
+      this.#sentBatches += 1;
       return unsent;
     }
-    const inFlight = this.#count - this.#waiting.length;
-    if (this.#waiting.length === 0 || inFlight >= this.#options.reportsMax / 2) return null;
-    const batch = { sequence: this.#nextSequence, reports: this.#takeWaiting() };
+    const inFlight = this.#count - this.#unbatched.length;
+    if (this.#unbatched.length === 0 || inFlight >= this.#options.reportsMax / 2) return null;
+    const batch = { sequence: this.#nextSequence, reports: this.#takeUnbatched() };
     this.#nextSequence += 1;
     this.#batches.push(batch);
-    this.#sent += 1;
+    this.#sentBatches += 1;
     return batch;
   }
 
@@ -87,54 +87,56 @@ export class ObservationBuffer {
     const unacknowledged = this.#batches.filter((batch) => batch.sequence > sequence);
     const acknowledged = this.#batches.slice(0, this.#batches.length - unacknowledged.length);
     this.#count -= acknowledged.reduce((sum, { reports }) => sum + reports.length, 0);
-    this.#sent = Math.max(0, this.#sent - acknowledged.length);
+    this.#sentBatches = Math.max(0, this.#sentBatches - acknowledged.length);
     this.#batches = unacknowledged;
   }
 
-  /** Call for a new stream, so that unacknowledged batches are sent again. */
+  /** Marks all unacknowledged batches as unsent, so that a new stream sends them again. */
   rewind(): void {
-    this.#sent = 0;
+    this.#sentBatches = 0;
   }
 
-  #takeWaiting(): readonly ObservationReport[] {
+  #takeUnbatched(): readonly ObservationReport[] {
     let chars = 0;
     let count = 0;
-    for (const report of this.#waiting) {
+    for (const report of this.#unbatched) {
       chars += estimateSize(report.observation);
       if (count > 0 && (count >= this.#options.batchReportsMax || chars > this.#options.batchCharsMax)) break;
       count += 1;
     }
-    return this.#waiting.splice(0, count);
+    return this.#unbatched.splice(0, count);
   }
 
   /** Keeps only the newest report of each check, in order: the coordinator needs the state, not its history. */
   #compact(): void {
     const seen = new Set<string>();
     const isNewest = (report: ObservationReport): boolean => {
-      // A doubt report (an overdue reply) is useful only while it is fresh.
+      // A report of an overdue reply (`isDoubt`) is useful only while it is fresh.
       if (report.isDoubt || seen.has(checkKey(report))) return false;
       seen.add(checkKey(report));
       return true;
     };
-    this.#waiting = keepFromTheEnd(this.#waiting, isNewest);
+    this.#unbatched = filterNewestFirst(this.#unbatched, isNewest);
     const batches = [...this.#batches]
       .reverse()
-      .map(({ sequence, reports }) => ({ sequence, reports: keepFromTheEnd(reports, isNewest) }))
+      .map(({ sequence, reports }) => ({ sequence, reports: filterNewestFirst(reports, isNewest) }))
       .reverse();
-    const kept = batches.filter(({ reports }) => reports.length > 0);
-    this.#sent -= batches.slice(0, this.#sent).filter(({ reports }) => reports.length === 0).length;
-    this.#dropped += batches.length - kept.length;
-    this.#batches = kept;
+    const nonEmpty = batches.filter(({ reports }) => reports.length > 0);
+    this.#sentBatches -= batches
+      .slice(0, this.#sentBatches)
+      .filter(({ reports }) => reports.length === 0).length;
+    this.#dropped += batches.length - nonEmpty.length;
+    this.#batches = nonEmpty;
     this.#count = this.#all().length;
     this.#countAfterCompaction = this.#count;
   }
 
   #all(): readonly ObservationReport[] {
-    return [...this.#batches.flatMap(({ reports }) => reports), ...this.#waiting];
+    return [...this.#batches.flatMap(({ reports }) => reports), ...this.#unbatched];
   }
 }
 
-function keepFromTheEnd(
+function filterNewestFirst(
   reports: readonly ObservationReport[],
   isKept: (report: ObservationReport) => boolean,
 ): ObservationReport[] {

@@ -47,10 +47,10 @@ export type StreamSessionOptions = {
     readonly latenessP99Ms: number;
     readonly fileTrouble: FileTrouble | null;
     readonly proxies: ReadonlyMap<string, ProxyHealth>;
-    /** Null until a coordinator has sent pool orders. */
+    /** The state of each pool server. Null until a coordinator has sent pool orders. */
     readonly poolReports: ReadonlyMap<string, PoolServerReport> | null;
   };
-  /** Called at send time, because the lease counts from then. Returns null if no lease is needed. */
+  /** Builds the lease request at send time, because the lease counts from then. Null if no lease is needed. */
   readonly leaseRequest: () => MessageInitShape<typeof LeaseRequestSchema> | null;
   readonly clock: Clock;
   /** Aborts when the agent stops. */
@@ -67,15 +67,15 @@ export class StreamSession {
   /** Aborts when the stream is cancelled or the agent stops. */
   readonly #sending = new AbortController();
   isWelcomed = false;
-  endedBy: ClusterduckError | null = null;
-  #heartbeats = 0;
+  failure: ClusterduckError | null = null;
+  #heartbeatSequence = 0;
   readonly #time: RunningTime;
   /** When the last message arrived, measured by `#time`. */
   #lastReceivedMs: number;
   #cancelTimer: () => void;
   #cancelFlush: (() => void) | null = null;
 
-  /** Paused until the first acknowledgement. Its lanes follow, highest priority first. */
+  /** Paused until the first acknowledgement. The fields below add its queues (lanes), highest priority first. */
   readonly #outbox = new Outbox<AgentRequest>({ isPaused: true });
   readonly requestLease = this.#outbox.addFlag(() => {
     const value = this.#options.leaseRequest();
@@ -87,8 +87,8 @@ export class StreamSession {
   readonly #runEnds = this.#outbox.addKeyed((end: RunEnd) => ({
     message: { case: "runEnded", value: encodeRunEnd(end) },
   }));
-  readonly #sendHeartbeat = this.#outbox.addFlag(() => this.#heartbeat());
-  readonly #sendObservations = this.#outbox.addLane(() => this.#observations());
+  readonly #sendHeartbeat = this.#outbox.addFlag(() => this.#buildHeartbeat());
+  readonly #sendObservations = this.#outbox.addLane(() => this.#takeObservations());
 
   constructor(options: StreamSessionOptions) {
     const { clock } = options;
@@ -122,7 +122,7 @@ export class StreamSession {
     this.#runHeartbeat(Math.max(10, heartbeatIntervalMs));
   }
 
-  /** A stream's first acknowledgement shows what the coordinator has from this agent process. 0 means nothing. */
+  /** Releases acknowledged reports. If a stream's first one shows a gap (or 0), adds each check's latest report. */
   onAcknowledgement(sequence: number, latest: () => readonly ObservationReport[]): void {
     const { buffer } = this.#options;
     const needsSnapshot = this.#outbox.isPaused && (sequence === 0 || sequence < buffer.firstSequence - 1);
@@ -145,7 +145,7 @@ export class StreamSession {
     this.#outcomes.set(outcome.balancer, outcome);
   }
 
-  /** If this message is lost, the leader repeats the order on the next stream. */
+  /** Reports a finished trigger run. If this message is lost, the leader repeats the order on the next stream. */
   sendRunEnd(end: RunEnd): void {
     this.#runEnds.set(end.start.trigger, end);
   }
@@ -180,8 +180,8 @@ export class StreamSession {
   }
 
   #fail(problem: string): void {
-    this.endedBy = new ClusterduckError("TIMED_OUT", problem);
-    this.#controller.abort(this.endedBy);
+    this.failure = new ClusterduckError("TIMED_OUT", problem);
+    this.#controller.abort(this.failure);
   }
 
   /** Sends heartbeats, and fails the session if the coordinator's acknowledgements stop. */
@@ -199,15 +199,15 @@ export class StreamSession {
     });
   }
 
-  #heartbeat(): AgentRequest {
+  #buildHeartbeat(): AgentRequest {
     const { selfDoubt, checks, latenessP99Ms, fileTrouble, proxies, poolReports } = this.#options.heartbeat();
     const nowMs = this.#options.clock.monotonicMs();
-    this.#heartbeats += 1;
+    this.#heartbeatSequence += 1;
     return {
       message: {
         case: "heartbeat",
         value: {
-          sequence: toUint64(this.#heartbeats),
+          sequence: toUint64(this.#heartbeatSequence),
           selfDoubt: selfDoubt.level,
           selfDoubtCause: selfDoubt.cause,
           loopDelayP99Ms: selfDoubt.loopDelayP99Ms,
@@ -223,7 +223,7 @@ export class StreamSession {
   }
 
   /** Encoded at send time, so that the ages of the reports are accurate. */
-  #observations(): AgentRequest | null {
+  #takeObservations(): AgentRequest | null {
     const { clock, buffer } = this.#options;
     const batch = buffer.next();
     if (batch === null) return null;

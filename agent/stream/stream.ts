@@ -134,12 +134,12 @@ export class CoordinatorStream {
   readonly #buffer = new ObservationBuffer();
   #session: StreamSession | null = null;
   #coordinatorId = "";
-  /** From the coordinator's last acknowledgement. */
+  /** Whether the coordinator knew no leader at its last acknowledgement. */
   #isLeaderless = false;
   #error = "";
   #isRefused = false;
   /** Outcomes that the superseded session did not send. */
-  #unsent: readonly ApplyOutcome[] = [];
+  #unsentOutcomes: readonly ApplyOutcome[] = [];
   /** Aborted to reconnect immediately: it ends the backoff, or supersedes the current session. */
   #reconnect = new AbortController();
   assignment: ReceivedAssignment = NO_ASSIGNMENT;
@@ -168,7 +168,7 @@ export class CoordinatorStream {
     this.#session?.scheduleFlush(isUrgent);
   }
 
-  /** Empty before the first welcome. */
+  /** The ID from the coordinator's last welcome message. Empty before the first. */
   get coordinatorId(): string {
     return this.#coordinatorId;
   }
@@ -206,8 +206,8 @@ export class CoordinatorStream {
       this.#isRefused = REFUSAL_CODES.has(ended.error.code);
       // The backoff restarts when the kind of failure changes: a starting coordinator may refuse once.
       const hasKindChanged = wasRefused !== this.#isRefused;
-      const isFirst = hasKindChanged || (ended.wasWelcomed && lastedMs >= STABLE_AFTER_MS);
-      failures = isFirst ? 1 : failures + 1;
+      const resetsBackoff = hasKindChanged || (ended.wasWelcomed && lastedMs >= STABLE_AFTER_MS);
+      failures = resetsBackoff ? 1 : failures + 1;
       const delayMs = jitteredBackoffMs(
         this.#isRefused ? REFUSED_BACKOFF : RECONNECT_BACKOFF,
         failures,
@@ -217,7 +217,7 @@ export class CoordinatorStream {
     }
   }
 
-  /** Returns null if a new stream is to supersede this one. */
+  /** Runs one session and returns how it ended, or null if a new session is to supersede it. */
   async #runOnce(signal: AbortSignal, reconnect: AbortSignal): Promise<SessionEnd | null> {
     const { handlers, clock } = this.#options;
     this.#buffer.rewind();
@@ -237,26 +237,26 @@ export class CoordinatorStream {
       signal,
     });
     this.#session = session;
-    for (const outcome of this.#unsent) session.sendApplyOutcome(outcome);
-    this.#unsent = [];
+    for (const outcome of this.#unsentOutcomes) session.sendApplyOutcome(outcome);
+    this.#unsentOutcomes = [];
     const reading = this.#read(session, signal);
     const ended = await Promise.race([reading, untilAborted(reconnect)]);
-    if (ended === null) this.#unsent = session.supersede();
+    if (ended === null) this.#unsentOutcomes = session.supersede();
     return ended;
   }
 
-  /** Never rejects. */
+  /** Handles the coordinator's messages until the stream ends. Never rejects. */
   async #read(session: StreamSession, signal: AbortSignal): Promise<SessionEnd> {
     const { address, connect, handlers, logger } = this.#options;
     try {
       for await (const response of connect(address, session.requests(), session.signal)) {
         session.onMessage();
-        // A superseded stream is only read to its end.
+        // A superseded stream is read to its end, but its messages are ignored.
         if (session === this.#session) this.#handleResponse(session, response);
       }
       throw new ClusterduckError("UNREACHABLE", `The coordinator at ${address} closed the connection`);
     } catch (thrown) {
-      const error = this.#endedBy(session, thrown);
+      const error = this.#toSessionError(session, thrown);
       const wasWelcomed = session.isWelcomed;
       if (session !== this.#session) return { error, wasWelcomed };
       // A repeated error is logged once.
@@ -344,8 +344,8 @@ export class CoordinatorStream {
     this.#options.handlers.onAssignment();
   }
 
-  #endedBy(session: StreamSession, thrown: unknown): ClusterduckError {
-    if (session.endedBy !== null) return session.endedBy;
+  #toSessionError(session: StreamSession, thrown: unknown): ClusterduckError {
+    if (session.failure !== null) return session.failure;
     if (thrown instanceof ClusterduckError) return thrown;
     const { address, logger } = this.#options;
     logger.error("stream.failed", { coordinator: address, error: thrown });

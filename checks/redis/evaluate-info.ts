@@ -2,7 +2,7 @@ import type { InfoOptions } from "../../common/config/checks/info.js";
 import { formatDuration } from "../../common/text/duration.js";
 import type { Facts } from "../../common/model/observation.js";
 import { counted } from "../../common/text/plural.js";
-import { keysOf, numberOf, type InfoFields } from "../../redis/info-text.js";
+import { countKeys, numberOf, type InfoFields } from "../../redis/info-text.js";
 import { standbyFinding, type RedisFinding } from "./replies.js";
 import type { RedisRole } from "../../redis/role.js";
 
@@ -73,7 +73,7 @@ function checkFirstSync({ role, fields }: InfoReplies): Problem | null {
   if (role.kind !== "replica" || role.link === "connected") return null;
   const wasEverUp =
     linkDownSeconds(fields) !== undefined || (numberOf(fields, "master_repl_offset") ?? 0) > 0;
-  if (wasEverUp || keysOf(fields) > 0) return null;
+  if (wasEverUp || countKeys(fields) > 0) return null;
   return {
     outcome: "failed",
     reason: "staleReplica",
@@ -228,7 +228,7 @@ const REPORTED_FIELDS = [
 
 /** Facts use INFO's field names, except where INFO has no name or an unclear one. */
 export function redisFactsOf({ role, fields }: Pick<InfoReplies, "role" | "fields">): Facts {
-  const facts: Record<string, string> = { role: role.kind, keys: String(keysOf(fields)) };
+  const facts: Record<string, string> = { role: role.kind, keys: String(countKeys(fields)) };
   for (const name of REPORTED_FIELDS) {
     const value = fields.get(name);
     if (value !== undefined && value !== "") facts[name] = value;

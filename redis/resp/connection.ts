@@ -16,7 +16,7 @@ export type RedisEndpoint = {
   readonly passwords: readonly string[];
   readonly database: number;
   readonly tls: ClientTlsOptions | undefined;
-  /** Send only PING and the check's own commands, because Redis proxies disconnect on unknown ones. */
+  /** Proxy-safe mode: send only PING and the check's own commands, because Redis proxies disconnect on unknown ones. */
   readonly isBrief: boolean;
 };
 
@@ -39,7 +39,7 @@ type InFlight = { readonly resolve: (reply: RedisReply) => void; readonly reject
  * servers and proxies do not support it.
  */
 export class RedisConnection {
-  readonly #load: () => Promise<RedisEndpoint>;
+  readonly #loadEndpoint: () => Promise<RedisEndpoint>;
   readonly #onIdleLoss: () => void;
   readonly #reader: ReplyReader;
   /** One per command in flight, oldest first. Redis replies in the same order. */
@@ -69,7 +69,7 @@ export class RedisConnection {
     replies?: { readonly bytesMax: number; readonly encoding: "latin1" },
   ) {
     this.#reader = new ReplyReader((reply) => this.#onReply(reply), replies?.bytesMax, replies?.encoding);
-    this.#load = load;
+    this.#loadEndpoint = load;
     this.#onIdleLoss = onIdleLoss;
   }
 
@@ -132,7 +132,7 @@ export class RedisConnection {
 
   async #connect(): Promise<void> {
     try {
-      const endpoint = await this.#load();
+      const endpoint = await this.#loadEndpoint();
       if (this.#isEnded) throw this.#closeReason();
       await this.#openSocket(endpoint);
       await this.#handshake(endpoint);
@@ -146,13 +146,13 @@ export class RedisConnection {
 
   /** Resolves when commands can be sent. */
   #openSocket({ address, tls }: RedisEndpoint): Promise<void> {
-    const where =
+    const target =
       address.kind === "tcp" ? { host: address.host, port: address.port } : { path: address.path };
     const onBytes = (bytes: Buffer): void => this.#onBytes(bytes);
     const socket =
       tls === undefined
-        ? connect({ ...where, onread: sharedReads(onBytes) })
-        : connectTls({ ...where, ...tls }).on("data", onBytes);
+        ? connect({ ...target, onread: sharedReads(onBytes) })
+        : connectTls({ ...target, ...tls }).on("data", onBytes);
     this.#socket = socket;
     socket.setNoDelay(true);
     const cancelDeadline = systemClock.deadline(CONNECT_TIMEOUT_MS, () =>

@@ -4,6 +4,6 @@ export function encodeRequest(
   args: readonly string[],
   encoding: "utf8" | "latin1" = "utf8",
 ): Buffer {
-  const words = [name, ...args].map((word) => `$${Buffer.byteLength(word, encoding)}\r\n${word}\r\n`);
-  return Buffer.from(`*${words.length}\r\n${words.join("")}`, encoding);
+  const bulkStrings = [name, ...args].map((part) => `$${Buffer.byteLength(part, encoding)}\r\n${part}\r\n`);
+  return Buffer.from(`*${bulkStrings.length}\r\n${bulkStrings.join("")}`, encoding);
 }
