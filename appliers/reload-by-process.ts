@@ -75,7 +75,7 @@ async function awaitNewWorker(
 ): Promise<ReloadOutcome> {
   if (oldWorker === null) {
     const hasWorker = (await context.worker()) !== null;
-    return { kind: "reloaded", isProven: hasWorker };
+    return { kind: "reloaded", isVerified: hasWorker };
   }
   return withDeadline(context.clock, timeoutMs, async (expired) => {
     while (!expired.aborted) {
@@ -83,7 +83,7 @@ async function awaitNewWorker(
       if (worker !== null && worker !== oldWorker) {
         if (settleMs > 0) await context.clock.sleep(settleMs);
         if (settleMs === 0 || (await context.worker()) === worker)
-          return { kind: "reloaded", isProven: true };
+          return { kind: "reloaded", isVerified: true };
       }
       await context.clock.sleep(POLL_MS);
     }

@@ -51,23 +51,23 @@ export function createFileXds(options: {
   async function inspect(): Promise<RuntimeStatus> {
     const wanted = await readRendered();
     if (wanted === null)
-      return { kind: "unknown", problem: "no configuration has been written yet", why: "notConfigured" };
+      return { kind: "unknown", problem: "no configuration has been written yet", reason: "notConfigured" };
     const files = wanted.steps.flat();
     const [changed] = await changedOnDisk(files);
     if (changed !== undefined)
       return {
         kind: "unknown",
         problem: `"${changed.path}" was modified or deleted outside clusterduck`,
-        why: "failed",
+        reason: "failed",
       };
     if (wanted.admin === "")
       return {
         kind: "unknown",
         problem: 'set "admin" so that clusterduck can query Envoy',
-        why: "notConfigured",
+        reason: "notConfigured",
       };
     const running = await queryEnvoy(wanted.admin);
-    if (typeof running === "string") return { kind: "unknown", problem: running, why: "failed" };
+    if (typeof running === "string") return { kind: "unknown", problem: running, reason: "failed" };
     const [missing] = notLoadedBy(running, files);
     const isMatched = missing === undefined;
     const marker = isMatched ? markerOf(generationOf(wanted.text)) : "";
@@ -96,7 +96,7 @@ export function createFileXds(options: {
     for (const step of steps) await moveAll(step.filter((file) => isForced || stale.has(file)));
     await removeUnusedFiles(path, files);
 
-    if (before === null) return { kind: "reloaded", isProven: true };
+    if (before === null) return { kind: "reloaded", isVerified: true };
     if (isUnreachable)
       return {
         kind: "notRunning",
@@ -107,7 +107,7 @@ export function createFileXds(options: {
         const current = await queryEnvoy(admin);
         if (typeof current === "string") return { kind: "notRunning", problem: current };
         const [missing] = notLoadedBy(current, files);
-        if (missing === undefined) return { kind: "reloaded", isProven: true };
+        if (missing === undefined) return { kind: "reloaded", isVerified: true };
         const rejected = [...current.rejections].find(
           ([prefix, count]) => count > (before.rejections.get(prefix) ?? 0),
         );

@@ -103,7 +103,7 @@ export function createFileApplier(proxy: ProxyDriver, options: ApplierOptions): 
   async function reconcileWithoutFile(bundle: Bundle, stored: ApplierState): Promise<void> {
     if (options.mode === "marker") return;
     const desired = composeFile(bundle, null, target.path, stored, proxy);
-    if (desired.kind === "composed") await proxy.link.reconcile(desired.facts.servers, []);
+    if (desired.kind === "composed") await proxy.link.reconcile(desired.parsed.servers, []);
   }
 
   async function observe(): ReturnType<Applier["observe"]> {

@@ -48,7 +48,7 @@ export async function storeLoaded(
   const { stored, bundle, desired } = job;
   const loaded = {
     checksum: desired.checksum,
-    structure: desired.facts.structure,
+    structure: desired.parsed.structure,
     ...(await processesOf(tools, status, outage)),
   };
   const next = { ...stored, fencing: bundle.fencing, validated, loaded, adopted: adoptedOf(job) };

@@ -15,7 +15,7 @@ export type DesiredFile =
       readonly kind: "composed";
       readonly text: string;
       readonly checksum: string;
-      readonly facts: ParsedProxyConfig;
+      readonly parsed: ParsedProxyConfig;
       readonly owned: "all" | "markers";
       readonly adopted: readonly string[] | null;
     }
@@ -72,7 +72,7 @@ export function toDesiredFile(
     kind: "composed",
     text,
     checksum: checksumOf(text),
-    facts: proxy.read(text, owned),
+    parsed: proxy.read(text, owned),
     owned,
     adopted,
   };

@@ -35,9 +35,9 @@ export type ProxyDriver = {
    */
   readonly traffic: (() => Promise<RunningTraffic | null>) | null;
   /** Lists the servers in rotation that do not respond to the proxy. @throws Like `traffic`. */
-  readonly unanswered?: (() => Promise<readonly string[]>) | null;
+  readonly unreachableServers?: (() => Promise<readonly string[]>) | null;
   /** Counts the open connections of draining and disabled servers. @throws Like `traffic`. */
-  readonly leaving?: (() => Promise<LeavingServers>) | null;
+  readonly drainingConnections?: (() => Promise<LeavingServers>) | null;
   /** What the operator should check if the proxy reports another generation after a reload. */
   readonly wrongFileHint?: string;
   /** Reloads the proxy and, where possible, waits until the reload is verified. */
@@ -141,16 +141,16 @@ export type RuntimeStatus =
        * `notConfigured`: there is no way to query the proxy. `socketGone`: the control socket is missing or refuses
        * connections, although the proxy may still be running.
        */
-      readonly why: "notConfigured" | "socketGone" | "failed";
+      readonly reason: "notConfigured" | "socketGone" | "failed";
     };
 
 export function canQuery(status: RuntimeStatus): boolean {
-  return status.kind === "known" || status.why !== "notConfigured";
+  return status.kind === "known" || status.reason !== "notConfigured";
 }
 
 export type ReloadOutcome =
   /** The proxy loaded the file. If `isVerified` is false, the reload was only requested. */
-  | { readonly kind: "reloaded"; readonly isProven: boolean }
+  | { readonly kind: "reloaded"; readonly isVerified: boolean }
   /** The proxy keeps running its previous configuration. */
   | { readonly kind: "rejected"; readonly problem: string }
   /** The proxy will read the new file when it starts. */

@@ -41,9 +41,9 @@ export function createProxyHealthCheck(
   async function queryTraffic(): Promise<RunningTraffic | null> {
     if (proxy.traffic === null) return null;
     const queriedAtMs = clock.monotonicMs();
-    const traffic = proxy.traffic().catch(() => "gone" as const);
+    const traffic = proxy.traffic().catch(() => "unreachable" as const);
     const running = await raceDeadline(clock, RESPONSE_TIMEOUT_MS, traffic, "timedOut");
-    if (running === "gone") {
+    if (running === "unreachable") {
       // Tolerate a proxy that has not started yet, and a short restart.
       if (respondedAtMs !== null && clock.monotonicMs() - respondedAtMs >= RESTART_GRACE_MS)
         silentSinceMs ??= respondedAtMs;
@@ -91,8 +91,8 @@ export function createProxyHealthCheck(
     if (running !== null && latest !== null && running.worker !== latest.worker) previous = latest.traffic;
     latest = running ?? latest;
     // Skip further queries if the proxy did not respond.
-    const unanswered = running === null ? [] : await (proxy.unanswered?.().catch(() => []) ?? []);
-    const leaving = running === null ? null : await (proxy.leaving?.().catch(() => null) ?? null);
+    const unanswered = running === null ? [] : await (proxy.unreachableServers?.().catch(() => []) ?? []);
+    const leaving = running === null ? null : await (proxy.drainingConnections?.().catch(() => null) ?? null);
     const problems = [
       lost.length === 0
         ? ""

@@ -60,7 +60,7 @@ export async function reloadAndVerify(
   // Reconcile again: a server state file or an earlier runtime command may override the file.
   const status = await reconcileNewWorker(tools, job, pending.status);
   if (status.kind === "unknown" && pending.outage !== null) {
-    return finishReloadDuringOutage(tools, job, { ...pending, outage: pending.outage }, outcome.isProven);
+    return finishReloadDuringOutage(tools, job, { ...pending, outage: pending.outage }, outcome.isVerified);
   }
   if (status.kind === "unknown" && canQuery(status)) {
     return restore(tools, job, pending, `${title} does not respond after the reload: ${status.problem}`);
@@ -89,7 +89,7 @@ export async function reloadAndVerify(
       error: `${title} reloaded, but its running configuration differs from the file: ${status.difference}`,
     };
   }
-  if (outcome.isProven || status.kind === "known" || canQuery(status)) return result;
+  if (outcome.isVerified || status.kind === "known" || canQuery(status)) return result;
   return { ...result, warnings: [...result.warnings, `The reload cannot be verified: ${status.problem}`] };
 }
 
@@ -102,7 +102,7 @@ async function reconcileNewWorker(
   const oldWorker = before.kind === "known" ? before.running.worker : null;
   const deadlineMs = clock.monotonicMs() + WORKER_OVERLAP_MS;
   for (;;) {
-    const status = await link.reconcile(desired.facts.servers, []);
+    const status = await link.reconcile(desired.parsed.servers, []);
     const isOld = status.kind === "known" && oldWorker !== null && status.running.worker === oldWorker;
     if (!isOld || clock.monotonicMs() >= deadlineMs) return status;
     await clock.sleep(WORKER_POLL_MS);
@@ -170,7 +170,7 @@ async function restore(
   // After a failed reload, the master keeps the broken configuration until it is reloaded with a good one.
   const outcome = await reloadNow(tools, job.signal, pending.outage);
   // The restored file has stale servers, so apply the wanted ones again through the runtime API.
-  const status = await proxy.link.reconcile(desired.facts.servers, pending.before);
+  const status = await proxy.link.reconcile(desired.parsed.servers, pending.before);
   const { checksum, structure, generation } = parseDiskState(lastGood, desired.owned, stored, proxy);
   const loaded =
     outcome.kind === "reloaded"

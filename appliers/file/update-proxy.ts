@@ -23,9 +23,9 @@ export async function updateProxy(tools: ApplyTools, job: ApplyJob): Promise<Att
   const disk = onDisk === null ? null : parseDiskState(onDisk, desired.owned, stored, proxy);
   const before = disk?.servers ?? [];
 
-  const status = await proxy.link.reconcile(desired.facts.servers, before);
+  const status = await proxy.link.reconcile(desired.parsed.servers, before);
   const isCurrent =
-    isRunningStructure(desired.facts.structure, status, stored, disk) && bundle.mustReload !== true;
+    isRunningStructure(desired.parsed.structure, status, stored, disk) && bundle.mustReload !== true;
   const isFileCurrent = onDisk === desired.text;
   const hasLoaded = stored.loaded?.checksum === desired.checksum && bundle.mustReload !== true;
   if (isFileCurrent && (isCurrent || (!canQuery(status) && (hasLoaded || target.reload.kind === "none")))) {
@@ -90,7 +90,7 @@ async function validateAndWrite(
 ): Promise<WriteResult> {
   const { target, files, store } = tools;
   const { desired, stored, bundle, onDisk } = job;
-  const key = await validationKey(desired.facts.structure, target);
+  const key = await validationKey(desired.parsed.structure, target);
   const staged = await files.stage(desired.text, tools.proxy.newFileMode ?? NEW_FILE_MODE);
   const warnings = [...staged.warnings];
   try {

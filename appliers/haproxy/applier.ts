@@ -52,8 +52,8 @@ export function haproxyDriver({ target, clock }: Pick<ApplierOptions, "target" |
       }),
     endpoints: bindEndpointsOf,
     traffic: channel === null ? null : () => queryTraffic(channel),
-    unanswered: channel === null ? null : createUnreachableCheck(channel, clock),
-    leaving: channel === null ? null : createDrainCounter(channel, target, clock),
+    unreachableServers: channel === null ? null : createUnreachableCheck(channel, clock),
+    drainingConnections: channel === null ? null : createDrainCounter(channel, target, clock),
     wrongFileHint: `check that it was started with "-f ${target.path}". In a container, mount the directory instead of the file`,
     reload: (context, outage) => {
       if (reload.kind === "master") return reloadByMaster(reload.socket, context, reload.timeoutMs);

@@ -83,7 +83,7 @@ test("the reload is retried while another one is in progress", async (t) => {
     ++attempts < 3 ? "Success=0\n--\nAnother reload is still in progress.\n\n" : "Success=1\n--\n\n",
   );
 
-  assert.deepEqual([outcome, attempts], [{ kind: "reloaded", isProven: true }, 3]);
+  assert.deepEqual([outcome, attempts], [{ kind: "reloaded", isVerified: true }, 3]);
 });
 
 /** Reloads a fake master that reports a new worker after each `reload`. */

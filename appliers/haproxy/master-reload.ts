@@ -47,7 +47,7 @@ export async function reloadByMaster(
     while (!expired.aborted) {
       const now = await showProc(socket).catch(() => null);
       if (now !== null && now.newestWorker !== null && now.newestWorker !== before.newestWorker) {
-        return { kind: "reloaded", isProven: true };
+        return { kind: "reloaded", isVerified: true };
       }
       if (now !== null && now.reloads !== before.reloads && now.failed !== 0) {
         return {

@@ -24,7 +24,7 @@ export function haproxyProcesses(reload: ReloadConfig): ProxyProcesses {
     // With a pid file or a master socket, the master can be found at any time.
     masterToStore: async (worker) => (reload.kind === "command" ? findMasterProcess(worker) : null),
     outageOf: async (status, storedMaster) => {
-      if (status.kind === "known" || status.why !== "socketGone") return null;
+      if (status.kind === "known" || status.reason !== "socketGone") return null;
       const master =
         reload.kind === "pidFile"
           ? identifyProcess(parsePidFile(await readOrEmpty(reload.path)))

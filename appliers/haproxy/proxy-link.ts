@@ -78,7 +78,7 @@ function failureOf(thrown: unknown): RuntimeStatus {
   return {
     kind: "unknown",
     problem: messageOf(thrown),
-    why: isUnreachable(thrown) ? "socketGone" : "failed",
+    reason: isUnreachable(thrown) ? "socketGone" : "failed",
   };
 }
 
@@ -128,9 +128,9 @@ function linkWithoutSocket(reload: ReloadConfig): ProxyLink {
       // A missing or empty pid file proves nothing, because a reload rewrites it.
       const pid = parsePidFile(await readOrEmpty(reload.path));
       const problem = `HAProxy is not running: process ${pid} (pid file "${reload.path}") has exited`;
-      if (pid > 1 && identifyProcess(pid) === null) return { kind: "unknown", problem, why: "failed" };
+      if (pid > 1 && identifyProcess(pid) === null) return { kind: "unknown", problem, reason: "failed" };
     }
-    return { kind: "unknown", problem: "configure a stats socket or master socket", why: "notConfigured" };
+    return { kind: "unknown", problem: "configure a stats socket or master socket", reason: "notConfigured" };
   };
   return { inspect: checkPidFile, reconcile: checkPidFile, worker: async () => null };
 }

@@ -21,7 +21,7 @@ const RETRY_MS = 60_000;
 export class RejectedServers {
   readonly #clock: Pick<Clock, "monotonicMs">;
   /** Keyed by `identityOf` of the server line. */
-  readonly #reasons = new Map<string, { readonly name: string; readonly why: string }>();
+  readonly #reasons = new Map<string, { readonly name: string; readonly reason: string }>();
   #renderedServers: ReadonlySet<string> = new Set();
   #firstRejectedMs = 0;
   #hasNewRejections = false;
@@ -38,7 +38,7 @@ export class RejectedServers {
   get warnings(): readonly string[] {
     return [...this.#reasons]
       .filter(([line]) => this.#renderedServers.has(line))
-      .map(([, { name, why: reason }]) => `server ${name} is omitted because HAProxy rejected it: ${reason}`);
+      .map(([, { name, reason }]) => `server ${name} is omitted because HAProxy rejected it: ${reason}`);
   }
 
   forgetIfExpired(): void {
@@ -74,7 +74,7 @@ export class RejectedServers {
     // A line that was not rendered belongs to the user's part of the file.
     if (!this.#renderedServers.has(identity) || this.#reasons.has(identity)) return;
     if (this.#reasons.size === 0) this.#firstRejectedMs = this.#clock.monotonicMs();
-    this.#reasons.set(identity, { name: nameIn(line), why: reason.trim() });
+    this.#reasons.set(identity, { name: nameIn(line), reason: reason.trim() });
     this.#hasNewRejections = true;
   }
 }

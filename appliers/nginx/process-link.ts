@@ -35,7 +35,7 @@ export function createProcessLink({ target, mode }: Pick<ApplierOptions, "target
       const problem = hasPidFile
         ? notRunningError(pidFile)
         : `no nginx process matches pid file "${pidFile}"; set reload: { pid_file: FILE }`;
-      return { kind: "unknown", problem, why: hasPidFile ? "failed" : "notConfigured" };
+      return { kind: "unknown", problem, reason: hasPidFile ? "failed" : "notConfigured" };
     }
     const writtenMs = (await stat(target.path).catch(() => null))?.ctimeMs ?? Infinity;
     const difference = mode === "file" ? await wrongFileError(command, target) : "";

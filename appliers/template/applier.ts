@@ -10,7 +10,7 @@ import { withModule } from "./module-applier.js";
 const UNKNOWN: RuntimeStatus = {
   kind: "unknown",
   problem: "clusterduck cannot query the program that reads a template file",
-  why: "notConfigured",
+  reason: "notConfigured",
 };
 
 /** Manages a file for any program. The user's commands validate and reload it; exit code 0 means success. */
@@ -47,7 +47,7 @@ export function createTemplateApplier(options: ApplierOptions): Applier {
       reload: async (context) => {
         if (reload.kind === "master") return { kind: "skipped" };
         const outcome = await reloadByProcess("template", reload, context);
-        return outcome.kind === "reloaded" ? { kind: "reloaded", isProven: true } : outcome;
+        return outcome.kind === "reloaded" ? { kind: "reloaded", isVerified: true } : outcome;
       },
     },
     options,

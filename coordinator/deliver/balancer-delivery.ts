@@ -39,7 +39,7 @@ export type BalancerDependencies = {
   readonly logger: Logger;
   readonly random: Random;
   readonly createApplier: ApplierFactory;
-  readonly envoys: Pick<EnvoyService, "want" | "retry" | "forget" | "statuses">;
+  readonly envoys: Pick<EnvoyService, "setBundles" | "retry" | "forget" | "statuses">;
   readonly recorder: DeliveryRecorder;
   /** Removes and returns the state that an agent reported before its proxy had a `ProxyDelivery`. */
   readonly takeReport: (balancer: string, agentId: string) => ApplyOutcome | undefined;
@@ -229,11 +229,11 @@ export class BalancerDelivery {
     if (this.#current.bundle === null && this.#previous?.bundle == null) return;
     this.#reconcileTargets();
     const { envoys } = this.#deps;
-    if (deliver === "ads") envoys.want(balancer, (proxy) => this.#bundleFor(proxy));
+    if (deliver === "ads") envoys.setBundles(balancer, (proxy) => this.#bundleFor(proxy));
     else envoys.forget(balancer);
     for (const [name, target] of this.#targets) {
       const bundle = this.#bundleFor(name);
-      if (bundle !== null) target.want(bundle);
+      if (bundle !== null) target.setBundle(bundle);
     }
   }
 

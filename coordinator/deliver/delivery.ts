@@ -7,7 +7,7 @@ import type { ReplicatedLog } from "../log/replicated-log.js";
 import type { Fleet } from "../fleet/fleet.js";
 import { BalancerDelivery } from "./balancer-delivery.js";
 import type { BalancerDependencies } from "./balancer-delivery.js";
-import { hasFirstRound } from "./first-round.js";
+import { hasInitialResults } from "./first-round.js";
 import type { BalancerSyncStatus } from "./sync-status.js";
 import { DeliveryRecorder } from "./recorder.js";
 import { clustersToRender } from "./clusters-to-render.js";
@@ -201,7 +201,7 @@ export class Delivery {
     if (this.#readyClusters.has(cluster)) return true;
     const { replica, clock } = this.#options;
     const waitedMs = clock.monotonicMs() - this.#caughtUpMs;
-    if (!hasFirstRound(replica.state, cluster, waitedMs)) return false;
+    if (!hasInitialResults(replica.state, cluster, waitedMs)) return false;
     this.#readyClusters.add(cluster);
     return true;
   }

@@ -11,7 +11,7 @@ export const NO_VERDICT_GRACE_MS = 20_000;
  * them as out of rotation would cause an outage. So every node needs a decision or an override. The wait is limited, so
  * that a node that cannot be checked (wrong password) does not block the others. Pure.
  */
-export function hasFirstRound(state: StateView, cluster: string, waitedMs: number): boolean {
+export function hasInitialResults(state: StateView, cluster: string, waitedMs: number): boolean {
   let decided = 0;
   let undecided = 0;
   for (const node of state.nodes.values()) {

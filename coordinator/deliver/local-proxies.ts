@@ -9,7 +9,7 @@ import type { BalancerSyncStatus, DeliveryState, ProxySyncStatus } from "./sync-
 
 /* With `deliver: local`, each coordinator updates the proxy on its own host and reports its status to the leader. */
 
-/** Encodes the status of this coordinator's local proxies. `nowMs` is monotonic. */
+/** Encodes the status of this coordinator's local proxies. `boot` identifies the host, and `nowMs` is monotonic. */
 export function localProxiesToWire(
   balancers: readonly BalancerSyncStatus[],
   boot: string,
@@ -53,11 +53,11 @@ export function withRemoteProxies(
       line: { ...line, target: uniqueProxyName(line.target, self.id) },
     }));
     const all = [...own, ...remote];
-    const managed = new Set(
+    const hostsWithOwner = new Set(
       all.filter(({ line }) => !isManagedElsewhere(line.error)).map(({ boot }) => boot),
     );
     const proxies = all
-      .filter(({ boot, line }) => !isManagedElsewhere(line.error) || !managed.has(boot))
+      .filter(({ boot, line }) => !isManagedElsewhere(line.error) || !hostsWithOwner.has(boot))
       .map(({ line }) => line)
       .sort((left, right) => (left.target < right.target ? -1 : 1));
     const warnings = remote.flatMap(({ line }) => line.warnings.map((each) => `${line.target}: ${each}`));
@@ -72,9 +72,9 @@ function statusFromWire(
   { receivedAtMs, nowMs }: { readonly receivedAtMs: number; readonly nowMs: number },
 ): ProxySyncStatus {
   const { appliedGeneration, observedGeneration, error, warnings, method, durationMs } = report;
-  const sinceMs = nowMs - receivedAtMs;
-  const ageMs = report.ageMs + sinceMs;
-  const lagMs = report.lagMs === 0 ? 0 : report.lagMs + sinceMs;
+  const elapsedMs = nowMs - receivedAtMs;
+  const ageMs = report.ageMs + elapsedMs;
+  const lagMs = report.lagMs === 0 ? 0 : report.lagMs + elapsedMs;
   // The report is up to a second old, and a newer generation may be wanted by now.
   const isStale = report.state === "converged" && report.wantedGeneration !== wantedGeneration;
   const health =

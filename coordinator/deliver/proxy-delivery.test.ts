@@ -10,8 +10,8 @@ import { ProxyDelivery } from "./proxy-delivery.js";
 test("a generation is sent once, and its outcome marks the proxy as in sync", () => {
   const { target, sent, settled } = harness();
 
-  target.want(bundle("A"));
-  target.want(bundle("A"));
+  target.setBundle(bundle("A"));
+  target.setBundle(bundle("A"));
   assert.equal(target.status().state, "pending");
   target.onOutcome(outcome("A"));
 
@@ -24,13 +24,13 @@ test("a generation is sent once, and its outcome marks the proxy as in sync", ()
 
 test("a proxy is behind two seconds after the first unconfirmed update", () => {
   const { target, pass } = harness();
-  target.want(bundle("A"));
+  target.setBundle(bundle("A"));
   target.onOutcome(outcome("A"));
   assert.equal(target.status().lagMs, 0);
 
-  target.want(bundle("B"));
+  target.setBundle(bundle("B"));
   pass(1_500);
-  target.want(bundle("C"));
+  target.setBundle(bundle("C"));
   assert.equal(target.status().state, "pending");
   pass(500);
 
@@ -39,7 +39,7 @@ test("a proxy is behind two seconds after the first unconfirmed update", () => {
 
 test("a failed update is retried with exponential backoff of up to 30 s", () => {
   const { target, sent, run, settled } = harness();
-  target.want(bundle("A"));
+  target.setBundle(bundle("A"));
 
   const waits: number[] = [];
   for (let round = 0; round < 7; round++) {
@@ -55,8 +55,8 @@ test("a failed update is retried with exponential backoff of up to 30 s", () => 
 
 test("the outcome of an older update neither confirms nor fails the newer one", () => {
   const { target, settled } = harness();
-  target.want(bundle("A"));
-  target.want(bundle("B"));
+  target.setBundle(bundle("A"));
+  target.setBundle(bundle("B"));
 
   target.onOutcome(outcome("A"));
 
@@ -66,11 +66,11 @@ test("the outcome of an older update neither confirms nor fails the newer one", 
 
 test("returning to a generation while another is in flight sends it again", () => {
   const { target, sent } = harness();
-  target.want(bundle("A"));
+  target.setBundle(bundle("A"));
   target.onOutcome(outcome("A"));
-  target.want(bundle("B"));
+  target.setBundle(bundle("B"));
 
-  target.want(bundle("A"));
+  target.setBundle(bundle("A"));
 
   assert.deepEqual(sent, ["A", "B", "A"]);
   assert.equal(target.status().state, "pending");
@@ -78,7 +78,7 @@ test("returning to a generation while another is in flight sends it again", () =
 
 test("an agent that reconnects with the wanted generation is sent nothing", () => {
   const { target, sent } = harness();
-  target.want(bundle("A"));
+  target.setBundle(bundle("A"));
   target.onOutcome(outcome("A"));
   target.onDisconnected();
   const { state, lagMs, error } = target.status();
@@ -94,7 +94,7 @@ test("an agent that reconnects with the wanted generation is sent nothing", () =
 
 test("an agent that reconnects with another generation is sent the wanted one", () => {
   const { target, sent } = harness();
-  target.want(bundle("A"));
+  target.setBundle(bundle("A"));
   target.onOutcome(outcome("A"));
   target.onDisconnected();
 
@@ -106,7 +106,7 @@ test("an agent that reconnects with another generation is sent the wanted one", 
 
 test("an unconfirmed update is reported as late, then fails and is sent again", () => {
   const { target, sent, settled, run, pass } = harness();
-  target.want(bundle("A"));
+  target.setBundle(bundle("A"));
 
   pass(10_000);
   assert.equal(run(), 10_000);
@@ -123,7 +123,7 @@ test("an unconfirmed update is reported as late, then fails and is sent again", 
 
 test("a proxy that runs a different generation than its file is not in sync", () => {
   const { target } = harness();
-  target.want(bundle("A"));
+  target.setBundle(bundle("A"));
 
   target.onOutcome(outcome("A", { observedGeneration: "B" }));
 
@@ -132,7 +132,7 @@ test("a proxy that runs a different generation than its file is not in sync", ()
 
 test("drift is reported and corrected by sending the bundle again", () => {
   const { target, sent, settled } = harness();
-  target.want(bundle("A"));
+  target.setBundle(bundle("A"));
   target.onOutcome(outcome("A"));
 
   target.onDrift({ appliedGeneration: "X", observedGeneration: "X", error: "" });
@@ -148,7 +148,7 @@ test("drift is reported and corrected by sending the bundle again", () => {
 
 test("an unsolicited report counts as drift only if the proxy was in sync and now differs", () => {
   const { target, sent } = harness();
-  target.want(bundle("A"));
+  target.setBundle(bundle("A"));
   target.onReport(outcome("A", { appliedGeneration: "old" }));
   const early = target.status().state;
   target.onOutcome(outcome("A"));

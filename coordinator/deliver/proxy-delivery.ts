@@ -26,18 +26,18 @@ const LATE_MS = 10_000;
 
 const DISCONNECTED_ERROR = "The agent is disconnected; the proxy keeps its current configuration";
 
-/** Delivers the wanted bundle to one proxy, and retries with backoff until the proxy is in sync. */
+/** Delivers the wanted bundle (rendered files) to one proxy, and retries with backoff until it is in sync. */
 export class ProxyDelivery {
   readonly #options: ProxyDeliveryOptions;
   #wanted: Bundle | null = null;
   #isReachable = true;
   #isInFlight = false;
   #hasConverged = false;
-  #last: ApplyOutcome | null = null;
+  #lastOutcome: ApplyOutcome | null = null;
   #error = "";
   #isDrifted = false;
   #failures = 0;
-  #sinceMs: number;
+  #lastReportMs: number;
   /** When the proxy went out of sync. Null while it is in sync. */
   #lagSinceMs: number | null = null;
   #cancelTimer: () => void = () => undefined;
@@ -45,11 +45,11 @@ export class ProxyDelivery {
 
   constructor(options: ProxyDeliveryOptions) {
     this.#options = options;
-    this.#sinceMs = options.clock.monotonicMs();
+    this.#lastReportMs = options.clock.monotonicMs();
   }
 
   /** Sends a bundle, unless its generation is already wanted or the proxy already has it. */
-  want(bundle: Bundle): void {
+  setBundle(bundle: Bundle): void {
     if (this.#wanted?.generation === bundle.generation) return;
     this.#wanted = bundle;
     this.#lagSinceMs ??= this.#options.clock.monotonicMs();
@@ -58,7 +58,7 @@ export class ProxyDelivery {
     this.#isDrifted = false;
     this.#hasConverged = false;
     // While another update is in flight, the proxy's last report is stale.
-    if (!this.#isInFlight && this.#runs(bundle.generation)) this.#converge();
+    if (!this.#isInFlight && this.#runsGeneration(bundle.generation)) this.#markConverged();
     else this.#dispatch();
   }
 
@@ -86,8 +86,8 @@ export class ProxyDelivery {
     this.#isReachable = true;
     // An update in flight was lost with the old stream.
     this.#isInFlight = false;
-    if (this.#wanted?.generation !== wanted.generation) this.want(wanted);
-    else if (this.#runs(wanted.generation)) this.#converge();
+    if (this.#wanted?.generation !== wanted.generation) this.setBundle(wanted);
+    else if (this.#runsGeneration(wanted.generation)) this.#markConverged();
     else this.resend();
   }
 
@@ -99,8 +99,8 @@ export class ProxyDelivery {
 
   /** Stores the proxy's last known state. */
   storeReport(outcome: ApplyOutcome): void {
-    this.#last = outcome;
-    this.#sinceMs = this.#options.clock.monotonicMs();
+    this.#lastOutcome = outcome;
+    this.#lastReportMs = this.#options.clock.monotonicMs();
   }
 
   /** Handles an unsolicited report, which may reveal drift. */
@@ -121,7 +121,7 @@ export class ProxyDelivery {
     this.#isInFlight = false;
     this.#cancelTimer();
     this.#isReachable = true;
-    if (outcome.error === "" && this.#runs(this.#wanted.generation)) this.#converge();
+    if (outcome.error === "" && this.#runsGeneration(this.#wanted.generation)) this.#markConverged();
     else
       this.#fail(
         outcome.error ||
@@ -132,7 +132,7 @@ export class ProxyDelivery {
   /** Marks a proxy that was in sync as drifted, and resends the bundle. */
   onDrift(observed: { appliedGeneration: string; observedGeneration: string; error: string }): void {
     if (this.#wanted === null || this.#isInFlight || !this.#hasConverged) return;
-    if (this.#last !== null) this.#last = { ...this.#last, ...observed };
+    if (this.#lastOutcome !== null) this.#lastOutcome = { ...this.#lastOutcome, ...observed };
     this.#isDrifted = true;
     this.#hasConverged = false;
     this.#lagSinceMs = this.#options.clock.monotonicMs();
@@ -153,15 +153,15 @@ export class ProxyDelivery {
     return {
       target: this.#options.target,
       wantedGeneration: this.wantedGeneration,
-      appliedGeneration: this.#last?.appliedGeneration ?? "",
-      observedGeneration: this.#last?.observedGeneration ?? "",
+      appliedGeneration: this.#lastOutcome?.appliedGeneration ?? "",
+      observedGeneration: this.#lastOutcome?.observedGeneration ?? "",
       state: this.#state(),
       error: this.#error === "" && !this.#isReachable ? DISCONNECTED_ERROR : this.#error,
-      warnings: this.#last?.warnings ?? [],
-      ageMs: this.#options.clock.monotonicMs() - this.#sinceMs,
+      warnings: this.#lastOutcome?.warnings ?? [],
+      ageMs: this.#options.clock.monotonicMs() - this.#lastReportMs,
       lagMs: this.#lagMs(),
-      method: this.#last?.method ?? "",
-      durationMs: this.#last?.durationMs ?? 0,
+      method: this.#lastOutcome?.method ?? "",
+      durationMs: this.#lastOutcome?.durationMs ?? 0,
       health: null,
     };
   }
@@ -182,8 +182,8 @@ export class ProxyDelivery {
     return this.#lagSinceMs === null ? 0 : this.#options.clock.monotonicMs() - this.#lagSinceMs;
   }
 
-  #runs(generation: string): boolean {
-    return this.#last !== null && runsGeneration(this.#last, generation);
+  #runsGeneration(generation: string): boolean {
+    return this.#lastOutcome !== null && runsGeneration(this.#lastOutcome, generation);
   }
 
   #dispatch(): void {
@@ -209,7 +209,7 @@ export class ProxyDelivery {
     });
   }
 
-  #converge(): void {
+  #markConverged(): void {
     this.#hasConverged = true;
     this.#lagSinceMs = null;
     if (this.#wanted !== null) this.#wanted = { ...this.#wanted, mustReload: false };

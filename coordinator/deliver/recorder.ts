@@ -5,7 +5,7 @@ import { allows } from "../state/features.js";
 import type { DeliveryRecord } from "../state/model.js";
 import type { ProxySyncStatus } from "./sync-status.js";
 
-type Recorded = Omit<DeliveryRecord, "atMs">;
+type DeliveryResult = Omit<DeliveryRecord, "atMs">;
 
 type RecorderOptions = {
   readonly replica: Replica;
@@ -15,12 +15,12 @@ type RecorderOptions = {
 };
 
 /**
- * Commits delivery results to the log, for a new leader and for `explain`. Each proxy has at most one proposal in
- * flight. Results that arrive in the meantime are coalesced, because only the newest matters.
+ * Commits delivery results to the log, for a new leader and for `duckctl explain`. Each proxy has at most one proposal
+ * in flight. Results that arrive in the meantime are coalesced, because only the newest matters.
  */
 export class DeliveryRecorder {
   readonly #options: RecorderOptions;
-  readonly #next = new Map<string, { readonly delivery: Recorded; readonly isRepeated: boolean }>();
+  readonly #pending = new Map<string, { readonly delivery: DeliveryResult; readonly isRepeated: boolean }>();
   readonly #running = new Map<string, Promise<void>>();
   #isClosed = false;
 
@@ -28,16 +28,16 @@ export class DeliveryRecorder {
     this.#options = options;
   }
 
-  /** @param options.isRepeated Commits even an unchanged result, to refresh its timestamp. */
+  /** Queues a proxy's result. @param options.isRepeated Commits it even if unchanged, to refresh its timestamp. */
   record(
     balancer: string,
-    line: Pick<ProxySyncStatus, "target" | "wantedGeneration" | "appliedGeneration" | "error"> &
+    status: Pick<ProxySyncStatus, "target" | "wantedGeneration" | "appliedGeneration" | "error"> &
       Partial<Pick<ProxySyncStatus, "state">>,
     { isRepeated } = { isRepeated: false },
   ): void {
-    const { target, wantedGeneration, appliedGeneration, error } = line;
+    const { target, wantedGeneration, appliedGeneration, error } = status;
     const key = `${balancer}@${target}`;
-    const isLate = line.state === "behind";
+    const isLate = status.state === "behind";
     if (isLate && !allows(this.#options.replica.state, "conditions")) return;
     const delivery = {
       balancer,
@@ -47,7 +47,7 @@ export class DeliveryRecorder {
       error,
       ...(isLate ? { isLate: true as const } : {}),
     };
-    this.#next.set(key, { delivery, isRepeated });
+    this.#pending.set(key, { delivery, isRepeated });
     if (this.#running.has(key)) return;
     const work = this.#drain(key).finally(() => this.#running.delete(key));
     this.#running.set(key, work);
@@ -60,11 +60,11 @@ export class DeliveryRecorder {
 
   async #drain(key: string): Promise<void> {
     const { replica, mayRecord, logger } = this.#options;
-    for (let next = this.#next.get(key); next !== undefined; next = this.#next.get(key)) {
-      this.#next.delete(key);
+    for (let next = this.#pending.get(key); next !== undefined; next = this.#pending.get(key)) {
+      this.#pending.delete(key);
       if (this.#isClosed || !mayRecord()) return;
       const { delivery, isRepeated } = next;
-      if (!isRepeated && isSame(replica.state.deliveries.get(key), delivery)) continue;
+      if (!isRepeated && isSameResult(replica.state.deliveries.get(key), delivery)) continue;
       try {
         await replica.propose({ type: "recordDelivery", delivery }, "leader");
       } catch (thrown) {
@@ -75,7 +75,7 @@ export class DeliveryRecorder {
   }
 }
 
-function isSame(known: DeliveryRecord | undefined, next: Recorded): boolean {
+function isSameResult(known: DeliveryRecord | undefined, next: DeliveryResult): boolean {
   return (
     known !== undefined &&
     known.wantedGeneration === next.wantedGeneration &&

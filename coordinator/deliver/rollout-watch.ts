@@ -4,7 +4,7 @@ import { rolloutHoldOf } from "../state/proxies/rollouts.js";
 import type { DeliveryState } from "./sync-status.js";
 
 export type ProxyRolloutState = {
-  /** See `uniqueProxyName`. */
+  /** The proxy's name, unique across coordinators (see `uniqueProxyName`). */
   readonly proxy: string;
   readonly state: DeliveryState;
   /** Why the update failed. */
@@ -33,15 +33,18 @@ export class RolloutWatch {
     this.#canaryMs = canaryMs;
   }
 
-  /** @param renderError Why the new settings cannot be rendered although the previous ones can, or empty. */
+  /**
+   * Returns the next step, or null to keep waiting. "everywhere" updates all proxies, and "returned" rolls back.
+   * @param renderError Why the new settings cannot be rendered although the previous ones can, or empty.
+   */
   next(proxies: readonly ProxyRolloutState[], renderError: string, nowMs: number): RolloutStep | null {
     if (renderError !== "") return { kind: "returned", proxy: null, reason: renderError };
     return this.rollout.phase === "canary"
-      ? this.#nextOfCanary(proxies, nowMs)
-      : this.#nextEverywhere(proxies, nowMs);
+      ? this.#nextCanaryStep(proxies, nowMs)
+      : this.#nextFullRolloutStep(proxies, nowMs);
   }
 
-  #nextOfCanary(proxies: readonly ProxyRolloutState[], nowMs: number): RolloutStep | null {
+  #nextCanaryStep(proxies: readonly ProxyRolloutState[], nowMs: number): RolloutStep | null {
     const canary = proxies.find(({ proxy }) => proxy === this.rollout.canary);
     if (canary === undefined) {
       const candidate = proxies.find(({ state, problem }) => state === "converged" && problem === "");
@@ -49,7 +52,7 @@ export class RolloutWatch {
     }
     const reason = this.#canaryFailure(canary, nowMs);
     if (reason !== "") return { kind: "returned", proxy: null, reason: `${canary.proxy}: ${reason}` };
-    return this.#isHealthyFor(canary.state === "converged", this.#canaryMs, nowMs)
+    return this.#trackHealthyPeriod(canary.state === "converged", this.#canaryMs, nowMs)
       ? { kind: "everywhere" }
       : null;
   }
@@ -66,7 +69,7 @@ export class RolloutWatch {
       : `unreachable for ${UNREACHABLE_MAX_MS / 1_000} s during the canary rollout`;
   }
 
-  #nextEverywhere(proxies: readonly ProxyRolloutState[], nowMs: number): RolloutStep | null {
+  #nextFullRolloutStep(proxies: readonly ProxyRolloutState[], nowMs: number): RolloutStep | null {
     const updated = proxies.filter(({ proxy }) => rolloutHoldOf(this.rollout, proxy) === null);
     const broken = updated.find(
       ({ proxy, state, problem }) =>
@@ -75,10 +78,10 @@ export class RolloutWatch {
     if (broken !== undefined) return { kind: "returned", proxy: broken.proxy, reason: broken.problem };
     const reachable = updated.filter(({ state }) => state !== "unreachable");
     const isHealthy = reachable.length > 0 && reachable.every(({ state }) => state === "converged");
-    return this.#isHealthyFor(isHealthy, ROLLOUT_WATCH_MS, nowMs) ? { kind: "settled" } : null;
+    return this.#trackHealthyPeriod(isHealthy, ROLLOUT_WATCH_MS, nowMs) ? { kind: "settled" } : null;
   }
 
-  #isHealthyFor(isHealthy: boolean, neededMs: number, nowMs: number): boolean {
+  #trackHealthyPeriod(isHealthy: boolean, neededMs: number, nowMs: number): boolean {
     if (!isHealthy) this.#healthySinceMs = null;
     else this.#healthySinceMs ??= nowMs;
     return this.#healthySinceMs !== null && nowMs - this.#healthySinceMs >= neededMs;

@@ -16,7 +16,7 @@ export type RolloutsOptions = {
   readonly checkLocalHealth: (balancer: string) => Promise<void>;
   /** The proxies of a load balancer that this coordinator tracks. */
   readonly proxiesOf: (balancer: string) => readonly ProxyRolloutState[];
-  /** See `renderError` of `RolloutWatch.next`. */
+  /** Why the new settings cannot be rendered although the previous ones can. Empty otherwise. */
   readonly renderErrorOf: (balancer: string) => string;
 };
 
@@ -24,7 +24,8 @@ const POLL_MS = 1_000;
 
 /**
  * Advances or rolls back the rollouts in progress. The leader decides all steps, except that a follower may roll back
- * its own local proxy, which only it can observe.
+ * its own local proxy, which only it can observe. In the stored state, "everywhere" means that all proxies get the new
+ * settings, and "returned" means rolled back.
  */
 export class Rollouts {
   readonly #options: RolloutsOptions;
@@ -38,10 +39,10 @@ export class Rollouts {
 
   /** Starts the polling loop unless it is already running. */
   wake(): void {
-    const active = this.#active();
+    const active = this.#activeRollouts();
     if (this.#stopping.signal.aborted || active.length === 0) return;
     // Take the health baseline now, before the new settings can affect it.
-    for (const rollout of active) this.#watchOf(rollout);
+    for (const rollout of active) this.#ensureWatch(rollout);
     this.#running ??= this.#run().finally(() => (this.#running = null));
   }
 
@@ -53,29 +54,37 @@ export class Rollouts {
   async #run(): Promise<void> {
     const { clock } = this.#options;
     const { signal } = this.#stopping;
-    for (let active = this.#active(); active.length > 0 && !signal.aborted; active = this.#active()) {
+    for (
+      let active = this.#activeRollouts();
+      active.length > 0 && !signal.aborted;
+      active = this.#activeRollouts()
+    ) {
       for (const rollout of active) await this.#evaluate(rollout);
       await clock.sleep(POLL_MS, signal);
     }
     this.#watches.clear();
   }
 
-  #active(): readonly RolloutRecord[] {
+  #activeRollouts(): readonly RolloutRecord[] {
     return [...this.#options.replica.state.rollouts.values()].filter(
       ({ phase }) => phase === "canary" || phase === "everywhere",
     );
   }
 
-  #watchOf(rollout: RolloutRecord): RolloutWatch {
+  #ensureWatch(rollout: RolloutRecord): RolloutWatch {
     const { replica, proxiesOf } = this.#options;
     const { balancer, revision, phase } = rollout;
-    const known = this.#watches.get(balancer);
-    if (known?.rollout === rollout) return known;
-    // Keep the baseline within a phase, so that rolling back one proxy does not excuse the others.
-    const isSame = known?.rollout.revision === revision && known.rollout.phase === phase;
+    const existing = this.#watches.get(balancer);
+    if (existing?.rollout === rollout) return existing;
+    // Reuse the baseline within a phase. A new one would ignore problems that the new settings have already caused.
+    const isSamePhase = existing?.rollout.revision === revision && existing.rollout.phase === phase;
     const unhealthy = proxiesOf(balancer).flatMap(({ proxy, problem }) => (problem === "" ? [] : proxy));
     const canaryMs = replica.state.config.value.balancers[balancer]?.canaryMs ?? 0;
-    const watch = new RolloutWatch(rollout, canaryMs, isSame ? known.unhealthyBefore : new Set(unhealthy));
+    const watch = new RolloutWatch(
+      rollout,
+      canaryMs,
+      isSamePhase ? existing.unhealthyBefore : new Set(unhealthy),
+    );
     this.#watches.set(balancer, watch);
     return watch;
   }
@@ -85,7 +94,7 @@ export class Rollouts {
     const { balancer, revision } = rollout;
     // The record may have changed while another rollout was evaluated.
     if (replica.state.rollouts.get(balancer) !== rollout) return;
-    const watch = this.#watchOf(rollout);
+    const watch = this.#ensureWatch(rollout);
     await checkLocalHealth(balancer);
     const step = watch.next(proxiesOf(balancer), renderErrorOf(balancer), clock.monotonicMs());
     const mayPropose = log.leadership().isLeader || (step?.kind === "returned" && step.proxy !== null);

@@ -6,9 +6,9 @@ import type { AgentRecord } from "../state/model.js";
 type Candidate = Pick<AgentRecord, "id" | "labels" | "proxies">;
 
 export type AgentSelection = {
-  /** Sorted. */
+  /** The IDs of the selected agents, sorted. */
   readonly ids: readonly string[];
-  /** Why no agent was selected. Empty if `ids` is not. */
+  /** Why no agent was selected. Empty if any was. */
   readonly problem: string;
 };
 

@@ -49,7 +49,7 @@ export type BalancerSyncStatus = {
   readonly unclaimed: string;
 };
 
-/** An update normally takes a fraction of a second, even with a reload. */
+/** When a pending update counts as behind. One normally takes a fraction of a second, even with a reload. */
 const BEHIND_AFTER_MS = 2_000;
 
 /** The state of a proxy that has not confirmed its update yet. */
@@ -93,7 +93,7 @@ export function withCommittedRecords(
   });
 }
 
-/** Describes a rollout or rollback in progress. */
+/** Describes a canary rollout or a rollback (stored as phase "returned"). */
 function rolloutNotes(rollout: RolloutRecord | undefined): readonly string[] {
   if (rollout === undefined) return [];
   const { balancer, revision, phase, canary, reason } = rollout;
@@ -105,9 +105,9 @@ function rolloutNotes(rollout: RolloutRecord | undefined): readonly string[] {
     ];
   }
   if (phase !== "returned") return [];
-  const why = reason === "" ? "requested by an operator" : reason;
+  const cause = reason === "" ? "requested by an operator" : reason;
   return [
-    `Rolled back to the settings from before revision ${revision} (${why}); fix the configuration, or run "duckctl balancers rollback ${balancer} --undo"`,
+    `Rolled back to the settings from before revision ${revision} (${cause}); fix the configuration, or run "duckctl balancers rollback ${balancer} --undo"`,
   ];
 }
 
@@ -149,18 +149,24 @@ export function committedStatus(
   const { appliedGeneration, wantedGeneration, error } = known;
   const hasWanted = appliedGeneration === proxy.wantedGeneration;
   const isConverged = error === "" && hasWanted;
-  const isGone = error === NOT_CONNECTED;
+  const isDisconnected = error === NOT_CONNECTED;
   const { lagMs } = proxy;
-  const isFailed = isGone || (error !== "" && wantedGeneration === proxy.wantedGeneration);
+  const isFailed = isDisconnected || (error !== "" && wantedGeneration === proxy.wantedGeneration);
   return {
     ...proxy,
     appliedGeneration,
     observedGeneration: "",
-    state: isConverged ? "converged" : isGone ? "unreachable" : isFailed ? "failed" : waitingState(lagMs),
+    state: isConverged
+      ? "converged"
+      : isDisconnected
+        ? "unreachable"
+        : isFailed
+          ? "failed"
+          : waitingState(lagMs),
     // The stored text is a protocol constant that released versions compare.
-    error: isGone ? "The proxy is not connected to any coordinator" : isFailed ? error : "",
+    error: isDisconnected ? "The proxy is not connected to any coordinator" : isFailed ? error : "",
     // A disconnected proxy may still run the wanted generation.
-    lagMs: isConverged || (isGone && hasWanted) ? 0 : lagMs,
+    lagMs: isConverged || (isDisconnected && hasWanted) ? 0 : lagMs,
     ageMs: Math.max(0, nowMs - known.atMs),
   };
 }

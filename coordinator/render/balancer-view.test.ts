@@ -9,7 +9,7 @@ import { haproxyConfig } from "../../test/support/haproxy-views.js";
 import { nginxConfig } from "../../test/support/nginx-golden.js";
 import type { MemberRecord, NodeRecord, StateView } from "../state/model.js";
 import { balancerView } from "./balancer-view.js";
-import { ONCE_COMMENT, TUNNEL_COMMENT } from "./nginx/comments.js";
+import { NO_RETRY_COMMENT, TUNNEL_COMMENT } from "./nginx/comments.js";
 import { renderBalancer } from "./render.js";
 
 const template = haproxyConfig({
@@ -89,5 +89,5 @@ test("nginx files keep the comments of the last release until all coordinators a
     "# A WebSocket may be silent for long.",
     "# What changes something is never sent twice.",
   ]);
-  assert.deepEqual(commentsAt(16), [TUNNEL_COMMENT, ONCE_COMMENT]);
+  assert.deepEqual(commentsAt(16), [TUNNEL_COMMENT, NO_RETRY_COMMENT]);
 });

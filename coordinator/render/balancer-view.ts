@@ -17,12 +17,17 @@ export type BalancerView = {
   readonly clusters: readonly ClusterSlice[];
   /** Clusters that the load balancer references but that do not exist. */
   readonly missing: readonly string[];
-  /** Set while older coordinators may be members: rendered comments must then match theirs, or the generations would differ. */
+  /**
+   * Set while older coordinators may be members. Rendered comments must match theirs, or the generations would differ.
+   */
   readonly hasLegacyComments?: true;
-  /** Set below the feature level `alignedProxies`, for the same reason: the settings of that level are left out. */
+  /**
+   * Likewise, until the feature level `alignedProxies`: directives that older coordinators do not render are omitted.
+   */
   readonly hasLegacySettings?: true;
 };
 
+/** A cluster as one frontend sees it. A node's `place` is its rotation state: in, draining or out. */
 export type ClusterSlice = {
   readonly name: string;
   readonly type: ClusterType;
@@ -30,7 +35,7 @@ export type ClusterSlice = {
   readonly visibleRole: NodeRole | null;
   /** Set for a frontend with `role: primary` whose servers accept a plain TCP connection, without TLS. */
   readonly isPlainPrimary?: true;
-  /** Absent: the health checks do not use TLS. */
+  /** How the health checks use TLS. Absent if they do not. */
   readonly checkedTls?: CheckedTls;
   /** Sorted by address. */
   readonly nodes: readonly NodeSlice[];
@@ -65,7 +70,7 @@ export function balancerView(state: StateView, balancer: BalancerConfig): Balanc
     // Without checks, an agent's report about one supervised server must not exclude the other nodes.
     const isUnchecked = !decided.has(cluster) || clusters[cluster]?.checks.length === 0;
     const place = isUnchecked && !isAssessed(record) ? "in" : rotation.place;
-    nodes.push(sliceOf(record, place, isIpUsable ? ip : undefined));
+    nodes.push(cachedNodeSlice(record, place, isIpUsable ? ip : undefined));
   }
 
   const clusterSlices: ClusterSlice[] = [];
@@ -77,10 +82,10 @@ export function balancerView(state: StateView, balancer: BalancerConfig): Balanc
       continue;
     }
     nodes.sort((a, b) => (a.addr < b.addr ? -1 : 1));
-    const slice = { name: cluster, type: config.type, visibleRole: visibleRoleOf(config), nodes };
+    const slice = { name: cluster, type: config.type, visibleRole: checkableRoleOf(config), nodes };
     const checkedTls = checkedTlsOf(config.checks);
     clusterSlices.push(
-      ...perFrontend({ ...slice, ...(checkedTls && { checkedTls }) }, balancer, config, state),
+      ...slicesPerFrontend({ ...slice, ...(checkedTls && { checkedTls }) }, balancer, config, state),
     );
   }
   return {
@@ -92,8 +97,8 @@ export function balancerView(state: StateView, balancer: BalancerConfig): Balanc
   };
 }
 
-/** One slice for each frontend that routes to the cluster, with the nodes placed for that frontend's role. */
-function perFrontend(
+/** One slice for each frontend that routes to the cluster, with the nodes in rotation for that frontend's role. */
+function slicesPerFrontend(
   slice: ClusterSlice,
   { frontends }: BalancerConfig,
   { checks }: ClusterConfig,
@@ -117,7 +122,7 @@ function perFrontend(
 const slices = new WeakMap<NodeRecord, NodeSlice>();
 
 /** Returns the same object while the node is unchanged, so that renderers can cache by identity. */
-function sliceOf(record: NodeRecord, place: NodeSlice["place"], ip: string | undefined): NodeSlice {
+function cachedNodeSlice(record: NodeRecord, place: NodeSlice["place"], ip: string | undefined): NodeSlice {
   const before = slices.get(record);
   if (before !== undefined && before.place === place && before.ip === ip) return before;
   const { addr, attributes } = record;
@@ -148,7 +153,7 @@ export function resolvedAddressOf({ ip }: NodeSlice, address: Address): Address 
   return ip === undefined || address.kind === "unix" ? address : { ...address, host: ip };
 }
 
-function visibleRoleOf({ type, checks }: ClusterConfig): NodeRole | null {
+function checkableRoleOf({ type, checks }: ClusterConfig): NodeRole | null {
   if (!CLUSTER_TYPES[type].hasRoles) return null;
   const roles = checks.map(({ options }) => options["require_role"]).filter((role) => role !== undefined);
   const [role] = roles;

@@ -12,10 +12,10 @@ type PlacedNode = {
 };
 
 /**
- * The nodes of a Redis cluster as a frontend for one role sees them. Writes go only to the primary, even when panic mode
- * or the removal budget keeps other nodes in rotation. Reads go to replicas, and to the primary when none is left.
- * While no node has reported a role, all nodes keep their place.
- * @param nodes The nodes of `cluster` with their ordinary places.
+ * The nodes of a Redis cluster as a frontend for one role sees them. Writes go only to the primary, even when panic
+ * mode or the removal budget keeps other nodes in rotation. Reads go to replicas, and to the primary when none is left.
+ * The nodes are returned unchanged while none has reported a role.
+ * @param nodes The nodes of `cluster`, each with its rotation state (`place`) regardless of the frontend.
  */
 export function placeNodesByRole<Node extends PlacedNode>(
   role: Role,

@@ -32,7 +32,7 @@ export type NodeTls = {
   readonly certificate: string | null;
 };
 
-/** Null if the node does not use TLS. */
+/** The TLS settings for connections to a node. Null if the node does not use TLS. */
 export function nodeTlsOf(
   attributes: NodeAttributes,
   address: Address,
@@ -43,7 +43,7 @@ export function nodeTlsOf(
   const sni = fixedNameOf(stringAttribute(attributes, "sni"));
   const verifyHost = stringAttribute(attributes, "verifyhost");
   const isVerified = stringAttribute(attributes, "verify") !== "none";
-  // Load balancers verify the name that they send, so an unverified one could fail where the checks pass.
+  // Load balancers verify the SNI that they send. A name that the checks did not verify could fail although they pass.
   const checkedName = checked?.isNameVerified === true || !isVerified ? checked?.serverName : null;
   return {
     name: sni ?? hostNameOf(verifyHost ?? "") ?? checkedName ?? host,
@@ -56,7 +56,7 @@ export function nodeTlsOf(
   };
 }
 
-/** Undefined if no check uses TLS on the port that gets the traffic. */
+/** How the health checks use TLS. Undefined if none uses it on the port that gets the traffic. */
 export function checkedTlsOf(checks: readonly CheckConfig[]): CheckedTls | undefined {
   const candidates = checks.flatMap(({ options }): readonly CheckedTls[] => {
     const { url = "/", tls = false } = options as { readonly url?: unknown; readonly tls?: TlsOption };
@@ -78,7 +78,7 @@ function fixedNameOf(sni: string | null): string | null {
   return /^str\(([\w.-]+)\)$/.exec(sni)?.[1] ?? (sni.includes("_") ? null : hostNameOf(sni));
 }
 
-/** Null for IP addresses, which SNI must not contain (RFC 6066, section 3), and for text that is not a host name. */
+/** Returns `text` as an SNI host name. Null if it is none, such as an IP address (RFC 6066, section 3). */
 function hostNameOf(text: string): string | null {
   return /^[\w.-]{1,254}$/.test(text) && /[a-z]/i.test(text) ? publicHost(text) : null;
 }

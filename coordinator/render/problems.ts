@@ -2,7 +2,7 @@ import { frontendOf } from "./balancer-view.js";
 import type { BalancerView } from "./balancer-view.js";
 import { hasControlCharacter, isValidProxyName } from "./text.js";
 
-/** The errors that prevent rendering. A line with a control character is fatal, as it might be an ACL. */
+/** The errors that prevent rendering. A user's line with a control character is not just dropped: it may be an ACL. */
 export function renderErrorsOf(view: BalancerView): readonly string[] {
   const { balancer, clusters, missing } = view;
   const problems: string[] = [];
@@ -23,7 +23,7 @@ export function renderErrorsOf(view: BalancerView): readonly string[] {
       );
     }
   }
-  for (const [source, line] of linesOf(view)) {
+  for (const [source, line] of userLinesWithSource(view)) {
     if (hasControlCharacter(line)) {
       problems.push(
         `${source} ${JSON.stringify(line)} contains a control character; write one line per entry`,
@@ -33,7 +33,7 @@ export function renderErrorsOf(view: BalancerView): readonly string[] {
   return problems;
 }
 
-function linesOf({ balancer, clusters }: BalancerView): readonly (readonly [string, string])[] {
+function userLinesWithSource({ balancer, clusters }: BalancerView): readonly (readonly [string, string])[] {
   if (balancer.mode === "marker") return [];
   const lines: [string, string][] = [];
   const add = (source: string, values: readonly string[]): void => {

@@ -17,7 +17,7 @@ export type PartOptions<Part> = {
   readonly balancer: BalancerConfig;
   /** A cache key for all other inputs of `make`. */
   readonly variant: string;
-  /** To omit the node, it either calls `warn` and returns null, or throws. */
+  /** Renders one node. To omit the node, it either calls `warn` and returns null, or throws. */
   readonly make: (node: NodeSlice, address: Address, warn: (problem: string) => void) => Part | null;
 };
 

@@ -1,8 +1,8 @@
 /** Admission control for trigger runs: limits how many commands and requests run concurrently. */
-/** Limits the commands that started within `FRESH_MS`, because a starting process needs CPU time. */
-const MAX_FRESH_COMMANDS = 32;
+/** Limits the commands that started within `STARTUP_MS`, because a starting process needs CPU time. */
+const MAX_STARTING_COMMANDS = 32;
 /** A command that runs for longer than this is assumed to be mostly idle. */
-const FRESH_MS = 1_000;
+const STARTUP_MS = 1_000;
 /** Limits all running commands, because each needs memory. It is higher so that hung ones do not block others. */
 const MAX_COMMANDS = 64;
 /** Each request needs a socket. The limit is high because many clusters may share one unresponsive receiver. */
@@ -32,14 +32,16 @@ export function admitRuns<Run>(
 ): AdmittedRuns<Run> {
   const running = [...inFlight];
   const commands = running.filter(({ cost }) => cost === "command");
-  const fresh = commands.map(({ sinceMs }) => sinceMs).filter((sinceMs) => nowMs - sinceMs < FRESH_MS);
+  const recentStartsMs = commands
+    .map(({ sinceMs }) => sinceMs)
+    .filter((sinceMs) => nowMs - sinceMs < STARTUP_MS);
   const freeCommands = MAX_COMMANDS - commands.length;
   const capacity = {
-    command: Math.max(0, Math.min(MAX_FRESH_COMMANDS - fresh.length, freeCommands)),
+    command: Math.max(0, Math.min(MAX_STARTING_COMMANDS - recentStartsMs.length, freeCommands)),
     request: Math.max(0, MAX_REQUESTS - (running.length - commands.length)),
   };
   const runs = ready.filter((run) => capacity[costOf(run)]-- > 0);
   const isHeldBack = capacity.command < 0 && freeCommands > 0;
-  const oldestMs = fresh.length === 0 ? nowMs : Math.min(...fresh);
-  return { runs, retryInMs: isHeldBack ? oldestMs + FRESH_MS - nowMs : null };
+  const oldestMs = recentStartsMs.length === 0 ? nowMs : Math.min(...recentStartsMs);
+  return { runs, retryInMs: isHeldBack ? oldestMs + STARTUP_MS - nowMs : null };
 }

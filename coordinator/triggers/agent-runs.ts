@@ -20,7 +20,7 @@ type AgentRunsOptions = {
   readonly replica: Replica;
   readonly isLeader: () => boolean;
   readonly fleet: Pick<Fleet, "sessions" | "run" | "listen">;
-  /** Its wall time is the leader's. */
+  /** The leader's clock, which decides when a run is due. */
   readonly clock: Clock;
   readonly logger: Logger;
   /** Identifies this coordinator process. Runs are started under this name. */
@@ -71,12 +71,12 @@ export class AgentRunDispatcher {
     let sessions: ReadonlyMap<string, AgentSession> | null = null;
     let nextAtMs = Infinity;
     const nowMs = clock.wallMs();
-    const busy = new Set<string>();
+    const busySlots = new Set<string>();
     for (const run of openRuns(replica.state.runs)) {
       if (run.host?.kind !== "agent") continue;
       const slot = slotOf(run);
-      if (busy.has(slot)) continue;
-      busy.add(slot);
+      if (busySlots.has(slot)) continue;
+      busySlots.add(slot);
       if (this.#proposing.has(run.id)) continue;
       if (run.outcome === "started" && this.#sent.get(run.id) === run.startIndex) continue;
       if (run.outcome === "pending" && run.notBeforeMs > nowMs) {
@@ -185,7 +185,7 @@ function dispatchError(
   // An agent chooses its own labels, so they grant no access to an event, which contains node addresses.
   if (!mayAccessCluster(session, cluster))
     return `The certificate of agent "${session.id}" does not cover cluster "${cluster}": issue one that does, or exclude the agent with the labels in run_on`;
-  // Checked here, because older agents do not respond to such an order.
+  // Checked here, because older agents do not respond to a request for an unknown command.
   const unknown = commands.find((name) => session.commands?.includes(name) !== true);
   if (unknown === undefined) return null;
   return `Agent "${session.id}" has no command "${unknown}": add it to agent.commands in the agent's configuration file`;

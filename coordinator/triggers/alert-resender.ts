@@ -22,7 +22,7 @@ export type ResendFailure = {
   readonly cluster: string;
   readonly trigger: string;
   readonly error: string;
-  /** Unix milliseconds. */
+  /** When the failures began, in Unix milliseconds. */
   readonly sinceMs: number;
 };
 
@@ -35,7 +35,7 @@ type Batch = readonly [DueAlert, ...DueAlert[]];
 export class AlertResender {
   readonly #options: AlertResenderOptions;
   readonly #closing = new AbortController();
-  /** Both maps are keyed by the receiver's configuration. */
+  /** The requests in flight. This map and `#failures` are keyed by the receiver's configuration. */
   readonly #sending = new Map<string, Promise<void>>();
   readonly #failures = new Map<string, ResendFailure>();
   #cancelTimer: (() => void) | null = null;
@@ -57,12 +57,12 @@ export class AlertResender {
     if (this.#closing.signal.aborted) return;
     this.#cancelTimer?.();
     this.#cancelTimer = clock.after(RESEND_EVERY_MS, () => void this.resend());
-    const isElected = isLeader() && !this.#wasLeader;
+    const isNewLeader = isLeader() && !this.#wasLeader;
     this.#wasLeader = isLeader();
     const hasAlerts = this.#batches().size > 0;
     try {
-      // With old state, a new leader would miss alerts, and a deposed one would fire alerts that are resolved.
-      if (isElected || hasAlerts) await replica.readBarrier();
+      // With stale state, a new leader would miss alerts, and a deposed one would fire alerts that are resolved.
+      if (isNewLeader || hasAlerts) await replica.readBarrier();
     } catch (thrown) {
       if (hasAlerts) logger.warn("trigger.resend_skipped", { error: messageOf(thrown) });
       return;
@@ -86,7 +86,7 @@ export class AlertResender {
     await Promise.all(this.#sending.values());
   }
 
-  /** Clusters that share a receiver share its requests. */
+  /** The alerts to resend, grouped by receiver, so that clusters with the same receiver share its requests. */
   #batches(): ReadonlyMap<string, Batch> {
     const { replica, clock, isLeader } = this.#options;
     if (!isLeader() || this.#closing.signal.aborted) return new Map();
@@ -113,7 +113,7 @@ export class AlertResender {
     if (current !== undefined) await this.#send(key, current);
   }
 
-  /** Resolves to the error, or to an empty string. */
+  /** Posts a batch to its Alertmanager. Resolves to the error, or to an empty string on success. */
   async #post(batch: Batch): Promise<string> {
     try {
       const { postAlerts } = await import("../../triggers/actions/alertmanager.js");

@@ -1,4 +1,6 @@
-/** Derives from the replicated state what each Alertmanager should know, so that a new leader can continue. Pure. */
+/**
+ * Derives the alerts to resend to each Alertmanager from the replicated state, so that a new leader can continue. Pure.
+ */
 import type { AlertmanagerAction, ActionConfig } from "../../common/config/model.js";
 import { ALERT_VALID_MS, alertOf, certificateAlert, incidentAlert } from "../../triggers/notices/alerts.js";
 import type { Alert } from "../../triggers/notices/alerts.js";
@@ -10,9 +12,9 @@ import { eventAddrsOf } from "../state/triggers/new-run.js";
 import { eventJson } from "./environment.js";
 import { actionsOf, triggerOf } from "./run-attempts.js";
 
-/** During an upgrade an older coordinator, which does not resend, may become the leader. Milliseconds. */
+/** An alert's lifetime during an upgrade, when an older coordinator that does not resend may become the leader. */
 const VALID_WITHOUT_RESEND_MS = 86_400_000;
-/** Alertmanager asks its clients to repeat a resolution for this long. Milliseconds. */
+/** Alertmanager expects its clients to repeat a resolved alert for this long. */
 const RESOLVED_RESEND_MS = 300_000;
 
 export type DueAlert = {
@@ -35,8 +37,8 @@ function* incidentAlerts(state: StateView, nowMs: number): Iterable<DueAlert> {
     for (const { id: trigger, escalateAfterMs, actions } of incidentTriggers(state, cluster)) {
       if (escalateAfterMs !== undefined && !news.some(({ triggers }) => triggers.includes(trigger))) continue;
       for (const action of actions.filter(isAlertmanager)) {
-        const about = { cluster: clusters[0].name, atMs: closedAtMs ?? nowMs };
-        const alert = incidentAlert(currentIncidentReport(state, incident), about, action.labels);
+        const subject = { cluster: clusters[0].name, atMs: closedAtMs ?? nowMs };
+        const alert = incidentAlert(currentIncidentReport(state, incident), subject, action.labels);
         const isResent = closedAtMs !== null || allows(state, "resentAlerts");
         const end = isResent ? alert.end : { expiresInMs: VALID_WITHOUT_RESEND_MS };
         yield { cluster, trigger, action, alert: { ...alert, end } };
@@ -45,7 +47,7 @@ function* incidentAlerts(state: StateView, nowMs: number): Iterable<DueAlert> {
   }
 }
 
-/** An expiring certificate is a condition. Only the runs remember that one was resolved. */
+/** Alerts for expiring certificates. Firing ones come from `state.conditions`; resolved ones exist only in runs. */
 function* certificateAlerts(state: StateView, nowMs: number): Iterable<DueAlert> {
   for (const condition of state.conditions.values()) {
     if (condition.kind !== "nodeCertificate") continue;
@@ -68,7 +70,7 @@ function* certificateAlerts(state: StateView, nowMs: number): Iterable<DueAlert>
   }
 }
 
-/** Failovers and other events have no end. Their alerts fire for a fixed time after they were delivered. */
+/** Alerts for failovers and other events that are never resolved. They fire for a fixed time after delivery. */
 function* eventAlerts(state: StateView, nowMs: number): Iterable<DueAlert> {
   // An older coordinator may have sent the event with other labels.
   if (!allows(state, "resentAlerts")) return;
@@ -82,7 +84,8 @@ function* eventAlerts(state: StateView, nowMs: number): Iterable<DueAlert> {
     const expiresInMs = (finishedAtMs ?? -Infinity) + ALERT_VALID_MS - nowMs;
     if (outcome !== "succeeded" || expiresInMs <= 0 || event.incident !== undefined) continue;
     if (event.certificate !== undefined) continue;
-    // A finished run does not keep its addresses. The current ones would replace the numbers in the summary of an older event.
+    // A finished run drops its node addresses, so the current ones are used. Their counts are right only for the newest
+    // event.
     const hasCounts = event.type === "active" || event.type === "nodes";
     if (hasCounts && event.index !== newestIndex.get(`${cluster}/${trigger}`)) continue;
     for (const action of actionsOf(run, triggerOf({ state }, run)).filter(isAlertmanager)) {

@@ -26,11 +26,11 @@ export type RunsView = {
 };
 
 export type NextRuns = {
-  /** May start now, oldest first, at most one per trigger. */
+  /** Runs that may start now, oldest first, at most one per lane (see `nextRuns`). */
   readonly ready: readonly RunRecord[];
   /** Runs that this coordinator started earlier. Their result must be recovered from this host. */
   readonly inherited: readonly RunRecord[];
-  /** To be recorded as failed. */
+  /** Runs whose coordinator has disappeared, to be recorded as failed. */
   readonly lost: readonly RunRecord[];
   /** When to call `nextRuns` again, in Unix milliseconds. Null if only a state change can create work. */
   readonly nextAtMs: number | null;
@@ -40,8 +40,8 @@ export type NextRuns = {
 const OWNER_POLL_MS = 1_000;
 
 /**
- * Selects the runs to execute. The runs of one trigger execute sequentially in event order, so that the last event's
- * command has the last effect. Different triggers run concurrently.
+ * Selects the runs to execute. Runs of one lane (a trigger, or one of its actions) execute sequentially in event order,
+ * so that the last event's command has the last effect. Different lanes run concurrently.
  */
 export function nextRuns({ runs, executing, nowMs, ownershipOf, ...view }: RunsView): NextRuns {
   const ready: RunRecord[] = [];
@@ -55,7 +55,7 @@ export function nextRuns({ runs, executing, nowMs, ownershipOf, ...view }: RunsV
   for (const run of openRuns(runs)) {
     const isOwn = run.host?.kind === "coordinator" && run.host.id === view.ownId;
     if (run.host !== undefined && !isOwn) continue;
-    const isLeader = view.isLeader || isOwn;
+    const mayStart = view.isLeader || isOwn;
     const lane = `${run.cluster}/${run.trigger}/${run.action ?? ""}`;
     if (busyLanes.has(lane)) continue;
     const isWaiting = run.outcome === "pending" && run.notBeforeMs > nowMs;
@@ -64,10 +64,10 @@ export function nextRuns({ runs, executing, nowMs, ownershipOf, ...view }: RunsV
     if (run.outcome === "started") {
       const ownership = isOwn ? "here" : ownershipOf(run);
       if (ownership === "here") inherited.push(run);
-      else if (!isLeader) continue;
+      else if (!mayStart) continue;
       else if (ownership === "lost") lost.push(run);
       else wakeAt(nowMs + OWNER_POLL_MS);
-    } else if (!isLeader) continue;
+    } else if (!mayStart) continue;
     else if (run.notBeforeMs <= nowMs) ready.push(run);
     else wakeAt(run.notBeforeMs);
   }

@@ -81,13 +81,13 @@ export function startTriggerRunner(options: TriggerRunnerOptions): TriggerRunner
   const executing = new Map<string, ActiveRun>();
   const keeper = options.keeper ?? new RunKeeper({ dir: options.dir, clock, logger });
   /** Kills running commands. */
-  const abort = new AbortController();
-  /** Stops starting runs, and waiting for commands inherited from an earlier process. */
+  const killCommands = new AbortController();
+  /** Aborts on shutdown. No further run starts, and the wait for commands of an earlier process ends. */
   const stopping = new AbortController();
   /** Stops retrying to commit results. */
-  const givingUp = new AbortController();
+  const stopCommitting = new AbortController();
   // Each run listens to these signals, and there may be hundreds of runs.
-  setMaxListeners(0, abort.signal, stopping.signal, givingUp.signal);
+  setMaxListeners(0, killCommands.signal, stopping.signal, stopCommitting.signal);
   let cancelTimer: (() => void) | null = null;
 
   const wake = (): void => {
@@ -107,9 +107,9 @@ export function startTriggerRunner(options: TriggerRunnerOptions): TriggerRunner
     for (const run of lost) track(run, () => finish(run, LOST_OUTCOME));
     const costOf = (run: RunRecord): RunCost => costOfTrigger(triggerOf(replica, run));
     const admitted = admitRuns(ready, { inFlight: executing.values(), costOf, nowMs: clock.monotonicMs() });
-    for (const run of admitted.runs) track(run, () => execute(run));
-    const dueMs = nextAtMs === null ? Infinity : nextAtMs - clock.wallMs();
-    const wakeInMs = Math.min(dueMs, admitted.retryInMs ?? Infinity);
+    for (const run of admitted.runs) track(run, () => startRun(run));
+    const untilNextRunMs = nextAtMs === null ? Infinity : nextAtMs - clock.wallMs();
+    const wakeInMs = Math.min(untilNextRunMs, admitted.retryInMs ?? Infinity);
     if (wakeInMs < Infinity) cancelTimer = clock.after(Math.max(1, wakeInMs), wake);
   };
 
@@ -136,25 +136,27 @@ export function startTriggerRunner(options: TriggerRunnerOptions): TriggerRunner
     if (recovered.kind === "stillRunning") return;
     if (recovered.kind === "ended") await finish(run, recovered.outcome);
     // The coordinator crashed before the command began, or the response to `startRun` was late or lost.
-    else if (recovered.kind === "notBegun" || run.startedBy === options.owner) await perform(run, -Infinity);
+    else if (recovered.kind === "notBegun" || run.startedBy === options.owner)
+      await executeAndRecord(run, -Infinity);
     else await finish(run, UNKNOWN_OUTCOME);
   };
 
-  const execute = async (run: RunRecord): Promise<void> => {
+  const startRun = async (run: RunRecord): Promise<void> => {
     const limitMs = runLimitMs(actionsOf(run, triggerOf(replica, run)));
     await cleanedUp;
-    const order = await keeper.prepare({ ...run, attempts: run.attempts + 1 }, limitMs);
+    const prepared = await keeper.prepare({ ...run, attempts: run.attempts + 1 }, limitMs);
     const proposedAtMs = clock.monotonicMs();
     const { result } = await replica.propose({ type: "startRun", runId: run.id, limitMs }, options.owner);
     // Rejected if the run was already started, for example before a restart, or if its cluster was removed.
-    if (result.isAccepted) await perform(replica.state.runs.get(run.id) ?? run, proposedAtMs, order);
+    if (result.isAccepted)
+      await executeAndRecord(replica.state.runs.get(run.id) ?? run, proposedAtMs, prepared);
   };
 
-  /** `ownedAtMs` is the monotonic time at which this process last knew that it owns the run. */
-  const perform = async (
+  /** Executes a started run and records its result. `ownedAtMs`: when its ownership was last confirmed (monotonic). */
+  const executeAndRecord = async (
     run: RunRecord,
     ownedAtMs: number,
-    order: PreparedRun | null = null,
+    prepared: PreparedRun | null = null,
   ): Promise<void> => {
     // After a stall, the leader may have declared the run lost, so confirm ownership first.
     for (let atMs = ownedAtMs; clock.monotonicMs() - atMs > KEEPER_SLACK_MS / 2;) {
@@ -162,7 +164,7 @@ export function startTriggerRunner(options: TriggerRunnerOptions): TriggerRunner
       await replica.readBarrier();
       if (!isCurrentAttempt(replica, run)) return;
     }
-    const outcome = await runActions(run, triggerOf(replica, run), order);
+    const outcome = await runActions(run, triggerOf(replica, run), prepared);
     logger.info("trigger.run_finished", {
       run: run.id,
       cluster: run.cluster,
@@ -177,7 +179,7 @@ export function startTriggerRunner(options: TriggerRunnerOptions): TriggerRunner
   const runActions = async (
     run: RunRecord,
     trigger: TriggerConfig | undefined,
-    order: PreparedRun | null,
+    prepared: PreparedRun | null,
   ): Promise<ActionOutcome> => {
     if (trigger === undefined) {
       const error = `Trigger "${run.trigger}" was removed from the configuration`;
@@ -192,7 +194,14 @@ export function startTriggerRunner(options: TriggerRunnerOptions): TriggerRunner
     // Run IDs repeat if the log is lost, so the key includes the creation time.
     const key = `run_${run.id.replaceAll(".", "-")}_${run.createdAtMs}`;
     const { recipients } = run;
-    return keeper.run(run, { order, actions, key, input: eventJson(run), recipients, signal: abort.signal });
+    return keeper.run(run, {
+      order: prepared,
+      actions,
+      key,
+      input: eventJson(run),
+      recipients,
+      signal: killCommands.signal,
+    });
   };
 
   const finish = async (run: RunRecord, outcome: ActionOutcome): Promise<void> => {
@@ -203,8 +212,8 @@ export function startTriggerRunner(options: TriggerRunnerOptions): TriggerRunner
         break;
       } catch (thrown) {
         const isTransient = thrown instanceof ClusterduckError && TRANSIENT_ERRORS.includes(thrown.code);
-        if (!isTransient || givingUp.signal.aborted) throw thrown;
-        await clock.sleep(RECORD_RETRY_MS, givingUp.signal);
+        if (!isTransient || stopCommitting.signal.aborted) throw thrown;
+        await clock.sleep(RECORD_RETRY_MS, stopCommitting.signal);
       }
     }
     await keeper.forget(run);
@@ -234,11 +243,11 @@ export function startTriggerRunner(options: TriggerRunnerOptions): TriggerRunner
       stopping.abort();
       for (const unsubscribe of subscriptions) unsubscribe();
       cancelTimer?.();
-      const cancelAbort = clock.after(graceMs, () => abort.abort());
-      const cancelGivingUp = clock.after(graceMs + RECORD_MAX_MS, () => givingUp.abort());
+      const cancelKill = clock.after(graceMs, () => killCommands.abort());
+      const cancelStopCommitting = clock.after(graceMs + RECORD_MAX_MS, () => stopCommitting.abort());
       await Promise.all([...executing.values()].map(({ settled }) => settled));
-      cancelAbort();
-      cancelGivingUp();
+      cancelKill();
+      cancelStopCommitting();
       await cleanedUp;
       await keeper.close();
     },

@@ -36,7 +36,7 @@ export function outcomeOf(
 
 /** A stub for load balancers that do not use Envoy. */
 export const NO_ENVOYS: DeliveryOptions["envoys"] = {
-  want: () => undefined,
+  setBundles: () => undefined,
   retry: () => undefined,
   forget: () => undefined,
   statuses: () => [],

@@ -20,16 +20,16 @@ export function encodeAssignment(json: JsonObject, cache: EndpointCache, toBytes
   const { endpoints: groups, ...assignment } = json;
   const before = new Map(cache);
   cache.clear();
-  const whole = new BinaryWriter().raw(toBytes(`${PACKAGE}.ClusterLoadAssignment`, assignment));
+  const assignmentWriter = new BinaryWriter().raw(toBytes(`${PACKAGE}.ClusterLoadAssignment`, assignment));
   for (const { lb_endpoints: endpoints, ...group } of groups as readonly JsonObject[]) {
-    const part = new BinaryWriter().raw(toBytes(`${PACKAGE}.LocalityLbEndpoints`, group));
+    const groupWriter = new BinaryWriter().raw(toBytes(`${PACKAGE}.LocalityLbEndpoints`, group));
     for (const endpoint of endpoints as readonly JsonObject[]) {
       const key = JSON.stringify(endpoint);
       const bytes = before.get(key) ?? toBytes(`${PACKAGE}.LbEndpoint`, endpoint);
       cache.set(key, bytes);
-      part.tag(ENDPOINTS_FIELD, WireType.LengthDelimited).bytes(bytes);
+      groupWriter.tag(ENDPOINTS_FIELD, WireType.LengthDelimited).bytes(bytes);
     }
-    whole.tag(ENDPOINTS_FIELD, WireType.LengthDelimited).bytes(part.finish());
+    assignmentWriter.tag(ENDPOINTS_FIELD, WireType.LengthDelimited).bytes(groupWriter.finish());
   }
-  return whole.finish();
+  return assignmentWriter.finish();
 }

@@ -36,7 +36,7 @@ export class EnvoyLoadReports {
     );
   }
 
-  /** Null if the Envoy has not reported recently. */
+  /** The Envoy's traffic counters and any recent error spike. Null if it has not reported recently. */
   healthOf(balancer: string, proxy: string): ProxyHealth | null {
     const samples = this.#samples.get(`${balancer}@${proxy}`) ?? [];
     const [before, newest] = [samples[0], samples.at(-1)];
@@ -98,9 +98,9 @@ export class EnvoyLoadReports {
     }
     // Limit memory use: a report that comes too early replaces the previous sample.
     const isEarly = nowMs - (samples.at(-2)?.atMs ?? nowMs - RECENT_MS) < (REPORT_EVERY_SEC * 1_000) / 2;
-    const kept = isEarly ? samples.slice(0, -1) : samples;
+    const retained = isEarly ? samples.slice(0, -1) : samples;
     // Keep the newest sample outside the window as the baseline.
-    const baseline = kept.findLastIndex(({ atMs }) => nowMs - atMs >= RECENT_MS);
-    this.#samples.set(key, [...kept.slice(Math.max(0, baseline)), sum]);
+    const baseline = retained.findLastIndex(({ atMs }) => nowMs - atMs >= RECENT_MS);
+    this.#samples.set(key, [...retained.slice(Math.max(0, baseline)), sum]);
   }
 }

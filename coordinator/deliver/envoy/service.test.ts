@@ -26,7 +26,7 @@ test("an Envoy that died with its coordinator is unreachable, but one connected 
   const { clock, envoys, record, states } = startOnLeader(t);
   await record("gone", "g1", "");
   await record("elsewhere", "g1", "");
-  envoys.want("edge", () => bundleFixture("g1", { kind: "envoy" }));
+  envoys.setBundles("edge", () => bundleFixture("g1", { kind: "envoy" }));
   let others: readonly string[] | null = null;
   envoys.setRemoteEnvoys(() => others);
 
@@ -47,7 +47,7 @@ test("an Envoy that has been silent for an hour is dropped from the status", asy
   await record("elsewhere", "g2", "");
   await record("refusing", "g2", "Envoy refuses its listeners: the port is in use");
   await record("silent", "g1", "");
-  envoys.want("edge", () => bundleFixture("g2", { kind: "envoy" }));
+  envoys.setBundles("edge", () => bundleFixture("g2", { kind: "envoy" }));
 
   await clock.advance(3_600_000);
   assert.deepEqual(states(), ["elsewhere converged", "gone unreachable", "refusing failed", "silent behind"]);
@@ -56,7 +56,7 @@ test("an Envoy that has been silent for an hour is dropped from the status", asy
   assert.deepEqual(states(), ["elsewhere converged", "refusing failed"]);
 
   // An Envoy connected to another coordinator gets time to respond.
-  envoys.want("edge", () => bundleFixture("g3", { kind: "envoy" }));
+  envoys.setBundles("edge", () => bundleFixture("g3", { kind: "envoy" }));
   assert.ok(states().includes("elsewhere pending"));
 });
 
@@ -70,7 +70,7 @@ test("the number of Envoy names and the length of NACK errors are limited", asyn
     routes: [],
     secrets: [],
   });
-  envoys.want("edge", () => bundleFixture("g1", { kind: "envoy", files: [{ role: "config", text }] }));
+  envoys.setBundles("edge", () => bundleFixture("g1", { kind: "envoy", files: [{ role: "config", text }] }));
   const { deliveries } = replica.state;
 
   await nack(envoys, "edge1", { why: "x".repeat(1_000_000), isOver: () => deliveries.has("edge@edge1") });

@@ -26,7 +26,7 @@ import { PROXY_EXPIRY_MS, NOT_CONNECTED } from "../../state/proxies/deliveries.j
 import { committedStatus } from "../sync-status.js";
 import type { ProxySyncStatus } from "../sync-status.js";
 import { DeliveryRecorder } from "../recorder.js";
-import { AbsenceTracker, ENVOY_GONE_MS } from "./absence-tracker.js";
+import { AbsenceTracker, ENVOY_ABSENT_MS } from "./absence-tracker.js";
 import { loadEncoder } from "./encode.js";
 import type { XdsEncoder } from "./encode.js";
 import { assertValidEnvoyNode } from "./node-name.js";
@@ -51,7 +51,7 @@ const PRESENCE_CHECK_MS = 1_000;
 /** The limit of Envoys per load balancer, including those that disconnected within the last hour. */
 const ENVOYS_MAX = 5_000;
 
-const UNKNOWN: Omit<ProxySyncStatus, "target" | "wantedGeneration"> = {
+const EMPTY_STATUS: Omit<ProxySyncStatus, "target" | "wantedGeneration"> = {
   appliedGeneration: "",
   observedGeneration: "",
   state: "pending",
@@ -67,9 +67,9 @@ const UNKNOWN: Omit<ProxySyncStatus, "target" | "wantedGeneration"> = {
 /** The bundle for the named Envoy, or null if there is none yet. */
 export type BundleFor = (proxy: string) => Bundle | null;
 
-type Wanted = {
+type DesiredConfig = {
   readonly bundleFor: BundleFor;
-  /** The generation for an Envoy that a rollout does not single out. */
+  /** The generation for all Envoys that a rollout does not treat individually, as it does the canary. */
   readonly generation: string;
   /** Monotonic time since which this generation is wanted. */
   readonly sinceMs: number;
@@ -82,7 +82,7 @@ export class EnvoyService {
   readonly services: readonly BoundService[];
   readonly #options: EnvoyServiceOptions;
   readonly #loadReports: EnvoyLoadReports;
-  readonly #wanted = new Map<string, Wanted>();
+  readonly #desired = new Map<string, DesiredConfig>();
   readonly #streams = new Set<EnvoyStream>();
   readonly #recorder: DeliveryRecorder;
   readonly #refusals: RefusalLog;
@@ -99,7 +99,7 @@ export class EnvoyService {
     // Each coordinator commits the results of its own streams, even as a follower.
     this.#recorder = new DeliveryRecorder({ replica, logger, mayRecord: () => true });
     this.#refusals = new RefusalLog(logger);
-    this.#unsubscribe = log.onLeadership(({ leaderId }) => this.#leaderChanged(leaderId));
+    this.#unsubscribe = log.onLeadership(({ leaderId }) => this.#onLeaderChanged(leaderId));
     this.#loadReports = new EnvoyLoadReports(options);
     this.#cancelPresenceCheck = options.clock.after(PRESENCE_CHECK_MS, () => this.#checkPresence());
     const discovery = bindService(
@@ -128,12 +128,12 @@ export class EnvoyService {
   }
 
   /** Sets the bundles of a load balancer, and pushes them to its connected Envoys. */
-  want(balancer: string, bundleFor: BundleFor): void {
-    const known = this.#wanted.get(balancer);
+  setBundles(balancer: string, bundleFor: BundleFor): void {
+    const known = this.#desired.get(balancer);
     const generation = bundleFor("")?.generation ?? "";
     const sinceMs = known?.generation === generation ? known.sinceMs : this.#options.clock.monotonicMs();
     const wanted = { bundleFor, generation, sinceMs, snapshots: known?.snapshots ?? [] };
-    this.#wanted.set(balancer, wanted);
+    this.#desired.set(balancer, wanted);
     for (const stream of this.#streamsOf(balancer)) pushSnapshot(stream, wanted);
   }
 
@@ -144,25 +144,26 @@ export class EnvoyService {
 
   /** Stops serving a load balancer. Its Envoys keep their configuration. */
   forget(balancer: string): void {
-    if (!this.#wanted.delete(balancer)) return;
+    if (!this.#desired.delete(balancer)) return;
     for (const stream of this.#streamsOf(balancer)) stream.end(unknownBalancer(balancer));
   }
 
-  /** The status of each Envoy: live if it is connected here, otherwise as committed. Omits those that are long gone. */
+  /** The status of each Envoy: live if it is connected here, otherwise as committed. Omits long-absent ones. */
   statuses(balancer: string): readonly ProxySyncStatus[] {
     const { replica, clock } = this.#options;
     const { deliveries } = replica.state;
     const records = { deliveries, nowMs: clock.wallMs() };
-    const wanted = this.#wanted.get(balancer);
+    const wanted = this.#desired.get(balancer);
     // A connected Envoy responds quickly, so without a matching record it has lagged since the change.
     const lagMs = wanted === undefined ? 0 : clock.monotonicMs() - wanted.sinceMs;
     const statuses = new Map<string, ProxySyncStatus>();
-    for (const { balancer: of, target, atMs } of deliveries.values()) {
-      if (of !== balancer) continue;
+    for (const { balancer: recordBalancer, target, atMs } of deliveries.values()) {
+      if (recordBalancer !== balancer) continue;
       const wantedGeneration = wanted?.bundleFor(target)?.generation ?? "";
-      const status = committedStatus(balancer, { ...UNKNOWN, target, wantedGeneration, lagMs }, records);
-      const isSilent = status.state === "unreachable" || (status.state === "behind" && lagMs > ENVOY_GONE_MS);
-      if (!isSilent || records.nowMs - atMs <= PROXY_EXPIRY_MS) statuses.set(target, status);
+      const status = committedStatus(balancer, { ...EMPTY_STATUS, target, wantedGeneration, lagMs }, records);
+      const isAbsent =
+        status.state === "unreachable" || (status.state === "behind" && lagMs > ENVOY_ABSENT_MS);
+      if (!isAbsent || records.nowMs - atMs <= PROXY_EXPIRY_MS) statuses.set(target, status);
     }
     for (const stream of this.#streamsOf(balancer))
       if (!stream.isClient) statuses.set(stream.proxy, stream.status());
@@ -191,13 +192,13 @@ export class EnvoyService {
     if (first.done === true) return;
     const stream = await this.#open(variant, first.value.node, context);
     const encode = await loadEncoder();
-    const onGone = (): void => stream.end(null);
-    context.signal.addEventListener("abort", onGone, { once: true });
-    if (context.signal.aborted) onGone();
+    const onAbort = (): void => stream.end(null);
+    context.signal.addEventListener("abort", onAbort, { once: true });
+    if (context.signal.aborted) onAbort();
     const handle = (request: Request): void => {
       const kind = XDS_KINDS.find((each) => request.typeUrl === TYPE_URL_PREFIX + XDS_TYPES[each]);
       // Ignore other resource types: none exist here, and Envoy does not wait for them.
-      if (kind !== undefined) stream.request(read(request, kind));
+      if (kind !== undefined) stream.handleRequest(read(request, kind));
     };
     const readRequests = async (): Promise<void> => {
       try {
@@ -218,7 +219,7 @@ export class EnvoyService {
       void readRequests();
       for await (const response of stream.responses()) yield write(response, encode);
     } finally {
-      context.signal.removeEventListener("abort", onGone);
+      context.signal.removeEventListener("abort", onAbort);
       this.#close(stream);
     }
   }
@@ -267,7 +268,7 @@ export class EnvoyService {
     });
     this.#streams.add(stream);
     logger.info("envoy.connected", { balancer: cluster, proxy: id, from: context.caller });
-    const wanted = this.#wanted.get(cluster);
+    const wanted = this.#desired.get(cluster);
     if (wanted !== undefined) pushSnapshot(stream, wanted);
     return stream;
   }
@@ -316,7 +317,7 @@ export class EnvoyService {
     this.#options.logger.info("envoy.disconnected", { balancer, proxy });
   }
 
-  /** Commits which Envoys are gone and which have returned. */
+  /** Commits which Envoys are connected to no coordinator, and which have reconnected. */
   #checkPresence(): void {
     const { clock, log, logger, replica } = this.#options;
     const { deliveries } = replica.state;
@@ -324,14 +325,14 @@ export class EnvoyService {
     for (const stream of this.#streams) {
       const status = stream.status();
       const isLost = deliveries.get(`${stream.balancer}@${stream.proxy}`)?.error === NOT_CONNECTED;
-      // The Envoy reconnected just as the leader recorded it as gone.
+      // The Envoy reconnected just as the leader recorded it as disconnected.
       if (isLost && !stream.isClient && (status.state === "converged" || status.state === "failed"))
         this.#recorder.record(stream.balancer, status);
     }
     const others = log.leadership().isLeader ? this.#remoteEnvoys() : null;
     const connected = others === null ? null : new Set([...this.connected(), ...others]);
     const known = [...deliveries]
-      .filter(([, { balancer, error }]) => this.#wanted.has(balancer) && error !== NOT_CONNECTED)
+      .filter(([, { balancer, error }]) => this.#desired.has(balancer) && error !== NOT_CONNECTED)
       .map(([name]) => name);
     for (const name of this.#absences.update(known, connected, clock.monotonicMs())) {
       const last = deliveries.get(name);
@@ -342,7 +343,7 @@ export class EnvoyService {
     }
   }
 
-  #leaderChanged(leaderId: string | null): void {
+  #onLeaderChanged(leaderId: string | null): void {
     this.#cancelLeaderless();
     if (leaderId === null)
       this.#cancelLeaderless = this.#options.clock.after(LEADERLESS_MS, () => this.#endAll(noLeaderError()));
@@ -357,7 +358,7 @@ export class EnvoyService {
   }
 }
 
-function pushSnapshot(stream: EnvoyStream, wanted: Wanted): void {
+function pushSnapshot(stream: EnvoyStream, wanted: DesiredConfig): void {
   const bundle = wanted.bundleFor(stream.proxy);
   if (bundle === null) return;
   const { generation, files } = bundle;
@@ -367,7 +368,7 @@ function pushSnapshot(stream: EnvoyStream, wanted: Wanted): void {
     snapshot = toXdsSnapshot(generation, files[0]?.text ?? "", newest);
     wanted.snapshots = newest === null ? [snapshot] : [snapshot, newest];
   }
-  stream.want(snapshot);
+  stream.setSnapshot(snapshot);
 }
 
 function unknownBalancer(name: string): ClusterduckError {

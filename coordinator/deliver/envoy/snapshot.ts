@@ -12,7 +12,7 @@ export type XdsResource = {
   /** The resource that Envoy needs again after this one changes: a cluster's endpoints, or a listener's routes. */
   readonly dependent: string;
   /** An API listener for proxyless gRPC clients. Excluded from wildcard subscriptions, as Envoy would reject it. */
-  readonly isForClients: boolean;
+  readonly isApiListener: boolean;
   /** Shared by all versions of this resource. */
   readonly endpointCache: EndpointCache;
 };
@@ -40,7 +40,7 @@ export function toXdsSnapshot(generation: string, text: string, before: XdsSnaps
         const endpointCache = known?.endpointCache ?? new Map();
         return [
           name,
-          { name, version, json, dependent, isForClients: "api_listener" in json, endpointCache },
+          { name, version, json, dependent, isApiListener: "api_listener" in json, endpointCache },
         ];
       }),
     );

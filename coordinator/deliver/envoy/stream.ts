@@ -28,7 +28,7 @@ export class EnvoyStream {
   readonly #subscriptions: XdsSubscriptions;
   readonly #wakeup = new Wakeup();
   readonly #ended = new AbortController();
-  #wanted = "";
+  #wantedGeneration = "";
   #wantedAtMs: number;
   #lagSinceMs: number;
   #lastReported = "";
@@ -55,17 +55,17 @@ export class EnvoyStream {
     return this.#options.isClient;
   }
 
-  want(snapshot: XdsSnapshot): void {
-    if (snapshot.generation === this.#wanted) return;
+  setSnapshot(snapshot: XdsSnapshot): void {
+    if (snapshot.generation === this.#wantedGeneration) return;
     this.#wantedAtMs = this.#options.clock.monotonicMs();
     if (this.#isConverged()) this.#lagSinceMs = this.#wantedAtMs;
-    this.#wanted = snapshot.generation;
-    this.#subscriptions.want(snapshot);
+    this.#wantedGeneration = snapshot.generation;
+    this.#subscriptions.setSnapshot(snapshot);
     this.#wakeup.wake();
   }
 
-  request(request: SubscriptionRequest): void {
-    this.#subscriptions.request(request);
+  handleRequest(request: SubscriptionRequest): void {
+    this.#subscriptions.handleRequest(request);
     this.#wakeup.wake();
   }
 
@@ -75,7 +75,7 @@ export class EnvoyStream {
     this.#wakeup.wake();
   }
 
-  /** @param reason The error to send to the Envoy. Null if the Envoy closed the stream. */
+  /** Ends the stream. @param reason The error to send to the Envoy. Null if the Envoy closed the stream. */
   end(reason: ClusterduckError | null): void {
     this.#cancelRetry();
     this.#ended.abort(reason);
@@ -90,7 +90,7 @@ export class EnvoyStream {
         yield response;
         continue;
       }
-      this.#settle();
+      this.#reportIfSettled();
       await this.#wakeup.wait(signal);
     }
     if (signal.reason !== null) throw signal.reason as ClusterduckError;
@@ -103,7 +103,7 @@ export class EnvoyStream {
     const lagMs = isConverged ? 0 : nowMs - this.#lagSinceMs;
     return {
       target: this.#options.proxy,
-      wantedGeneration: this.#wanted,
+      wantedGeneration: this.#wantedGeneration,
       appliedGeneration: acknowledged,
       // xDS reports nothing beyond the ACK.
       observedGeneration: "",
@@ -120,24 +120,26 @@ export class EnvoyStream {
 
   #isConverged(): boolean {
     const { acknowledged, error } = this.#subscriptions;
-    return acknowledged === this.#wanted && error === "";
+    return acknowledged === this.#wantedGeneration && error === "";
   }
 
-  #settle(): void {
+  #reportIfSettled(): void {
     const { acknowledged, error } = this.#subscriptions;
-    const isAcked = this.#wanted !== "" && acknowledged === this.#wanted;
-    const report = error === "" ? (isAcked ? acknowledged : this.#lastReported) : `${this.#wanted} ${error}`;
+    const isAcked = this.#wantedGeneration !== "" && acknowledged === this.#wantedGeneration;
+    const report =
+      error === "" ? (isAcked ? acknowledged : this.#lastReported) : `${this.#wantedGeneration} ${error}`;
     if (report === this.#lastReported) return;
     this.#lastReported = report;
     this.#settledAtMs = this.#options.clock.monotonicMs();
     this.#durationMs = this.#settledAtMs - this.#wantedAtMs;
     this.#cancelRetry();
-    if (error !== "") this.#cancelRetry = this.#options.clock.after(RETRY_MS, () => this.#retryLater());
+    if (error !== "")
+      this.#cancelRetry = this.#options.clock.after(RETRY_MS, () => this.#retryPeriodically());
     this.#options.onSettled(this.status());
   }
 
-  #retryLater(): void {
+  #retryPeriodically(): void {
     this.retry();
-    this.#cancelRetry = this.#options.clock.after(RETRY_MS, () => this.#retryLater());
+    this.#cancelRetry = this.#options.clock.after(RETRY_MS, () => this.#retryPeriodically());
   }
 }

@@ -96,7 +96,7 @@ class Client {
   #send(kind: XdsKind, request: Partial<SubscriptionRequest>): void {
     const isWildcard = kind === "clusters" || kind === "listeners";
     const all = isWildcard ? [] : [...this.has[kind].keys()];
-    this.stream.request({
+    this.stream.handleRequest({
       kind,
       nonce: this.#nonces.get(kind) ?? "",
       error: null,
@@ -126,7 +126,7 @@ function emptyWorld(): Record<XdsKind, Map<string, string>> {
 
 function connected(variant: XdsVariant, world: World, before?: Client): Client {
   const client = new Client(variant, before).open();
-  client.stream.want(snapshot(world));
+  client.stream.setSnapshot(snapshot(world));
   return client;
 }
 
@@ -136,7 +136,7 @@ for (const variant of ["delta", "sotw"] as const) {
     assert.deepEqual(client.drain(), [], "nothing is known yet, and nothing is said");
 
     const world = snapshot({ a: {}, b: {} });
-    client.stream.want(world);
+    client.stream.setSnapshot(world);
 
     assert.deepEqual(client.drain(), [
       "clusters: a b",
@@ -152,7 +152,7 @@ for (const variant of ["delta", "sotw"] as const) {
     const client = connected(variant, { a: {}, b: {} });
     client.drain();
 
-    client.stream.want(snapshot({ a: {}, b: { endpoints: 1 } }));
+    client.stream.setSnapshot(snapshot({ a: {}, b: { endpoints: 1 } }));
 
     assert.deepEqual(client.drain(), ["endpoints: b"]);
   });
@@ -161,7 +161,7 @@ for (const variant of ["delta", "sotw"] as const) {
     const client = connected(variant, { a: {}, b: {} });
     client.drain();
 
-    client.stream.want(snapshot({ a: { cluster: 1 }, b: {} }));
+    client.stream.setSnapshot(snapshot({ a: { cluster: 1 }, b: {} }));
 
     assert.deepEqual(client.drain(), [variant === "sotw" ? "clusters: a b" : "clusters: a", "endpoints: a"]);
   });
@@ -170,7 +170,7 @@ for (const variant of ["delta", "sotw"] as const) {
     const client = connected(variant, { a: {}, b: {} });
     client.drain();
 
-    client.stream.want(snapshot({ b: {}, c: {} }));
+    client.stream.setSnapshot(snapshot({ b: {}, c: {} }));
 
     const seen = client.drain();
     assert.deepEqual(
@@ -185,10 +185,10 @@ for (const variant of ["delta", "sotw"] as const) {
   test(`${variant}: a cluster that is removed and added again is sent with its endpoints`, () => {
     const client = connected(variant, { a: {}, b: {} });
     client.drain();
-    client.stream.want(snapshot({ b: {} }));
+    client.stream.setSnapshot(snapshot({ b: {} }));
     client.drain();
 
-    client.stream.want(snapshot({ a: {}, b: {} }));
+    client.stream.setSnapshot(snapshot({ a: {}, b: {} }));
 
     assert.ok(client.drain().includes("endpoints: a"));
     assert.equal(client.has.endpoints.size, 2);
@@ -198,7 +198,7 @@ for (const variant of ["delta", "sotw"] as const) {
     const client = connected(variant, { a: {}, b: {} });
     client.drain();
     const request = (names: readonly string[], unsubscribed: readonly string[], nonce: string): void =>
-      client.stream.request({
+      client.stream.handleRequest({
         kind: "endpoints",
         nonce,
         error: null,
@@ -219,7 +219,7 @@ for (const variant of ["delta", "sotw"] as const) {
     const client = connected(variant, { a: {} });
     client.drain();
 
-    client.stream.request({
+    client.stream.handleRequest({
       kind: "endpoints",
       nonce: "2",
       error: null,
@@ -270,7 +270,7 @@ for (const variant of ["delta", "sotw"] as const) {
 
     client.refuses.clear();
     const fixed = snapshot({ a: { cluster: 1, endpoints: 1 }, b: {} });
-    client.stream.want(fixed);
+    client.stream.setSnapshot(fixed);
     client.drain();
 
     assert.equal(client.stream.error, "");
@@ -281,11 +281,11 @@ for (const variant of ["delta", "sotw"] as const) {
     const client = connected(variant, { a: {}, b: {}, c: {} });
     client.drain();
     client.refuses.set("endpoints a", "not now");
-    client.stream.want(snapshot({ a: { endpoints: 1 }, b: { endpoints: 1 }, c: {} }));
+    client.stream.setSnapshot(snapshot({ a: { endpoints: 1 }, b: { endpoints: 1 }, c: {} }));
     client.drain();
     client.refuses.clear();
 
-    client.stream.want(snapshot({ a: { endpoints: 1 }, b: { endpoints: 1 }, c: { endpoints: 1 } }));
+    client.stream.setSnapshot(snapshot({ a: { endpoints: 1 }, b: { endpoints: 1 }, c: { endpoints: 1 } }));
 
     assert.deepEqual(client.drain(), ["endpoints: c a b"]);
     assert.equal(client.stream.error, "");
@@ -305,15 +305,15 @@ for (const variant of ["delta", "sotw"] as const) {
 
   test(`${variant}: a stale ACK triggers no response and does not acknowledge a newer one`, () => {
     const client = new Client(variant).open();
-    client.stream.want(snapshot({ a: {} }));
+    client.stream.setSnapshot(snapshot({ a: {} }));
     const first = client.stream.next();
     assert.equal(first?.kind, "clusters");
     const newest = snapshot({ a: { cluster: 1 } });
-    client.stream.want(newest);
+    client.stream.setSnapshot(newest);
     const second = client.stream.next();
     assert.equal(second?.kind, "clusters");
 
-    client.stream.request({
+    client.stream.handleRequest({
       kind: "clusters",
       nonce: first.nonce,
       error: null,
@@ -338,7 +338,7 @@ for (const variant of ["delta", "sotw"] as const) {
 test("an Envoy that subscribes to too many names is refused", () => {
   const stream = new XdsSubscriptions("delta");
   const request = (from: number): void =>
-    stream.request({
+    stream.handleRequest({
       kind: "endpoints",
       nonce: "",
       error: null,
@@ -358,7 +358,7 @@ test("an Envoy that subscribes to too many names is refused", () => {
 test("sending pauses after 100 unacknowledged responses, and resumes after an ACK", () => {
   const stream = new XdsSubscriptions("delta");
   const request = (nonce: string): void =>
-    stream.request({
+    stream.handleRequest({
       kind: "endpoints",
       nonce,
       error: null,
@@ -366,7 +366,7 @@ test("sending pauses after 100 unacknowledged responses, and resumes after an AC
       unsubscribed: [],
       initialVersions: {},
     });
-  stream.want(snapshot({ a: {} }));
+  stream.setSnapshot(snapshot({ a: {} }));
 
   let last = "";
   for (let at = 0; at < 1_000; at++) {

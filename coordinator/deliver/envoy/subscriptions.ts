@@ -43,9 +43,9 @@ type Subscription = {
   /** The versions sent, by name. `resource` is null if it was sent on an earlier stream. */
   readonly sent: Map<string, { readonly version: string; readonly resource: XdsResource | null }>;
   /** Names to send even if they are unchanged. */
-  readonly due: Set<string>;
-  /** The Envoy waits for a response, even an empty one. */
-  isAwaited: boolean;
+  readonly forceSend: Set<string>;
+  /** The subscription is new, and the Envoy waits for its first response, even an empty one. */
+  needsInitialResponse: boolean;
   /** Responses without an ACK or NACK, oldest first. */
   unacked: readonly { readonly nonce: string; readonly names: readonly string[] }[];
   lastNonce: string;
@@ -57,11 +57,11 @@ type Subscription = {
 const UNACKED_MAX = 100;
 /** The limit for all subscribed names of a stream, in characters. Enough for 10,000 clusters. */
 const NAMES_SIZE_MAX = 2 * 1024 * 1024;
-/** The overhead counted for each name. */
-const NAME_SIZE = 50;
+/** Added to the length of each name, so that the limit also bounds the number of short names. */
+const NAME_OVERHEAD = 50;
 
-const HAS_WILDCARD: ReadonlySet<XdsKind> = new Set(["clusters", "listeners"]);
-const DEPENDENT: Readonly<Partial<Record<XdsKind, XdsKind>>> = {
+const WILDCARD_KINDS: ReadonlySet<XdsKind> = new Set(["clusters", "listeners"]);
+const DEPENDENT_KINDS: Readonly<Partial<Record<XdsKind, XdsKind>>> = {
   clusters: "endpoints",
   listeners: "routes",
 };
@@ -73,7 +73,7 @@ const DEPENDENT: Readonly<Partial<Record<XdsKind, XdsKind>>> = {
 export class XdsSubscriptions {
   readonly #variant: XdsVariant;
   readonly #subscriptions = new Map<XdsKind, Subscription>();
-  #wanted: XdsSnapshot | null = null;
+  #snapshot: XdsSnapshot | null = null;
   #nonce = 0;
   #acknowledged = "";
 
@@ -90,28 +90,29 @@ export class XdsSubscriptions {
   get error(): string {
     for (const [kind, { rejected }] of this.#subscriptions) {
       // Ignore errors about resources that have since been removed.
-      for (const [name, why] of rejected)
-        if (this.#wanted?.resources[kind].has(name) === true) return `Envoy rejected its ${kind}: ${why}`;
+      for (const [name, reason] of rejected)
+        if (this.#snapshot?.resources[kind].has(name) === true)
+          return `Envoy rejected its ${kind}: ${reason}`;
     }
     return "";
   }
 
-  want(snapshot: XdsSnapshot): void {
-    this.#wanted = snapshot;
+  setSnapshot(snapshot: XdsSnapshot): void {
+    this.#snapshot = snapshot;
   }
 
   /** Marks the rejected resources to be sent again. */
   retry(): void {
-    for (const { rejected, due } of this.#subscriptions.values())
-      for (const name of rejected.keys()) due.add(name);
+    for (const { rejected, forceSend } of this.#subscriptions.values())
+      for (const name of rejected.keys()) forceSend.add(name);
   }
 
   /** @throws ClusterduckError INVALID_ARGUMENT if the subscribed names exceed the size limit. */
-  request(request: SubscriptionRequest): void {
-    this.#handle(request);
+  handleRequest(request: SubscriptionRequest): void {
+    this.#updateSubscription(request);
     const names = [...this.#subscriptions.values()].flatMap((each) => [...each.names]);
     const size = [...names, ...Object.keys(request.initialVersions)].reduce(
-      (sum, { length }) => sum + NAME_SIZE + length,
+      (sum, { length }) => sum + NAME_OVERHEAD + length,
       0,
     );
     if (size > NAMES_SIZE_MAX)
@@ -120,7 +121,7 @@ export class XdsSubscriptions {
       );
   }
 
-  #handle(request: SubscriptionRequest): void {
+  #updateSubscription(request: SubscriptionRequest): void {
     const { kind } = request;
     const known = this.#subscriptions.get(kind);
     if (known === undefined) {
@@ -136,49 +137,49 @@ export class XdsSubscriptions {
       for (const name of request.names) {
         names.add(name);
         // Always send a newly subscribed name, because Envoy forgets a resource when it unsubscribes.
-        known.due.add(name);
+        known.forceSend.add(name);
       }
       subscribe(known, kind, names, known.isWildcard && !request.unsubscribed.includes("*"));
     } else if (isCurrent) {
       // A request with a stale nonce is ignored: Envoy repeats its names when it ACKs the newer response.
       const names = new Set(request.names);
       for (const name of known.names) if (!names.has(name)) unsubscribe(known, name);
-      for (const name of names) if (!known.names.has(name)) known.due.add(name);
+      for (const name of names) if (!known.names.has(name)) known.forceSend.add(name);
       subscribe(known, kind, names, names.size === 0 && known.isWildcard);
     }
   }
 
   /** The next response, or null if everything has been sent. */
   next(): XdsResponse | null {
-    const wanted = this.#wanted;
+    const wanted = this.#snapshot;
     if (wanted === null) return null;
     for (const kind of XDS_KINDS) {
-      const response = this.#additions(kind, wanted);
+      const response = this.#nextUpdate(kind, wanted);
       if (response !== null) return response;
     }
     // Make before break: remove clusters last, when no listener or route references them.
-    const response = this.#removals("clusters", wanted);
+    const response = this.#nextRemoval("clusters", wanted);
     if (response === null) this.#updateAcknowledged(wanted);
     return response;
   }
 
-  #additions(kind: XdsKind, wanted: XdsSnapshot): XdsResponse | null {
+  #nextUpdate(kind: XdsKind, wanted: XdsSnapshot): XdsResponse | null {
     const subscription = this.#subscriptions.get(kind);
     if (subscription === undefined || subscription.unacked.length >= UNACKED_MAX) return null;
-    const { sent, due, rejected } = subscription;
+    const { sent, forceSend, rejected } = subscription;
     const current = wanted.resources[kind];
     const subscribed = [...current.values()].filter((resource) => isSubscribed(subscription, resource));
     const changed = subscribed.filter(({ name, version }) => sent.get(name)?.version !== version);
-    const missing = [...due].filter((name) => name !== "*" && !current.has(name));
+    const missing = [...forceSend].filter((name) => name !== "*" && !current.has(name));
     // Remove old listeners in the same response, so that new ones can take their addresses.
-    const gone = kind === "listeners" ? removedNames(subscription, current) : [];
-    const isDue = subscription.isAwaited || due.size > 0;
-    if (changed.length + gone.length === 0 && !isDue) return null;
+    const removedListeners = kind === "listeners" ? removedNames(subscription, current) : [];
+    const mustRespond = subscription.needsInitialResponse || forceSend.size > 0;
+    if (changed.length + removedListeners.length === 0 && !mustRespond) return null;
 
     const resent = subscribed.filter(({ name, version }) => {
       const isSame = sent.get(name)?.version === version;
       // Envoy may have applied only part of a rejected response, so resend all of it.
-      return isSame && (due.has(name) || (changed.length > 0 && rejected.has(name)));
+      return isSame && (forceSend.has(name) || (changed.length > 0 && rejected.has(name)));
     });
     const resources = [
       ...changed,
@@ -188,17 +189,20 @@ export class XdsSubscriptions {
     if (this.#variant === "delta")
       return this.#respond(kind, subscription, wanted, {
         resources,
-        removed: [...new Set([...missing, ...gone])],
+        removed: [...new Set([...missing, ...removedListeners])],
       });
-    if (!HAS_WILDCARD.has(kind))
+    if (!WILDCARD_KINDS.has(kind))
       return this.#respond(kind, subscription, wanted, { resources, removed: missing });
     // Keep removed clusters in the list until nothing references them.
-    const leaving = kind === "clusters" ? removedNames(subscription, current) : [];
-    const kept = leaving.flatMap((name) => sent.get(name)?.resource ?? []);
-    return this.#respond(kind, subscription, wanted, { resources: [...subscribed, ...kept], removed: gone });
+    const removedClusters = kind === "clusters" ? removedNames(subscription, current) : [];
+    const retainedClusters = removedClusters.flatMap((name) => sent.get(name)?.resource ?? []);
+    return this.#respond(kind, subscription, wanted, {
+      resources: [...subscribed, ...retainedClusters],
+      removed: removedListeners,
+    });
   }
 
-  #removals(kind: XdsKind, wanted: XdsSnapshot): XdsResponse | null {
+  #nextRemoval(kind: XdsKind, wanted: XdsSnapshot): XdsResponse | null {
     const subscription = this.#subscriptions.get(kind);
     if (subscription === undefined || subscription.unacked.length >= UNACKED_MAX) return null;
     const current = wanted.resources[kind];
@@ -211,13 +215,13 @@ export class XdsSubscriptions {
     });
   }
 
-  /** Resends EDS and RDS resources, because a changed cluster or listener stays warming until it receives them. */
+  /** Marks EDS and RDS resources for resending: a changed cluster or listener stays warming until it gets them. */
   #markDependents(kind: XdsKind, changed: readonly XdsResource[]): void {
-    const dependentKind = DEPENDENT[kind];
+    const dependentKind = DEPENDENT_KINDS[kind];
     const subscription = dependentKind === undefined ? undefined : this.#subscriptions.get(dependentKind);
     if (subscription === undefined) return;
     for (const { dependent } of changed)
-      if (subscription.names.has(dependent)) subscription.due.add(dependent);
+      if (subscription.names.has(dependent)) subscription.forceSend.add(dependent);
   }
 
   #respond(
@@ -233,16 +237,16 @@ export class XdsSubscriptions {
     const names = [...resources.map(({ name }) => name), ...removed];
     subscription.unacked = [...subscription.unacked, { nonce, names }];
     subscription.lastNonce = nonce;
-    subscription.due.clear();
-    subscription.isAwaited = false;
+    subscription.forceSend.clear();
+    subscription.needsInitialResponse = false;
     return { kind, nonce, generation, resources, removed: this.#variant === "delta" ? removed : [] };
   }
 
-  /** Called when nothing is left to send. Marks the generation as acknowledged if all responses are. */
+  /** Called when nothing is left to send. Marks the generation as acknowledged once every response has its ACK. */
   #updateAcknowledged({ generation }: XdsSnapshot): void {
-    const isOpen = this.#subscriptions.has("clusters") && this.#subscriptions.has("listeners");
+    const hasCdsAndLds = this.#subscriptions.has("clusters") && this.#subscriptions.has("listeners");
     const isAcked = [...this.#subscriptions.values()].every(({ unacked }) => unacked.length === 0);
-    if (isOpen && isAcked && this.error === "") this.#acknowledged = generation;
+    if (hasCdsAndLds && isAcked && this.error === "") this.#acknowledged = generation;
   }
 }
 
@@ -250,15 +254,15 @@ function newSubscription(
   variant: XdsVariant,
   { kind, names, initialVersions }: SubscriptionRequest,
 ): Subscription {
-  const isWildcard = HAS_WILDCARD.has(kind) && (names.length === 0 || names.includes("*"));
+  const isWildcard = WILDCARD_KINDS.has(kind) && (names.length === 0 || names.includes("*"));
   const versions = Object.entries(initialVersions);
   return {
     isWildcard,
     names: new Set(names.filter((name) => name !== "*")),
     sent: new Map(versions.map(([name, version]) => [name, { version, resource: null }])),
     // Always resend resources subscribed by name: Envoy needs a cluster's endpoints again after the cluster changed.
-    due: new Set(names.filter((name) => name !== "*" && !(isWildcard && name in initialVersions))),
-    isAwaited: variant === "sotw" || versions.length === 0,
+    forceSend: new Set(names.filter((name) => name !== "*" && !(isWildcard && name in initialVersions))),
+    needsInitialResponse: variant === "sotw" || versions.length === 0,
     unacked: [],
     lastNonce: "",
     rejected: new Map(),
@@ -293,16 +297,16 @@ function subscribe(
   names: ReadonlySet<string>,
   wasWildcard: boolean,
 ): void {
-  subscription.isWildcard = HAS_WILDCARD.has(kind) && (wasWildcard || names.has("*"));
+  subscription.isWildcard = WILDCARD_KINDS.has(kind) && (wasWildcard || names.has("*"));
   subscription.names = new Set([...names].filter((name) => name !== "*"));
 }
 
-function unsubscribe({ sent, due, rejected }: Subscription, name: string): void {
-  for (const each of [sent, due, rejected]) each.delete(name);
+function unsubscribe({ sent, forceSend, rejected }: Subscription, name: string): void {
+  for (const each of [sent, forceSend, rejected]) each.delete(name);
 }
 
-function isSubscribed({ isWildcard, names }: Subscription, { name, isForClients }: XdsResource): boolean {
-  return names.has(name) || (isWildcard && !isForClients);
+function isSubscribed({ isWildcard, names }: Subscription, { name, isApiListener }: XdsResource): boolean {
+  return names.has(name) || (isWildcard && !isApiListener);
 }
 
 function removedNames({ sent }: Subscription, current: ReadonlyMap<string, XdsResource>): readonly string[] {

@@ -8,7 +8,7 @@ import type { LbSettings } from "./balance.js";
 import type { ClusterEndpoints } from "./endpoints.js";
 import { packAny } from "../../../common/model/envoy-resources.js";
 
-/** The settings shared by a cluster's CDS, LDS and RDS resources. */
+/** The settings shared by a cluster's Envoy cluster, listeners and routes. */
 export type ClusterPlan = {
   readonly cluster: ClusterSlice;
   readonly protocol: Protocol;
@@ -32,6 +32,7 @@ export function clusterPlanOf(view: BalancerView, cluster: ClusterSlice, protoco
 /** Disables Envoy's default circuit breakers (1,024), which suit a service mesh. Nodes set limits with `maxconn`. */
 const NO_LIMIT = 1_000_000;
 
+/** Renders an Envoy cluster (a CDS resource). */
 export function renderCluster(
   { cluster, protocol, balance, hasLegacySettings }: ClusterPlan,
   endpoints: ClusterEndpoints,

@@ -45,8 +45,9 @@ type NodePart = {
 };
 
 /**
- * Includes nodes out of rotation, as unhealthy: Envoy would keep the connections of an omitted node, and an empty list
- * looks like an outage. @param certificates Receives the paths of Envoy's client certificates.
+ * Renders a cluster's endpoints. Nodes out of rotation are included as unhealthy: Envoy would keep the connections of
+ * an omitted node, and an empty list looks like an outage.
+ * @param certificates Receives the paths of Envoy's client certificates.
  */
 export function renderEndpoints(
   cluster: ClusterSlice,
@@ -75,14 +76,14 @@ export function renderEndpoints(
     sockets.size > 1
       ? { ...endpoint, metadata: { filter_metadata: { "envoy.transport_socket_match": { tag } } } }
       : endpoint;
-  const [serving, backups] = [false, true].map((isBackup) =>
+  const [regular, backups] = [false, true].map((isBackup) =>
     parts.filter((part) => part.isBackup === isBackup).map(withSocketTag),
   ) as [JsonObject[], JsonObject[]];
   // One priority per backup, so that only one is used at a time, as in HAProxy. Otherwise writes would be split.
-  const ranked = backups.slice(0, BACKUP_RANKS).map((backup) => [backup]);
-  const rest = backups.slice(BACKUP_RANKS);
+  const ranked = backups.slice(0, BACKUP_PRIORITIES_MAX).map((backup) => [backup]);
+  const rest = backups.slice(BACKUP_PRIORITIES_MAX);
   // Priorities must start at 0 and have no gaps.
-  const groups = [serving, ...ranked, rest].filter((group) => group.length > 0);
+  const groups = [regular, ...ranked, rest].filter((group) => group.length > 0);
   return {
     assignment: {
       cluster_name: cluster.name,
@@ -128,21 +129,21 @@ function partOf(context: UpstreamTlsContext, node: NodeSlice, address: Address, 
 }
 
 /** Envoy's highest priority is 128. */
-const BACKUP_RANKS = 127;
+const BACKUP_PRIORITIES_MAX = 127;
 
 /** In percent. One healthy node out of 10,000 is enough to prevent spillover. */
 const OVERPROVISIONING_FACTOR = 1_000_000;
 
 function endpointOf({ attributes, place }: NodeSlice, address: Address, warn: Warn): JsonObject {
   const weight = integerOf(attributes["weight"] ?? 1);
-  const isWeight = weight !== null && weight >= 0 && weight <= WEIGHT_MAX;
-  if (!isWeight) warnInvalid("weight", attributes["weight"], `an integer from 0 to ${WEIGHT_MAX}`, warn);
+  const isValidWeight = weight !== null && weight >= 0 && weight <= WEIGHT_MAX;
+  if (!isValidWeight) warnInvalid("weight", attributes["weight"], `an integer from 0 to ${WEIGHT_MAX}`, warn);
   // Weight 0 means drain in HAProxy. Envoy rejects that weight, so use its health status instead.
   const isDrained = weight === 0 && place === "in";
   return {
     endpoint: { address: toEnvoyAddress(address) },
     health_status: isDrained ? HEALTH.draining : HEALTH[place],
-    ...(isWeight && weight > 1 ? { load_balancing_weight: weight } : {}),
+    ...(isValidWeight && weight > 1 ? { load_balancing_weight: weight } : {}),
   };
 }
 
@@ -157,7 +158,7 @@ function isHostName(address: Address): boolean {
   return !ipaddr.IPv4.isValidFourPartDecimal(address.host) && !ipaddr.IPv6.isValid(address.host);
 }
 
-/** Envoy has only one per-host limit for the whole cluster. */
+/** The `maxconn` that all nodes share, or null. Envoy has only one per-host limit for the whole cluster. */
 function maxConnectionsOf(parts: readonly NodePart[], warn: Warn): number | null {
   const [first = 0, ...others] = new Set(parts.map(({ maxConnections }) => maxConnections));
   if (others.length > 0) warn("maxconn is ignored: Envoy needs the same value for all nodes of a cluster");

@@ -3,8 +3,8 @@ import type { BalancerView } from "../balancer-view.js";
 import { uniqueNames } from "../unique-names.js";
 
 /**
- * The name of each cluster in Envoy, by its own name. Over xDS, the bootstrap file has a cluster for the coordinators.
- * With files, the applier reads each cluster's version from Envoy's statistics, which write ":" as "_" and drop a final ".".
+ * Maps each cluster's name to a unique name in Envoy. With ADS, the bootstrap file reserves one for the coordinators.
+ * With files, names must also differ in Envoy's statistics, which write ":" as "_" and drop a final ".".
  */
 export function envoyNamesOf({
   balancer,

@@ -36,9 +36,9 @@ export function renderEnvoy(view: BalancerView): Rendering {
         hasLegacySettings: plan.hasLegacySettings,
       };
       const endpoints = renderEndpoints(cluster, context, certificates, { routable, warnings });
-      const hasClients = plan.protocol === "grpc" && balancer.deliver === "ads" && !endpoints.hasNames;
+      const hasApiListener = plan.protocol === "grpc" && balancer.deliver === "ads" && !endpoints.hasNames;
       const binds = frontendOf(balancer, slice.name)?.bind ?? [];
-      const hasListeners = binds.length > 0 || hasClients;
+      const hasListeners = binds.length > 0 || hasApiListener;
       if (!hasListeners)
         warnings.push(
           `cluster "${slice.name}" has no bind, so only listeners in your own Envoy configuration can route to it`,
@@ -48,7 +48,7 @@ export function renderEnvoy(view: BalancerView): Rendering {
         endpoints: endpoints.hasNames ? [] : [endpoints.assignment],
         listeners: [
           ...renderListeners(plan, binds, envoy, certificates),
-          ...(hasClients ? [{ ...renderApiListener(plan), name: slice.name }] : []),
+          ...(hasApiListener ? [{ ...renderApiListener(plan), name: slice.name }] : []),
         ],
         routes: hasListeners && plan.protocol !== "tcp" ? renderRoutes(plan, binds) : [],
       };

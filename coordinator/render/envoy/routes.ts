@@ -17,7 +17,7 @@ export function renderRoutes(plan: ClusterPlan, binds: readonly string[]): reado
   return [direct, { ...rest, name: proxiedRouteName(plan) }];
 }
 
-/** Cluster names cannot contain "@". */
+/** The name of the routes for PROXY protocol listeners. It is unique, because cluster names cannot contain "@". */
 export function proxiedRouteName({ cluster }: ClusterPlan): string {
   return `${cluster.name}@accept-proxy`;
 }

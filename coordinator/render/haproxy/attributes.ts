@@ -13,9 +13,9 @@ const FLAG: Parameter = { kind: "flag" };
 const TIME: Parameter = { kind: "time" };
 const TOKEN: Parameter = { kind: "token" };
 const integer = (min: number, max: number): Parameter => ({ kind: "integer", min, max });
-const word = (...allowed: readonly string[]): Parameter => ({ kind: "word", allowed });
+const oneOf = (...allowed: readonly string[]): Parameter => ({ kind: "word", allowed });
 
-const TLS_VERSIONS = word("SSLv3", "TLSv1.0", "TLSv1.1", "TLSv1.2", "TLSv1.3");
+const TLS_VERSIONS = oneOf("SSLv3", "TLSv1.0", "TLSv1.1", "TLSv1.2", "TLSv1.3");
 
 /**
  * The node attributes that map to HAProxy server parameters, in rendering order. Attributes are free-form, so others
@@ -41,21 +41,21 @@ export const SERVER_PARAMETERS: ReadonlyMap<string, Parameter> = new Map<string,
   ["check-ssl", FLAG],
   ["check-sni", TOKEN],
   ["check-alpn", TOKEN],
-  ["check-proto", word("h1", "h2")],
+  ["check-proto", oneOf("h1", "h2")],
   ["check-send-proxy", FLAG],
   ["agent-check", FLAG],
   ["agent-addr", TOKEN],
   ["agent-port", integer(1, 65_535)],
   ["agent-inter", TIME],
-  ["observe", word("layer4", "layer7")],
+  ["observe", oneOf("layer4", "layer7")],
   ["error-limit", integer(1, 1_000_000)],
-  ["on-error", word("fastinter", "fail-check", "sudden-death", "mark-down")],
-  ["on-marked-down", word("shutdown-sessions")],
-  ["on-marked-up", word("shutdown-backup-sessions")],
+  ["on-error", oneOf("fastinter", "fail-check", "sudden-death", "mark-down")],
+  ["on-marked-down", oneOf("shutdown-sessions")],
+  ["on-marked-up", oneOf("shutdown-backup-sessions")],
   ["slowstart", TIME],
   ["track", TOKEN],
   ["ssl", FLAG],
-  ["verify", word("none", "required")],
+  ["verify", oneOf("none", "required")],
   ["verifyhost", TOKEN],
   ["ca-file", TOKEN],
   ["crl-file", TOKEN],
@@ -68,7 +68,7 @@ export const SERVER_PARAMETERS: ReadonlyMap<string, Parameter> = new Map<string,
   ["ssl-max-ver", TLS_VERSIONS],
   ["no-ssl-reuse", FLAG],
   ["allow-0rtt", FLAG],
-  ["proto", word("h1", "h2", "fcgi")],
+  ["proto", oneOf("h1", "h2", "fcgi")],
   ["send-proxy", FLAG],
   ["send-proxy-v2", FLAG],
   ["send-proxy-v2-ssl", FLAG],
@@ -78,7 +78,7 @@ export const SERVER_PARAMETERS: ReadonlyMap<string, Parameter> = new Map<string,
   ["namespace", TOKEN],
   ["init-addr", TOKEN],
   ["resolvers", TOKEN],
-  ["resolve-prefer", word("ipv4", "ipv6")],
+  ["resolve-prefer", oneOf("ipv4", "ipv6")],
   ["resolve-opts", TOKEN],
   ["resolve-net", TOKEN],
 ]);
@@ -86,13 +86,13 @@ export const SERVER_PARAMETERS: ReadonlyMap<string, Parameter> = new Map<string,
 /** HAProxy's time format: `500`, `2s`, `1500ms`, `1m`. */
 const TIME_PATTERN = /^\d{1,9}(us|ms|s|m|h|d)?$/;
 
-export type WrittenParameter =
+export type FormattedParameter =
   | { readonly kind: "written"; readonly text: string }
   | { readonly kind: "absent" }
   | { readonly kind: "refused"; readonly expected: string };
 
 /** Formats one parameter, or returns what was expected if its value is invalid. */
-export function writeParameter(name: string, value: string | number | boolean): WrittenParameter {
+export function formatParameter(name: string, value: string | number | boolean): FormattedParameter {
   const parameter = SERVER_PARAMETERS.get(name);
   if (parameter === undefined) return { kind: "absent" };
   switch (parameter.kind) {

@@ -14,10 +14,11 @@ const HARD_STOP_AFTER = "30m";
 
 export function globalSection(balancer: BalancerConfig): readonly string[] {
   const lines = ["global", MARKER_PLACEHOLDER];
-  const has = (word: RegExp): boolean => balancer.globalOptions.some((line) => word.test(line));
-  if (!has(/^\s*hard-stop-after\s/)) lines.push(`  hard-stop-after ${HARD_STOP_AFTER}`);
+  const hasGlobalLine = (pattern: RegExp): boolean =>
+    balancer.globalOptions.some((line) => pattern.test(line));
+  if (!hasGlobalLine(/^\s*hard-stop-after\s/)) lines.push(`  hard-stop-after ${HARD_STOP_AFTER}`);
   const socket = balancer.target?.statsSocket ?? null;
-  const isDeclared = has(/^\s*stats\s+socket\s/);
+  const isDeclared = hasGlobalLine(/^\s*stats\s+socket\s/);
   // State changes need `level admin`. `expose-fd` lets a reload by signal take over the listeners.
   if (socket !== null && !isDeclared) {
     lines.push(`  stats socket ${haproxyQuote(socket)} mode 600 level admin expose-fd listeners`);
@@ -74,7 +75,7 @@ export function frontendSection(
 export function withHeaderRules({ bind, options }: Frontend, balancer: BalancerConfig): readonly string[] {
   const { globalOptions, defaultsOptions, backendOptions } = balancer;
   const userText = [...globalOptions, ...defaultsOptions, ...backendOptions, ...options].join("\n");
-  // An HAProxy that is built without TLS does not know `ssl_fc`.
+  // An HAProxy built without TLS rejects `ssl_fc`, so use it only if the frontend has TLS.
   const hasTls = [...bind, ...options].some((line) => /\sssl(\s|$)/.test(line));
   const scheme = hasTls ? "%[ssl_fc,iif(https,http)]" : "http";
   const rules: string[] = [];
@@ -82,12 +83,12 @@ export function withHeaderRules({ bind, options }: Frontend, balancer: BalancerC
     rules.push(
       `http-request set-header X-Forwarded-Proto ${scheme} unless { req.hdr(X-Forwarded-Proto) -m found }`,
     );
-  // Older releases tunnel an h2c upgrade, and the requests in that tunnel bypass every rule.
+  // Older HAProxy releases tunnel an h2c upgrade, and the requests in that tunnel bypass every rule.
   if (!/\bh2c\b/i.test(userText))
     rules.push("http-request del-header Upgrade if { req.hdr(Upgrade) -i h2c }");
   // HAProxy warns about rules that are not written in the order in which it evaluates them.
-  const later = options.findIndex((line) => /^\s*(http-request|redirect|use_backend)\s/.test(line));
-  return options.toSpliced(later < 0 ? options.length : later, 0, ...rules);
+  const firstRuleIndex = options.findIndex((line) => /^\s*(http-request|redirect|use_backend)\s/.test(line));
+  return options.toSpliced(firstRuleIndex < 0 ? options.length : firstRuleIndex, 0, ...rules);
 }
 
 /**
@@ -110,10 +111,10 @@ export function backendHeader(
   ];
 }
 
-/** A placeholder, because the marker is the hash of the rest of the file. */
+/** Stands in for the generation marker, which is the hash of the rest of the file and is filled in last. */
 const MARKER_PLACEHOLDER = `  setenv ${GENERATION_VARIABLE} -`;
 
-/** An include file may have its own `global` section, because HAProxy merges them. */
+/** The generation marker of an include file. HAProxy merges its `global` section with the main file's. */
 export const MARKER_SECTION: readonly string[] = ["global", MARKER_PLACEHOLDER, ""];
 
 function indented(lines: readonly string[]): readonly string[] {

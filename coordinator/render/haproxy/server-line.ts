@@ -8,7 +8,7 @@ import { resolvedAddressOf } from "../balancer-view.js";
 import type { NodeSlice } from "../balancer-view.js";
 import { nodeKey } from "../../../common/model/node.js";
 import { commentOf, integerOf, warnInvalid, type Warn } from "../attribute-values.js";
-import { SERVER_PARAMETERS, writeParameter } from "./attributes.js";
+import { SERVER_PARAMETERS, formatParameter } from "./attributes.js";
 import type { CheckedTls } from "../node-tls.js";
 import { isValidProxyName } from "../text.js";
 import { addTlsParameters } from "./tls.js";
@@ -117,7 +117,7 @@ function parametersOf(
 
   const ordered = values.size === 1 ? values : [...values].sort(byParameterOrder);
   for (const [name, value] of ordered) {
-    const parameter = writeParameter(name, value);
+    const parameter = formatParameter(name, value);
     if (parameter.kind === "written") written.push(parameter.text);
     if (parameter.kind === "refused") warnInvalid(name, value, parameter.expected, warn);
   }

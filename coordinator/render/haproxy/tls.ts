@@ -27,12 +27,13 @@ export function addTlsParameters(
   const isUnset = (...names: readonly string[]): boolean =>
     names.every((name) => !values.has(name) && !inherited.includes(name));
 
-  // Only the boolean gets our default verification. With `ssl: yes`, that must not override the user's own lines.
-  if (!maySetVerification(context.balancer)) values.set("ssl", true);
+  // `addDefaults` adds verification only for the boolean `ssl: true`. Normalize `ssl: yes`, unless the user's lines may
+  // set it.
+  if (!userMayConfigureVerification(context.balancer)) values.set("ssl", true);
   if (context.protocol === "grpc" && isUnset("alpn", "proto")) values.set("alpn", "h2");
   if (booleanOf(values.get("sni") ?? true) === false) values.set("sni", false);
 
-  const useDefaultName = isUnset("sni") && !inherited.includes("verifyhost") && maySendName(tls, context);
+  const useDefaultName = isUnset("sni") && !inherited.includes("verifyhost") && isSniSafe(tls, context);
   const name = useDefaultName ? tls.name : tls.sni;
   if (name === null) return;
   values.set("sni", `str(${name})`);
@@ -41,12 +42,14 @@ export function addTlsParameters(
   if (isChecked && isUnset("check-sni", "port", "addr")) values.set("check-sni", name);
 }
 
-function maySetVerification(balancer: BalancerConfig): boolean {
+function userMayConfigureVerification(balancer: BalancerConfig): boolean {
   return balancer.mode !== "file" || userLinesOf(balancer).some((line) => /\b(verify|ca-file)\s/.test(line));
 }
 
-/** HAProxy verifies the certificate against the SNI, and accepts any name without one. Sending it must not break a node. */
-function maySendName(tls: NodeTls, { balancer, checkedTls }: TlsContext): boolean {
+/**
+ * Whether a default SNI is safe to send. HAProxy verifies the certificate against it, but accepts any name without one.
+ */
+function isSniSafe(tls: NodeTls, { balancer, checkedTls }: TlsContext): boolean {
   // The user's own file may set `sni` on a `default-server` line, so only a name that the checks use may override it.
   const isChecksName = checkedTls !== undefined && tls.name === (checkedTls.serverName ?? tls.host);
   if (balancer.mode !== "file" && !isChecksName) return false;

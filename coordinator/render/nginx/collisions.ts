@@ -59,7 +59,7 @@ function lowerCase(name: string): string {
   return name.toLowerCase();
 }
 
-/** nginx accepts socket options only on one `listen` of an address, also if several servers share it. */
+/** Removes repeated socket options, which nginx accepts on only one `listen` of an address. */
 export function withSocketOptionsOnce(lines: readonly string[]): readonly string[] {
   const seen = new Set<string>();
   return lines.map((line) => {
@@ -72,7 +72,7 @@ export function withSocketOptionsOnce(lines: readonly string[]): readonly string
 }
 
 /** The longest name that fits nginx's usual hash bucket of 64 bytes. */
-const SERVER_NAME_FITS = 46;
+const SERVER_NAME_LENGTH_MAX = 46;
 
 /** For the `http` block: a bucket size that fits any host name, if a frontend has a long one. */
 export function serverNameSettings(
@@ -81,6 +81,6 @@ export function serverNameSettings(
 ): readonly string[] {
   if (mayContain(defaults, /\bserver_names_hash_bucket_size\s/)) return [];
   const names = frontends.flatMap(({ options }) => [...(serverNamesOf(options) ?? [])]);
-  const hasLongName = names.some((name) => !name.startsWith("~") && name.length > SERVER_NAME_FITS);
+  const hasLongName = names.some((name) => !name.startsWith("~") && name.length > SERVER_NAME_LENGTH_MAX);
   return hasLongName ? ["server_names_hash_bucket_size 512;"] : [];
 }

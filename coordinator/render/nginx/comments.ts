@@ -4,11 +4,11 @@
  */
 
 export const TUNNEL_COMMENT = "# WebSocket connections may be idle for up to an hour.";
-export const ONCE_COMMENT = "# Requests such as PUT and DELETE are not retried on another server.";
+export const NO_RETRY_COMMENT = "# Requests such as PUT and DELETE are not retried on another server.";
 
 /** The text as coordinators below the feature level `rewordedComments` render it. */
 export function withLegacyComments(text: string): string {
   return text
     .replaceAll(TUNNEL_COMMENT, "# A WebSocket may be silent for long.")
-    .replaceAll(ONCE_COMMENT, "# What changes something is never sent twice.");
+    .replaceAll(NO_RETRY_COMMENT, "# What changes something is never sent twice.");
 }

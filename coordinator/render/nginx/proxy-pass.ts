@@ -1,6 +1,6 @@
 /** The directives of a `server` block that pass its traffic to the upstream. */
 import { directivesOf } from "../../../common/config/nginx-directives.js";
-import { ONCE_COMMENT, TUNNEL_COMMENT } from "./comments.js";
+import { NO_RETRY_COMMENT, TUNNEL_COMMENT } from "./comments.js";
 import { unlessSet, isHeaderDirective, mayContain } from "./lines.js";
 import type { UpstreamTls } from "./tls.js";
 import type { Upstream } from "./upstream.js";
@@ -19,7 +19,7 @@ export const FORWARDING_MAPS: readonly string[] = [
   'map $http_host $duck_host { default $http_host; "" $proxy_host; }',
 ];
 
-/** Each group is left out if the user's lines may contain a directive that matches `unless`. */
+/** Default tuning directives. A group is omitted if the user's lines may contain a match of `unless`. */
 const TUNING: Readonly<
   Record<Upstream["protocol"], readonly { lines: readonly string[]; unless: RegExp }[]>
 > = {
@@ -40,7 +40,7 @@ const TUNING: Readonly<
   tcp: [{ lines: ["proxy_half_close on;"], unless: /\bproxy_half_close\s/ }],
 };
 
-/** @param defaults The user's lines for the enclosing block. */
+/** Renders the directives that pass traffic to the upstream. @param defaults The user's lines for the outer block. */
 export function proxyPassLines(frontend: ProxyPass, defaults: readonly string[]): readonly string[] {
   const { upstream, options, tls, hasLegacySettings } = frontend;
   const { name, protocol } = upstream;
@@ -75,7 +75,7 @@ export function proxyPassLines(frontend: ProxyPass, defaults: readonly string[])
     "}",
     TUNNEL_COMMENT,
     `location @tunnel { proxy_read_timeout 1h; proxy_send_timeout 1h; ${pass} }`,
-    ONCE_COMMENT,
+    NO_RETRY_COMMENT,
     `location @once { proxy_next_upstream off; ${pass} }`,
   ];
 }

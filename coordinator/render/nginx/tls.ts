@@ -22,7 +22,7 @@ type TlsNode = { readonly addr: string; readonly target: Address; readonly tls: 
 /** Characters that need no quoting in a directive. */
 const PLAIN_WORD = /^[\w.@+/:*-]+$/;
 
-/** Null if nginx connects in plain text, or if the user's own lines configure TLS. */
+/** The TLS directives for an upstream. Null if nginx connects in plain text, or if the user's lines configure TLS. */
 export function upstreamTlsOf(
   view: BalancerView,
   { name, protocol }: Upstream,
@@ -116,7 +116,7 @@ function keyOf(tls: NodeTls | null): string {
   return tls === null ? "" : JSON.stringify([tls.isVerified && tls.caFile, tls.certificate]);
 }
 
-/** nginx uses one name for both SNI and verification. */
+/** The node's TLS name. nginx uses one name for both SNI and verification. */
 function nameOf({ tls }: TlsNode): string | null {
   return tls?.name ?? null;
 }

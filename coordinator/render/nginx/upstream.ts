@@ -37,8 +37,10 @@ export function upstreamOf(view: BalancerView, cluster: ClusterSlice, notes: Ren
   const allowsBackups = !/^(hash|random)/.test(method ?? "") && !cluster.nodes.every(isBackup);
   const active = cluster.nodes.find((node) => isBackup(node) && node.place === "in")?.addr ?? null;
   const backups = { isAllowed: allowsBackups, active };
-  const isRing = [method ?? "", ...balancer.backendOptions].some((line) => /\sconsistent\s*;/.test(line));
-  const divisor = isRing && !hasLegacySettings ? weightDivisorOf(cluster.nodes) : 1;
+  const isConsistentHash = [method ?? "", ...balancer.backendOptions].some((line) =>
+    /\sconsistent\s*;/.test(line),
+  );
+  const divisor = isConsistentHash && !hasLegacySettings ? weightDivisorOf(cluster.nodes) : 1;
   const servers = renderNodes(
     cluster,
     {
@@ -68,7 +70,7 @@ export function upstreamOf(view: BalancerView, cluster: ClusterSlice, notes: Ren
 const RING_WEIGHT_MAX = 32_768;
 const WEIGHT_MAX = 65_535;
 
-/** A power of two, so that one more node seldom changes the other nodes' weights. */
+/** The divisor that keeps the total weight near the limit. A power of two, so that one more node seldom changes it. */
 function weightDivisorOf(nodes: readonly NodeSlice[]): number {
   const total = nodes.reduce((sum, node) => sum + weightOf(node), 0);
   return 2 ** Math.ceil(Math.log2(Math.max(1, total / RING_WEIGHT_MAX)));
@@ -80,7 +82,7 @@ function withWeightDivided(node: NodeSlice, divisor: number): NodeSlice {
   return { ...node, attributes: { ...node.attributes, weight: Math.ceil(weight / divisor) } };
 }
 
-/** Returns 1 for a value that `nginxServerLine` ignores. */
+/** The node's weight, or 1 if it is invalid and `nginxServerLine` ignores it. */
 function weightOf({ attributes }: NodeSlice): number {
   const weight = integerOf(attributes["weight"] ?? 1) ?? 1;
   return weight >= 0 && weight <= WEIGHT_MAX ? weight : 1;
@@ -93,7 +95,7 @@ function withShortComment(line: string): string {
   return Buffer.from(line).toString("utf8", 0, LINE_BYTES_MAX);
 }
 
-/** Null for round robin. Undefined if the algorithm hashes part of an HTTP request but the protocol is TCP. */
+/** The load balancing directive. Null for round robin; undefined for a hash of HTTP data in a TCP upstream. */
 function methodOf(text: string, protocol: Protocol): string | null | undefined {
   const algorithm = parseAlgorithm(text) ?? { kind: "roundrobin" };
   switch (algorithm.kind) {

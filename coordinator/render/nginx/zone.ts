@@ -17,18 +17,18 @@ const SERVER_KIB = 8;
 /** Gives each upstream its `zone` line. With a zone all workers share a server's state, so that `max_conns` is exact. */
 export function withZones(view: BalancerView, upstreams: readonly Upstream[]): readonly Upstream[] {
   if (view.hasLegacySettings)
-    return upstreams.map((each) => zoned(each, each.name, Math.max(64, each.servers.length)));
+    return upstreams.map((each) => withZone(each, each.name, Math.max(64, each.servers.length)));
   // Caches, limits and upstreams share one namespace of zones, and we see only some of the user's lines.
   const directives = directivesOf(userLinesOf(view.balancer));
-  const seesAll = view.balancer.mode === "file" && !directives.some(([name]) => name === "include");
+  const areAllZonesKnown = view.balancer.mode === "file" && !directives.some(([name]) => name === "include");
   const taken = new Set(directives.flatMap(zonesOf));
   return upstreams.map((upstream) => {
     const { name, protocol, servers } = upstream;
     // The user's directives end a zone's name at ":", so they cannot choose this one.
     const qualified = `clusterduck:${protocol === "tcp" ? "stream" : "http"}:${name}`;
-    const zone = seesAll && !taken.has(name) ? name : qualified;
+    const zone = areAllZonesKnown && !taken.has(name) ? name : qualified;
     taken.add(zone);
-    return zoned(upstream, zone, BASE_KIB + SERVER_KIB * servers.length);
+    return withZone(upstream, zone, BASE_KIB + SERVER_KIB * servers.length);
   });
 }
 
@@ -38,6 +38,6 @@ function zonesOf([directive, ...values]: readonly string[]): readonly string[] {
 }
 
 /** Rounds the size up to a power of two, so that one more node seldom changes the line. */
-function zoned(upstream: Upstream, name: string, sizeKib: number): Upstream {
+function withZone(upstream: Upstream, name: string, sizeKib: number): Upstream {
   return { ...upstream, zone: `zone ${name} ${2 ** Math.ceil(Math.log2(sizeKib))}k;` };
 }
