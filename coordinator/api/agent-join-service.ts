@@ -17,7 +17,7 @@ import { AgentJoinService } from "../../proto/gen/clusterduck/v1/agent_pb.js";
 import type { Replica } from "../replica/replica.js";
 import { assertAccepted } from "../state/context.js";
 import { refusalToCertify } from "../state/agents/joined-agents.js";
-import type { CertifyAgent } from "../state/agents/joined-agents.js";
+import type { CertifyAgentCommand } from "../state/agents/joined-agents.js";
 import type { StateView } from "../state/model.js";
 import type { CallerRateLimiter } from "./access/rate-limiter.js";
 import type { AuditNotes } from "./access/audit-notes.js";
@@ -51,7 +51,7 @@ export function agentJoinService(options: AgentJoinServiceOptions): BoundService
   const noteRefusal = ({ from }: Caller, why: string, name = "unknown"): void =>
     notes.add({ by: auditCallerOf({ name, from }), what: "join as an agent", why, isRefused: true });
 
-  const certify = async (command: Omit<CertifyAgent, "type">, who: Caller): Promise<void> => {
+  const certify = async (command: Omit<CertifyAgentCommand, "type">, who: Caller): Promise<void> => {
     const { agentId, certificate, shown } = command;
     // A retry, after a lost response or a call to another coordinator. It succeeds even if the token has expired.
     if (isRegistered(replica.state, agentId, certificate.fingerprint)) return;

@@ -27,11 +27,9 @@ export function assess(observed: ClusterView, primaryAddr: string | undefined): 
   // // placeholder
   const ineligibilityOf = (server: ServerView): string | null => {
     if (server === primary) return "is the primary";
-    const replicatesFromPrimary =
+    const isInSync =
       hasEvidence || !isLive(primary) || server.status?.replicationId === primary.status.replicationId;
-    return (
-      ineligibility(view, server) ?? (replicatesFromPrimary ? null : "does not replicate from the primary")
-    );
+    return ineligibility(view, server) ?? (isInSync ? null : "does not replicate from the primary");
   };
   return {
     primary: primary?.addr ?? null,

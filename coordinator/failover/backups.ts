@@ -33,12 +33,7 @@ const REPLY_BYTES_MAX = 256 * 2 ** 20;
 const STALL_MS = 30_000;
 const PARTIAL_SUFFIX = ".partial";
 
-export function createDatasetSaver(
-  dataDir: string,
-  coordinator: string,
-  clock: Clock,
-  logger: Logger,
-): SaveDataset {
+export function backupSaver(dataDir: string, coordinator: string, clock: Clock, logger: Logger): SaveDataset {
   return async (request) => {
     const { node, policy, kind } = request;
     const folder = join(dataDir, "redis-backups", node.cluster);
@@ -51,7 +46,7 @@ export function createDatasetSaver(
     const partial = join(folder, server + PARTIAL_SUFFIX);
     await mkdir(folder, { recursive: true, mode: 0o700 });
     try {
-      const bytes = await exportToFile(partial, folder, request, clock);
+      const bytes = await saveRdb(partial, folder, request, clock);
       await rename(partial, path);
       await syncDirectory(folder);
       const older = (await readdir(folder))
@@ -68,12 +63,7 @@ export function createDatasetSaver(
   };
 }
 
-async function exportToFile(
-  path: string,
-  folder: string,
-  request: BackupRequest,
-  clock: Clock,
-): Promise<number> {
+async function saveRdb(path: string, folder: string, request: BackupRequest, clock: Clock): Promise<number> {
   const { node, checks, policy, signal } = request;
   const { bavail, bsize } = await statfs(folder);
   const replyOptions = { bytesMax: REPLY_BYTES_MAX, encoding: "latin1" } as const;

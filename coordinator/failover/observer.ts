@@ -85,12 +85,8 @@ export class ClusterObserver {
     const { state } = replica;
     const record = primaryRecord(state, cluster);
     const records = recordsOf(state, cluster);
-    const abortedRecords = records.filter(
-      ({ id, end }) => Number(id) > Number(record?.id ?? 0) && end !== null,
-    );
-    const servers = clusterNodes(state, cluster).flatMap(
-      (node) => this.#serverView(node, abortedRecords) ?? [],
-    );
+    const aborted = records.filter(({ id, end }) => Number(id) > Number(record?.id ?? 0) && end !== null);
+    const servers = clusterNodes(state, cluster).flatMap((node) => this.#serverView(node, aborted) ?? []);
     if (record?.id !== this.#tracker?.recordId)
       this.#tracker = record === undefined ? null : new EvidenceTracker(record.id, record.replication);
     const mode = clusterConfig(state, cluster)?.failover ?? "manual";
@@ -157,7 +153,7 @@ export class ClusterObserver {
     return { ...view, evidence: tracker.evidence };
   }
 
-  #serverView(node: NodeRecord, abortedRecords: readonly FailoverRecord[]): ServerView | undefined {
+  #serverView(node: NodeRecord, aborted: readonly FailoverRecord[]): ServerView | undefined {
     const { replica, leases, clock } = this.#options;
     const nowMs = clock.monotonicMs();
     const server = this.#servers.get(node.addr);
@@ -192,9 +188,7 @@ export class ClusterObserver {
       wasFoundWritable: server.wasFoundWritable,
       agentMissedMs: server.agentMissedMs,
       isForeign: isForeignNode(replica.state, node),
-      mayHaveBeenPromoted: abortedRecords.some(
-        ({ to, end }) => to === node.addr && end?.isUntouched !== true,
-      ),
+      mayHaveBeenPromoted: aborted.some(({ to, end }) => to === node.addr && end?.isUntouched !== true),
       isOutOfService: isOutOfService(replica.state, nodeKey(node)),
       attempts: server.attempts,
     };

@@ -73,10 +73,7 @@ export function diagnose(view: ClusterView, primary: ServerView): Diagnosis {
   }
 }
 
-/**
- * Whether health checks proved that the process exited. A verdict older than the last promotion also needs a refused
- * probe.
- */
+/** Whether health checks proved an exit. A verdict older than the last promotion also needs a refused probe. */
 export function hasProcessExited({ record }: ClusterView, { node, status, failure }: ServerView): boolean {
   if (status !== null || node.state !== "down" || !node.isConclusive) return false;
   return failure?.kind === "refused" || node.cutIndex > (record?.end.index ?? 0);

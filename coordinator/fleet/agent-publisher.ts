@@ -9,7 +9,7 @@ import { toUint64 } from "../../common/wire/values.js";
 import { PrimariesSchema } from "../../proto/gen/clusterduck/v1/agent_pb.js";
 import type { AppliedEntry, Replica } from "../replica/replica.js";
 import { definitionOf } from "../state/commands.js";
-import { isWanted } from "../state/nodes/pool-servers.js";
+import { shouldRun } from "../state/nodes/pool-servers.js";
 import { quoteList } from "../state/state.js";
 import type { AgentConnection, MessageSources, AgentResponse } from "./agent-connection.js";
 import type { AgentHello } from "./agent-hello.js";
@@ -164,7 +164,7 @@ export class AgentPublisher {
 
   #poolOrders(agentId: string): readonly PoolOrder[] {
     return [...this.#options.replica.state.poolServers.values()]
-      .filter((server) => server.agentId === agentId && isWanted(server))
+      .filter((server) => server.agentId === agentId && shouldRun(server))
       .map(({ id, cluster, command, isSpare, phase }) => {
         return { id, cluster, command, isSpare, isReplaced: phase === "missing" };
       });

@@ -10,7 +10,7 @@ import { startDelivery } from "../deliver/delivery.js";
 import type { Delivery } from "../deliver/delivery.js";
 import { EnvoyService } from "../deliver/envoy/service.js";
 import { ServiceCatalog } from "../discovery/service-catalog.js";
-import { createDatasetSaver } from "../failover/backups.js";
+import { backupSaver } from "../failover/backups.js";
 import { FailoverManager } from "../failover/failover-manager.js";
 import { runOwnerOf } from "../members/identity.js";
 import type { OwnIdentity } from "../members/identity.js";
@@ -129,7 +129,7 @@ export function startControlLoops(parts: ControlLoopOptions, closers: Closers): 
     clock: options.clock,
     logger: logger.child("failover"),
     checkNow: (nodes) => loop.checkNow(nodes),
-    saveDataset: createDatasetSaver(config.dataDir, config.id, options.clock, logger.child("failover")),
+    saveDataset: backupSaver(config.dataDir, config.id, options.clock, logger.child("failover")),
   });
   closers.add(() => failovers.close());
   const readiness = new Readiness({

@@ -7,7 +7,7 @@ import type { ReplicatedLog } from "../log/replicated-log.js";
 import type { Replica } from "../replica/replica.js";
 import type { Command } from "../state/commands.js";
 import { allows } from "../state/features.js";
-import { isOutage } from "../state/tier/leaders.js";
+import { isUnreportedOutage } from "../state/tier/leaders.js";
 import type { TierWatch } from "./tier-watch.js";
 
 export type LeaderHistoryOptions = {
@@ -117,7 +117,8 @@ export class LeaderHistory {
     }
     const outage = this.#outage;
     this.#outage = null;
-    const isReportable = outage !== null && outage.missing.size > 0 && isOutage(state, outage.fromMs);
+    const isReportable =
+      outage !== null && outage.missing.size > 0 && isUnreportedOutage(state, outage.fromMs);
     return isReportable ? this.#outageCommand(outage, term) : null;
   }
 

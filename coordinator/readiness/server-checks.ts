@@ -62,7 +62,7 @@ function checkCommands(server: InspectedServer): CheckFinding[] {
   const { rights, info } = server;
   const findings = [
     ...(isDenied(rights.SLAVEOF)
-      ? deniedFindings(
+      ? denied(
           server,
           ["REPLICAOF"],
           "nodes cannot be promoted, demoted or fenced (SLAVEOF is denied too)",
@@ -71,22 +71,14 @@ function checkCommands(server: InspectedServer): CheckFinding[] {
       : []),
     ...(isOlderThan(server, 6, 2)
       ? []
-      : deniedFindings(
+      : denied(
           server,
           ["CLIENT PAUSE", "CLIENT UNPAUSE"],
           "clients get READONLY errors during a switchover",
         )),
-    ...deniedFindings(server, ["CLIENT KILL"], "clients stay connected to the former primary"),
-    ...deniedFindings(
-      server,
-      ["CONFIG GET", "CONFIG SET"],
-      "masterauth and replica-read-only cannot be managed",
-    ),
-    ...deniedFindings(
-      server,
-      ["CONFIG REWRITE"],
-      "a restarted server returns to the role in its configuration file",
-    ),
+    ...denied(server, ["CLIENT KILL"], "clients stay connected to the former primary"),
+    ...denied(server, ["CONFIG GET", "CONFIG SET"], "masterauth and replica-read-only cannot be managed"),
+    ...denied(server, ["CONFIG REWRITE"], "a restarted server returns to the role in its configuration file"),
   ];
   if (info.get("config_file") !== "") return findings;
   const withoutFile = advice(
@@ -97,7 +89,7 @@ function checkCommands(server: InspectedServer): CheckFinding[] {
 }
 
 /** One finding for the commands that an ACL forbids, and one for those that the server does not have. */
-function deniedFindings(
+function denied(
   { rights, user }: InspectedServer,
   commands: readonly ProbedCommand[],
   consequence: string,
@@ -205,7 +197,7 @@ function checkBackups(
   const consequence = `no backup is possible, so ${confirm}`;
   return checkEach("backups", servers, "A diverged dataset can be backed up before a resync", (server) => {
     const functions = isOlderThan(server, 7, 0) ? [] : (["FUNCTION DUMP"] as const);
-    const findings = deniedFindings(server, ["SCAN", "DUMP", "PTTL", "SELECT", ...functions], consequence);
+    const findings = denied(server, ["SCAN", "DUMP", "PTTL", "SELECT", ...functions], consequence);
     if (server.settings["replica-serve-stale-data"] === "no")
       findings.push(
         advice(

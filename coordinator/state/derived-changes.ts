@@ -4,18 +4,18 @@ import type { ClusterChange, ApplyContext } from "./context.js";
 import { updateIncidents } from "./triggers/incidents.js";
 import { allows } from "./features.js";
 import { setNodeOverlay } from "./nodes/nodes.js";
-import { dueRotations, protectedNodes } from "./nodes/rotation.js";
+import { rotationChanges, protectedNodes } from "./nodes/rotation.js";
 import { activeAddrs, clusterConfig, clusterNodes, heldStateOf, sparesMissing } from "./state.js";
 import { createRuns } from "./triggers/create-runs.js";
 import type { Firing } from "./triggers/create-runs.js";
 
-/** Runs after every command and derives its consequences: spares, panic mode, rotation, events, runs and incidents. */
+/** Runs after every command and derives its effects on spares, panic mode, rotation, events, triggers and incidents. */
 export function applyDerivedChanges(context: ApplyContext, newClusters: ReadonlySet<string>): void {
   const firings: Firing[] = [];
   for (const [cluster, change] of context.changes()) {
     activateSpares(context, cluster);
     updatePanic(context, cluster);
-    for (const node of dueRotations(context.state, cluster, context.atMs)) context.replaceNode(node);
+    for (const node of rotationChanges(context.state, cluster, context.atMs)) context.replaceNode(node);
     for (const node of context.transitions) {
       // A transition to `unknown` never fires a trigger.
       if (node.cluster === cluster && node.to !== "unknown") firings.push({ type: "state", cluster, node });
@@ -45,9 +45,10 @@ function activateSpares(context: ApplyContext, cluster: string): void {
     (node) => node.overlay === null && node.cutIndex === 0 && node.state === "unknown",
   );
   const deficit = minActive - healthy - unchecked.length;
-  const inOrder = allows(context.state, "pools") ? (config?.nodes ?? []).map(({ addr }) => addr) : [];
+  const configOrder = allows(context.state, "pools") ? (config?.nodes ?? []).map(({ addr }) => addr) : [];
   // Spares that are not in the configuration come last.
-  const rank = (addr: string): number => (inOrder.includes(addr) ? inOrder.indexOf(addr) : inOrder.length);
+  const rank = (addr: string): number =>
+    configOrder.includes(addr) ? configOrder.indexOf(addr) : configOrder.length;
   const spares = nodes
     .filter((node) => node.overlay?.kind === "spare" && node.state === "healthy")
     .sort((a, b) => rank(a.addr) - rank(b.addr) || (a.addr < b.addr ? -1 : 1))
@@ -100,7 +101,7 @@ function emitSparesEvent(context: ApplyContext, cluster: string, change: Cluster
   context.emit({ type: "spares", cluster, message, data: { missing, wanted } });
 }
 
-/** Panic mode uses committed states only, and needs at least two nodes: one failure alone is no mass failure. */
+/** Starts or ends panic mode. It needs at least two nodes, because one failure alone is no mass failure. */
 function updatePanic(context: ApplyContext, cluster: string): void {
   const { panics } = context.state;
   const config = clusterConfig(context.state, cluster);

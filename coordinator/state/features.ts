@@ -75,7 +75,7 @@ export const SINCE = {
   incidentStartAtDown: 13,
   /** The event of a `primary` trigger lists the new primary among the active addresses. */
   primaryAddrs: 13,
-  /** Decisions that `explain` cannot show are pruned. */
+  /** Decisions that `duckctl explain` cannot show are pruned. */
   prunedDecisions: 14,
   /** The record of a Redis primary holds replication evidence, the reason for the change, and dataset backups. */
   replicationEvidence: 15,
@@ -89,7 +89,9 @@ export const SINCE = {
   sharedNotifications: 16,
   /** An open incident sends an update when a node fails that its last message did not cover. */
   incidentUpdates: 16,
-  /** Comments in nginx files are reworded. They are part of the generation, which all coordinators must agree on. */
+  /**
+   * Comments in nginx files are reworded. This changes the generation (config hash), which coordinators must agree on.
+   */
   rewordedComments: 16,
   /** An unreported incident that had recovered begins again when other nodes fail. */
   incidentRestarts: 16,

@@ -36,7 +36,7 @@ export function migrateConfig(stored: ReplicatedConfig): ReplicatedConfig {
   return configAtLevel(stored, Infinity);
 }
 
-/** @param collection The name of a map or list of the state, such as "nodes". */
+/** Migrates one snapshot record. `collection` names its map or list in the state, such as "nodes". */
 export function migrateRecord(collection: string, stored: unknown): unknown {
   switch (collection) {
     case "nodes":

@@ -29,7 +29,7 @@ import type { RecipientResult } from "../../common/model/recipient.js";
 
 /** The replicated state, read-only. Only the state machine changes it. */
 export type StateView = {
-  /** Identifies this coordinator tier, not a cluster of nodes. Empty until the `initialise` command. */
+  /** The ID of the installation, not of a cluster of nodes. Empty until the `initialise` command. */
   readonly clusterId: string;
   /** Position of the last applied entry. */
   readonly index: number;
@@ -37,7 +37,7 @@ export type StateView = {
   /** The leader's timestamp on that entry. It never runs backwards. */
   readonly atMs: number;
   readonly config: ConfigRecord;
-  /** Oldest first, bounded. */
+  /** The configurations that were replaced. Oldest first, bounded. */
   readonly formerConfigs: readonly FormerConfig[];
   readonly nodes: ReadonlyMap<NodeKey, NodeRecord>;
   readonly agents: ReadonlyMap<string, AgentRecord>;
@@ -49,9 +49,9 @@ export type StateView = {
   readonly eventsLostTo: number;
   /** The committed decisions. Oldest first, bounded. */
   readonly cuts: readonly DecisionRecord[];
-  /** In the order of creation, bounded; pending and started ones are always kept. */
+  /** Trigger executions by ID. Oldest first, bounded; pending and started ones are always kept. */
   readonly runs: ReadonlyMap<string, RunRecord>;
-  /** Key: `balancer@target`. */
+  /** The delivery status of each proxy. Key: `balancer@target`. */
   readonly deliveries: ReadonlyMap<string, DeliveryRecord>;
   /** The newest rollout of each load balancer whose settings changed. Key: the load balancer's name. */
   readonly rollouts: ReadonlyMap<string, RolloutRecord>;
@@ -157,14 +157,14 @@ export type ConfigRecord = {
   readonly fileHash: string;
   readonly yaml: string;
   readonly value: ReplicatedConfig;
-  /** Absent in older records. */
+  /** Who applied the configuration, when and why. Absent in older records. */
   readonly origin?: ConfigOrigin;
 };
 
 export type ConfigOrigin = {
   readonly atMs: number;
   readonly by: string;
-  /** Empty if no reason was given. */
+  /** The reason that the author gave. Empty if none. */
   readonly reason: string;
   /** A summary of the clusters and load balancers that it added, removed or changed. */
   readonly what: string;
@@ -190,9 +190,10 @@ export type NodeRecord = {
   readonly sinceMs: number;
   /** The index of the last decision about the node, or 0 before the first. */
   readonly cutIndex: number;
+  /** The operator's override, such as a drain. */
   readonly overlay: Overlay | null;
   readonly rotation: Rotation;
-  /** Null if the service has no roles, or has not reported one. */
+  /** The replication role. Null if the service has no roles, or has not reported one. */
   readonly role: NodeRole | null;
   /** The node has been the committed primary or a replica, so it holds no unrelated data. Absent in older records. */
   readonly hasJoined?: true;
@@ -270,7 +271,7 @@ export type RunRecord = {
   readonly id: string;
   readonly cluster: string;
   readonly trigger: string;
-  /** Absent if the run executes on the leader. */
+  /** The coordinator or agent that executes the run. Absent if the leader does. */
   readonly host?: RunHost;
   readonly event: TriggerEventData;
   readonly eventIndex: number;
@@ -293,7 +294,7 @@ export type RunRecord = {
   readonly action?: number;
   /** The index of the entry that started the latest attempt. Only for runs with a `host`. */
   readonly startIndex?: number;
-  /** Mail recipients that the next attempt skips. Only while the run is open. */
+  /** Mail recipients that the next attempt skips. Only while the run is pending or started. */
   readonly recipients?: readonly RecipientResult[];
 };
 
@@ -364,13 +365,13 @@ export type FailoverRecord = {
   readonly by: string;
   readonly beganAtMs: number;
   readonly end: FailoverEnd | null;
-  /** In order. Absent in older records, and until the leader records them. */
+  /** The timeline for operators. Absent in older records, and until the leader records it. */
   readonly steps?: readonly FailoverStep[];
   /** Bytes of the old primary's replication stream that never reached the new one. Absent if unknown. */
   readonly lostBytes?: number;
   /** Datasets that were saved before their servers were resynchronised from `to`. Oldest first, bounded. */
   readonly backups?: readonly DatasetBackup[];
-  /** Only in the record of the current primary. Absent until the leader has observed that primary. */
+  /** The evidence for the next failover. Absent until the leader has observed this record's primary. */
   readonly replication?: ReplicationEvidence;
 };
 
@@ -417,7 +418,7 @@ export type ReplicaEvidence = {
   readonly runId: string;
   /** When the replica was last in sync. Null if it is in sync now. */
   readonly behindSinceMs: number | null;
-  /** Why automatic failover must not promote it, or null. `syncing`: it may be overwritten but has not caught up. */
+  /** Why automatic failover must not promote it, or null. `syncing`: its first sync is allowed but not complete. */
   readonly exclusion: "syncing" | "lagging" | "disconnected" | "restarted" | null;
   /** While `syncing`: the replication ID of the dataset that the sync may overwrite. */
   readonly releasedId?: string;
@@ -430,7 +431,7 @@ export type FailoverEnd = {
   readonly atMs: number;
   /** The index of the entry that ended it. Absent in older records. */
   readonly index?: number;
-  /** False if the change was aborted. */
+  /** True if the change completed, false if it was aborted. */
   readonly isDone: boolean;
   /** A remark for operators. May be empty. */
   readonly note: string;
@@ -438,7 +439,7 @@ export type FailoverEnd = {
   readonly pauseMs: number | null;
   /** The `run_id` of the promoted process, if known. After a restart it may lack data that its replicas have. */
   readonly run?: string;
-  /** The change was abandoned, and its target was certainly not promoted. */
+  /** The change was aborted, and its target was certainly not promoted. */
   readonly isUntouched?: true;
 };
 
@@ -467,7 +468,7 @@ export type IncidentRecord = {
   readonly acknowledged: Acknowledgement | null;
   /** Its start was moved to the failure of other nodes, after the first ones had recovered. */
   readonly isRestarted?: true;
-  /** Never added to an incident that is already reported, because that would change the labels of its alert. */
+  /** When it was first reported. Never added to an incident reported earlier, which would change its alert labels. */
   readonly firstReportedMs?: number;
 };
 
@@ -475,7 +476,7 @@ export type IncidentRecord = {
 export type PoolServerRecord = Omit<PoolOrder, "isReplaced"> & {
   readonly agentId: string;
   readonly phase: "starting" | "serving" | "missing" | "stopping" | "failed";
-  /** Empty until the server responds. */
+  /** The server's address. Empty until it responds. */
   readonly addr: string;
   /** Why it failed or is being stopped. Empty if it is healthy, or is stopped only because it is surplus. */
   readonly error: string;
@@ -490,7 +491,7 @@ export type MemberRecord = {
   readonly raftAddress: string;
   /** Where agents and duckctl reach it. Empty until it has reported this. */
   readonly agentAddress: string;
-  /** Empty if it has none, or has not reported it yet. */
+  /** The address of its HTTP listener. Empty if it has none, or has not reported it yet. */
   readonly httpAddress: string;
   /** Where it serves Redis Sentinel clients. Absent if it does not. */
   readonly sentinelAddress?: string;
@@ -523,6 +524,7 @@ export type AuditRecord = {
   readonly atMs: number;
   /** The caller's identity and address. */
   readonly by: string;
+  /** The action, such as "remove node web/10.0.0.1:80". */
   readonly what: string;
   /** The reason that the caller gave, or why the request was rejected. */
   readonly why: string;
@@ -548,6 +550,6 @@ export type JoinTokenRecord = {
   readonly by: string;
   readonly madeAtMs: number;
   readonly expiresAtMs: number;
-  /** Null unless the token was used up or revoked. */
+  /** When and how the token was used up or revoked. Null until then. */
   readonly end: { readonly kind: "used" | "revoked"; readonly atMs: number; readonly by: string } | null;
 };

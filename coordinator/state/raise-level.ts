@@ -14,16 +14,16 @@ type RaiseFeatureLevelCommand = {
   readonly version: string;
 };
 
-/** Never lowers the level. Checks the members again, because the proposer's view may be stale. */
+/** Raises the feature level, never lowers it. Checks the members again, because the proposer's view may be stale. */
 export function applyFeatureLevel(
   context: ApplyContext,
   { level, version }: RaiseFeatureLevelCommand,
 ): CommandResult {
   const { state } = context;
   if (level <= state.featureLevel.level) return ACCEPTED;
-  const behind = currentMembers(state.members).filter((member) => levelOf(member) < level);
-  if (behind.length > 0) {
-    const names = quoteList(behind.map(({ id }) => id).sort());
+  const outdated = currentMembers(state.members).filter((member) => levelOf(member) < level);
+  if (outdated.length > 0) {
+    const names = quoteList(outdated.map(({ id }) => id).sort());
     return refused("CONFLICT", `Cannot raise the feature level to ${level}: upgrade ${names} first`);
   }
   if (!allows(state, "rotation") && level >= SINCE.rotation) initRotations(context);
@@ -33,7 +33,7 @@ export function applyFeatureLevel(
   return ACCEPTED;
 }
 
-/** Below this level the stored rotations may differ between coordinators, so all reset them to the same values. */
+/** Below the `rotation` feature, stored rotations may differ between coordinators, so all reset them alike. */
 function initRotations(context: ApplyContext): void {
   for (const node of [...context.state.nodes.values()]) {
     const rotation = firstRotation(node, context.atMs);

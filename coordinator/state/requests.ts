@@ -33,8 +33,8 @@ export function rememberRequest(
   { command, result }: { readonly command: Command; readonly result: CommandResult },
 ): void {
   const { requests, nodes } = state;
-  const isOfNode = command.type === "addNode" || command.type === "setOverlay";
-  const node = isOfNode && result.isAccepted ? nodes.get(nodeKey(command.node)) : undefined;
+  const isNodeCommand = command.type === "addNode" || command.type === "setOverlay";
+  const node = isNodeCommand && result.isAccepted ? nodes.get(nodeKey(command.node)) : undefined;
   const record: RequestRecord = { index, atMs, type: command.type, result };
   // Attributes are omitted, because they may be large and there may be thousands of requests.
   requests.set(requestId, node === undefined ? record : { ...record, node: { ...node, attributes: {} } });

@@ -38,21 +38,21 @@ const MAPS = [
 ] as const;
 const LISTS = ["formerConfigs", "events", "cuts", "audit", "refusals"] as const;
 
-/** Records are immutable, so it is enough to copy the collections. The copied maps have no indexes. */
+/** Copies the state. Records are immutable, so only the collections are copied. The copied maps have no indexes. */
 export function copyOf(state: StateView): StateView {
   const maps = MAPS.map((name) => [name, new Map<string, unknown>(state[name])] as const);
   const lists = LISTS.map((name) => [name, [...state[name]]] as const);
   return { ...state, ...Object.fromEntries(maps), ...Object.fromEntries(lists) };
 }
 
-/** Yields chunks, so that the caller can return to the event loop between them. */
+/** Encodes a snapshot in chunks, so that the caller can return to the event loop between them. */
 export function* encodeState(state: StateView): Generator<Uint8Array> {
   const encoder = new TextEncoder();
   const { clusterId, index, term, atMs, joinSecret, featureLevel, leader, eventsLostTo } = state;
   const config = { ...state.config, value: asStored(state.config.value) };
   const fields = { clusterId, index, term, atMs, config, joinSecret, featureLevel, leader, eventsLostTo };
-  const head = { format: FORMAT, version: VERSION, ...fields };
-  yield encoder.encode(`${JSON.stringify(head)}\n`);
+  const header = { format: FORMAT, version: VERSION, ...fields };
+  yield encoder.encode(`${JSON.stringify(header)}\n`);
   let count = 0;
   let chunk = "";
   for (const record of records(state)) {
@@ -70,10 +70,10 @@ export function* encodeState(state: StateView): Generator<Uint8Array> {
 
 /** Decodes a snapshot chunk by chunk. Both methods throw ClusterduckError VERSION_UNSUPPORTED or LOG_CORRUPT. */
 export class StateDecoder {
-  readonly #text = new TextDecoder("utf-8", { fatal: true });
+  readonly #decoder = new TextDecoder("utf-8", { fatal: true });
   /** The address lists that runs refer to by number. */
   readonly #addrLists: (readonly string[])[] = [];
-  readonly #partial: Uint8Array[] = [];
+  readonly #partialLine: Uint8Array[] = [];
   #state: State | null = null;
   #count = 0;
   #isComplete = false;
@@ -82,10 +82,12 @@ export class StateDecoder {
     let at = 0;
     for (let end = chunk.indexOf(NEWLINE); end !== -1; end = chunk.indexOf(NEWLINE, at)) {
       const rest = chunk.subarray(at, end);
-      this.#readLine(this.#partial.length === 0 ? rest : Buffer.concat([...this.#partial.splice(0), rest]));
+      this.#readLine(
+        this.#partialLine.length === 0 ? rest : Buffer.concat([...this.#partialLine.splice(0), rest]),
+      );
       at = end + 1;
     }
-    if (at < chunk.length) this.#partial.push(chunk.subarray(at));
+    if (at < chunk.length) this.#partialLine.push(chunk.subarray(at));
   }
 
   end(): State {
@@ -95,7 +97,7 @@ export class StateDecoder {
 
   #readLine(line: Uint8Array): void {
     try {
-      const value: unknown = JSON.parse(this.#text.decode(line));
+      const value: unknown = JSON.parse(this.#decoder.decode(line));
       if (this.#state === null) this.#state = decodeHeader(value as Header);
       else this.#readRecord(this.#state, value as readonly [string, ...unknown[]]);
     } catch (thrown) {
@@ -131,20 +133,20 @@ type Header = Pick<State, "clusterId" | "index" | "term" | "atMs" | "config"> &
     readonly version: unknown;
   };
 
-function decodeHeader(head: Header): State {
-  if (head.format !== FORMAT)
-    throw new Error(`its format is ${JSON.stringify(head.format)}, not "${FORMAT}"`);
-  if (head.version !== VERSION) {
+function decodeHeader(header: Header): State {
+  if (header.format !== FORMAT)
+    throw new Error(`its format is ${JSON.stringify(header.format)}, not "${FORMAT}"`);
+  if (header.version !== VERSION) {
     throw unsupported(
-      `it has format version ${JSON.stringify(head.version)}, but this program supports version ${VERSION}`,
+      `it has format version ${JSON.stringify(header.version)}, but this program supports version ${VERSION}`,
     );
   }
   const empty = emptyState();
-  const { clusterId, index, term, atMs } = head;
-  const { joinSecret = empty.joinSecret, featureLevel = empty.featureLevel, leader = null } = head;
-  const { eventsLostTo = 0 } = head;
+  const { clusterId, index, term, atMs } = header;
+  const { joinSecret = empty.joinSecret, featureLevel = empty.featureLevel, leader = null } = header;
+  const { eventsLostTo = 0 } = header;
   assertLevelSupported(featureLevel);
-  const config = { ...head.config, value: migrateConfig(head.config.value) };
+  const config = { ...header.config, value: migrateConfig(header.config.value) };
   return { ...empty, clusterId, index, term, atMs, config, joinSecret, featureLevel, leader, eventsLostTo };
 }
 

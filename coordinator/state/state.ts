@@ -64,7 +64,7 @@ export function clusterNodes({ nodes }: Pick<StateView, "nodes">, cluster: strin
   return [...nodes.values()].filter((node) => node.cluster === cluster);
 }
 
-/** The order may differ between coordinators. */
+/** The nodes that an agent has registered. The order may differ between coordinators. */
 export function declaredNodes({ nodes }: Pick<StateView, "nodes">, agentId: string): readonly NodeRecord[] {
   if (nodes instanceof NodeRecords) return nodes.declaredBy(agentId);
   return [...nodes.values()].filter((node) => node.declaredBy === agentId);

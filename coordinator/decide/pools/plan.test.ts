@@ -7,7 +7,7 @@ import { encodeCommand } from "../../state/codec.js";
 import type { Command } from "../../state/commands.js";
 import { FEATURE_LEVEL } from "../../state/features.js";
 import { StateMachine } from "../../state/machine.js";
-import { isWanted, poolServersOf } from "../../state/nodes/pool-servers.js";
+import { shouldRun, poolServersOf } from "../../state/nodes/pool-servers.js";
 import { poolChores } from "./plan.js";
 
 /** The real state machine with fake agents that carry out an order immediately or never. */
@@ -106,7 +106,7 @@ class PoolFixture {
     const servers = poolServersOf(this.machine.view, "cache");
     for (const [agentId, { isConnected, words }] of this.agents) {
       if (!isConnected) continue;
-      const wanted = servers.filter((each) => each.agentId === agentId && isWanted(each));
+      const wanted = servers.filter((each) => each.agentId === agentId && shouldRun(each));
       for (const id of words.keys()) if (!wanted.some((each) => each.id === id)) words.delete(id);
       for (const { id, phase } of wanted) {
         const report = words.get(id) ?? (phase === "missing" ? null : this.onOrder(agentId, id));

@@ -53,11 +53,11 @@ export function audit(
   trimAuditLog(state);
 }
 
-/** Merges repeats. The source port is removed first, because it differs for each connection of one caller. */
+/** Adds a rejection, or merges it with a repeat. The source port is removed, as it differs for each connection. */
 function addRefusal(refusals: AuditRecord[], record: AuditRecord): void {
   const refusal = { ...record, by: record.by.replace(/:\d+(?= via \S+$|$)/, "") };
-  const oldestAt = Math.max(0, refusals.length - MERGE_SEARCH_DEPTH);
-  for (let at = refusals.length - 1; at >= oldestAt; at--) {
+  const minIndex = Math.max(0, refusals.length - MERGE_SEARCH_DEPTH);
+  for (let at = refusals.length - 1; at >= minIndex; at--) {
     const earlier = refusals[at];
     if (earlier === undefined || refusal.atMs - earlier.atMs >= REFUSAL_MERGE_MS) break;
     if (earlier.what !== refusal.what || earlier.by !== refusal.by || earlier.why !== refusal.why) continue;

@@ -7,7 +7,7 @@ import { allows } from "../features.js";
 import type { CommandResult, JoinTokenRecord, MemberRecord } from "../model.js";
 
 /** How long an expired token stays listed, so that an operator can see who used it. */
-const KEPT_MS = 7 * 86_400_000;
+const RETENTION_MS = 7 * 86_400_000;
 const TOKENS_MAX = 1_000;
 const HINT = "create a new one with duckctl tokens create ID";
 
@@ -36,7 +36,7 @@ type AddJoinTokenCommand = {
 export function addJoinToken(context: ApplyContext, { token }: AddJoinTokenCommand): CommandResult {
   const { state, atMs, by } = context;
   for (const { id, expiresAtMs } of state.joinTokens.values())
-    if (expiresAtMs + KEPT_MS <= atMs) state.joinTokens.delete(id);
+    if (expiresAtMs + RETENTION_MS <= atMs) state.joinTokens.delete(id);
   const isEvictable = ({ end, expiresAtMs: untilMs }: JoinTokenRecord): boolean =>
     allows(state, "runAndTokenEviction") && (end !== null || untilMs <= atMs);
   if (!tryReserve(state.joinTokens, TOKENS_MAX, isEvictable))
@@ -50,7 +50,7 @@ export function addJoinToken(context: ApplyContext, { token }: AddJoinTokenComma
   state.joinTokens.set(id, agents === undefined ? record : { ...record, agents });
   context.emit({
     type: "token.created",
-    message: `A join token for ${describeJoiner(token)} was created; it expires at ${dateOf(expiresAtMs)}`,
+    message: `A join token for ${describeJoiner(token)} was created; it expires at ${toIsoTime(expiresAtMs)}`,
     data: { token: id, coordinator: coordinatorId, by },
   });
   return ACCEPTED;
@@ -96,7 +96,7 @@ export function coordinatorTokenRefusal(
   if (token.coordinatorId !== member.id)
     return refused("NOT_ADMITTED", `The join token is for coordinator "${token.coordinatorId}"`);
   if (token.end?.kind === "revoked") {
-    const when = dateOf(token.end.atMs);
+    const when = toIsoTime(token.end.atMs);
     return refused("NOT_ADMITTED", `The join token was revoked at ${when}: ${HINT}`);
   }
   if (token.end !== null) {
@@ -106,20 +106,20 @@ export function coordinatorTokenRefusal(
       : refused("NOT_ADMITTED", `The join token is single-use and ${describeUse(token)}: ${HINT}`);
   }
   if (token.expiresAtMs <= atMs)
-    return refused("NOT_ADMITTED", `The join token expired at ${dateOf(token.expiresAtMs)}: ${HINT}`);
+    return refused("NOT_ADMITTED", `The join token expired at ${toIsoTime(token.expiresAtMs)}: ${HINT}`);
   return null;
 }
 
-/** Call this only after `coordinatorTokenRefusal` returned null. */
+/** Marks a coordinator's token as used. Call this only after `coordinatorTokenRefusal` returned null. */
 export function redeemJoinToken({ state, atMs, by }: ApplyContext, id: string): void {
   const token = state.joinTokens.get(id);
   if (token?.end === null) state.joinTokens.set(id, { ...token, end: { kind: "used", atMs, by } });
 }
 
 function describeUse({ coordinatorId, end }: JoinTokenRecord): string {
-  return `was already used by coordinator "${coordinatorId}" at ${dateOf(end?.atMs ?? 0)}`;
+  return `was already used by coordinator "${coordinatorId}" at ${toIsoTime(end?.atMs ?? 0)}`;
 }
 
-function dateOf(atMs: number): string {
+function toIsoTime(atMs: number): string {
   return new Date(atMs).toISOString();
 }

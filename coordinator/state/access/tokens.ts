@@ -6,7 +6,7 @@ import { allows } from "../features.js";
 import type { AccessTokenRecord, CommandResult } from "../model.js";
 
 /** How long an expired token stays listed. */
-const KEPT_MS = 30 * 86_400_000;
+const RETENTION_MS = 30 * 86_400_000;
 export const SESSION_MAX_MS = 30 * 86_400_000;
 const TOKENS_MAX = 1_000;
 const REVOKED_SESSIONS_MAX = 10_000;
@@ -20,7 +20,7 @@ export function addAccessToken(context: ApplyContext, { token }: AddAccessTokenC
   const { state, atMs, by } = context;
   const { accessTokens } = state;
   for (const { id, expiresAtMs } of accessTokens.values())
-    if (expiresAtMs + KEPT_MS <= atMs) accessTokens.delete(id);
+    if (expiresAtMs + RETENTION_MS <= atMs) accessTokens.delete(id);
   const isEvictable = ({ expiresAtMs, revokedAtMs }: AccessTokenRecord): boolean =>
     allows(state, "runAndTokenEviction") && (revokedAtMs !== null || expiresAtMs <= atMs);
   if (!tryReserve(accessTokens, TOKENS_MAX, isEvictable))

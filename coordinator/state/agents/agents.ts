@@ -28,7 +28,7 @@ export function agentFound(context: ApplyContext, { agent }: AgentFoundCommand):
   // Keep the spread last. Otherwise Node 20 gives each record its own hidden class, and reads are ten times slower.
   context.state.agents.set(agent.id, { state: "connected", sinceMs, ...agent, ...drain });
   if (!isNewConnection) return ACCEPTED;
-  const how =
+  const verb =
     existing === undefined
       ? "connected for the first time"
       : existing.bootId === agent.bootId
@@ -36,7 +36,7 @@ export function agentFound(context: ApplyContext, { agent }: AgentFoundCommand):
         : "restarted";
   context.emit({
     type: "agent.found",
-    message: `Agent "${agent.id}" on ${agent.host} ${how}`,
+    message: `Agent "${agent.id}" on ${agent.host} ${verb}`,
     data: {
       agent: agent.id,
       host: agent.host,
@@ -83,7 +83,7 @@ export function agentLost(context: ApplyContext, command: AgentLostCommand): Com
 type RemoveAgentCommand = {
   readonly type: "removeAgent";
   readonly agentId: string;
-  /** An operator requested it: this frees the name and revokes the agent's self-signed certificate. */
+  /** A permanent removal by an operator: it frees the name and revokes the agent's self-signed certificate. */
   readonly isForGood?: true;
   /** Also remove the agent while it is connected, if it has such a certificate. */
   readonly isConnectedToo?: true;
@@ -112,19 +112,19 @@ export function removeAgent(context: ApplyContext, command: RemoveAgentCommand):
   for (const node of nodes) context.removeNode(node);
   context.state.agents.delete(agentId);
   forgetCertificateOf(context.state, agentId);
-  // With the agent gone, its host cannot be undrained. The overrides on its remaining nodes become ordinary ones.
+  // The host of a removed agent cannot be undrained, so the overrides on its remaining nodes become ordinary ones.
   for (const node of context.state.nodes.values()) {
     if (node.overlay?.host !== agentId) continue;
-    const { host: _gone, ...overlay } = node.overlay;
+    const { host: _host, ...overlay } = node.overlay;
     context.replaceNode({ ...node, overlay });
   }
   for (const [key, { target }] of context.state.deliveries) {
     if (target === agentId) context.state.deliveries.delete(key);
   }
-  const what = nodes.length === 0 ? "" : ` with the nodes it declared: ${quoteList(nodes.map(nodeKey))}`;
+  const suffix = nodes.length === 0 ? "" : ` with the nodes it declared: ${quoteList(nodes.map(nodeKey))}`;
   context.emit({
     type: "agent.removed",
-    message: `Agent "${agentId}" on ${existing.host} was removed${what}`,
+    message: `Agent "${agentId}" on ${existing.host} was removed${suffix}`,
     data: { agent: agentId, host: existing.host, nodes: nodes.map(nodeKey), by: context.by },
   });
   return ACCEPTED;

@@ -30,13 +30,13 @@ export type DrainPlan = {
 export function planDrain(state: DrainState, agentId: string, nodes: readonly NodeRef[]): DrainPlan {
   const present = nodes.flatMap((node) => state.nodes.get(nodeKey(node)) ?? []);
   const hasOtherOverlay = ({ overlay }: NodeRecord): boolean => overlay !== null && overlay.host !== agentId;
-  const leavingKeys = new Set([...present.map(nodeKey), ...pendingSwitchovers(state)]);
+  const drainingKeys = new Set([...present.map(nodeKey), ...pendingSwitchovers(state)]);
   const drained: NodeRecord[] = [];
   const primaries: NodeRecord[] = [];
-  const lost = new Map<string, string[]>();
+  const outages = new Map<string, string[]>();
   for (const node of present.filter((each) => !hasOtherOverlay(each))) {
     const cluster = clusterNodes(state, node.cluster);
-    const others = cluster.filter((each) => !leavingKeys.has(nodeKey(each)));
+    const others = cluster.filter((each) => !drainingKeys.has(nodeKey(each)));
     // In a cluster without replicas, each primary is an independent server.
     const isPrimary =
       node.role === "primary" && node.overlay === null && cluster.some(({ role }) => role === "replica");
@@ -50,9 +50,9 @@ export function planDrain(state: DrainState, agentId: string, nodes: readonly No
       ? "would have no primary: no replica on another host can take over from"
       : "would have no nodes in rotation without";
     const key = `cluster "${node.cluster}" ${problem}`;
-    lost.set(key, [...(lost.get(key) ?? []), node.addr]);
+    outages.set(key, [...(outages.get(key) ?? []), node.addr]);
   }
-  const losses = [...lost].map(([problem, addrs]) => `${problem} ${addrs.join(", ")}`);
+  const losses = [...outages].map(([problem, addrs]) => `${problem} ${addrs.join(", ")}`);
   return { drained, primaries, kept: present.filter(hasOtherOverlay), losses };
 }
 
@@ -87,7 +87,7 @@ type DrainAgentCommand = {
   readonly isForced: boolean;
 };
 
-/** Repeating the command also drains the nodes that were added since. */
+/** Starts a host drain. Repeating the command also drains the nodes that were added since. */
 export function drainAgent(
   context: ApplyContext,
   { agentId, nodes, reason, untilMs, isForced }: DrainAgentCommand,
@@ -105,10 +105,10 @@ export function drainAgent(
   state.agents.set(agentId, { ...agent, drain });
   for (const node of drained) setNodeOverlay(context, node, hostOverlay({ ...agent, drain }), reason);
   const all = [...drained, ...primaries].map(nodeKey).sort();
-  const why = reason === "" ? "" : `: ${reason}`;
+  const suffix = reason === "" ? "" : `: ${reason}`;
   context.emit({
     type: "agent.drained",
-    message: `Draining the host of agent "${agentId}" (nodes: ${quoteList(all)})${why}`,
+    message: `Draining the host of agent "${agentId}" (nodes: ${quoteList(all)})${suffix}`,
     data: { agent: agentId, host: agent.host, nodes: all, reason, by },
   });
   return ACCEPTED;

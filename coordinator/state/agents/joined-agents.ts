@@ -15,7 +15,7 @@ const HINT = "create a new join token with duckctl agents add";
 const RENEWAL_GAP_MS = 86_400_000;
 
 /** Registers the self-signed certificate that identifies an agent. */
-export type CertifyAgent = {
+export type CertifyAgentCommand = {
   readonly type: "certifyAgent";
   readonly agentId: string;
   readonly certificate: AgentCertificate;
@@ -24,7 +24,7 @@ export type CertifyAgent = {
 };
 
 /** Handles both a join (with a token) and a renewal (with the current certificate). */
-export function certifyAgent(context: ApplyContext, command: CertifyAgent): CommandResult {
+export function certifyAgent(context: ApplyContext, command: CertifyAgentCommand): CommandResult {
   const { state, atMs } = context;
   const { agentId, certificate, shown } = command;
   const refusal = refusalToCertify(state, command, atMs);
@@ -46,7 +46,7 @@ export function certifyAgent(context: ApplyContext, command: CertifyAgent): Comm
 /** Why the certificate cannot be registered. Null if it can. */
 export function refusalToCertify(
   state: Pick<StateView, "agents" | "joinedAgents" | "joinTokens">,
-  { agentId, certificate, shown }: Omit<CertifyAgent, "type">,
+  { agentId, certificate, shown }: Omit<CertifyAgentCommand, "type">,
   atMs: number,
 ): string | null {
   const existing = unexpired(state.joinedAgents.get(agentId), atMs);
@@ -81,7 +81,7 @@ function agentTokenRefusal(token: JoinTokenRecord | undefined, agentId: string, 
     : `The join token is for agents named "${agents.names}", but this agent's ID is "${agentId}"`;
 }
 
-/** The name of an agent with a CA-signed certificate is taken too. */
+/** Rejects an agent ID that is in use, also by an agent with a CA-signed certificate. Null if it is free. */
 function nameRefusal(
   { agents }: Pick<StateView, "agents">,
   agentId: string,

@@ -71,13 +71,13 @@ export function applyConfig(context: ApplyContext, command: ApplyConfigCommand):
   dropDeliveries(context, before.value.balancers);
   beginRollouts(context, before.value.balancers);
   const count = Object.keys(value.clusters).length;
-  const why = command.reason === undefined ? {} : { reason: command.reason };
+  const reasonField = command.reason === undefined ? {} : { reason: command.reason };
   context.emit({
     type: "config",
     message: [
       `Applied a configuration with ${counted(count, "cluster")} from ${describeSource(context.by, source)}`,
       ...describeDifference(difference),
-      ...Object.values(why),
+      ...Object.values(reasonField),
     ].join("; "),
     data: {
       revision: context.index,
@@ -85,13 +85,13 @@ export function applyConfig(context: ApplyContext, command: ApplyConfigCommand):
       source,
       by: context.by,
       ...difference,
-      ...why,
+      ...reasonField,
     },
   });
   return ACCEPTED;
 }
 
-/** Entries from older versions do not name the coordinator that read the file. */
+/** The source of a configuration, for messages. Older entries do not name the coordinator that read the file. */
 function describeSource(by: string, source: "file" | "api"): string {
   if (source === "api") return `the API (${by})`;
   const [, coordinator] = /^file:(.+)$/.exec(by) ?? [];
@@ -114,26 +114,29 @@ export function configLossesOf(
       return [`cluster "${name}"${nodes.length === 0 ? "" : ` with ${counted(nodes.length, "node")}`}`];
     }
     const configured = new Set(wanted.nodes.map(({ addr }) => addr));
-    const gone = former.nodes.filter(
+    const removed = former.nodes.filter(
       ({ addr }) =>
         !configured.has(addr) && state.nodes.get(nodeKey({ cluster: name, addr }))?.source === "file",
     );
-    const formerly = new Set(former.nodes.map(({ addr }) => addr));
+    const formerAddrs = new Set(former.nodes.map(({ addr }) => addr));
     const added = wanted.nodes.filter(
-      ({ addr }) => !formerly.has(addr) && !state.nodes.has(nodeKey({ cluster: name, addr })),
+      ({ addr }) => !formerAddrs.has(addr) && !state.nodes.has(nodeKey({ cluster: name, addr })),
     ).length;
-    const losesMost = (nodes.length - gone.length + added) * 2 < nodes.length;
-    if (losesMost) return [`${gone.length} of ${counted(nodes.length, "node")} of cluster "${name}"`];
-    const primary = removedLivePrimary(nodes, new Set(gone.map(({ addr }) => addr)));
+    const losesMost = (nodes.length - removed.length + added) * 2 < nodes.length;
+    if (losesMost) return [`${removed.length} of ${counted(nodes.length, "node")} of cluster "${name}"`];
+    const primary = removedLivePrimary(nodes, new Set(removed.map(({ addr }) => addr)));
     return primary === undefined ? [] : [`the primary ${primary.addr} of cluster "${name}"`];
   });
 }
 
-/** The configuration does not show which node is the primary now, and a live primary triggers no failover. */
-function removedLivePrimary(nodes: readonly NodeRecord[], gone: ReadonlySet<string>): NodeRecord | undefined {
+/** The live primary that a configuration removes while its replicas stay. No failover would replace it. */
+function removedLivePrimary(
+  nodes: readonly NodeRecord[],
+  removed: ReadonlySet<string>,
+): NodeRecord | undefined {
   const primaries = nodes.filter((node) => node.role === "primary" && heldStateOf(node) !== "down");
-  const hasReplicas = nodes.some(({ role, addr }) => role === "replica" && !gone.has(addr));
-  return hasReplicas && primaries.every(({ addr }) => gone.has(addr)) ? primaries[0] : undefined;
+  const hasReplicas = nodes.some(({ role, addr }) => role === "replica" && !removed.has(addr));
+  return hasReplicas && primaries.every(({ addr }) => removed.has(addr)) ? primaries[0] : undefined;
 }
 
 function removeClusters(context: ApplyContext, before: ConfigRecord): void {

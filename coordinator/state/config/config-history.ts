@@ -21,11 +21,11 @@ export function archiveConfig(
   const before = configAtLevel(value, state.featureLevel.level);
   const after = configAtLevel(config, state.featureLevel.level);
   const balancers = describeDifference(differenceOf(before.balancers, after.balancers));
-  const what = [
+  const summary = [
     ...describeDifference(differenceOf(before.clusters, after.clusters)),
     ...balancers.map((text) => text.replace(" ", " balancer ")),
   ];
-  return { origin: { atMs, by, reason, what: what.join("; ") } };
+  return { origin: { atMs, by, reason, what: summary.join("; ") } };
 }
 
 /** The first configuration is applied before the feature level is raised, so its origin is recovered from its event. */

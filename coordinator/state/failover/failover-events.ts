@@ -40,7 +40,7 @@ export function reportEnd(
     const details = allows(state, "failoverReports") ? { failover } : {};
     createRuns(context, [{ type: "primary", cluster, node, ...details }]);
   }
-  // Operators ask for switchovers and adoptions themselves, and a long wait for the same primary is an incident.
+  // Operators cause switchovers and manual role changes themselves. A long wait for the same primary is an incident.
   if (failover.kind === "failover" || (failover.lostBytes ?? 0) > 0 || failover.backups.length > 0)
     createFailoverRuns(context, failover);
 }
@@ -66,7 +66,7 @@ export function reportLoss(
   if (record.end !== null) createFailoverRuns(context, failoverReport(state, record));
 }
 
-/** Below the feature level, `base` is emitted unchanged: older coordinators must compute the same state. */
+/** Emits an event with the standard summary. Below `failoverReports` it emits `base`, as older coordinators do. */
 function emit(
   context: ApplyContext,
   type: "failover" | "failover.started",

@@ -1,4 +1,4 @@
-/** Turns stored failover records into reports. */
+/** Turns failover records into reports. The outcomes are stored: "under way" is in progress, "undone" is aborted. */
 import { BY_ADOPTION, BY_INITIAL_PRIMARY } from "../../../common/model/failover.js";
 import type { FailoverKind, FailoverReport } from "../../../common/model/failover.js";
 import type { FailoverRecord, StateView } from "../model.js";
@@ -7,13 +7,13 @@ type History = Pick<StateView, "failovers">;
 
 export function failoverReport(state: History, record: FailoverRecord): FailoverReport {
   const { id, cluster, to, end } = record;
-  const from = previousPrimary(state, record);
+  const oldPrimary = previousPrimary(state, record);
   return {
     id,
     cluster,
-    kind: kindOf(record, from),
+    kind: kindOf(record, oldPrimary),
     outcome: end === null ? "under way" : end.isDone ? "done" : "undone",
-    from,
+    from: oldPrimary,
     to,
     atMs: end?.atMs ?? record.beganAtMs,
     pauseMs: end?.pauseMs ?? null,
@@ -24,7 +24,10 @@ export function failoverReport(state: History, record: FailoverRecord): Failover
   };
 }
 
-/** Older records name the previous primary only for a switchover. Otherwise the completed record before them has it. */
+/**
+ * The primary before a change. `record.from` is set only for a switchover, and older records lack `replaced`. The
+ * fallback is the target of the cluster's previous completed change.
+ */
 export function previousPrimary(state: History, record: FailoverRecord): string | null {
   const recorded = record.from ?? record.replaced;
   if (recorded !== undefined) return recorded;
@@ -36,9 +39,10 @@ export function previousPrimary(state: History, record: FailoverRecord): string 
   return null;
 }
 
-function kindOf({ by, from, to }: FailoverRecord, previous: string | null): FailoverKind {
+/** "adopted": the roles were changed outside clusterduck. "resumed": the same server is the primary again. */
+function kindOf({ by, from: switchoverFrom, to }: FailoverRecord, previous: string | null): FailoverKind {
   if (by === BY_INITIAL_PRIMARY) return "initial";
   if (by === BY_ADOPTION) return "adopted";
   if (previous === to) return "resumed";
-  return from === null ? "failover" : "switchover";
+  return switchoverFrom === null ? "failover" : "switchover";
 }

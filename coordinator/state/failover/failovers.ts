@@ -56,7 +56,7 @@ export function beginFailover(
     return refused("CONFLICT", message);
   }
   const id = String(index);
-  const replaced = from ?? lostPrimary(context, cluster, to);
+  const replaced = from ?? replacedPrimary(context, cluster, to);
   const details = allows(state, "replicationEvidence")
     ? { ...(replaced === null ? {} : { replaced }), ...(reason === undefined ? {} : { reason }) }
     : {};
@@ -67,14 +67,14 @@ export function beginFailover(
   return ACCEPTED;
 }
 
-/** Without `failover: auto` there may be no committed primary, or other tools may have changed the roles since. */
-function lostPrimary({ state }: ApplyContext, cluster: string, to: string): string | null {
+/** The primary that a failover replaces. Without `failover: auto`, the observed primary overrides the record. */
+function replacedPrimary({ state }: ApplyContext, cluster: string, to: string): string | null {
   const isManual = clusterConfig(state, cluster)?.failover !== "auto";
   const observed = isManual ? currentPrimary(state, cluster)?.node.addr : undefined;
   return observed !== undefined && observed !== to ? observed : (primaryRecord(state, cluster)?.to ?? null);
 }
 
-/** The newest completed record of a cluster names its primary, and is always kept. */
+/** Evicts old records. The newest completed record of a cluster names its primary, and is always kept. */
 function trimHistory(state: ApplyContext["state"]): void {
   const finished = [...state.failovers.values()].filter(({ end }) => end !== null);
   const currentIds = new Map<string, string>();
@@ -115,7 +115,7 @@ export function endFailover(
   return ACCEPTED;
 }
 
-/** Adds steps or the measured data loss to a failover's record. */
+/** Adds steps, the measured data loss, a backup or replication evidence to a failover's record. */
 type NoteFailoverCommand = {
   readonly type: "noteFailover";
   readonly id: string;

@@ -55,7 +55,7 @@ export function returnAtMs({ penalty, atMs }: Damping): number {
 
 const SEVERITY: Readonly<Record<NodeState, number>> = { healthy: 0, unknown: 0, degraded: 1, down: 2 };
 
-/** Only a change for the worse from the last known state `held` is penalized: down to degraded is a recovery. */
+/** The penalty after a state change. Only a change for the worse from the last known state `held` adds to it. */
 export function dampingAfter(damping: Damping, held: NodeState, to: NodeState, atMs: number): Damping {
   if ((to !== "down" && to !== "degraded") || SEVERITY[to] <= SEVERITY[held]) return damping;
   const penalty = Math.min(DAMPING_MAX, decayedPenalty(damping, atMs) + DAMPING_PENALTY[to]);

@@ -10,7 +10,7 @@ import { allows } from "../features.js";
 import type { CommandResult, NodeRecord } from "../model.js";
 import { heldStateOf } from "../state.js";
 
-/** Commits a decision. "cut" is its stored name. */
+/** Commits a decision: the node state changes that the coordinators voted for. "cut" is its stored name. */
 type DecisionCommand = {
   readonly type: "cut";
   readonly transitions: readonly Transition[];
@@ -110,9 +110,9 @@ function applyTransition(context: ApplyContext, node: NodeRecord, transition: Tr
 
 function describeTransition(node: NodeRecord, transition: Transition, role: NodeRecord["role"]): string {
   const { from, to, cause, isConclusive, standby = "" } = transition;
-  const why = standby === "" ? formatCause(cause) : standby;
+  const reason = standby === "" ? formatCause(cause) : standby;
   const isStandbyReplica = standby !== "" && role === "replica" && to === "healthy";
-  const detail = isStandbyReplica ? ", on standby" : why === "" ? "" : `: ${why}`;
+  const detail = isStandbyReplica ? ", on standby" : reason === "" ? "" : `: ${reason}`;
   if (from !== to) return `${from} → ${to}${isStandbyReplica ? " replica" : ""}${detail}`;
   if (node.isConclusive !== isConclusive)
     return `${to}, now ${isConclusive ? "conclusive" : "inconclusive"}${detail}`;

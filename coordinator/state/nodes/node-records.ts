@@ -9,12 +9,12 @@ export class NodeRecords extends Map<NodeKey, NodeRecord> {
   /** Caches each cluster's sorted addresses. Every decision needs them, and sorting 10,000 takes milliseconds. */
   readonly #sorted = new Map<string, readonly string[]>();
 
-  /** In insertion order. */
+  /** A cluster's nodes, in insertion order. */
   ofCluster(name: string): readonly NodeRecord[] {
     return [...this.#byCluster.of(name).values()];
   }
 
-  /** Sorted. */
+  /** The addresses of a cluster's nodes, sorted. */
   addrsOf(cluster: string): readonly string[] {
     const existing = this.#sorted.get(cluster);
     if (existing !== undefined) return existing;
@@ -25,7 +25,7 @@ export class NodeRecords extends Map<NodeKey, NodeRecord> {
     return addrs;
   }
 
-  /** The order may differ between coordinators once a node has moved to another agent. */
+  /** The nodes that an agent registered. The order may differ between coordinators once a node has changed agents. */
   declaredBy(agentId: string): readonly NodeRecord[] {
     return [...this.#byAgent.of(agentId).values()];
   }

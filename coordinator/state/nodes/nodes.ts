@@ -60,10 +60,10 @@ export function configuredOverlay(node: NodeConfig): Overlay | null {
 
 /** Like the configuration parser, turns the attributes `disabled` and `spare` into an initial override. */
 export function splitAttributes(
-  given: NodeAttributes,
+  input: NodeAttributes,
   where: string,
 ): Pick<NewNode, "attributes" | "overlay"> {
-  const { disabled, spare, ...attributes } = given;
+  const { disabled, spare, ...attributes } = input;
   const kind = disabled === true ? "disabled" : spare === true ? "spare" : null;
   return { attributes, overlay: kind === null ? null : { kind, reason: `${kind} ${where}`, untilMs: null } };
 }
@@ -195,16 +195,16 @@ export function setNodeOverlay(
   context: ApplyContext,
   node: NodeRecord,
   overlay: Overlay | null,
-  why: string,
+  reason: string,
 ): void {
   if (stableJson(node.overlay) === stableJson(overlay)) return;
   context.replaceNode({ ...node, overlay });
-  const what = overlay === null ? `override removed (was ${node.overlay?.kind ?? ""})` : overlay.kind;
+  const change = overlay === null ? `override removed (was ${node.overlay?.kind ?? ""})` : overlay.kind;
   context.emit({
     type: "overlay",
     cluster: node.cluster,
     addr: node.addr,
-    message: why === "" ? what : `${what}: ${why}`,
+    message: reason === "" ? change : `${change}: ${reason}`,
     data: { overlay, before: node.overlay, by: context.by },
   });
 }

@@ -118,8 +118,8 @@ export function startPoolServer(context: ApplyContext, command: StartServerComma
   if (ids.join() !== besides.join())
     return refused("CONFLICT", `The pool of cluster "${cluster}" has changed in the meantime`);
   const id = String(index);
-  const what = { id, cluster, agentId, isSpare, command: command.command };
-  const server = { ...what, addr: "", error: "", phase: "starting", sinceMs: atMs } as const;
+  const order = { id, cluster, agentId, isSpare, command: command.command };
+  const server = { ...order, addr: "", error: "", phase: "starting", sinceMs: atMs } as const;
   state.poolServers.set(id, server);
   emit(context, server, `Agent "${agentId}" is starting server ${command.command}: ${reason}`);
   return ACCEPTED;
@@ -130,7 +130,7 @@ type NoteServerCommand = { readonly type: "noteServer"; readonly id: string; rea
 
 export function noteServer(context: ApplyContext, { id, addr }: NoteServerCommand): CommandResult {
   const record = context.state.poolServers.get(id);
-  if (record === undefined || !isWanted(record)) return notWanted(id);
+  if (record === undefined || !shouldRun(record)) return notWanted(id);
   const server = { ...record, addr, phase: "serving", sinceMs: context.atMs } as const;
   context.state.poolServers.set(id, server);
   emit(context, server, `Server ${record.command} is running at ${addr}`);
@@ -153,7 +153,7 @@ type StopServerCommand = {
   readonly type: "stopServer";
   readonly id: string;
   readonly reason: string;
-  /** Delays the next start. */
+  /** The server is stopped because it failed, which delays the next start. */
   readonly isFailure: boolean;
 };
 
@@ -162,7 +162,7 @@ export function stopPoolServer(
   { id, reason, isFailure }: StopServerCommand,
 ): CommandResult {
   const record = context.state.poolServers.get(id);
-  if (record === undefined || !isWanted(record)) return notWanted(id);
+  if (record === undefined || !shouldRun(record)) return notWanted(id);
   const error = isFailure ? reason : "";
   const server = { ...record, phase: "stopping", error, sinceMs: context.atMs } as const;
   context.state.poolServers.set(id, server);
@@ -171,7 +171,7 @@ export function stopPoolServer(
 }
 
 /** Whether the server's agent should keep it running. */
-export function isWanted({ phase }: PoolServerRecord): boolean {
+export function shouldRun({ phase }: PoolServerRecord): boolean {
   return phase === "starting" || phase === "serving" || phase === "missing";
 }
 
@@ -189,16 +189,23 @@ export function endServer(context: ApplyContext, { id, error }: EndServerCommand
   if (record === undefined) return refused("CONFLICT", `Server ${id} has already stopped`);
   poolServers.delete(id);
   if (record.phase === "failed") return ACCEPTED;
-  const why = error === "" ? record.error : error;
-  if (why !== "") {
+  const failure = error === "" ? record.error : error;
+  if (failure !== "") {
     const failed = failedServersOf(context.state, record.cluster);
     for (const oldest of failed.slice(0, Math.max(0, failed.length + 1 - MAX_FAILED)))
       poolServers.delete(oldest.id);
-    poolServers.set(id, { ...record, phase: "failed", error: why, sinceMs: context.atMs });
+    poolServers.set(id, { ...record, phase: "failed", error: failure, sinceMs: context.atMs });
   }
-  const who = `Agent "${record.agentId}"`;
-  if (why === "") emit(context, record, `${who} no longer runs server ${record.command}`, "stopped");
-  else emit(context, record, `${who} could not keep server ${record.command} running: ${why}`, "failed");
+  const agentLabel = `Agent "${record.agentId}"`;
+  if (failure === "")
+    emit(context, record, `${agentLabel} no longer runs server ${record.command}`, "stopped");
+  else
+    emit(
+      context,
+      record,
+      `${agentLabel} could not keep server ${record.command} running: ${failure}`,
+      "failed",
+    );
   return ACCEPTED;
 }
 

@@ -4,7 +4,7 @@ import { nodeKey } from "../../../common/model/node.js";
 import type { Rotation } from "../../../common/model/node.js";
 import { POLICY, aCluster, aNode, aRecord, aState } from "../../../test/support/decision-fixtures.js";
 import type { NodeRecord } from "../model.js";
-import { clustersToRotate, dueRotations, firstRotation } from "./rotation.js";
+import { clustersToRotate, rotationChanges, firstRotation } from "./rotation.js";
 
 const NOW_MS = 1_000_000;
 
@@ -33,9 +33,9 @@ class Pool {
   /** Advances the clock, applies the due changes, and returns each node's `place/rule`. */
   settle(laterMs = 0): readonly string[] {
     this.#atMs += laterMs;
-    for (const node of dueRotations(this.#state, "web", this.#atMs))
+    for (const node of rotationChanges(this.#state, "web", this.#atMs))
       this.#state.nodes.set(nodeKey(node), node);
-    assert.deepEqual(dueRotations(this.#state, "web", this.#atMs), [], "it settles at once");
+    assert.deepEqual(rotationChanges(this.#state, "web", this.#atMs), [], "it settles at once");
     return [...this.#state.nodes.values()].map(({ rotation }) => `${rotation.place}/${rotation.rule}`);
   }
 
@@ -210,7 +210,7 @@ test("the committed Redis primary returns without damping, because no other node
     failovers: new Map([["1", record]]),
   };
   const placeAt = (level: number) =>
-    dueRotations({ ...state, featureLevel: { level, version: "" } }, "web", NOW_MS)[0]?.rotation.place;
+    rotationChanges({ ...state, featureLevel: { level, version: "" } }, "web", NOW_MS)[0]?.rotation.place;
 
   assert.deepEqual([placeAt(14), placeAt(15)], ["out", "in"]);
 });

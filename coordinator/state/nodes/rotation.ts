@@ -28,10 +28,11 @@ export function clustersToRotate(state: RotationState, atMs: number): readonly s
   for (const { cluster, rotation } of state.nodes.values()) {
     if (rotation.rule === "pace" || rotation.rule === "damping") waiting.add(cluster);
   }
-  return [...waiting].filter((cluster) => dueRotations(state, cluster, atMs).length > 0).sort();
+  return [...waiting].filter((cluster) => rotationChanges(state, cluster, atMs).length > 0).sort();
 }
 
-export function dueRotations(state: RotationState, name: string, atMs: number): readonly NodeRecord[] {
+/** The nodes whose rotation must change, with the new value. `place` is in, draining or out; `rule` is the cause. */
+export function rotationChanges(state: RotationState, name: string, atMs: number): readonly NodeRecord[] {
   const cluster = clusterConfig(state, name);
   if (cluster === undefined) return [];
   const nodes = clusterNodes(state, name);
@@ -50,15 +51,15 @@ export function dueRotations(state: RotationState, name: string, atMs: number): 
   };
   // Down nodes go before degraded ones, because the removal budget may not cover both.
   const inOrder = [...nodes.filter(isFailing).sort(worstFirst), ...nodes.filter((node) => !isFailing(node))];
-  const due: NodeRecord[] = [];
+  const changed: NodeRecord[] = [];
   for (const node of inOrder) {
     const { place, rule } = placeOf(node, inputs);
     const { rotation } = node;
     if (place === rotation.place && rule === rotation.rule) continue;
     const sinceMs = place === rotation.place ? rotation.sinceMs : atMs;
-    due.push({ ...node, rotation: { place, rule, sinceMs } });
+    changed.push({ ...node, rotation: { place, rule, sinceMs } });
   }
-  return due;
+  return changed;
 }
 
 /**
@@ -85,7 +86,9 @@ type RotationInputs = {
   /** The committed primary. No other node can take its traffic, so damping it would only prolong an outage. */
   readonly undamped: NodeRecord | null;
   readonly hasReplicas: boolean;
-  /** Returns null if the node may leave rotation. */
+  /**
+   * Consumes one removal from the budget. Returns null if the node may leave rotation, else the limit that forbids it.
+   */
   readonly takeBudget: (node: NodeRecord) => "budget" | "pace" | null;
   readonly atMs: number;
 };

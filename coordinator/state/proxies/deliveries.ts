@@ -37,9 +37,9 @@ export function recordDelivery(context: ApplyContext, { delivery }: RecordDelive
     const message = `${proxy} has not confirmed its new configuration, and may still send traffic to nodes that are out of rotation`;
     context.emit({ type: "delivery.late", message, data });
   }
-  const wasConvergedHere =
+  const wasInSync =
     before?.error === "" && before.isLate !== true && before.appliedGeneration === appliedGeneration;
-  if (isConverged && !wasConvergedHere) {
+  if (isConverged && !wasInSync) {
     const message = `${proxy} is in sync (generation ${appliedGeneration.slice(0, 12)})`;
     context.emit({ type: "delivery.converged", message, data });
   }

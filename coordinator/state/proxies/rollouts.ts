@@ -17,7 +17,7 @@ export type RolloutHold =
   /** The reason is empty if an operator requested the rollback. */
   | { readonly kind: "returned"; readonly reason: string };
 
-/** Null if the proxy should run the current settings. */
+/** Why a proxy stays on the previous settings. Null if it should run the current ones. */
 export function rolloutHoldOf(rollout: RolloutRecord | undefined, proxy: string): RolloutHold | null {
   if (rollout === undefined) return null;
   const { phase, canary, reason, returned } = rollout;
@@ -67,7 +67,7 @@ type MoveRolloutCommand = {
 export type RolloutStep =
   | { readonly kind: "canary"; readonly proxy: string }
   | { readonly kind: "everywhere" }
-  /** The settings are final and no longer monitored. */
+  /** `everywhere`: all proxies get the settings. `settled`: they are final, and monitoring ends. */
   | { readonly kind: "settled" }
   /** A rollback, of all proxies if `proxy` is null. The reason is empty if an operator requested it. */
   | { readonly kind: "returned"; readonly proxy: string | null; readonly reason: string };
@@ -102,7 +102,7 @@ function afterStep(current: RolloutRecord, step: RolloutStep): RolloutRecord {
   }
 }
 
-/** Null if the step needs no event. */
+/** The event message for a step. Null if the step needs no event. */
 function describeStep(rollout: RolloutRecord, step: RolloutStep): string | null {
   const { balancer, revision } = rollout;
   const settings = `the settings of revision ${revision}`;
@@ -117,8 +117,8 @@ function describeStep(rollout: RolloutRecord, step: RolloutStep): string | null 
         : null;
     case "returned": {
       const at = step.proxy === null ? "" : ` proxy "${step.proxy}"`;
-      const why = step.reason === "" ? "" : `: ${step.reason}`;
-      return `Load balancer "${balancer}": rolling back${at} to the settings from before revision ${revision}${why}`;
+      const suffix = step.reason === "" ? "" : `: ${step.reason}`;
+      return `Load balancer "${balancer}": rolling back${at} to the settings from before revision ${revision}${suffix}`;
     }
   }
 }

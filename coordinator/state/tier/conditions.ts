@@ -1,4 +1,4 @@
-/** Tracks ongoing problems: unavailable coordinators and expiring certificates. */
+/** Tracks ongoing problems: unavailable coordinators (`missing`) and expiring certificates (`ending`). */
 import { certificateText } from "../../../common/display/certificate-text.js";
 import { formatSpan } from "../../../common/text/duration.js";
 import { expiryDay } from "../../../common/model/node-certificate.js";
@@ -13,6 +13,7 @@ import { createCertificateRuns } from "../triggers/create-runs.js";
 type NoteConditionCommand = {
   readonly type: "noteCondition";
   readonly condition: ConditionRecord;
+  /** The condition is resolved. */
   readonly isOver: boolean;
 };
 
@@ -43,7 +44,7 @@ export function nodeCertificateKey(cluster: string, endsAtMs: number): string {
   return `node certificate ${cluster} ${expiryDay(endsAtMs)}`;
 }
 
-/** A replacement certificate that also expires soon counts as a new condition. */
+/** Whether a condition is already reported. A replacement certificate that also expires soon is a new condition. */
 export function isReported(stored: ConditionRecord | undefined, condition: ConditionRecord): boolean {
   if (stored?.kind !== "ending" || condition.kind !== "ending") return stored !== undefined;
   return stored.endsAtMs === condition.endsAtMs;
@@ -66,7 +67,7 @@ function emitConditionEvent(context: ApplyContext, condition: ConditionRecord, i
   if (condition.kind === "missing") {
     const { coordinator, sinceMs, cause } = condition;
     const since = new Date(sinceMs).toISOString();
-    const why = cause === "" ? "" : `: ${cause}`;
+    const suffix = cause === "" ? "" : `: ${cause}`;
     context.emit(
       isOver
         ? {
@@ -76,7 +77,7 @@ function emitConditionEvent(context: ApplyContext, condition: ConditionRecord, i
           }
         : {
             type: "coordinator.lost",
-            message: `Coordinator "${coordinator}" has been unavailable since ${formatUtcTime(sinceMs, atMs)}${why}`,
+            message: `Coordinator "${coordinator}" has been unavailable since ${formatUtcTime(sinceMs, atMs)}${suffix}`,
             data: { coordinator, since, cause },
           },
     );

@@ -29,11 +29,11 @@ export function noteLeader(
   if (before?.term === term) return ACCEPTED;
   state.leader = { id: leaderId, term, sinceMs, isOutageTold: false };
   const since = `at ${formatUtcTime(sinceMs, context.atMs)}`;
-  const why = reason === "" ? "" : `: ${reason}`;
+  const suffix = reason === "" ? "" : `: ${reason}`;
   const after = before === null ? "" : before.id === leaderId ? ", as before" : `, replacing "${before.id}"`;
   context.emit({
     type: "leader",
-    message: `Coordinator "${leaderId}" was elected leader ${since} (term ${term})${after}${why}`,
+    message: `Coordinator "${leaderId}" was elected leader ${since} (term ${term})${after}${suffix}`,
     data: { coordinator: leaderId, since: new Date(sinceMs).toISOString(), before: before?.id ?? "", reason },
   });
   return ACCEPTED;
@@ -53,8 +53,8 @@ type NoteOutageCommand = {
 type Absence = { readonly id: string; readonly fromMs: number; readonly untilMs: number | null };
 
 /**
- * Records a loss of quorum. Only the first report counts. A report from a coordinator that was merely partitioned is
- * ignored, which shows in events that were committed during the reported period.
+ * Records a loss of quorum. Only the first report counts. If events were committed during the reported period, the
+ * reporting coordinator was merely partitioned, and its report is ignored.
  */
 export function noteOutage(
   context: ApplyContext,
@@ -63,7 +63,7 @@ export function noteOutage(
   const { state, atMs } = context;
   const { leader } = state;
   if (term !== context.term || leader?.term !== term) return staleTerm(context, term);
-  if (!isOutage(state, fromMs) || missing.length === 0) return ACCEPTED;
+  if (!isUnreportedOutage(state, fromMs) || missing.length === 0) return ACCEPTED;
   state.leader = { ...leader, isOutageTold: true };
   const period = (from: number, until: number | null): string =>
     until === null
@@ -83,7 +83,10 @@ export function noteOutage(
 }
 
 /** Whether the time from `fromMs` to the current leader's election was a loss of quorum that is not reported yet. */
-export function isOutage({ leader, events }: Pick<StateView, "leader" | "events">, fromMs: number): boolean {
+export function isUnreportedOutage(
+  { leader, events }: Pick<StateView, "leader" | "events">,
+  fromMs: number,
+): boolean {
   if (leader === null || leader.isOutageTold || leader.sinceMs - fromMs < OUTAGE_MIN_MS) return false;
   return !events.some(({ atMs }) => atMs > fromMs + IN_FLIGHT_GRACE_MS && atMs < leader.sinceMs);
 }

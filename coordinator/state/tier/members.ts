@@ -1,4 +1,4 @@
-/** Commands for coordinator membership, and for the ID of the coordinator tier. */
+/** Commands for coordinator membership, and for the installation's ID (`clusterId`). */
 import { forgetConditionsOf } from "./conditions.js";
 import { ACCEPTED, refused } from "../context.js";
 import type { ApplyContext } from "../context.js";
@@ -16,7 +16,7 @@ type SetMemberCommand = {
   readonly token?: Pick<JoinTokenRecord, "id">;
 };
 
-/** A coordinator with a new data directory has lost its Raft votes. It is rejected, as it could vote twice. */
+/** Adds or updates a coordinator. One with a new data directory has lost its Raft votes, and is rejected. */
 export function setMember(
   context: ApplyContext,
   { member, token, isLeader }: SetMemberCommand,

@@ -1,4 +1,4 @@
-/** Creates the trigger runs for events. Deterministic, so every coordinator has the same runs. */
+/** Creates runs (executions of triggers) for events. Deterministic, so every coordinator has the same runs. */
 import type { TriggerConfig } from "../../../common/config/model.js";
 import type { FailoverReport } from "../../../common/model/failover.js";
 import type { IncidentReport } from "../../../common/model/incident.js";
@@ -88,10 +88,10 @@ function manualFiring(state: State, cluster: string, { on }: TriggerConfig): Fir
   const nodes = [...clusterNodes(state, cluster)].sort((a, b) => (a.addr < b.addr ? -1 : 1));
   const [node] = nodes;
   if (type !== undefined || node === undefined) return { type: type ?? "active", cluster };
-  const isOfPrimary = on.includes("primary");
-  const { addr, state: now } = nodes.find(({ role }) => isOfPrimary && role === "primary") ?? node;
+  const isPrimaryTrigger = on.includes("primary");
+  const { addr, state: now } = nodes.find(({ role }) => isPrimaryTrigger && role === "primary") ?? node;
   return {
-    type: isOfPrimary ? "primary" : "state",
+    type: isPrimaryTrigger ? "primary" : "state",
     cluster,
     node: { cluster, addr, from: now, to: now, cause: "manual run" },
   };
@@ -187,7 +187,7 @@ export function createCertificateRuns(context: ApplyContext, certificate: Certif
   );
 }
 
-/** @param outdatedOf Picks the waiting run, if any, that takes this event in place of its own. */
+/** Creates one run per `notify` action. `outdatedOf` picks the pending run, if any, whose event is replaced instead. */
 function createReportRuns(
   context: ApplyContext,
   event: TriggerEventData,
@@ -220,7 +220,7 @@ function pendingRuns(
   );
 }
 
-/** With a throttle, the event is merged into the previous run if that has not started yet. */
+/** Creates a run on the leader. With a throttle, the event is merged into the previous run if that has not started. */
 function createRun(
   context: ApplyContext,
   trigger: TriggerConfig,
@@ -257,9 +257,9 @@ function eventData(
 function addrsWithPrimary(state: State, primary: NodeRef): ReturnType<typeof eventAddrsOf> {
   const addrs = eventAddrsOf(state, primary.cluster);
   const promoted = state.nodes.get(nodeKey(primary));
-  const isAhead =
+  const isRotationStale =
     promoted?.rotation.rule === "standby" && (promoted.role !== "primary" || promoted.standby === "");
-  if (!isAhead || !allows(state, "primaryAddrs")) return addrs;
+  if (!isRotationStale || !allows(state, "primaryAddrs")) return addrs;
   const others = clusterNodes(state, primary.cluster).filter(
     (each) => isActive(each) && each.role !== "primary",
   );

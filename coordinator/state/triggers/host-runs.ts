@@ -24,16 +24,13 @@ export function hostsOf(state: StateView, { runOn }: TriggerConfig): readonly Ru
   return members.length === 0 ? null : members.map(({ id }) => ({ kind: "coordinator", id }));
 }
 
-function hasLabels(
-  { labels }: Pick<AgentRecord, "labels">,
-  wanted: Readonly<Record<string, string>>,
-): boolean {
-  return Object.entries(wanted).every(([key, value]) => Object.hasOwn(labels, key) && labels[key] === value);
+function hasLabels({ labels }: Pick<AgentRecord, "labels">, spec: Readonly<Record<string, string>>): boolean {
+  return Object.entries(spec).every(([key, value]) => Object.hasOwn(labels, key) && labels[key] === value);
 }
 
 export function createHostRuns(
   context: ApplyContext,
-  wanted: {
+  spec: {
     readonly trigger: TriggerConfig;
     readonly hosts: readonly RunHost[];
     /** All events must belong to one cluster. */
@@ -42,7 +39,7 @@ export function createHostRuns(
   },
 ): void {
   const { state, atMs, index: eventIndex } = context;
-  const { trigger, hosts, events, newId } = wanted;
+  const { trigger, hosts, events, newId } = spec;
   const { id, throttleMs } = trigger;
   // A run's subject is one node or the whole cluster. With a throttle, all events share one subject.
   const subjectOf = (host: RunHost, { node }: TriggerEventData): string =>
@@ -71,6 +68,7 @@ export function createHostRuns(
   }
 }
 
+/** A trigger on one of its hosts. */
 type Placement = {
   readonly cluster: string;
   readonly trigger: TriggerConfig;

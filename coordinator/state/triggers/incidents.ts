@@ -91,12 +91,12 @@ export function openIncidents({ incidents }: Pick<StateView, "incidents">): read
 function openOrJoin(context: ApplyContext, name: string): void {
   const { state, atMs, index } = context;
   const health = clusterHealth(state, name);
-  const audience = audienceOf(state, name);
+  const groupingKey = groupingKeyOf(state, name);
   const other = openIncidents(state).find(
     ({ openedAtMs, clusters }) =>
       atMs - openedAtMs <= JOIN_MS &&
       clusters.length < JOIN_MAX &&
-      audienceOf(state, clusters[0].name) === audience,
+      groupingKeyOf(state, clusters[0].name) === groupingKey,
   );
   if (other !== undefined) {
     const [first, ...others] = other.clusters;
@@ -177,7 +177,7 @@ function advance(
   if (dueSteps(state, notified).unacknowledged <= atMs) notify(context, notified, "unacknowledged", now);
 }
 
-/** Each new failure counts while a message can name them all. Beyond that only a doubling does, to limit the messages. */
+/** Whether new failures need an update: each one while a message can name them all, beyond that only a doubling. */
 function hasUnreportedFailures(incident: IncidentRecord, { name, lost, examples }: AffectedCluster): boolean {
   const last = lastReported(incident, name);
   if (last === undefined) return false;
@@ -208,7 +208,7 @@ function reportedOf(clusters: readonly AffectedCluster[]): Reported {
 function close(context: ApplyContext, incident: IncidentRecord, wellSinceMs: number): void {
   const { state, atMs } = context;
   // An incident that recovered before its first notification was due is discarded.
-  if (incident.news.length === 0 && wellSinceMs < incident.openedAtMs + timesOf(state, incident).waitMs)
+  if (incident.news.length === 0 && wellSinceMs < incident.openedAtMs + timersOf(state, incident).waitMs)
     state.incidents.delete(incident.id);
   else notify(context, { ...incident, closedAtMs: atMs }, "over");
 }
@@ -223,7 +223,7 @@ function countSetAside(state: Pick<StateView, "nodes">, { clusters }: IncidentRe
 
 /** When the incident's next timer expires, in Unix milliseconds. Infinity if it has none. */
 function nextStepMs(state: IncidentState, incident: IncidentRecord): number {
-  if (incident.wellSinceMs !== null) return incident.wellSinceMs + timesOf(state, incident).settleMs;
+  if (incident.wellSinceMs !== null) return incident.wellSinceMs + timersOf(state, incident).settleMs;
   const { opened, worse, unacknowledged } = dueSteps(state, incident);
   return Math.min(opened, worse, unacknowledged);
 }
@@ -232,10 +232,10 @@ type DueSteps = { readonly opened: number; readonly worse: number; readonly unac
 
 /** When each kind of notification is due, for an incident whose clusters are still unhealthy. */
 function dueSteps(state: IncidentState, incident: IncidentRecord): DueSteps {
-  const { openedAtMs, worse, news } = incident;
-  const { waitMs } = timesOf(state, incident);
-  if (news.length === 0) return { opened: openedAtMs + waitMs, worse: Infinity, unacknowledged: Infinity };
-  const lastUpdateMs = news.findLast(({ phase }) => phase === "worse")?.atMs ?? -Infinity;
+  const { openedAtMs, worse, news: history } = incident;
+  const { waitMs } = timersOf(state, incident);
+  if (history.length === 0) return { opened: openedAtMs + waitMs, worse: Infinity, unacknowledged: Infinity };
+  const lastUpdateMs = history.findLast(({ phase }) => phase === "worse")?.atMs ?? -Infinity;
   const waits = triggersOf(state, incident).map((trigger) => escalationMs(incident, trigger));
   return {
     opened: Infinity,
@@ -253,8 +253,8 @@ function dueSteps(state: IncidentState, incident: IncidentRecord): DueSteps {
 /** When a trigger escalates for lack of an acknowledgement. Infinity if it does not. */
 function escalationMs(incident: IncidentRecord, { id, escalateAfterMs }: TriggerConfig): number {
   if (escalateAfterMs === undefined) return Infinity;
-  const { acknowledged, news, openedAtMs } = incident;
-  const wasNotified = news.some(
+  const { acknowledged, news: history, openedAtMs } = incident;
+  const wasNotified = history.some(
     ({ phase, atMs, triggers }) =>
       phase === "unacknowledged" && atMs >= (acknowledged?.atMs ?? 0) && triggers.includes(id),
   );
@@ -303,7 +303,8 @@ function reportOf(
 ): IncidentReport {
   const { id, openedAtMs: sinceMs, wellSinceMs: untilMs, acknowledged, firstReportedMs } = incident;
   const [first = incident.clusters[0], ...others] = now.filter(isAffected);
-  const aside = phase === "over" && allows(state, "incidentNames") ? countSetAside(state, incident) : 0;
+  const setAsideCount =
+    phase === "over" && allows(state, "incidentNames") ? countSetAside(state, incident) : 0;
   return {
     id,
     phase,
@@ -312,16 +313,16 @@ function reportOf(
     clusters: [first, ...others],
     acknowledged,
     ...(allows(state, "incidentNames") ? { began: incident.clusters[0].name } : {}),
-    ...(aside > 0 ? { aside } : {}),
+    ...(setAsideCount > 0 ? { aside: setAsideCount } : {}),
     ...(firstReportedMs === undefined ? {} : { firstReportedMs }),
   };
 }
 
 /** Evicts only updates and acknowledgements. The other records determine which triggers get the resolution. */
-function trimHistory(news: IncidentRecord["news"]): IncidentRecord["news"] {
-  if (news.length < MAX_INCIDENT_NOTIFICATIONS) return news;
-  const evictAt = news.findIndex(({ phase }) => phase === "worse" || phase === "acknowledged");
-  return news.toSpliced(evictAt, 1);
+function trimHistory(history: IncidentRecord["news"]): IncidentRecord["news"] {
+  if (history.length < MAX_INCIDENT_NOTIFICATIONS) return history;
+  const evictAt = history.findIndex(({ phase }) => phase === "worse" || phase === "acknowledged");
+  return history.toSpliced(evictAt, 1);
 }
 
 function receives(
@@ -353,12 +354,12 @@ export function incidentTriggers(
   return clusterConfig(state, cluster)?.triggers.filter(({ on }) => on.includes("incident")) ?? [];
 }
 
-function timesOf(state: Pick<StateView, "config">, incident: IncidentRecord): IncidentTimes {
+function timersOf(state: Pick<StateView, "config">, incident: IncidentRecord): IncidentTimes {
   return clusterConfig(state, homeClusterOf(state, incident))?.incidents ?? CONFIG_DEFAULTS.incidents;
 }
 
 /** A key that is equal for clusters with the same incident triggers and timers. */
-function audienceOf(state: Pick<StateView, "config">, cluster: string): string {
+function groupingKeyOf(state: Pick<StateView, "config">, cluster: string): string {
   const times = clusterConfig(state, cluster)?.incidents ?? null;
   return stableJson([times, incidentTriggers(state, cluster)]);
 }

@@ -1,3 +1,4 @@
+/** Builds new runs (executions of triggers), their IDs and their events. */
 import type { ApplyContext } from "../context.js";
 import type { RunRecord, StateView, TriggerEventData } from "../model.js";
 import { activeAddrs, allAddrs } from "../state.js";

@@ -39,11 +39,12 @@ export class RunRecords extends Map<string, RunRecord> {
    * Drops a cluster's oldest finished runs until they are within `count` and `maxSize`, but keeps the newest. It uses
    * running totals, because it is called for every finished run, thousands of times during a log replay.
    */
-  dropOldest(cluster: string, count: number, maxSize: number): void {
+  dropOldest(cluster: string, updateTotals: number, maxSize: number): void {
     const group = this.#byCluster.get(cluster);
     if (group === undefined) return;
     for (const run of group.runs.values()) {
-      if (group.finishedCount <= 1 || (group.finishedCount <= count && group.finishedSize <= maxSize)) return;
+      if (group.finishedCount <= 1 || (group.finishedCount <= updateTotals && group.finishedSize <= maxSize))
+        return;
       if (isFinished(run)) this.delete(run.id);
     }
   }
@@ -59,8 +60,8 @@ export class RunRecords extends Map<string, RunRecord> {
       finishedSize: 0,
     };
     this.#byCluster.set(run.cluster, group);
-    count(group, this.get(id), -1);
-    count(group, run, 1);
+    updateTotals(group, this.get(id), -1);
+    updateTotals(group, run, 1);
     group.runs.set(id, run);
     return super.set(id, run);
   }
@@ -70,7 +71,7 @@ export class RunRecords extends Map<string, RunRecord> {
     if (run === undefined) return false;
     this.#open.delete(id);
     const ofCluster = this.#byCluster.get(run.cluster);
-    if (ofCluster !== undefined) count(ofCluster, run, -1);
+    if (ofCluster !== undefined) updateTotals(ofCluster, run, -1);
     ofCluster?.runs.delete(id);
     if (ofCluster?.runs.size === 0) this.#byCluster.delete(run.cluster);
     const slot = slotOf(run);
@@ -87,7 +88,7 @@ function isFinished({ outcome }: RunRecord): boolean {
   return outcome !== "pending" && outcome !== "started";
 }
 
-function count(group: ClusterRuns, run: RunRecord | undefined, sign: 1 | -1): void {
+function updateTotals(group: ClusterRuns, run: RunRecord | undefined, sign: 1 | -1): void {
   if (run === undefined || !isFinished(run)) return;
   group.finishedCount += sign;
   group.finishedSize += sign * sizeOfRecord(run);

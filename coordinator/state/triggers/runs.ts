@@ -50,7 +50,7 @@ type FinishRunCommand = {
   readonly isSuccess: boolean;
   /** When to retry, in Unix milliseconds. Null if this was the last attempt. */
   readonly retryAtMs: number | null;
-  /** For the next attempt. If absent, the stored value is kept. */
+  /** The mail recipients that the next attempt skips. If absent, the stored value is kept. */
   readonly recipients?: readonly RecipientResult[];
 };
 
