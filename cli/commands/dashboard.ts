@@ -3,7 +3,7 @@ import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import type { Command } from "commander";
 
-import { privateFolder } from "../../common/net/local-socket.js";
+import { ensurePrivateFolder } from "../../common/net/local-socket.js";
 import type { CliIo } from "../io.js";
 import { printData } from "../output/print.js";
 import { inSession } from "./command.js";
@@ -34,7 +34,7 @@ function hasBrowser({ isTerminal, env }: CliIo): boolean {
 
 /** Passes the URL in a private file, because any user on the host can read a command's arguments. */
 function openBrowser(address: string): void {
-  const file = join(privateFolder(), "dashboard.html");
+  const file = join(ensurePrivateFolder(), "dashboard.html");
   writeFileSync(file, `<!doctype html><meta http-equiv="refresh" content="0;url=${address}">`, {
     mode: 0o600,
   });

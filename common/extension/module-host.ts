@@ -89,10 +89,9 @@ export class ModuleHost {
   }
 
   #start(): void {
-    const fromMs = this.#clock.monotonicMs();
     const running: ModuleProcess = {
       abort: new AbortController(),
-      startedAtMs: fromMs,
+      startedAtMs: this.#clock.monotonicMs(),
       channel: null,
       silentSinceMs: null,
       exitReason: "",
@@ -142,8 +141,8 @@ export class ModuleHost {
     this.#settle(id, { kind: "broken", error });
     if (running === null) return;
     const nowMs = this.#clock.monotonicMs();
-    const fromMs = isStarting ? running.startedAtMs : (running.silentSinceMs ??= nowMs);
-    if (nowMs - fromMs < (isStarting ? LOAD_TIMEOUT_MS : HANG_MS)) return;
+    const sinceMs = isStarting ? running.startedAtMs : (running.silentSinceMs ??= nowMs);
+    if (nowMs - sinceMs < (isStarting ? LOAD_TIMEOUT_MS : HANG_MS)) return;
     running.exitReason = error;
     running.abort.abort();
   }

@@ -41,7 +41,7 @@ function holdSession(stream: Http2Stream): void {
   if (handle !== undefined) retained.register(handle, session);
 }
 
-/** Reads a private symbol of Node.js. Undefined if a later version renames it. */
+/** The native handle, from a private symbol of Node.js. Undefined if a later version renames the symbol. */
 function handleOf(owner: object | undefined): object | undefined {
   const key = Object.getOwnPropertySymbols(owner ?? {}).find(({ description }) => description === "kHandle");
   return key === undefined ? undefined : (owner as Record<symbol, object | undefined>)[key];

@@ -11,29 +11,29 @@ import { isLoopbackHost } from "./loopback.js";
 import { isOfOtherNamespace, namespaceNumber } from "./socket-namespace.js";
 import { processUserName } from "./user-name.js";
 
-/** For programs that root or systemd starts. */
+/** The socket directory of programs that root or systemd starts. */
 const SYSTEM_FOLDER = process.platform === "darwin" ? "/var/run/clusterduck" : "/run/clusterduck";
 
-/** Not XDG_RUNTIME_DIR, which is removed at logout while the daemon keeps running. */
+/** A user's socket directory. Not XDG_RUNTIME_DIR, which is removed at logout while the daemon keeps running. */
 function userFolder(user: number | string = process.getuid?.() ?? "user"): string {
   return `/tmp/clusterduck-${user}`;
 }
 
-/** The hint for a guest at the port whose request needs more permissions. */
+/** The hint for an unauthenticated caller at the plaintext port whose request needs more permissions. */
 export function socketHint(): string {
   const user = processUserName();
   return `Run duckctl as the coordinator's user (sudo -u ${user} duckctl …), use an access token (duckctl access create NAME), or connect over TLS`;
 }
 
-/** The candidate paths for a port's socket, in a private directory. @throws ClusterduckError LISTEN_FAILED */
+/** Creates the socket directory and returns a port's candidate paths. @throws ClusterduckError LISTEN_FAILED */
 export function socketPathsFor(listen: { readonly host: string; readonly port: number }): readonly string[] {
   if (process.getuid?.() === 0) makeFolder(SYSTEM_FOLDER, 0o755);
-  const folder = isPrivate(SYSTEM_FOLDER) ? SYSTEM_FOLDER : privateFolder();
+  const folder = isPrivate(SYSTEM_FOLDER) ? SYSTEM_FOLDER : ensurePrivateFolder();
   return socketNames(listen).map((name) => join(folder, name));
 }
 
 /** Creates a directory that only this user can write to. @throws ClusterduckError LISTEN_FAILED */
-export function privateFolder(): string {
+export function ensurePrivateFolder(): string {
   const folder = userFolder();
   // Others may traverse it, so that a socket's group can reach the socket.
   const problem = makeFolder(folder, 0o711);
@@ -55,14 +55,14 @@ export function findControlSocket(address: Address): string | null {
   const pathsIn = (folder: string): readonly string[] => names.map((name) => join(folder, name));
   const isUsable = (path: string): boolean => mayOpen(path) && isListening(path) && !isOfOtherNamespace(path);
   const preferred = [...(isPrivate(own) ? [own] : []), SYSTEM_FOLDER].flatMap(pathsIn).find(isUsable);
-  return preferred ?? othersFolders(address.port, names).flatMap(pathsIn).find(isUsable) ?? null;
+  return preferred ?? otherUsersFolders(address.port, names).flatMap(pathsIn).find(isUsable) ?? null;
 }
 
 /**
  * The socket directories of other users, but only of those who listen on the port. Otherwise any user could create a
  * socket with that name and intercept requests.
  */
-function othersFolders(port: number, names: readonly string[]): readonly string[] {
+function otherUsersFolders(port: number, names: readonly string[]): readonly string[] {
   const sockets = readProcTable("/proc/self/net/unix");
   const users = [...sockets.matchAll(/ \/tmp\/clusterduck-(\d+)\/(\S+)$/gm)]
     .filter(([, , name = ""]) => names.includes(name))
@@ -82,8 +82,8 @@ function othersFolders(port: number, names: readonly string[]): readonly string[
 const LISTENER = /^[ \t]*\d+: [0-9A-F]+:([0-9A-F]{4}) \S+ 0A \S+ \S+ \S+\s+(\d+) /gm;
 
 /**
- * The name includes the host for loopback addresses other than 127.0.0.1, which can have the same port. The second name
- * is for a listener in another network namespace that shares the directory.
+ * The file names of a port's socket. They include the host for loopback addresses other than 127.0.0.1, which can have
+ * the same port. The second name is for a listener in another network namespace that shares the directory.
  */
 function socketNames({ host, port }: { readonly host: string; readonly port: number }): readonly string[] {
   const isOtherLoopback = isLoopbackHost(host) && host !== "127.0.0.1" && host !== "localhost";
@@ -92,7 +92,7 @@ function socketNames({ host, port }: { readonly host: string; readonly port: num
   return [`${baseName}.sock`, ...(namespace === null ? [] : [`${baseName}.${namespace}.sock`])];
 }
 
-/** Returns the error message, or null on success. */
+/** Creates the directory if it is missing. Returns the error message, or null on success. */
 function makeFolder(folder: string, mode: number): string | null {
   try {
     if (mkdirSync(folder, { recursive: true, mode }) !== undefined) chmodSync(folder, mode);
@@ -135,7 +135,7 @@ function isListening(path: string): boolean {
 
 const LISTENING_FLAGS = "00010000";
 
-/** Empty if the system has no such file. */
+/** Reads a table under /proc. Empty if the system has no such file. */
 function readProcTable(table: string): string {
   return tryOr(() => readFileSync(table, "latin1"), "");
 }

@@ -8,31 +8,31 @@ import type { BigIntStats } from "node:fs";
 import { tryOr } from "../errors.js";
 import { networkNamespace } from "./host-identity.js";
 
-/** Null on systems without network namespaces. */
+/** The ID of this process's network namespace. Null on systems without namespaces. */
 export function namespaceNumber(): string | null {
   return /\d+/.exec(networkNamespace())?.[0] ?? null;
 }
 
 export function markNamespace(path: string): void {
-  const mark = markOf(path);
+  const mark = markPathOf(path);
   if (mark === null) return;
   try {
     rmSync(mark, { force: true });
     linkSync(path, mark);
   } catch {
-    // Clients accept an unmarked socket, as older coordinators make them.
+    // Not fatal: clients accept an unmarked socket, because older coordinators create no link.
   }
 }
 
-/** @param identity The `fileIdentity` of the marked socket. */
+/** Removes the link if it still refers to our socket. @param identity That socket's `fileIdentity`. */
 export function unmarkNamespace(path: string, identity: string): void {
-  const mark = markOf(path);
+  const mark = markPathOf(path);
   if (mark !== null && fileIdentity(mark) === identity) rmSync(mark, { force: true });
 }
 
 /** Whether the socket is marked, and not for this namespace. */
 export function isOfOtherNamespace(path: string): boolean {
-  const mark = markOf(path);
+  const mark = markPathOf(path);
   return mark !== null && (statOf(path)?.nlink ?? 0n) > 1n && fileIdentity(mark) !== fileIdentity(path);
 }
 
@@ -42,7 +42,7 @@ export function fileIdentity(path: string): string | null {
   return found === null ? null : `${found.dev} ${found.ino} ${found.mtimeNs}`;
 }
 
-function markOf(path: string): string | null {
+function markPathOf(path: string): string | null {
   const namespace = namespaceNumber();
   return namespace === null ? null : `${path}.net${namespace}`;
 }

@@ -16,7 +16,7 @@ export class OutputTail {
     if (this.#size > 2 * this.#limit) this.#trim();
   }
 
-  /** Starts with a line `[...]` if earlier output was dropped. */
+  /** The retained output. It starts with a line `[...]` if earlier output was dropped. */
   text(): string {
     this.#trim();
     const text = Buffer.concat(this.#chunks).toString("utf8");
@@ -26,9 +26,9 @@ export class OutputTail {
   #trim(): void {
     if (this.#size <= this.#limit) return;
     const joined = Buffer.concat(this.#chunks);
-    const kept = Buffer.from(joined.subarray(joined.length - this.#limit));
-    this.#chunks = [kept];
-    this.#size = kept.length;
+    const tail = Buffer.from(joined.subarray(joined.length - this.#limit));
+    this.#chunks = [tail];
+    this.#size = tail.length;
     this.#isTruncated = true;
   }
 }

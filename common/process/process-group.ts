@@ -4,21 +4,21 @@ import { isRunning, listProcesses } from "./processes.js";
 import type { ProcessId, ProcessInfo } from "./processes.js";
 
 const POLL_MS = 20;
-/** A killed process keeps its ports until the kernel has freed its memory. Milliseconds. */
+/** How long to wait after SIGKILL: a process keeps its ports until the kernel has freed its memory. */
 const KILL_WAIT_MS = 1_000;
 
 export type ExitWait = {
   readonly clock: Clock;
-  /** On the monotonic clock. Milliseconds. */
+  /** When to stop waiting, on the monotonic clock. */
   readonly deadlineMs: number;
   /** Ends the wait early. Nothing is killed then. */
   readonly abandon?: AbortSignal | undefined;
-  /** Only for `waitForExit`. Default: `POLL_MS`. */
+  /** The polling interval of `waitForExit`. Default: `POLL_MS`. */
   readonly pollMs?: number;
 };
 
 /**
- * Waits for the whole group, because a wrapper script usually exits long before the program that it started.
+ * Stops the groups and waits for every member, because a wrapper script usually exits long before its program.
  * @returns The processes that were still running at the deadline and got SIGKILL.
  */
 export async function stopGroups(all: readonly number[], wait: ExitWait): Promise<readonly ProcessInfo[]> {

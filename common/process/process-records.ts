@@ -5,7 +5,7 @@ import { tryOr } from "../errors.js";
 
 const OPTIONS = { fsync: false, mode: 0o600 } as const;
 
-/** Returns null if the file is missing, or corrupt after a host crash. */
+/** Parses a record. Null if the file is missing, or corrupt after a host crash. */
 export function readProcessRecord<Content>(path: string): Content | null {
   return tryOr(() => JSON.parse(readFileSync(path, "utf8")) as Content, null);
 }

@@ -37,7 +37,7 @@ export function identifyProcess(pid: number): ProcessId | null {
   return { pid, start: info?.start ?? "", boot: bootId() };
 }
 
-/** Null if there is no such process, or no /proc. */
+/** Reads a process's row from /proc. Null if there is no such process, or no /proc. */
 export function readProcess(pid: number): ProcessInfo | null {
   const stat = readText(`/proc/${pid}/stat`);
   if (stat === "") return null;
@@ -67,7 +67,7 @@ export function listProcesses(): readonly ProcessInfo[] {
     .filter(({ isZombie }) => !isZombie);
 }
 
-/** The parent comes first. */
+/** A process's ancestors, starting with its parent. */
 export function ancestorsOf(pid: number): readonly ProcessInfo[] {
   const parent = readProcess(readProcess(pid)?.parent ?? 0);
   return parent === null ? [] : [parent, ...ancestorsOf(parent.pid)];
@@ -88,7 +88,7 @@ export function openFileOf(pid: number, fd: number): string {
   return readLink(`/proc/${pid}/fd/${fd}`);
 }
 
-/** Orphans become children of PID 1, and Node.js can only reap the children that it started. */
+/** Warns if this process is PID 1: it inherits orphans, and Node.js only reaps children that it started. */
 export function warnIfInit(logger: Logger): void {
   if (process.pid !== 1) return;
   logger.warn("daemon.no_init", {
@@ -103,7 +103,7 @@ export function bootId(): string {
   return boot;
 }
 
-/** False if the pid now belongs to another process. */
+/** Whether this process is still running. False if its pid now belongs to another process. */
 export function isRunning(expected: ProcessId): boolean {
   const current = identifyProcess(expected.pid);
   return current !== null && current.start === expected.start && current.boot === expected.boot;

@@ -52,7 +52,7 @@ const DRAIN_MS = 100;
 
 type Child = ChildProcessByStdio<Writable, Readable, Readable>;
 
-/** `spawn` reports a missing working directory as a missing program. */
+/** Explains a failed start. `spawn` itself reports a missing working directory as a missing program. */
 function describeSpawnError({ cwd }: CommandRequest, error: Error): string {
   const isFolder = cwd === undefined || tryOr(() => statSync(cwd).isDirectory(), false);
   return isFolder ? messageOf(error) : `its working directory "${cwd}" does not exist`;
@@ -138,8 +138,8 @@ function spawnCommand(request: CommandRequest): Child {
 }
 
 /**
- * A program that the command left running (`nohup … &`) still holds this stream, and would die of SIGPIPE without a
- * reader. `cat` does the reading, because that program may outlive this process. It exits when the program does.
+ * Discards further output. A program that the command left running (`nohup … &`) still holds this stream, and would die
+ * of SIGPIPE without a reader. `cat` reads it, because that program may outlive this process.
  */
 function discardRest(output: Readable): void {
   if (output.readableEnded || output.destroyed) return;

@@ -5,7 +5,7 @@ import type { Clock } from "../async/clock.js";
 export type RestartPolicy = Backoff & {
   /** A crash after this much uptime counts as the first again. Only for `keepRunning`. Default: never. */
   readonly stableAfterMs?: number;
-  /** Consecutive crashes that are each followed by `firstMs`, before the delay starts to double. Default: 1. */
+  /** How many consecutive crashes get the delay `firstMs` before it starts to double. Default: 1. */
   readonly fastRestarts?: number;
 };
 
@@ -44,7 +44,7 @@ export class Supervisor {
     return null;
   }
 
-  /** @param wasReady False if the process never did its job, so that its uptime does not count as stable. */
+  /** Counts a crash and sets the delay. @param wasReady If false, the uptime does not count as stable. */
   recordCrash({ wasReady = true } = {}): { crashes: number; uptimeMs: number; delayMs: number } {
     const { stableAfterMs = Infinity, fastRestarts = 1 } = this.#policy;
     const nowMs = this.#clock.monotonicMs();

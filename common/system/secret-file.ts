@@ -34,8 +34,8 @@ function invalidFile(file: string, key: string, problem: string): ClusterduckErr
 
 function unreadable(file: string, key: string, cause: unknown): ClusterduckError {
   const { code } = cause as NodeJS.ErrnoException;
-  const why = code === "ENOENT" ? "no such file" : code === "EACCES" ? "permission denied" : messageOf(cause);
-  return new ClusterduckError("CONFIG_UNREADABLE", `Cannot read ${key} "${file}": ${why}`, {
+  const cue = code === "ENOENT" ? "no such file" : code === "EACCES" ? "permission denied" : messageOf(cause);
+  return new ClusterduckError("CONFIG_UNREADABLE", `Cannot read ${key} "${file}": ${cue}`, {
     cause,
     hint:
       code === "ENOENT"

@@ -32,7 +32,7 @@ const ABSENT = Symbol("absent");
 
 const SEGMENT = /^(?:\.?([^.[\]"]+)|\[(\d{1,9})\]|\[("(?:[^"\\]|\\.)*")\])/;
 
-/** Returns null for an invalid path. */
+/** Splits a path into property names and array indexes. Null if it is invalid. */
 export function parseJsonPath(path: string): readonly (string | number)[] | null {
   let rest = path === "$" ? "" : path.replace(/^\$(?=[.[])/, "");
   if (rest.startsWith(".") && !path.startsWith("$")) return null;
@@ -40,12 +40,12 @@ export function parseJsonPath(path: string): readonly (string | number)[] | null
   while (rest !== "") {
     const match = SEGMENT.exec(rest);
     if (match === null) return null;
-    const [whole, name, index, quoted] = match;
+    const [segment, name, index, quoted] = match;
     // Every name except the first needs a leading dot.
-    if (name !== undefined && !whole.startsWith(".") && segments.length > 0) return null;
+    if (name !== undefined && !segment.startsWith(".") && segments.length > 0) return null;
     if (quoted !== undefined) segments.push(unquote(quoted));
     else segments.push(index === undefined ? (name ?? "") : Number(index));
-    rest = rest.slice(whole.length);
+    rest = rest.slice(segment.length);
   }
   return segments;
 }
@@ -115,14 +115,14 @@ function problemOf(operator: JsonOperator, expected: unknown, hasValue: boolean)
 export function jsonMismatch(document: unknown, matcher: JsonMatcher): string | null {
   const actual = valueAt(document, matcher.segments);
   if (isMatch(actual, matcher)) return null;
-  const place = matcher.path === "" ? "the document" : matcher.path;
+  const subject = matcher.path === "" ? "the document" : matcher.path;
   if (matcher.operator === "exists") {
     return matcher.expected === true
-      ? `${place} is absent`
-      : `${place} is ${brief(actual)}, expected it to be absent`;
+      ? `${subject} is absent`
+      : `${subject} is ${brief(actual)}, expected it to be absent`;
   }
   const found = actual === ABSENT ? "absent" : brief(actual);
-  return `${place} is ${found}, expected ${matcher.operator} ${brief(matcher.expected)}`;
+  return `${subject} is ${found}, expected ${matcher.operator} ${brief(matcher.expected)}`;
 }
 
 function isMatch(actual: unknown, { operator, expected, pattern }: JsonMatcher): boolean {

@@ -3,9 +3,9 @@ import { messageOf } from "../errors.js";
 
 /** Only this much of a text is searched. With the size limit below, a search takes under a second. */
 export const SEARCHED_CHARACTERS = 64 * 1024;
-/** In RE2 instructions, one per character of a literal. Search time is this times the text's length. */
+/** The size limit in RE2 instructions, one per literal character. Search time is size times text length. */
 const MAX_PROGRAM_SIZE = 250;
-/** Checked before compiling, which takes seconds for a megabyte. Characters. */
+/** The length limit in characters. Checked before compiling, which takes seconds for a megabyte. */
 const MAX_SOURCE_LENGTH = 16 * 1024;
 
 /**

@@ -51,7 +51,7 @@ export function parseCertificates(pem: string, source: string): readonly [Certif
   return [parse(first), ...others.map(parse)];
 }
 
-/** Each connection parses the same certificate about five times, and that is slow in OpenSSL 3. */
+/** Parsed certificates by hash. Each connection needs one about five times, and parsing is slow in OpenSSL 3. */
 const peerCache = new Map<string, Certificate>();
 const PEER_CACHE_MAX = 256;
 
@@ -64,7 +64,7 @@ export function parsePeerCertificate(raw: Buffer): Certificate {
   return certificate;
 }
 
-/** Tolerates untrusted input: OpenSSL lets empty names and invalid addresses and dates through. */
+/** Extracts the fields. Tolerates the empty names and invalid addresses and dates that OpenSSL lets through. */
 export function readCertificate(x509: X509Certificate): Certificate {
   const { subject = "", issuer = "" } = x509 as Partial<X509Certificate>;
   const names = splitAltNames(x509.subjectAltName ?? "");

@@ -26,7 +26,7 @@ export function readClientHello(socket: Socket, timeoutMs: number, onRead: (byte
   socket.on("data", onData).once("close", cancel);
 }
 
-/** A substring search is enough, because the result only routes the connection and grants no permission. */
+/** Whether it offers `STREAM_PROTOCOL`. A substring search is enough: this only routes, and grants no permission. */
 export function offersStream(clientHello: Buffer): boolean {
   return clientHello.includes(String.fromCharCode(STREAM_PROTOCOL.length) + STREAM_PROTOCOL);
 }

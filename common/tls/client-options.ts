@@ -13,7 +13,7 @@ export type ClientTlsOptions = Pick<
 >;
 
 /**
- * Reads the files for each connection, so that renewed certificates apply. Undefined if the check uses no TLS.
+ * Builds a check's TLS options; undefined without TLS. Call it per connection, so renewed certificates apply.
  * @throws ClusterduckError CONFIG_UNREADABLE
  */
 export async function loadClientTls(

@@ -35,7 +35,7 @@ export function defaultHosts({ role, name }: Pick<TlsIdentity, "role" | "name">)
   return [...named, ...own, ...LOOPBACK_HOSTS];
 }
 
-/** Local programs always reach a coordinator over loopback. */
+/** Adds loopback to a coordinator's hosts, because local programs always connect over it. */
 export function withLoopback(role: TlsRole, hosts: readonly string[]): readonly string[] {
   return role === "member" ? [...new Set([...hosts, ...LOOPBACK_HOSTS])] : hosts;
 }
@@ -60,7 +60,7 @@ export async function createKeyPairFiles(
   }
 }
 
-/** The two files are not replaced together, so a reader may briefly see a mismatch and must retry. */
+/** Replaces the key, then the certificate. A reader may briefly see a mismatch and must retry. */
 export async function replaceKeyPairFiles(files: PairFiles, pair: KeyPair): Promise<void> {
   await replaceFile(files.key, pair.key, 0o600);
   await replaceFile(files.cert, pair.cert, 0o644);
@@ -88,7 +88,7 @@ async function statOrNull(file: string): Promise<Stats | null> {
   }
 }
 
-/** @throws ClusterduckError NOT_FOUND, CONFIG_UNREADABLE, CONFIG_INVALID */
+/** Reads a CA that clusterduck created. @throws ClusterduckError NOT_FOUND, CONFIG_UNREADABLE, CONFIG_INVALID */
 export async function readAuthority(
   files: PairFiles,
 ): Promise<KeyPair & { readonly certificate: Certificate; readonly cluster: string }> {
@@ -147,7 +147,7 @@ export async function readCertificateFile(file: string): Promise<CertificateFile
   return { file, certificate: parseCertificates(pem, `"${file}"`)[0] };
 }
 
-/** Returns null if the file does not exist. @throws ClusterduckError CONFIG_UNREADABLE */
+/** Reads a PEM file; null if it does not exist. @throws ClusterduckError CONFIG_UNREADABLE */
 export async function readPem(file: string): Promise<string | null> {
   try {
     return await readFile(file, "utf8");
