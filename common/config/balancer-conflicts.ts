@@ -39,10 +39,10 @@ const SHOWN_MAX = 10;
  */
 export function assertNoNewConflicts(config: ReplicatedConfig, running?: ReplicatedConfig): void {
   const tolerated = new Set(
-    (running === undefined ? [] : balancerConflicts(running)).flatMap(({ parties }) => parties),
+    (running === undefined ? [] : balancerConflicts(running)).flatMap(({ parties: keys }) => keys),
   );
   const added = balancerConflicts(config).filter(
-    ({ parties }) => !parties.every((each) => tolerated.has(each)),
+    ({ parties: keys }) => !keys.every((each) => tolerated.has(each)),
   );
   if (added.length === 0) return;
   const shown = added.slice(0, SHOWN_MAX);
@@ -78,13 +78,13 @@ function addressConflicts(
   const earlier: BindListener[] = [];
   for (const second of listeners) {
     for (const first of earlier) {
-      const clash = sharePort(first, second) ? clashOf(balancer, first, second) : null;
+      const clash = sharePort(first, second) ? findClash(balancer, first, second) : null;
       if (clash === null) continue;
-      const isAlike = first.address === second.address;
+      const isSame2 = first.address === second.address;
       const subject =
         first.owner === second.owner
-          ? `${first.owner} listens on ${isAlike ? `${first.address} twice` : `${first.address} and ${second.address}`}`
-          : isAlike
+          ? `${first.owner} listens on ${isSame2 ? `${first.address} twice` : `${first.address} and ${second.address}`}`
+          : isSame2
             ? `${first.owner} and ${second.owner} both listen on ${first.address}`
             : `${first.owner} listens on ${first.address} and ${second.owner} on ${second.address}`;
       conflicts.push({
@@ -105,7 +105,7 @@ function addressConflicts(
 type Clash = { readonly reason: string; readonly hint?: string };
 
 /** Why two listeners with a common port cannot both work; null if they can. A specific address wins over a wildcard. */
-function clashOf(balancer: BalancerConfig, first: BindListener, second: BindListener): Clash | null {
+function findClash(balancer: BalancerConfig, first: BindListener, second: BindListener): Clash | null {
   const isSame = first.host === second.host;
   if (!isSame && !covers(balancer, first, second) && !covers(balancer, second, first)) return null;
   switch (balancer.type) {
@@ -138,11 +138,11 @@ function haproxyClash(
   if (globalOptions.some((line) => line.trim() === "noreuseport"))
     return { reason: "but with noreuseport HAProxy can bind an address only once" };
   if (first.host !== second.host) return null;
-  const isAlike =
+  const isSame2 =
     !differIn(["crt", "crt-list", "proto"], first, second) &&
     !differInFlags(first, second) &&
     routeIdentically(first, second);
-  if (isAlike) return null;
+  if (isSame2) return null;
   return {
     reason: "so HAProxy would give each connection to either one at random",
     hint: 'Give each listener its own address or port, or keep one frontend and route by host name with "use_backend" in its options',
