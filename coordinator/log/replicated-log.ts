@@ -29,10 +29,7 @@ export type Leadership = {
 /** A problem that an operator must fix, with a hint on how. */
 export type MemberProblem = { readonly message: string; readonly hint: string };
 
-/**
- * A fault that a running member reports about itself, to explain why its log is not responding. "Trouble" is the name
- * of such a fault in the coordinators' heartbeats.
- */
+/** A fault that a running member reports about itself, such as a full disk. Heartbeats call it `trouble`. */
 export type MemberTrouble = MemberProblem & {
   /** `disk-full`, `disk-slow`, `disk-low`, `etcd-away` (etcd is unavailable), `cannot-commit`, or a newer kind. */
   readonly kind: string;

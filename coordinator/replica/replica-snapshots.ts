@@ -52,10 +52,7 @@ export class Snapshotter {
     });
   }
 
-  /**
-   * With etcd, the leader's snapshot serves all. A follower skips its own and resets the counters, unless one is
-   * overdue.
-   */
+  /** With etcd, a follower leaves snapshots to the leader and resets its counters, unless one is overdue. */
   #deferToLeader(): boolean {
     const { firstIndex, storeSilentMs } = this.#log.status();
     if (storeSilentMs === undefined || this.#log.leadership().isLeader) return false;

@@ -9,13 +9,13 @@ import type { HostPlan } from "./host-plan.js";
 export type Issuer = {
   /** The name of the coordinator tier in certificates. */
   readonly tier: string;
-  readonly authority: KeyPair;
+  readonly ca: KeyPair;
   readonly wallMs: number;
 };
 
 /** Writes the CA and the coordinator and admin certificates, in the layout that `duckctl tls` uses. */
 export async function writeCertificates(plan: HostPlan, issuer: Issuer, changes: HostChanges): Promise<void> {
-  const { tier: cluster, authority: ca, wallMs } = issuer;
+  const { tier: cluster, ca, wallMs } = issuer;
   const member = await issueCertificate(ca, {
     identity: { role: "member", name: plan.id, cluster },
     hosts: withLoopback("member", [plan.host]),

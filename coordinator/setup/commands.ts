@@ -53,10 +53,7 @@ function loadSetup(): Promise<typeof Setup> {
   return import("./set-up-host.js");
 }
 
-/**
- * Whether the operator has configured a coordinator in this file.
- * @throws ClusterduckError CONFLICT if `init` or `join` has already set up this host.
- */
+/** Whether the operator configured a coordinator in this file. Throws CONFLICT if the host is already set up. */
 async function isHandWritten(file: string): Promise<boolean> {
   const text = await readCustomConfig(file);
   if (text === null || isAgentOnly(text)) return false;

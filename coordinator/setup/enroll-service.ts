@@ -115,9 +115,7 @@ function assertMayEnroll(state: Pick<StateView, "members">, token: JoinToken, me
   );
 }
 
-/**
- * Reads the CA's private key. @throws ClusterduckError CONFIG_INVALID unless it belongs to the CA that join tokens pin.
- */
+/** @throws ClusterduckError CONFIG_INVALID unless `caKey` holds the key of the CA that join tokens pin. */
 async function readCaKey({ caKey, tls, self }: EnrollOptions): Promise<string> {
   let problem = "the file does not exist";
   try {

@@ -13,7 +13,7 @@ import type { TierFile } from "../members/tier-file.js";
 import type { Issuer } from "./certificates.js";
 
 /** A coordinator's address, and the certificate (PEM) of the pinned CA that must have issued its certificate. */
-export type EnrollTarget = { readonly address: string; readonly authority: string };
+export type EnrollTarget = { readonly address: string; readonly caPem: string };
 
 const FIRST_CONTACT_TIMEOUT_MS = 10_000;
 const ENROLL_TIMEOUT_MS = 30_000;
@@ -58,7 +58,7 @@ export async function findTarget(addresses: readonly string[], fingerprint: stri
     });
     try {
       const { authorities } = await client.call.getAuthorities({}, { timeoutMs: FIRST_CONTACT_TIMEOUT_MS });
-      return { address, authority: pinnedAuthority(address, authorities, fingerprint).x509.toString() };
+      return { address, caPem: pinnedAuthority(address, authorities, fingerprint).x509.toString() };
     } catch (thrown) {
       problems.push(addJoinHint(thrown, address));
     } finally {
@@ -93,12 +93,9 @@ export type EnrollRequest = {
   readonly clock: Clock;
 };
 
-/**
- * Joins the tier and receives the CA key, which uses up the token. @throws ClusterduckError with the coordinators'
- * reason.
- */
+/** Uses up the token to join and get the CA key. @throws ClusterduckError with the coordinators' reason. */
 export async function enroll(
-  { address, authority: caPem }: EnrollTarget,
+  { address, caPem }: EnrollTarget,
   { token, file, raftAddress, clock }: EnrollRequest,
 ): Promise<{ readonly joined: TierFile; readonly issuer: Issuer }> {
   const member = joiningMemberOf(file, { address: raftAddress, version: VERSION });
@@ -113,7 +110,7 @@ export async function enroll(
         throw new ClusterduckError("OUTCOME_UNKNOWN", `The response from ${address} is incomplete`);
       return {
         joined: joinedFile(file, joined),
-        issuer: { tier, authority: { cert: authorities, key: authorityKey }, wallMs: timestampMs(now) },
+        issuer: { tier, ca: { cert: authorities, key: authorityKey }, wallMs: timestampMs(now) },
       };
     } catch (thrown) {
       const waitMs = RETRY_AFTER_MS[attempt];

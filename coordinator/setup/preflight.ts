@@ -37,19 +37,14 @@ export function isAgentOnly(text: string): boolean {
 
 /**
  * Checks that the setup would not overwrite a configuration.
- * @param caFingerprint The CA of the coordinators that are being joined; null for `init`.
- * @returns The text of the file if it configures only an agent of the same coordinators; null if there is nothing to
- * keep.
+ * @param pinnedCa The fingerprint of the CA that the join token pins; null for `init`.
+ * @returns The file's text if it configures only an agent that trusts this CA; null if there is nothing to keep.
  * @throws ClusterduckError CONFLICT for any other configuration.
  */
-export async function checkExistingConfig(
-  file: string,
-  caFingerprint: string | null,
-): Promise<string | null> {
+export async function checkExistingConfig(file: string, pinnedCa: string | null): Promise<string | null> {
   const text = await readCustomConfig(file);
   if (text === null) return null;
-  if (caFingerprint !== null && isAgentOnly(text) && (await agentTrusts(text, file, caFingerprint)))
-    return text;
+  if (pinnedCa !== null && isAgentOnly(text) && (await agentTrusts(text, file, pinnedCa))) return text;
   throw new ClusterduckError(
     "CONFLICT",
     `Cannot set up a coordinator: the configuration "${file}" already exists`,
@@ -59,12 +54,10 @@ export async function checkExistingConfig(
   );
 }
 
-async function agentTrusts(text: string, file: string, caFingerprint: string): Promise<boolean> {
+async function agentTrusts(text: string, file: string, pinnedCa: string): Promise<boolean> {
   const { tls } = parseConfigText(text, file).agent;
   const pem = tls === null ? null : await readPem(tls.ca);
-  return (
-    pem !== null && parseCertificates(pem, "agent.tls.ca").some((each) => each.fingerprint === caFingerprint)
-  );
+  return pem !== null && parseCertificates(pem, "agent.tls.ca").some((each) => each.fingerprint === pinnedCa);
 }
 
 /**

@@ -67,8 +67,8 @@ export async function initHost(flags: InitFlags, context: DaemonCommands): Promi
   }
   await changeHost(plan, async (changes) => {
     const wallMs = systemClock.wallMs();
-    const authority = await createAuthority({ cluster: TIER_NAME, wallMs });
-    await writeCertificates(plan, { tier: TIER_NAME, authority, wallMs }, changes);
+    const ca = await createAuthority({ cluster: TIER_NAME, wallMs });
+    await writeCertificates(plan, { tier: TIER_NAME, ca, wallMs }, changes);
     await changes.replace(plan.configFile, text, { mode: 0o640, service: "reads" });
   });
   const laterSteps =
@@ -121,16 +121,11 @@ export async function joinHost(
       throw thrown;
     }
   });
-  await startHost(
-    { plan, flags: { ...flags, agent }, laterSteps: [], context },
-    async (_admin, voterCount) => {
-      const tolerated = Math.floor((voterCount - 1) / 2);
-      const advice = tolerated === 0 ? "add a third to tolerate a failure" : `${tolerated} can fail`;
-      context.io.out(
-        `Coordinator "${id}" has joined. There are ${counted(voterCount, "voter")}; ${advice}\n`,
-      );
-    },
-  );
+  await startHost({ plan, flags: { ...flags, agent }, laterSteps: [], context }, async (_admin, voters) => {
+    const tolerated = Math.floor((voters - 1) / 2);
+    const advice = tolerated === 0 ? "add a third to tolerate a failure" : `${tolerated} can fail`;
+    context.io.out(`Coordinator "${id}" has joined. There are ${counted(voters, "voter")}; ${advice}\n`);
+  });
 }
 
 /** Reads and decodes the join token, and removes it from the environment. @throws ClusterduckError INVALID_ARGUMENT */
@@ -200,7 +195,7 @@ type StartOptions = {
 /** Reports the new files and starts the services. If a step is skipped or fails, prints the remaining steps. */
 async function startHost(
   { plan, flags, laterSteps, context }: StartOptions,
-  finish: (control: AdminClient, voterCount: number) => Promise<void>,
+  finish: (control: AdminClient, voters: number) => Promise<void>,
 ): Promise<void> {
   const { io } = context;
   io.err(
@@ -221,12 +216,12 @@ async function startHost(
   try {
     await startService(plan, context);
     steps.shift();
-    const voterCount = await waitUntilVoter(plan, client.call);
+    const voters = await waitUntilVoter(plan, client.call);
     if (flags.agent) {
       await joinAgent(plan, client.call, context);
       steps.shift();
     }
-    await finish(client.call, voterCount);
+    await finish(client.call, voters);
   } catch (thrown) {
     if (steps.length > 0) printSteps();
     throw thrown;

@@ -29,7 +29,7 @@ type LogWriterOptions = {
  */
 export class LogWriter {
   readonly #options: LogWriterOptions;
-  #retrySleep = new AbortController();
+  #pause = new AbortController();
 
   constructor(options: LogWriterOptions) {
     this.#options = options;
@@ -37,7 +37,7 @@ export class LogWriter {
 
   /** If the disk is full, retries the pending write now instead of at the next interval. */
   retry(): void {
-    if (this.#options.diskMonitor.fullError !== null) this.#retrySleep.abort();
+    if (this.#options.diskMonitor.fullError !== null) this.#pause.abort();
   }
 
   /** Calls must not overlap. Rejects on any failure except a full disk, and if `signal` aborts the retries. */
@@ -56,10 +56,8 @@ export class LogWriter {
         }
         this.markFull(thrown);
       }
-      this.#retrySleep = new AbortController();
-      await withAnySignal([this.#retrySleep.signal, signal], (either) =>
-        clock.sleep(DISK_FULL_RETRY_MS, either),
-      );
+      this.#pause = new AbortController();
+      await withAnySignal([this.#pause.signal, signal], (either) => clock.sleep(DISK_FULL_RETRY_MS, either));
       signal.throwIfAborted();
     }
   }

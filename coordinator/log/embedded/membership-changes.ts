@@ -56,7 +56,7 @@ export class MembershipChanges {
     const action = "Cannot transfer leadership";
     throwIfStopped(action);
     const result = core.transferLeadership(to ?? undefined);
-    if (!result.isAccepted) throw transferRefusedError(action, result.reason, to, core.leaderId);
+    if (!result.isAccepted) throw transferError(action, result.reason, to, core.leaderId);
     // The core itself gives up after one election timeout.
     const isDone = await this.#waitForNewLeader(electionMs * 2);
     throwIfStopped(action);
@@ -86,7 +86,7 @@ export class MembershipChanges {
       if (result.isAccepted) return result.position;
       const remainingMs = deadlineMs - clock.monotonicMs();
       if (!TRANSIENT_REFUSALS.has(result.reason) || remainingMs <= 0)
-        throw changeRefusedError(action, result.reason, core.leaderId);
+        throw changeError(action, result.reason, core.leaderId);
       await runner.until(() => this.#mayChange, remainingMs);
       throwIfStopped(action);
     }
@@ -135,17 +135,13 @@ const TRANSFER_REFUSALS: Readonly<Record<Exclude<TransferRefusal, "notLeader">, 
   notInContact: ["it is unreachable", "Start it, or choose another coordinator"],
 };
 
-function changeRefusedError(
-  action: string,
-  reason: MembershipRefusal,
-  leaderId: string | null,
-): ClusterduckError {
+function changeError(action: string, reason: MembershipRefusal, leaderId: string | null): ClusterduckError {
   if (reason === "notLeader") return notLeaderError(action, leaderId);
   return conflictError(action, MEMBERSHIP_REFUSALS[reason]);
 }
 
 /** The error for a refused transfer. @param to The requested successor, or null if the caller named none. */
-function transferRefusedError(
+function transferError(
   action: string,
   reason: TransferRefusal,
   to: string | null,

@@ -120,8 +120,7 @@ export class RaftRunner implements TransportHandler {
     const { last, membership, term } = message;
     const staged = await storage.stageSnapshot({ last, data }, membership).catch((thrown: unknown) => {
       if (storage.failure !== null) this.#fail(storage.failure);
-      // Only a successful write clears the disk-full state, so set it only if this member is behind and must write
-      // again.
+      // Only a successful write clears the disk-full state, so set it only if this member must write again.
       const isNeeded = term >= core.term && last.index > core.lastPosition.index;
       if (isDiskFull(thrown) && isNeeded) this.#writer.markFull(thrown);
       throw thrown;

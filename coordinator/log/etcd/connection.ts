@@ -78,10 +78,8 @@ export class EtcdConnection {
   }
 
   /**
-   * etcd does not publish its request limits, so this halves the assumed limit when etcd rejects a request as too
-   * large.
-   * @param used The limits under which the rejected request was built.
-   * @returns Whether to retry with the lower limits.
+   * etcd does not publish its limits, so this halves the assumed one when etcd rejects a request as too large.
+   * @returns Whether a request that failed under the `used` limits can be retried with lower ones.
    */
   lowerLimits(thrown: unknown, used: RequestLimits): boolean {
     if (!isEtcdError(thrown, "tooLarge", "tooManyOperations")) return false;

@@ -123,9 +123,7 @@ async function createTier(client: EtcdClient, keys: EtcdKeys): Promise<void> {
   });
 }
 
-/**
- * Writes this coordinator's member key. First waits for the presence key of any other process with its ID to expire.
- */
+/** Writes this coordinator's member key, once no other process holds a presence key with its ID. */
 async function register(
   options: EtcdLogOptions,
   tier: { readonly client: EtcdClient; readonly keys: EtcdKeys; readonly record: TierRecord },

@@ -245,15 +245,11 @@ export class RaftCore {
   }
 
   #takeLeadershipChange(): LeadershipView | null {
-    const current = this.#roles.leadership;
+    const now = this.#roles.leadership;
     const reported = this.#reportedLeadership;
-    if (
-      current.role === reported.role &&
-      current.term === reported.term &&
-      current.leaderId === reported.leaderId
-    )
+    if (now.role === reported.role && now.term === reported.term && now.leaderId === reported.leaderId)
       return null;
-    this.#reportedLeadership = current;
-    return current;
+    this.#reportedLeadership = now;
+    return now;
   }
 }

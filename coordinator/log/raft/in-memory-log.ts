@@ -13,7 +13,7 @@ export class InMemoryLog {
   readonly #durability: Durability;
   #base: Position;
   #entries: RaftEntry[] = [];
-  #commitIndex: number;
+  #commit: number;
   #uncommittedBytes = 0;
   #snapshot: SnapshotMeta;
   #history: MembershipHistory;
@@ -23,7 +23,7 @@ export class InMemoryLog {
     this.#durability = durability;
     this.#base = base.last;
     this.#snapshot = base;
-    this.#commitIndex = commit;
+    this.#commit = commit;
     this.#history = new MembershipHistory({ index: base.last.index, membership: base.membership });
     for (const entry of entries) this.#push(entry);
     invariant(
@@ -42,7 +42,7 @@ export class InMemoryLog {
   }
 
   get commit(): number {
-    return this.#commitIndex;
+    return this.#commit;
   }
 
   /** The latest snapshot, which is sent to peers that need entries at or before `base`. */
@@ -133,26 +133,23 @@ export class InMemoryLog {
 
   /** Advances the commit index. It never decreases. */
   commitTo(index: number): void {
-    if (index <= this.#commitIndex) return;
+    if (index <= this.#commit) return;
     invariant(
       index <= this.last.index,
       `Entry ${index} is committed, but the log ends with ${this.last.index}`,
     );
-    for (let at = this.#commitIndex + 1; at <= index; at++) this.#uncommittedBytes -= this.#bytesAt(at);
-    this.#commitIndex = index;
+    for (let at = this.#commit + 1; at <= index; at++) this.#uncommittedBytes -= this.#bytesAt(at);
+    this.#commit = index;
   }
 
   /** Replaces the whole log with a snapshot whose last entry the log does not contain. */
   restore(snapshot: SnapshotMeta): void {
     const { last, membership } = snapshot;
-    invariant(
-      last.index > this.#commitIndex,
-      `Snapshot ${last.index} is older than committed ${this.#commitIndex}`,
-    );
+    invariant(last.index > this.#commit, `Snapshot ${last.index} is older than committed ${this.#commit}`);
     this.#base = last;
     this.#snapshot = snapshot;
     this.#entries = [];
-    this.#commitIndex = last.index;
+    this.#commit = last.index;
     this.#uncommittedBytes = 0;
     this.#history = new MembershipHistory({ index: last.index, membership });
     this.#durability.replacedBy(snapshot);
@@ -164,8 +161,8 @@ export class InMemoryLog {
    */
   compact(upTo: number, snapshot: Position): void {
     invariant(
-      upTo <= snapshot.index && snapshot.index <= this.#commitIndex,
-      `Compaction up to ${upTo} with a snapshot of ${snapshot.index}, where ${this.#commitIndex} is committed`,
+      upTo <= snapshot.index && snapshot.index <= this.#commit,
+      `Compaction up to ${upTo} with a snapshot of ${snapshot.index}, where ${this.#commit} is committed`,
     );
     if (snapshot.index > this.#snapshot.last.index) {
       invariant(this.has(snapshot), `Snapshot ${snapshot.index} has term ${snapshot.term}, unlike the log`);
@@ -180,7 +177,7 @@ export class InMemoryLog {
 
   #truncateAfter(index: number): void {
     invariant(
-      index >= this.#commitIndex,
+      index >= this.#commit,
       `Entry ${index + 1} is committed, but the leader sent a conflicting entry`,
     );
     for (let at = index + 1; at <= this.last.index; at++) this.#uncommittedBytes -= this.#bytesAt(at);
@@ -194,7 +191,7 @@ export class InMemoryLog {
     invariant(entry.index === index + 1, `Entry ${entry.index} follows entry ${index}`);
     invariant(entry.term >= term, `Entry ${entry.index} has term ${entry.term}, after one of term ${term}`);
     this.#entries.push(entry);
-    if (entry.index > this.#commitIndex) this.#uncommittedBytes += entryBytes(entry);
+    if (entry.index > this.#commit) this.#uncommittedBytes += entryBytes(entry);
     this.#history.append(entry);
   }
 

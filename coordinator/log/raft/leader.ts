@@ -161,9 +161,8 @@ export class RaftLeader {
     const { log, config } = this.#self;
     const bytes = payloads.reduce((sum, payload) => sum + entryBytes({ payload }), 0);
     // A single batch may exceed the limit, or a large one could never be proposed.
-    const exceedsLimit =
-      log.uncommittedBytes > 0 && log.uncommittedBytes + bytes > config.maxUncommittedBytes;
-    return exceedsLimit ? "tooManyUncommitted" : null;
+    const isTooBig = log.uncommittedBytes > 0 && log.uncommittedBytes + bytes > config.maxUncommittedBytes;
+    return isTooBig ? "tooManyUncommitted" : null;
   }
 
   /**

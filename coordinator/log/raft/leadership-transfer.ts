@@ -19,9 +19,7 @@ export class LeadershipTransfer {
     this.#replication = replication;
   }
 
-  /**
-   * The target of the transfer in progress, or null. The leader appends nothing meanwhile, so the target catches up.
-   */
+  /** The transfer's target, or null if there is none. The leader appends nothing meanwhile, so it can catch up. */
   get successor(): string | null {
     return this.#transfer?.to ?? null;
   }

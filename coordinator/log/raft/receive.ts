@@ -47,7 +47,7 @@ function adoptHigherTerm(receiver: Receiver, message: RaftMessage): boolean {
   switch (message.kind) {
     case "vote": {
       const isTransfer = message.isTransfer && !isOutsider(receiver, message.from);
-      if (!self.knowsMembers || (roles.isLeaderHeard && !isTransfer)) return false;
+      if (!self.knowsMembers || (roles.hasLeaderContact && !isTransfer)) return false;
       roles.becomeFollower(message.term, null);
       return true;
     }
@@ -137,7 +137,7 @@ function handle(receiver: Receiver, message: CurrentTermMessage): void {
 /** Also replies to a request with a stale term, so that the sender learns the current term. */
 function onPreVote({ self, roles }: Receiver, { from, term, last }: MessageOf<"preVote">): void {
   if (!self.knowsMembers) return;
-  const candidate = { askedTerm: term, last, isLeaderHeard: roles.isLeaderHeard };
+  const candidate = { askedTerm: term, last, hasLeaderContact: roles.hasLeaderContact };
   // With a stalled disk, this member could not persist the real vote.
   const isGranted = !self.isDiskStalled && grantsPreVote(self.voter, candidate);
   self.send(from, { kind: "preVoteReply", askedTerm: term, isGranted });

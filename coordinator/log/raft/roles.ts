@@ -57,7 +57,7 @@ export class RoleMachine {
   }
 
   /** Whether this member is the leader or in contact with it. A leader without a quorum steps down by itself. */
-  get isLeaderHeard(): boolean {
+  get hasLeaderContact(): boolean {
     if (this.#state.name === "leader") return true;
     const isSilent = this.#silentTicks >= this.#self.config.electionTicks;
     return this.#self.leaderId !== null && !isSilent && !this.#isLeaderDisconnected;

@@ -22,14 +22,14 @@ test("a log that is behind gets neither vote nor pre-vote", () => {
     { index: 9, term: 1 },
   ]) {
     assert.equal(grantsVote(VOTER, { id: "a", last }), false);
-    assert.equal(grantsPreVote(VOTER, { askedTerm: 3, last, isLeaderHeard: false }), false);
+    assert.equal(grantsPreVote(VOTER, { askedTerm: 3, last, hasLeaderContact: false }), false);
   }
 });
 
 test("a pre-vote concerns the next term, regardless of the vote in the current one", () => {
   const voted = { ...VOTER, vote: "b" };
 
-  assert.equal(grantsPreVote(voted, { askedTerm: 3, last: LAST, isLeaderHeard: false }), true);
-  assert.equal(grantsPreVote(voted, { askedTerm: 2, last: LAST, isLeaderHeard: false }), false);
-  assert.equal(grantsPreVote(voted, { askedTerm: 7, last: LAST, isLeaderHeard: true }), false);
+  assert.equal(grantsPreVote(voted, { askedTerm: 3, last: LAST, hasLeaderContact: false }), true);
+  assert.equal(grantsPreVote(voted, { askedTerm: 2, last: LAST, hasLeaderContact: false }), false);
+  assert.equal(grantsPreVote(voted, { askedTerm: 7, last: LAST, hasLeaderContact: true }), false);
 });

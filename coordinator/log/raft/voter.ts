@@ -29,8 +29,8 @@ export function grantsVote(
  */
 export function grantsPreVote(
   voter: VoterState,
-  candidate: { readonly askedTerm: number; readonly last: Position; readonly isLeaderHeard: boolean },
+  candidate: { readonly askedTerm: number; readonly last: Position; readonly hasLeaderContact: boolean },
 ): boolean {
   const isTermCurrent = candidate.askedTerm >= voter.term;
-  return isTermCurrent && !candidate.isLeaderHeard && isLogUpToDate(candidate.last, voter.last);
+  return isTermCurrent && !candidate.hasLeaderContact && isLogUpToDate(candidate.last, voter.last);
 }

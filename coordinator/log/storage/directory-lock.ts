@@ -38,13 +38,9 @@ export async function lockDirectory(directory: string): Promise<DiskLock> {
   }
 }
 
-async function takeOver(
-  directory: string,
-  staleHolder: Holder | "unreadable",
-  text: string,
-): Promise<boolean> {
+async function takeOver(directory: string, stale: Holder | "unreadable", text: string): Promise<boolean> {
   const path = join(directory, LOCK_FILE);
-  const nonce = staleHolder === "unreadable" ? "unreadable" : staleHolder.nonce;
+  const nonce = stale === "unreadable" ? "unreadable" : stale.nonce;
   const claim = join(directory, `${LOCK_FILE}.claim-${nonce}`);
   if (!(await createExclusively(claim, text))) {
     const claimant = await readHolder(claim);
@@ -54,11 +50,8 @@ async function takeOver(
     return false;
   }
   try {
-    const currentHolder = await readHolder(path);
-    const isUnchanged =
-      currentHolder === "unreadable"
-        ? staleHolder === "unreadable"
-        : currentHolder !== null && currentHolder.nonce === nonce;
+    const holder = await readHolder(path);
+    const isUnchanged = holder === "unreadable" ? stale === "unreadable" : holder?.nonce === nonce;
     if (!isUnchanged) return false;
     const next = join(directory, `${LOCK_FILE}.next-${nonce}`);
     await writeFile(next, text, { mode: 0o600 });

@@ -109,19 +109,17 @@ export const realDisk: Disk = {
 
 function realFile(handle: FileHandle, path: string): DiskFile {
   /** Opened with O_DSYNC, which saves the thread pool round trip of a separate sync. */
-  let dsyncHandle: FileHandle | null = null;
+  let dsync: FileHandle | null = null;
   return {
     write: (bytes, position) => writeAll(handle, path, bytes, position),
     writeDurably: async (bytes, position) => {
-      dsyncHandle ??= await withDiskErrors("open", path, () =>
-        open(path, constants.O_WRONLY | constants.O_DSYNC),
-      );
-      await writeAll(dsyncHandle, path, bytes, position);
+      dsync ??= await withDiskErrors("open", path, () => open(path, constants.O_WRONLY | constants.O_DSYNC));
+      await writeAll(dsync, path, bytes, position);
     },
     sync: () => withDiskErrors("sync", path, () => handle.datasync()),
     close: async () => {
       await withDiskErrors("close", path, () => handle.close());
-      const other = dsyncHandle;
+      const other = dsync;
       if (other !== null) await withDiskErrors("close", path, () => other.close());
     },
   };

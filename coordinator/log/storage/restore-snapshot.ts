@@ -75,9 +75,8 @@ export async function restoreSnapshot(
 
 /** The other members are lost or continue separately, so the restored coordinator must not wait for them. */
 function soleMembership(memberId: string, { membership = [] }: SnapshotHeader): Membership {
-  const knownTerms =
-    findMember(membership, memberId) ?? (membership.length === 1 ? membership[0] : undefined);
-  return [{ id: memberId, role: "voter", address: knownTerms?.address ?? "" }];
+  const self = findMember(membership, memberId) ?? (membership.length === 1 ? membership[0] : undefined);
+  return [{ id: memberId, role: "voter", address: self?.address ?? "" }];
 }
 
 /** The highest term of the log being replaced. Best effort, because that log is often damaged. */

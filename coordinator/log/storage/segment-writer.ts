@@ -178,10 +178,7 @@ export class FailStop {
     return failure;
   }
 
-  /**
-   * Like `fail`, but returns DISK_FULL unchanged. Use it only if the operation changes nothing when it runs out of
-   * space.
-   */
+  /** Like `fail`, but returns DISK_FULL as is. Only for operations that change nothing if they run out of space. */
   failUnlessFull(thrown: unknown): unknown {
     return isDiskFull(thrown) ? thrown : this.fail(thrown);
   }

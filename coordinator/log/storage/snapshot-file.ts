@@ -108,9 +108,7 @@ export async function* encodeSnapshot(origin: SnapshotOrigin, data: ByteChunks):
   yield* encodeChunks(data);
 }
 
-/**
- * Verifies and opens a snapshot. Throws like `checkSnapshotFile`, or LOG_CORRUPT. Reading `data` can throw the same.
- */
+/** Verifies and opens a snapshot. It and `data` throw like `checkSnapshotFile`, or LOG_CORRUPT on damage. */
 export async function readSnapshotFile(disk: Disk, path: string): Promise<SnapshotFile> {
   const checked = await checkSnapshotFile(disk, path);
   if (!checked.isIntact) throw snapshotCorruptError(path, checked);

@@ -51,11 +51,11 @@ export async function verifyLog(directory: string, disk: Disk = realDisk): Promi
     const found = "the marker of an interrupted restore, so the log may be incomplete";
     damages.push({ file: join(directory, UNFINISHED_RESTORE), offset: 0, found });
   }
-  const snapshotPosition = snapshots.filter((snapshot) => snapshot.isIntact).at(-1)?.last ?? {
+  const covered = snapshots.filter((snapshot) => snapshot.isIntact).at(-1)?.last ?? {
     index: 0,
     term: 0,
   };
-  if (replay.base.index > snapshotPosition.index && content.segments.length > 0) {
+  if (replay.base.index > covered.index && content.segments.length > 0) {
     const found = `a log that starts at entry ${replay.base.index + 1}, with no intact snapshot of the earlier entries`;
     damages.push({ file: join(directory, content.segments[0]?.name.file ?? ""), offset: 0, found });
   }
@@ -78,8 +78,8 @@ export async function verifyLog(directory: string, disk: Disk = realDisk): Promi
     }),
     snapshots,
     last:
-      lastEntry === undefined || lastEntry.index < snapshotPosition.index
-        ? snapshotPosition
+      lastEntry === undefined || lastEntry.index < covered.index
+        ? covered
         : { index: lastEntry.index, term: lastEntry.term },
     torn:
       lastSegment?.end.kind === "torn" && replay.damage === null

@@ -203,14 +203,10 @@ export class PeerConnection {
     this.#options.logger.warn("raft.peer_unreachable", { peer: id, address, problem });
   }
 
-  #wrongPeerError(actualId: string): ClusterduckError {
+  #wrongPeerError(found: string): ClusterduckError {
     const { id, address } = this.#peer;
-    return new ClusterduckError(
-      "CONFLICT",
-      `${address} belongs to coordinator "${actualId}", not to "${id}"`,
-      {
-        hint: `Check the Raft address of "${id}": duckctl coordinators list -o wide`,
-      },
-    );
+    return new ClusterduckError("CONFLICT", `${address} belongs to coordinator "${found}", not to "${id}"`, {
+      hint: `Check the Raft address of "${id}": duckctl coordinators list -o wide`,
+    });
   }
 }
