@@ -6,7 +6,7 @@ import { decodeBody } from "./body-text.js";
 const MAX_BYTES = 1_000;
 
 function read(body: Buffer, { encoding = "", contentType = "", isTruncated = false } = {}) {
-  const head = { status: 200, location: null, encoding, contentType, isSized: true };
+  const head = { status: 200, location: null, encoding, contentType, hasLength: true };
   return decodeBody({ head, body, isTruncated }, MAX_BYTES);
 }
 const plain = (text: string, isTruncated = false) => ({ kind: "text", text, isTruncated });

@@ -10,7 +10,7 @@ const PROBE_TIMEOUT_MIN_MS = 300;
  */
 export type ConnectionCapacity = {
   /** A second connection was served while we held one. */
-  readonly acceptsSecondConnection: boolean;
+  readonly isProven: boolean;
   /** A second connection was not served, so ours is closed to test whether that helps. */
   readonly isYielding: boolean;
   /** How many times in a row the service responded only after we closed our connection. */
@@ -18,16 +18,14 @@ export type ConnectionCapacity = {
 };
 
 export const UNTESTED_CAPACITY: ConnectionCapacity = {
-  acceptsSecondConnection: false,
+  isProven: false,
   isYielding: false,
   blockedCount: 0,
 };
 
 /** The timeout for a second connection. Short at first, because a blocked service makes real clients wait too. */
 export function probeTimeoutMs(capacity: ConnectionCapacity, latencyMs: number, timeoutMs: number): number {
-  return capacity.acceptsSecondConnection
-    ? timeoutMs
-    : Math.min(timeoutMs, Math.max(PROBE_TIMEOUT_MIN_MS, 20 * latencyMs));
+  return capacity.isProven ? timeoutMs : Math.min(timeoutMs, Math.max(PROBE_TIMEOUT_MIN_MS, 20 * latencyMs));
 }
 
 /**
@@ -40,11 +38,10 @@ export function onSecondConnection(
   isConnected: boolean,
 ): ConnectionCapacity {
   if (observation.outcome === "inconclusive") return capacity;
-  if (observation.outcome !== "failed")
-    return { acceptsSecondConnection: true, isYielding: false, blockedCount: 0 };
+  if (observation.outcome !== "failed") return { isProven: true, isYielding: false, blockedCount: 0 };
   // If the service handled two connections before, a refusal or connect timeout has another cause.
   const isWaiting = observation.reason === "timedOut" && isConnected;
-  return { ...capacity, isYielding: !capacity.acceptsSecondConnection || isWaiting };
+  return { ...capacity, isYielding: !capacity.isProven || isWaiting };
 }
 
 /** Records the result of a new connection while no other was held. */
@@ -52,7 +49,7 @@ export function onOnlyConnection(capacity: ConnectionCapacity, observation: Obse
   if (!capacity.isYielding || observation.outcome === "inconclusive") return capacity;
   const didClosingHelp = observation.outcome !== "failed";
   return {
-    acceptsSecondConnection: false,
+    isProven: false,
     isYielding: false,
     blockedCount: didClosingHelp ? capacity.blockedCount + 1 : 0,
   };

@@ -7,7 +7,7 @@ export type HttpResponseHead = {
   /** The Content-Type header, or empty if it is missing. */
   readonly contentType: string;
   /** Whether Content-Length determines the length of the body. */
-  readonly hasContentLength: boolean;
+  readonly hasLength: boolean;
 };
 
 /** The result of one HTTP request. */
@@ -42,7 +42,7 @@ export class ExchangeState {
     location: null,
     encoding: "",
     contentType: "",
-    hasContentLength: false,
+    hasLength: false,
   };
   #chunks: Buffer[] = [];
   #bytesRead = 0;
@@ -81,7 +81,7 @@ export class ExchangeState {
 
   abort(): void {
     // An endless body, such as an event or audio stream, is no timeout if the check ignores the body.
-    const isStream = this.#bytesRead > 0 && !this.#head.hasContentLength;
+    const isStream = this.#bytesRead > 0 && !this.#head.hasLength;
     if (isStream && !this.#limits.isBodyWanted) return this.#complete(true);
     this.#finish({ kind: "aborted", phase: this.#phase, bytesRead: this.#bytesRead });
   }

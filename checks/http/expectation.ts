@@ -59,7 +59,7 @@ export function compileExpectation(options: HttpOptions): HttpExpectation {
   };
 }
 
-/** A rule is `200`, `200-299` or `2xx`. */
+/** Compiles status rules, such as `200`, `200-299` or `2xx`, into a predicate. */
 function statusMatcher(rules: readonly StatusRule[]): (status: number) => boolean {
   const ranges = rules.map((rule) => {
     const text = String(rule);
@@ -80,13 +80,13 @@ export function evaluateResponse(
     return { outcome: "degraded", reason: "badStatus", detail: `status ${status}` };
   }
   if (!expectation.isPassing(status)) {
-    const target = location === null ? "" : ` to ${quote(withoutQuery(location))}`;
+    const redirectNote = location === null ? "" : ` to ${quote(withoutQuery(location))}`;
     // A client error is often a typo in `url`.
-    const checked = status >= 400 && status < 500 ? ` for ${quote(withoutQuery(path))}` : "";
+    const pathNote = status >= 400 && status < 500 ? ` for ${quote(withoutQuery(path))}` : "";
     return {
       outcome: "failed",
       reason: "badStatus",
-      detail: `status ${status}${checked}${target}, expected ${expectation.statusText}`,
+      detail: `status ${status}${pathNote}${redirectNote}, expected ${expectation.statusText}`,
     };
   }
   return expectation.body === null
@@ -94,7 +94,7 @@ export function evaluateResponse(
     : evaluateBody(response, expectation.body, expectation.maxBodyBytes);
 }
 
-/** A query string may hold credentials. */
+/** Removes the query string, which may hold credentials. */
 function withoutQuery(url: string): string {
   return url.replace(/\?.*/s, "");
 }
@@ -134,8 +134,9 @@ function problemOfBody(text: string, expected: BodyExpectation): string | null {
     return `${actual}, expected it not to contain ${quote(notContains)}`;
   if (equals !== null && text.trim() !== equals.trim()) return `${actual}, expected ${quote(equals)}`;
   if (regex !== null && !regex.test(text)) {
-    const where = text.length > SEARCHED_CHARACTERS ? ` in its first ${SEARCHED_CHARACTERS} characters` : "";
-    return `${actual}, expected it to match ${quote(regex.source)}${where}`;
+    const limitNote =
+      text.length > SEARCHED_CHARACTERS ? ` in its first ${SEARCHED_CHARACTERS} characters` : "";
+    return `${actual}, expected it to match ${quote(regex.source)}${limitNote}`;
   }
   return json.length === 0 ? null : problemOfJson("body", text, json);
 }

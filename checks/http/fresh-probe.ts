@@ -8,7 +8,7 @@ const FAILURES_TO_DEGRADE = 3;
  * backlog, a client limit or a closed listener.
  */
 export type FreshProbeState = {
-  /** Runs since the last probe. */
+  /** How many times the check has run since the last probe. */
   readonly runs: number;
   readonly isInFlight: boolean;
   readonly failures: number;
@@ -20,7 +20,7 @@ export type FreshProbeResult =
   | { readonly kind: "warn"; readonly text: string }
   | { readonly kind: "degraded" | "failed"; readonly reason: CheckReason; readonly detail: string };
 
-/** Hashes `key` into the initial run count, so that checks created together do not probe at the same time. */
+/** The initial state. Its count is a hash of `key`, so that checks created together do not probe together. */
 export function initialFreshProbe(every: number, key: string): FreshProbeState {
   let hash = 0;
   for (const character of key) hash = (Math.imul(hash, 31) + (character.codePointAt(0) ?? 0)) >>> 0;
@@ -40,6 +40,7 @@ export function countRun(
     : { probe: { ...probe, runs }, isDue };
 }
 
+/** Records the result of a probe. */
 export function finishFreshProbe(probe: FreshProbeState, observation: Observation): FreshProbeState {
   switch (observation.outcome) {
     case "passed":

@@ -50,8 +50,8 @@ class HttpCheck implements HealthCheck {
   #freshProbe: FreshProbeState;
   #capacity = UNTESTED_CAPACITY;
   readonly #certificate: CertificateMonitor;
-  #factsStatus = 0;
-  #facts: Facts = {};
+  #cachedStatus = 0;
+  #cachedFacts: Facts = {};
 
   constructor(context: CheckContext, options: HttpOptions, clock: Clock) {
     const { address, node, config, onConnectionLost } = context;
@@ -91,17 +91,17 @@ class HttpCheck implements HealthCheck {
     this.#freshProbe = probe;
     if (this.#certificate.claimReconnect()) this.#pool.dropIdle();
     const connection = this.#pool.acquire();
-    const socketsBefore = connection.connectCount;
+    const connectsBefore = connection.connectCount;
     // If this run opens a connection anyway, it serves as the probe.
     if (isDue && connection.responseCount > 0) void this.#runFreshProbe();
     else if (isDue) this.#freshProbe = { ...probe, isInFlight: false };
     const observation = await this.#checkOn(connection, signal);
-    if (connection.connectCount !== socketsBefore)
+    if (connection.connectCount !== connectsBefore)
       this.#capacity = onOnlyConnection(this.#capacity, observation);
     if (this.#capacity.isYielding) this.#pool.drop(connection);
     else this.#pool.release(connection);
     // We now hold an idle connection. Test immediately whether it blocks other clients: the next run may be far off.
-    const isUntested = every > 0 && !this.#capacity.acceptsSecondConnection && !this.#capacity.isYielding;
+    const isUntested = every > 0 && !this.#capacity.isProven && !this.#capacity.isYielding;
     if (isUntested && this.#pool.hasIdle && !this.#freshProbe.isInFlight) {
       this.#freshProbe = { ...this.#freshProbe, isInFlight: true };
       void this.#runFreshProbe(observation.latencyMs);
@@ -156,16 +156,16 @@ class HttpCheck implements HealthCheck {
     } catch (thrown) {
       return observationOfHttpError(thrown, elapsedMs());
     }
-    const socketsBefore = connection.connectCount;
+    const connectsBefore = connection.connectCount;
     let result = await this.#send(connection, request, signal);
     if (isKeepAliveRace(result, connection)) result = await this.#send(connection, request, signal);
     if (result.kind === "aborted" && result.phase === "connecting") onConnectTimeout?.();
     // Earlier failed probes do not count against a run that made a new connection itself.
-    const isNew = connection.connectCount !== socketsBefore;
-    const fresh = isNew ? NO_PROBE_FAILURE : evaluateFreshProbe(this.#freshProbe);
+    const isNewConnection = connection.connectCount !== connectsBefore;
+    const fresh = isNewConnection ? NO_PROBE_FAILURE : evaluateFreshProbe(this.#freshProbe);
     const observation = this.#observe(result, connection, { fresh, latencyMs: elapsedMs() });
     // A working new connection clears those failures.
-    if (isNew && this.#freshProbe.lastFailure !== null && observation.outcome !== "failed") {
+    if (isNewConnection && this.#freshProbe.lastFailure !== null && observation.outcome !== "failed") {
       this.#freshProbe = finishFreshProbe(this.#freshProbe, observation);
     }
     return observation;
@@ -197,13 +197,13 @@ class HttpCheck implements HealthCheck {
     }
   }
 
-  /** Reuses the object while the status is unchanged, which saves thousands of allocations per second. */
+  /** The status as `facts` (node metadata). Reusing the object saves thousands of allocations per second. */
   #factsOf(status: number): Facts {
-    if (status !== this.#factsStatus) {
-      this.#factsStatus = status;
-      this.#facts = { status: String(status) };
+    if (status !== this.#cachedStatus) {
+      this.#cachedStatus = status;
+      this.#cachedFacts = { status: String(status) };
     }
-    return this.#facts;
+    return this.#cachedFacts;
   }
 
   #observe(

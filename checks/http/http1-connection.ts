@@ -74,7 +74,7 @@ export class Http1Connection implements HttpConnection {
     });
     const pending = { request, state, parser };
     this.#pending = pending;
-    // This close to its Keep-Alive timeout, the server may close the socket while the request is in transit.
+    // Near its Keep-Alive timeout, the server may close the socket while the request is in transit.
     if (this.#socket !== null && this.#isKeepAliveExpiring()) this.#destroySocket();
     if (this.#socket !== null) return this.#send(this.#socket, pending);
     this.#connect().then(
@@ -90,7 +90,7 @@ export class Http1Connection implements HttpConnection {
 
   #send(socket: Socket, { request, state }: PendingRequest): void {
     state.onSent();
-    socket.write(bytesOf(request));
+    socket.write(encodeCached(request));
   }
 
   async #connect(): Promise<Socket> {
@@ -166,7 +166,7 @@ const MAY_HAVE_BODY: ReadonlySet<string> = new Set(["POST", "PUT", "PATCH"]);
 /** Caches the bytes of a request, because a check sends the same one on every run. */
 const encoded = new WeakMap<HttpRequest, Buffer>();
 
-function bytesOf(request: HttpRequest): Buffer {
+function encodeCached(request: HttpRequest): Buffer {
   const cached = encoded.get(request);
   if (cached !== undefined) return cached;
   const bytes = encode(request);

@@ -53,7 +53,7 @@ export class HttpResponseParser {
     return this.#state !== "head" || this.#buffered !== null;
   }
 
-  /** @throws ProtocolError or HeadersTooLargeError. The parser is unusable after that. */
+  /** Parses the next bytes. @throws ProtocolError or HeadersTooLargeError, after which the parser is unusable. */
   push(received: Buffer): void {
     let bytes = received;
     if (this.#buffered !== null) {
@@ -80,7 +80,7 @@ export class HttpResponseParser {
     return true;
   }
 
-  /** Returns the offset at which to continue, or -1 if more data is needed. */
+  /** Parses one element. Returns the offset at which to continue, or -1 if more data is needed. */
   #read(bytes: Buffer, at: number): number {
     switch (this.#state) {
       case "head":
@@ -125,8 +125,8 @@ export class HttpResponseParser {
     if (status < 200) return;
     this.#isKeepAlive = fields.isKeepAlive;
     const { location, encoding, contentType } = fields;
-    const hasContentLength = fields.length !== null && !fields.isChunked;
-    this.#events.onHead({ status, location, encoding, contentType, hasContentLength }, fields.keepAliveMs);
+    const hasLength = fields.length !== null && !fields.isChunked;
+    this.#events.onHead({ status, location, encoding, contentType, hasLength }, fields.keepAliveMs);
     if (!this.#hasBody || status === 204 || status === 304) this.#end(this.#isKeepAlive);
     else if (fields.isChunked) this.#state = "chunkSize";
     else if (fields.length === null) this.#state = "untilClose";

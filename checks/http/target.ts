@@ -6,7 +6,7 @@ import type { Address } from "../../common/model/address.js";
 /** The request target and TLS identity of an HTTP check. `connectAddressOf` decides where to connect. */
 export type HttpTarget = {
   readonly isTls: boolean;
-  /** Includes the query string. */
+  /** The request path, including the query string. */
   readonly path: string;
   /** The Host header (`:authority` in HTTP/2). */
   readonly host: string;
@@ -41,7 +41,7 @@ export function httpTargetOf(url: string, tls: TlsOption | undefined, address: A
   };
 }
 
-/** Always the node's host, but a port in the URL wins, because many services have a separate health port. */
+/** Where to connect: the node's host, on the URL's port if it has one (many services have a health port). */
 export function connectAddressOf(url: string, node: Address): Address {
   const port = /^\w+:\/\/[^/?#]*:(\d+)(?:[/?#]|$)/.exec(url)?.[1];
   return port === undefined || node.kind === "unix" ? node : { ...node, port: Number(port) };
@@ -57,7 +57,7 @@ export function redirectedTarget(target: HttpTarget, location: string): HttpTarg
   return { ...target, path: parsed.pathname + parsed.search };
 }
 
-/** Omits the default port like other clients, because some servers compare the Host header literally. */
+/** The Host header. Omits the default port like other clients, because some servers compare it literally. */
 function hostOf(address: Address, isTls: boolean): string {
   if (address.kind === "unix") return "localhost";
   const plain = { ...address, host: publicHost(address.host) };

@@ -9,7 +9,7 @@ import { codeOf, ProtocolError } from "./http-errors.js";
 /** Longer than any server's idle timeout, so that the check notices when the server closes the connection. */
 const IDLE_MAX_MS = 24 * 60 * 60 * 1000;
 
-/** HTTP/2 or an ALPN-negotiated version. undici loads lazily: it costs megabytes, and few agents need it. */
+/** A connection for HTTP/2 or ALPN. Loads undici lazily: it costs megabytes, and few agents need it. */
 export class UndiciConnection implements HttpConnection {
   readonly #options: ConnectionOptions;
   readonly #closing = new AbortController();
@@ -63,7 +63,7 @@ export class UndiciConnection implements HttpConnection {
   }
 
   async #createClient(): Promise<Client> {
-    // Named exports work when running from source, but not in the bundles in dist/.
+    // Uses the default export, because named exports are missing in the bundled programs in dist/.
     const { default: undici } = await import("undici");
     const { isTls, onLost } = this.#options;
     const client = new undici.Client(isTls ? "https://node" : "http://node", {
@@ -75,7 +75,7 @@ export class UndiciConnection implements HttpConnection {
         );
       },
       allowH2: true,
-      // The signal of the run is the only deadline.
+      // The check's abort signal is the only deadline.
       headersTimeout: 0,
       bodyTimeout: 0,
       keepAliveTimeout: IDLE_MAX_MS,
@@ -121,7 +121,7 @@ function handlerFor(state: ExchangeState): Dispatcher.DispatchHandler {
         location: first("location") ?? null,
         encoding: [headers["content-encoding"] ?? ""].flat().join(),
         contentType: first("content-type") ?? "",
-        hasContentLength: first("content-length") !== undefined,
+        hasLength: first("content-length") !== undefined,
       });
     },
     onResponseData: (_controller, chunk) => state.onBody(chunk),

@@ -15,7 +15,7 @@ export class AnnouncedAddress {
     this.#clock = clock;
   }
 
-  /** Empty if neither is set or CONFIG GET is refused. @throws ConnectionError */
+  /** The two settings as node metadata. Empty if unset or CONFIG GET is refused. @throws ConnectionError */
   async facts(connection: RedisConnection): Promise<Facts> {
     if (connection.isBrief) return {};
     const nowMs = this.#clock.monotonicMs();

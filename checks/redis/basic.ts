@@ -37,7 +37,7 @@ export function createBasicCheck(context: CheckContext, clock: Clock = systemClo
   const probe = (connection: RedisConnection): Promise<RedisFinding> =>
     runSteps(connection, steps).then(
       (finding) => {
-        if (finding.outcome === "passed") session.identify(connection);
+        if (finding.outcome === "passed") session.identifyProcess(connection);
         return finding;
       },
       (thrown: unknown) => probeWithFallback(connection, thrown, hasWrites),
@@ -55,22 +55,23 @@ export function createBasicCheck(context: CheckContext, clock: Clock = systemClo
   };
 }
 
-/** A server that accepted a write is a primary, unless the finding has its own facts. */
+/** Reports a server that accepted a write as a primary, unless the finding already has `facts`. */
 function assumePrimary(finding: RedisFinding): RedisFinding {
   return finding.outcome === "passed" ? { facts: PRIMARY, ...finding } : finding;
 }
 const PRIMARY: Facts = { role: "primary" };
 
 function runSteps(connection: RedisConnection, steps: readonly Step[]): Promise<RedisFinding> {
-  const only = steps.length === 1 ? steps[0] : undefined;
+  const onlyStep = steps.length === 1 ? steps[0] : undefined;
   // Fast path for the common case of a single PING.
-  if (only !== undefined) return connection.sendBytes(only.bytes).then((reply) => evaluateReply(only, reply));
+  if (onlyStep !== undefined)
+    return connection.sendBytes(onlyStep.bytes).then((reply) => evaluateReply(onlyStep, reply));
   return runAll(connection, steps);
 }
 
 async function runAll(connection: RedisConnection, steps: readonly Step[]): Promise<RedisFinding> {
   const replies = await Promise.allSettled(steps.map((step) => connection.sendBytes(step.bytes)));
-  let first: RedisFinding = { outcome: "passed" };
+  let combined: RedisFinding = { outcome: "passed" };
   let rejection: ReplyError | null = null;
   for (const [index, reply] of replies.entries()) {
     const step = steps[index] as Step;
@@ -84,12 +85,12 @@ async function runAll(connection: RedisConnection, steps: readonly Step[]): Prom
     }
     const finding =
       reply.status === "fulfilled" ? evaluateReply(step, reply.value) : findingOfError(reply.reason);
-    if (first.outcome !== "passed") continue;
-    if (finding.outcome !== "passed") first = { ...finding, detail: `${step.text}: ${finding.detail}` };
-    else if (finding.facts !== undefined) first = finding;
+    if (combined.outcome !== "passed") continue;
+    if (finding.outcome !== "passed") combined = { ...finding, detail: `${step.text}: ${finding.detail}` };
+    else if (finding.facts !== undefined) combined = finding;
   }
-  if (rejection !== null && first.outcome === "passed") throw rejection;
-  return first;
+  if (rejection !== null && combined.outcome === "passed") throw rejection;
+  return combined;
 }
 
 function evaluateReply(step: Step, reply: unknown): RedisFinding {
@@ -99,9 +100,9 @@ function evaluateReply(step: Step, reply: unknown): RedisFinding {
 }
 
 function toStep(command: BasicOptions["commands"][number]): Step {
-  const words = Array.isArray(command) ? command : command.command;
+  const argv = Array.isArray(command) ? command : command.command;
   const expected = Array.isArray(command) ? undefined : command.expect;
-  const [name = "PING", ...args] = words;
+  const [name = "PING", ...args] = argv;
   return {
     name: name.toUpperCase(),
     bytes: encodeRequest(name, args),
@@ -126,11 +127,11 @@ function matcherOf(expected: BasicExpectation | undefined): Step["mismatch"] {
       : `expected a reply that matches /${expected.regex}/, got ${formatReply(reply)}`;
 }
 
-function equals(wanted: string): Step["mismatch"] {
+function equals(expectedText: string): Step["mismatch"] {
   return (reply) =>
-    isText(reply) && String(reply) === wanted
+    isText(reply) && String(reply) === expectedText
       ? null
-      : `expected ${formatReply(wanted)}, got ${formatReply(reply)}`;
+      : `expected ${formatReply(expectedText)}, got ${formatReply(reply)}`;
 }
 
 function isText(reply: unknown): reply is string | number {

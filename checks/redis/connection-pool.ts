@@ -4,13 +4,13 @@ import type { RedisConnection } from "../../redis/resp/connection.js";
 
 type Slot = {
   readonly connection: RedisConnection;
-  /** Runs with outstanding replies on this connection, including runs that timed out. */
+  /** The number of check runs that await replies on this connection, including those that timed out. */
   users: number;
   /** A run timed out waiting for a reply, so the connection may be dead. */
   isAbandoned: boolean;
 };
 
-export type ConnectionLease = {
+export type BorrowedConnection = {
   readonly connection: RedisConnection;
   /** The connection served earlier runs, so the server may have closed it since. */
   readonly isReused: boolean;
@@ -20,7 +20,7 @@ export type ConnectionLease = {
   readonly abandon: () => void;
 };
 
-/** One connection for normal runs, and a standby for use while a reply is overdue. */
+/** One connection for normal use, and a second one for use while a reply is overdue. */
 const MAX_CONNECTIONS = 2;
 
 /** The persistent connections of one Redis check. */
@@ -32,24 +32,24 @@ export class RedisConnectionPool {
     this.#connect = connect;
   }
 
-  /** Takes an idle connection, else opens a standby, else replaces one that is still waiting after a timeout. */
-  lend(): ConnectionLease {
+  /** Takes an idle connection, else opens a second one, else replaces one that still waits after a timeout. */
+  acquire(): BorrowedConnection {
     // Fast path, taken thousands of times per second.
     const first = this.#slots[0];
-    if (first !== undefined && isIdle(first)) return this.#leaseOf(first, true);
+    if (first !== undefined && isIdle(first)) return this.#borrow(first, true);
     this.#slots = this.#slots.filter((slot) => !slot.connection.isEnded);
     const idle = this.#slots.find(isIdle);
-    if (idle !== undefined) return this.#leaseOf(idle, true);
+    if (idle !== undefined) return this.#borrow(idle, true);
     if (this.#slots.length >= MAX_CONNECTIONS) {
       const abandoned = this.#slots.find((slot) => slot.isAbandoned || slot.users === 0);
       // No run has timed out yet, so pipeline behind the commands on the last connection.
-      if (abandoned === undefined) return this.#leaseOf(this.#slots[this.#slots.length - 1] as Slot, true);
+      if (abandoned === undefined) return this.#borrow(this.#slots[this.#slots.length - 1] as Slot, true);
       abandoned.connection.destroy(abandonedError());
       this.#slots = this.#slots.filter((slot) => slot !== abandoned);
     }
     const slot: Slot = { connection: this.#connect(), users: 0, isAbandoned: false };
     this.#slots.push(slot);
-    return this.#leaseOf(slot, false);
+    return this.#borrow(slot, false);
   }
 
   /** Closes idle connections whose handshake gave a warning. Call when new connections get none. */
@@ -63,7 +63,7 @@ export class RedisConnectionPool {
     this.#slots = [];
   }
 
-  #leaseOf(slot: Slot, isReused: boolean): ConnectionLease {
+  #borrow(slot: Slot, isReused: boolean): BorrowedConnection {
     slot.users++;
     return {
       connection: slot.connection,

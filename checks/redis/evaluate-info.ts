@@ -33,21 +33,21 @@ export function evaluateInfo(replies: InfoReplies, limits: InfoLimits): RedisFin
     const problem = rule(replies, limits);
     if (problem !== null) return { ...problem, facts };
   }
-  const { require_role: wanted } = limits;
+  const { require_role: required } = limits;
   const { kind } = replies.role;
   // A KeyDB active replica is both a primary and a replica.
-  if (wanted !== undefined && wanted !== kind && kind !== "active-replica") {
-    return standbyFinding(facts, `it is a ${kind}, and the health check requires a ${wanted}`);
+  if (required !== undefined && required !== kind && kind !== "active-replica") {
+    return standbyFinding(facts, `it is a ${kind}, and the health check requires a ${required}`);
   }
   return { outcome: "passed", facts, ...warningsOf(replies, limits) };
 }
 
-function checkRole({ role }: InfoReplies, { require_role: wanted }: InfoLimits): Problem | null {
+function checkRole({ role }: InfoReplies, { require_role: required }: InfoLimits): Problem | null {
   if (role.kind === "sentinel")
     return inconclusive("this is a Redis Sentinel, not a Redis server. Use a health check with type: basic");
-  if (role.kind !== "unknown" || wanted === undefined) return null;
+  if (role.kind !== "unknown" || required === undefined) return null;
   return inconclusive(
-    `the server's role is ${role.text}, so require_role: ${wanted} cannot be checked. Remove require_role`,
+    `the server's role is ${role.text}, so require_role: ${required} cannot be checked. Remove require_role`,
   );
 }
 
@@ -55,8 +55,8 @@ function inconclusive(detail: string): Problem {
   return { outcome: "inconclusive", reason: "mismatch", detail };
 }
 
-// A detail is stored as the cause of the node's state and shown for as long as that lasts. Figures that keep changing
-// (lag, time left) therefore belong in the facts.
+// The coordinators store `detail` as the cause of the node's state and show it for as long as that state lasts. Figures
+// that keep changing (lag, time left) therefore belong in `facts`, the node's metadata.
 function checkLoading({ fields }: InfoReplies): Problem | null {
   if (fields.get("loading") !== "1" && fields.get("async_loading") !== "1") return null;
   return { outcome: "degraded", reason: "loading", detail: "loading its dataset" };
@@ -131,12 +131,12 @@ function checkMemory({ role, fields }: InfoReplies): Problem | null {
   );
 }
 
-/** INFO has this field only where `min-replicas-to-write` is set. */
+/** INFO has `min_slaves_good_slaves` only if `min-replicas-to-write` is set. */
 function checkMinReplicas({ role, fields, minReplicasToWrite }: InfoReplies): Problem | null {
   const good = numberOf(fields, "min_slaves_good_slaves");
   if (role.kind !== "primary" || good === undefined || good >= (minReplicasToWrite ?? 1)) return null;
-  const wanted = minReplicasToWrite === null ? "" : `, and min-replicas-to-write is ${minReplicasToWrite}`;
-  return notWritable(`rejects writes: has ${counted(good, "good replica")}${wanted}`);
+  const required = minReplicasToWrite === null ? "" : `, and min-replicas-to-write is ${minReplicasToWrite}`;
+  return notWritable(`rejects writes: has ${counted(good, "good replica")}${required}`);
 }
 
 function checkPause({ fields }: InfoReplies): Problem | null {
@@ -226,7 +226,7 @@ const REPORTED_FIELDS = [
   "aof_last_write_status",
 ] as const;
 
-/** Facts use INFO's field names, except where INFO has no name or an unclear one. */
+/** The server's `facts` (node metadata). The keys are INFO's field names, except where those are unclear. */
 export function redisFactsOf({ role, fields }: Pick<InfoReplies, "role" | "fields">): Facts {
   const facts: Record<string, string> = { role: role.kind, keys: String(countKeys(fields)) };
   for (const name of REPORTED_FIELDS) {
@@ -255,7 +255,7 @@ function lagSeconds(fields: InfoFields): number | undefined {
   return linkDownSeconds(fields);
 }
 
-/** Undefined if the link to the primary is up or has never been up. */
+/** How long the link to the primary has been down. Undefined if it is up or has never been up. */
 function linkDownSeconds(fields: InfoFields): number | undefined {
   const seconds = numberOf(fields, "master_link_down_since_seconds");
   return seconds === undefined || seconds < 0 || seconds > NEVER_UP_SECONDS ? undefined : seconds;

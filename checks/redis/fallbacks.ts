@@ -80,7 +80,7 @@ async function queryRole(connection: RedisConnection): Promise<RedisRole | null>
   return isResponding ? { kind: "unknown", text: "unknown" } : null;
 }
 
-/** Resolves to undefined if the command itself is rejected. Other errors are rethrown. */
+/** Sends a command. Resolves to undefined if the server rejects the command itself. Rethrows other errors. */
 export async function sendUnlessRejected(
   connection: RedisConnection,
   name: string,

@@ -3,7 +3,7 @@ import type { CheckReason } from "../../common/model/observation.js";
 import type { RedisConnection } from "../../redis/resp/connection.js";
 import { findingOfError, type RedisFinding } from "./replies.js";
 
-/** A probe costs about five times as much as a normal run, so it is done only once in this many runs. */
+/** A probe costs about five times as much as a normal check, so it accompanies only one check in this many. */
 export const FRESH_EVERY_RUNS = 30;
 /** A single failure may be packet loss. Only an explicit "max clients" error is reported immediately. */
 const FAILURES_TO_REPORT = 2;
@@ -30,8 +30,8 @@ type FreshProbeOptions = {
  */
 export class RedisFreshProbe {
   readonly #options: FreshProbeOptions;
-  #current: RedisConnection | null = null;
-  #runs = 0;
+  #connection: RedisConnection | null = null;
+  #runsSinceProbe = 0;
   #failureCount = 0;
   #failure: FreshProbeFailure | null = null;
   #isClosed = false;
@@ -51,30 +51,30 @@ export class RedisFreshProbe {
 
   /** Counts a run and starts a probe if one is due. After a failure, one is due on every run. */
   onRun(): void {
-    this.#runs++;
-    const isDue = this.#runs >= FRESH_EVERY_RUNS || this.#failureCount > 0;
-    if (!isDue || this.#current !== null || this.#isClosed) return;
-    this.#runs = 0;
+    this.#runsSinceProbe++;
+    const isDue = this.#runsSinceProbe >= FRESH_EVERY_RUNS || this.#failureCount > 0;
+    if (!isDue || this.#connection !== null || this.#isClosed) return;
+    this.#runsSinceProbe = 0;
     void this.#probe();
   }
 
   /** A run opened a connection itself, so the next probe can wait. */
   onOpened(connection: RedisConnection): void {
     this.certificateEndMs = connection.certificateEndMs;
-    this.#runs = 0;
+    this.#runsSinceProbe = 0;
     this.#record(null);
   }
 
   close(): void {
     this.#isClosed = true;
-    this.#current?.destroy();
+    this.#connection?.destroy();
   }
 
-  /** Never rejects. */
+  /** Opens and closes one connection, and records the result. Never rejects. */
   async #probe(): Promise<void> {
     const { createConnection, clock, timeoutMs, onHealthy } = this.#options;
     const connection = createConnection();
-    this.#current = connection;
+    this.#connection = connection;
     let hasTimedOut = false;
     const cancel = clock.deadline(timeoutMs, () => {
       hasTimedOut = true;
@@ -92,7 +92,7 @@ export class RedisFreshProbe {
     } finally {
       cancel();
       connection.destroy();
-      this.#current = null;
+      this.#connection = null;
     }
   }
 

@@ -63,12 +63,12 @@ async function queryServer(
   if (typeof info.value !== "string")
     throw new ConnectionError("protocol", "the reply to INFO is not a string");
   const fields = await withClusterState(connection, parseInfo(info.value));
-  session.identify(connection, fields);
+  session.identifyProcess(connection, fields);
   const replies = {
     role: roleOf(role, fields),
     fields,
-    minReplicasToWrite: await minReplicas(connection, fields),
-    pingSeconds: await pingSeconds(connection, options),
+    minReplicasToWrite: await readMinReplicas(connection, fields),
+    pingSeconds: await readPingPeriod(connection, options),
   };
   const evaluated = evaluateInfo(replies, options);
   if (evaluated.outcome !== "passed" || ping.status === "fulfilled") return evaluated;
@@ -86,26 +86,26 @@ function roleOf(reply: PromiseSettledResult<unknown>, fields: InfoFields): Redis
   return role.kind === "unknown" ? roleFromInfo(fields) : role;
 }
 
-/** A Redis Cluster that is down still responds to PING and INFO, while clients get CLUSTERDOWN. */
+/** Adds the fields of CLUSTER INFO, because a Redis Cluster that is down still responds to PING and INFO. */
 async function withClusterState(connection: RedisConnection, fields: InfoFields): Promise<InfoFields> {
   if (fields.get("cluster_enabled") !== "1") return fields;
   const reply = await sendUnlessRejected(connection, "CLUSTER", ["INFO"]);
   return new Map([...fields, ...parseInfo(String(reply))]);
 }
 
-/** INFO counts the good replicas if `min-replicas-to-write` is set, but omits the setting itself. */
-async function minReplicas(connection: RedisConnection, fields: InfoFields): Promise<number | null> {
+/** Reads `min-replicas-to-write` if it is set. INFO then counts the good replicas, but omits the setting. */
+async function readMinReplicas(connection: RedisConnection, fields: InfoFields): Promise<number | null> {
   if (numberOf(fields, "min_slaves_good_slaves") === undefined) return null;
   return readSetting(connection, "min-replicas-to-write");
 }
 
-/** An idle primary contacts its replicas only at this interval, so a shorter lag is meaningless. */
-async function pingSeconds(connection: RedisConnection, { max_lag }: InfoOptions): Promise<number | null> {
+/** Reads how often an idle primary pings its replicas. A lag shorter than that is normal. */
+async function readPingPeriod(connection: RedisConnection, { max_lag }: InfoOptions): Promise<number | null> {
   if (max_lag === undefined || max_lag > LONG_LAG_MS) return null;
   return readSetting(connection, "repl-ping-replica-period");
 }
 
-/** Null if the value is unavailable. CONFIG is often forbidden. */
+/** Reads an integer setting. Null if it is unavailable, as CONFIG is often forbidden. */
 async function readSetting(connection: RedisConnection, name: string): Promise<number | null> {
   try {
     const reply = await sendOptional(connection, "CONFIG", ["GET", name]);

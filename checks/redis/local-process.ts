@@ -6,7 +6,7 @@ import type { RedisConnection } from "../../redis/resp/connection.js";
 import { addressHostOf, isLocalHost, readLocalHosts } from "../schedule/local-hosts.js";
 import { findingOfError, type RedisFinding } from "./replies.js";
 
-const TEMPORARY: ReadonlySet<string> = new Set(["timedOut", "busy", "loading"]);
+const TEMPORARY_REASONS: ReadonlySet<string> = new Set(["timedOut", "busy", "loading"]);
 
 const BUSY: RedisFinding = {
   outcome: "degraded",
@@ -25,7 +25,7 @@ export class LocalProcess {
     this.#address = address;
   }
 
-  /** @param readInfo Returns the `server` section of INFO. Called only for a local server. */
+  /** Finds the local process of a connection in the background. `readInfo` returns INFO's `server` section. */
   identify(connection: RedisConnection, readInfo: () => Promise<InfoFields>): void {
     if (this.#identified.has(connection)) return;
     this.#identified.add(connection);
@@ -35,14 +35,14 @@ export class LocalProcess {
       (thrown: unknown) => {
         // Retry later if the server was slow. If it forbids INFO, its timeouts are reported as timeouts.
         const finding = findingOfError(thrown);
-        if (finding.outcome !== "passed" && TEMPORARY.has(finding.reason))
+        if (finding.outcome !== "passed" && TEMPORARY_REASONS.has(finding.reason))
           this.#identified.delete(connection);
       },
     );
   }
 
   /** Turns a timeout into `degraded` if the process is running; returns any other finding unchanged. */
-  explain(finding: RedisFinding): RedisFinding {
+  reclassifyTimeout(finding: RedisFinding): RedisFinding {
     const isTimeout = finding.outcome === "failed" && finding.reason === "timedOut";
     return isTimeout && this.#process?.activity() === "busy" ? BUSY : finding;
   }

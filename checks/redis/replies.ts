@@ -74,9 +74,9 @@ export function isClusterRedirect(thrown: unknown): boolean {
   return thrown instanceof ReplyError && /^(MOVED|ASK|TRYAGAIN) /.test(thrown.message);
 }
 
-/** The finding for a healthy server in a role that the check does not want. `why` is shown to operators. */
-export function standbyFinding(facts: Facts, why: string): RedisFinding {
-  return { outcome: "passed", facts: { ...facts, standby: why } };
+/** A passing finding for a server whose role keeps it out of rotation. `reason` is shown to operators. */
+export function standbyFinding(facts: Facts, reason: string): RedisFinding {
+  return { outcome: "passed", facts: { ...facts, standby: reason } };
 }
 
 /** Classifies any error thrown by a Redis command. */

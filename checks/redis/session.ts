@@ -5,7 +5,7 @@ import type { CheckContext } from "../check.js";
 import { ensureAbortHandler } from "../abort-handler.js";
 import { loadEndpoint, type RedisOptions } from "../../redis/endpoint.js";
 import { ConnectionError } from "../../redis/resp/connection-error.js";
-import { RedisConnectionPool, abandonedError, type ConnectionLease } from "./connection-pool.js";
+import { RedisConnectionPool, abandonedError, type BorrowedConnection } from "./connection-pool.js";
 import { RedisConnection, type RedisEndpoint } from "../../redis/resp/connection.js";
 import { RedisFreshProbe } from "./fresh-probe.js";
 import { LocalProcess } from "./local-process.js";
@@ -15,7 +15,7 @@ import { findingOfError, type RedisFinding } from "./replies.js";
 /** Sends a check's commands on an open connection and evaluates the replies. May reject, but never throws. */
 export type RedisProbe = (connection: RedisConnection) => Promise<RedisFinding>;
 
-/** The shared part of both Redis checks: connections, timeouts, fresh probes and error classification. */
+/** Shared by both Redis checks: connections, timeouts, probes on new connections, error classification. */
 export class RedisSession {
   readonly #clock: Clock;
   readonly #pool: RedisConnectionPool;
@@ -24,7 +24,7 @@ export class RedisSession {
   readonly #process: LocalProcess;
   readonly #readServerInfo: () => Promise<InfoFields>;
   /** Connect with a minimal handshake, because the server closed a new connection, as Redis proxies do. */
-  #isBrief = false;
+  #useBriefHandshake = false;
   #isClosed = false;
 
   constructor(
@@ -34,7 +34,7 @@ export class RedisSession {
   ) {
     const load = async (): Promise<RedisEndpoint> => ({
       ...(await loadEndpoint(context, options)),
-      isBrief: this.#isBrief,
+      isBrief: this.#useBriefHandshake,
     });
     const onLost = context.onConnectionLost;
     this.#clock = clock;
@@ -68,32 +68,36 @@ export class RedisSession {
   /** Runs the check once. Resolves as soon as `signal` aborts, but leaves the connection open for late replies. */
   run(signal: AbortSignal, probe: RedisProbe): Promise<Observation> {
     const startedAtMs = this.#clock.monotonicMs();
-    const lease = this.#pool.lend();
-    if (lease.isReused) this.#freshProbe.onRun();
-    else if (!lease.connection.isOpen) this.#isBrief = false;
+    const borrowed = this.#pool.acquire();
+    if (borrowed.isReused) this.#freshProbe.onRun();
+    else if (!borrowed.connection.isOpen) this.#useBriefHandshake = false;
     // One promise instead of an async chain: most runs are one round trip and a few microseconds of work.
     return new Promise((resolve) => {
       const abort = ensureAbortHandler(signal);
       const settle = (finding: RedisFinding): void => {
         if (abort.handle === onAbort) abort.handle = null;
         const latencyMs = this.#clock.monotonicMs() - startedAtMs;
-        const observation = this.#toObservation(this.#process.explain(finding), lease, latencyMs);
+        const observation = this.#toObservation(
+          this.#process.reclassifyTimeout(finding),
+          borrowed,
+          latencyMs,
+        );
         resolve(this.#certificate.annotate(observation, this.#freshProbe.certificateEndMs));
       };
       const onAbort = (): void => {
-        lease.abandon();
-        settle(timeoutFinding(lease));
+        borrowed.abandon();
+        settle(timeoutFinding(borrowed));
       };
       abort.handle = onAbort;
       if (signal.aborted) onAbort();
-      this.#probeOn(lease, probe).then(
+      this.#probeOn(borrowed, probe).then(
         (finding) => {
-          lease.release();
+          borrowed.release();
           settle(finding);
         },
         (thrown: unknown) => {
-          lease.release();
-          void this.#recover(thrown, lease, signal, probe).then(settle);
+          borrowed.release();
+          void this.#recover(thrown, borrowed, signal, probe).then(settle);
         },
       );
     });
@@ -103,14 +107,14 @@ export class RedisSession {
    * Finds the process behind a connection that has just responded, so that a later timeout can be recognised as busy.
    * @param fields An INFO reply from that connection, if the check has one.
    */
-  identify(connection: RedisConnection, fields?: InfoFields): void {
+  identifyProcess(connection: RedisConnection, fields?: InfoFields): void {
     if (connection.isBrief || this.#isClosed) return;
     this.#process.identify(connection, fields === undefined ? this.#readServerInfo : async () => fields);
   }
 
   /** Provides a second connection while the first waits for a reply. */
-  lend(): ConnectionLease {
-    return this.#pool.lend();
+  acquire(): BorrowedConnection {
+    return this.#pool.acquire();
   }
 
   close(): void {
@@ -126,29 +130,29 @@ export class RedisSession {
    */
   async #recover(
     thrown: unknown,
-    lease: ConnectionLease,
+    borrowed: BorrowedConnection,
     signal: AbortSignal,
     probe: RedisProbe,
   ): Promise<RedisFinding> {
     const isLost = thrown instanceof ConnectionError && isLoss(thrown);
-    const mayBeStale = isLost && lease.isReused;
-    const mayBeProxy = isLost && lease.connection.isConnected && !this.#isBrief;
+    const mayBeStale = isLost && borrowed.isReused;
+    const mayBeProxy = isLost && borrowed.connection.isConnected && !this.#useBriefHandshake;
     if ((!mayBeStale && !mayBeProxy) || signal.aborted || this.#isClosed) return findingOfError(thrown);
-    this.#isBrief = !mayBeStale;
-    const next = this.#pool.lend();
+    this.#useBriefHandshake = !mayBeStale;
+    const next = this.#pool.acquire();
     try {
       return await this.#probeOn(next, probe);
     } catch (retryError) {
       // A Redis proxy closes the new connection too.
       if (mayBeStale) return await this.#recover(retryError, { ...next, isReused: false }, signal, probe);
-      this.#isBrief = false;
+      this.#useBriefHandshake = false;
       return findingOfError(retryError);
     } finally {
       next.release();
     }
   }
 
-  #probeOn({ connection }: ConnectionLease, probe: RedisProbe): Promise<RedisFinding> {
+  #probeOn({ connection }: BorrowedConnection, probe: RedisProbe): Promise<RedisFinding> {
     if (connection.isOpen && connection.warning === null) return probe(connection);
     return this.#openAndProbe(connection, probe);
   }
@@ -163,8 +167,8 @@ export class RedisSession {
     return { ...finding, warnings: [...(finding.warnings ?? []), connection.warning] };
   }
 
-  #toObservation(finding: RedisFinding, lease: ConnectionLease, latencyMs: number): Observation {
-    if (finding.outcome !== "passed" || !lease.isReused) return { ...finding, latencyMs };
+  #toObservation(finding: RedisFinding, borrowed: BorrowedConnection, latencyMs: number): Observation {
+    if (finding.outcome !== "passed" || !borrowed.isReused) return { ...finding, latencyMs };
     const { failure, warning } = this.#freshProbe;
     if (failure !== null)
       return { ...failure, latencyMs, ...(finding.facts === undefined ? {} : { facts: finding.facts }) };
@@ -174,7 +178,7 @@ export class RedisSession {
   }
 }
 
-function timeoutFinding({ connection }: ConnectionLease): RedisFinding {
+function timeoutFinding({ connection }: BorrowedConnection): RedisFinding {
   const detail = connection.isConnected
     ? "connected, but timed out waiting for a response"
     : "timed out while connecting";

@@ -17,7 +17,7 @@ const CONCLUDE_AT = 0.85;
 /** Grace for the write after a late PING: a stalled server replies to both together, in either order. */
 const GRACE_AFTER_PING = 0.025;
 
-/** @param name In upper case. */
+/** Whether CLIENT PAUSE WRITE blocks the command. `name` must be in upper case. */
 export function isWriteCommand(name: string): boolean {
   return WRITE_COMMANDS.has(name);
 }
@@ -36,7 +36,7 @@ export async function detectWritePause(options: {
   const { write, session, clock, timeoutMs } = options;
   const settled = new AbortController();
   const concludeAtMs = clock.monotonicMs() + timeoutMs * CONCLUDE_AT;
-  const paused = async (): Promise<RedisFinding> => {
+  const detectPause = async (): Promise<RedisFinding> => {
     await clock.sleep(timeoutMs * PING_AT, settled.signal);
     if (settled.signal.aborted) return write;
     if (!(await respondsToPing(session))) return write;
@@ -50,22 +50,22 @@ export async function detectWritePause(options: {
     };
   };
   try {
-    return await Promise.race([write, paused()]);
+    return await Promise.race([write, detectPause()]);
   } finally {
     settled.abort();
   }
 }
 
-/** Never rejects. */
+/** Sends PING on another connection. Never rejects. */
 async function respondsToPing(session: RedisSession): Promise<boolean> {
-  const lease = session.lend();
+  const borrowed = session.acquire();
   try {
-    await lease.connection.open();
-    await lease.connection.send("PING", []);
+    await borrowed.connection.open();
+    await borrowed.connection.send("PING", []);
     return true;
   } catch {
     return false;
   } finally {
-    lease.release();
+    borrowed.release();
   }
 }

@@ -19,9 +19,9 @@ export type Cadence = {
 /** Rate limit for starting new checks. Each opens a connection, which costs as much as ten runs. */
 const STARTS_PER_SECOND = 500;
 
-/** The period over which to spread the first runs of `starting` new checks. */
-export function spreadMs(starting: number): number {
-  return (starting / STARTS_PER_SECOND) * 1_000;
+/** The period over which to spread the first runs of `newCheckCount` new checks. */
+export function spreadMs(newCheckCount: number): number {
+  return (newCheckCount / STARTS_PER_SECOND) * 1_000;
 }
 
 /** Picks a random phase within the interval or `spreadMs`, so that checks do not run in lockstep. */
@@ -30,7 +30,7 @@ export function startCadence(intervalMs: number, nowMs: number, random: Random, 
   return { gridMs, dueMs: gridMs };
 }
 
-/** The time of an early first run, or null if unneeded. A long interval must not leave a new node unknown. */
+/** When to run a new check early, so that a long interval does not leave its node unknown. Null if unneeded. */
 export function firstRunAtMs(cadence: Cadence, nowMs: number, random: Random, spreadMs = 0): number | null {
   const withinMs = Math.max(FIRST_RUN_WITHIN_MS, spreadMs);
   return cadence.dueMs - nowMs > withinMs ? nowMs + random() * withinMs : null;

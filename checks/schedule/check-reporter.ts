@@ -24,7 +24,7 @@ export interface ReporterOwner {
 /** A process closes its sockets just before it exits. These are the delays between polls for the exit. */
 const EXIT_POLLS_MS = [1, 2, 3, 5, 10, 20, 40, 80] as const;
 
-/** Turns the observations of one check into reports: counts the streak, and adds evidence that the process has exited. */
+/** Turns one check's observations into reports: counts consecutive results, and adds evidence of a process exit. */
 export class CheckReporter {
   readonly #host: ReporterHost;
   readonly #owner: ReporterOwner;
@@ -71,7 +71,7 @@ export class CheckReporter {
     this.#host.emit(this.#nodeKey, this.#last, isNewExit || isChange, nowMs);
   }
 
-  /** Sends an early warning, once until the next pass or failure. It does not count towards the streak. */
+  /** Warns that a response is late, at most once until the next pass or failure. The streak is unchanged. */
   reportOverdue(waitedMs: number, nowMs: number): void {
     if (this.#hasReportedOverdue || this.#streak.outcome === "failing") return;
     this.#hasReportedOverdue = true;

@@ -3,7 +3,7 @@ import type { CheckConfig } from "../../common/config/model.js";
 import { Deadline, stalledMs, type DeadlineTimers } from "../../common/async/deadline.js";
 import type { Observation } from "../../common/model/observation.js";
 import type { HealthCheck } from "../check.js";
-import { brokenCheck, markSlow, Run, timedOut, type RunOwner } from "./run.js";
+import { observationOfBug, markSlow, CheckRun, timeoutObservation, type RunOwner } from "./run.js";
 import { outcomeClass } from "./streak.js";
 import { concurrentRunsMax, overdueAfterMs } from "./watch-rules.js";
 import type { TimingWheel } from "./wheel.js";
@@ -11,7 +11,7 @@ import type { TimingWheel } from "./wheel.js";
 export type RunnerHost = {
   readonly clock: Clock;
   readonly wheel: TimingWheel;
-  /** 1 + the observer's overload level. Multiplies timeouts, and the intervals of passing checks. */
+  /** The factor for timeouts, and for the intervals of passing checks: 1 + the observer's overload level. */
   stretch(): number;
   /** Calls back once the event loop has read pending input. */
   readonly afterReads: (callback: () => void) => void;
@@ -30,7 +30,7 @@ export type BoundCheckFactory = (onConnectionLost: () => void) => HealthCheck;
 
 /** Weight of a new latency in the moving average. */
 const LATENCY_WEIGHT = 0.2;
-/** Fewer than the default, because thousands of nodes may hang at the same time. */
+/** Timer steps per `Deadline`. Fewer than its default, because thousands of nodes may hang at the same time. */
 const DEADLINE_STEPS = 16;
 
 /**
@@ -42,10 +42,10 @@ export class CheckRunner implements RunOwner {
   readonly #listener: RunListener;
   readonly #createCheck: BoundCheckFactory;
   #check: HealthCheck | null = null;
-  /** In flight, oldest first. */
-  readonly #runs: Run[] = [];
+  /** The runs in flight, oldest first. */
+  readonly #runs: CheckRun[] = [];
   /** A run that finished in time. The next start reuses it. */
-  #spareRun: Run | null = null;
+  #reusableRun: CheckRun | null = null;
   #averageLatencyMs = 0;
   #lastStartMs = -Infinity;
   #lastPassMs = -Infinity;
@@ -77,16 +77,16 @@ export class CheckRunner implements RunOwner {
 
   start(config: CheckConfig, nowMs: number): void {
     this.#lastStartMs = nowMs;
-    const check = this.#openCheck(nowMs);
+    const check = this.#ensureCheck(nowMs);
     if (check === null) return;
     // Superseded runs that hang must not pile up.
-    const oldest = this.#runs[0];
-    if (oldest !== undefined && this.#runs.length > concurrentRunsMax(config)) this.#abandon(oldest);
+    const oldestRun = this.#runs[0];
+    if (oldestRun !== undefined && this.#runs.length > concurrentRunsMax(config)) this.#abandon(oldestRun);
     const stretch = this.#host.stretch();
     const timeoutMs = config.timeoutMs * stretch;
-    this.#spareRun?.reuse(nowMs, timeoutMs);
-    const run = this.#spareRun ?? new Run(this, nowMs, timeoutMs);
-    this.#spareRun = null;
+    this.#reusableRun?.reuse(nowMs, timeoutMs);
+    const run = this.#reusableRun ?? new CheckRun(this, nowMs, timeoutMs);
+    this.#reusableRun = null;
     run.overdueMs = Math.min(timeoutMs, overdueAfterMs(config, stretch, this.#averageLatencyMs));
     this.#runs.push(run);
     this.#host.wheel.set(run.entry, nowMs + run.overdueMs);
@@ -99,7 +99,7 @@ export class CheckRunner implements RunOwner {
     this.#check = null;
   }
 
-  onDue(run: Run): void {
+  onDue(run: CheckRun): void {
     if (run.onStep !== null) return run.onStep();
     run.stage = "overdue";
     this.#startDeadline(run);
@@ -107,12 +107,12 @@ export class CheckRunner implements RunOwner {
     if (this.#lastPassMs <= run.startedMs) this.#listener.onOverdue(nowMs - run.startedMs, nowMs);
   }
 
-  onSettled(run: Run, observation: Observation): void {
+  onSettled(run: CheckRun, observation: Observation): void {
     const hasPassed = outcomeClass(observation.outcome) === "passing";
     if (run.stage === "aborted" && !hasPassed) return this.#onTimeout(run, observation);
     const isLate = run.stage !== "waiting";
     this.#remove(run);
-    if (run.isReusable) this.#spareRun = run;
+    if (run.isReusable) this.#reusableRun = run;
     const nowMs = this.#host.clock.monotonicMs();
     if (!hasPassed) return this.#onNotPassed(run, observation, nowMs);
     const remark = isLate ? `the response took ${elapsedMs(run, nowMs)} ms` : this.#overdueRemark(nowMs);
@@ -132,7 +132,7 @@ export class CheckRunner implements RunOwner {
   }
 
   /** Only an overdue run has a deadline, so that a healthy check allocates none. Its timer is the run's wheel entry. */
-  #startDeadline(run: Run): void {
+  #startDeadline(run: CheckRun): void {
     const { clock, wheel, afterReads } = this.#host;
     const timers: DeadlineTimers = {
       monotonicMs: () => clock.monotonicMs(),
@@ -151,29 +151,29 @@ export class CheckRunner implements RunOwner {
     });
   }
 
-  /** `afterAbort`: what the check returned when it was aborted, if anything. */
-  #onTimeout(run: Run, afterAbort: Observation | null): void {
+  /** Reports a timeout. `afterAbort` is what the check returned when it was aborted, if anything. */
+  #onTimeout(run: CheckRun, afterAbort: Observation | null): void {
     const nowMs = this.#host.clock.monotonicMs();
     this.#remove(run);
-    this.#onNotPassed(run, timedOut(run, nowMs, afterAbort), nowMs);
+    this.#onNotPassed(run, timeoutObservation(run, nowMs, afterAbort), nowMs);
   }
 
-  #onNotPassed(run: Run, observation: Observation, nowMs: number): void {
+  #onNotPassed(run: CheckRun, observation: Observation, nowMs: number): void {
     const isTimeout = observation.outcome === "failed" && observation.reason === "timedOut";
     if (isTimeout && this.#lastPassMs > run.startedMs) this.#listener.onTimeoutIgnored(nowMs);
     else this.#listener.onObservation(observation, nowMs);
   }
 
-  #openCheck(nowMs: number): HealthCheck | null {
+  #ensureCheck(nowMs: number): HealthCheck | null {
     try {
       this.#check ??= this.#createCheck(() => this.#listener.onConnectionLost());
     } catch (thrown) {
-      this.#listener.onObservation(brokenCheck(thrown), nowMs);
+      this.#listener.onObservation(observationOfBug(thrown), nowMs);
     }
     return this.#check;
   }
 
-  #remove(run: Run): void {
+  #remove(run: CheckRun): void {
     run.stage = "over";
     run.deadline?.cancel();
     this.#host.wheel.cancel(run.entry);
@@ -181,12 +181,12 @@ export class CheckRunner implements RunOwner {
     if (index !== -1) this.#runs.splice(index, 1);
   }
 
-  #abandon(run: Run): void {
+  #abandon(run: CheckRun): void {
     this.#remove(run);
     run.abort();
   }
 }
 
-function elapsedMs(run: Run, nowMs: number): number {
+function elapsedMs(run: CheckRun, nowMs: number): number {
   return Math.round(nowMs - run.startedMs);
 }

@@ -1,19 +1,19 @@
 /** Buckets per doubling, which gives a resolution of about 9%. */
-const STEPS = 8;
+const BUCKETS_PER_DOUBLING = 8;
 const SMALLEST_MS = 0.125;
 const BUCKETS = 160;
 const WINDOW_SECONDS = 10;
 
 /** Percentiles of recent durations in constant memory, from a ring with one histogram per second. */
 export class RecentHistogram {
-  readonly #seconds = Array.from({ length: WINDOW_SECONDS }, () => new Uint32Array(BUCKETS));
+  readonly #histograms = Array.from({ length: WINDOW_SECONDS }, () => new Uint32Array(BUCKETS));
   /** The second that each histogram belongs to. */
   readonly #stamps = Array.from({ length: WINDOW_SECONDS }, () => -1);
 
   add(valueMs: number, nowMs: number): void {
     const second = Math.floor(nowMs / 1_000);
     const slot = second % WINDOW_SECONDS;
-    const counts = this.#seconds[slot] as Uint32Array;
+    const counts = this.#histograms[slot] as Uint32Array;
     if (this.#stamps[slot] !== second) {
       counts.fill(0);
       this.#stamps[slot] = second;
@@ -24,8 +24,8 @@ export class RecentHistogram {
 
   /** The value in milliseconds that `share` (0 to 1) of the samples do not exceed. 0 without samples. */
   percentile(share: number, nowMs: number): number {
-    const oldest = Math.floor(nowMs / 1_000) - WINDOW_SECONDS + 1;
-    const fresh = this.#seconds.filter((_, slot) => (this.#stamps[slot] ?? -1) >= oldest);
+    const oldestSecond = Math.floor(nowMs / 1_000) - WINDOW_SECONDS + 1;
+    const fresh = this.#histograms.filter((_, slot) => (this.#stamps[slot] ?? -1) >= oldestSecond);
     let total = 0;
     for (const counts of fresh) for (const count of counts) total += count;
     if (total === 0) return 0;
@@ -40,9 +40,9 @@ export class RecentHistogram {
 
 function bucketOf(valueMs: number): number {
   if (!(valueMs > SMALLEST_MS)) return 0;
-  return Math.min(BUCKETS - 1, 1 + Math.floor(Math.log2(valueMs / SMALLEST_MS) * STEPS));
+  return Math.min(BUCKETS - 1, 1 + Math.floor(Math.log2(valueMs / SMALLEST_MS) * BUCKETS_PER_DOUBLING));
 }
 
 function upperBoundOf(bucket: number): number {
-  return bucket === 0 ? 0 : SMALLEST_MS * 2 ** (bucket / STEPS);
+  return bucket === 0 ? 0 : SMALLEST_MS * 2 ** (bucket / BUCKETS_PER_DOUBLING);
 }

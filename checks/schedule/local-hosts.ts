@@ -18,7 +18,7 @@ export function readLocalHosts(read: typeof networkInterfaces = networkInterface
   return lastKnown;
 }
 
-/** Does not resolve names, so every name except localhost counts as remote. */
+/** Whether `host` is this machine. Does not resolve names, so every name except localhost counts as remote. */
 export function isLocalHost(host: string, local: ReadonlySet<string>): boolean {
   return host === "" || host === "localhost" || host === "::1" || host.startsWith("127.") || local.has(host);
 }

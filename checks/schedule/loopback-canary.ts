@@ -15,7 +15,7 @@ export type LoopbackCanary = {
  */
 export function openLoopbackCanary(now: () => number): LoopbackCanary {
   let client: Socket | null = null;
-  let sentMs: number | null = null;
+  let sentAtMs: number | null = null;
   let roundTripMs: number | null = null;
   const server: Server = createServer((peer) => {
     peer.unref().setNoDelay(true);
@@ -33,8 +33,8 @@ export function openLoopbackCanary(now: () => number): LoopbackCanary {
     client = socket;
     send(nowMs);
     socket.on("data", () => {
-      if (sentMs !== null) roundTripMs = now() - sentMs;
-      sentMs = null;
+      if (sentAtMs !== null) roundTripMs = now() - sentAtMs;
+      sentAtMs = null;
     });
     socket.on("error", () => socket.destroy());
     socket.on("close", () => {
@@ -43,20 +43,20 @@ export function openLoopbackCanary(now: () => number): LoopbackCanary {
   }
 
   function send(nowMs: number): void {
-    sentMs = nowMs;
+    sentAtMs = nowMs;
     client?.write(".");
   }
 
   return {
     sample(nowMs) {
-      if (sentMs !== null && nowMs - sentMs > LOST_MS) {
+      if (sentAtMs !== null && nowMs - sentAtMs > LOST_MS) {
         client?.destroy();
         client = null;
         roundTripMs = Infinity;
       }
-      const waitedMs = client !== null && sentMs !== null ? nowMs - sentMs : 0;
+      const waitedMs = client !== null && sentAtMs !== null ? nowMs - sentAtMs : 0;
       if (client === null) dial(nowMs);
-      else if (sentMs === null) send(nowMs);
+      else if (sentAtMs === null) send(nowMs);
       return roundTripMs === null ? null : Math.max(roundTripMs, waitedMs);
     },
     close() {

@@ -28,7 +28,7 @@ export class MassLossDetector {
     }
   }
 
-  /** Ignores the reports of local nodes, which are not targets. */
+  /** Records whether a node responds. Ignores local nodes, which are not targets. */
   onReport(key: string, { observation, takenAtMs }: ObservationReport): void {
     const target = this.#targets.get(key);
     if (target === undefined || observation.outcome === "inconclusive") return;
@@ -38,7 +38,7 @@ export class MassLossDetector {
   }
 
   /** Describes the current mass loss, or returns null if there is none. */
-  massLoss(nowMs: number): string | null {
+  describeLoss(nowMs: number): string | null {
     const hosts = new Map<string, { readonly zone: string | null; readonly isLost: boolean }>();
     for (const { host, zone, isSilent, sinceMs } of this.#targets.values()) {
       const isLost = isSilent && nowMs - sinceMs < WINDOW_MS && hosts.get(host)?.isLost !== false;

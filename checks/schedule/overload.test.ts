@@ -95,18 +95,18 @@ test("more than half of at least four hosts timing out within ten seconds is a m
 
   fail(detector, "0/0", 1_000);
   fail(detector, "1/0", 1_000);
-  assert.equal(detector.massLoss(2_000), null);
+  assert.equal(detector.describeLoss(2_000), null);
   fail(detector, "2/0", 1_500, "refused");
-  assert.equal(detector.massLoss(2_000), null);
+  assert.equal(detector.describeLoss(2_000), null);
   fail(detector, "2/0", 1_500);
-  assert.equal(detector.massLoss(2_000), "3 of 4 hosts stopped responding at the same time");
-  assert.equal(detector.massLoss(20_000), null);
+  assert.equal(detector.describeLoss(2_000), "3 of 4 hosts stopped responding at the same time");
+  assert.equal(detector.describeLoss(20_000), null);
 });
 
 test("one dead host with many services, one dead zone, or a total of three hosts is not a mass loss", () => {
   const dense = detectorFor([{ nodes: 10 }, { nodes: 1 }, { nodes: 1 }, { nodes: 1 }]);
   for (let node = 0; node < 10; node++) fail(dense, `0/${node}`, 1_000);
-  assert.equal(dense.massLoss(1_100), null);
+  assert.equal(dense.describeLoss(1_100), null);
 
   const zoned = detectorFor([
     { nodes: 1, zone: "a" },
@@ -116,11 +116,11 @@ test("one dead host with many services, one dead zone, or a total of three hosts
     { nodes: 1, zone: "c" },
   ]);
   for (const host of [0, 1, 2]) fail(zoned, `${host}/0`, 1_000);
-  assert.equal(zoned.massLoss(1_100), null);
+  assert.equal(zoned.describeLoss(1_100), null);
   fail(zoned, "3/0", 1_050);
-  assert.equal(zoned.massLoss(1_100), "4 of 5 hosts stopped responding at the same time");
+  assert.equal(zoned.describeLoss(1_100), "4 of 5 hosts stopped responding at the same time");
 
   const few = detectorFor([{ nodes: 1 }, { nodes: 1 }, { nodes: 1 }]);
   for (const host of [0, 1, 2]) fail(few, `${host}/0`, 1_000);
-  assert.equal(few.massLoss(1_100), null);
+  assert.equal(few.describeLoss(1_100), null);
 });

@@ -4,7 +4,7 @@ import type { ObserverOverload } from "../schedule.js";
 /** The highest level that load alone can cause. It extends timeouts fourfold, which covers any local delay. */
 const BUSY_LEVEL_MAX = 3;
 
-/** Sampled about once per second. */
+/** The inputs of observer overload detection, sampled about once per second. */
 export type OverloadSignals = {
   readonly loopDelayP99Ms: number;
   /** "some avg10" of the kernel's CPU pressure in percent, or -1 if unavailable. */
@@ -18,7 +18,7 @@ export type OverloadSignals = {
 export type OverloadRules = {
   readonly loopDelayMs: number;
   readonly canaryMs: number;
-  /** Counts only if the loop delay also exceeds `pressedLoopDelayMs`: a busy host may still run us on time. */
+  /** A percentage. Counts only with a loop delay above `pressedLoopDelayMs`: a busy host may still run us on time. */
   readonly cpuPressure: number;
   readonly pressedLoopDelayMs: number;
 };
@@ -54,9 +54,9 @@ export function nextOverload(
 function busyCauses(signals: OverloadSignals, rules: OverloadRules): readonly string[] {
   const { loopDelayP99Ms, cpuPressure, canaryMs } = signals;
   const causes: string[] = [];
-  const isPressed = cpuPressure > rules.cpuPressure && loopDelayP99Ms > rules.pressedLoopDelayMs;
-  if (isPressed) causes.push(`CPU pressure ${Math.round(cpuPressure)}%`);
-  if (isPressed || loopDelayP99Ms > rules.loopDelayMs)
+  const hasCpuPressure = cpuPressure > rules.cpuPressure && loopDelayP99Ms > rules.pressedLoopDelayMs;
+  if (hasCpuPressure) causes.push(`CPU pressure ${Math.round(cpuPressure)}%`);
+  if (hasCpuPressure || loopDelayP99Ms > rules.loopDelayMs)
     causes.push(`event loop delay ${Math.round(loopDelayP99Ms)} ms`);
   if (canaryMs !== null && canaryMs !== Infinity && canaryMs > rules.canaryMs)
     causes.push(`the loopback self-test took ${Math.round(canaryMs)} ms`);

@@ -8,7 +8,7 @@ import type { Address } from "../../common/model/address.js";
 export type ListenSocket = {
   /** The local address in the kernel's hexadecimal format, or the path of a Unix socket. */
   readonly local: string;
-  /** 0 for unix sockets. */
+  /** The TCP port, or 0 for a Unix socket. */
   readonly port: number;
   readonly inode: string;
 };
@@ -24,7 +24,7 @@ export function readListeners(withUnix: boolean): readonly ListenSocket[] {
   return withUnix ? [...listeners, ...readUnix()] : listeners;
 }
 
-/** The kernel lists listening sockets first, so reading stops early even with thousands of connections. */
+/** Reads the listening sockets. The kernel lists them first, so reading stops before the connections. */
 function readTcp(path: string): readonly ListenSocket[] {
   let file: number;
   try {
@@ -50,7 +50,7 @@ function readTcp(path: string): readonly ListenSocket[] {
   }
 }
 
-/** `text` must start at a line. `isComplete`: no more listeners follow. `rest`: an incomplete last line. */
+/** Parses part of /proc/net/tcp from a line start. `isComplete`: no listeners follow. `rest`: a partial last line. */
 export function parseTcpListeners(text: string): {
   readonly listeners: readonly ListenSocket[];
   readonly isComplete: boolean;

@@ -16,7 +16,7 @@ const EXITING = 0x4;
 /** How long a scan may block the event loop before it yields. */
 const SLICE_MS = 2;
 
-/** Null if the process does not exist. Throws if its status is unreadable. */
+/** Reads /proc/PID/stat. Null if the process does not exist. Throws if the file is unreadable. */
 function readStat(pid: number): { readonly isExiting: boolean; readonly startTicks: number } | null {
   let text: string;
   try {
@@ -91,7 +91,7 @@ function socketInode(link: string | null): string | null {
   return link !== null && link.startsWith("socket:[") ? link.slice(8, -1) : null;
 }
 
-/** Empty if the process has exited or belongs to another user. */
+/** Lists a directory in /proc. Empty if its process has exited or belongs to another user. */
 function tryReadDir(path: string): readonly string[] {
   try {
     return readdirSync(path);

@@ -29,9 +29,9 @@ const REFRESH_MS = 300_000;
 
 type WatchedAddress = {
   readonly address: Address;
-  /** Null if the address is remote or has not been scanned yet. */
+  /** Selects the address's listening sockets. Null if the address is remote or has not been scanned yet. */
   match: ListenerMatch | null;
-  /** Empty if no process is known to serve the address. */
+  /** The processes known to serve the address. */
   servers: readonly ProcessIdentity[];
 };
 
@@ -48,7 +48,7 @@ export class ProcessWatcher {
   /** Listening sockets by port, cached for one tick. */
   #listeners: ReadonlyMap<number, readonly ListenSocket[]> | null = null;
   #isScanning = false;
-  #scannedMs = -Infinity;
+  #lastScanAtMs = -Infinity;
   #cancelTimer: (() => void) | null = null;
 
   constructor({ scanGapMs = SCAN_GAP_MS } = {}) {
@@ -57,9 +57,9 @@ export class ProcessWatcher {
 
   /** Replaces the set of addresses, given in canonical form. Their processes are looked up in the background. */
   watch(addresses: readonly string[]): void {
-    const wanted = new Set(addresses);
-    for (const addr of this.#watched.keys()) if (!wanted.has(addr)) this.#watched.delete(addr);
-    for (const addr of wanted) {
+    const requested = new Set(addresses);
+    for (const addr of this.#watched.keys()) if (!requested.has(addr)) this.#watched.delete(addr);
+    for (const addr of requested) {
       if (this.#watched.has(addr)) continue;
       this.#watched.set(addr, { address: parseAddress(addr), match: null, servers: [] });
       this.#toScan.add(addr);
@@ -74,7 +74,7 @@ export class ProcessWatcher {
     this.#scheduleScan();
   }
 
-  /** Synchronously reads a few small files in /proc. Calls in the same tick share the list of sockets. */
+  /** Whether the address's process has exited. Reads /proc synchronously, and the socket list once per tick. */
   evidence(address: string): ProcessEvidence {
     const watched = this.#watched.get(address);
     if (watched === undefined || watched.match === null)
@@ -117,22 +117,22 @@ export class ProcessWatcher {
   #scheduleScan(): void {
     if (this.#isScanning || this.#stop.signal.aborted || this.#watched.size === 0) return;
     const waitMs = this.#toScan.size > 0 ? this.#scanGapMs : REFRESH_MS;
-    const dueMs = Math.max(0, this.#scannedMs + waitMs - systemClock.monotonicMs());
+    const delayMs = Math.max(0, this.#lastScanAtMs + waitMs - systemClock.monotonicMs());
     this.#cancelTimer?.();
-    this.#cancelTimer = systemClock.after(dueMs, () => void this.#scan());
+    this.#cancelTimer = systemClock.after(delayMs, () => void this.#scan());
   }
 
   async #scan(): Promise<void> {
     this.#cancelTimer = null;
     this.#isScanning = true;
     const isRefresh = this.#toScan.size === 0;
-    const wanted = [...(isRefresh ? this.#watched.keys() : this.#toScan)];
+    const requested = [...(isRefresh ? this.#watched.keys() : this.#toScan)];
     this.#toScan.clear();
     try {
-      await this.#findServers(wanted);
+      await this.#findServers(requested);
     } finally {
       this.#isScanning = false;
-      this.#scannedMs = systemClock.monotonicMs();
+      this.#lastScanAtMs = systemClock.monotonicMs();
       this.#scheduleScan();
     }
   }
@@ -144,7 +144,7 @@ export class ProcessWatcher {
       readonly match: ListenerMatch | null;
       readonly inodes: readonly string[];
     }[] = [];
-    const matches = await Promise.all(addresses.map((addr) => this.#matchOf(addr, local)));
+    const matches = await Promise.all(addresses.map((addr) => this.#resolveMatch(addr, local)));
     for (const [index, addr] of addresses.entries()) {
       const watched = this.#watched.get(addr);
       const match = matches[index] ?? null;
@@ -162,7 +162,7 @@ export class ProcessWatcher {
     }
   }
 
-  async #matchOf(addr: string, local: ReadonlySet<string>): Promise<ListenerMatch | null> {
+  async #resolveMatch(addr: string, local: ReadonlySet<string>): Promise<ListenerMatch | null> {
     const address = this.#watched.get(addr)?.address;
     if (address === undefined) return null;
     if (address.kind === "unix") return listenerMatchOf(address, []);

@@ -1,7 +1,7 @@
 import type { Clock } from "../../common/async/clock.js";
 import type { Observation } from "../../common/model/observation.js";
 import type { HealthCheck } from "../check.js";
-import { brokenCheck, markSlow, Run, timedOut } from "./run.js";
+import { observationOfBug, markSlow, CheckRun, timeoutObservation } from "./run.js";
 
 export type RunOnceOptions = {
   readonly clock: Clock;
@@ -16,7 +16,7 @@ export async function runCheckOnce(options: RunOnceOptions): Promise<Observation
   try {
     check = options.openCheck();
   } catch (thrown) {
-    return brokenCheck(thrown);
+    return observationOfBug(thrown);
   }
   try {
     return await runWithTimeout(check, options);
@@ -31,24 +31,25 @@ function runWithTimeout(
 ): Promise<Observation> {
   return new Promise((resolve) => {
     const startedMs = clock.monotonicMs();
-    const finish = (run: Run, observation: Observation): void => {
+    const finish = (run: CheckRun, observation: Observation): void => {
       run.stage = "over";
       cancelTimer();
       resolve(observation);
     };
     const owner = {
       onDue: () => {},
-      onSettled: (run: Run, observation: Observation) => {
+      onSettled: (run: CheckRun, observation: Observation) => {
         const hasResponded = observation.outcome === "passed" || observation.outcome === "degraded";
         const nowMs = clock.monotonicMs();
-        if (run.stage === "aborted" && !hasResponded) finish(run, timedOut(run, nowMs, observation));
+        if (run.stage === "aborted" && !hasResponded)
+          finish(run, timeoutObservation(run, nowMs, observation));
         else if (nowMs - startedMs <= timeoutMs) finish(run, observation);
         else finish(run, markSlow(observation, `the response took ${Math.round(nowMs - startedMs)} ms`));
       },
     };
-    const run = new Run(owner, startedMs, timeoutMs);
+    const run = new CheckRun(owner, startedMs, timeoutMs);
     const cancelTimer = clock.deadline(timeoutMs, () =>
-      run.expire(afterReads, () => finish(run, timedOut(run, clock.monotonicMs(), null))),
+      run.expire(afterReads, () => finish(run, timeoutObservation(run, clock.monotonicMs(), null))),
     );
     run.start(check);
   });

@@ -7,18 +7,18 @@ import { wheelEntry } from "./wheel.js";
 
 /**
  * waiting: not late yet. overdue: later than the usual latency allows. aborted: timed out, but the check may still
- * return its own details. over: settled or abandoned.
+ * return its own details. finished: settled or abandoned.
  */
 export type RunStage = "waiting" | "overdue" | "aborted" | "over";
 
 export type RunOwner = {
-  onSettled(run: Run, observation: Observation): void;
+  onSettled(run: CheckRun, observation: Observation): void;
   /** The wheel entry of the run is due. */
-  onDue(run: Run): void;
+  onDue(run: CheckRun): void;
 };
 
 /** One execution of a check. The object is reused, because allocating it costs more than most runs. */
-export class Run {
+export class CheckRun {
   readonly owner: RunOwner;
   readonly entry: WheelEntry;
   startedMs: number;
@@ -56,7 +56,7 @@ export class Run {
     });
   }
 
-  /** Aborts the check's signal. Its result still goes to the owner unless the stage is "over". */
+  /** Aborts the check's signal. Its result still goes to the owner unless the stage is "finished". */
   abort(): void {
     this.#controller.abort();
   }
@@ -78,16 +78,20 @@ export class Run {
     if (this.stage !== "over") this.owner.onSettled(this, observation);
   };
 
-  readonly #onThrown = (thrown: unknown): void => this.#onSettled(brokenCheck(thrown));
+  readonly #onThrown = (thrown: unknown): void => this.#onSettled(observationOfBug(thrown));
 }
 
 /** A check that throws has a bug or a bad configuration, which is no evidence against the service. */
-export function brokenCheck(thrown: unknown): Observation {
+export function observationOfBug(thrown: unknown): Observation {
   return { outcome: "inconclusive", reason: "internal", detail: messageOf(thrown), latencyMs: 0 };
 }
 
 /** The observation of a run that timed out. `afterAbort` is what the check returned when aborted, if anything. */
-export function timedOut(run: Run, nowMs: number, afterAbort: Observation | null): Observation {
+export function timeoutObservation(
+  run: CheckRun,
+  nowMs: number,
+  afterAbort: Observation | null,
+): Observation {
   const latencyMs = nowMs - run.startedMs;
   const hasOwnDetail =
     afterAbort?.outcome === "failed" && afterAbort.reason === "timedOut" && afterAbort.detail !== "";

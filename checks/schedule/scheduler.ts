@@ -31,7 +31,7 @@ export type ScheduleOptions = {
   readonly extensions?: Readonly<Record<string, string>>;
   /** Receives batches of reports. Must not throw. */
   readonly onReports: (reports: readonly ObservationReport[]) => void;
-  /** Null disables exit detection. The default watches this host, unless the clock is virtual. */
+  /** Detects process exits; null disables that. The default watches this host, unless the clock is virtual. */
   readonly processWatcher?: ProcessWatcher | null;
   /** Null ignores CPU pressure and the canary. The default samples this host, unless the clock is virtual. */
   readonly hostLoadSource?: HostLoadSource | null;
@@ -53,7 +53,7 @@ export function createSchedule(options: ScheduleOptions): Schedule {
   return new WheelSchedule(options);
 }
 
-/** Null for a form of address that only a newer coordinator knows. The checks of that node report the problem. */
+/** Null for an address format that only a newer coordinator supports. That node's checks report the problem. */
 function tryParseAddress(addr: string): Address | null {
   try {
     return parseAddress(addr);
@@ -78,8 +78,8 @@ class WheelSchedule implements Schedule {
   readonly #overloadUpdate = wheelEntry(() => this.#updateOverload());
   #loopSampleDueMs = 0;
   #overload: ObserverOverload = NO_OVERLOAD;
-  #runs = 0;
-  #stalls = 0;
+  #runCount = 0;
+  #stallCount = 0;
   #isClosed = false;
 
   constructor(options: ScheduleOptions) {
@@ -92,7 +92,7 @@ class WheelSchedule implements Schedule {
     this.#processes = processWatcher;
     this.#hostLoad = hostLoadSource;
     this.#wheel = new TimingWheel(clock, (lateMs) => {
-      if (lateMs > STALL_MS) this.#stalls += 1;
+      if (lateMs > STALL_MS) this.#stallCount += 1;
     });
     this.#batch = new ReportBatch(this.#wheel, onReports);
     this.#host = {
@@ -108,7 +108,7 @@ class WheelSchedule implements Schedule {
       evidence: (addr) =>
         this.#processes?.evidence(addr) ?? { state: "unknown", detail: "process monitoring is off" },
       onAlive: (addr) => this.#processes?.rescan(addr),
-      onRun: () => (this.#runs += 1),
+      onRun: () => (this.#runCount += 1),
       onLateness: (lateMs, nowMs) => this.#lateness.add(lateMs, nowMs),
       onFinished: (watch) => this.#remove(watch),
     };
@@ -116,18 +116,20 @@ class WheelSchedule implements Schedule {
 
   assign(nodes: readonly ScheduledNode[]): void {
     if (this.#isClosed) return;
-    const wanted = new Map(
+    const assigned = new Map(
       nodes.flatMap((node) => node.checks.map((check) => [watchKey(node, check), { node, check }])),
     );
     for (const [key, watch] of this.#watches) {
-      const want = wanted.get(key);
-      if (want === undefined) {
-        if (watch.isAssigned) watch.release();
-      } else if (!isSameCheck(watch.target, want.node, want.check)) this.#remove(watch);
+      const entry = assigned.get(key);
+      if (entry === undefined) {
+        if (watch.isAssigned) watch.unassign();
+      } else if (!isSameCheck(watch.target, entry.node, entry.check)) this.#remove(watch);
     }
-    const starting = [...wanted.keys()].filter((key) => this.#watches.get(key)?.isAssigned !== true).length;
-    for (const [key, { node, check }] of wanted) {
-      (this.#watches.get(key) ?? this.#open(key, node, check)).assign(check, spreadMs(starting));
+    const newCheckCount = [...assigned.keys()].filter(
+      (key) => this.#watches.get(key)?.isAssigned !== true,
+    ).length;
+    for (const [key, { node, check }] of assigned) {
+      (this.#watches.get(key) ?? this.#addWatch(key, node, check)).assign(check, spreadMs(newCheckCount));
     }
     this.#startSampling();
     this.#updateTargets(nodes);
@@ -138,7 +140,7 @@ class WheelSchedule implements Schedule {
     for (const check of node.checks) {
       const key = watchKey(node, check);
       const existing = this.#watches.get(key);
-      (existing ?? this.#open(key, node, check)).probe(durationMs);
+      (existing ?? this.#addWatch(key, node, check)).probe(durationMs);
     }
     this.#startSampling();
   }
@@ -164,10 +166,10 @@ class WheelSchedule implements Schedule {
     const nowMs = this.#clock.monotonicMs();
     return {
       checks: this.#watches.size,
-      runs: this.#runs,
+      runs: this.#runCount,
       latenessP50Ms: this.#lateness.percentile(0.5, nowMs),
       latenessP99Ms: this.#lateness.percentile(0.99, nowMs),
-      stalls: this.#stalls,
+      stalls: this.#stallCount,
     };
   }
 
@@ -182,7 +184,7 @@ class WheelSchedule implements Schedule {
     this.#hostLoad?.close();
   }
 
-  #open(key: string, node: ScheduledNode, config: CheckConfig): Watch {
+  #addWatch(key: string, node: ScheduledNode, config: CheckConfig): Watch {
     const { epoch, clusterType } = node;
     const target = { node: node.node, epoch, clusterType, config };
     const watch = new Watch(this.#host, target, (onConnectionLost) =>
@@ -251,7 +253,7 @@ class WheelSchedule implements Schedule {
     const nowMs = this.#clock.monotonicMs();
     const load = this.#hostLoad?.sample() ?? { cpuPressure: -1, canaryMs: null };
     const loopDelayP99Ms = this.#loopDelay.percentile(0.99, nowMs);
-    const signals = { ...load, loopDelayP99Ms, massLoss: this.#massLoss.massLoss(nowMs) };
+    const signals = { ...load, loopDelayP99Ms, massLoss: this.#massLoss.describeLoss(nowMs) };
     this.#overload = nextOverload(this.#overload, signals, this.#options.overloadRules);
     if (this.#watches.size > 0 || this.#overload.level > 0)
       this.#wheel.set(this.#overloadUpdate, nowMs + OVERLOAD_UPDATE_MS);

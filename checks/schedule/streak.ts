@@ -13,7 +13,7 @@ export type Streak = {
 };
 export const NO_STREAK: Streak = { outcome: "none", count: 0, refusals: 0, refusedAtMs: -Infinity };
 
-/** Degraded counts as passing. Inconclusive counts as neither. */
+/** Whether an outcome is passing or failing. Degraded counts as passing, and inconclusive as neither (null). */
 export function outcomeClass(outcome: CheckOutcome): "passing" | "failing" | null {
   if (outcome === "inconclusive") return null;
   return outcome === "failed" ? "failing" : "passing";

@@ -1,4 +1,4 @@
-/** Pure rules for the intervals, limits and urgency of one check's runs. */
+/** Pure rules for one check's timing and limits. It is down after `fall` failures, and up after `rise` passes. */
 import type { RateLimit } from "../../common/async/rate-limit.js";
 import type { CheckConfig } from "../../common/config/model.js";
 import type { Observation, CheckReason } from "../../common/model/observation.js";
@@ -9,12 +9,12 @@ const FAST_MAX_MS = 250;
 const FAST_SHARE = 1 / 8;
 const FAST_MIN_MS = 10;
 /** A slow check is overdue after this multiple of its usual latency, but at most OVERDUE_SHARE_MAX of its timeout. */
-const USUAL_FACTOR = 3;
+const OVERDUE_LATENCY_FACTOR = 3;
 const OVERDUE_SHARE_MAX = 1 / 2;
 /** The sustained rate limit for rechecks. */
 export const RECHECKS_PER_INTERVAL = 2;
 /** Allowance beyond `fall`, for concurrent runs and for bursts. */
-const SPARE_RUNS = 2;
+const EXTRA_RUNS = 2;
 
 /** The interval of rechecks and probes. `stretch` is 1 + the observer's overload level. */
 export function fastIntervalMs(config: CheckConfig, stretch: number): number {
@@ -23,23 +23,23 @@ export function fastIntervalMs(config: CheckConfig, stretch: number): number {
 
 /** Time from the start of a run until it is overdue. `usualMs` is the average latency of passed runs. */
 export function overdueAfterMs(config: CheckConfig, stretch: number, usualMs: number): number {
-  const slowMs = Math.min(usualMs * USUAL_FACTOR, config.timeoutMs * OVERDUE_SHARE_MAX * stretch);
+  const slowMs = Math.min(usualMs * OVERDUE_LATENCY_FACTOR, config.timeoutMs * OVERDUE_SHARE_MAX * stretch);
   return Math.max(fastIntervalMs(config, stretch), slowMs);
 }
 
 /** After this many runs without a pass, a probe has enough evidence and slows down to spare the service. */
 export function failedProbeRunsMax(config: CheckConfig): number {
-  return Math.max(config.fall, config.rise) + 2 * SPARE_RUNS;
+  return Math.max(config.fall, config.rise) + 2 * EXTRA_RUNS;
 }
 
 /** Limits the runs in flight, so that connections do not pile up on a hung service. */
 export function concurrentRunsMax(config: CheckConfig): number {
-  return Math.min(8, config.fall + SPARE_RUNS);
+  return Math.min(8, config.fall + EXTRA_RUNS);
 }
 
-/** The burst is enough to confirm one failure. */
+/** The rate limit for rechecks. Its burst is enough to confirm one failure. */
 export function recheckLimit({ everyMs, fall }: CheckConfig): RateLimit {
-  return { perSecond: (RECHECKS_PER_INTERVAL * 1_000) / everyMs, burst: fall + 2 * SPARE_RUNS };
+  return { perSecond: (RECHECKS_PER_INTERVAL * 1_000) / everyMs, burst: fall + 2 * EXTRA_RUNS };
 }
 
 export function isDown(streak: Streak, config: CheckConfig): boolean {
@@ -58,7 +58,7 @@ export function mayBeExit(observation: Observation): boolean {
   return observation.outcome === "failed" && EXIT_REASONS.has(observation.reason);
 }
 
-/** A failing check may have a shorter interval, to detect recovery. Overload slows only steadily passing checks. */
+/** The regular interval. It may be shorter while failing. Overload lengthens it only while steadily passing. */
 export function intervalMs(streak: Streak, config: CheckConfig, stretch: number): number {
   if (streak.outcome === "failing") return config.failingEveryMs ?? config.everyMs;
   return config.everyMs * (streak.count < config.rise ? 1 : stretch);

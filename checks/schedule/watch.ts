@@ -29,8 +29,8 @@ export type WatchTarget = {
 const CONNECTION_LOSS_GAP_MS = 100;
 
 /**
- * Decides when one check of one node runs. Regular runs follow the cadence. Extra runs have a timer of their own: the
- * early first run, rate-limited rechecks after a failure or a late response, and the runs of a requested probe.
+ * Decides when one check of one node runs. Regular runs follow the interval. Extra runs have their own timer: the early
+ * first run, rate-limited rechecks after a failure or a late response, and a probe (a requested burst of runs).
  */
 export class Watch implements RunListener, ReporterOwner {
   readonly target: WatchTarget;
@@ -40,14 +40,14 @@ export class Watch implements RunListener, ReporterOwner {
   readonly #reporter: CheckReporter;
   readonly #regularTimer = wheelEntry(() => this.#onRegularTimer());
   readonly #extraTimer = wheelEntry(() => this.#onExtraTimer());
-  readonly #rechecks: TokenBucket;
+  readonly #recheckBudget: TokenBucket;
   #cadence: Cadence | null = null;
   #regularDueMs = 0;
   /** A regular run was skipped because another run was pending. It starts when that run ends. */
   #hasSkippedRun = false;
   /** The extra timer is set for the first run, ahead of the cadence. */
   #isFirstRunEarly = false;
-  #connectionLostMs = -Infinity;
+  #connectionLostAtMs = -Infinity;
   #probeUntilMs = -Infinity;
   /** Consecutive observations without a pass since the probe began. */
   #runsWithoutPass = 0;
@@ -59,7 +59,7 @@ export class Watch implements RunListener, ReporterOwner {
     this.config = target.config;
     this.#runner = new CheckRunner(host, this, createCheck);
     this.#reporter = new CheckReporter(host, this, target.node);
-    this.#rechecks = new TokenBucket(rules.recheckLimit(target.config));
+    this.#recheckBudget = new TokenBucket(rules.recheckLimit(target.config));
   }
 
   get last(): ObservationReport | null {
@@ -79,7 +79,7 @@ export class Watch implements RunListener, ReporterOwner {
     const nowMs = clock.monotonicMs();
     const hasNewInterval = config.everyMs !== this.config.everyMs;
     this.config = config;
-    this.#rechecks.limit = rules.recheckLimit(config);
+    this.#recheckBudget.limit = rules.recheckLimit(config);
     if (this.#cadence === null) {
       const cadence = startCadence(config.everyMs, nowMs, random, spreadMs);
       this.#setCadence(cadence);
@@ -94,7 +94,7 @@ export class Watch implements RunListener, ReporterOwner {
   }
 
   /** Stops regular runs. The watch finishes immediately, or at the end of a probe that is in progress. */
-  release(): void {
+  unassign(): void {
     const nowMs = this.#host.clock.monotonicMs();
     this.#cadence = null;
     this.#hasSkippedRun = false;
@@ -158,11 +158,11 @@ export class Watch implements RunListener, ReporterOwner {
   /** The connection closed between two runs. Rechecks immediately, within the limits. */
   onConnectionLost(): void {
     const nowMs = this.#host.clock.monotonicMs();
-    if (this.#isClosed || nowMs - this.#connectionLostMs < CONNECTION_LOSS_GAP_MS || this.#isDown()) return;
-    this.#connectionLostMs = nowMs;
+    if (this.#isClosed || nowMs - this.#connectionLostAtMs < CONNECTION_LOSS_GAP_MS || this.#isDown()) return;
+    this.#connectionLostAtMs = nowMs;
     const hasExited = this.#reporter.detectExit();
     // An exit is worth a run even when the rate limit is exhausted.
-    if (this.#hasCapacity() && (this.#rechecks.take(nowMs) || hasExited)) this.startRun(nowMs);
+    if (this.#hasCapacity() && (this.#recheckBudget.take(nowMs) || hasExited)) this.startRun(nowMs);
   }
 
   // Regular runs
@@ -182,7 +182,7 @@ export class Watch implements RunListener, ReporterOwner {
     this.#regularDueMs = this.#host.wheel.dueMsOf(this.#regularTimer);
   }
 
-  /** The next run may have been scheduled while the check passed, with the longer interval. */
+  /** Switches to `failingEveryMs` now: the next run may have been scheduled with the longer, normal interval. */
   #applyFailingInterval(nowMs: number): void {
     if (this.#cadence === null || this.config.failingEveryMs === undefined) return;
     const next = changeInterval(this.#cadence, this.config.failingEveryMs, nowMs, this.#host.random);
@@ -227,7 +227,7 @@ export class Watch implements RunListener, ReporterOwner {
     const isDown = this.#isDown();
     if (isDown && !isFirstRun) return;
     const isUndecided = this.#runner.pendingCount > 0 || this.#isSuspicious();
-    if (this.#hasCapacity() && (isFirstRun || this.#rechecks.take(nowMs))) this.startRun(nowMs);
+    if (this.#hasCapacity() && (isFirstRun || this.#recheckBudget.take(nowMs))) this.startRun(nowMs);
     if (isUndecided && !isDown) this.#scheduleExtra(nowMs + this.#fastMs());
   }
 
@@ -238,7 +238,7 @@ export class Watch implements RunListener, ReporterOwner {
     if (isSooner && !this.#isClosed) wheel.set(this.#extraTimer, atMs);
   }
 
-  /** A refused connection fails quickly, so the first one is rechecked as soon as a second refusal would count. */
+  /** When to recheck a failure. A first refusal is rechecked as soon as a second one would count separately. */
   #recheckAtMs(observation: Observation, nowMs: number): number {
     const { refusals, refusedAtMs } = this.#reporter.streak;
     const isRefusal = observation.outcome === "failed" && observation.reason === "refused";

@@ -2,7 +2,7 @@ import type { Clock } from "../../common/async/clock.js";
 
 /** A timer may fire this much late, so that one wake-up serves many timers. */
 const SLOT_MS = 8;
-/** A power of two. One rotation takes SLOTS * SLOT_MS = 16 s; later entries wait for a later rotation. */
+/** A power of two. One revolution takes SLOTS * SLOT_MS = 16 s; later entries wait for a later revolution. */
 const SLOTS = 2_048;
 
 /** Tolerance for floating-point error, in slots: a few nanoseconds. */
@@ -32,12 +32,12 @@ export class TimingWheel {
   readonly #onWake: (lateMs: number, nowMs: number) => void;
   readonly #slots: WheelEntry[][] = Array.from({ length: SLOTS }, () => []);
   /** The last tick that has been processed. */
-  #served = -1;
+  #processedTick = -1;
   #count = 0;
   /** The tick that the system timer is set for, or -1. */
   #armedTick = -1;
   #cancelTimer: (() => void) | null = null;
-  #isServing = false;
+  #isRunning = false;
   #isClosed = false;
 
   /** `onWake` receives the lateness of each wake-up, before any entry runs. */
@@ -55,12 +55,12 @@ export class TimingWheel {
   set(entry: WheelEntry, dueMs: number): void {
     if (this.#isClosed) return;
     this.cancel(entry);
-    const tick = Math.max(this.#served + 1, Math.ceil((dueMs - this.#originMs) / SLOT_MS));
+    const tick = Math.max(this.#processedTick + 1, Math.ceil((dueMs - this.#originMs) / SLOT_MS));
     const slot = this.#slotOf(tick);
     entry.tick = tick;
     entry.index = slot.push(entry) - 1;
     this.#count += 1;
-    if (!this.#isServing && (this.#armedTick === -1 || tick < this.#armedTick)) this.#arm(tick);
+    if (!this.#isRunning && (this.#armedTick === -1 || tick < this.#armedTick)) this.#arm(tick);
   }
 
   cancel(entry: WheelEntry): void {
@@ -108,20 +108,20 @@ export class TimingWheel {
     this.#onWake(nowMs - dueMs, nowMs);
     // Without ROUNDING, a due slot could appear early, and its timer would be set again in a loop.
     const nowTick = Math.floor((nowMs - this.#originMs) / SLOT_MS + ROUNDING);
-    this.#isServing = true;
+    this.#isRunning = true;
     try {
-      // After a stall longer than one rotation, visiting each slot once finds every due entry.
-      const first = Math.max(this.#served + 1, nowTick - SLOTS + 1);
-      for (let tick = first; tick <= nowTick && !this.#isClosed; tick++) this.#serve(tick, nowTick);
-      this.#served = Math.max(this.#served, nowTick);
+      // After a stall longer than one revolution, visiting each slot once finds every due entry.
+      const first = Math.max(this.#processedTick + 1, nowTick - SLOTS + 1);
+      for (let tick = first; tick <= nowTick && !this.#isClosed; tick++) this.#runSlot(tick, nowTick);
+      this.#processedTick = Math.max(this.#processedTick, nowTick);
     } finally {
-      this.#isServing = false;
+      this.#isRunning = false;
       if (!this.#isClosed) this.#armNext();
     }
   }
 
-  #serve(tick: number, nowTick: number): void {
-    this.#served = tick;
+  #runSlot(tick: number, nowTick: number): void {
+    this.#processedTick = tick;
     const slot = this.#slotOf(tick);
     for (let index = 0; index < slot.length;) {
       const entry = slot[index];
@@ -138,13 +138,13 @@ export class TimingWheel {
 
   #armNext(): void {
     if (this.#count === 0) return;
-    for (let tick = this.#served + 1; tick <= this.#served + SLOTS; tick++) {
+    for (let tick = this.#processedTick + 1; tick <= this.#processedTick + SLOTS; tick++) {
       const slot = this.#slotOf(tick);
       if (slot.length > 0 && slot.some((entry) => entry.tick === tick)) {
         this.#arm(tick);
         return;
       }
     }
-    this.#arm(this.#served + SLOTS);
+    this.#arm(this.#processedTick + SLOTS);
   }
 }

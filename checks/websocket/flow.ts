@@ -38,7 +38,7 @@ export type FlowResult =
 export type FlowUpdate = {
   readonly state: FlowState;
   readonly effects: readonly FlowEffect[];
-  /** Null while the flow waits for an event. */
+  /** The outcome of the flow, or null while it waits for an event. */
   readonly result: FlowResult | null;
 };
 
@@ -106,10 +106,10 @@ export function advanceFlow(flow: Flow, state: FlowState, event: FlowEvent): Flo
 /** Describes what the flow is waiting for, as the detail of a timeout. */
 export function describeWait(flow: Flow, state: FlowState): string {
   const step = flow.steps[state.position];
-  const place = `step ${state.position + 1} of ${flow.steps.length}`;
-  if (step?.kind === "ping") return `${place}: timed out waiting for a pong`;
-  if (state.lastMismatch === null) return `${place}: timed out waiting for a message`;
-  return `${place}: timed out waiting for a matching message (${state.skipped} skipped): ${state.lastMismatch}`;
+  const stepLabel = `step ${state.position + 1} of ${flow.steps.length}`;
+  if (step?.kind === "ping") return `${stepLabel}: timed out waiting for a pong`;
+  if (state.lastMismatch === null) return `${stepLabel}: timed out waiting for a message`;
+  return `${stepLabel}: timed out waiting for a matching message (${state.skipped} skipped): ${state.lastMismatch}`;
 }
 
 function proceed(flow: Flow, from: FlowState): FlowUpdate {

@@ -51,7 +51,7 @@ export class WebSocketSession {
   readonly #options: WebSocketSessionOptions;
   #flowRun: FlowRun | null = null;
   /** Buffers messages, such as a greeting, for the first flow. Null once that flow has started. */
-  #early: string[] | null = [];
+  #earlyMessages: string[] | null = [];
   #error: Error | null = null;
 
   /** Connects and upgrades. @throws the socket's error, HandshakeRefused, ProtocolError, or the signal's reason. */
@@ -86,7 +86,7 @@ export class WebSocketSession {
     // Messages between two flows are unsolicited and are dropped.
     socket.on("message", (data) => {
       if (this.#flowRun !== null) this.#flowRun.onMessage(textOf(data));
-      else this.#early?.push(textOf(data));
+      else this.#earlyMessages?.push(textOf(data));
     });
     socket.on("pong", () => this.#flowRun?.onPong());
     socket.on("error", (error) => (this.#error = error));
@@ -97,11 +97,11 @@ export class WebSocketSession {
     return this.#socket.readyState === WebSocket.OPEN;
   }
 
-  /** @throws SessionEnded, FlowTimedOut, or the socket's error. */
+  /** Runs the send/expect steps. @throws SessionEnded, FlowTimedOut, or the socket's error. */
   async runFlow(flow: Flow, signal: AbortSignal): Promise<FlowResult> {
     signal.throwIfAborted();
-    const early = this.#early ?? [];
-    this.#early = null;
+    const earlyMessages = this.#earlyMessages ?? [];
+    this.#earlyMessages = null;
     return new Promise<FlowResult>((resolve, reject) => {
       let isSettled = false;
       const settle = (act: () => void) => {
@@ -120,7 +120,7 @@ export class WebSocketSession {
       signal.addEventListener("abort", onAbort);
       this.#flowRun = flowRun;
       flowRun.begin();
-      for (const text of early) {
+      for (const text of earlyMessages) {
         if (!isSettled) flowRun.onMessage(text);
       }
       // The session may have failed or closed before this flow started.

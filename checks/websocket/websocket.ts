@@ -17,7 +17,7 @@ import type { Flow, FlowResult } from "./flow.js";
 import { FlowTimedOut, HandshakeRefused, SessionEnded, WebSocketSession } from "./session.js";
 import type { WebSocketSessionOptions } from "./session.js";
 
-/** One session for the current run and a standby for an overlapping run. */
+/** One idle session for the next check and one for a check that overlaps it. */
 const IDLE_MAX = 2;
 
 /** The `websocket` check: runs a flow on a new or `persistent` session. @throws ClusterduckError CONFIG_INVALID */

@@ -12,7 +12,7 @@ import { clusterConfig, clusterNodes } from "../state/state.js";
 
 /** Bounds the size of a log entry and of a message. */
 const LISTED_NODES_MAX = 10;
-/** Hosts that are checked with `skip_verify` may have certificates that expired on hundreds of different days. */
+/** How many past expiry days are reported. With `skip_verify`, certificates may have expired on hundreds of days. */
 const PAST_DAYS_MAX = 3;
 
 type State = Pick<StateView, "config" | "nodes" | "conditions">;
@@ -27,7 +27,7 @@ type ConditionChange = Extract<Command, { type: "noteCondition" }> & {
  */
 export class NodeCertificateWatch {
   readonly #certificatesOf: (node: NodeRef) => NodeCertificates;
-  /** Since when each difference has lasted, in Unix milliseconds. */
+  /** When each difference was first seen, in Unix milliseconds. */
   #differences = new Map<string, number>();
 
   constructor(certificatesOf: (node: NodeRef) => NodeCertificates) {
@@ -36,12 +36,18 @@ export class NodeCertificateWatch {
 
   /** The commands to propose now. Only the leader calls it. */
   changes(state: State, wallMs: number): readonly Command[] {
-    const expiring = new Map(this.#expiring(state, wallMs).map((each) => [conditionKey(each), each]));
+    const expiring = new Map(
+      this.#expiringConditions(state, wallMs).map((each) => [conditionKey(each), each]),
+    );
     const changes: ConditionChange[] = [];
     for (const [key, condition] of expiring)
       if (!state.conditions.has(key)) changes.push({ type: "noteCondition", condition, isOver: false });
     for (const [key, condition] of state.conditions)
-      if (condition.kind === "nodeCertificate" && !expiring.has(key) && this.#isVerified(state, condition))
+      if (
+        condition.kind === "nodeCertificate" &&
+        !expiring.has(key) &&
+        this.#isRenewalVerified(state, condition)
+      )
         changes.push({ type: "noteCondition", condition, isOver: true });
 
     const before = this.#differences;
@@ -55,21 +61,21 @@ export class NodeCertificateWatch {
     });
   }
 
-  /** Call it while this coordinator is not the leader. */
+  /** Forgets the pending differences. Call it while this coordinator is not the leader. */
   reset(): void {
     this.#differences.clear();
   }
 
-  /** A day is reported with all its nodes as soon as the first of them is within its warning period. */
-  #expiring(state: State, wallMs: number): readonly NodeCertificateCondition[] {
+  /** One condition per cluster and expiry day. It lists all that day's nodes once any is in its warning period. */
+  #expiringConditions(state: State, wallMs: number): readonly NodeCertificateCondition[] {
     const conditions: NodeCertificateCondition[] = [];
     for (const { name: cluster, checks } of Object.values(state.config.value.clusters)) {
       if (!checks.some(usesTls)) continue;
       const seen = clusterNodes(state, cluster).flatMap((node) =>
         this.#certificatesOf(node).seen.map((each) => ({ ...each, addr: node.addr })),
       );
-      const due = seen.filter(({ endsAtMs, days }) => isExpiring(endsAtMs, days, wallMs));
-      const days = [...new Set(due.map(dayOf))].sort((a, b) => a - b);
+      const expiring = seen.filter(({ endsAtMs, days }) => isExpiring(endsAtMs, days, wallMs));
+      const days = [...new Set(expiring.map(dayOf))].sort((a, b) => a - b);
       const oldestDay =
         days.filter((day) => day < dayOf({ endsAtMs: wallMs })).at(-PAST_DAYS_MAX) ?? -Infinity;
       for (const day of days) {
@@ -90,8 +96,8 @@ export class NodeCertificateWatch {
     return conditions;
   }
 
-  /** A node that does not respond proves no renewal: its certificate may have expired. */
-  #isVerified(state: State, { cluster, addrs }: NodeCertificateCondition): boolean {
+  /** Whether all the nodes show a certificate again. A node that does not respond proves no renewal. */
+  #isRenewalVerified(state: State, { cluster, addrs }: NodeCertificateCondition): boolean {
     if (clusterConfig(state, cluster)?.checks.some(usesTls) !== true) return true;
     return addrs
       .map((addr) => ({ cluster, addr }))

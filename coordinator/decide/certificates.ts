@@ -5,7 +5,7 @@ import type { Evidence } from "./evidence.js";
 
 /** What the health checks currently see of one node's TLS certificates. */
 export type NodeCertificates = {
-  /** One for each check and observer, except checks with `certificate_expiry_days: 0`. Unix milliseconds. */
+  /** The expiry (Unix ms) seen by each check and observer, except checks with `certificate_expiry_days: 0`. */
   readonly seen: readonly { readonly endsAtMs: number; readonly days: ExpiryDays }[];
   /** False while a check cannot see the certificate, for example because the node is down. */
   readonly isComplete: boolean;

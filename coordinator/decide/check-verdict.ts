@@ -35,7 +35,7 @@ export type CheckVerdictContext = {
 const ORDER_SLACK_MS = 20;
 
 /** Remote agents that must agree on a failure when there is no coordinator probe. */
-const PEERS_WITHOUT_OWN = 2;
+const AGREEING_PEERS_MIN = 2;
 
 export function evaluateCheck(
   check: CheckConfig,
@@ -90,15 +90,15 @@ function evaluateWithoutReports(input: CheckInput): CheckVerdict {
   const [first] = inconclusive;
   const isLocalUnable = inconclusive.some((each) => each.role === "local") || !input.context.isLocalExpected;
   if (first !== undefined && isLocalUnable && !input.isOwnPossible) {
-    return verdict(input, "inconclusive", whyInconclusive(first), first, false);
+    return verdict(input, "inconclusive", explainInconclusive(first), first, false);
   }
   const [last] = [...input.evidence].sort((a, b) => a.ageMs - b.ageMs);
   const observer = last?.role === "own" ? "the coordinator probe" : `agent ${last?.observer}`;
-  const rule = last === undefined ? "not checked yet" : `${observer} ${whyIgnored(last)}`;
+  const rule = last === undefined ? "not checked yet" : `${observer} ${explainIgnored(last)}`;
   return verdict(input, "silent", rule, first ?? null, true);
 }
 
-function whyInconclusive(evidence: Evidence): string {
+function explainInconclusive(evidence: Evidence): string {
   const { observation } = evidence.history.report;
   return observation.outcome === "inconclusive" && observation.reason === "auth"
     ? `the server rejected the credentials of the check (${observation.detail}); correct \`password\` or the user's permissions`
@@ -106,7 +106,7 @@ function whyInconclusive(evidence: Evidence): string {
 }
 
 /** Explains why an observer's last report does not count. */
-function whyIgnored(last: Evidence): string {
+function explainIgnored(last: Evidence): string {
   const summary = `last result: ${streakText(last)}`;
   switch (last.status) {
     case "inconclusive":
@@ -153,8 +153,8 @@ function evaluateLocalFailure(input: CheckInput, local: Evidence): CheckVerdict 
       true,
       local,
     );
-  if (own === null || isBefore(own, local)) {
-    if (failing.length >= PEERS_WITHOUT_OWN && failing.length * 2 > peers.length) {
+  if (own === null || predates(own, local)) {
+    if (failing.length >= AGREEING_PEERS_MIN && failing.length * 2 > peers.length) {
       return down(
         input,
         `${failure}; the check also fails on ${failing.length} of ${peers.length} other agents`,
@@ -176,7 +176,7 @@ function evaluateLocalFailure(input: CheckInput, local: Evidence): CheckVerdict 
       return hold(input, `${failure}; coordinator probe: ${streakText(own)}`, true, local);
     default: {
       const rule = `${failure}, but the coordinator probe passes`;
-      if (isBefore(local, own))
+      if (predates(local, own))
         return hold(input, `${rule}; waiting for the agent's next report`, true, local);
       return verdict(input, "degraded", rule, local, true);
     }
@@ -187,15 +187,15 @@ function evaluateLocalPass(input: CheckInput, local: Evidence): CheckVerdict {
   const { own, peers } = input;
   const summary = `agent ${local.observer}: ${streakText(local)}`;
   if (own?.status === "failing") {
-    if (isBefore(own, local)) {
+    if (predates(own, local)) {
       return hold(input, `${summary}; the coordinator probe failed earlier and is being repeated`, true, own);
     }
     const rule = `${summary}, but the coordinator probe ${streakText(own)}`;
-    if (isBefore(local, own)) return hold(input, `${rule}; waiting for the agent's next report`, true, own);
+    if (predates(local, own)) return hold(input, `${rule}; waiting for the agent's next report`, true, own);
     const isConfirmed = peers.filter((each) => each.status === "failing").length * 2 >= peers.length;
     if (isConfirmed) return verdict(input, "degraded", `unreachable: ${rule}`, own, true);
   }
-  if (own?.status === "suspect" && !isBefore(own, local)) {
+  if (own?.status === "suspect" && !predates(own, local)) {
     return hold(input, `${summary}; coordinator probe: ${streakText(own)}`, true, own);
   }
   if (local.status === "settling") return hold(input, summary, false);
@@ -213,7 +213,7 @@ function evaluateRemote(input: CheckInput): CheckVerdict {
   const { own, peers, context } = input;
   const failing = peers.filter((each) => each.status === "failing");
   if (own === null) {
-    if (failing.length >= PEERS_WITHOUT_OWN && failing.length * 2 > peers.length) {
+    if (failing.length >= AGREEING_PEERS_MIN && failing.length * 2 > peers.length) {
       return down(
         input,
         `the check fails on ${failing.length} of ${peers.length} remote agents`,
@@ -251,8 +251,8 @@ function evaluateRemote(input: CheckInput): CheckVerdict {
   }
 }
 
-/** Whether `evidence` predates the current streak of `other`, and so does not contradict it. */
-function isBefore(evidence: Evidence, other: Evidence): boolean {
+/** Whether `evidence` predates the current run of equal results of `other`, and so does not contradict it. */
+function predates(evidence: Evidence, other: Evidence): boolean {
   return evidence.history.report.takenAtMs < other.history.sinceMs + ORDER_SLACK_MS;
 }
 
