@@ -13,9 +13,7 @@ const stateSchema = z.object({
   path: z.string(),
   /** The fencing token of the newest accepted update. Older updates are rejected. */
   fencing: z.object({ term: z.number(), index: z.number() }),
-  /**
-   * The content that the proxy last loaded (see `ParsedProxyConfig`). Another checksum on disk means a pending reload.
-   */
+  /** The content that the proxy last loaded. If the file's checksum differs, a reload is pending. */
   loaded: z
     .object({
       checksum: z.string(),

@@ -139,7 +139,7 @@ export function replaceBlocks(
 ): Replacement {
   const search = findBlocks(text);
   if (search.kind === "broken") return { kind: "refused", problem: search.problem };
-  const adoptedChecksums = new Set(options.adopted ?? []);
+  const adopted = new Set(options.adopted ?? []);
   const filled = new Set<string>();
   const parts: string[] = [];
   let position = 0;
@@ -148,7 +148,7 @@ export function replaceBlocks(
     if (cluster.kind === "refused") return cluster;
     const problem = manualEditError(block, options.adopted);
     if (problem !== null) return { kind: "refused", problem };
-    if (block.header === null) adoptedChecksums.add(block.checksum);
+    if (block.header === null) adopted.add(block.checksum);
     filled.add(cluster.name);
     parts.push(
       text.slice(position, block.start),
@@ -165,7 +165,7 @@ export function replaceBlocks(
     }
   }
   parts.push(text.slice(position));
-  return { kind: "replaced", text: parts.join(""), adopted: [...adoptedChecksums] };
+  return { kind: "replaced", text: parts.join(""), adopted: [...adopted] };
 }
 
 function clusterOf(
@@ -187,14 +187,10 @@ function clusterOf(
 }
 
 /** Returns an error if the block was edited by hand, or null if it may be overwritten. */
-export function manualEditError(
-  block: MarkerBlock,
-  adoptedChecksums: readonly string[] | null,
-): string | null {
+export function manualEditError(block: MarkerBlock, adopted: readonly string[] | null): string | null {
   if (block.isEmpty) return null;
   if (block.header !== null && block.header.checksum === block.checksum) return null;
-  if (block.header === null && (adoptedChecksums === null || adoptedChecksums.includes(block.checksum)))
-    return null;
+  if (block.header === null && (adopted === null || adopted.includes(block.checksum))) return null;
   return (
     `the lines between the markers at line ${block.lineNumber} were edited by hand; move your lines outside ` +
     "the markers and empty the block, and clusterduck will fill it again"

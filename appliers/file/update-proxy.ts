@@ -42,7 +42,7 @@ export async function updateProxy(tools: ApplyTools, job: ApplyJob): Promise<Att
   let warnings: readonly string[] = [];
   let validated = stored.validated;
   if (!isFileCurrent) {
-    const written = await validateAndWrite(tools, job, isCurrent);
+    const written = await writeIfValid(tools, job, isCurrent);
     if (written.kind === "refused") {
       return {
         ...refusedResult(written.problem),
@@ -83,11 +83,7 @@ type WriteResult =
   | { readonly kind: "refused"; readonly problem: string };
 
 /** Validates the new file and, if it is valid, replaces the old one. */
-async function validateAndWrite(
-  tools: ApplyTools,
-  job: ApplyJob,
-  needsNoReload: boolean,
-): Promise<WriteResult> {
+async function writeIfValid(tools: ApplyTools, job: ApplyJob, isCurrent: boolean): Promise<WriteResult> {
   const { target, files, store } = tools;
   const { desired, stored, bundle, onDisk } = job;
   const key = await validationKey(desired.parsed.structure, target);
@@ -98,7 +94,7 @@ async function validateAndWrite(
     if (key !== stored.validated) {
       const [validation, bindProblem] = await Promise.all([
         validate(tools, job, staged.temporaryPath),
-        needsNoReload || desired.owned === "markers" ? null : probeNewPorts(tools, desired.text, onDisk),
+        isCurrent || desired.owned === "markers" ? null : probeNewPorts(tools, desired.text, onDisk),
       ]);
       const problem = validation.kind === "invalid" ? validation.problem : bindProblem;
       if (problem !== null) {

@@ -21,12 +21,12 @@ const PRIVATE_VARIABLE = /^(NODE_|HAPROXY_(MWORKER|PROCESSES|LOAD_SUCCESS)|NOTIF
  * @param worker The worker's identity as reported by the runtime API.
  */
 export async function readLaunchContext(worker: string | null, path: string): Promise<LaunchContext> {
-  const ownEnvironment = Object.fromEntries(
+  const ownEnv = Object.fromEntries(
     Object.entries(process.env).filter(([key]) => !PRIVATE_VARIABLE.test(key)),
   );
   // Prefer the master, because a worker may have entered a chroot.
   const found = (await findMasterProcess(worker)) ?? (await findWorkerProcess(worker));
-  if (found === null) return { folder: dirname(path), environment: ownEnvironment, flags: [], files: [] };
+  if (found === null) return { folder: dirname(path), environment: ownEnv, flags: [], files: [] };
   const [text, root, folder, command] = await Promise.all([
     readFile(`/proc/${found.pid}/environ`, "utf8").catch(() => ""),
     readlink(`/proc/${found.pid}/root`).catch(() => "/"),
@@ -45,7 +45,7 @@ export async function readLaunchContext(worker: string | null, path: string): Pr
   return {
     folder: workingFolder,
     // The validator binary is looked up in this process's PATH.
-    environment: text === "" ? ownEnvironment : { ...variables, PATH: ownEnvironment["PATH"] ?? "" },
+    environment: text === "" ? ownEnv : { ...variables, PATH: ownEnv["PATH"] ?? "" },
     flags: flagsOf(args),
     files: await resolveConfigFiles(args, workingFolder),
   };

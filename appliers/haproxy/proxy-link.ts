@@ -23,7 +23,7 @@ export function createProxyLink(target: ProxyTargetConfig): ProxyLink {
   const send = async (commands: readonly string[]): Promise<string> =>
     (await withFallback(channel, fallback, (each) => each.run(commands))).result;
 
-  const queryAndPlan = async (
+  const query = async (
     wanted: readonly OwnedServer[],
     removed: readonly OwnedServer[],
   ): Promise<PlannedState> => {
@@ -44,17 +44,17 @@ export function createProxyLink(target: ProxyTargetConfig): ProxyLink {
       void disconnectInOldWorkers(reload.socket, toDisconnect);
     // Removals go first: reading 10,000 servers takes 0.1 s, during which failed servers would still get requests.
     if (removals.length > 0) await send(removals);
-    const planned = await queryAndPlan(wanted, removed);
+    const planned = await query(wanted, removed);
     const commands = [...disableRemoved(removed, planned.running), ...planned.commands];
     if (commands.length === 0) return statusOf(planned, removals.length);
     const response = messageOf((await send(commands)).trim());
-    return statusOf(await queryAndPlan(wanted, removed), removals.length + commands.length, response);
+    return statusOf(await query(wanted, removed), removals.length + commands.length, response);
   };
 
   return {
-    inspect: (wanted) => queryAndPlan(wanted, []).then((planned) => statusOf(planned, 0), failureOf),
+    inspect: (wanted) => query(wanted, []).then((planned) => statusOf(planned, 0), failureOf),
     reconcile: (wanted, before) => update(wanted, before).catch(failureOf),
-    worker: async () => (await queryAndPlan([], []).catch(() => null))?.running.worker ?? null,
+    worker: async () => (await query([], []).catch(() => null))?.running.worker ?? null,
   };
 }
 

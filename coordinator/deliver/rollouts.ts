@@ -39,7 +39,7 @@ export class Rollouts {
 
   /** Starts the polling loop unless it is already running. */
   wake(): void {
-    const active = this.#activeRollouts();
+    const active = this.#inProgress();
     if (this.#stopping.signal.aborted || active.length === 0) return;
     // Take the health baseline now, before the new settings can affect it.
     for (const rollout of active) this.#ensureWatch(rollout);
@@ -54,18 +54,14 @@ export class Rollouts {
   async #run(): Promise<void> {
     const { clock } = this.#options;
     const { signal } = this.#stopping;
-    for (
-      let active = this.#activeRollouts();
-      active.length > 0 && !signal.aborted;
-      active = this.#activeRollouts()
-    ) {
+    for (let active = this.#inProgress(); active.length > 0 && !signal.aborted; active = this.#inProgress()) {
       for (const rollout of active) await this.#evaluate(rollout);
       await clock.sleep(POLL_MS, signal);
     }
     this.#watches.clear();
   }
 
-  #activeRollouts(): readonly RolloutRecord[] {
+  #inProgress(): readonly RolloutRecord[] {
     return [...this.#options.replica.state.rollouts.values()].filter(
       ({ phase }) => phase === "canary" || phase === "everywhere",
     );
@@ -74,17 +70,13 @@ export class Rollouts {
   #ensureWatch(rollout: RolloutRecord): RolloutWatch {
     const { replica, proxiesOf } = this.#options;
     const { balancer, revision, phase } = rollout;
-    const existing = this.#watches.get(balancer);
-    if (existing?.rollout === rollout) return existing;
+    const old = this.#watches.get(balancer);
+    if (old?.rollout === rollout) return old;
     // Reuse the baseline within a phase. A new one would ignore problems that the new settings have already caused.
-    const isSamePhase = existing?.rollout.revision === revision && existing.rollout.phase === phase;
+    const isSamePhase = old?.rollout.revision === revision && old.rollout.phase === phase;
     const unhealthy = proxiesOf(balancer).flatMap(({ proxy, problem }) => (problem === "" ? [] : proxy));
     const canaryMs = replica.state.config.value.balancers[balancer]?.canaryMs ?? 0;
-    const watch = new RolloutWatch(
-      rollout,
-      canaryMs,
-      isSamePhase ? existing.unhealthyBefore : new Set(unhealthy),
-    );
+    const watch = new RolloutWatch(rollout, canaryMs, isSamePhase ? old.unhealthyBefore : new Set(unhealthy));
     this.#watches.set(balancer, watch);
     return watch;
   }

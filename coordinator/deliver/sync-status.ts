@@ -149,24 +149,18 @@ export function committedStatus(
   const { appliedGeneration, wantedGeneration, error } = known;
   const hasWanted = appliedGeneration === proxy.wantedGeneration;
   const isConverged = error === "" && hasWanted;
-  const isDisconnected = error === NOT_CONNECTED;
+  const isAbsent = error === NOT_CONNECTED;
   const { lagMs } = proxy;
-  const isFailed = isDisconnected || (error !== "" && wantedGeneration === proxy.wantedGeneration);
+  const isFailed = isAbsent || (error !== "" && wantedGeneration === proxy.wantedGeneration);
   return {
     ...proxy,
     appliedGeneration,
     observedGeneration: "",
-    state: isConverged
-      ? "converged"
-      : isDisconnected
-        ? "unreachable"
-        : isFailed
-          ? "failed"
-          : waitingState(lagMs),
+    state: isConverged ? "converged" : isAbsent ? "unreachable" : isFailed ? "failed" : waitingState(lagMs),
     // The stored text is a protocol constant that released versions compare.
-    error: isDisconnected ? "The proxy is not connected to any coordinator" : isFailed ? error : "",
+    error: isAbsent ? "The proxy is not connected to any coordinator" : isFailed ? error : "",
     // A disconnected proxy may still run the wanted generation.
-    lagMs: isConverged || (isDisconnected && hasWanted) ? 0 : lagMs,
+    lagMs: isConverged || (isAbsent && hasWanted) ? 0 : lagMs,
     ageMs: Math.max(0, nowMs - known.atMs),
   };
 }

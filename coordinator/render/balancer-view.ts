@@ -17,13 +17,9 @@ export type BalancerView = {
   readonly clusters: readonly ClusterSlice[];
   /** Clusters that the load balancer references but that do not exist. */
   readonly missing: readonly string[];
-  /**
-   * Set while older coordinators may be members. Rendered comments must match theirs, or the generations would differ.
-   */
+  /** Set while older coordinators may be members. Comments must match theirs, or the generations would differ. */
   readonly hasLegacyComments?: true;
-  /**
-   * Likewise, until the feature level `alignedProxies`: directives that older coordinators do not render are omitted.
-   */
+  /** Likewise below feature level `alignedProxies`: directives that older coordinators lack are omitted. */
   readonly hasLegacySettings?: true;
 };
 

@@ -32,16 +32,14 @@ export function admitRuns<Run>(
 ): AdmittedRuns<Run> {
   const running = [...inFlight];
   const commands = running.filter(({ cost }) => cost === "command");
-  const recentStartsMs = commands
-    .map(({ sinceMs }) => sinceMs)
-    .filter((sinceMs) => nowMs - sinceMs < STARTUP_MS);
+  const starts = commands.map(({ sinceMs }) => sinceMs).filter((sinceMs) => nowMs - sinceMs < STARTUP_MS);
   const freeCommands = MAX_COMMANDS - commands.length;
   const capacity = {
-    command: Math.max(0, Math.min(MAX_STARTING_COMMANDS - recentStartsMs.length, freeCommands)),
+    command: Math.max(0, Math.min(MAX_STARTING_COMMANDS - starts.length, freeCommands)),
     request: Math.max(0, MAX_REQUESTS - (running.length - commands.length)),
   };
   const runs = ready.filter((run) => capacity[costOf(run)]-- > 0);
   const isHeldBack = capacity.command < 0 && freeCommands > 0;
-  const oldestMs = recentStartsMs.length === 0 ? nowMs : Math.min(...recentStartsMs);
+  const oldestMs = starts.length === 0 ? nowMs : Math.min(...starts);
   return { runs, retryInMs: isHeldBack ? oldestMs + STARTUP_MS - nowMs : null };
 }

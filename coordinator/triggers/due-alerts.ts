@@ -1,6 +1,4 @@
-/**
- * Derives the alerts to resend to each Alertmanager from the replicated state, so that a new leader can continue. Pure.
- */
+/** Derives the Alertmanager alerts to resend from the replicated state, so that a new leader can continue. Pure. */
 import type { AlertmanagerAction, ActionConfig } from "../../common/config/model.js";
 import { ALERT_VALID_MS, alertOf, certificateAlert, incidentAlert } from "../../triggers/notices/alerts.js";
 import type { Alert } from "../../triggers/notices/alerts.js";

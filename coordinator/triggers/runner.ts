@@ -81,13 +81,13 @@ export function startTriggerRunner(options: TriggerRunnerOptions): TriggerRunner
   const executing = new Map<string, ActiveRun>();
   const keeper = options.keeper ?? new RunKeeper({ dir: options.dir, clock, logger });
   /** Kills running commands. */
-  const killCommands = new AbortController();
+  const kill = new AbortController();
   /** Aborts on shutdown. No further run starts, and the wait for commands of an earlier process ends. */
   const stopping = new AbortController();
   /** Stops retrying to commit results. */
   const stopCommitting = new AbortController();
   // Each run listens to these signals, and there may be hundreds of runs.
-  setMaxListeners(0, killCommands.signal, stopping.signal, stopCommitting.signal);
+  setMaxListeners(0, kill.signal, stopping.signal, stopCommitting.signal);
   let cancelTimer: (() => void) | null = null;
 
   const wake = (): void => {
@@ -144,19 +144,18 @@ export function startTriggerRunner(options: TriggerRunnerOptions): TriggerRunner
   const startRun = async (run: RunRecord): Promise<void> => {
     const limitMs = runLimitMs(actionsOf(run, triggerOf(replica, run)));
     await cleanedUp;
-    const prepared = await keeper.prepare({ ...run, attempts: run.attempts + 1 }, limitMs);
+    const order = await keeper.prepare({ ...run, attempts: run.attempts + 1 }, limitMs);
     const proposedAtMs = clock.monotonicMs();
     const { result } = await replica.propose({ type: "startRun", runId: run.id, limitMs }, options.owner);
     // Rejected if the run was already started, for example before a restart, or if its cluster was removed.
-    if (result.isAccepted)
-      await executeAndRecord(replica.state.runs.get(run.id) ?? run, proposedAtMs, prepared);
+    if (result.isAccepted) await executeAndRecord(replica.state.runs.get(run.id) ?? run, proposedAtMs, order);
   };
 
   /** Executes a started run and records its result. `ownedAtMs`: when its ownership was last confirmed (monotonic). */
   const executeAndRecord = async (
     run: RunRecord,
     ownedAtMs: number,
-    prepared: PreparedRun | null = null,
+    order: PreparedRun | null = null,
   ): Promise<void> => {
     // After a stall, the leader may have declared the run lost, so confirm ownership first.
     for (let atMs = ownedAtMs; clock.monotonicMs() - atMs > KEEPER_SLACK_MS / 2;) {
@@ -164,7 +163,7 @@ export function startTriggerRunner(options: TriggerRunnerOptions): TriggerRunner
       await replica.readBarrier();
       if (!isCurrentAttempt(replica, run)) return;
     }
-    const outcome = await runActions(run, triggerOf(replica, run), prepared);
+    const outcome = await runActions(run, triggerOf(replica, run), order);
     logger.info("trigger.run_finished", {
       run: run.id,
       cluster: run.cluster,
@@ -179,7 +178,7 @@ export function startTriggerRunner(options: TriggerRunnerOptions): TriggerRunner
   const runActions = async (
     run: RunRecord,
     trigger: TriggerConfig | undefined,
-    prepared: PreparedRun | null,
+    order: PreparedRun | null,
   ): Promise<ActionOutcome> => {
     if (trigger === undefined) {
       const error = `Trigger "${run.trigger}" was removed from the configuration`;
@@ -195,12 +194,12 @@ export function startTriggerRunner(options: TriggerRunnerOptions): TriggerRunner
     const key = `run_${run.id.replaceAll(".", "-")}_${run.createdAtMs}`;
     const { recipients } = run;
     return keeper.run(run, {
-      order: prepared,
+      order,
       actions,
       key,
       input: eventJson(run),
       recipients,
-      signal: killCommands.signal,
+      signal: kill.signal,
     });
   };
 
@@ -243,7 +242,7 @@ export function startTriggerRunner(options: TriggerRunnerOptions): TriggerRunner
       stopping.abort();
       for (const unsubscribe of subscriptions) unsubscribe();
       cancelTimer?.();
-      const cancelKill = clock.after(graceMs, () => killCommands.abort());
+      const cancelKill = clock.after(graceMs, () => kill.abort());
       const cancelStopCommitting = clock.after(graceMs + RECORD_MAX_MS, () => stopCommitting.abort());
       await Promise.all([...executing.values()].map(({ settled }) => settled));
       cancelKill();

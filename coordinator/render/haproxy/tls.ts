@@ -46,9 +46,7 @@ function userMayConfigureVerification(balancer: BalancerConfig): boolean {
   return balancer.mode !== "file" || userLinesOf(balancer).some((line) => /\b(verify|ca-file)\s/.test(line));
 }
 
-/**
- * Whether a default SNI is safe to send. HAProxy verifies the certificate against it, but accepts any name without one.
- */
+/** Whether a default SNI is safe: HAProxy verifies the certificate against it, but accepts any name without one. */
 function isSniSafe(tls: NodeTls, { balancer, checkedTls }: TlsContext): boolean {
   // The user's own file may set `sni` on a `default-server` line, so only a name that the checks use may override it.
   const isChecksName = checkedTls !== undefined && tls.name === (checkedTls.serverName ?? tls.host);

@@ -37,10 +37,8 @@ export function upstreamOf(view: BalancerView, cluster: ClusterSlice, notes: Ren
   const allowsBackups = !/^(hash|random)/.test(method ?? "") && !cluster.nodes.every(isBackup);
   const active = cluster.nodes.find((node) => isBackup(node) && node.place === "in")?.addr ?? null;
   const backups = { isAllowed: allowsBackups, active };
-  const isConsistentHash = [method ?? "", ...balancer.backendOptions].some((line) =>
-    /\sconsistent\s*;/.test(line),
-  );
-  const divisor = isConsistentHash && !hasLegacySettings ? weightDivisorOf(cluster.nodes) : 1;
+  const isHashRing = [method ?? "", ...balancer.backendOptions].some((line) => /\sconsistent\s*;/.test(line));
+  const divisor = isHashRing && !hasLegacySettings ? weightDivisorOf(cluster.nodes) : 1;
   const servers = renderNodes(
     cluster,
     {
