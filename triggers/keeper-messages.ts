@@ -2,7 +2,7 @@ import type { ActionConfig } from "../common/config/model.js";
 import type { RunNote } from "./run-notes.js";
 import type { ActionContext, ActionOutcome } from "./actions/action.js";
 
-/** IPC between a daemon and its keeper. Not validated. Keep it compatible: an upgrade can mix versions. */
+/** IPC between a daemon and keeper-program.ts. Not validated. Keep it compatible: an upgrade can mix versions. */
 export type ToKeeper =
   | { readonly kind: "run"; readonly run: KeeperRun }
   /** Stops the run's command immediately. */
@@ -11,7 +11,7 @@ export type ToKeeper =
 export type FromKeeper = { readonly kind: "ended"; readonly path: string; readonly outcome: ActionOutcome };
 
 export type KeeperRun = {
-  /** The path of the run's note. It also identifies the run in messages. */
+  /** The path of the run's record on disk (`note`). It also identifies the run in messages. */
   readonly path: string;
   readonly note: RunNote;
   /** Run in order until one fails. */

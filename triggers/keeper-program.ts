@@ -16,7 +16,7 @@ import { EMPTY_OUTCOME, failedOutcome } from "./actions/action.js";
 import type { ActionOutcome } from "./actions/action.js";
 
 const WITHDRAWN = failedOutcome("The run was not started: its record on disk was removed");
-/** The part of the run's limit that is reserved for delivering the run here and for killing its commands. */
+/** The part of the run's time limit that is reserved for the IPC message and for killing its commands. */
 const LIMIT_MARGIN_MS = (2 / 3) * KEEPER_SLACK_MS;
 const inFlight = new Map<string, AbortController>();
 
@@ -26,7 +26,7 @@ process.on("message", (message: ToKeeper) => {
 });
 for (const signal of ["SIGTERM", "SIGINT", "SIGHUP"] as const) {
   process.on(signal, () => {
-    // A service manager signals every process of the service. While the daemon is connected, it decides.
+    // A service manager signals every process of the service. A connected daemon stops its runs itself.
     if (!process.connected) for (const run of inFlight.values()) run.abort();
   });
 }
@@ -42,7 +42,7 @@ async function executeRun(run: KeeperRun): Promise<void> {
   if (process.connected) process.send?.(message, undefined, undefined, () => undefined);
 }
 
-/** Stalls extend action timeouts but not the run's limit, after which other coordinators consider it ended. */
+/** Aborts the run at its limit, after which coordinators consider it ended. A stall does not extend the limit. */
 async function runWithinLimit(run: KeeperRun, abort: AbortController): Promise<ActionOutcome> {
   let isOverLimit = false;
   const cancel = systemClock.after(run.note.limitMs - LIMIT_MARGIN_MS, () =>
@@ -56,7 +56,7 @@ async function runWithinLimit(run: KeeperRun, abort: AbortController): Promise<A
   return isOverLimit && !outcome.isSuccess ? { ...outcome, error } : outcome;
 }
 
-/** Stops at the first failure. A partial failure lets the following actions run, and is then the run's result. */
+/** Runs the actions until one fails. After a partial failure the rest still run, but it is the run's result. */
 async function runActions(
   { path, note: baseNote, actions, input, ...run }: KeeperRun,
   signal: AbortSignal,

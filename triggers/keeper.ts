@@ -19,7 +19,7 @@ export const KEEPER_SLACK_MS = 15_000;
 const POLL_MS = 200;
 
 export type RunKeeperOptions = {
-  /** The directory of the run notes. */
+  /** The directory for the records of runs (`RunNote`). */
   readonly dir: string;
   readonly clock: Clock;
   readonly logger: Logger;
@@ -39,7 +39,7 @@ export type InheritedRun =
 export type PreparedRun = { readonly child: ChildProcess; readonly note: RunNote };
 
 type RunRequest = Pick<KeeperRun, "actions" | "key" | "input" | "recipients"> & {
-  /** Null if the run was not prepared. */
+  /** The result of `prepare`, or null if the run was not prepared. */
   readonly order: PreparedRun | null;
   readonly signal: AbortSignal;
 };
@@ -123,13 +123,13 @@ export class RunKeeper {
   detach(): void {
     const child = this.#child;
     this.#child = null;
-    // Settling them cancels their timers.
+    // Settling the pending runs cancels their timers.
     for (const settle of this.#pending.values()) settle(failedOutcome(DETACHED));
     if (child?.connected === true) child.disconnect();
     child?.unref();
   }
 
-  /** Rejects on a disk error, or if the keeper cannot be started. */
+  /** Starts the keeper if needed and records the run on disk. Rejects if either fails. */
   async #writeOrder(run: RunAttempt, limitMs: number): Promise<PreparedRun> {
     const child = this.#ensureKeeper();
     const keeper = child.pid === undefined ? null : identifyProcess(child.pid);
@@ -148,7 +148,7 @@ export class RunKeeper {
     };
     return new Promise((resolve) => {
       if (this.#child !== child) {
-        resolve(failedOutcome(KEEPER_GONE));
+        resolve(failedOutcome(KEEPER_KILLED));
         return;
       }
       const kill = (): void => void child.kill("SIGKILL");
@@ -191,7 +191,7 @@ export class RunKeeper {
     }
     for (const [path, settle] of [...this.#pending]) {
       const note = readRunNote(path);
-      settle(note === null ? failedOutcome(KEEPER_GONE) : (note.outcome ?? killOrphan(note)));
+      settle(note === null ? failedOutcome(KEEPER_KILLED) : (note.outcome ?? killOrphan(note)));
     }
   }
 }
@@ -202,13 +202,13 @@ export function runLimitMs(actions: readonly Pick<ActionConfig, "timeoutMs">[]):
 }
 
 const DETACHED = "The command is still running, but clusterduck stopped waiting for it";
-const KEEPER_GONE = "The supervisor process duck-trigger-keeper was killed, so the command was stopped too";
-/** The keeper died before it recorded the command's process group. */
-const KEEPER_GONE_AT_START =
+const KEEPER_KILLED = "The supervisor process duck-trigger-keeper was killed, so the command was stopped too";
+/** The error for a keeper that died before it recorded the command's process group. */
+const KEEPER_KILLED_AT_START =
   "The supervisor process duck-trigger-keeper was killed while starting the command; the command may still be running";
 
 /** Kills the command of a dead keeper, because nothing would enforce its timeout. */
 function killOrphan(note: RunNote): ActionOutcome {
   killRunGroup(note);
-  return failedOutcome(note.group === null ? KEEPER_GONE_AT_START : KEEPER_GONE);
+  return failedOutcome(note.group === null ? KEEPER_KILLED_AT_START : KEEPER_KILLED);
 }

@@ -16,7 +16,7 @@ import type { ActionOutcome } from "./actions/action.js";
 
 /** Identifies a run among the runs of its trigger on that host. */
 export type RunStart = {
-  /** The names of the cluster and the trigger. */
+  /** The trigger's key, made of the names of the cluster and the trigger. */
   readonly trigger: string;
   /** The time of the log entry that started the run. Unix milliseconds. */
   readonly atMs: number;

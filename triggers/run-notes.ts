@@ -20,14 +20,14 @@ export type RunAttempt = {
 export type RunNote = {
   readonly runId: string;
   readonly attempt: number;
-  /** Distinguishes the run from one with the same ID from before the log was lost. */
+  /** Distinguishes the run from an older one with the same ID, created before the replicated log was lost. */
   readonly createdAtMs: number;
-  /** After this time the run counts as ended, even if its keeper hangs. */
+  /** The run's time limit. After that long it counts as ended, even if its keeper hangs. */
   readonly limitMs: number;
   readonly keeper: ProcessId;
   /** The process group of the current command. Null before the first one. */
   readonly group: ProcessId | null;
-  /** Null while the run is in flight. */
+  /** The result of the run. Null while it is in flight. */
   readonly outcome: ActionOutcome | null;
 };
 
@@ -56,7 +56,7 @@ export class RunNotes {
     });
   }
 
-  /** Returns true if the run has not started and no keeper can start it. */
+  /** Prevents any keeper from starting the run. Returns true only if it is certain that the run never started. */
   withdraw(run: RunAttempt): boolean {
     const path = this.pathOf(run);
     // Renamed, not deleted, so that the next daemon gets the same result if this one dies before a new order.
@@ -84,10 +84,10 @@ export class RunNotes {
    */
   keepOnly(runs: readonly RunAttempt[]): void {
     if (!existsSync(this.#dir)) return;
-    const kept = runs.map((run) => this.pathOf(run));
+    const livePaths = runs.map((run) => this.pathOf(run));
     for (const name of readdirSync(this.#dir)) {
       const path = join(this.#dir, name);
-      if (!kept.some((known) => path.startsWith(known))) rmSync(path, { force: true });
+      if (!livePaths.some((livePath) => path.startsWith(livePath))) rmSync(path, { force: true });
     }
   }
 }
@@ -140,16 +140,16 @@ function succeeds(change: () => void): boolean {
 function matchesAttempt(note: RunNote, run: RunAttempt): boolean {
   // Only notes of older versions have `startedAtMs`.
   const { startedAtMs } = note as { readonly startedAtMs?: number | null };
-  const isOfThisLog =
+  const isSameCreation =
     startedAtMs === undefined ? note.createdAtMs === run.createdAtMs : startedAtMs === run.startedAtMs;
-  return note.runId === run.id && note.attempt === run.attempts && isOfThisLog;
+  return note.runId === run.id && note.attempt === run.attempts && isSameCreation;
 }
 
 /** Kills the process group that a dead keeper left. It uses SIGKILL, because no process waits for a graceful exit. */
 export function killRunGroup({ group }: RunNote): void {
   if (group === null) return;
-  const now = identifyProcess(group.pid);
+  const leader = identifyProcess(group.pid);
   // The group leader may have exited first. The group's ID is not reused while the group exists.
-  const isOurs = now === null ? group.boot === bootId() : isRunning(group);
+  const isOurs = leader === null ? group.boot === bootId() : isRunning(group);
   if (isOurs) signalGroups([group.pid], "SIGKILL");
 }

@@ -32,21 +32,22 @@ const NAV_LINKS = [
   { page: "coordinators", path: "/coordinators", label: "Coordinators" },
 ] as const;
 
+/** The root component of the web UI: header, warning banners, headline and the current page. */
 export function App() {
   if (needsSignIn.value) return <SignIn />;
-  const isStale = heartbeatMs.value > 0 && !isOnline.value;
+  const isDisconnected = heartbeatMs.value > 0 && !isOnline.value;
   const leaderlessMs = noLeaderSinceMs.value;
   const isLeaderless = leaderlessMs !== null;
   // These pages report on the coordinators themselves, which stays current without a leader.
   const isAboutCoordinators = route.value.page === "overview" || route.value.page === "coordinators";
-  const isOld = isStale || (isLeaderless && !isAboutCoordinators);
-  const knownMs = isAboutCoordinators ? heartbeatMs.value : (leaderlessMs ?? heartbeatMs.value);
-  const prefix = isOld ? `As of ${clockTime(new Date(knownMs).toISOString(), nowMs.value)}: ` : "";
+  const isOld = isDisconnected || (isLeaderless && !isAboutCoordinators);
+  const asOfMs = isAboutCoordinators ? heartbeatMs.value : (leaderlessMs ?? heartbeatMs.value);
+  const prefix = isOld ? `As of ${clockTime(new Date(asOfMs).toISOString(), nowMs.value)}: ` : "";
   const headline = prefix + headlineOf(route.value);
   const problemCount = status.value?.problems.length ?? 0;
   useEffect(() => {
-    document.title = `${isStale ? "(not live) " : problemCount === 0 ? "" : `(${problemCount}) `}clusterduck`;
-  }, [problemCount, isStale]);
+    document.title = `${isDisconnected ? "(not live) " : problemCount === 0 ? "" : `(${problemCount}) `}clusterduck`;
+  }, [problemCount, isDisconnected]);
   return (
     <div class={isOld ? "stale" : isLeaderless ? "undecided" : ""}>
       <header class="top">
@@ -67,7 +68,7 @@ export function App() {
         <SessionButton />
       </header>
       <main>
-        {isStale && <NotLive />}
+        {isDisconnected && <NotLive />}
         {isLeaderless && !isAboutCoordinators && <NoLeader />}
         {[loadProblem.value, signInProblem.value].map(
           (problem) =>
@@ -96,8 +97,8 @@ export function App() {
   );
 }
 
-function Page({ route: at }: { readonly route: PageRoute }) {
-  switch (at.page) {
+function Page({ route: pageRoute }: { readonly route: PageRoute }) {
+  switch (pageRoute.page) {
     case "overview":
       return <OverviewPage />;
     case "proxies":
@@ -105,28 +106,28 @@ function Page({ route: at }: { readonly route: PageRoute }) {
     case "coordinators":
       return <CoordinatorsPage />;
     case "cluster":
-      return <ClusterPage key={at.cluster} cluster={at.cluster} />;
+      return <ClusterPage key={pageRoute.cluster} cluster={pageRoute.cluster} />;
     case "node":
-      return <NodePage key={`${at.cluster}/${at.addr}`} {...at} />;
+      return <NodePage key={`${pageRoute.cluster}/${pageRoute.addr}`} {...pageRoute} />;
   }
 }
 
-function headlineOf(at: PageRoute): string {
+function headlineOf(pageRoute: PageRoute): string {
   if (status.value === null) return "Loading …";
   const { headline, clusters, coordinators } = status.value;
-  if (at.page === "node") return nodeHeadline(at);
-  if (at.page === "cluster") {
-    const cluster = clusters.find(({ name }) => name === at.cluster);
-    if (cluster === undefined) return `Cluster ${at.cluster} not found.`;
+  if (pageRoute.page === "node") return nodeHeadline(pageRoute);
+  if (pageRoute.page === "cluster") {
+    const cluster = clusters.find(({ name }) => name === pageRoute.cluster);
+    if (cluster === undefined) return `Cluster ${pageRoute.cluster} not found.`;
     return `${describeCounts(countsOf(nodesOf(cluster.name)), cluster.name)}.`;
   }
-  if (at.page === "coordinators") {
+  if (pageRoute.page === "coordinators") {
     if (noLeaderSinceMs.value !== null) return headline;
     const available = coordinators.filter(({ state }) => state === "answers").length;
     if (coordinators.length === 1) return "The only coordinator is available.";
     return `${available} of ${coordinators.length} coordinators ${available === 1 ? "is" : "are"} available.`;
   }
-  if (at.page === "proxies") {
+  if (pageRoute.page === "proxies") {
     const proxies = status.value.balancers.flatMap((balancer) => balancer.proxies);
     const current = proxies.filter(({ state }) => state === "converged").length;
     if (proxies.length === 0) return "There are no proxies.";

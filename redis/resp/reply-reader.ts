@@ -33,13 +33,13 @@ type OpenArray = { readonly items: RedisReply[]; readonly length: number };
 export class ReplyReader {
   readonly #onReply: (reply: RedisReply) => void;
   readonly #bytesMax: number;
-  /** Of bulk strings. latin1 keeps binary data intact. */
+  /** The encoding of bulk strings. latin1 keeps binary data intact. */
   readonly #encoding: "utf8" | "latin1";
   /** Received bytes that are not parsed yet: the start of a line or of a bulk string. */
   #parts: Buffer[] = [];
   #partsBytes = 0;
   /** The size of the incomplete bulk string. `#parts` are not concatenated before they reach it. */
-  #wantedBytes = 0;
+  #neededBytes = 0;
   readonly #arrays: OpenArray[] = [];
   #receivedBytes = 0;
 
@@ -73,7 +73,7 @@ export class ReplyReader {
     let bytes = chunk;
     if (this.#partsBytes > 0) {
       this.#buffer(chunk);
-      if (this.#partsBytes < this.#wantedBytes) return;
+      if (this.#partsBytes < this.#neededBytes) return;
       bytes = Buffer.concat(this.#parts, this.#partsBytes);
       this.#parts = [];
       this.#partsBytes = 0;
@@ -91,12 +91,12 @@ export class ReplyReader {
     this.#partsBytes += bytes.length;
   }
 
-  /** Returns the offset of the next value, or -1 if this one is incomplete. */
+  /** Parses one value. Returns the offset of the next one, or -1 if this one is incomplete. */
   #readValue(bytes: Buffer, at: number): number {
     const lineEnd = bytes.indexOf(CR, at + 1);
     if (lineEnd === -1 || lineEnd + 1 >= bytes.length) {
       if (bytes.length - at > MAX_LINE_BYTES) throw protocolError("a line is too long");
-      this.#wantedBytes = 0;
+      this.#neededBytes = 0;
       // Fail early on an invalid type byte instead of waiting for the end of the line.
       if (!isTypeByte(bytes[at])) throw protocolError(excerpt(bytes, at));
       return -1;
@@ -111,12 +111,12 @@ export class ReplyReader {
         this.#emit(new ReplyError(bytes.toString("utf8", at + 1, lineEnd)));
         return next;
       case COLON:
-        this.#emit(integerIn(bytes, at, lineEnd));
+        this.#emit(parseInteger(bytes, at, lineEnd));
         return next;
       case DOLLAR:
-        return this.#readBulkString(bytes, at, next, integerIn(bytes, at, lineEnd));
+        return this.#readBulkString(bytes, at, next, parseInteger(bytes, at, lineEnd));
       case ASTERISK:
-        this.#openArray(integerIn(bytes, at, lineEnd));
+        this.#openArray(parseInteger(bytes, at, lineEnd));
         return next;
       default:
         throw protocolError(excerpt(bytes, at));
@@ -131,7 +131,7 @@ export class ReplyReader {
     if (length > this.#bytesMax) throw tooLarge(this.#bytesMax);
     const next = from + length + 2;
     if (next > bytes.length) {
-      this.#wantedBytes = next - at;
+      this.#neededBytes = next - at;
       return -1;
     }
     if (bytes[next - 2] !== CR || bytes[next - 1] !== LF)
@@ -166,7 +166,7 @@ function isTypeByte(byte: number | undefined): boolean {
   return byte === PLUS || byte === MINUS || byte === COLON || byte === DOLLAR || byte === ASTERISK;
 }
 
-function integerIn(bytes: Buffer, at: number, lineEnd: number): number {
+function parseInteger(bytes: Buffer, at: number, lineEnd: number): number {
   const text = bytes.toString("latin1", at + 1, lineEnd);
   if (!/^[+-]?\d{1,20}$/.test(text)) throw protocolError(excerpt(bytes, at));
   return Number(text);

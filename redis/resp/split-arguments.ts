@@ -8,7 +8,7 @@ export function splitArguments(line: string): readonly string[] | null {
   // `\xHH` denotes a byte, so the line is processed as bytes and each argument is decoded at the end.
   const bytes = Buffer.from(line).toString("latin1");
   const argument = /([^ \t\r\n"']*)(?:"((?:[^"\\]|\\[^])*)"|'((?:[^'\\]|\\'|\\(?!'))*)')?([ \t\r\n]|$)/y;
-  const words: string[] = [];
+  const args: string[] = [];
   const text = bytes.replace(/^[ \t\r\n]+/, "");
   while (argument.lastIndex < text.length) {
     const match = argument.exec(text);
@@ -16,10 +16,10 @@ export function splitArguments(line: string): readonly string[] | null {
     const [, bare = "", double, single] = match;
     const quoted = double?.replaceAll(/\\(x[\da-fA-F]{2}|[^])/g, unescape) ?? single?.replaceAll("\\'", "'");
     if (bare !== "" || quoted !== undefined)
-      words.push(Buffer.from(bare + (quoted ?? ""), "latin1").toString());
+      args.push(Buffer.from(bare + (quoted ?? ""), "latin1").toString());
     while (/[ \t\r\n]/.test(text.charAt(argument.lastIndex))) argument.lastIndex++;
   }
-  return words;
+  return args;
 }
 
 function unescape(_match: string, code: string): string {

@@ -12,7 +12,7 @@ export type ActionOutcome = {
   readonly exitCode: number | null;
   readonly signal: string | null;
   readonly outputTail: string;
-  /** Empty on success. */
+  /** Why the action failed. Empty on success. */
   readonly error: string;
   /** The index of the action that failed. Absent if unknown. */
   readonly position?: number;
@@ -44,7 +44,7 @@ export type ActionContext = {
   readonly env: Readonly<Record<string, string>>;
   /** The event as one line of JSON. */
   readonly input: string;
-  /** Mail recipients that earlier attempts of this run have settled. */
+  /** Mail recipients that accepted or permanently refused the mail in earlier attempts of this run. */
   readonly recipients?: readonly RecipientResult[] | undefined;
   readonly clock: Clock;
   /** Cancels the action. */

@@ -3,7 +3,7 @@ import { truncate } from "../../common/text/truncate.js";
 import { postableAlert } from "../notices/alerts.js";
 import type { Alert } from "../notices/alerts.js";
 import type { ActionContext, ActionOutcome } from "./action.js";
-import { requestTo, secretOf } from "./receiver.js";
+import { buildReceiverRequest, readReceiverSecret } from "./receiver.js";
 import { postWithResponse } from "./send.js";
 
 const ALERTS_PATH = "/api/v2/alerts";
@@ -20,7 +20,7 @@ export async function postAlerts(
   alerts: readonly Alert[],
   context: Pick<ActionContext, "clock" | "signal">,
 ): Promise<ActionOutcome> {
-  const request = await requestTo(action, await secretOf(action));
+  const request = await buildReceiverRequest(action, await readReceiverSecret(action));
   const post = (body: readonly object[]): ReturnType<typeof postWithResponse> =>
     postWithResponse({ ...request, url: alertsUrl(request.url), body: JSON.stringify(body) }, context);
   const probe = await post([]);
@@ -43,7 +43,7 @@ export async function postAlerts(
   return rejected ?? last;
 }
 
-/** Keeps a path prefix and a query, and accepts the full URL of the endpoint. */
+/** Appends the alerts path to the base URL, unless it is there already. Keeps a path prefix and a query. */
 function alertsUrl(base: string): string {
   const url = new URL(base);
   const path = url.pathname.replace(/(?<!\/)\/+$/, "");

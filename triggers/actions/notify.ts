@@ -8,7 +8,7 @@ import type { Notice } from "../notices/notice.js";
 import { EMPTY_OUTCOME, failedOutcome } from "./action.js";
 import type { ActionContext, ActionOutcome } from "./action.js";
 import { postAlerts } from "./alertmanager.js";
-import { requestTo, secretOf } from "./receiver.js";
+import { buildReceiverRequest, readReceiverSecret } from "./receiver.js";
 import type { HttpReceiver } from "./receiver.js";
 import { postMessage } from "./send.js";
 
@@ -18,7 +18,7 @@ export async function runNotify(action: NotifyAction, context: ActionContext): P
   try {
     const outcome =
       action.via === "mail"
-        ? await sendMail(action, await secretOf(action), notice, context)
+        ? await sendMail(action, await readReceiverSecret(action), notice, context)
         : await post(action, notice, context);
     return { ...outcome, outputTail: `${outcome.outputTail}\n${notice.text}`.trimStart() };
   } catch (thrown) {
@@ -29,8 +29,8 @@ export async function runNotify(action: NotifyAction, context: ActionContext): P
 async function post(action: HttpReceiver, notice: Notice, context: ActionContext): Promise<ActionOutcome> {
   if (action.via === "alertmanager")
     return postAlerts(action, [alertOf(notice, action.labels, context.clock.wallMs())], context);
-  const secret = await secretOf(action);
-  const request = await requestTo(action, secret);
+  const secret = await readReceiverSecret(action);
+  const request = await buildReceiverRequest(action, secret);
   let outcome = EMPTY_OUTCOME;
   for (const body of bodiesFor(action.via, secret, notice, context.input)) {
     outcome = await postMessage({ ...request, body: JSON.stringify(body) }, context);

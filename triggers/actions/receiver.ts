@@ -8,8 +8,8 @@ import type { HttpMessage } from "./send.js";
 
 export type HttpReceiver = Exclude<NotifyAction, { readonly via: "mail" }>;
 
-/** The receiver's password, routing key or URL. Empty if it needs none. Throws if its file is unusable. */
-export async function secretOf(action: NotifyAction): Promise<string> {
+/** Reads the receiver's password, routing key or URL. Empty if it needs none. Throws if its file is unusable. */
+export async function readReceiverSecret(action: NotifyAction): Promise<string> {
   const read = async (text: string | undefined, file: string | undefined, key: string): Promise<string> =>
     text ?? (file === undefined ? "" : (await readSecretFile(file, key)).trim());
   if (action.via === "mail") return read(action.password, action.password_file, "password_file");
@@ -23,8 +23,11 @@ export async function secretOf(action: NotifyAction): Promise<string> {
   );
 }
 
-/** The parts common to all requests to a receiver. @throws ClusterduckError if `headers_file` is unusable. */
-export async function requestTo(action: HttpReceiver, secret: string): Promise<Omit<HttpMessage, "body">> {
+/** Builds a request to a receiver, without a body. @throws ClusterduckError if `headers_file` is unusable. */
+export async function buildReceiverRequest(
+  action: HttpReceiver,
+  secret: string,
+): Promise<Omit<HttpMessage, "body">> {
   const { via, timeoutMs } = action;
   const { headers = {}, headers_file: file, tls } = via === "url" || via === "alertmanager" ? action : {};
   const configured = Object.entries({ ...headers, ...(file === undefined ? {} : await readHeaders(file)) });

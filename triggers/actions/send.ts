@@ -15,7 +15,7 @@ import type { SentRequest } from "./without-secrets.js";
 
 export type HttpMessage = SentRequest & {
   readonly body: string;
-  /** Default: the system's CAs. */
+  /** The TLS settings. By default the system's CAs are trusted. */
   readonly tls?: TlsOption | undefined;
   /** Covers the request and the response. */
   readonly timeoutMs: number;
@@ -23,7 +23,7 @@ export type HttpMessage = SentRequest & {
   readonly refusalIn?: (body: string) => ReceiverRefusal | null;
 };
 
-type Response = {
+type HttpResponse = {
   readonly status: number;
   /** The end of the body, without secrets. */
   readonly text: string;
@@ -53,7 +53,7 @@ export async function postMessage(
 export async function postWithResponse(
   original: HttpMessage,
   { clock, signal }: Pick<ActionContext, "clock" | "signal">,
-): Promise<{ readonly outcome: ActionOutcome; readonly response: Response | null }> {
+): Promise<{ readonly outcome: ActionOutcome; readonly response: HttpResponse | null }> {
   const message = { ...original, headers: { ...basicAuthOf(original.url), ...original.headers } };
   const origin = originOf(message.url);
   const timeout = new AbortController();
@@ -61,11 +61,11 @@ export async function postWithResponse(
   const cancel = clock.deadline(message.timeoutMs, () => timeout.abort());
   let dispatcher: Dispatcher | null = null;
   try {
-    dispatcher = await dispatcherFor(message);
+    dispatcher = await createDispatcher(message);
     const { url, headers, body } = message;
     const options = { method: "POST", headers, body, dispatcher, signal: limit } as const;
     const pending = request(url, { ...options, headersTimeout: 0, bodyTimeout: 0 });
-    const reply = await Promise.race([pending, aborted(limit)]);
+    const reply = await Promise.race([pending, rejectOnAbort(limit)]);
     const cancelBody = clock.deadline(BODY_MAX_MS, () => timeout.abort());
     const text = await readTail(reply.body).finally(cancelBody);
     const dateMs = Date.parse(String(reply.headers["date"]));
@@ -74,7 +74,7 @@ export async function postWithResponse(
       text: withoutSecrets(text, message),
       dateMs: Number.isNaN(dateMs) ? null : dateMs,
     };
-    const waitMs = retryAfter(reply.headers, response.dateMs ?? clock.wallMs());
+    const waitMs = retryAfterMs(reply.headers, response.dateMs ?? clock.wallMs());
     return {
       outcome: outcomeOf(response, { origin, waitMs, refusal: message.refusalIn?.(text) ?? null }),
       response,
@@ -93,7 +93,7 @@ export async function postWithResponse(
 }
 
 /** A new connection per message: events are rare, and an idle connection may have died. */
-async function dispatcherFor({ url, tls }: HttpMessage): Promise<Dispatcher> {
+async function createDispatcher({ url, tls }: HttpMessage): Promise<Dispatcher> {
   const { hostname, port, protocol } = new URL(url);
   const address = { kind: "tcp", host: hostname.replace(/^\[|\]$/g, ""), port: Number(port) || 443 } as const;
   const material = protocol === "https:" ? await loadClientTls(tls ?? true, address) : undefined;
@@ -104,8 +104,8 @@ async function dispatcherFor({ url, tls }: HttpMessage): Promise<Dispatcher> {
   });
 }
 
-/** Needed because a request ignores its signal while it waits for a proxy to connect. */
-function aborted(signal: AbortSignal): Promise<never> {
+/** Rejects when `signal` aborts. A request ignores its own signal while it waits for a proxy to connect. */
+function rejectOnAbort(signal: AbortSignal): Promise<never> {
   return new Promise((_resolve, reject) => {
     const stop = (): void => reject(new Error("aborted"));
     if (signal.aborted) stop();
@@ -138,7 +138,7 @@ async function readTail(body: AsyncIterable<Buffer>): Promise<string> {
 }
 
 function outcomeOf(
-  { status, text }: Response,
+  { status, text }: HttpResponse,
   {
     origin,
     waitMs,
@@ -159,8 +159,8 @@ function outcomeOf(
     : failure(refusal.status, `, but ${refusal.reason}`);
 }
 
-/** In seconds, or a date on the receiver's clock (RFC 9110, section 10.2.3). Some receivers send fractions. */
-function retryAfter(headers: Dispatcher.ResponseData["headers"], nowMs: number): number {
+/** Parses Retry-After: seconds (some receivers send fractions), or a date on the receiver's clock (RFC 9110). */
+function retryAfterMs(headers: Dispatcher.ResponseData["headers"], nowMs: number): number {
   const value = String(headers["retry-after"] ?? "").trim();
   const waitMs = /^[\d.]+$/.test(value) ? Math.ceil(Number(value) * 1_000) : Date.parse(value) - nowMs;
   return Number.isFinite(waitMs) ? Math.max(0, waitMs) : 0;

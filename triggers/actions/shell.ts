@@ -33,7 +33,7 @@ export async function runShell(action: ShellAction, context: ActionContext): Pro
       ...(identity ?? {}),
     });
     output = (output + outcome.output).slice(-OUTPUT_TAIL_BYTES);
-    const error = (await missingDirectory(outcome, action)) ?? errorOf(outcome, nameOf(command, at), action);
+    const error = (await checkCwd(outcome, action)) ?? errorOf(outcome, commandLabel(command, at), action);
     if (error !== null) {
       return {
         isSuccess: false,
@@ -47,8 +47,8 @@ export async function runShell(action: ShellAction, context: ActionContext): Pro
   return { isSuccess: true, exitCode: 0, signal: null, outputTail: output, error: "" };
 }
 
-/** Node reports a missing working directory misleadingly, as "spawn /bin/sh ENOENT". */
-async function missingDirectory(outcome: CommandOutcome, { cwd }: ShellAction): Promise<string | null> {
+/** Returns an error if `cwd` is missing. Node reports that misleadingly, as "spawn /bin/sh ENOENT". */
+async function checkCwd(outcome: CommandOutcome, { cwd }: ShellAction): Promise<string | null> {
   if (outcome.kind !== "notStarted" || cwd === null) return null;
   const isDirectory = await stat(cwd).then(
     (stats) => stats.isDirectory(),
@@ -60,7 +60,7 @@ async function missingDirectory(outcome: CommandOutcome, { cwd }: ShellAction): 
 }
 
 /** A command's number and program. Its arguments may hold a password, and errors are visible to all users. */
-function nameOf(command: string, at: number): string {
+function commandLabel(command: string, at: number): string {
   const [, program] = /^(?:exec )?'?([\w./-]{1,80})'?(?:\s|$)/.exec(command) ?? [];
   return program === undefined ? `${at + 1}` : `${at + 1} (${program})`;
 }

@@ -15,7 +15,7 @@ import { postMessage } from "./send.js";
 export async function runWebhook(action: WebhookAction, context: ActionContext): Promise<ActionOutcome> {
   let secrets: readonly string[];
   try {
-    secrets = await secretsOf(action);
+    secrets = await readSigningSecrets(action);
   } catch (thrown) {
     return failedOutcome(messageOf(thrown));
   }
@@ -35,8 +35,8 @@ export async function runWebhook(action: WebhookAction, context: ActionContext):
   return postMessage({ url, headers, body, tls, timeoutMs, secrets }, context);
 }
 
-/** Read for each message, so that a new secret applies immediately. One per line, to allow key rotation. */
-async function secretsOf({ secrets, secretFile }: WebhookAction): Promise<readonly string[]> {
+/** Reads the signing secrets, one per line. The file is read for each message, so that keys can be rotated. */
+async function readSigningSecrets({ secrets, secretFile }: WebhookAction): Promise<readonly string[]> {
   if (secretFile === null) return secrets;
   const lines = (await readSecretFile(secretFile, "secret_file")).split("\n").map((line) => line.trim());
   return lines.filter((line) => line !== "");

@@ -20,7 +20,7 @@ const SECRET_CHARS_MIN = 6;
 /** Redacts a request's secrets from a response. Many receivers echo an unknown path or a rejected token. */
 export function withoutSecrets(text: string, { url, headers, secrets = [] }: SentRequest): string {
   const { username, password, pathname, search, searchParams } = new URL(url);
-  const words = [
+  const candidates = [
     ...secrets,
     `${pathname}${search}`,
     ...[username, password, ...pathname.split("/"), ...searchParams.values()],
@@ -30,14 +30,14 @@ export function withoutSecrets(text: string, { url, headers, secrets = [] }: Sen
         : [value, ...value.split(" ")],
     ),
   ];
-  return words
-    .flatMap((word) => [word, percentDecode(word)])
-    .filter((word) => word.length >= SECRET_CHARS_MIN)
+  return candidates
+    .flatMap((value) => [value, percentDecode(value)])
+    .filter((value) => value.length >= SECRET_CHARS_MIN)
     .sort((a, b) => b.length - a.length)
-    .reduce((shown, word) => shown.replaceAll(word, "(secret)"), text);
+    .reduce((redacted, value) => redacted.replaceAll(value, "(secret)"), text);
 }
 
-/** Returns text with invalid percent-encoding unchanged. */
-export function percentDecode(word: string): string {
-  return tryOr(() => decodeURIComponent(word), word);
+/** Decodes percent-encoding. Invalid input is returned unchanged. */
+export function percentDecode(value: string): string {
+  return tryOr(() => decodeURIComponent(value), value);
 }

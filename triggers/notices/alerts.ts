@@ -14,7 +14,7 @@ const CLOCK_TOLERANCE_MS = 2_000;
 
 type Labels = Readonly<Record<string, string>>;
 
-/** Times are Unix milliseconds of our clock. */
+/** An alert before conversion to Alertmanager's format. Times are Unix milliseconds of our clock. */
 export type Alert = {
   /** The alert's identity. It names no receiver, so that the members of an Alertmanager cluster can deduplicate it. */
   readonly labels: Labels;
@@ -23,7 +23,7 @@ export type Alert = {
   readonly end: { readonly expiresInMs: number } | { readonly resolvedAtMs: number };
 };
 
-/** @param configured The receiver's `labels`. */
+/** Converts any notice to an alert. @param configured The receiver's `labels`. */
 export function alertOf(notice: Notice, configured: Labels, nowMs: number): Alert {
   const { title, text, cluster, incident, failover, event, isTest } = notice;
   if (incident !== null) return incidentAlert(incident, { cluster, atMs: notice.atMs }, configured);
@@ -48,7 +48,7 @@ export function alertOf(notice: Notice, configured: Labels, nowMs: number): Aler
   };
 }
 
-/** The labels stay the same from the first message about an incident to the last. */
+/** The alert for an incident. Its labels never change. The phase "over" means resolved. */
 export function incidentAlert(
   incident: IncidentReport,
   { cluster, atMs }: Pick<Notice, "cluster" | "atMs">,
@@ -73,7 +73,7 @@ export function incidentAlert(
   };
 }
 
-/** It has its own name, so that a route can treat it as less urgent than an incident. */
+/** The alert for expiring certificates. It has its own `alertname`, so a route can treat it as less urgent. */
 export function certificateAlert(report: CertificateReport, atMs: number, configured: Labels): Alert {
   const { cluster, addrs, nodes, endsAtMs, sinceMs, phase } = report;
   const { title, text } = certificateText(report);

@@ -60,7 +60,7 @@ function hasMarkup(text: string): boolean {
   return MARKUP.some((pattern) => pattern.test(text));
 }
 
-/** Slack links a URL even inside code. */
+/** Breaks links and mentions with zero-width spaces, because Slack links a URL even inside code. */
 function withoutLinks(word: string, addrs: ReadonlySet<string>): string {
   return addrs.has(word) ? word : word.replaceAll(INSIDE_LINK, ZERO_WIDTH_SPACE);
 }

@@ -7,7 +7,7 @@ import type { SmtpError } from "./smtp.js";
 const REASON_MAX_CHARACTERS = 400;
 const TRANSACTION_COMMANDS: ReadonlySet<string> = new Set(["MAIL FROM", "RCPT TO", "DATA"]);
 
-/** A refused greeting or login is not permanent: it says nothing about the mail, and password files are rotated. */
+/** Whether a retry is useless. A refused greeting or login is retried: the server or the password file may change. */
 export function isPermanent({ command = "", responseCode = 0, response = "" }: SmtpError): boolean {
   // Old servers reply 552 instead of 452 to "too many recipients" (RFC 5321, section 4.5.3.1.10).
   if (command === "RCPT TO" && /^552[ -](5\.5\.3|.*too many)/i.test(response)) return false;
@@ -36,7 +36,7 @@ export function sanitizeSmtpText(text: string, { username = "" }: MailSettings, 
     Buffer.from(each).toString("base64"),
   );
   return (password === "" ? [] : [...encoded, password])
-    .reduce((shown, secret) => shown.replaceAll(secret, "(secret)"), text)
+    .reduce((redacted, secret) => redacted.replaceAll(secret, "(secret)"), text)
     .replaceAll(/\p{Cc}+/gu, " ")
     .trim()
     .slice(0, REASON_MAX_CHARACTERS);

@@ -6,13 +6,13 @@ import type { Notice } from "./notice.js";
 
 export type MailMessage = {
   readonly from: string;
-  /** Without display names and duplicates. */
+  /** The recipient addresses, without display names and duplicates. */
   readonly to: readonly string[];
   readonly content: Buffer;
 };
 
 export type MailIdentity = {
-  /** The same for every attempt, so that mailboxes can drop the copy sent after a lost reply. */
+  /** The Message-ID's local part. All attempts share it, so mailboxes can drop a copy sent after a lost reply. */
   readonly id: string;
   /** Appended to local users such as `root`. */
   readonly localDomain: string;

@@ -12,7 +12,7 @@ import type { Notice } from "./notice.js";
 import { SmtpSession, tlsModeOf } from "./smtp.js";
 import type { SmtpError } from "./smtp.js";
 
-/** The result is known before QUIT, so its reply is not worth a long wait. */
+/** How long to wait for the reply to QUIT. It is short because the result is already known. */
 const QUIT_MAX_MS = 1_000;
 const IMPLICIT_TLS_PORT = 465;
 const ERROR_MAX_CHARACTERS = 2_000;
@@ -21,8 +21,8 @@ const ERROR_MAX_CHARACTERS = 2_000;
 type Failure = { readonly address: string; readonly reason: string };
 
 /**
- * Makes one attempt to hand a mail to the server, for the recipients that earlier attempts have not settled.
- * It succeeds only if every recipient has the mail. Never rejects.
+ * Makes one attempt to send a mail, skipping recipients that were accepted or permanently refused earlier.
+ * It succeeds only if the server has accepted the mail for every recipient. Never rejects.
  */
 export async function sendMail(
   action: Extract<NotifyAction, { readonly via: "mail" }>,

@@ -14,9 +14,9 @@ export type Notice = {
   readonly text: string;
   readonly cluster: string;
   readonly atMs: number;
-  /** Null if the event is not about an incident. */
+  /** The incident that the notice reports, or null. */
   readonly incident: IncidentReport | null;
-  /** Set when the notice reports a change of the primary. That change is already over. */
+  /** Set when the notice reports a completed change of the primary. */
   readonly failover?: FailoverReport;
   /** Set when the notice reports that certificates of nodes expire, or were renewed. */
   readonly certificate?: CertificateReport;
@@ -46,7 +46,7 @@ type ActionEvent = {
   readonly test?: string;
 };
 
-/** @param input The event as JSON. */
+/** Builds the notice for an event. @param input The event as JSON. */
 export function noticeOf(input: string): Notice {
   const event = JSON.parse(input) as ActionEvent;
   const { type, index, node, allAddrs, incident } = event;
@@ -60,7 +60,7 @@ export function noticeOf(input: string): Notice {
 
 function contentOf(event: ActionEvent): Omit<Notice, "event" | "addrs"> {
   const { atMs, incident, failover, certificate } = event;
-  // Receivers identify an incident by its first cluster, so that must not change until it is resolved.
+  // Receivers identify an incident by the cluster in which it began, so the notice always names that one.
   const cluster = incident?.began ?? event.cluster;
   if (failover !== undefined && event.test === undefined) {
     const title = `${failoverTitle(failover)}${titleSuffix(failover)}`;
@@ -126,6 +126,6 @@ function textOf(event: ActionEvent): Pick<Notice, "title" | "text"> {
 /** The command that the reader can run next. */
 export function hintOf({ incident, failover }: Notice, quote = ""): readonly string[] {
   if (failover !== undefined) return [`Details: ${quote}duckctl failovers show ${failover.id}${quote}`];
-  const isOpen = incident !== null && incident.phase !== "over" && incident.phase !== "acknowledged";
-  return isOpen ? [`To acknowledge: ${quote}duckctl incidents ack ${incident.id}${quote}`] : [];
+  const needsAck = incident !== null && incident.phase !== "over" && incident.phase !== "acknowledged";
+  return needsAck ? [`To acknowledge: ${quote}duckctl incidents ack ${incident.id}${quote}`] : [];
 }

@@ -8,7 +8,7 @@ export type ReceiverRefusal = {
   readonly status: number;
 };
 
-/** Returns null if the notification was accepted. */
+/** Finds a receiver's error in a 2xx response body. Returns null if the notification was accepted. */
 export function refusalIn(via: NotifyAction["via"], body: string): ReceiverRefusal | null {
   // The response format of an arbitrary URL is unknown.
   if (via === "url") return null;

@@ -8,7 +8,7 @@ import { mailServerOf, mustProtectPassword } from "../../common/config/schema/ma
 import { loadClientTls } from "../../common/tls/client-options.js";
 import type { MailMessage } from "./mail-message.js";
 
-/** Replies are stored in the run's record. One line has at most 512 bytes (RFC 5321, section 4.5.3.1.5). */
+/** Limits replies, which are stored in the run's record. One line has at most 512 bytes (RFC 5321, 4.5.3.1.5). */
 const RESPONSE_MAX_BYTES = 8 * 1024;
 /** Disables nodemailer's own timeouts, such as 30 s for the greeting: the receiver's `timeout` is the only limit. */
 const NO_TIMEOUT_MS = 2 ** 31 - 1;
@@ -113,7 +113,7 @@ export class SmtpSession {
     await this.#step((done) => this.#connection.login({ user, pass: password }, done));
   }
 
-  /** Never rejects. */
+  /** Sends the mail and reports the recipients that failed. Never rejects. */
   async send({ from, to, content }: MailMessage): Promise<SendResult> {
     // nodemailer records refused recipients in the envelope. Its error omits them if a later command fails.
     const envelope: SMTPConnection.Envelope & { rejectedErrors?: SmtpError[] } = { from, to: [...to] };

@@ -97,11 +97,11 @@ function Line({ time, children }: { readonly time: string; readonly children: pr
 
 /** Each vote carries its own copy of an observation. Keeps the newest per observer and check. */
 function evidenceOf(ballots: readonly Ballot[]): Ballot["evidence"] {
-  const known = new Map<string, Ballot["evidence"][number]>();
+  const newest = new Map<string, Ballot["evidence"][number]>();
   for (const each of ballots.flatMap(({ evidence }) => evidence)) {
     const key = `${each.observer} ${each.check}`;
-    const before = known.get(key);
-    if (before === undefined || each.ageMs < before.ageMs) known.set(key, each);
+    const before = newest.get(key);
+    if (before === undefined || each.ageMs < before.ageMs) newest.set(key, each);
   }
-  return [...known.values()].sort((left, right) => right.ageMs - left.ageMs);
+  return [...newest.values()].sort((left, right) => right.ageMs - left.ageMs);
 }

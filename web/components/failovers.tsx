@@ -10,7 +10,7 @@ import { timeOffset } from "../text/time.js";
 import { CliCommand } from "./cli-command.js";
 import { Mark } from "./mark.js";
 
-const SHOWN = 5;
+const FAILOVERS_SHOWN = 5;
 
 /** The failovers of the last day, for the front page. */
 export function RecentFailovers({ failovers }: { readonly failovers: readonly FailoverJson[] }) {
@@ -19,7 +19,7 @@ export function RecentFailovers({ failovers }: { readonly failovers: readonly Fa
     <section>
       <h2>Recent failovers</h2>
       <ul class="problems">
-        {failovers.slice(0, SHOWN).map(({ id, cluster, summary, text, lostBytes }) => (
+        {failovers.slice(0, FAILOVERS_SHOWN).map(({ id, cluster, summary, text, lostBytes }) => (
           <li key={id}>
             <Mark kind={(lostBytes ?? 0) > 0 ? "degraded" : "healthy"} />
             <p>
@@ -33,7 +33,7 @@ export function RecentFailovers({ failovers }: { readonly failovers: readonly Fa
           </li>
         ))}
       </ul>
-      {failovers.length > SHOWN && <CliCommand text="duckctl failovers list" />}
+      {failovers.length > FAILOVERS_SHOWN && <CliCommand text="duckctl failovers list" />}
     </section>
   );
 }
@@ -44,7 +44,7 @@ export function Failovers({ cluster }: { readonly cluster: string }) {
   const [newest] = useState(newestOnly);
   const load = (): void =>
     void newest(apiGet<readonly FailoverJson[]>(`failovers?cluster=${encodeURIComponent(cluster)}`), (all) =>
-      setFailovers(all.slice(0, SHOWN)),
+      setFailovers(all.slice(0, FAILOVERS_SHOWN)),
     ).catch(() => undefined);
   useEffect(load, [cluster, effectsIndex.value]);
   if (failovers.length === 0) return null;
@@ -52,7 +52,7 @@ export function Failovers({ cluster }: { readonly cluster: string }) {
     <section class="failovers">
       <h2>Failover history</h2>
       {failovers.map(({ id, summary, text, began, backups, steps }) => (
-        // Steps are recorded shortly after the change, without an event.
+        // Refetch on toggle: steps are recorded shortly after the failover, without an event.
         <details key={id} onToggle={load}>
           <summary>
             {summary}

@@ -3,8 +3,8 @@ import { useEffect, useState } from "preact/hooks";
 import { parseLogLine, roundedNumber } from "../../common/logging/log-format.js";
 import { clockTime } from "../text/time.js";
 
-const LINES = 500;
-const KINDS: Readonly<Record<string, string>> = { error: "down", warn: "degraded" };
+const LINES_MAX = 500;
+const LEVEL_CLASSES: Readonly<Record<string, string>> = { error: "down", warn: "degraded" };
 
 type Line = { readonly number: number; readonly text: string };
 
@@ -18,7 +18,9 @@ export function Log({ id }: { readonly id: string }) {
     // The coordinator resends its recent lines after a reconnect.
     source.onopen = () => setLines([]);
     source.onmessage = ({ data }: MessageEvent<string>) =>
-      setLines((known) => [{ number: (known[0]?.number ?? 0) + 1, text: data }, ...known].slice(0, LINES));
+      setLines((previous) =>
+        [{ number: (previous[0]?.number ?? 0) + 1, text: data }, ...previous].slice(0, LINES_MAX),
+      );
     return () => {
       source.close();
       setLines([]);
@@ -45,7 +47,7 @@ function LogLine({ text }: { readonly text: string }) {
       <time dateTime={time} class="quiet">
         {clockTime(time, Date.now())}
       </time>{" "}
-      {level in KINDS && <span class={`word ${KINDS[level]}`}>{level} </span>}
+      {level in LEVEL_CLASSES && <span class={`word ${LEVEL_CLASSES[level]}`}>{level} </span>}
       <b>{event}</b>
       {fields
         .filter(([, value]) => value !== "")

@@ -42,7 +42,7 @@ export function NodeActions({ node, path }: { readonly node: NodeJson; readonly 
       </p>
     );
   }
-  const act = async (chosen: Action, form: HTMLFormElement | null): Promise<void> => {
+  const submitAction = async (chosen: Action, form: HTMLFormElement | null): Promise<void> => {
     const data = form === null ? null : new FormData(form);
     // A removal has no reason or duration.
     const body =
@@ -65,8 +65,8 @@ export function NodeActions({ node, path }: { readonly node: NodeJson; readonly 
       setOutput(apiErrorText(thrown));
     }
   };
-  const begin = (chosen: Action): void => {
-    if (!ACTIONS[chosen].takesOut) return void act(chosen, null);
+  const startAction = (chosen: Action): void => {
+    if (!ACTIONS[chosen].takesOut) return void submitAction(chosen, null);
     setAction(chosen);
     dialog.current?.showModal();
   };
@@ -76,13 +76,13 @@ export function NodeActions({ node, path }: { readonly node: NodeJson; readonly 
         Check now
       </button>
       {offered.map((each) => (
-        <button key={each} type="button" onClick={() => begin(each)}>
+        <button key={each} type="button" onClick={() => startAction(each)}>
           {ACTIONS[each].label}
         </button>
       ))}
       <output>{output}</output>
       <dialog ref={dialog} aria-labelledby="action-title">
-        <form method="dialog" onSubmit={({ currentTarget }) => void act(action, currentTarget)}>
+        <form method="dialog" onSubmit={({ currentTarget }) => void submitAction(action, currentTarget)}>
           <h2 id="action-title">
             {ACTIONS[action].label} {addr}
           </h2>
@@ -104,7 +104,7 @@ export function NodeActions({ node, path }: { readonly node: NodeJson; readonly 
               </label>
             </>
           )}
-          {leavesUnderHalf(node) && (
+          {leavesMinority(node) && (
             <label>
               This leaves fewer than half of the nodes of {cluster} in rotation. Type the cluster name to
               confirm
@@ -132,7 +132,7 @@ function observationText({ check, outcome, reason, latencyMs }: ObservationJson)
   return `${check}: ${outcome}${reason === "" ? ` in ${latencyMs.toFixed(1)} ms` : ` (${reason})`}`;
 }
 
-function leavesUnderHalf({ cluster, active }: NodeJson): boolean {
+function leavesMinority({ cluster, active }: NodeJson): boolean {
   const members = nodesOf(cluster);
   const left = members.filter(({ value }) => value.active).length - (active ? 1 : 0);
   return active && left * 2 < members.length;

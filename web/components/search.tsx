@@ -6,7 +6,7 @@ import { nodes, status } from "../live/store.js";
 import { navigate, pathTo } from "../route.js";
 
 const isOpen = signal(false);
-const SHOWN = 12;
+const RESULTS_MAX = 12;
 
 export function openSearch(): void {
   isOpen.value = true;
@@ -63,5 +63,7 @@ function search(text: string): readonly { readonly path: string; readonly name: 
     path: pathTo({ cluster: name }),
   }));
   const members = [...nodes.value.values()].map(({ value }) => ({ name: keyOf(value), path: pathTo(value) }));
-  return [...clusters, ...members].filter(({ name }) => name.toLowerCase().includes(query)).slice(0, SHOWN);
+  return [...clusters, ...members]
+    .filter(({ name }) => name.toLowerCase().includes(query))
+    .slice(0, RESULTS_MAX);
 }

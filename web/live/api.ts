@@ -10,18 +10,18 @@ export class ApiError extends Error {
   }
 }
 
-/** @throws ApiError, or TypeError if the coordinator is unreachable. */
+/** Gets JSON from the REST API. @throws ApiError, or TypeError if the coordinator is unreachable. */
 export async function apiGet<Body>(path: string): Promise<Body> {
-  return read(await fetch(`/api/v1/${path}`, { headers: { accept: "application/json" } }));
+  return parseResponse(await fetch(`/api/v1/${path}`, { headers: { accept: "application/json" } }));
 }
 
-/** @throws like `apiGet`. */
+/** Sends JSON to the REST API and returns the response. @throws like `apiGet`. */
 export async function apiSend<Body>(path: string, body: object, method = "POST"): Promise<Body> {
   const headers = { "content-type": "application/json" };
-  return read(await fetch(`/api/v1/${path}`, { method, headers, body: JSON.stringify(body) }));
+  return parseResponse(await fetch(`/api/v1/${path}`, { method, headers, body: JSON.stringify(body) }));
 }
 
-async function read<Body>(response: Response): Promise<Body> {
+async function parseResponse<Body>(response: Response): Promise<Body> {
   if (response.ok) return (await response.json()) as Body;
   const problem = (await response.json().catch(() => ({}))) as {
     detail?: string;

@@ -9,29 +9,29 @@ import * as store from "./store.js";
 
 const LOCK = "clusterduck-stream";
 const KINDS = ["change", "status", "beat"] as const;
-/** "reconnected" is generated locally when the stream reopens. */
+/** An event of the stream. "beat" is a heartbeat; "reconnected" is generated locally when the stream reopens. */
 type Message = { readonly kind: (typeof KINDS)[number] | "reconnected"; readonly data: string };
 
 const RETRY_MS = 1_000;
 
 /** Keeps the store in sync with the coordinator for as long as the page is open. */
 export async function syncStore(): Promise<void> {
-  await load();
+  await loadFullState();
   const otherTabs = new BroadcastChannel(LOCK);
   otherTabs.onmessage = ({ data }: MessageEvent<Message>) => handleMessage(data);
   await navigator.locks.request(LOCK, async () => {
     for (;;) {
-      await stream((message) => {
+      await streamEvents((message) => {
         handleMessage(message);
         otherTabs.postMessage(message);
       });
-      await load();
+      await loadFullState();
     }
   });
 }
 
 /** Loads the full state, retrying until it succeeds. */
-async function load(): Promise<void> {
+async function loadFullState(): Promise<void> {
   for (;;) {
     try {
       const [status, nodes, histories, session] = await Promise.all([
@@ -54,9 +54,9 @@ async function load(): Promise<void> {
   }
 }
 
-/** Resolves when the coordinator cannot resume the stream. The caller must then reload the full state. */
-function stream(onMessage: (message: Message) => void): Promise<void> {
-  const source = new EventSource(`/api/v1/events?since=${store.index.value}`);
+/** Streams events until the coordinator cannot resume the stream. The caller must then reload the full state. */
+function streamEvents(onMessage: (message: Message) => void): Promise<void> {
+  const source = new EventSource(`/api/v1/events?since=${store.appliedIndex.value}`);
   for (const kind of KINDS)
     source.addEventListener(kind, ({ data }: MessageEvent<string>) => onMessage({ kind, data }));
   let hasOpened = false;
@@ -95,7 +95,7 @@ const LAGGING_BEATS_MAX = 5;
 let laggingBeats = 0;
 
 function onHeartbeat({ at, index }: { readonly at: string; readonly index: number }): void {
-  laggingBeats = index < store.index.value ? laggingBeats + 1 : 0;
+  laggingBeats = index < store.appliedIndex.value ? laggingBeats + 1 : 0;
   if (laggingBeats > LAGGING_BEATS_MAX) location.reload();
   else store.recordHeartbeat(at);
 }

@@ -30,7 +30,7 @@ export type NodeChange = {
   readonly cutIndex: number;
 };
 
-/** Oldest first. The first entry is the state at the start of the retained history, not a real change. */
+/** A node's state changes, oldest first. The first entry is its state at the start of the retained history. */
 export type History = {
   readonly cluster: string;
   readonly addr: string;
@@ -41,10 +41,10 @@ export function keyOf({ cluster, addr }: { readonly cluster: string; readonly ad
   return `${cluster}/${addr}`;
 }
 
-/** The current user of the web UI. */
+/** The current user of the web UI. A "guest" has not signed in and has read-only access. */
 export type UiSession = {
   readonly name: string;
   readonly role: "guest" | "viewer" | "operator" | "admin";
-  /** Null means all clusters. */
+  /** The clusters that the user's role is limited to. Null means all clusters. */
   readonly clusters: readonly string[] | null;
 };

@@ -13,7 +13,7 @@ export const histories = signal<ReadonlyMap<string, Signal<History>>>(new Map())
 /** True if the coordinator requires sign-in before it shows anything. */
 export const needsSignIn = signal(false);
 /** The latest log index that the store reflects. */
-export const index = signal(0);
+export const appliedIndex = signal(0);
 /** Log index of the latest trigger run, delivery or failover event. Views of a decision's effects watch it. */
 export const effectsIndex = signal(0);
 /** All proxy states as one string, so that views can refetch when any of them changes. */
@@ -33,10 +33,12 @@ export const signInProblem = signal("");
 /** Time of the last heartbeat by the browser's clock, or 0 before the first. */
 export const heartbeatMs = signal(0);
 
-/** The coordinator sends a heartbeat every second. */
+/** Without a heartbeat for this long, the page is offline. The coordinator sends one every second. */
 const SILENCE_MS = 3_000;
-export const isOnline = computed(() => heartbeatMs.value > 0 && tick.value - heartbeatMs.value < SILENCE_MS);
-const tick = signal(Date.now());
+export const isOnline = computed(
+  () => heartbeatMs.value > 0 && browserClockMs.value - heartbeatMs.value < SILENCE_MS,
+);
+const browserClockMs = signal(Date.now());
 
 /**
  * Since when there has been no leader, by the coordinator's clock. Node and proxy data is that old. Null if there is a
@@ -58,8 +60,8 @@ export function nodesOf(cluster: string): readonly Signal<NodeJson>[] {
 
 export function advanceClock(): void {
   batch(() => {
-    tick.value = Date.now();
-    clockMs.value = tick.value + skewMs;
+    browserClockMs.value = Date.now();
+    clockMs.value = browserClockMs.value + skewMs;
     if (isOnline.value || heartbeatMs.value === 0) liveClockMs.value = clockMs.value;
   });
 }
@@ -85,24 +87,30 @@ export function resetStore(loaded: {
 }): void {
   batch(() => {
     status.value = loaded.status;
-    index.value = loaded.status.appliedIndex;
+    appliedIndex.value = loaded.status.appliedIndex;
     nodes.value = new Map(loaded.nodes.map((node) => [keyOf(node), signal(node)]));
     histories.value = new Map(loaded.histories.map((history) => [keyOf(history), signal(history)]));
   });
 }
 
-export function applyUpdate({ index: at, at: atIso, events, nodes: touched, removed }: StoreUpdate): void {
+export function applyUpdate({
+  index: at,
+  at: atIso,
+  events,
+  nodes: changedNodes,
+  removed,
+}: StoreUpdate): void {
   // Already applied: resent after a reconnect, or included in the initial load.
-  if (at <= index.value) return;
+  if (at <= appliedIndex.value) return;
   batch(() => {
-    index.value = at;
+    appliedIndex.value = at;
     if (events.some(({ type }) => /^(run\.|delivery\.|failover$)/.test(type))) effectsIndex.value = at;
     if (removed.length > 0) {
       nodes.value = without(nodes.value, removed.map(keyOf));
       histories.value = without(histories.value, removed.map(keyOf));
     }
-    const added = touched.filter((node) => !nodes.value.has(keyOf(node)));
-    for (const node of touched) {
+    const added = changedNodes.filter((node) => !nodes.value.has(keyOf(node)));
+    for (const node of changedNodes) {
       const known = nodes.value.get(keyOf(node));
       if (known !== undefined) known.value = node;
       appendHistory(node, { at: atIso, state: node.state, overlay: node.overlay, cutIndex: node.cutIndex });

@@ -27,7 +27,7 @@ export function ClusterPage({ cluster }: { readonly cluster: string }) {
   const filter = useSignal("");
   const scroll = useSignal({ top: 0, height: 1_000 });
   const list = useRef<HTMLUListElement>(null);
-  const members = useComputed(() => sorted(nodesOf(cluster)));
+  const members = useComputed(() => sortBySeverity(nodesOf(cluster)));
   const matches = useComputed(() =>
     members.value.filter(({ value }) => value.addr.includes(filter.value.trim())),
   );
@@ -49,7 +49,7 @@ export function ClusterPage({ cluster }: { readonly cluster: string }) {
   const first = Math.max(0, Math.floor(scroll.value.top / rowHeight) - OVERSCAN);
   const last = Math.ceil((scroll.value.top + scroll.value.height) / rowHeight) + OVERSCAN;
   const count = (kind: string): number => members.value.filter(({ value }) => value.state === kind).length;
-  const damped = members.value.filter(({ value }) => isFlapping(value)).length;
+  const flapping = members.value.filter(({ value }) => isFlapping(value)).length;
   return (
     <>
       <p class="tools">
@@ -63,7 +63,7 @@ export function ClusterPage({ cluster }: { readonly cluster: string }) {
         />
         <span class="quiet">
           {count("down")} down, {count("degraded")} degraded, {count("unknown")} unknown
-          {damped > 0 && `, ${damped} flapping`}
+          {flapping > 0 && `, ${flapping} flapping`}
         </span>
         <CliCommand text={`duckctl nodes list ${cluster}`} />
       </p>
@@ -91,7 +91,7 @@ function Row({
   const { addr, cause, latencyMs, rotationReason } = node.value;
   const kind = currentState(node.value);
   const latency = latencyMs > 0 ? `${latencyMs.toFixed(1)} ms` : "";
-  const summary = [formatRole(node.value), latency].filter((word) => word !== "").join(", ");
+  const summary = [formatRole(node.value), latency].filter((part) => part !== "").join(", ");
   const detail = isFlapping(node.value) ? rotationReason : kind === "healthy" ? summary : formatCause(cause);
   return (
     <li style={{ top: `${top}px` }}>
@@ -115,7 +115,7 @@ function Row({
 const inNumericOrder = new Intl.Collator("en", { numeric: true });
 
 /** Sorts by severity, then by address, so that the order only changes when a state does. */
-function sorted(members: readonly Signal<NodeJson>[]): readonly Signal<NodeJson>[] {
+function sortBySeverity(members: readonly Signal<NodeJson>[]): readonly Signal<NodeJson>[] {
   const rank = ({ value }: Signal<NodeJson>): number => -DISPLAY_STATES.indexOf(currentState(value));
   return [...members].sort(
     (left, right) => rank(left) - rank(right) || inNumericOrder.compare(left.value.addr, right.value.addr),

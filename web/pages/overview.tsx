@@ -82,12 +82,12 @@ function Subject({ text }: { readonly text: string }) {
 
 /** A node that was unhealthy this recently keeps its own lane, even if it has recovered. */
 const RECENT_MS = 25 * 60_000;
-const SHOWN = 8;
+const NODE_LANES_MAX = 8;
 
 function lanesOf({ name: cluster }: ClusterJson): readonly TimelineLane[] {
   const members = nodesOf(cluster);
-  const [troubled, healthy] = [members.filter(isTroubled), members.filter((node) => !isTroubled(node))];
-  const shown = troubled.sort(bySeverity).slice(0, SHOWN);
+  const [prominent, healthy] = [members.filter(needsOwnLane), members.filter((node) => !needsOwnLane(node))];
+  const shown = prominent.sort(bySeverity).slice(0, NODE_LANES_MAX);
   const counts = countsOf(members);
   const nodeLanes = shown.map(({ value: node }): TimelineLane => ({
     key: keyOf(node),
@@ -102,7 +102,7 @@ function lanesOf({ name: cluster }: ClusterJson): readonly TimelineLane[] {
     ),
     note: laneNote(node, nowMs.value),
   }));
-  const rest = [...troubled.slice(SHOWN), ...healthy].map(({ value }) => spansOf(value));
+  const rest = [...prominent.slice(NODE_LANES_MAX), ...healthy].map(({ value }) => spansOf(value));
   return [
     {
       key: cluster,
@@ -138,7 +138,7 @@ function lanesOf({ name: cluster }: ClusterJson): readonly TimelineLane[] {
   ];
 }
 
-function isTroubled({ value: node }: Signal<NodeJson>): boolean {
+function needsOwnLane({ value: node }: Signal<NodeJson>): boolean {
   if (currentState(node) !== "healthy") return true;
   const changes = nodeHistory(node)?.changes ?? [];
   // The first entry is the start of the history, not a change.

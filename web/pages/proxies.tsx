@@ -5,7 +5,7 @@ import { counted } from "../../common/text/plural.js";
 import { apiGet } from "../live/api.js";
 import type { BalancerJson, RunJson } from "../live/model.js";
 import { newestOnly } from "../live/newest.js";
-import { index, nowMs, status } from "../live/store.js";
+import { appliedIndex, nowMs, status } from "../live/store.js";
 import { CliCommand } from "../components/cli-command.js";
 import { Mark } from "../components/mark.js";
 import type { DisplayState } from "../timeline/lane.js";
@@ -20,7 +20,7 @@ export function ProxiesPage() {
   // Every start and end of a run is a log entry, so refetch when the log index changes.
   useEffect(() => {
     newest(apiGet<readonly RunJson[]>(`runs?limit=${RUNS_SHOWN}`), setRuns).catch(() => undefined);
-  }, [index.value]);
+  }, [appliedIndex.value]);
   return (
     <>
       {(status.value?.balancers ?? []).map((balancer) => (

@@ -3,7 +3,7 @@ import type { Event } from "../live/model.js";
 /** An event counts as an effect of a decision only within this time. */
 const WINDOW_MS = 60_000;
 
-const DELIVERIES: Readonly<Record<string, string>> = {
+const DELIVERY_TEXT: Readonly<Record<string, string>> = {
   "delivery.late": "has not responded",
   "delivery.failed": "failed to apply the change",
   "delivery.converged": "applied the change",
@@ -14,7 +14,7 @@ type Decision = {
   readonly cluster: string;
   readonly balancers: readonly string[];
 };
-/** `ms` is the time since the decision. */
+/** A reaction to a decision, `ms` milliseconds after it. */
 type Effect = { readonly ms: number; readonly text: string };
 
 /**
@@ -34,10 +34,10 @@ export function decisionEffects(
     if (type === "run.finished" && data.cluster === cluster && ms <= WINDOW_MS) record(data.message);
     const { balancer = "", target = "" } = data as { readonly balancer?: string; readonly target?: string };
     const proxy = `${balancer} on ${target}`;
-    const isOpen = lastType.has(proxy) ? lastType.get(proxy) !== "delivery.converged" : ms <= WINDOW_MS;
-    if (!(type in DELIVERIES && balancers.includes(balancer) && isOpen)) continue;
+    const isTracked = lastType.has(proxy) ? lastType.get(proxy) !== "delivery.converged" : ms <= WINDOW_MS;
+    if (!(type in DELIVERY_TEXT && balancers.includes(balancer) && isTracked)) continue;
     lastType.set(proxy, type);
-    record(`${proxy} ${DELIVERIES[type]}`);
+    record(`${proxy} ${DELIVERY_TEXT[type]}`);
   }
   return [...firstMs].map(([text, ms]) => ({ ms, text }));
 }

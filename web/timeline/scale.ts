@@ -1,7 +1,7 @@
 /** A logarithmic time axis. It shows the last minute in detail and the whole day, without a range selector. */
 const DAY_MS = 86_400_000;
 const HOUR_MS = 3_600_000;
-const NEAR_MS = 20_000;
+const LINEAR_RANGE_MS = 20_000;
 
 export type Scale = {
   readonly spanMs: number;
@@ -24,10 +24,10 @@ export const LAST_DAY = scaleOf(DAY_MS);
 export const LAST_HOUR = scaleOf(HOUR_MS);
 
 function scaleOf(spanMs: number): Scale {
-  const logSpan = Math.log1p(spanMs / NEAR_MS);
+  const logSpan = Math.log1p(spanMs / LINEAR_RANGE_MS);
   return {
     spanMs,
-    at: (ageMs) => 1 - Math.log1p(Math.min(Math.max(ageMs, 0), spanMs) / NEAR_MS) / logSpan,
+    at: (ageMs) => 1 - Math.log1p(Math.min(Math.max(ageMs, 0), spanMs) / LINEAR_RANGE_MS) / logSpan,
     ticks: TICKS.filter(({ ageMs }) => ageMs <= spanMs),
   };
 }

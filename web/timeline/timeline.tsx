@@ -80,8 +80,8 @@ export function Strip({
 }) {
   // Uses the running clock, so that a gap opens at the right while the data is stale.
   const x = (atMs: number): number => scale.at(clockMs.value - atMs) * width;
-  const begin = clockMs.value - scale.spanMs;
-  const labelled = isHead ? labelsOf(marks, x) : new Set();
+  const oldestShownMs = clockMs.value - scale.spanMs;
+  const labelled = isHead ? selectLabelled(marks, x) : new Set();
   return (
     <svg
       class="strip"
@@ -91,7 +91,7 @@ export function Strip({
       aria-label={altText(spans, nowMs.value)}
     >
       {spans
-        .filter(({ toMs }) => toMs > begin)
+        .filter(({ toMs }) => toMs > oldestShownMs)
         .map(({ fromMs, toMs, kind }) => {
           const left = x(fromMs);
           const span = Math.max(BAR_MIN_PX, x(toMs) - left);
@@ -106,7 +106,7 @@ export function Strip({
           );
         })}
       {marks
-        .filter(({ atMs }) => atMs > begin)
+        .filter(({ atMs }) => atMs > oldestShownMs)
         .map(({ index, atMs, href }) => {
           const label = labelOf(index);
           return (
@@ -130,15 +130,15 @@ function labelOf(index: number): string {
 }
 
 /** Selects the decisions whose labels fit without overlapping. The newest has priority. */
-function labelsOf(marks: readonly DecisionMark[], x: (atMs: number) => number): ReadonlySet<number> {
+function selectLabelled(marks: readonly DecisionMark[], x: (atMs: number) => number): ReadonlySet<number> {
   const labelled = new Set<number>();
-  let free = Number.POSITIVE_INFINITY;
+  let freeUntilX = Number.POSITIVE_INFINITY;
   for (const { index, atMs } of [...marks].reverse()) {
     const end = x(atMs) - GAP;
     const start = end - labelOf(index).length * CHAR_WIDTH;
-    if (start < 0 || end > free) continue;
+    if (start < 0 || end > freeUntilX) continue;
     labelled.add(index);
-    free = start - GAP;
+    freeUntilX = start - GAP;
   }
   return labelled;
 }

@@ -4,7 +4,7 @@ import { ulid } from "ulid";
 import type { ActionConfig, JsonObject, TriggerConfig } from "../../../common/config/model.js";
 import { ClusterduckError } from "../../../common/errors.js";
 import type { TriggerActionSchema } from "../../../proto/gen/clusterduck/v1/control_pb.js";
-import { describeAction, describeCommand, isMessageAction } from "../../../triggers/describe-action.js";
+import { describeAction, describeAgentCommand, isMessageAction } from "../../../triggers/describe-action.js";
 import { hostsOf } from "../../state/triggers/host-runs.js";
 import { previewCommand } from "../../state/machine.js";
 import type { RunRecord, StateView } from "../../state/model.js";
@@ -29,7 +29,7 @@ export function runTriggerMethod(context: ControlContext): ControlHandlers["runT
     await replica.readBarrier();
     const trigger = requireConfiguredTrigger(replica.state, request);
     const { cluster, id, actions, env, runOn } = trigger;
-    const commands = runOn?.kind === "agents" ? runOn.commands.map(describeCommand) : [];
+    const commands = runOn?.kind === "agents" ? runOn.commands.map(describeAgentCommand) : [];
     const command = { type: "runTrigger", cluster, trigger: id } as const;
     const next = previewCommand(replica.state, command);
     // If a run is already queued on a host, the event is merged into that run.

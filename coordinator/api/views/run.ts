@@ -3,7 +3,7 @@ import { timestampFromMs } from "@bufbuild/protobuf/wkt";
 
 import type { ClusterConfig, TriggerConfig } from "../../../common/config/model.js";
 import type { RunSchema, TriggerSchema } from "../../../proto/gen/clusterduck/v1/control_pb.js";
-import { describeAction, describeCommand } from "../../../triggers/describe-action.js";
+import { describeAction, describeAgentCommand } from "../../../triggers/describe-action.js";
 import type { RunRecord, StateView } from "../../state/model.js";
 import { currentRuns } from "../../state/triggers/host-runs.js";
 import { runHostName } from "../../state/triggers/run-records.js";
@@ -79,7 +79,7 @@ function triggerView(
     on: [...trigger.on],
     actions: [
       ...trigger.actions.map(describeAction),
-      ...(trigger.runOn?.kind === "agents" ? trigger.runOn.commands.map(describeCommand) : []),
+      ...(trigger.runOn?.kind === "agents" ? trigger.runOn.commands.map(describeAgentCommand) : []),
     ],
     runs: runs?.count ?? 0,
     lastOutcome: last?.outcome ?? "",
