@@ -29,7 +29,7 @@ export function isTlsName(name: string): boolean {
   return TLS_NAME.test(name);
 }
 
-/** The name must be valid as the host part of a URI. */
+/** Whether this is a valid installation name. It must be usable as the host part of a URI. */
 export function isTierName(name: string): boolean {
   return TIER_NAME.test(name);
 }
@@ -49,7 +49,7 @@ export function identityUri({ role, name, cluster, grant }: TlsIdentity): string
   return `${uri}?role=${grant.role}${clusters.join("")}`;
 }
 
-/** Accepts only the exact output of `identityUri`. Returns null for anything else. */
+/** Parses an identity URI. Null for anything but the exact output of `identityUri`. */
 export function parseIdentityUri(uri: string): TlsIdentity | null {
   if (!uri.startsWith(SCHEME)) return null;
   const [path = "", query] = uri.slice(SCHEME.length).split("?");
@@ -75,14 +75,14 @@ function parseGrant(query: string): Grant | null {
   return role === undefined ? null : { role, clusters: clusters.length === 0 ? null : clusters };
 }
 
-/** Returns null unless there is exactly one clusterduck URI, so that a holder cannot choose between identities. */
+/** The identity in a certificate's URIs. Null unless there is exactly one, so that a holder cannot choose. */
 export function identityOfUris(uris: readonly string[]): TlsIdentity | null {
   const identityUris = uris.filter((uri) => uri.startsWith(SCHEME));
   const [only] = identityUris;
   return only === undefined || identityUris.length > 1 ? null : parseIdentityUri(only);
 }
 
-/** `agent "a1"` */
+/** Formats an identity for messages: `agent "a1"`. */
 export function describeIdentity({ role, name }: Pick<TlsIdentity, "role" | "name">): string {
   return `${role} "${name}"`;
 }

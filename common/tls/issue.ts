@@ -30,13 +30,14 @@ export const AUTHORITY_LIFETIME_MS = 3_650 * DAY_MS;
 export const LEAF_LIFETIME_MS = 397 * DAY_MS;
 /** With a shorter lifetime, clock skew would make hosts disagree about validity. */
 export const LEAF_LIFETIME_MIN_MS = 10 * 60_000;
-/** Tolerates hosts whose clocks are behind. */
+/** How long before its issue a certificate becomes valid, for hosts whose clocks are behind. */
 const BACKDATED_MS = 5 * 60_000;
 
 const KEY_ALGORITHM = { name: "ECDSA", namedCurve: "P-256" } as const;
 const SIGNATURE_ALGORITHM = { name: "ECDSA", hash: "SHA-256" } as const;
 
 export type AuthorityRequest = {
+  /** The installation's name, not a cluster of nodes. */
   readonly cluster: string;
   readonly wallMs: number;
   readonly lifetimeMs?: number;
@@ -142,7 +143,7 @@ function leafExtensions(identity: TlsIdentity, hosts: readonly string[]): Extens
   ];
 }
 
-/** @throws ClusterduckError INVALID_ARGUMENT */
+/** Rejects a lifetime that is too short or outlasts the CA. @throws ClusterduckError INVALID_ARGUMENT */
 function assertLifetime(lifetimeMs: number, { leftMs }: { readonly leftMs: number }): void {
   const refused = (problem: string, hint: string): ClusterduckError =>
     new ClusterduckError(

@@ -19,7 +19,7 @@ export type TlsMaterial = {
   readonly identity: TlsIdentity;
 };
 
-/** OpenSSL 3.0's default list more than doubles the cost of a handshake. Later defaults may be post-quantum. */
+/** The key exchange groups. OpenSSL 3.0's default doubles a handshake's cost; later ones may be post-quantum. */
 export const KEY_EXCHANGES = process.versions.openssl.startsWith("3.0.")
   ? "X25519:P-256:P-384:P-521"
   : "auto";
@@ -82,13 +82,13 @@ async function readPart(config: TlsConfig, part: keyof TlsConfig): Promise<strin
     return await readFile(value, "utf8");
   } catch (cause) {
     const code = (cause as NodeJS.ErrnoException).code;
-    const why =
+    const reason =
       code === "ENOENT"
         ? "the file does not exist"
         : code === "EACCES"
           ? "permission denied"
           : messageOf(cause);
-    throw new ClusterduckError("CONFIG_UNREADABLE", `Cannot use TLS: tls.${part} "${value}": ${why}`, {
+    throw new ClusterduckError("CONFIG_UNREADABLE", `Cannot use TLS: tls.${part} "${value}": ${reason}`, {
       cause,
       hint:
         code === "ENOENT"
@@ -151,6 +151,6 @@ function identityFor(config: TlsConfig, own: Certificate, expected: ExpectedIden
   return identity;
 }
 
-function invalid(what: string, hint: string): ClusterduckError {
-  return new ClusterduckError("CONFIG_INVALID", `Cannot use TLS: ${what}`, { hint });
+function invalid(problem: string, hint: string): ClusterduckError {
+  return new ClusterduckError("CONFIG_INVALID", `Cannot use TLS: ${problem}`, { hint });
 }

@@ -16,10 +16,10 @@ const SCRYPT = { N: 2 ** 15, r: 8, p: 1, maxmem: 64 * 1024 * 1024 } as const;
 export const PASSPHRASE_LENGTH_MIN = 16;
 
 /**
- * Derives the key, once at startup. `cluster` is the salt, so each installation gets a different key.
+ * Derives the key, once at startup. The installation's name is the salt, so each one gets a different key.
  * @throws ClusterduckError CONFIG_INVALID if the passphrase is too short.
  */
-export async function passphraseKey(passphrase: string, cluster: string): Promise<Buffer> {
+export async function passphraseKey(passphrase: string, installation: string): Promise<Buffer> {
   if (passphrase.length < PASSPHRASE_LENGTH_MIN) {
     throw new ClusterduckError(
       "CONFIG_INVALID",
@@ -30,7 +30,7 @@ export async function passphraseKey(passphrase: string, cluster: string): Promis
   return new Promise((resolve, reject) => {
     scrypt(
       passphrase.normalize("NFC"),
-      `clusterduck passphrase ${cluster}`,
+      `clusterduck passphrase ${installation}`,
       KEY_BYTES,
       SCRYPT,
       (error, key) => {
@@ -52,7 +52,7 @@ export type PassphraseHandshake = {
   readonly subject: string;
 };
 
-/** Included in the HMAC to prevent reflection attacks. */
+/** The side that computes a proof. It is part of the HMAC, to prevent reflection attacks. */
 export type Prover = "joiner" | "coordinator";
 
 export function computeProof(key: Uint8Array, prover: Prover, handshake: PassphraseHandshake): Buffer {
@@ -132,7 +132,7 @@ const WINDOW_MS = 60_000;
 
 /** Rate-limits passphrase guesses. */
 export class GuessLimiter {
-  /** Oldest first. */
+  /** The recent wrong proofs, oldest first. */
   #failures: readonly { readonly source: string; readonly atMs: number }[] = [];
 
   /** How long `source` must wait before its next attempt. Zero if it may try now. */

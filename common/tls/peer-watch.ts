@@ -12,7 +12,7 @@ type Peer = {
 } & PeerOptions;
 
 type PeerOptions = {
-  readonly onEnd: (certificate: Certificate, why: "expired" | "untrusted") => void;
+  readonly onEnd: (certificate: Certificate, reason: "expired" | "untrusted") => void;
   /** Set if the peer is trusted by this check instead of by a CA signature. */
   readonly vouchFor?: (certificate: Certificate) => boolean;
 };
@@ -34,7 +34,7 @@ export function watchPeerCertificate(socket: TLSSocket, tls: TlsView, options: P
 class PeerWatch {
   readonly #tls: TlsView;
   readonly #peers = new Set<Peer>();
-  /** Set while there are peers. */
+  /** Stops the periodic check and the subscription. Null while there are no peers. */
   #stop: (() => void) | null = null;
 
   constructor(tls: TlsView) {
@@ -53,15 +53,15 @@ class PeerWatch {
   }
 
   #start(): () => void {
-    const timer = setInterval(() => this.#endExpired(), CHECK_INTERVAL_MS).unref();
-    const unsubscribe = this.#tls.onChange(() => this.#endUntrusted());
+    const timer = setInterval(() => this.#closeExpiredOrRevoked(), CHECK_INTERVAL_MS).unref();
+    const unsubscribe = this.#tls.onChange(() => this.#closeUntrusted());
     return () => {
       clearInterval(timer);
       unsubscribe();
     };
   }
 
-  #endExpired(): void {
+  #closeExpiredOrRevoked(): void {
     const wallMs = this.#tls.wallMs();
     for (const peer of this.#peers) {
       if (validityAt(peer.certificate, wallMs) === "expired") disconnect(peer, "expired");
@@ -69,7 +69,7 @@ class PeerWatch {
     }
   }
 
-  #endUntrusted(): void {
+  #closeUntrusted(): void {
     const { authorities } = this.#tls.material;
     for (const peer of this.#peers)
       if (peer.vouchFor === undefined && !isSignedBy(peer.certificate, authorities, peer.intermediates))
@@ -77,9 +77,9 @@ class PeerWatch {
   }
 }
 
-function disconnect({ socket, certificate, onEnd }: Peer, why: "expired" | "untrusted"): void {
+function disconnect({ socket, certificate, onEnd }: Peer, reason: "expired" | "untrusted"): void {
   if (socket.destroyed) return;
-  onEnd(certificate, why);
+  onEnd(certificate, reason);
   socket.destroy();
 }
 

@@ -18,7 +18,7 @@ function rejoinHint(certificate: Certificate): string {
   return `Join the agent again with the command that this prints: duckctl agents add ${certificate.identity?.name ?? "NAME"}`;
 }
 
-/** Returns null if the certificate is within its validity period. */
+/** Explains an expired or not yet valid certificate. Null if it is within its validity period. */
 export function validityProblemOf(certificate: Certificate, wallMs: number): CertificateProblem | null {
   const validity = validityAt(certificate, wallMs);
   if (validity === "valid") return null;

@@ -14,7 +14,7 @@ export interface TlsSource {
   readonly material: TlsMaterial;
   /** The time that certificates are validated against, in Unix milliseconds. */
   wallMs(): number;
-  /** The returned function unsubscribes. */
+  /** Subscribes to changes of the files. The returned function unsubscribes. */
   onChange(listener: (material: TlsMaterial) => void): () => void;
   /** Reads the files now and returns whether they changed. Keeps the old ones if `readTlsMaterial` throws. */
   reload(): Promise<boolean>;
@@ -57,7 +57,7 @@ class FileTlsSource implements TlsSource {
   /** The last poll's error. Logged only if it repeats, because certificate and key mismatch while being replaced. */
   #problem = "";
   #loggedProblem = "";
-  #warnedMs = Number.NEGATIVE_INFINITY;
+  #warnedAtMs = Number.NEGATIVE_INFINITY;
 
   constructor(options: TlsSourceOptions, material: TlsMaterial) {
     this.#options = options;
@@ -86,7 +86,7 @@ class FileTlsSource implements TlsSource {
     const { ca, cert, key } = this.#material;
     if (isDeepStrictEqual([ca, cert, key], [next.ca, next.cert, next.key])) return false;
     this.#material = next;
-    this.#warnedMs = Number.NEGATIVE_INFINITY;
+    this.#warnedAtMs = Number.NEGATIVE_INFINITY;
     this.#options.logger.info("tls.reloaded", {
       certificate: tlsFileLabel(this.config, "cert"),
       fingerprint: next.own.fingerprint,
@@ -106,7 +106,7 @@ class FileTlsSource implements TlsSource {
     this.#cancelTimer = this.#options.clock.after(POLL_INTERVAL_MS, () => void this.#poll());
   }
 
-  /** Never rejects. */
+  /** Reloads the files and schedules the next poll. Never rejects. */
   async #poll(): Promise<void> {
     try {
       await this.reload();
@@ -126,7 +126,7 @@ class FileTlsSource implements TlsSource {
   #warnOfExpiry(): void {
     const { clock, logger } = this.#options;
     const nowMs = clock.monotonicMs();
-    if (nowMs - this.#warnedMs < EXPIRY_WARNING_INTERVAL_MS) return;
+    if (nowMs - this.#warnedAtMs < EXPIRY_WARNING_INTERVAL_MS) return;
     const wallMs = clock.wallMs();
     const parts = [
       ["cert", this.#material.own] as const,
@@ -146,7 +146,7 @@ class FileTlsSource implements TlsSource {
               : "duckctl tls renew";
         logger.warn("tls.ends_soon", { file, left: formatTimeLeft(certificate, wallMs), hint });
       } else continue;
-      this.#warnedMs = nowMs;
+      this.#warnedAtMs = nowMs;
     }
   }
 }

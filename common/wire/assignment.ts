@@ -1,3 +1,4 @@
+/** Converts the nodes and checks that an agent is assigned to and from protobuf. */
 import type { MessageInitShape } from "@bufbuild/protobuf";
 import type {
   AssignedCheck,

@@ -1,3 +1,4 @@
+/** Converts a coordinator's vote on a node, with its evidence, to and from protobuf. */
 import type { MessageInitShape } from "@bufbuild/protobuf";
 
 import type { Ballot, BallotEvidence } from "../model/decision.js";

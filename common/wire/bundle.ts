@@ -1,3 +1,4 @@
+/** Converts a bundle (a proxy's rendered configuration) and the result of applying it to and from protobuf. */
 import type { MessageInitShape } from "@bufbuild/protobuf";
 import type { Applied, AppliedSchema, Apply, ApplySchema } from "../../proto/gen/clusterduck/v1/agent_pb.js";
 import { PROXY_RULES, isProxyType } from "../config/proxy-rules.js";
@@ -12,7 +13,7 @@ import {
   toUint64,
 } from "./values.js";
 
-/** A proxy's validation error can have several lines. */
+/** The length limit of an apply error. A proxy's validation error can have several lines. */
 export const ERROR_MAX_CHARS = 4_096;
 
 export function encodeBundle(bundle: Bundle): MessageInitShape<typeof ApplySchema> {

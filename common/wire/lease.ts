@@ -1,3 +1,4 @@
+/** Converts the lease requests and responses of Redis fencing to and from protobuf. */
 import type { MessageInitShape } from "@bufbuild/protobuf";
 import type {
   GuardedNodeSchema,

@@ -1,3 +1,4 @@
+/** Converts health check results to and from protobuf, and limits their size. */
 import type { MessageInitShape } from "@bufbuild/protobuf";
 import { Outcome as WireOutcome } from "../../proto/gen/clusterduck/v1/model_pb.js";
 import type {
@@ -71,7 +72,7 @@ export function outcomeFromWire(outcome: WireOutcome): CheckOutcome {
   throw invalidMessage(`an outcome is ${outcome}, expected 1 to 4`);
 }
 
-/** Null for an empty reason. An unknown one, from a newer program, becomes `internal`. */
+/** Decodes a reason; null if it is empty. An unknown one, from a newer program, becomes `internal`. */
 export function reasonFromWire(reason: string): CheckReason | null {
   if (reason === "") return null;
   return isReason(reason) ? reason : "internal";

@@ -1,3 +1,4 @@
+/** Converts the pool servers that an agent must run, and its reports on them, to and from protobuf. */
 import type { MessageInitShape } from "@bufbuild/protobuf";
 import type {
   PoolOrders as WireOrders,
@@ -39,7 +40,9 @@ export function encodePoolReports(
   return { servers: [...reports].map(([id, report]) => ({ id, ...report })) };
 }
 
-/** By server id. Undefined if the agent has received no orders yet. @throws ClusterduckError INVALID_ARGUMENT */
+/**
+ * Decodes reports by server ID. Undefined before the agent's first orders. @throws ClusterduckError INVALID_ARGUMENT
+ */
 export function decodePoolReports(
   wire: WireWords | undefined,
 ): ReadonlyMap<string, PoolServerReport> | undefined {

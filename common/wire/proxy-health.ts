@@ -8,7 +8,7 @@ import type { ProxyHealth } from "../model/delivery.js";
 import { fromText, fromTexts, fromDuration, fromName, fromUint64, toUint64 } from "./values.js";
 import { mapValues } from "../map-values.js";
 
-/** @param nowMs Monotonic time. Timestamps are sent as ages. */
+/** Encodes a proxy's health, with timestamps as ages. @param nowMs Monotonic time. */
 export function proxyHealthToWire(
   balancer: string,
   { problem, unanswered, silentSinceMs, connections, traffic, leaving }: ProxyHealth,
@@ -34,7 +34,7 @@ export function proxyHealthToWire(
   };
 }
 
-/** By load balancer name. `nowMs` is monotonic time. @throws ClusterduckError INVALID_ARGUMENT */
+/** Decodes health by load balancer name. `nowMs` is monotonic time. @throws ClusterduckError INVALID_ARGUMENT */
 export function proxyHealthsFromWire(
   wire: readonly WireHealth[],
   nowMs: number,

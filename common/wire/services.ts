@@ -1,3 +1,4 @@
+/** Sends service discovery data (each cluster's routable nodes) to agents as protobuf deltas. */
 import { createHash } from "node:crypto";
 import type { MessageInitShape } from "@bufbuild/protobuf";
 import type {

@@ -3,7 +3,7 @@ import { ClusterduckError } from "../errors.js";
 import { truncate } from "../text/truncate.js";
 import type { NodeRef } from "../model/node.js";
 
-/** Longer ones come from a broken or hostile peer. */
+/** Length limits. Longer values come from a broken or hostile peer. */
 const NAME_MAX_CHARS = 512;
 const TEXT_MAX_CHARS = 1_024;
 const TEXTS_MAX = 100;
