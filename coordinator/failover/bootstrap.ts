@@ -59,10 +59,10 @@ function withoutPrimary(ready: readonly LiveServer[], unavailable: readonly Serv
   const replicas = ready.filter(({ status }) => status.role === "replica");
   const isReplica = (addr: string): boolean => replicas.some((each) => each.addr === addr);
   const roots = [...new Set(replicas.map(({ status }) => status.source))].filter((addr) => !isReplica(addr));
-  const [former, another] = unavailable.filter(
+  const [former, second] = unavailable.filter(
     ({ addr, node }) => node.role === "primary" || addr === roots[0],
   );
-  if (replicas.length > 0 && roots.length <= 1 && former !== undefined && another === undefined)
+  if (replicas.length > 0 && roots.length <= 1 && former !== undefined && second === undefined)
     return {
       kind: "chosen",
       addr: former.addr,

@@ -45,10 +45,9 @@ function activateSpares(context: ApplyContext, cluster: string): void {
     (node) => node.overlay === null && node.cutIndex === 0 && node.state === "unknown",
   );
   const deficit = minActive - healthy - unchecked.length;
-  const configOrder = allows(context.state, "pools") ? (config?.nodes ?? []).map(({ addr }) => addr) : [];
+  const order = allows(context.state, "pools") ? (config?.nodes ?? []).map(({ addr }) => addr) : [];
   // Spares that are not in the configuration come last.
-  const rank = (addr: string): number =>
-    configOrder.includes(addr) ? configOrder.indexOf(addr) : configOrder.length;
+  const rank = (addr: string): number => (order.includes(addr) ? order.indexOf(addr) : order.length);
   const spares = nodes
     .filter((node) => node.overlay?.kind === "spare" && node.state === "healthy")
     .sort((a, b) => rank(a.addr) - rank(b.addr) || (a.addr < b.addr ? -1 : 1))

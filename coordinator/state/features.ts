@@ -89,9 +89,7 @@ export const SINCE = {
   sharedNotifications: 16,
   /** An open incident sends an update when a node fails that its last message did not cover. */
   incidentUpdates: 16,
-  /**
-   * Comments in nginx files are reworded. This changes the generation (config hash), which coordinators must agree on.
-   */
+  /** Comments in nginx files are reworded. All coordinators must agree on the files' hash (the generation). */
   rewordedComments: 16,
   /** An unreported incident that had recovered begins again when other nodes fail. */
   incidentRestarts: 16,

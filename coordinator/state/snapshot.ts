@@ -73,7 +73,7 @@ export class StateDecoder {
   readonly #decoder = new TextDecoder("utf-8", { fatal: true });
   /** The address lists that runs refer to by number. */
   readonly #addrLists: (readonly string[])[] = [];
-  readonly #partialLine: Uint8Array[] = [];
+  readonly #partial: Uint8Array[] = [];
   #state: State | null = null;
   #count = 0;
   #isComplete = false;
@@ -82,12 +82,10 @@ export class StateDecoder {
     let at = 0;
     for (let end = chunk.indexOf(NEWLINE); end !== -1; end = chunk.indexOf(NEWLINE, at)) {
       const rest = chunk.subarray(at, end);
-      this.#readLine(
-        this.#partialLine.length === 0 ? rest : Buffer.concat([...this.#partialLine.splice(0), rest]),
-      );
+      this.#readLine(this.#partial.length === 0 ? rest : Buffer.concat([...this.#partial.splice(0), rest]));
       at = end + 1;
     }
-    if (at < chunk.length) this.#partialLine.push(chunk.subarray(at));
+    if (at < chunk.length) this.#partial.push(chunk.subarray(at));
   }
 
   end(): State {

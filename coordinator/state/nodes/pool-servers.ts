@@ -189,23 +189,16 @@ export function endServer(context: ApplyContext, { id, error }: EndServerCommand
   if (record === undefined) return refused("CONFLICT", `Server ${id} has already stopped`);
   poolServers.delete(id);
   if (record.phase === "failed") return ACCEPTED;
-  const failure = error === "" ? record.error : error;
-  if (failure !== "") {
+  const cause = error === "" ? record.error : error;
+  if (cause !== "") {
     const failed = failedServersOf(context.state, record.cluster);
     for (const oldest of failed.slice(0, Math.max(0, failed.length + 1 - MAX_FAILED)))
       poolServers.delete(oldest.id);
-    poolServers.set(id, { ...record, phase: "failed", error: failure, sinceMs: context.atMs });
+    poolServers.set(id, { ...record, phase: "failed", error: cause, sinceMs: context.atMs });
   }
-  const agentLabel = `Agent "${record.agentId}"`;
-  if (failure === "")
-    emit(context, record, `${agentLabel} no longer runs server ${record.command}`, "stopped");
-  else
-    emit(
-      context,
-      record,
-      `${agentLabel} could not keep server ${record.command} running: ${failure}`,
-      "failed",
-    );
+  const agent = `Agent "${record.agentId}"`;
+  if (cause === "") emit(context, record, `${agent} no longer runs server ${record.command}`, "stopped");
+  else emit(context, record, `${agent} could not keep server ${record.command} running: ${cause}`, "failed");
   return ACCEPTED;
 }
 

@@ -86,9 +86,7 @@ type RotationInputs = {
   /** The committed primary. No other node can take its traffic, so damping it would only prolong an outage. */
   readonly undamped: NodeRecord | null;
   readonly hasReplicas: boolean;
-  /**
-   * Consumes one removal from the budget. Returns null if the node may leave rotation, else the limit that forbids it.
-   */
+  /** Consumes one removal from the budget and returns null, or returns the limit that forbids it. */
   readonly takeBudget: (node: NodeRecord) => "budget" | "pace" | null;
   readonly atMs: number;
 };

@@ -24,8 +24,11 @@ export function hostsOf(state: StateView, { runOn }: TriggerConfig): readonly Ru
   return members.length === 0 ? null : members.map(({ id }) => ({ kind: "coordinator", id }));
 }
 
-function hasLabels({ labels }: Pick<AgentRecord, "labels">, spec: Readonly<Record<string, string>>): boolean {
-  return Object.entries(spec).every(([key, value]) => Object.hasOwn(labels, key) && labels[key] === value);
+function hasLabels(
+  { labels }: Pick<AgentRecord, "labels">,
+  match: Readonly<Record<string, string>>,
+): boolean {
+  return Object.entries(match).every(([key, value]) => Object.hasOwn(labels, key) && labels[key] === value);
 }
 
 export function createHostRuns(

@@ -303,8 +303,7 @@ function reportOf(
 ): IncidentReport {
   const { id, openedAtMs: sinceMs, wellSinceMs: untilMs, acknowledged, firstReportedMs } = incident;
   const [first = incident.clusters[0], ...others] = now.filter(isAffected);
-  const setAsideCount =
-    phase === "over" && allows(state, "incidentNames") ? countSetAside(state, incident) : 0;
+  const setAside = phase === "over" && allows(state, "incidentNames") ? countSetAside(state, incident) : 0;
   return {
     id,
     phase,
@@ -313,7 +312,7 @@ function reportOf(
     clusters: [first, ...others],
     acknowledged,
     ...(allows(state, "incidentNames") ? { began: incident.clusters[0].name } : {}),
-    ...(setAsideCount > 0 ? { aside: setAsideCount } : {}),
+    ...(setAside > 0 ? { aside: setAside } : {}),
     ...(firstReportedMs === undefined ? {} : { firstReportedMs }),
   };
 }

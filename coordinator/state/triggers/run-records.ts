@@ -39,12 +39,11 @@ export class RunRecords extends Map<string, RunRecord> {
    * Drops a cluster's oldest finished runs until they are within `count` and `maxSize`, but keeps the newest. It uses
    * running totals, because it is called for every finished run, thousands of times during a log replay.
    */
-  dropOldest(cluster: string, updateTotals: number, maxSize: number): void {
+  dropOldest(cluster: string, count: number, maxSize: number): void {
     const group = this.#byCluster.get(cluster);
     if (group === undefined) return;
     for (const run of group.runs.values()) {
-      if (group.finishedCount <= 1 || (group.finishedCount <= updateTotals && group.finishedSize <= maxSize))
-        return;
+      if (group.finishedCount <= 1 || (group.finishedCount <= count && group.finishedSize <= maxSize)) return;
       if (isFinished(run)) this.delete(run.id);
     }
   }
