@@ -47,19 +47,19 @@ const CERTIFICATE_CHARS_MAX = 8 * 1024;
 export function agentJoinService(options: AgentJoinServiceOptions): BoundService {
   const { replica, tls, rateLimiter, notes, clock } = options;
 
-  /** Never pass a name that an unauthenticated caller chose: the audit log has a separate quota per name. */
-  const noteRefusal = ({ from }: Caller, why: string, name = "unknown"): void =>
-    notes.add({ by: auditCallerOf({ name, from }), what: "join as an agent", why, isRefused: true });
+  /** Audits a refused join. `name` must be authenticated, because the audit log has a separate quota per name. */
+  const auditRefusal = ({ from }: Caller, reason: string, name = "unknown"): void =>
+    notes.add({ by: auditCallerOf({ name, from }), what: "join as an agent", why: reason, isRefused: true });
 
   const certify = async (command: Omit<CertifyAgentCommand, "type">, who: Caller): Promise<void> => {
-    const { agentId, certificate, shown } = command;
+    const { agentId, certificate, shown: credential } = command;
     // A retry, after a lost response or a call to another coordinator. It succeeds even if the token has expired.
     if (isRegistered(replica.state, agentId, certificate.fingerprint)) return;
     // Reject early, without a log entry. An unknown token is the exception: it may not have been replicated here yet.
-    const mayBeNew = "token" in shown && !replica.state.joinTokens.has(shown.token);
+    const mayBeNew = "token" in credential && !replica.state.joinTokens.has(credential.token);
     const refusal = mayBeNew ? null : refusalToCertify(replica.state, command, clock.wallMs());
     if (refusal !== null) {
-      noteRefusal(who, refusal, "token" in shown ? undefined : who.name);
+      auditRefusal(who, refusal, "token" in credential ? undefined : who.name);
       throw new ClusterduckError("NOT_ADMITTED", refusal);
     }
     const by = describeCaller({ name: `agent "${agentId}"`, from: who.from });
@@ -83,7 +83,7 @@ export function agentJoinService(options: AgentJoinServiceOptions): BoundService
         try {
           token = requireAgentToken(verifyJoinToken(text, replica.state.joinSecret, clock.wallMs()));
         } catch (thrown) {
-          noteRefusal(who, messageOf(thrown));
+          auditRefusal(who, messageOf(thrown));
           throw thrown;
         }
         const identity = { role: "agent", name: agentId, cluster: material.identity.cluster } as const;
@@ -95,14 +95,14 @@ export function agentJoinService(options: AgentJoinServiceOptions): BoundService
         };
       },
 
-      renewAgent: async ({ certificate: pem }, { who, identity, certificate: shown }) => {
+      renewAgent: async ({ certificate: pem }, { who, identity, certificate: current }) => {
         rateLimiter.chargeRequest(who);
         const { material } = requireTls(tls);
-        if (identity?.role !== "agent" || shown === undefined) throw notJoinedError();
+        if (identity?.role !== "agent" || current === undefined) throw notJoinedError();
         if (pem !== "") {
           const certificate = parseSelfSigned(pem, identity, clock.wallMs());
           await certify(
-            { agentId: identity.name, certificate, shown: { certificate: shown.fingerprint } },
+            { agentId: identity.name, certificate, shown: { certificate: current.fingerprint } },
             who,
           );
         }
@@ -139,9 +139,9 @@ function isRegistered(
 export function agentAddresses(state: Pick<StateView, "members">, ownAddress: string): readonly string[] {
   const members = [...state.members.values()].filter(({ removedAtMs }) => removedAtMs === null);
   const all = [...new Set([ownAddress, ...members.map(({ agentAddress }) => agentAddress)])];
-  const known = all.filter((address) => address !== "");
-  const reachable = known.filter((address) => !isLoopbackHost(address.replace(/:\d+$/, "")));
-  return reachable.length === 0 ? known : reachable;
+  const nonEmpty = all.filter((address) => address !== "");
+  const reachable = nonEmpty.filter((address) => !isLoopbackHost(address.replace(/:\d+$/, "")));
+  return reachable.length === 0 ? nonEmpty : reachable;
 }
 
 /** @throws ClusterduckError CONFLICT without TLS, because agents can then connect only over the local socket. */
@@ -194,8 +194,9 @@ function parseSelfSigned(
     throw invalid(`it has ${pem.length} characters, the limit is ${CERTIFICATE_CHARS_MAX}`);
   const [certificate, ...others] = parseCertificates(pem, "the agent's certificate");
   const { uris, hosts, isAuthority, notBeforeMs, notAfterMs, fingerprint } = certificate;
-  const isPlain = others.length === 0 && hosts.length === 0 && !isAuthority && isSelfSigned(certificate);
-  if (!isPlain || uris.length !== 1 || uris[0] !== identityUri(identity))
+  const isBareCertificate =
+    others.length === 0 && hosts.length === 0 && !isAuthority && isSelfSigned(certificate);
+  if (!isBareCertificate || uris.length !== 1 || uris[0] !== identityUri(identity))
     throw invalid(`expected one self-signed certificate for ${identityUri(identity)}, without host names`);
   if (
     notBeforeMs > wallMs ||

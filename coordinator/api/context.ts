@@ -39,18 +39,19 @@ export type ControlContext = {
   readonly startedAtMs: number;
   readonly clock: Clock;
   readonly log: Pick<ReplicatedLog, "leadership" | "members" | "status">;
+  /** This coordinator's copy of the replicated state, not a Redis replica. */
   readonly replica: Replica;
   readonly fleet: Fleet;
-  /** Nodes that agents have declared but that are not committed yet. */
+  /** Nodes that agents have declared but that cannot be added yet. */
   readonly declarations: Pick<Declarations, "waitingOf">;
   readonly schedule: Pick<Schedule, "runOnce" | "selfDoubt">;
   readonly knowledge: NodeKnowledge;
   readonly failovers: Pick<FailoverManager, "promote" | "preview" | "resync" | "assess" | "problemsOf">;
   readonly readiness: Pick<Readiness, "check" | "problemsOf">;
-  /** Absent if this context has no alert resender. */
+  /** Failures to resend alerts to Alertmanager. Absent if no resender is running. */
   readonly alerts?: Pick<AlertResender, "failures">;
   readonly balancers: BalancerLedger;
-  /** Null or absent if TLS is not configured. */
+  /** This coordinator's certificates. Null or absent if TLS is not configured. */
   readonly tls?: TlsSource | null;
   /** Parses a configuration as the daemon does. @throws ClusterduckError CONFIG_INVALID, listing every problem. */
   readonly parseConfig: (yaml: string) => Promise<FileConfig>;
@@ -74,11 +75,11 @@ export type ControlContext = {
 export interface TierControl {
   /** Idempotent per request ID. @throws ClusterduckError NOT_LEADER; CONFLICT if a member ever had the ID. */
   createJoinToken(subject: JoinTokenSubject, validMs: number, requester: Requester): Promise<IssuedJoinToken>;
-  /** Returns the token that a request created, for a retry. @throws ClusterduckError NOT_FOUND if it is gone. */
+  /** For a retry: the token that the request created. @throws ClusterduckError NOT_FOUND if it was deleted. */
   tokenOf(requestId: string): IssuedJoinToken;
   /** Resolves to the token's ID. @throws ClusterduckError NOT_LEADER, NOT_FOUND; CONFLICT if the token was used. */
   revokeJoinToken(idOrToken: string, requester: Requester): Promise<string>;
-  /** @throws ClusterduckError NOT_LEADER, NOT_FOUND, CONFLICT */
+  /** Removes a coordinator. @throws ClusterduckError NOT_LEADER, NOT_FOUND, CONFLICT */
   remove(id: string, requester: Requester): Promise<void>;
   /** Promotes a learner to a voter. Throws the same errors as `remove`. */
   promote(id: string): Promise<void>;

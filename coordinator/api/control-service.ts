@@ -41,7 +41,7 @@ import { runView, triggerViews } from "./views/run.js";
 
 const DEFAULT_RUNS_LIMIT = 50;
 
-/** The service behind duckctl and the REST API. Reads wait until all acknowledged writes are applied here. */
+/** The service behind duckctl and the REST API. Reads see all acknowledged writes, unless `isStale` is set. */
 export function controlService(context: ControlContext): BoundService {
   const { replica } = context;
   const handlers: ControlHandlers = {
@@ -145,11 +145,11 @@ export function controlService(context: ControlContext): BoundService {
       const { cluster } = request;
       const types = request.types.map(parseEventType);
       const sinceMs = request.sinceTime === undefined ? 0 : timestampMs(request.sinceTime);
-      const since = startPositionOf(request);
-      if (since !== null && !request.isStale) assertPositionExists(replica.state, since);
+      const after = startPositionOf(request);
+      if (after !== null && !request.isStale) assertPositionExists(replica.state, after);
       const retainedSinceMs = eventsRetainedSinceMs(replica.state);
       if (sinceMs > 0 && sinceMs < retainedSinceMs) yield { keptSince: timestampFromMs(retainedSinceMs) };
-      const query = { since, follow: request.follow, filter: { cluster, types, sinceMs } };
+      const query = { since: after, follow: request.follow, filter: { cluster, types, sinceMs } };
       for await (const event of eventStream(replica, query, signal))
         if (isEventVisible(who, event, replica.state)) yield { event: eventView(event, replica.state) };
     },

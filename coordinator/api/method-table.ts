@@ -17,7 +17,7 @@ import type { AuditedCommand } from "../state/commands.js";
 type Kind = "local" | "leaderQuery" | "change";
 
 type Policy<Request> = {
-  /** The lowest role that may call the method. */
+  /** The lowest role that may call the method. A guest is a caller without credentials. */
   readonly role: Role;
   /**
    * The clusters for which the caller needs that role. `tier`: all clusters. `visible`: any, because the response is
@@ -29,7 +29,7 @@ type Policy<Request> = {
 
 /**
  * How a call reaches the audit log. A command's name: the state machine records that command. `call`: the call has an
- * effect but no such command, so the guard records it. `none`: the call changes nothing.
+ * effect but no such command, so access/guard.ts records it. `none`: the call changes nothing.
  */
 type Audit = AuditedCommand | "call" | "none";
 
@@ -57,7 +57,7 @@ type RouteOptions = {
 
 export type MethodEntry<Request, K = Kind> = Policy<Request> & {
   readonly kind: K;
-  /** Empty if the method has no generated REST route. */
+  /** The REST routes that are generated for the method. May be empty. */
   readonly routes: readonly RestRoute[];
 };
 
@@ -157,26 +157,26 @@ export const METHOD_TABLE: MethodTable = {
     post("/nodes", "Add a node", { aliases: NODE, required: ["cluster", "addr"] }),
   ]),
   removeNode: change({ role: "operator", scope: nodeCluster, audit: "removeNode" }, [
-    nodeAction("remove", "Remove a node"),
+    nodeActionRoute("remove", "Remove a node"),
   ]),
   runCheck: local({ role: "operator", scope: nodeCluster, audit: "call" }, [
-    nodeAction("check", "Run a node's health checks now", { unwrap: "observations" }),
+    nodeActionRoute("check", "Run a node's health checks now", { unwrap: "observations" }),
   ]),
   promoteNode: change({ role: "operator", scope: nodeCluster, audit: "beginFailover" }, [
-    nodeAction("promote", "Promote a Redis replica to primary", { unwrap: "failover" }),
+    nodeActionRoute("promote", "Promote a Redis replica to primary", { unwrap: "failover" }),
   ]),
   resyncNode: change(
     { role: "operator", scope: nodeCluster, audit: ({ isDryRun }) => (isDryRun ? "none" : "call") },
-    [nodeAction("resync", "Discard a Redis node's data and make it a replica")],
+    [nodeActionRoute("resync", "Discard a Redis node's data and make it a replica")],
   ),
   setNodeIntent: change({ role: "operator", scope: nodeCluster, audit: "setOverlay" }, [
-    intent("enable", "Clear a node's override"),
-    intent("disable", "Take a node out of rotation"),
-    intent("drain", "Drain a node: send it no new connections"),
-    intent("undrain", "Stop draining a node"),
-    intent("maintenance", "Take a node out of rotation for planned work"),
-    intent("end-maintenance", "End a node's maintenance"),
-    intent("spare", "Keep a node in reserve as a spare"),
+    intentRoute("enable", "Clear a node's override"),
+    intentRoute("disable", "Take a node out of rotation"),
+    intentRoute("drain", "Drain a node: send it no new connections"),
+    intentRoute("undrain", "Stop draining a node"),
+    intentRoute("maintenance", "Take a node out of rotation for planned work"),
+    intentRoute("end-maintenance", "End a node's maintenance"),
+    intentRoute("spare", "Keep a node in reserve as a spare"),
   ]),
   acknowledgeIncident: change({ role: "operator", scope: "tier", audit: "acknowledgeIncident" }, [
     post("/incidents/{id}/ack", "Acknowledge an incident", { unwrap: "incident" }),
@@ -229,7 +229,7 @@ export const METHOD_TABLE: MethodTable = {
   // Over HTTP, these two streams have handlers of their own: http/events.ts and http/log.ts.
   watchEvents: local({ role: "guest", scope: namedCluster, audit: "none" }, []),
   watchLog: local({ role: "operator", scope: "tier", audit: "none" }, []),
-  // Not audited: the sign-in that uses the code is.
+  // Not audited here. The sign-in that uses the code is audited.
   createSignInCode: local({ role: "viewer", scope: "visible", audit: "none" }, []),
   saveSnapshot: local({ role: "admin", scope: "tier", audit: "call" }, []),
 };
@@ -261,10 +261,10 @@ function post(path: string, summary: string, options: RouteOptions = {}): RestRo
   return { verb: "POST", path, summary, ...options };
 }
 
-function nodeAction(name: string, summary: string, options: RouteOptions = {}): RestRoute {
+function nodeActionRoute(name: string, summary: string, options: RouteOptions = {}): RestRoute {
   return post(`/nodes/{cluster}/{addr}/${name}`, summary, { aliases: NODE, ...options });
 }
 
-function intent(name: string, summary: string): RestRoute {
-  return nodeAction(name, summary, { fixed: { intent: name } });
+function intentRoute(name: string, summary: string): RestRoute {
+  return nodeActionRoute(name, summary, { fixed: { intent: name } });
 }

@@ -7,6 +7,7 @@ import { REFUSAL_MERGE_MS, auditActorOf } from "../../state/access/audit.js";
 import type { AuditRecord } from "../../state/model.js";
 import { allows } from "../../state/features.js";
 
+/** An audit record to write: the caller (`by`), the action (`what`) and the reason (`why`). */
 export type AuditNote = Pick<AuditRecord, "by" | "what" | "why" | "isRefused">;
 
 export type AuditNotesOptions = {
@@ -23,7 +24,7 @@ export type AuditNotesOptions = {
 const RECORDS_MAX = { perAddress: 20, perCaller: 100, total: 1_000 };
 /** The reason may quote untrusted input, so it is truncated. */
 const REASON_CHARS_MAX = 500;
-const ALL = "";
+const TOTAL_KEY = "";
 
 /**
  * Writes audit records for denied requests and for calls that have no log command of their own. The first of several
@@ -32,8 +33,8 @@ const ALL = "";
  */
 export class AuditNotes {
   readonly #options: AuditNotesOptions;
-  readonly #merged = new Map<string, AuditNote & { count: number }>();
-  /** Individually recorded denials in this window: per caller and address, per caller, and under `ALL`. */
+  readonly #repeats = new Map<string, AuditNote & { count: number }>();
+  /** Individually recorded denials in this window: per caller and address, per caller, and under `TOTAL_KEY`. */
   readonly #recordCounts = new Map<string, number>();
   #cancelFlush: (() => void) | null = null;
 
@@ -44,16 +45,16 @@ export class AuditNotes {
   add(input: AuditNote): void {
     const truncated = { ...input, why: truncate(input.why, REASON_CHARS_MAX) };
     const note =
-      this.#merged.has(keyOf(truncated)) || this.#reserveRecord(truncated)
+      this.#repeats.has(keyOf(truncated)) || this.#reserveRecord(truncated)
         ? truncated
         : overflowNote(truncated);
-    const existing = this.#merged.get(keyOf(note));
+    const existing = this.#repeats.get(keyOf(note));
     if (existing !== undefined) {
       existing.count++;
       return;
     }
     this.#cancelFlush ??= this.#options.clock.after(REFUSAL_MERGE_MS, () => this.#flush());
-    this.#merged.set(keyOf(note), { ...note, count: 0 });
+    this.#repeats.set(keyOf(note), { ...note, count: 0 });
     this.#options.logger.info(note.isRefused ? "access.refused" : "access.used", {
       by: note.by,
       what: note.what,
@@ -69,13 +70,13 @@ export class AuditNotes {
   #reserveRecord({ by, isRefused }: AuditNote): boolean {
     if (!isRefused) return true;
     const caller = auditActorOf({ by });
-    const [perAddress = 0, perCaller = 0, total = 0] = [by, caller, ALL].map((key) =>
+    const [perAddress = 0, perCaller = 0, total = 0] = [by, caller, TOTAL_KEY].map((key) =>
       this.#recordCounts.get(key),
     );
     const isBelowLimits =
       perAddress < RECORDS_MAX.perAddress && perCaller < RECORDS_MAX.perCaller && total < RECORDS_MAX.total;
     if (isBelowLimits)
-      for (const key of new Set([by, caller, ALL]))
+      for (const key of new Set([by, caller, TOTAL_KEY]))
         this.#recordCounts.set(key, (this.#recordCounts.get(key) ?? 0) + 1);
     return isBelowLimits;
   }
@@ -83,13 +84,13 @@ export class AuditNotes {
   #flush(): void {
     this.#cancelFlush?.();
     this.#cancelFlush = null;
-    const repeated = [...this.#merged.values()].filter(({ count }) => count > 0);
-    this.#merged.clear();
+    const repeated = [...this.#repeats.values()].filter(({ count }) => count > 0);
+    this.#repeats.clear();
     this.#recordCounts.clear();
     if (repeated.length > 0) this.#commit(repeated);
   }
 
-  /** If there is no leader, the notes appear only in the process log. */
+  /** Appends the notes to the replicated log. Without a leader, they appear only in the process log. */
   #commit(notes: readonly (AuditNote & { readonly count: number })[]): void {
     const { replica, id, logger } = this.#options;
     if (!allows(replica.state, "access")) return;

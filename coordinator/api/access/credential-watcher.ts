@@ -21,16 +21,16 @@ export class CredentialWatcher {
   constructor(options: CredentialWatcherOptions) {
     this.#options = options;
     this.#unsubscribe = options.replica.onApplied(({ command }) => {
-      if (command?.type === "revokeAccess") this.#check();
+      if (command?.type === "revokeAccess") this.#notifyInvalid();
     });
   }
 
   /** Calls `onInvalid` once when the caller's credentials become invalid. Returns a function that stops watching. */
-  watch(who: Caller, onInvalid: () => void): () => void {
+  watch(caller: Caller, onInvalid: () => void): () => void {
     // Other kinds of credentials are not rechecked.
-    if (who.tokenId === undefined && who.session === undefined) return () => undefined;
+    if (caller.tokenId === undefined && caller.session === undefined) return () => undefined;
     const key = {};
-    this.#watched.set(key, { who, onInvalid });
+    this.#watched.set(key, { who: caller, onInvalid });
     this.#scheduleCheck();
     return () => void this.#watched.delete(key);
   }
@@ -44,16 +44,16 @@ export class CredentialWatcher {
   #scheduleCheck(): void {
     this.#cancelCheck ??= this.#options.clock.after(CHECK_INTERVAL_MS, () => {
       this.#cancelCheck = null;
-      this.#check();
+      this.#notifyInvalid();
       if (this.#watched.size > 0) this.#scheduleCheck();
     });
   }
 
-  #check(): void {
+  #notifyInvalid(): void {
     const { replica, clock } = this.#options;
     const wallMs = clock.wallMs();
-    for (const [key, { who, onInvalid }] of this.#watched) {
-      if (!isExpiredOrRevoked(replica.state, who, wallMs)) continue;
+    for (const [key, { who: caller, onInvalid }] of this.#watched) {
+      if (!isExpiredOrRevoked(replica.state, caller, wallMs)) continue;
       this.#watched.delete(key);
       onInvalid();
     }

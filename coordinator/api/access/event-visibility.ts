@@ -1,7 +1,7 @@
 import type { Grant } from "../../../common/auth/roles.js";
 import type { EventRecord, StateView } from "../../state/model.js";
 
-/** Events about agents and coordinators, which a caller limited to some clusters can also list. */
+/** Events about agents and coordinators. Even a caller that is limited to some clusters may see them. */
 const SHARED_EVENT_TYPES = /^(agent|coordinator|leader|majority)\b/;
 
 /**

@@ -56,7 +56,7 @@ export interface HttpAuth {
   readonly credentialWatcher: CredentialWatcher;
   /** Audits a request that the HTTP layer denies itself, for example because of a foreign Origin. */
   auditDenial(denial: {
-    readonly who: string;
+    readonly callerName: string;
     readonly from: string;
     readonly what: string;
     readonly why: string;
@@ -102,14 +102,14 @@ export function createHttpAuth(options: HttpAuthOptions): HttpAuth {
   const { id, replica, sessions, notes, rateLimiter, credentialWatcher, clock, tls } = options;
   const authenticateToken = tokenAuthenticator(options);
   const attempts = new SignInThrottle(clock);
-  const cookie = (value: string, age: string): string =>
+  const setCookieHeader = (value: string, age: string): string =>
     `${sessions.cookieName}=${value}; Path=/; Secure; HttpOnly; SameSite=Strict; ${age}`;
   const sessionOf = (request: IncomingMessage) => {
     const value = cookieOf(request, sessions.cookieName);
     return value === null ? null : sessions.decodeCookie(value);
   };
-  const auditDenial: HttpAuth["auditDenial"] = ({ who, from, what, why }) =>
-    notes.add({ by: auditCallerOf({ name: who, from }), what, why, isRefused: true });
+  const auditDenial: HttpAuth["auditDenial"] = ({ callerName, from, what, why: reason }) =>
+    notes.add({ by: auditCallerOf({ name: callerName, from }), what, why: reason, isRefused: true });
 
   const auth: HttpAuth = {
     rateLimiter,
@@ -125,7 +125,7 @@ export function createHttpAuth(options: HttpAuthOptions): HttpAuth {
       const hasStaleCookie = cookieOf(request, sessions.cookieName) !== null;
       if (hasStaleCookie)
         auditDenial({
-          who: "unknown session",
+          callerName: "unknown session",
           from,
           what: "use a session",
           why: "the session has expired or is invalid",
@@ -135,12 +135,12 @@ export function createHttpAuth(options: HttpAuthOptions): HttpAuth {
       const rejection = tls === null || identity === null ? null : certificateRejection(identity, tls);
       if (identity !== null && rejection === null)
         return callerWithoutToken("tls", identity, { from, user: "" });
-      const why = rejection === null ? "" : `, and the client certificate was rejected: ${rejection}`;
+      const reason = rejection === null ? "" : `, and the client certificate was rejected: ${rejection}`;
       throw new ClusterduckError(
         "UNAUTHENTICATED",
         hasStaleCookie
           ? "The session has expired or was revoked: sign in again"
-          : `Authentication is required${why}`,
+          : `Authentication is required${reason}`,
         {
           hint: "Sign in with duckctl dashboard, or create an access token: duckctl access create NAME --role viewer",
         },
@@ -153,7 +153,7 @@ export function createHttpAuth(options: HttpAuthOptions): HttpAuth {
       const denial = authorizationError(who, method, scope);
       if (denial === null) return who;
       const what = subject === "" ? method : `${method} ${subject}`;
-      auditDenial({ who: who.name, from: who.from, what, why: denial.message });
+      auditDenial({ callerName: who.name, from: who.from, what, why: denial.message });
       throw denial;
     },
 
@@ -172,13 +172,13 @@ export function createHttpAuth(options: HttpAuthOptions): HttpAuth {
         const seconds = Math.floor((claims.untilMs - clock.wallMs()) / 1_000);
         return {
           caller: { ...callerOfSession(claims), from },
-          cookie: cookie(sessions.encodeCookie(claims), `Max-Age=${seconds}`),
+          cookie: setCookieHeader(sessions.encodeCookie(claims), `Max-Age=${seconds}`),
         };
       } catch (thrown) {
         // The limit applies only after a failure, so other clients on the host cannot lock out a valid code.
         attempts.assertBelowLimit(hostOf(from));
         attempts.recordFailure(hostOf(from));
-        auditDenial({ who: "unknown", from, what: "sign in", why: messageOf(thrown) });
+        auditDenial({ callerName: "unknown", from, what: "sign in", why: messageOf(thrown) });
         throw thrown;
       }
     },
@@ -189,13 +189,13 @@ export function createHttpAuth(options: HttpAuthOptions): HttpAuth {
         const by = `api:${auditCallerOf({ name: session.name, from: addressOf(request) })}`;
         await replica.propose({ type: "revokeAccess", id: session.id }, by);
       }
-      return { cookie: cookie("", EXPIRE_COOKIE) };
+      return { cookie: setCookieHeader("", EXPIRE_COOKIE) };
     },
   };
   return auth;
 }
 
-/** Null if accepted. As over gRPC, certificates of agents, coordinators and proxies grant no API access. */
+/** Why a client certificate is rejected, or null. Those of agents, coordinators and proxies grant no API access. */
 function certificateRejection(caller: TlsIdentity, tls: TlsSource): string | null {
   const own = tls.material.identity;
   const allowedRoles = ["client"] as const;
@@ -207,7 +207,7 @@ function addressOf({ socket }: IncomingMessage): string {
   return `${socket.remoteAddress ?? "unknown"}:${socket.remotePort ?? 0}`;
 }
 
-/** Null unless the peer presented a certificate that our CA signed. */
+/** The identity in the peer's certificate. Null unless our CA signed that certificate. */
 function identityOf(socket: TLSSocket) {
   const { raw } = socket.getPeerCertificate() as { readonly raw?: Buffer };
   return raw === undefined || !socket.authorized ? null : readCertificate(new X509Certificate(raw)).identity;

@@ -11,7 +11,7 @@ const AUTHENTICATED_LIMITS = {
   bytes: { burst: 256 * MIB, perSecond: 16 * MIB },
   streams: 2_000,
 };
-/** All guests on a host count as one caller. These limits suffice for a few people with many tabs, and a script. */
+/** All guests (unauthenticated callers) on a host count as one. Enough for a few people's tabs and a script. */
 const GUEST_LIMITS: typeof AUTHENTICATED_LIMITS = {
   requests: { burst: 500, perSecond: 50 },
   bytes: { burst: 64 * MIB, perSecond: 4 * MIB },
@@ -35,9 +35,9 @@ export class CallerRateLimiter {
     this.#clock = clock;
   }
 
-  /** @throws ClusterduckError OVERLOADED */
+  /** Counts one request. @throws ClusterduckError OVERLOADED if the request or byte limit is exceeded. */
   chargeRequest(caller: Caller): void {
-    const usage = this.#usageOf(caller);
+    const usage = this.#ensureUsage(caller);
     if (usage === null) return;
     const nowMs = this.#clock.monotonicMs();
     if (usage.requests.available(nowMs) <= 0) throw rateLimitError(caller, "sent too many requests");
@@ -56,7 +56,7 @@ export class CallerRateLimiter {
   }
 
   #open(caller: Caller, share: number): () => void {
-    const usage = this.#usageOf(caller);
+    const usage = this.#ensureUsage(caller);
     if (usage === null) return () => undefined;
     const limit = Math.floor(limitsOf(caller).streams * share);
     if (usage.streams >= limit) throw rateLimitError(caller, `already has ${counted(limit, "open stream")}`);
@@ -70,11 +70,11 @@ export class CallerRateLimiter {
 
   /** Bytes are charged after they are sent, so exceeding the limit rejects the caller's next request. */
   chargeBytes(caller: Caller, bytes: number): void {
-    this.#usageOf(caller)?.bytes.charge(this.#clock.monotonicMs(), bytes);
+    this.#ensureUsage(caller)?.bytes.charge(this.#clock.monotonicMs(), bytes);
   }
 
-  /** Null if the caller is exempt. */
-  #usageOf(caller: Caller): Usage | null {
+  /** Returns or creates the caller's usage record, and evicts idle records. Null if the caller is exempt. */
+  #ensureUsage(caller: Caller): Usage | null {
     if (caller.from === "") return null;
     const key = `${caller.role === "guest" ? "guest" : "named"} ${caller.name} ${hostOf(caller.from)}`;
     const usage = this.#usage.get(key) ?? newUsage(limitsOf(caller));
@@ -102,10 +102,10 @@ export function hostOf(address: string): string {
   return address.replace(/:\d+$/, "");
 }
 
-function rateLimitError({ name, role }: Caller, what: string): ClusterduckError {
+function rateLimitError({ name, role }: Caller, violation: string): ClusterduckError {
   return new ClusterduckError(
     "OVERLOADED",
-    `Rate limit exceeded: ${name} ${what}; the request was not executed`,
+    `Rate limit exceeded: ${name} ${violation}; the request was not executed`,
     {
       hint:
         role === "guest" ? "Try again in a moment, or sign in to get higher limits" : "Try again in a moment",

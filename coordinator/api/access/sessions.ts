@@ -10,7 +10,7 @@ import { TOKEN_PREFIX, verifyAccessToken } from "./tokens.js";
 /** The signed payload of a session cookie. The field names are part of the cookie format. */
 export type SessionClaims = Grant & {
   readonly id: string;
-  /** As in `Caller`. */
+  /** The caller's name in logs and the audit log. */
   readonly name: string;
   /** Expiry, in Unix milliseconds. */
   readonly untilMs: number;
@@ -49,7 +49,7 @@ export type SessionOptions = {
 export class Sessions {
   readonly #options: SessionOptions;
   /** Unused sign-in codes, by their hash. */
-  readonly #codes = new Map<string, { readonly who: CodeHolder; readonly untilMs: number }>();
+  readonly #codes = new Map<string, { readonly holder: CodeHolder; readonly untilMs: number }>();
   /** Fallback until the state has a secret. Cookies signed with it stay valid, but only on this coordinator. */
   readonly #localSecret = randomBytes(32).toString("base64url");
 
@@ -73,13 +73,13 @@ export class Sessions {
       );
     const code = randomBytes(16).toString("base64url");
     this.#codes.set(hashOf(code), {
-      who: { name, role, clusters, tokenId: tokenId ?? null },
+      holder: { name, role, clusters, tokenId: tokenId ?? null },
       untilMs: nowMs + CODE_LIFETIME_MS,
     });
     return code;
   }
 
-  /** @param code A code from `createCode`, or an access token. @throws ClusterduckError UNAUTHENTICATED */
+  /** Starts a session with a single-use code or an access token. @throws ClusterduckError UNAUTHENTICATED */
   begin(code: string): SessionClaims {
     const { state, clock } = this.#options;
     const id = `${SESSION_PREFIX}${randomBytes(6).toString("hex")}`;
@@ -88,7 +88,7 @@ export class Sessions {
     const issued = this.#codes.get(key);
     this.#codes.delete(key);
     if (issued !== undefined && issued.untilMs > clock.monotonicMs())
-      return { ...issued.who, id, untilMs: wallMs + CODE_SESSION_LIFETIME_MS };
+      return { ...issued.holder, id, untilMs: wallMs + CODE_SESSION_LIFETIME_MS };
     if (!code.startsWith(TOKEN_PREFIX))
       throw new ClusterduckError(
         "UNAUTHENTICATED",
@@ -102,32 +102,32 @@ export class Sessions {
 
   /** Returns the signed cookie value. */
   encodeCookie(claims: SessionClaims): string {
-    const text = Buffer.from(JSON.stringify(claims)).toString("base64url");
+    const payload = Buffer.from(JSON.stringify(claims)).toString("base64url");
     const { joinSecret } = this.#options.state;
-    return `${text}.${sign(text, joinSecret || this.#localSecret).toString("base64url")}`;
+    return `${payload}.${sign(payload, joinSecret || this.#localSecret).toString("base64url")}`;
   }
 
-  /** Null if the signature is invalid, or if the session has expired or was revoked. */
+  /** Returns the cookie's claims. Null if the signature is invalid, or if the session has expired or was revoked. */
   decodeCookie(cookie: string): SessionClaims | null {
-    const [text = "", signature = ""] = cookie.split(".");
+    const [payload = "", signature = ""] = cookie.split(".");
     const given = Buffer.from(signature, "base64url");
     const { state, clock } = this.#options;
     const secrets = [this.#localSecret, ...(state.joinSecret === "" ? [] : [state.joinSecret])];
     const isSigned = secrets
-      .map((secret) => sign(text, secret))
+      .map((secret) => sign(payload, secret))
       .some((expected) => given.length === expected.length && timingSafeEqual(given, expected));
     if (!isSigned) return null;
-    const claims = JSON.parse(Buffer.from(text, "base64url").toString()) as SessionClaims;
+    const claims = JSON.parse(Buffer.from(payload, "base64url").toString()) as SessionClaims;
     return isExpiredOrRevoked(state, callerOfSession(claims), clock.wallMs()) ? null : claims;
   }
 }
 
-function sign(text: string, secret: string): Buffer {
+function sign(payload: string, secret: string): Buffer {
   // Derive a separate key, because the same secret also signs join tokens.
   const key = createHmac("sha256", secret).update("session");
-  return createHmac("sha256", key.digest()).update(text).digest();
+  return createHmac("sha256", key.digest()).update(payload).digest();
 }
 
-function hashOf(text: string): string {
-  return createHash("sha256").update(text).digest("hex");
+function hashOf(payload: string): string {
+  return createHash("sha256").update(payload).digest("hex");
 }

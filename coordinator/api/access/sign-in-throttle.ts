@@ -17,7 +17,7 @@ export class SignInThrottle {
     this.#clock = clock;
   }
 
-  /** @throws ClusterduckError OVERLOADED */
+  /** Also starts a new window if the current one has ended. @throws ClusterduckError OVERLOADED */
   assertBelowLimit(address: string): void {
     if (this.#clock.monotonicMs() - this.#windowStartMs >= WINDOW_MS) {
       this.#windowStartMs = this.#clock.monotonicMs();

@@ -1,3 +1,4 @@
+/** Verifies access tokens. The replicated state stores only their SHA-256 hashes. */
 import { createHash, timingSafeEqual } from "node:crypto";
 import type { Caller } from "../../../common/auth/roles.js";
 import { ClusterduckError } from "../../../common/errors.js";
@@ -27,7 +28,7 @@ export function verifyAccessToken(
   throw unauthenticated(`Access token "${record.id}" (${record.name}) ${reason}`);
 }
 
-/** Null if the token is valid. */
+/** Why the token is invalid, such as "expired at …". Null if it is valid. */
 export function invalidityReason(
   { revokedAtMs, expiresAtMs }: Pick<AccessTokenRecord, "revokedAtMs" | "expiresAtMs">,
   wallMs: number,

@@ -29,7 +29,7 @@ export function countUpTo(events: readonly EventRecord[], position: EventPositio
   return from;
 }
 
-/** Checks that a client can resume at `position`. @throws ClusterduckError NOT_FOUND if later events are gone. */
+/** Checks that a client can resume at `position`. @throws ClusterduckError NOT_FOUND if later events were evicted. */
 export function assertEventsRetained(
   { events, eventsLostTo }: Pick<StateView, "events" | "eventsLostTo">,
   position: EventPosition,
@@ -37,17 +37,18 @@ export function assertEventsRetained(
 ): void {
   const { index, ordinal } = position;
   const [oldest] = events;
-  // The oldest entry may have lost only some of its events.
-  const isNext = oldest?.index === index && oldest.ordinal <= ordinal + 1;
-  if (index > eventsLostTo || (index === eventsLostTo && (ordinal === Infinity || isNext))) return;
-  const since = oldest === undefined ? "" : ` (${new Date(oldest.atMs).toISOString()})`;
-  const message = `Some events after ${formatEventPosition(position)} have been discarded: the history is complete after log index ${eventsLostTo}${since}`;
+  // The oldest retained log entry may have lost only some of its events.
+  const isNextRetained = oldest?.index === index && oldest.ordinal <= ordinal + 1;
+  if (index > eventsLostTo || (index === eventsLostTo && (ordinal === Infinity || isNextRetained))) return;
+  const sinceText = oldest === undefined ? "" : ` (${new Date(oldest.atMs).toISOString()})`;
+  const message = `Some events after ${formatEventPosition(position)} have been discarded: the history is complete after log index ${eventsLostTo}${sinceText}`;
   throw new ClusterduckError("NOT_FOUND", message, { hint });
 }
 
 /**
- * Requires an up-to-date state.
- * @throws ClusterduckError NOT_FOUND if `position` is beyond the end of the log, as after a snapshot restore.
+ * Checks that `position` is not beyond the end of the log, as it can be after a snapshot restore. The state must be up
+ * to date.
+ * @throws ClusterduckError NOT_FOUND
  */
 export function assertPositionExists({ index }: Pick<StateView, "index">, position: EventPosition): void {
   if (position.index <= index) return;

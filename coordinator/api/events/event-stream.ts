@@ -17,8 +17,8 @@ export type EventFilter = EventSelector & {
 };
 
 /**
- * Yields the retained events after `since` (all if null). With `follow`, it then yields each new event once, in order,
- * until `signal` aborts. Events are read from the history on demand, so nothing is buffered for a slow client.
+ * Yields the retained events that follow position `after` (all if null). With `follow`, it then yields each new event
+ * once, in order, until `signal` aborts. Events are read on demand, so nothing is buffered for a slow client.
  * @throws ClusterduckError NOT_FOUND if events were discarded before the client read them.
  */
 export async function* eventStream(
@@ -30,14 +30,14 @@ export async function* eventStream(
   const onChange = (): void => wake?.();
   const subscriptions = request.follow ? [replica.onApplied(onChange), replica.onReplaced(onChange)] : [];
   signal.addEventListener("abort", onChange, { once: true });
-  let last = request.since;
+  let cursor = request.since;
   try {
     while (!signal.aborted) {
       const { events } = replica.state;
-      if (last !== null) assertEventsRetained(replica.state, last);
-      const next = events[last === null ? 0 : countUpTo(events, last)];
+      if (cursor !== null) assertEventsRetained(replica.state, cursor);
+      const next = events[cursor === null ? 0 : countUpTo(events, cursor)];
       if (next !== undefined) {
-        last = next;
+        cursor = next;
         if (next.atMs >= request.filter.sinceMs && matchesSelector(next, request.filter)) yield next;
       } else if (!request.follow) {
         return;

@@ -69,13 +69,13 @@ export function addRestApi(server: FastifyInstance, options: RestApiOptions): vo
     (method: ControlMethod) =>
     (request: FastifyRequest, reply: FastifyReply): Caller => {
       const { cluster } = request.query as { readonly cluster?: unknown };
-      const who = access.authorize(request.raw, method, "", typeof cluster === "string" ? cluster : "");
-      access.rateLimiter.chargeRequest(who);
-      meterResponse(access.rateLimiter, who, reply.raw, { isStream: wantsStream(request) });
-      return who;
+      const caller = access.authorize(request.raw, method, "", typeof cluster === "string" ? cluster : "");
+      access.rateLimiter.chargeRequest(caller);
+      meterResponse(access.rateLimiter, caller, reply.raw, { isStream: wantsStream(request) });
+      return caller;
     };
   const { credentialWatcher } = access;
-  const status: EventFeedOptions["status"] = async (clusters) => statusOf(clusters, options);
+  const status: EventFeedOptions["status"] = async (clusters) => fetchStatus(clusters, options);
   addEventRoutes(server, { context, authorize: authorizeFor("watchEvents"), credentialWatcher, status });
   addLogRoute(server, { context, authorize: authorizeFor("watchLog"), credentialWatcher });
   let openApiJson: string | undefined;
@@ -92,14 +92,19 @@ function subjectOf(params: unknown): string {
 }
 
 /** The status, shared by all event subscribers that may see the same clusters. */
-async function statusOf(
+async function fetchStatus(
   clusters: Grant["clusters"],
   { control }: RestApiOptions,
 ): Promise<MessageInitShape<typeof GetStatusResponseSchema>> {
   const { getStatus } = control.handlers as ControlHandlers<"getStatus">;
-  const who = { ...ADMIN_GRANT, clusters, name: "page", from: "" };
+  const caller = { ...ADMIN_GRANT, clusters, name: "page", from: "" };
   const { signal } = new AbortController();
-  return getStatus(create(GetStatusRequestSchema), { signal, caller: who.name, identity: null, who });
+  return getStatus(create(GetStatusRequestSchema), {
+    signal,
+    caller: caller.name,
+    identity: null,
+    who: caller,
+  });
 }
 
 async function handleRoute(
@@ -142,34 +147,34 @@ async function callRoute(
   ) => Promise<Record<string, unknown>>;
   const plainOf = (init: Record<string, unknown>) => toPlain(method.output, create(method.output, init));
   const { rest, slices } = splitLongLists(await handler(request, call));
-  const whole = plainOf(rest);
+  const response = plainOf(rest);
   for await (const [field, items] of slices)
-    (whole[field] as Plain[]).push(...(plainOf({ [field]: items })[field] as Plain[]));
-  const part = route.unwrap === undefined ? whole : (whole[route.unwrap] ?? null);
+    (response[field] as Plain[]).push(...(plainOf({ [field]: items })[field] as Plain[]));
+  const part = route.unwrap === undefined ? response : (response[route.unwrap] ?? null);
   return route.isSingle === true ? ((part as readonly Plain[])[0] ?? null) : part;
 }
 
 function callContextOf(raw: IncomingMessage, reply: FastifyReply, access: HttpAuth): CallContext {
   const disconnected = new AbortController();
   reply.raw.once("close", () => disconnected.abort());
-  const who = access.authenticate(raw);
-  meterResponse(access.rateLimiter, who, reply.raw);
-  return { signal: disconnected.signal, caller: describeCaller(who), identity: null, who };
+  const caller = access.authenticate(raw);
+  meterResponse(access.rateLimiter, caller, reply.raw);
+  return { signal: disconnected.signal, caller: describeCaller(caller), identity: null, who: caller };
 }
 
 /** Counts a response as open until it closes, then charges its bytes. @throws ClusterduckError OVERLOADED */
 function meterResponse(
   rateLimiter: CallerRateLimiter,
-  who: Caller,
+  caller: Caller,
   response: ServerResponse,
   { isStream = false } = {},
 ): void {
-  const release = isStream ? rateLimiter.openStream(who) : rateLimiter.openResponse(who);
+  const release = isStream ? rateLimiter.openStream(caller) : rateLimiter.openResponse(caller);
   const { socket } = response;
-  const before = socket?.bytesWritten ?? 0;
+  const bytesBefore = socket?.bytesWritten ?? 0;
   response.once("close", () => {
     release();
-    rateLimiter.chargeBytes(who, (socket?.bytesWritten ?? before) - before);
+    rateLimiter.chargeBytes(caller, (socket?.bytesWritten ?? bytesBefore) - bytesBefore);
   });
 }
 

@@ -74,10 +74,10 @@ export function toRedactedPlain<Desc extends DescMessage>(
 }
 
 function affectedNodes({ cluster, addr, data }: EventRecord): readonly NodeRef[] {
-  const named = ["added", "removed", "changed", "joined", "left"].flatMap((list) => {
+  const listedAddrs = ["added", "removed", "changed", "joined", "left"].flatMap((list) => {
     const addrs = data[list];
     return Array.isArray(addrs) ? addrs.filter((each) => typeof each === "string") : [];
   });
-  const addrs = addr === "" ? named : [addr, ...named];
+  const addrs = addr === "" ? listedAddrs : [addr, ...listedAddrs];
   return cluster === "" ? [] : addrs.map((each) => ({ cluster, addr: each }));
 }

@@ -17,12 +17,16 @@ export function rejectCrossSiteRequests(
   auth: Pick<HttpAuth, "auditDenial">,
   isTls: boolean,
 ): void {
-  const audit = (who: string, { method = "", url = "", socket }: IncomingMessage, why: string): void =>
+  const audit = (
+    callerName: string,
+    { method = "", url = "", socket }: IncomingMessage,
+    reason: string,
+  ): void =>
     auth.auditDenial({
-      who,
+      callerName,
       from: `${socket.remoteAddress ?? ""}:${socket.remotePort ?? 0}`,
       what: `${method} ${truncate(url, AUDITED_URL_CHARS_MAX)}`,
-      why,
+      why: reason,
     });
   server.setErrorHandler((thrown, { raw }, reply) => {
     const problem = toProblemDetails(thrown);

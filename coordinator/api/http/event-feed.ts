@@ -52,7 +52,7 @@ type Channel = {
 };
 
 type SubscriberState = {
-  /** Includes the initial replay, so that a new subscriber is not disconnected as slow because of it. */
+  /** The disconnect threshold. It includes the initial replay, so that the replay alone cannot exceed it. */
   readonly backlogBytesMax: number;
   /** Sequence number of its first message from the channel. Earlier ones were part of its replay. */
   readonly firstSequence: number;
@@ -61,9 +61,9 @@ type SubscriberState = {
 /** Writes per event loop turn, so that decisions run in between. A thousand take tens of milliseconds. */
 const WRITES_PER_TURN = 50;
 
-/** A channel's messages from sequence number `first` on, and the subscribers that have not got them yet. */
+/** A channel's messages from `firstSequence` on, and the subscribers that have not received them yet. */
 type Broadcast = {
-  readonly first: number;
+  readonly firstSequence: number;
   readonly texts: readonly string[];
   readonly chunk: Buffer;
   readonly subscribers: Channel["subscribers"];
@@ -120,19 +120,19 @@ export class EventFeed {
     );
   }
 
-  /** Sends the status and the changes after `since`, until `remove`. A long history is replayed before the status. */
-  add(subscriber: EventSubscriber, subscription: EventSubscription, since: EventPosition): void {
+  /** Sends the status and the changes that follow `after`, until `remove`. A long history precedes the status. */
+  add(subscriber: EventSubscriber, subscription: EventSubscription, after: EventPosition): void {
     const { context } = this.#options;
-    if (since.index > this.#newestIndex) {
-      this.#ahead.set(subscriber, { subscription, since });
+    if (after.index > this.#newestIndex) {
+      this.#ahead.set(subscriber, { subscription, since: after });
       return;
     }
-    const events = eventsAfter(context.replica.state.events, since);
-    const first = firstEventBatch(events);
-    const replay = changeMessagesOf(first, subscription, context).map(changeText).join("");
-    if (first.length < events.length) {
+    const events = eventsAfter(context.replica.state.events, after);
+    const batch = firstEventBatch(events);
+    const replay = changeMessagesOf(batch, subscription, context).map(changeText).join("");
+    if (batch.length < events.length) {
       subscriber.write(Buffer.from(replay));
-      return this.#continueReplay(subscriber, subscription, first.at(-1)?.index ?? 0);
+      return this.#continueReplay(subscriber, subscription, batch.at(-1)?.index ?? 0);
     }
     const key = JSON.stringify(subscription);
     const channel = this.#channels.get(key) ?? {
@@ -185,10 +185,10 @@ export class EventFeed {
         channel.pending.push(...changes.map(changeText));
       }
     }
-    for (const [subscriber, { subscription, since }] of this.#ahead) {
-      if (since.index > index) continue;
+    for (const [subscriber, { subscription, since: after }] of this.#ahead) {
+      if (after.index > index) continue;
       this.#ahead.delete(subscriber);
-      this.add(subscriber, subscription, since);
+      this.add(subscriber, subscription, after);
     }
     if (this.#channels.size > 0) this.#scheduleFlush();
   }
@@ -217,37 +217,37 @@ export class EventFeed {
   #flush(): void {
     const isBusy = this.#broadcasts.length > 0;
     for (const channel of this.#channels.values()) {
-      const { pending: texts, subscribers, flushedCount: first } = channel;
+      const { pending: texts, subscribers, flushedCount: firstSequence } = channel;
       if (texts.length === 0) continue;
       const chunk = Buffer.from(texts.join(""));
-      this.#broadcasts.push({ first, texts, chunk, subscribers, remaining: [...subscribers.keys()] });
+      this.#broadcasts.push({ firstSequence, texts, chunk, subscribers, remaining: [...subscribers.keys()] });
       channel.pending = [];
       channel.flushedCount += texts.length;
     }
-    if (!isBusy) this.#write();
+    if (!isBusy) this.#writeBroadcasts();
   }
 
-  /** Writes batches strictly in order, so that no subscriber gets messages out of order. */
-  #write(): void {
+  /** Writes the queued broadcasts strictly in order, at most `WRITES_PER_TURN` per event loop turn. */
+  #writeBroadcasts(): void {
     for (let written = 0; written < WRITES_PER_TURN; written++) {
       while (this.#broadcasts[0]?.remaining.length === 0) this.#broadcasts.shift();
-      const [first] = this.#broadcasts;
-      if (first === undefined) {
+      const [current] = this.#broadcasts;
+      if (current === undefined) {
         if ([...this.#channels.values()].some(({ pending }) => pending.length > 0)) this.#scheduleFlush();
         return;
       }
-      const subscriber = first.remaining.pop();
-      const state = subscriber && first.subscribers.get(subscriber);
+      const subscriber = current.remaining.pop();
+      const state = subscriber && current.subscribers.get(subscriber);
       // The subscriber may have disconnected in the meantime.
       if (subscriber === undefined || state === undefined) continue;
-      const replayedCount = state.firstSequence - first.first;
+      const replayedCount = state.firstSequence - current.firstSequence;
       if (subscriber.writableLength > state.backlogBytesMax) subscriber.destroy();
       else
         subscriber.write(
-          replayedCount > 0 ? Buffer.from(first.texts.slice(replayedCount).join("")) : first.chunk,
+          replayedCount > 0 ? Buffer.from(current.texts.slice(replayedCount).join("")) : current.chunk,
         );
     }
-    setImmediate(() => this.#write());
+    setImmediate(() => this.#writeBroadcasts());
   }
 
   #heartbeat(): void {

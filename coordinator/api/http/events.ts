@@ -40,15 +40,15 @@ export function addEventRoutes(server: FastifyInstance, options: EventRoutesOpti
   server.get("/events", { exposeHeadRoute: false }, async (request, reply) => {
     const query = request.query as Query;
     assertKnownParameters(query, ["cluster", "type", "since"]);
-    const who = authorize(request, reply);
-    const subscription = readSubscription(query, context, who);
+    const caller = authorize(request, reply);
+    const subscription = readSubscription(query, context, caller);
     const { state } = context.replica;
-    const given = request.headers["last-event-id"] ?? query["since"];
+    const sinceParam = request.headers["last-event-id"] ?? query["since"];
     const isStream = wantsStream(request);
     const defaultSince = { index: isStream ? state.index : 0, ordinal: Infinity };
-    const since = given === undefined ? defaultSince : readSince(given);
+    const since = sinceParam === undefined ? defaultSince : readSince(sinceParam);
     try {
-      if (given !== undefined)
+      if (sinceParam !== undefined)
         assertEventsRetained(state, since, "Reload the current state, then subscribe from its index");
     } catch (thrown) {
       return sendProblem(reply, toProblemDetails(thrown, 410));
@@ -65,7 +65,7 @@ export function addEventRoutes(server: FastifyInstance, options: EventRoutesOpti
           hint: "Connect to another coordinator",
         },
       );
-    const raw = openEventStream(request, reply, { who, credentialWatcher });
+    const raw = openEventStream(request, reply, { caller, credentialWatcher });
     raw.once("close", () => feed.remove(raw));
     feed.add(raw, subscription, since);
     return reply;
@@ -91,15 +91,15 @@ async function serializeChanges(
 ): Promise<string> {
   const texts: string[] = [];
   for (let rest = events; rest.length > 0;) {
-    const first = firstEventBatch(rest);
-    texts.push(...changeMessagesOf(first, subscription, context).map((change) => JSON.stringify(change)));
-    rest = rest.slice(first.length);
+    const batch = firstEventBatch(rest);
+    texts.push(...changeMessagesOf(batch, subscription, context).map((change) => JSON.stringify(change)));
+    rest = rest.slice(batch.length);
     if (rest.length > 0) await nextTurn();
   }
   return `[${texts.join(",")}]`;
 }
 
-/** @throws ClusterduckError NOT_FOUND or INVALID_ARGUMENT, listing the valid values. */
+/** Builds a subscription from the query. @throws ClusterduckError NOT_FOUND, INVALID_ARGUMENT */
 function readSubscription(
   { cluster = "", type = [] }: Query,
   { replica }: ControlContext,
@@ -120,20 +120,24 @@ function readSubscription(
 export function assertKnownParameters(query: Query, names: readonly string[]): void {
   const unknownName = Object.keys(query).find((name) => !names.includes(name));
   if (unknownName === undefined) return;
-  const known = names.length === 0 ? "this endpoint takes no parameters" : `expected ${names.join(", ")}`;
-  const message = `Unknown parameter ${JSON.stringify(unknownName)}: ${known}`;
+  const expectation =
+    names.length === 0 ? "this endpoint takes no parameters" : `expected ${names.join(", ")}`;
+  const message = `Unknown parameter ${JSON.stringify(unknownName)}: ${expectation}`;
   throw new ClusterduckError("INVALID_ARGUMENT", message);
 }
 
-function readSince(given: string | readonly string[]): EventPosition {
-  const position = typeof given === "string" ? parseEventPosition(given) : null;
-  if (position === null) throw invalid("since", given, "a log index or an event ID");
+function readSince(sinceParam: string | readonly string[]): EventPosition {
+  const position = typeof sinceParam === "string" ? parseEventPosition(sinceParam) : null;
+  if (position === null) throw invalid("since", sinceParam, "a log index or an event ID");
   return position;
 }
 
-function readTime(given: string | readonly string[]): number {
-  const ms = typeof given === "string" && /^\d{4}-\d\d-\d\dT/.test(given) ? Date.parse(given) : Number.NaN;
-  if (Number.isNaN(ms)) throw invalid("since", given, "a time like 2026-03-05T03:10:00Z");
+function readTime(sinceParam: string | readonly string[]): number {
+  const ms =
+    typeof sinceParam === "string" && /^\d{4}-\d\d-\d\dT/.test(sinceParam)
+      ? Date.parse(sinceParam)
+      : Number.NaN;
+  if (Number.isNaN(ms)) throw invalid("since", sinceParam, "a time like 2026-03-05T03:10:00Z");
   return ms;
 }
 

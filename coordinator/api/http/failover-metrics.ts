@@ -10,7 +10,9 @@ import type { StateView } from "../../state/model.js";
 import { clusterConfig } from "../../state/state.js";
 import type { ControlContext } from "../context.js";
 
+/** "resumed": the same node accepts writes again. "adopted": the primary found running was accepted. */
 const KINDS = ["failover", "switchover", "resumed", "adopted"] as const;
+/** Label values for completed and aborted changes. */
 const OUTCOMES = ["done", "undone"] as const;
 
 export function addFailoverMetrics(registry: Registry, { replica }: Pick<ControlContext, "replica">): void {

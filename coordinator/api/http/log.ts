@@ -15,13 +15,13 @@ export function addLogRoute(
   const tail = context.logTail;
   server.get("/log", { exposeHeadRoute: false }, async (request, reply) => {
     assertKnownParameters(request.query as Readonly<Record<string, string>>, []);
-    const who = authorize(request, reply);
+    const caller = authorize(request, reply);
     if (!wantsStream(request))
       return reply
         .header("cache-control", "no-store")
         .type("application/json")
         .send(`[${tail.lines.join(",")}]`);
-    const raw = openEventStream(request, reply, { who, credentialWatcher });
+    const raw = openEventStream(request, reply, { caller, credentialWatcher });
     const initial = Buffer.from(`retry: 1000\n\n${tail.lines.map(toSseMessage).join("")}`);
     raw.write(initial);
     const unsubscribe = tail.follow((line) => {

@@ -26,7 +26,7 @@ export function createMetrics(context: ControlContext): Metrics {
   addEntryCounters(registry, context);
   addFailoverMetrics(registry, context);
   addCertificateGauge(registry, context);
-  const reload = gauge(
+  const reload = addGauge(
     registry,
     "config_last_reload_successful",
     "1 if the last reload of the configuration file succeeded",
@@ -37,7 +37,7 @@ export function createMetrics(context: ControlContext): Metrics {
 
 const NEVER_MS = 1_000_000_000;
 
-/** prom-client samples event loop lag 100 times a second, even when idle. Use the scheduler's value instead. */
+/** Adds the Node.js metrics. Event loop lag comes from the scheduler: prom-client would poll 100 times a second. */
 function addProcessMetrics(registry: Registry, { schedule }: ControlContext): void {
   collectDefaultMetrics({ register: registry, prefix: PREFIX, eventLoopMonitoringPrecision: NEVER_MS });
   for (const name of ["min", "max", "mean", "stddev", "p50", "p90", "p99"])
@@ -45,7 +45,7 @@ function addProcessMetrics(registry: Registry, { schedule }: ControlContext): vo
   // These gauges are sums of other metrics, and the suffix `_total` is reserved for counters.
   for (const name of ["handles", "requests", "resources"])
     registry.removeSingleMetric(`${PREFIX}nodejs_active_${name}_total`);
-  gauge(
+  addGauge(
     registry,
     "nodejs_eventloop_lag_p99_seconds",
     "99th percentile of event loop lag over the last 10 seconds",
@@ -55,30 +55,36 @@ function addProcessMetrics(registry: Registry, { schedule }: ControlContext): vo
 }
 
 function addStateGauges(registry: Registry, { replica }: ControlContext): void {
-  gauge(registry, "nodes", "Number of nodes by state", ["cluster", "state"], (self) => {
+  addGauge(registry, "nodes", "Number of nodes by state", ["cluster", "state"], (self) => {
     self.reset();
     for (const cluster of Object.keys(replica.state.config.value.clusters)) {
       for (const state of NODE_STATES) self.set({ cluster, state }, 0);
     }
     for (const { cluster, state } of replica.state.nodes.values()) self.inc({ cluster, state });
   });
-  gauge(registry, "nodes_active", "Number of nodes in rotation", ["cluster"], (self) => {
+  addGauge(registry, "nodes_active", "Number of nodes in rotation", ["cluster"], (self) => {
     self.reset();
     for (const cluster of Object.keys(replica.state.config.value.clusters)) self.set({ cluster }, 0);
     for (const node of replica.state.nodes.values()) if (isActive(node)) self.inc({ cluster: node.cluster });
   });
   const heldHelp = "Nodes kept in or out of rotation by a safeguard: budget, pace, panic or damping";
-  gauge(registry, "rotation_held", heldHelp, ["cluster", "rule"], (self) => {
+  addGauge(registry, "rotation_held", heldHelp, ["cluster", "rule"], (self) => {
     self.reset();
     for (const { cluster, rotation } of replica.state.nodes.values())
       if (isHeld(rotation)) self.inc({ cluster, rule: rotation.rule });
   });
-  gauge(registry, "node_state", "1 for the current state of a node", ["cluster", "node", "state"], (self) => {
-    self.reset();
-    for (const { cluster, addr, state } of replica.state.nodes.values())
-      self.set({ cluster, node: addr, state }, 1);
-  });
-  gauge(
+  addGauge(
+    registry,
+    "node_state",
+    "1 for the current state of a node",
+    ["cluster", "node", "state"],
+    (self) => {
+      self.reset();
+      for (const { cluster, addr, state } of replica.state.nodes.values())
+        self.set({ cluster, node: addr, state }, 1);
+    },
+  );
+  addGauge(
     registry,
     "maintenance_active",
     "Nodes with an override: drain, maintenance, disabled or spare",
@@ -90,7 +96,7 @@ function addStateGauges(registry: Registry, { replica }: ControlContext): void {
       }
     },
   );
-  gauge(registry, "panic", "1 for clusters in panic mode", ["cluster"], (self) => {
+  addGauge(registry, "panic", "1 for clusters in panic mode", ["cluster"], (self) => {
     self.reset();
     for (const cluster of replica.state.panics.keys()) self.set({ cluster }, 1);
   });
@@ -98,28 +104,28 @@ function addStateGauges(registry: Registry, { replica }: ControlContext): void {
 
 function addTierGauges(registry: Registry, context: ControlContext): void {
   const { log, replica, fleet, clock } = context;
-  gauge(registry, "build_info", "Always 1; the label is the coordinator's version", ["version"]).set(
+  addGauge(registry, "build_info", "Always 1; the label is the coordinator's version", ["version"]).set(
     { version: context.version },
     1,
   );
-  gauge(registry, "raft_has_leader", "1 if this coordinator knows a leader", [], (self) =>
+  addGauge(registry, "raft_has_leader", "1 if this coordinator knows a leader", [], (self) =>
     self.set(log.leadership().leaderId === null ? 0 : 1),
   );
-  gauge(registry, "raft_is_leader", "1 if this coordinator is the leader", [], (self) =>
+  addGauge(registry, "raft_is_leader", "1 if this coordinator is the leader", [], (self) =>
     self.set(log.leadership().isLeader ? 1 : 0),
   );
-  gauge(registry, "raft_term", "Current Raft term", [], (self) => self.set(log.leadership().term));
-  gauge(registry, "raft_members", "Number of coordinators by role", ["role"], (self) => {
+  addGauge(registry, "raft_term", "Current Raft term", [], (self) => self.set(log.leadership().term));
+  addGauge(registry, "raft_members", "Number of coordinators by role", ["role"], (self) => {
     self.reset();
     for (const { role } of context.tier.members()) self.inc({ role });
   });
-  gauge(registry, "raft_members_answering", "Voting coordinators known to be responding", [], (self) =>
+  addGauge(registry, "raft_members_answering", "Voting coordinators known to be responding", [], (self) =>
     self.set(quorumStatusOf(context.tier.members()).answering),
   );
-  gauge(registry, "raft_members_needed", "Voting coordinators needed for a quorum", [], (self) =>
+  addGauge(registry, "raft_members_needed", "Voting coordinators needed for a quorum", [], (self) =>
     self.set(quorumStatusOf(context.tier.members()).needed),
   );
-  gauge(
+  addGauge(
     registry,
     "raft_peer_last_contact_seconds",
     "Seconds since the last message from another coordinator; followers report only the leader",
@@ -130,7 +136,7 @@ function addTierGauges(registry: Registry, context: ControlContext): void {
         if (!isSelf && silentMs !== null) self.set({ peer: id }, silentMs / 1000);
     },
   );
-  gauge(
+  addGauge(
     registry,
     "raft_member_trouble",
     "1 for a coordinator that cannot write its log: disk-full, disk-slow, etcd-away or cannot-commit; the leader reports all coordinators",
@@ -141,7 +147,7 @@ function addTierGauges(registry: Registry, context: ControlContext): void {
         if (trouble !== undefined) self.set({ coordinator: id, kind: trouble.kind }, 1);
     },
   );
-  gauge(
+  addGauge(
     registry,
     "raft_member_disk_low",
     "1 for a coordinator whose data directory is on a nearly full file system; the leader reports all coordinators",
@@ -152,16 +158,16 @@ function addTierGauges(registry: Registry, context: ControlContext): void {
         if (warning?.kind === "disk-low") self.set({ coordinator: id }, 1);
     },
   );
-  gauge(registry, "raft_commit_index", "Highest committed log index", [], (self) =>
+  addGauge(registry, "raft_commit_index", "Highest committed log index", [], (self) =>
     self.set(log.status().commitIndex),
   );
-  gauge(registry, "raft_applied_index", "Highest applied log index", [], (self) =>
+  addGauge(registry, "raft_applied_index", "Highest applied log index", [], (self) =>
     self.set(replica.state.index),
   );
-  gauge(registry, "raft_log_bytes", "Size of the log on disk in bytes", [], (self) =>
+  addGauge(registry, "raft_log_bytes", "Size of the log on disk in bytes", [], (self) =>
     self.set(log.status().bytes),
   );
-  gauge(
+  addGauge(
     registry,
     "agent_heartbeat_age_seconds",
     "Seconds since an agent's last heartbeat",
@@ -176,7 +182,7 @@ function addTierGauges(registry: Registry, context: ControlContext): void {
       }
     },
   );
-  gauge(
+  addGauge(
     registry,
     "self_doubt",
     "Observer overload: 0 normal, 1 to 3 check timeouts extended, 4 check timeouts ignored",
@@ -190,7 +196,7 @@ function addTierGauges(registry: Registry, context: ControlContext): void {
 }
 
 function addDeliveryGauges(registry: Registry, { balancers }: ControlContext): void {
-  const eachProxy = (
+  const setPerProxy = (
     self: Gauge,
     value: (proxy: ReturnType<typeof balancers.balancers>[number]["proxies"][number]) => number,
   ): void => {
@@ -200,29 +206,29 @@ function addDeliveryGauges(registry: Registry, { balancers }: ControlContext): v
     }
   };
   const labels = ["balancer", "proxy"];
-  gauge(
+  addGauge(
     registry,
     "proxy_converged",
     "1 if a proxy is in sync with its rendered configuration",
     labels,
-    (self) => eachProxy(self, (proxy) => (proxy.state === "converged" ? 1 : 0)),
+    (self) => setPerProxy(self, (proxy) => (proxy.state === "converged" ? 1 : 0)),
   );
-  gauge(registry, "drift", "1 if a proxy's running configuration has drifted", labels, (self) =>
-    eachProxy(self, (proxy) => (proxy.state === "drifted" ? 1 : 0)),
+  addGauge(registry, "drift", "1 if a proxy's running configuration has drifted", labels, (self) =>
+    setPerProxy(self, (proxy) => (proxy.state === "drifted" ? 1 : 0)),
   );
-  gauge(
+  addGauge(
     registry,
     "reload_seconds",
     "Duration of a proxy's last configuration update in seconds",
     labels,
-    (self) => eachProxy(self, (proxy) => proxy.durationMs / 1000),
+    (self) => setPerProxy(self, (proxy) => proxy.durationMs / 1000),
   );
 }
 
 function addCertificateGauge(registry: Registry, { tls }: ControlContext): void {
   if (tls === null || tls === undefined) return;
   const help = "Unix time at which a certificate expires";
-  gauge(registry, "cert_not_after_timestamp_seconds", help, ["certificate"], (self) => {
+  addGauge(registry, "cert_not_after_timestamp_seconds", help, ["certificate"], (self) => {
     const { own, authorities } = tls.material;
     self.set({ certificate: "own" }, own.notAfterMs / 1000);
     self.set(
@@ -290,7 +296,7 @@ function isConfigured(
   return config !== undefined && (trigger === undefined || config.triggers.some(({ id }) => id === trigger));
 }
 
-function gauge(
+function addGauge(
   registry: Registry,
   name: string,
   help: string,

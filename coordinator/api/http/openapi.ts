@@ -131,7 +131,8 @@ function operationOf(route: Route, schemas: Map<string, JsonObject>): JsonObject
     additionalProperties: false,
   };
   const unwrapped = output.fields.find(({ localName }) => localName === route.unwrap);
-  const responseSchema = unwrapped === undefined ? refTo(output, schemas) : fieldSchema(unwrapped, schemas);
+  const responseSchema =
+    unwrapped === undefined ? registerSchema(output, schemas) : fieldSchema(unwrapped, schemas);
   return {
     operationId: `${route.verb.toLowerCase()}${route.path.replaceAll(/\W(\w)/g, (_, letter: string) => letter.toUpperCase()).replaceAll(/\W/g, "")}`,
     summary: route.summary,
@@ -154,7 +155,7 @@ function responsesOf(schema: JsonObject): JsonObject {
 }
 
 /** Registers a message's schema, in the format of `toPlain`, and returns a reference to it. */
-function refTo(message: DescMessage, schemas: Map<string, JsonObject>): JsonObject {
+function registerSchema(message: DescMessage, schemas: Map<string, JsonObject>): JsonObject {
   if (!schemas.has(message.name)) {
     // A placeholder, because messages can be recursive.
     schemas.set(message.name, {});
@@ -182,7 +183,7 @@ function itemSchema(field: DescField, schemas: Map<string, JsonObject>): JsonObj
   if (field.message === undefined) return scalarSchema(field.scalar);
   if (field.message.typeName === TimestampSchema.typeName) return TIME;
   if (field.message.typeName === StructSchema.typeName) return { type: "object" };
-  return refTo(field.message, schemas);
+  return registerSchema(field.message, schemas);
 }
 
 function requestFieldSchema(field: DescField): JsonObject {
@@ -241,8 +242,8 @@ function eventsOperation(schemas: Map<string, JsonObject>): JsonObject {
   const change = objectOf({
     index: INDEX,
     at: TIME,
-    events: { type: "array", items: refTo(EventSchema, schemas) },
-    nodes: { type: "array", items: refTo(NodeSchema, schemas) },
+    events: { type: "array", items: registerSchema(EventSchema, schemas) },
+    nodes: { type: "array", items: registerSchema(NodeSchema, schemas) },
     removed: { type: "array", items: objectOf(NODE_REF) },
   });
   return {

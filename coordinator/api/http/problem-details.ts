@@ -50,7 +50,7 @@ export function sendProblem(reply: FastifyReply, problem: HttpProblem): FastifyR
   return reply.code(problem.status).type("application/problem+json").send(JSON.stringify(problem));
 }
 
-/** Fastify's own errors, such as an invalid or oversized body, carry their status code. */
+/** The HTTP status for an error. Fastify's own errors, such as an oversized body, carry their status code. */
 function statusOf(thrown: unknown): number {
   const { statusCode } = thrown as { readonly statusCode?: unknown };
   if (typeof statusCode === "number" && statusCode >= 400) return statusCode;

@@ -18,8 +18,8 @@ type SniCallback = (error: Error | null, context?: SecureContext) => void;
 export type PublicCertificate = {
   /** The host name of the web UI. Null if the certificate has only wildcard names. */
   readonly name: string | null;
-  /** Node's `SNICallback`. */
-  readonly choose: (name: string, callback: SniCallback) => void;
+  /** Chooses the certificate for a TLS handshake. Passed to Node as `SNICallback`. */
+  readonly sniCallback: (name: string, callback: SniCallback) => void;
 };
 
 /**
@@ -27,7 +27,7 @@ export type PublicCertificate = {
  * coordinator's own certificate.
  * @throws ClusterduckError CONFIG_UNREADABLE, CONFIG_INVALID
  */
-export async function publicCertificate(
+export async function loadPublicCertificate(
   files: Pick<TlsConfig, "cert" | "key">,
   tls: TlsSource,
   clock: Pick<Clock, "monotonicMs">,
@@ -43,7 +43,7 @@ export async function publicCertificate(
   const { hosts } = readCertificate(current.certificate);
   return {
     name: hosts.find((host) => !host.startsWith("*")) ?? null,
-    choose: (name, callback) => {
+    sniCallback: (name, callback) => {
       void reloadIfDue().then(() => {
         if (current.certificate.checkHost(name) === undefined) callback(null);
         else callback(null, current.context);

@@ -9,14 +9,14 @@ export function wantsStream({ headers }: FastifyRequest): boolean {
   return !/^application\/json\b/.test(headers.accept ?? "");
 }
 
-/** Starts a `text/event-stream` response. It is closed when the credentials of `who` expire or are revoked. */
+/** Starts a `text/event-stream` response. It is closed when the caller's credentials expire or are revoked. */
 export function openEventStream(
   { raw: request }: FastifyRequest,
   reply: FastifyReply,
   {
-    who,
+    caller,
     credentialWatcher,
-  }: { readonly who: Caller; readonly credentialWatcher: Pick<CredentialWatcher, "watch"> },
+  }: { readonly caller: Caller; readonly credentialWatcher: Pick<CredentialWatcher, "watch"> },
 ): ServerResponse {
   reply.hijack();
   const { raw } = reply;
@@ -31,7 +31,7 @@ export function openEventStream(
   });
   raw.once(
     "close",
-    credentialWatcher.watch(who, () => raw.destroy()),
+    credentialWatcher.watch(caller, () => raw.destroy()),
   );
   return raw;
 }

@@ -24,7 +24,7 @@ import type { HttpAuth } from "../access/http-auth.js";
 import type { ControlContext } from "../context.js";
 import { addRestApi } from "./api.js";
 import type { Metrics } from "./metrics.js";
-import { publicCertificate } from "./public-certificate.js";
+import { loadPublicCertificate } from "./public-certificate.js";
 import { addWebUi } from "./web-ui.js";
 import { readinessOf } from "./readiness.js";
 import { toProblemDetails, sendProblem } from "./problem-details.js";
@@ -74,8 +74,10 @@ export async function startHttpServer(listen: ListenConfig, parts: HttpServerOpt
   const secure = isLoopbackHost(listen.host) ? null : tls;
   let httpsServer: Server | null = null;
   const certificate =
-    secure === null || publicTls === null ? null : await publicCertificate(publicTls, secure, context.clock);
-  const sni = certificate === null ? {} : { SNICallback: certificate.choose, ...PUBLIC_FIRST };
+    secure === null || publicTls === null
+      ? null
+      : await loadPublicCertificate(publicTls, secure, context.clock);
+  const sni = certificate === null ? {} : { SNICallback: certificate.sniCallback, ...PUBLIC_FIRST };
   const fastifyOptions = {
     logger: false,
     forceCloseConnections: true,
