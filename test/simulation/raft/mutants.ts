@@ -137,8 +137,8 @@ export const MUTANTS: readonly Mutant[] = [
   },
   {
     name: "d-engine-381: a read is answered before a quorum has confirmed the leader",
-    from: `(voter) => voter === id || (this.#peers.get(voter)?.ackedRound ?? 0) >= round,`,
-    to: `(voter) => voter === id || (this.#peers.get(voter)?.ackedRound ?? 0) >= round - round,`,
+    from: `(voter) => voter === id || (this.#peers.get(voter)?.ackedRound ?? 0) >= round`,
+    to: `(voter) => voter === id || (this.#peers.get(voter)?.ackedRound ?? 0) >= round - round`,
     mode: "safety",
   },
   {
