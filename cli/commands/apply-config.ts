@@ -77,9 +77,7 @@ async function confirm(
     throw new ClusterduckError(
       "INVALID_ARGUMENT",
       `Not applied: confirmation is required because this removes ${plan.losses.join(", ")}`,
-      {
-        hint: "review the changes with --dry-run, then repeat the command with --yes",
-      },
+      { hint: "review the changes with --dry-run, then repeat the command with --yes" },
     );
   }
   printPlan(session, plan);

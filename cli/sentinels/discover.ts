@@ -55,9 +55,7 @@ export async function discoverClusters(
         throw new ClusterduckError(
           "CONFLICT",
           `Cannot take over ${name}: Sentinel ${address} reports ${primary} ${detail}`,
-          {
-            hint: "Wait until all Sentinels report the same healthy primary",
-          },
+          { hint: "Wait until all Sentinels report the same healthy primary" },
         );
       }
       const replicas = (await sentinels[at]?.replicas(name)) ?? [];

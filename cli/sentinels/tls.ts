@@ -76,8 +76,6 @@ function toTlsOption(settings: ReadonlyMap<string, string>, flags: TlsFlags): Tl
   throw new ClusterduckError(
     "INVALID_ARGUMENT",
     `Cannot use these TLS settings: ${JSON.stringify(Object.fromEntries(entries))}`,
-    {
-      hint: "A certificate needs its key, and --tls-server-name needs a host name",
-    },
+    { hint: "A certificate needs its key, and --tls-server-name needs a host name" },
   );
 }

@@ -176,9 +176,7 @@ function requireRenewable(
     throw new ClusterduckError(
       "INVALID_ARGUMENT",
       `Cannot renew "${file}": it contains no clusterduck identity`,
-      {
-        hint: certificate.isAuthority ? "duckctl tls renew --authority" : "duckctl tls issue ROLE NAME",
-      },
+      { hint: certificate.isAuthority ? "duckctl tls renew --authority" : "duckctl tls issue ROLE NAME" },
     );
   }
   const [caCert] = parseCertificates(authority.cert, "the CA certificate");

@@ -15,7 +15,7 @@ export type BalancerConflict = {
   readonly message: string;
   readonly hint: string;
   /** Stable keys of the conflicting settings, which identify the same conflict in another revision. */
-  readonly parties: readonly string[];
+  readonly keys: readonly string[];
 };
 
 const conflictCache = new WeakMap<ReplicatedConfig, readonly BalancerConflict[]>();
@@ -39,11 +39,9 @@ const SHOWN_MAX = 10;
  */
 export function assertNoNewConflicts(config: ReplicatedConfig, running?: ReplicatedConfig): void {
   const tolerated = new Set(
-    (running === undefined ? [] : balancerConflicts(running)).flatMap(({ parties: keys }) => keys),
+    (running === undefined ? [] : balancerConflicts(running)).flatMap(({ keys }) => keys),
   );
-  const added = balancerConflicts(config).filter(
-    ({ parties: keys }) => !keys.every((each) => tolerated.has(each)),
-  );
+  const added = balancerConflicts(config).filter(({ keys }) => !keys.every((each) => tolerated.has(each)));
   if (added.length === 0) return;
   const shown = added.slice(0, SHOWN_MAX);
   const problems = shown.map(({ balancer, message }) => `load balancer "${balancer}": ${message}`);
@@ -80,18 +78,18 @@ function addressConflicts(
     for (const first of earlier) {
       const clash = sharePort(first, second) ? findClash(balancer, first, second) : null;
       if (clash === null) continue;
-      const isSame2 = first.address === second.address;
+      const isIdentical = first.address === second.address;
       const subject =
         first.owner === second.owner
-          ? `${first.owner} listens on ${isSame2 ? `${first.address} twice` : `${first.address} and ${second.address}`}`
-          : isSame2
+          ? `${first.owner} listens on ${isIdentical ? `${first.address} twice` : `${first.address} and ${second.address}`}`
+          : isIdentical
             ? `${first.owner} and ${second.owner} both listen on ${first.address}`
             : `${first.owner} listens on ${first.address} and ${second.owner} on ${second.address}`;
       conflicts.push({
         balancer: balancer.name,
         message: `${subject}, ${clash.reason}`,
         hint: clash.hint ?? "Give each listener its own address or port",
-        parties: [first, second].map(
+        keys: [first, second].map(
           ({ owner, host, ports }) => `${balancer.name} ${owner} ${host} ${ports[0]}`,
         ),
       });
@@ -107,7 +105,8 @@ type Clash = { readonly reason: string; readonly hint?: string };
 /** Why two listeners with a common port cannot both work; null if they can. A specific address wins over a wildcard. */
 function findClash(balancer: BalancerConfig, first: BindListener, second: BindListener): Clash | null {
   const isSame = first.host === second.host;
-  if (!isSame && !covers(balancer, first, second) && !covers(balancer, second, first)) return null;
+  if (!isSame && !wildcardCovers(balancer, first, second) && !wildcardCovers(balancer, second, first))
+    return null;
   switch (balancer.type) {
     case "haproxy":
       return haproxyClash(balancer, first, second);
@@ -138,11 +137,11 @@ function haproxyClash(
   if (globalOptions.some((line) => line.trim() === "noreuseport"))
     return { reason: "but with noreuseport HAProxy can bind an address only once" };
   if (first.host !== second.host) return null;
-  const isSame2 =
+  const isIdentical =
     !differIn(["crt", "crt-list", "proto"], first, second) &&
     !differInFlags(first, second) &&
     routeIdentically(first, second);
-  if (isSame2) return null;
+  if (isIdentical) return null;
   return {
     reason: "so HAProxy would give each connection to either one at random",
     hint: 'Give each listener its own address or port, or keep one frontend and route by host name with "use_backend" in its options',
@@ -166,9 +165,9 @@ function nginxClash(first: BindListener, second: BindListener): Clash | null {
       reason:
         'but nginx applies "ssl" and "accept-proxy" to all frontends on an address, and only one has them',
     };
-  const [taken, names] = [first.frontend?.serverNames, second.frontend?.serverNames];
-  if (taken == null || names == null) return null;
-  for (const name of names) if (!taken.has(name)) return null;
+  const [firstNames, names] = [first.frontend?.serverNames, second.frontend?.serverNames];
+  if (firstNames == null || names == null) return null;
+  for (const name of names) if (!firstNames.has(name)) return null;
   return {
     reason: `so nginx would never use ${second.owner}`,
     hint: 'Give each frontend its own address or port, or its own "server_name" line in its options',
@@ -180,10 +179,10 @@ function sharePort({ ports: a }: BindListener, { ports: b }: BindListener): bool
 }
 
 /** Whether `wide` is a wildcard that includes the other address. For nginx, `::` is rendered as IPv6-only. */
-function covers({ type }: BalancerConfig, wide: BindListener, { host }: BindListener): boolean {
+function wildcardCovers({ type }: BalancerConfig, wildcard: BindListener, { host }: BindListener): boolean {
   const isIpv6 = host.includes(":");
-  if (wide.host === "0.0.0.0") return !isIpv6;
-  return wide.host === "::" && (isIpv6 || (type !== "nginx" && !wide.parameters.includes("v6only")));
+  if (wildcard.host === "0.0.0.0") return !isIpv6;
+  return wildcard.host === "::" && (isIpv6 || (type !== "nginx" && !wildcard.parameters.includes("v6only")));
 }
 
 /** Whether clients must open their connections differently. */
@@ -210,7 +209,7 @@ function upstreamConflicts({ name, type, mode, clusters }: BalancerConfig): read
       balancer: name,
       message: `clusters "${first}" and "${cluster}" would be the same upstream, because nginx ignores case`,
       hint: "Rename one of the clusters",
-      parties: [first, cluster].map((each) => `${name} upstream ${each}`),
+      keys: [first, cluster].map((each) => `${name} upstream ${each}`),
     };
   });
 }

@@ -18,7 +18,7 @@ test("parseBind() interprets addresses as HAProxy does", () => {
   for (const [text, expected] of Object.entries(cases)) {
     const result = parseBind(text);
 
-    assert.equal(result.kind, "read", text);
+    assert.equal(result.kind, "parsed", text);
     const endpoints = result.bind.endpoints.map((place) =>
       place.kind === "unix" ? place.path : `${place.host}:${place.port}`,
     );
@@ -30,7 +30,7 @@ test("parseBind() recognizes TLS, HTTP/2 and the PROXY protocol", () => {
   const result = parseBind("*:443 ssl crt /etc/site.pem alpn h2,http/1.1 accept-proxy name public v4v6");
 
   assert.deepEqual(result, {
-    kind: "read",
+    kind: "parsed",
     bind: {
       endpoints: [{ kind: "tcp", host: "0.0.0.0", port: 443, isIpv6Only: false }],
       tls: { certificate: "/etc/site.pem" },

@@ -3,7 +3,7 @@ import ipaddr from "ipaddr.js";
 /** Listener settings, parsed from HAProxy's `bind` syntax for use by other proxy types. */
 export type Bind = {
   readonly endpoints: readonly BindAddress[];
-  /** Null for plaintext. */
+  /** The TLS settings. Null for plaintext. */
   readonly tls: {
     /** PEM file with the certificate, its chain and its key. */
     readonly certificate: string;
@@ -20,7 +20,7 @@ export type BindAddress =
   | { readonly kind: "unix"; readonly path: string };
 
 export type BindParseResult =
-  | { readonly kind: "read"; readonly bind: Bind }
+  | { readonly kind: "parsed"; readonly bind: Bind }
   /** `problem` is a phrase that starts with a verb, to be appended to the bind's text. */
   | { readonly kind: "refused"; readonly problem: string };
 
@@ -42,30 +42,33 @@ export function parseBind(text: string): BindParseResult {
     else if (word === "v6only") options.isIpv6Only = true;
     else if (word === "accept-proxy") options.isBehindProxy = true;
     else if (word === "crt" && options.certificate !== "")
-      return refused("has two certificates: use a separate bind for each, or one file with both");
+      return invalid("has two certificates: use a separate bind for each, or one file with both");
     else if (word === "crt") options.certificate = words.shift() ?? "";
     else if (word === "alpn" || word === "proto")
       options.hasHttp2 = (words.shift() ?? "").split(",").includes("h2");
     else if (IGNORED_PARAMETERS.has(word)) words.splice(0, IGNORED_PARAMETERS.get(word));
-    else return refused(`has the parameter "${word}", which only HAProxy supports`);
+    else return invalid(`has the parameter "${word}", which only HAProxy supports`);
   }
   const { isTls, certificate, hasHttp2, isBehindProxy, isIpv6Only } = options;
-  if (isTls !== (certificate !== "")) return refused('needs both "ssl" and "crt FILE" for TLS');
+  if (isTls !== (certificate !== "")) return invalid('needs both "ssl" and "crt FILE" for TLS');
   if (isTls && !CERTIFICATE_PATH.test(certificate))
-    return refused(
+    return invalid(
       "has an invalid certificate path: use an absolute path with letters, digits, _ . @ + - and /",
     );
   const endpoints: BindAddress[] = [];
   for (const address of addressList.split(",")) {
     const endpoint = parseBindAddress(address, isIpv6Only);
     if (endpoint === null)
-      return refused("is not a valid listen address: use :80, 127.0.0.1:80, [::1]:80 or unix@/run/x.sock");
+      return invalid("is not a valid listen address: use :80, 127.0.0.1:80, [::1]:80 or unix@/run/x.sock");
     endpoints.push(endpoint);
   }
-  return { kind: "read", bind: { endpoints, tls: isTls ? { certificate } : null, hasHttp2, isBehindProxy } };
+  return {
+    kind: "parsed",
+    bind: { endpoints, tls: isTls ? { certificate } : null, hasHttp2, isBehindProxy },
+  };
 }
 
-function refused(problem: string): BindParseResult {
+function invalid(problem: string): BindParseResult {
   return { kind: "refused", problem };
 }
 

@@ -62,7 +62,7 @@ function issuesOf({ kind, shape, value, path }: Chunk): readonly Issue[] {
     .map((issue) => ({ ...issue, path: [...path, ...issue.path] }));
 }
 
-/** Stops counting above `limit`. */
+/** Counts the values in a tree, but stops once the count exceeds `limit`. */
 function countValues(value: JsonValue, limit: number): number {
   let count = 1;
   if (typeof value !== "object" || value === null) return count;

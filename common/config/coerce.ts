@@ -14,7 +14,7 @@ export type CoercionReporter = {
 /** Where a scalar is: under a schema key, a custom node attribute, a user-defined key, or in a list. */
 type ScalarContext = "setting" | "attribute" | "entry" | "item";
 
-const FLAGS: ReadonlyMap<string, boolean> = new Map([
+const BOOLEANS: ReadonlyMap<string, boolean> = new Map([
   ...["true", "yes", "on"].map((word) => [word, true] as const),
   ...["false", "no", "off"].map((word) => [word, false] as const),
 ]);
@@ -79,7 +79,7 @@ function coerceString({ types, literals, isText, isJson }: SchemaShape, text: st
   if (isText || isJson || literals.has(text) || text.length > 32) return text;
   const takesText = types.has("string");
   if (!takesText && types.has("number") && /^[-+]?\d{1,15}(\.\d+)?$/.test(text)) return Number(text);
-  const flag = FLAGS.get(text.toLowerCase());
+  const flag = BOOLEANS.get(text.toLowerCase());
   if (flag === undefined) return text;
   if (!flag && literals.has("off")) return "off";
   // Where a command is accepted too, a quoted "true" is the program of that name.
@@ -119,10 +119,10 @@ function checkResult(
   reporter: CoercionReporter,
 ): JsonValue {
   if (typeof result === "number" && !isExact(result)) {
-    const why = Number.isFinite(result)
+    const reason = Number.isFinite(result)
       ? "is too large to store exactly as a number"
       : "must be a finite number";
-    reporter.refuse(path, `${why}: put it in quotes if it is text`);
+    reporter.refuse(path, `${reason}: put it in quotes if it is text`);
     return null;
   }
   if (shape.hints.has("duration") && (typeof result === "number" || typeof result === "string")) {

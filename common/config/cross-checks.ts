@@ -41,7 +41,7 @@ export function crossCheck(data: JsonObject, report: ReportProblem): void {
     checkClusterExists(node["cluster"], clusters, ["agent", "nodes", index, "cluster"], report);
 }
 
-/** Null if the cluster has no valid type. */
+/** The capabilities of an unvalidated cluster. Null if it has no valid type. */
 function capabilitiesOf(cluster: JsonValue | undefined): ClusterCapabilities | null {
   const type = parseClusterType(objectOf(cluster)["type"]);
   return type === null ? null : CLUSTER_TYPES[type];
@@ -96,9 +96,7 @@ function checkDuplicateNodes(nodes: readonly JsonValue[], path: KeyPath, report:
       report(
         [...path, index, ...(isObject(node) ? ["addr"] : [])],
         `duplicate node ${address}: it is already listed at ${formatPath([...path, first])}`,
-        {
-          value: rawAddress,
-        },
+        { value: rawAddress },
       );
     }
   }
@@ -149,12 +147,12 @@ function checkBalancers(data: JsonObject, report: ReportProblem): void {
     for (const [frontend, value] of Object.entries(objectOf(balancer["frontends"]))) {
       const { cluster: given, role } = objectOf(value);
       const cluster = typeof given === "string" ? given : frontend;
-      const place = [...path, "frontends", frontend];
+      const location = [...path, "frontends", frontend];
       if (!names.includes(cluster)) {
         const candidates = names.filter((served) => typeof served === "string");
         const hasClusterKey = cluster !== frontend;
         report(
-          hasClusterKey ? [...place, "cluster"] : place,
+          hasClusterKey ? [...location, "cluster"] : location,
           `"${cluster}" is not one of this load balancer's clusters`,
           {
             allowed: candidates,
@@ -163,9 +161,9 @@ function checkBalancers(data: JsonObject, report: ReportProblem): void {
           },
         );
       } else if (role !== undefined && !capabilitiesOf(clusters[cluster])?.hasRoles) {
-        report([...place, "role"], "applies only to clusters of type redis: remove it");
+        report([...location, "role"], "applies only to clusters of type redis: remove it");
       } else if (cluster !== frontend && names.includes(frontend)) {
-        report(place, `has the name of one cluster but routes to "${cluster}": rename the frontend`, {
+        report(location, `has the name of one cluster but routes to "${cluster}": rename the frontend`, {
           isAboutKey: true,
         });
       }
@@ -174,9 +172,7 @@ function checkBalancers(data: JsonObject, report: ReportProblem): void {
       report(
         [...path, "bind"],
         "is ambiguous with more than one cluster: use frontends, with a bind for each cluster",
-        {
-          isAboutKey: true,
-        },
+        { isAboutKey: true },
       );
     }
     if (balancer["bind"] !== undefined && balancer["frontends"] !== undefined) {
@@ -240,9 +236,7 @@ function checkTransports(data: JsonObject, report: ReportProblem): void {
       report(
         ["transports", index, "passphrase_file"],
         "cannot be combined with passphrase: remove one of them",
-        {
-          isAboutKey: true,
-        },
+        { isAboutKey: true },
       );
     if (seen.has(type))
       report(["transports", index], `duplicate transport of type ${type}: only one is allowed`);
@@ -294,11 +288,11 @@ function checkTlsRequired(data: JsonObject, report: ReportProblem): void {
   ];
   for (const [value, path] of listenAddresses) {
     if (value === undefined) continue;
-    const { data: place } = listen.safeParse(value);
-    if (place === undefined || isLoopbackHost(place.host)) continue;
+    const { data: location } = listen.safeParse(value);
+    if (location === undefined || isLoopbackHost(location.host)) continue;
     report(
       path,
-      `a non-loopback address requires TLS: create certificates with \`duckctl tls init\` and set coordinator.tls, or use 127.0.0.1:${place.port}`,
+      `a non-loopback address requires TLS: create certificates with \`duckctl tls init\` and set coordinator.tls, or use 127.0.0.1:${location.port}`,
       { value },
     );
   }
@@ -306,8 +300,8 @@ function checkTlsRequired(data: JsonObject, report: ReportProblem): void {
 
 /** `tls://` (original clusterduck syntax) on a non-loopback address makes `normalise` use the default certificates. */
 function isTlsBeyondLoopback(address: JsonValue | undefined): boolean {
-  const { data: place } = secureListen.safeParse(address);
-  return place?.isTls === true && !isLoopbackHost(place.host);
+  const { data: location } = secureListen.safeParse(address);
+  return location?.isTls === true && !isLoopbackHost(location.host);
 }
 
 function canonicalOrNull(address: string): string | null {

@@ -3,7 +3,7 @@ export const CONFIG_DEFAULTS = {
   check: {
     /** Interval between two checks of a node. Raise it for checks that are expensive for the service. */
     everyMs: 1_000,
-    /** Raise it for services that respond slowly even when healthy. */
+    /** Timeout of one check. Raise it for services that respond slowly even when healthy. */
     timeoutMs: 1_000,
     /** Consecutive failures before a check is failing. Raise it for services that drop occasional requests. */
     fall: 3,
@@ -19,7 +19,7 @@ export const CONFIG_DEFAULTS = {
     passWithoutChecks: false,
   },
   policy: {
-    /** `any` detects failures sooner but has more false alarms; `all` is the opposite. */
+    /** Votes needed to mark a node down. `any` is faster but has more false alarms; `all` is the opposite. */
     quorum: "majority",
     /** Disable flap damping only for nodes that flap by design. */
     isDampingEnabled: true,
@@ -28,27 +28,29 @@ export const CONFIG_DEFAULTS = {
     /** If more than this share of nodes is down, the observers are more likely at fault than the nodes. */
     panicThreshold: 0.5,
   },
-  /** Must be equal on all coordinators: the log may hold clusters without their own incident timings. */
+  /**
+   * Must be equal in all versions that run together: the replicated state omits timings that a cluster does not set.
+   */
   incidents: {
-    /** Raise it where many short failures resolve by themselves. */
+    /** Delay before the first notification. Raise it where many short failures resolve by themselves. */
     waitMs: 10_000,
-    /** Raise it where services flap while they recover. */
+    /** Healthy time before an incident is resolved. Raise it where services flap while they recover. */
     settleMs: 30_000,
   },
   failover: {
-    /** Raise it where hosts or networks pause for seconds and then recover. */
+    /** How long a primary is unavailable before a failover. Raise it where hosts or networks pause for seconds. */
     downAfterMs: 1_000,
-    /** Keep it above the run time of the slowest script or command. */
+    /** How long a busy primary may not respond. Keep it above the run time of the slowest script or command. */
     busyTimeoutMs: 30_000,
     /** The most writes, measured in time, that an automatically promoted replica may lack. */
     maxLagMs: 5_000,
-    /** Applies even if the primary took no writes while the replica was disconnected. */
+    /** The longest that a promoted replica may have been disconnected, even if the primary took no writes. */
     maxDisconnectMs: 10_000,
-    /** Bytes of the replication stream. Raise it for caches, whose lost writes are not worth a backup. */
+    /** Diverged writes that are discarded without a backup, in replication bytes. Raise it for caches. */
     maxDiscardBytes: 0,
-    /** Per cluster and coordinator. A restart of all servers can need one backup for each replica. */
+    /** Backups of diverged data per cluster and coordinator. A full restart can need one for each replica. */
     backups: 3,
-    /** Backups share the coordinator's disk with its log. */
+    /** The largest dataset that is backed up. Backups share the coordinator's disk with its log. */
     maxBackupBytes: 2 ** 30,
   },
   trigger: { throttleMs: 0 },

@@ -26,8 +26,8 @@ import { mapValues } from "../map-values.js";
 type Mapping = Readonly<Record<string, unknown>>;
 
 /**
- * Defaults are filled in, and every load balancer is at the top level. Unlike in a file, nodes are keyed by address, and
- * health checks and triggers by name, so that their order does not matter.
+ * The file form, with defaults filled in and every load balancer at the top level. Unlike in a file, nodes are keyed by
+ * address, and health checks and triggers by name, so that their order does not matter.
  */
 export function toFileForm(config: ReplicatedConfig): JsonObject {
   return toJson(config, () => undefined);
@@ -136,7 +136,7 @@ function triggerForm({ on, throttleMs, escalateAfterMs, env, runOn, actions }: T
     on,
     throttle: throttleMs === 0 ? new Unset("0s") : duration(throttleMs),
     escalate_after: duration(escalateAfterMs),
-    env: unlessEmpty(env),
+    env: unsetIfEmpty(env),
     run_on: hasLabels ? { agents: onAgents?.labels } : (runOn?.kind ?? "leader"),
     do: onAgents?.commands.map((command) => ({ type: "command", ...command })) ?? actions.map(actionForm),
   };
@@ -151,9 +151,9 @@ function actionForm(action: ActionConfig): Mapping {
       return {
         type: action.type,
         url: action.url,
-        secret: unlessEmpty(action.secrets),
-        secret_file: unlessEmpty(action.secretFile),
-        headers: unlessEmpty(action.headers),
+        secret: unsetIfEmpty(action.secrets),
+        secret_file: unsetIfEmpty(action.secretFile),
+        headers: unsetIfEmpty(action.headers),
         tls: action.tls,
         ...attempts,
       };
@@ -163,11 +163,11 @@ function actionForm(action: ActionConfig): Mapping {
         type: action.type,
         ...(action.type === "shell"
           ? { commands: action.commands }
-          : { path: action.path, options: unlessEmpty(action.options) }),
-        cwd: unlessEmpty(action.cwd),
-        env: unlessEmpty(action.env),
+          : { path: action.path, options: unsetIfEmpty(action.options) }),
+        cwd: unsetIfEmpty(action.cwd),
+        env: unsetIfEmpty(action.env),
         inherit_env: action.inheritEnv,
-        user: unlessEmpty(action.user),
+        user: unsetIfEmpty(action.user),
         ...attempts,
       };
   }
@@ -194,13 +194,13 @@ function balancerForm(balancer: BalancerConfig): Mapping {
     ...(target && targetForm(target)),
     frontends: balancer.frontends,
     algorithm: balancer.algorithm,
-    protocol: unlessEmpty(balancer.protocol),
-    global: unlessEmpty(balancer.globalOptions),
-    defaults: unlessEmpty(balancer.defaultsOptions),
-    options: unlessEmpty(balancer.backendOptions),
+    protocol: unsetIfEmpty(balancer.protocol),
+    global: unsetIfEmpty(balancer.globalOptions),
+    defaults: unsetIfEmpty(balancer.defaultsOptions),
+    options: unsetIfEmpty(balancer.backendOptions),
     check: target?.check || balancer.isCheckedByProxy,
     agent_check: balancer.agentCheckPort,
-    template: unlessEmpty(balancer.template),
+    template: unsetIfEmpty(balancer.template),
     may_be_empty: balancer.mayBeEmpty,
     slow_start: duration(balancer.slowStartMs),
     canary: duration(balancer.canaryMs),
@@ -212,11 +212,11 @@ function targetForm(target: ProxyTargetConfig): Mapping {
   return {
     path: target.files ?? target.path,
     reload: reloadForm(target.reload),
-    program: unlessEmpty(target.program),
+    program: unsetIfEmpty(target.program),
     module: target.module,
-    extra_files: unlessEmpty(target.extraFiles),
-    stats_socket: unlessEmpty(target.statsSocket),
-    health: unlessEmpty(target.health),
+    extra_files: unsetIfEmpty(target.extraFiles),
+    stats_socket: unsetIfEmpty(target.statsSocket),
+    health: unsetIfEmpty(target.health),
     health_timeout: duration(target.healthTimeoutMs),
     validate_timeout: duration(target.validateTimeoutMs),
     quiet: duration(target.quietMs),
@@ -244,15 +244,15 @@ function envoyForm({ admin, connectTimeoutMs, opTimeoutMs, dnsType, lbPolicy }: 
     connect_timeout: duration(connectTimeoutMs),
     op_timeout: duration(opTimeoutMs),
     dns_type: dnsType,
-    lb_policy: unlessEmpty(lbPolicy),
+    lb_policy: unsetIfEmpty(lbPolicy),
   };
 }
 
 function duration(durationMs: number | null | undefined): unknown {
-  return typeof durationMs === "number" ? formatDuration(durationMs) : unlessEmpty(durationMs);
+  return typeof durationMs === "number" ? formatDuration(durationMs) : unsetIfEmpty(durationMs);
 }
 
-function unlessEmpty(value: string | object | null | undefined): unknown {
+function unsetIfEmpty(value: string | object | null | undefined): unknown {
   const isEmpty = typeof value === "object" && Object.keys(value ?? {}).length === 0;
   return value === "" || isEmpty ? new Unset(value) : value;
 }

@@ -9,12 +9,12 @@ export type FileTrouble = {
   /** Names the file, the position and the value. It has no final period. */
   readonly message: string;
   readonly hint: string;
-  /** Monotonic milliseconds. */
+  /** When the file was first rejected, in monotonic milliseconds. */
   readonly sinceMs: number;
 };
 
 export type FileTroubleOptions = {
-  /** Null if the daemon runs without a configuration file. */
+  /** The configuration file. Null if the daemon runs without one. */
   readonly path: string | null;
   /** Re-reads the file and compares it with the running configuration. A rejection counts as false. */
   readonly matchesRunning: () => Promise<boolean>;
@@ -28,7 +28,7 @@ const POLL_INTERVAL_MS = 2_000;
 /** Remembers a rejected file until a reload succeeds or the file matches the running configuration again. */
 export class FileTroubleTracker {
   readonly #options: FileTroubleOptions;
-  #trouble: FileTrouble | null = null;
+  #rejection: FileTrouble | null = null;
   #lastFingerprint = "";
   #cancelPoll: () => void = () => undefined;
 
@@ -37,19 +37,19 @@ export class FileTroubleTracker {
   }
 
   get current(): FileTrouble | null {
-    return this.#trouble;
+    return this.#rejection;
   }
 
   recordRejection(error: unknown): void {
     const { path, clock } = this.#options;
     const { message, hint } = describeRejection(error, path);
-    this.#trouble = { message, hint, sinceMs: this.#trouble?.sinceMs ?? clock.monotonicMs() };
+    this.#rejection = { message, hint, sinceMs: this.#rejection?.sinceMs ?? clock.monotonicMs() };
     this.#lastFingerprint = this.#fingerprint();
     this.#schedulePoll();
   }
 
   clear(): void {
-    this.#trouble = null;
+    this.#rejection = null;
     this.#cancelPoll();
   }
 
@@ -63,14 +63,14 @@ export class FileTroubleTracker {
   }
 
   async #poll(): Promise<void> {
-    const before = this.#trouble;
+    const before = this.#rejection;
     const fingerprint = this.#fingerprint();
     const hasChanged = fingerprint !== this.#lastFingerprint;
     this.#lastFingerprint = fingerprint;
     // If the file was edited but not reloaded, and still differs, the original error is kept.
     const matchesRunning = hasChanged && (await this.#options.matchesRunning().catch(() => false));
     // A reload may have finished in the meantime.
-    if (this.#trouble !== before || before === null) return;
+    if (this.#rejection !== before || before === null) return;
     if (matchesRunning) this.clear();
     else this.#schedulePoll();
   }

@@ -7,7 +7,7 @@ import { protocolOf } from "./protocol.js";
 
 /** One address, or range of ports, that a load balancer's proxies listen on. */
 export type BindListener = {
-  /** For messages: `frontend "shop"`, `the admin interface`. */
+  /** What listens here, for messages: `frontend "shop"`, `the admin interface`. */
   readonly owner: string;
   /** As the user wrote it. */
   readonly address: string;
@@ -24,7 +24,7 @@ export type BindListener = {
 type Frontend = FrontendConfig & {
   readonly cluster: string;
   readonly isTcp: boolean;
-  /** nginx only. Null if unknown. */
+  /** The host names from nginx's `server_name`. Null for other proxies, or if unknown. */
   readonly serverNames: ReadonlySet<string> | null;
 };
 
@@ -74,7 +74,7 @@ function bindsIn(lines: readonly string[]): readonly string[] {
   return lines.flatMap((line) => /^\s*(?:bind|stats\s+socket)\s([^#]*)/.exec(line)?.[1] ?? []);
 }
 
-/** Unlike `parseBind`, accepts everything that HAProxy may understand. */
+/** Parses a bind leniently: unlike `parseBind`, it accepts everything that HAProxy may understand. */
 function readBind(text: string, owner: string, frontend: Frontend | null = null): readonly BindListener[] {
   const [addresses = "", ...parameters] = text.trim().split(/\s+/);
   return addresses

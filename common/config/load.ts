@@ -29,7 +29,7 @@ export type ConfigInput =
   | { readonly text: string; readonly fileName: string; readonly env?: Environment };
 
 const FILE_SHAPE = new SchemaShape([fileSchema]);
-/** Characters at the start of a long text that are checked before the whole is parsed. */
+/** Characters at the start of a long text that are checked before all of it is parsed. */
 const SAMPLE_LENGTH = 16 * 1024;
 
 /**
@@ -52,9 +52,9 @@ export function readFileConfig(path: string, env: Environment = process.env): Fi
 export function readDaemonSections(path: string, env: Environment = process.env): FileConfig {
   const fileName = resolve(path);
   try {
-    const whole = readConfigText(path);
-    const excess = checkYamlLimits(whole);
-    const text = excess === null ? whole : whole.slice(0, Math.min(excess.offset, SAMPLE_LENGTH));
+    const fullText = readConfigText(path);
+    const violation = checkYamlLimits(fullText);
+    const text = violation === null ? fullText : fullText.slice(0, Math.min(violation.offset, SAMPLE_LENGTH));
     const problems = new YamlProblems(text, fileName);
     const source = new YamlSource(text, env, problems, {
       sections: ["coordinator", "agent"],
@@ -76,12 +76,12 @@ export function parseConfigText(text: string, fileName: string, env: Environment
   assertConfigSize(fileName, Buffer.byteLength(text));
   const yaml = text.startsWith("\ufeff") ? text.slice(1) : text;
   const collector = new YamlProblems(yaml, fileName);
-  const excess = checkYamlLimits(yaml);
-  if (excess !== null) {
-    collector.addUnparsed(excess.offset, `the file ${excess.message}`);
+  const violation = checkYamlLimits(yaml);
+  if (violation !== null) {
+    collector.addUnparsed(violation.offset, `the file ${violation.message}`);
     throw new ConfigError(fileName, collector.problems);
   }
-  if (yaml.length > 8 * SAMPLE_LENGTH) validateStart(yaml, fileName, env);
+  if (yaml.length > 8 * SAMPLE_LENGTH) validateSample(yaml, fileName, env);
   try {
     const source = new YamlSource(yaml, env, collector);
     const data = source.data === undefined ? undefined : (yamlValue(source.data) ?? {});
@@ -101,7 +101,7 @@ export function parseConfigText(text: string, fileName: string, env: Environment
  * Fails fast if the start of a long text is already full of problems: parsing a megabyte takes seconds.
  * @throws ConfigError with those problems.
  */
-function validateStart(yaml: string, fileName: string, env: Environment): void {
+function validateSample(yaml: string, fileName: string, env: Environment): void {
   const sample = yaml.slice(0, SAMPLE_LENGTH);
   const collector = new YamlProblems(sample, fileName);
   try {

@@ -45,19 +45,19 @@ test("different changes to the same key are a conflict, reported without the val
       BASE.replace("min_active_nodes: 1", "min_active_nodes: 2"),
       BASE.replace("min_active_nodes: 1", "min_active_nodes: 3"),
     ),
-    { kind: "conflict", places: ["clusters.web.min_active_nodes"] },
+    { kind: "conflict", paths: ["clusters.web.min_active_nodes"] },
   );
   // Removed on one side, changed on the other.
   assert.deepEqual(
     conflict(BASE.replace("  old: {type: tcp}\n", ""), BASE.replace("old: {type: tcp}", "old: {type: grpc}")),
     {
       kind: "conflict",
-      places: ["clusters.old"],
+      paths: ["clusters.old"],
     },
   );
   assert.deepEqual(conflict(`${BASE}  x: {type: tcp}`, `${BASE}  x: {type: http}`), {
     kind: "conflict",
-    places: ["clusters.x"],
+    paths: ["clusters.x"],
   });
 });
 

@@ -21,15 +21,15 @@ export type MergeInput = {
 export type MergeResult =
   | { readonly kind: "merged"; readonly text: string }
   /** Both sides changed these paths in different ways. */
-  | { readonly kind: "conflict"; readonly places: readonly string[] };
+  | { readonly kind: "conflict"; readonly paths: readonly string[] };
 
 /**
  * Three-way merge of the replicated sections. Nodes are matched by address; any other list is merged as a single value.
  * The rest of the text comes from `ours`.
  */
 export function mergeConfigs({ base, ours, theirs }: MergeInput): MergeResult {
-  const file = read(ours);
-  const sources = [read(base), file, read(theirs)];
+  const file = parseSections(ours);
+  const sources = [parseSections(base), file, parseSections(theirs)];
   const conflicts: KeyPath[] = [];
   const merged = Object.fromEntries(
     SECTIONS.map((section) => {
@@ -41,8 +41,8 @@ export function mergeConfigs({ base, ours, theirs }: MergeInput): MergeResult {
       return [section, value ?? {}];
     }),
   ) as Sections;
-  if (conflicts.length > 0) return { kind: "conflict", places: conflicts.map(formatPath) };
-  return { kind: "merged", text: write(ours, file, merged) };
+  if (conflicts.length > 0) return { kind: "conflict", paths: conflicts.map(formatPath) };
+  return { kind: "merged", text: writeSections(ours, file, merged) };
 }
 
 const SECTIONS = ["clusters", "balancers", "notifications"] as const;
@@ -85,14 +85,14 @@ function byAddress(nodes: Value): Value {
 
 type ParsedText = ReturnType<typeof preprocess>;
 
-function read(text: string): ParsedText {
+function parseSections(text: string): ParsedText {
   const document = editableYaml(text);
   const data = toData(document);
   return preprocess(isObject(data) ? data : {}, anchorKeysOf(document));
 }
 
 /** Applies the merged sections to the file's own text, preserving its comments where possible. */
-function write(text: string, { data, pathInFile }: ParsedText, merged: Sections): string {
+function writeSections(text: string, { data, pathInFile }: ParsedText, merged: Sections): string {
   if (isDeepStrictEqual(merged, sectionsOf(data))) return text;
   const document = editableYaml(text);
   try {
@@ -114,7 +114,7 @@ function write(text: string, { data, pathInFile }: ParsedText, merged: Sections)
       }
     }
     const written = document.toString();
-    if (isDeepStrictEqual(sectionsOf(read(written).data), merged)) return written;
+    if (isDeepStrictEqual(sectionsOf(parseSections(written).data), merged)) return written;
   } catch {
     // An alias prevents editing in place, so the document is generated from scratch.
   }

@@ -48,7 +48,7 @@ export type ClusterConfig = {
   /** Redis: `auto` replaces a failed primary; `off` leaves roles to another tool. Absent means manual. */
   readonly failover?: "auto" | "off";
   readonly failoverPolicy?: FailoverPolicy;
-  /** By default, a primary that reaches no coordinator stays writable while all other nodes replicate from it. */
+  /** False turns off the failsafe: a primary without coordinators stays writable while all nodes replicate from it. */
   readonly failsafe?: false;
   readonly policy: PolicyConfig;
   readonly incidents?: IncidentTimes;
@@ -93,7 +93,7 @@ export type NodeConfig = {
 export type FrontendConfig = {
   readonly bind: readonly string[];
   readonly options: readonly string[];
-  /** If absent, the cluster with the frontend's name. */
+  /** The cluster to route to. If absent, the one with the frontend's name. */
   readonly cluster?: string;
   /** Routes only to nodes with this role. If absent, to all nodes. */
   readonly role?: "primary" | "replica";
@@ -136,7 +136,7 @@ export type TriggerConfig = {
   readonly actions: readonly ActionConfig[];
   /** With `on: incident`, run only if the incident is still unacknowledged after this time. */
   readonly escalateAfterMs?: number;
-  /** If absent, the trigger runs once, on the leader. */
+  /** Where the trigger runs. If absent, once, on the leader. */
   readonly runOn?: RunOn;
 };
 
@@ -202,7 +202,7 @@ type Receiver =
 export type MailSettings = {
   /** `smtp://` or `smtps://`, host and port. */
   readonly server: string;
-  /** If absent, STARTTLS is used when the server offers it. */
+  /** TLS for SMTP. If absent, STARTTLS is used when the server offers it. */
   readonly tls?: TlsOption | undefined;
   readonly helo?: string | undefined;
   readonly username?: string | undefined;
@@ -226,7 +226,7 @@ export type WebhookAction = {
   readonly url: string;
   /** Signing secrets, newest first; each adds a signature. Empty if unsigned or if `secretFile` has them. */
   readonly secrets: readonly string[];
-  /** Absolute path. The file must exist on every coordinator. */
+  /** Absolute path of a file with the signing secrets. It must exist on every coordinator. */
   readonly secretFile: string | null;
   /** Sent in addition to the standard headers. */
   readonly headers: Readonly<Record<string, string>>;
@@ -242,7 +242,7 @@ export type ShellAction = ActionProcess & {
   readonly timeoutSetting?: string;
 };
 
-/** The module must exist on every coordinator. */
+/** Runs a JavaScript module, which must exist on every coordinator. */
 export type ModuleAction = ActionProcess & ModuleConfig & { readonly type: "module" };
 
 /** A user-provided JavaScript module. */
@@ -279,7 +279,7 @@ export type BalancerConfig = {
   readonly frontends: Readonly<Record<string, FrontendConfig>>;
   /** In HAProxy's `balance` syntax, for every proxy type. */
   readonly algorithm: string;
-  /** Null to derive it from the cluster type. */
+  /** How the proxy treats connections. Null to derive it from the cluster type. */
   readonly protocol: "http" | "tcp" | null;
   /**
    * Extra directives in the proxy's own syntax: process-wide, for HAProxy's `defaults` section or nginx's `http` block,
@@ -320,7 +320,7 @@ export type EnvoyConfig = {
 /** A proxy on this host: the file that clusterduck manages, and how to validate and reload it. */
 export type ProxyTargetConfig = {
   readonly path: string;
-  /** Paths, by name, of several files that are replaced together. `path` is then the first of them. */
+  /** Paths, by name, of several files that are replaced together. `path` then repeats the first entry. */
   readonly files?: Readonly<Record<string, string>>;
   /** The proxy executable, used for validation. */
   readonly program: string;
@@ -364,7 +364,6 @@ export type FileConfig = {
   readonly replicated: ReplicatedConfig;
   readonly coordinator: CoordinatorConfig;
   readonly agent: AgentConfig;
-  /** Absent if there are none. */
   readonly warnings?: readonly ConfigWarning[];
 };
 
@@ -405,7 +404,7 @@ export type CoordinatorConfig = {
   readonly id: string;
   readonly dataDir: string;
   readonly grpc: ListenConfig;
-  /** Null if the HTTP API and web UI are disabled. */
+  /** Listen address of the HTTP API and web UI. Null if they are disabled. */
   readonly http: ListenConfig | null;
   /** Null if the Sentinel endpoint is disabled. */
   readonly sentinel: SentinelConfig | null;
@@ -415,7 +414,7 @@ export type CoordinatorConfig = {
   readonly caKey: string | null;
   /** The `host:port` that agents connect to. Null for the listen address. */
   readonly advertise: string | null;
-  /** If null, the coordinator may listen only on loopback. */
+  /** Certificates for mTLS. If null, the coordinator may listen only on loopback. */
   readonly tls: TlsConfig | null;
   readonly raft: RaftTransportConfig;
   readonly logDir: string | null;
@@ -424,11 +423,11 @@ export type CoordinatorConfig = {
   readonly snapshotEntries: number;
   /** How long running trigger commands may continue when the coordinator stops. */
   readonly triggerStopTimeoutMs: number;
-  /** Null to derive it from the number of agents. */
+  /** Interval of the agents' heartbeats. Null to derive it from the number of agents. */
   readonly agentHeartbeatMs: number | null;
-  /** Null to derive it from the number of agents. */
+  /** Worker processes for the agents' TLS connections. Null to derive it from the number of agents. */
   readonly streamWorkers: number | null;
-  /** Null for the built-in Raft log in `dataDir`. */
+  /** The external store of the state. Null for the built-in Raft log in `dataDir`. */
   readonly store: EtcdConfig | null;
 };
 
@@ -436,12 +435,12 @@ export type CoordinatorConfig = {
 export type EtcdConfig = {
   /** Client endpoints as `host:port`. */
   readonly endpoints: readonly string[];
-  /** Absolute paths or PEM text; null for plaintext. `ca` overrides the system CAs; `own` is for mTLS. */
+  /** Paths or PEM text; null for plaintext. `ca` overrides the system CAs; `own` is the client certificate. */
   readonly tls: { readonly ca: string | null; readonly own: Pick<TlsConfig, "cert" | "key"> | null } | null;
   /** Null if etcd requires no authentication. */
   readonly user: { readonly name: string; readonly passwordFile: string } | null;
   readonly prefix: string;
-  /** Defaults to true. False if etcd or its administrator compacts the history. */
+  /** Whether clusterduck compacts etcd's history. Defaults to true. */
   readonly compacts?: boolean;
 };
 
@@ -466,7 +465,7 @@ export type AgentConfig = {
   readonly id: string;
   /** gRPC addresses of all coordinators. */
   readonly coordinators: readonly string[];
-  /** Null if the coordinators are on this host and use no TLS. */
+  /** Certificates for mTLS. Null if the coordinators are on this host and use no TLS. */
   readonly tls: TlsConfig | null;
   readonly zone: string;
   readonly labels: Readonly<Record<string, string>>;

@@ -177,19 +177,19 @@ function toBalancers(file: FileEntries, paths: PathResolver, report: ReportProbl
   });
 }
 
-function toTarget(target: ProxyTargetConfig, absolute: (path: string) => string): ProxyTargetConfig {
+function toTarget(target: ProxyTargetConfig, toAbsolute: (path: string) => string): ProxyTargetConfig {
   return {
     ...target,
-    path: absolute(target.path),
-    ...(target.files === undefined ? {} : { files: mapValues(target.files, absolute) }),
+    path: toAbsolute(target.path),
+    ...(target.files === undefined ? {} : { files: mapValues(target.files, toAbsolute) }),
     ...(target.module === undefined
       ? {}
-      : { module: { ...target.module, path: absolute(target.module.path) } }),
+      : { module: { ...target.module, path: toAbsolute(target.module.path) } }),
     // A bare program name is looked up in PATH.
-    program: target.program.includes("/") ? absolute(target.program) : target.program,
-    extraFiles: target.extraFiles.map(absolute),
-    reload: toReload(target.reload, absolute),
-    statsSocket: target.statsSocket === null ? null : absolute(target.statsSocket),
+    program: target.program.includes("/") ? toAbsolute(target.program) : target.program,
+    extraFiles: target.extraFiles.map(toAbsolute),
+    reload: toReload(target.reload, toAbsolute),
+    statsSocket: target.statsSocket === null ? null : toAbsolute(target.statsSocket),
   };
 }
 
@@ -212,9 +212,9 @@ function reportLongSockets(target: ProxyTargetConfig, keyPath: KeyPath, report: 
   }
 }
 
-function toReload(reload: ReloadConfig, absolute: (path: string) => string): ReloadConfig {
-  if (reload.kind === "master") return { ...reload, socket: absolute(reload.socket) };
-  return reload.kind === "pidFile" ? { ...reload, path: absolute(reload.path) } : reload;
+function toReload(reload: ReloadConfig, toAbsolute: (path: string) => string): ReloadConfig {
+  if (reload.kind === "master") return { ...reload, socket: toAbsolute(reload.socket) };
+  return reload.kind === "pidFile" ? { ...reload, path: toAbsolute(reload.path) } : reload;
 }
 
 function toCoordinator(file: FileEntries, context: LoadContext, paths: PathResolver): CoordinatorConfig {

@@ -154,7 +154,7 @@ test("reloading an edited file keeps receivers that were applied through the API
       ours: base + section.replace("/url", "/a"),
       theirs: base + section.replace("/url", "/b"),
     }),
-    { kind: "conflict", places: ["notifications.chat.url_file"] },
+    { kind: "conflict", paths: ["notifications.chat.url_file"] },
   );
 });
 

@@ -22,10 +22,10 @@ const TYPOS: ReadonlySet<string> = new Set(["cluster", "balancer", "transport", 
 export function preprocess(data: JsonObject, anchorKeys: ReadonlySet<string>): Preprocessed {
   const sections: Record<string, JsonValue> = {};
   const topLevel: Record<string, JsonValue> = {};
-  const isInUse = anchorKeys.size === 0 ? () => true : realClusterTest(data, anchorKeys);
+  const isInUse = anchorKeys.size === 0 ? () => true : createUsageTest(data, anchorKeys);
   for (const [key, value] of Object.entries(data)) {
     if (isTopLevelCluster(key, value) && (!anchorKeys.has(key) || isInUse(key))) topLevel[key] = value;
-    else if (yamlValue(value) !== null && !isExtensionKey(key)) sections[key] = withoutEmpty(value, [key]);
+    else if (yamlValue(value) !== null && !isExtensionKey(key)) sections[key] = dropEmptyKeys(value, [key]);
   }
   const nested = sections["clusters"] ?? {};
   // A name defined in both places stays at the top level, where the schema reports it as an unknown key.
@@ -34,7 +34,7 @@ export function preprocess(data: JsonObject, anchorKeys: ReadonlySet<string>): P
   for (const key of clashes) sections[key] = topLevel[key] ?? null;
   if (moved.size > 0 && isObject(nested)) {
     const clusters = Object.fromEntries(
-      [...moved].map((key) => [key, withoutEmpty(topLevel[key] ?? null, ["clusters", key])]),
+      [...moved].map((key) => [key, dropEmptyKeys(topLevel[key] ?? null, ["clusters", key])]),
     );
     sections["clusters"] = { ...nested, ...clusters };
   }
@@ -51,10 +51,10 @@ export function isExtensionKey(key: string): boolean {
 }
 
 /**
- * An `x-` key with an anchor can also be a real cluster that others copy. It is one if dropping it would lose
- * something: it has nodes that no other cluster has, or another section refers to it.
+ * Returns a test for whether an `x-` key with an anchor is also a real cluster. It is one if it has nodes that no other
+ * cluster has, or if another section refers to it.
  */
-function realClusterTest(data: JsonObject, anchorKeys: ReadonlySet<string>): (key: string) => boolean {
+function createUsageTest(data: JsonObject, anchorKeys: ReadonlySet<string>): (key: string) => boolean {
   const childOf = (value: JsonValue | undefined, key: string): JsonValue | undefined =>
     isObject(value) ? value[key] : undefined;
   const valuesOf = (value: JsonValue | undefined): JsonValue[] =>
@@ -101,14 +101,14 @@ const NAME_KEYED: ReadonlySet<string> = new Set([
   "env",
 ]);
 
-function withoutEmpty(value: JsonValue, path: KeyPath): JsonValue {
+function dropEmptyKeys(value: JsonValue, path: KeyPath): JsonValue {
   if (Array.isArray(value))
-    return (value as readonly JsonValue[]).map((item, index) => withoutEmpty(item, [...path, index]));
+    return (value as readonly JsonValue[]).map((item, index) => dropEmptyKeys(item, [...path, index]));
   // A health check may legitimately expect a null value.
   if (!isObject(value) || path.includes("health_checks")) return value;
   const isNameKeyed = NAME_KEYED.has(String(path.at(-1))) && !NAME_KEYED.has(String(path.at(-2)));
-  const kept = Object.entries(value).filter(([, item]) => isNameKeyed || yamlValue(item) !== null);
-  return Object.fromEntries(kept.map(([key, item]) => [key, withoutEmpty(item, [...path, key])]));
+  const entries = Object.entries(value).filter(([, item]) => isNameKeyed || yamlValue(item) !== null);
+  return Object.fromEntries(entries.map(([key, item]) => [key, dropEmptyKeys(item, [...path, key])]));
 }
 
 export function isObject(value: JsonValue | undefined): value is JsonObject {

@@ -62,8 +62,8 @@ export function formatProblems(problems: readonly ConfigProblem[]): string {
 }
 
 function formatProblem(problem: ConfigProblem): string {
-  const where = `${printable(problem.file)}:${problem.line}:${problem.column}`;
-  const lines = [`${where}: ${problem.path === "" ? "" : `${problem.path}: `}${problem.message}`];
+  const position = `${printable(problem.file)}:${problem.line}:${problem.column}`;
+  const lines = [`${position}: ${problem.path === "" ? "" : `${problem.path}: `}${problem.message}`];
   if (problem.sourceLine !== null) lines.push(...excerpt(problem, problem.sourceLine));
   if (problem.suggestion !== null) lines.push(`  did you mean "${problem.suggestion}"?`);
   if (problem.allowed.length > 0) lines.push(`  allowed: ${problem.allowed.join(", ")}`);

@@ -9,7 +9,7 @@ export type ProxyRules = {
   readonly title: string;
   /** The default executable. */
   readonly program: string;
-  /** The first is the default. */
+  /** The supported modes. The first is the default. */
   readonly modes: readonly [DeliveryMode, ...DeliveryMode[]];
   /** The signal that makes the proxy reload its file. Null if it has none. */
   readonly reloadSignal: "SIGUSR2" | "SIGHUP" | null;

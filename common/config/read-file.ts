@@ -53,8 +53,8 @@ function readBytes(path: string): Buffer {
 /** @throws ClusterduckError CONFIG_UNREADABLE if `bytes` exceeds the limit. */
 export function assertConfigSize(name: string, bytes: number): void {
   if (bytes <= CONFIG_LIMITS.fileBytes) return;
-  const why = `it is too large: the limit is ${CONFIG_LIMITS.fileBytes / 2 ** 20} MiB`;
-  throw unreadable(name, why, "Check that this is the right file.");
+  const reason = `it is too large: the limit is ${CONFIG_LIMITS.fileBytes / 2 ** 20} MiB`;
+  throw unreadable(name, reason, "Check that this is the right file.");
 }
 
 /**
@@ -68,10 +68,10 @@ export function decodeConfig(bytes: Buffer, name: string): string {
   const text = encoding === "utf-8" ? decodeUtf8(bytes, name) : decodeWide(bytes, encoding, name);
   // Configurations are sent and stored as UTF-8.
   assertConfigSize(name, Buffer.byteLength(text));
-  const unmarked = text.replace(/^\ufeff/, "");
-  if (unmarked.includes("\n")) return unmarked;
+  const withoutBom = text.replace(/^\ufeff/, "");
+  if (withoutBom.includes("\n")) return withoutBom;
   // YAML allows a carriage return alone as a line break, but the parser does not. `replaceAll` needs 35 bytes per match.
-  const utf8 = Buffer.from(unmarked);
+  const utf8 = Buffer.from(withoutBom);
   for (let at = 0; at < utf8.length; at += 1) if (utf8[at] === 0x0d) utf8[at] = 0x0a;
   return utf8.toString();
 }
@@ -119,13 +119,13 @@ function decodeWide(bytes: Buffer, encoding: Encoding, name: string): string {
     }
     return text;
   } catch (thrown) {
-    const why = `it starts like ${encoding.toUpperCase()} text, but is not valid in that encoding`;
-    throw unreadable(name, why, "Check that this is the right file, and save it as UTF-8.", thrown);
+    const reason = `it starts like ${encoding.toUpperCase()} text, but is not valid in that encoding`;
+    throw unreadable(name, reason, "Check that this is the right file, and save it as UTF-8.", thrown);
   }
 }
 
-function unreadable(path: string, why: string, hint?: string, cause?: unknown): ClusterduckError {
-  return new ClusterduckError("CONFIG_UNREADABLE", `Cannot read configuration "${path}": ${why}`, {
+function unreadable(path: string, reason: string, hint?: string, cause?: unknown): ClusterduckError {
+  return new ClusterduckError("CONFIG_UNREADABLE", `Cannot read configuration "${path}": ${reason}`, {
     ...(hint === undefined ? {} : { hint }),
     cause,
   });

@@ -34,7 +34,7 @@ export function isHiddenValue(path: KeyPath, value: JsonValue | undefined): bool
   return typeof value === "string" && containsSecret(value);
 }
 
-/** Mappings in these places usually have a secret, which can be under a misspelt key. */
+/** Mappings under these keys usually have a secret, which can be under a misspelt key. */
 const SECRET_PARENTS: ReadonlySet<PathSegment> = new Set(["notifications", "triggers", "health_checks"]);
 
 /** A value for a message, with the secrets in a list or mapping replaced. */

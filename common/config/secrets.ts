@@ -44,7 +44,7 @@ export function unmaskSecrets(text: string, texts: readonly string[], key: strin
   if (text.search(MASK) < 0 || checkYamlLimits(text) !== null) return text;
   const rest = [...texts];
   const known = new Map<string, Secret>();
-  const secretOf = (mask: string): Secret | undefined => {
+  const findSecret = (mask: string): Secret | undefined => {
     // Parsing is slow and most texts are never needed, so they are parsed lazily.
     while (!known.has(mask) && rest.length > 0)
       for (const secret of secretsIn(parseYaml(rest.shift() ?? ""))) known.set(maskOf(secret, key), secret);
@@ -55,7 +55,7 @@ export function unmaskSecrets(text: string, texts: readonly string[], key: strin
     if (!isScalar(node) || typeof node.value !== "string") return;
     const [mask] = node.value.match(MASK) ?? [];
     if (mask === undefined) return;
-    const secret = secretOf(node.value);
+    const secret = findSecret(node.value);
     if (secret === undefined) {
       throw new ClusterduckError(
         "CONFIG_INVALID",

@@ -7,12 +7,12 @@ const CANDIDATES_MAX = 1_000;
  */
 export function closestMatch(word: string, candidates: readonly string[]): string | null {
   if (word.length > 60 || candidates.length > CANDIDATES_MAX) return null;
-  const wanted = fold(word);
+  const folded = fold(word);
   let best: string | null = null;
-  let bestDistance = Math.max(1, Math.floor(Math.max(wanted.length, 3) / 3)) + 1;
+  let bestDistance = Math.max(1, Math.floor(Math.max(folded.length, 3) / 3)) + 1;
   for (const candidate of candidates) {
-    const isPrefix = wanted.length >= 4 && fold(candidate).startsWith(wanted);
-    const distance = isPrefix ? 1 : editDistance(wanted, fold(candidate));
+    const isPrefix = folded.length >= 4 && fold(candidate).startsWith(folded);
+    const distance = isPrefix ? 1 : editDistance(folded, fold(candidate));
     if (distance < bestDistance) [best, bestDistance] = [candidate, distance];
   }
   return best;
@@ -20,10 +20,10 @@ export function closestMatch(word: string, candidates: readonly string[]): strin
 
 /** Like `closestMatch`, but allows only one wrong letter. For places where any word is valid. */
 export function typoOf(word: string, candidates: readonly string[]): string | null {
-  const wanted = fold(word);
+  const folded = fold(word);
   const isWithin = (distance: number) => (candidate: string) =>
-    Math.abs(fold(candidate).length - wanted.length) <= distance &&
-    editDistance(wanted, fold(candidate)) <= distance;
+    Math.abs(fold(candidate).length - folded.length) <= distance &&
+    editDistance(folded, fold(candidate)) <= distance;
   return candidates.find(isWithin(0)) ?? candidates.find(isWithin(1)) ?? null;
 }
 

@@ -48,7 +48,7 @@ const QUOTING_CODES: ReadonlySet<string> = new Set([
 export const QUOTE_SECRET =
   "put the value in single quotes, because it contains a character that is special in YAML";
 
-/** @param isSecretLine The message must not quote the line. */
+/** Rewrites a parser error as advice. @param isSecretLine The message must not quote the line. */
 export function describeSyntaxError(error: YAMLError, line: string, isSecretLine: boolean): string {
   if (error.code === "MULTIPLE_DOCS") return "only one YAML document is allowed: remove the --- line";
   if (line.startsWith("```")) return "remove this Markdown code fence";

@@ -29,9 +29,9 @@ export function checkYamlLimits(text: string): LimitViolation | null {
       lineStart = offset + source.length;
       keyColumn = null;
     } else if (!isInFlow && (type === "seq-item-ind" || type === "map-value-ind")) {
-      enterBlock(levels, keyColumn ?? column, type === "seq-item-ind");
+      countEntry(levels, keyColumn ?? column, type === "seq-item-ind");
       keyColumn = null;
-    } else if (!isInFlow && type === "explicit-key-ind") enterBlock(levels, column, false);
+    } else if (!isInFlow && type === "explicit-key-ind") countEntry(levels, column, false);
     else {
       keyColumn ??= column;
       if (type === "flow-seq-start" || type === "flow-map-start")
@@ -51,7 +51,7 @@ export function checkYamlLimits(text: string): LimitViolation | null {
 }
 
 /** Counts an entry of the block collection at `column`. A list may have the same column as its parent mapping. */
-function enterBlock(levels: Level[], column: number, isList: boolean): void {
+function countEntry(levels: Level[], column: number, isList: boolean): void {
   const isClosed = (level: Level): boolean =>
     level.column !== null && (level.column > column || (level.column === column && level.isList && !isList));
   while (levels.length > 0 && isClosed(levels.at(-1) as Level)) levels.pop();

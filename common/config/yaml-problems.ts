@@ -124,7 +124,7 @@ export class YamlProblems {
     this.add(range, path, message, { isLineHidden: isValueSecret });
   }
 
-  /** @throws TooManyProblems */
+  /** Adds a problem at a text range, and hides any secret in it. @throws TooManyProblems */
   add(
     [from, to]: TextRange,
     path: KeyPath,

@@ -77,9 +77,9 @@ export class YamlSource {
       if (errors.length >= SYNTAX_ERRORS_MAX) throw new TooManyProblems();
     } catch (thrown) {
       if (thrown instanceof TooManyProblems) throw thrown;
-      const why =
+      const reason =
         thrown instanceof RangeError ? `the file ${TOO_DEEP}` : `not valid YAML: ${messageOf(thrown)}`;
-      this.#problems.add([0, 1], [], why);
+      this.#problems.add([0, 1], [], reason);
     }
     return undefined;
   }
@@ -114,7 +114,7 @@ export class YamlSource {
     const firstKeys = new Map<string, unknown>();
     for (const pair of map.items) {
       const name = keyName(pair);
-      if (this.#isAborted || !this.#countLength(name ?? "", pair.key, path)) return null;
+      if (this.#isAborted || !this.#chargeLength(name ?? "", pair.key, path)) return null;
       const keyPath = [...path, name ?? ""];
       if (name === null) {
         this.#problems.addUnusableKey(pair.key, path);
@@ -144,7 +144,7 @@ export class YamlSource {
 
   #readScalar(node: Scalar, path: KeyPath): JsonValue {
     const { value, source = "" } = node;
-    if (!this.#countLength(source, node, path)) return null;
+    if (!this.#chargeLength(source, node, path)) return null;
     if (value === null || typeof value === "boolean" || typeof value === "number") {
       // A tag such as !!int states the type.
       return toScalar(value, node.tag === undefined ? source : String(value ?? ""));
@@ -165,12 +165,12 @@ export class YamlSource {
       if (isExtensionKey(String(path[0]))) this.#deferred.push({ node, path, message });
       else this.#reject(node, path, message);
     }
-    if (!this.#countLength(text.slice(value.length), node, path)) return null;
+    if (!this.#chargeLength(text.slice(value.length), node, path)) return null;
     return node.type === "PLAIN" && text !== value ? readUnquoted(text) : text;
   }
 
-  /** Counts text towards the limit: a few aliases or variables can repeat one long value many times. */
-  #countLength(text: string, node: unknown, path: KeyPath): boolean {
+  /** Adds text to the expanded length. Above the limit, aborts and returns false: aliases can repeat long values. */
+  #chargeLength(text: string, node: unknown, path: KeyPath): boolean {
     this.#expandedLength += text.length;
     if (this.#expandedLength <= CONFIG_LIMITS.expandedLength) return true;
     this.#abort(

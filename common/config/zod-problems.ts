@@ -8,18 +8,18 @@ import type { ReportProblem } from "./yaml-problems.js";
 
 /*
  * Converts Zod's issues to configuration problems. Zod omits the allowed keys from an issue, so the error map encodes
- * them in the message, after `MARK`. A message without `MARK` comes from the schema and is kept.
+ * them in the message, after `MARKER`. A message without it comes from the schema and is kept.
  */
 
 type Issue = z.core.$ZodIssue;
 
-const MARK = "\u0000";
+const MARKER = "\u0000";
 
 /** For `safeParse`. Zod would compile a parser per object schema, which takes longer than it saves on one file. */
 export const PARSE_OPTIONS = { error: encodeAllowed, jitless: true } as const;
 
 function encodeAllowed(issue: z.core.$ZodRawIssue): string {
-  return MARK + JSON.stringify(allowedBy(issue));
+  return MARKER + JSON.stringify(allowedBy(issue));
 }
 
 function allowedBy(issue: z.core.$ZodRawIssue): string[] {
@@ -46,7 +46,7 @@ export function reportIssues(issues: readonly Issue[], data: JsonValue, report: 
 
 function reportIssue(issue: Issue, path: KeyPath, data: JsonValue, report: ReportProblem): void {
   const value = displayValueAt(data, path);
-  const custom = issue.message.startsWith(MARK) ? null : issue.message;
+  const custom = issue.message.startsWith(MARKER) ? null : issue.message;
   const allowed = custom === null ? (JSON.parse(issue.message.slice(1)) as string[]) : [];
   switch (issue.code) {
     case "unrecognized_keys":
@@ -70,10 +70,8 @@ function reportIssue(issue: Issue, path: KeyPath, data: JsonValue, report: Repor
       const [inner] = issue.issues;
       report(
         path,
-        inner === undefined || inner.message.startsWith(MARK) ? "is not a valid name" : inner.message,
-        {
-          isAboutKey: true,
-        },
+        inner === undefined || inner.message.startsWith(MARKER) ? "is not a valid name" : inner.message,
+        { isAboutKey: true },
       );
       return;
     }
@@ -129,7 +127,7 @@ function reportUnion(
   const list = [...expected].join(", or ");
   report(
     path,
-    value === undefined ? `is missing: expected ${list}` : `expected ${list}, found ${kindOf(value)}`,
+    value === undefined ? `is missing: expected ${list}` : `expected ${list}, found ${describeKind(value)}`,
     { value },
   );
 }
@@ -151,7 +149,7 @@ function expectations(issue: Issue | undefined): string[] {
   if (issue.code === "invalid_type") return [typeName(issue.expected)];
   if (issue.code === "invalid_value")
     return [issue.values.map((value) => show(value as JsonValue)).join(", ")];
-  return [issue.message.startsWith(MARK) ? "a different format" : `a valid value (${issue.message})`];
+  return [issue.message.startsWith(MARKER) ? "a different format" : `a valid value (${issue.message})`];
 }
 
 function describe(issue: Issue, value: JsonValue | undefined): string {
@@ -160,7 +158,7 @@ function describe(issue: Issue, value: JsonValue | undefined): string {
       if (value === undefined) return `is missing: expected ${typeName(issue.expected)}`;
       const isQuotable = issue.expected === "string" && typeof value !== "object";
       const quotes = isQuotable ? "; write it in quotes if it is text" : "";
-      return `expected ${typeName(issue.expected)}, found ${kindOf(value)}${quotes}`;
+      return `expected ${typeName(issue.expected)}, found ${describeKind(value)}${quotes}`;
     }
     case "too_small":
       return `${describeSize(issue.origin, value)} must be at least ${String(issue.minimum)}`;
@@ -196,7 +194,7 @@ function typeName(expected: string): string {
   return names[expected] ?? expected;
 }
 
-function kindOf(value: JsonValue): string {
+function describeKind(value: JsonValue): string {
   if (value === null) return "nothing";
   if (value === HIDDEN) return "another type (value hidden)";
   if (Array.isArray(value)) return "a list";
@@ -210,7 +208,7 @@ function suggestFor(value: JsonValue, candidates: readonly string[]): string | n
 
 function show(value: JsonValue | undefined): string {
   // A list or mapping can have a secret inside.
-  if (typeof value === "object" && value !== null) return kindOf(value);
+  if (typeof value === "object" && value !== null) return describeKind(value);
   const text = JSON.stringify(value ?? null);
   return text.length > 60 ? `${text.slice(0, 59)}…` : text;
 }

@@ -157,7 +157,7 @@ export class ConfigFileSync {
     const { source } = this.#options;
     const merged = mergeConfigs({ base, ours: file.text, theirs: yaml });
     if (merged.kind === "conflict") {
-      const places = merged.places.join(", ");
+      const places = merged.paths.join(", ");
       const message = `Cannot apply the file: ${places} changed both in the file and in the running configuration (through duckctl config apply or another coordinator's file). The running configuration is unchanged`;
       throw new FileRefused("CONFLICT", message, { hint: this.#conflictHint() });
     }

@@ -50,6 +50,7 @@ const version = z
   })
   .transform((value) => String(value) as "1.1" | "2" | "auto");
 
+/** Options of the check `http`, which sends a request and tests the status and the body. */
 export const httpOptions = z
   .strictObject({
     /** The check connects to the node's host. A full URL sets Host and SNI, and the port if it has one. */

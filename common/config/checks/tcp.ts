@@ -21,6 +21,7 @@ const expectation = z.union([
   z.strictObject({ regex: regexText.min(1) }),
 ]);
 
+/** Options of the check `tcp`, which connects and can exchange bytes. */
 export const tcpOptions = z
   .strictObject({
     /** Sent after connecting or, with `persistent`, in every check. */

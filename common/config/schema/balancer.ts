@@ -149,6 +149,7 @@ const frontend = z.strictObject({
 const ALGORITHM =
   /^(roundrobin|static-rr|leastconn|first|hash|source|uri|url_param|hdr|random|rdp-cookie|sticky)(\([^()\s]+\))?( [^\s].*)?$/;
 
+/** The YAML keys of a load balancer. */
 const shape = {
   type: z.enum(PROXY_TYPES).describe("Load balancer type"),
   clusters: oneOrMore(z.string()).optional().describe("Clusters to route to, in order"),
@@ -261,54 +262,53 @@ export type BalancerEntry = ReturnType<typeof toBalancer>;
 
 /** Validates the rules that involve several keys of a load balancer. */
 function checkBalancer(value: BalancerInput, context: z.RefinementCtx): void {
-  const problem = (key: string | readonly string[], message: string): void => {
+  const report = (key: string | readonly string[], message: string): void => {
     context.addIssue({ code: "custom", path: [key].flat(), message });
   };
   const rules = PROXY_RULES[value.type];
   const { title, modes, algorithms } = rules;
   const mode = value.mode ?? modes[0];
   if (!modes.includes(mode)) {
-    problem("mode", `${title} does not support mode ${mode}: use ${modes.join(" or ")}`);
+    report("mode", `${title} does not support mode ${mode}: use ${modes.join(" or ")}`);
   }
   const algorithm = /^[^( ]*/.exec(value.algorithm)?.[0] ?? "";
   if (!algorithms.includes(algorithm)) {
-    problem("algorithm", `${title} does not support ${algorithm}: use ${algorithms.join(", ")}`);
+    report("algorithm", `${title} does not support ${algorithm}: use ${algorithms.join(", ")}`);
   } else if (value.type !== "haproxy" && parseAlgorithm(value.algorithm) === null) {
-    problem(
+    report(
       "algorithm",
       `${title} supports only these forms of hashing: source, uri, hdr(NAME), url_param NAME`,
     );
   }
-  if (typeof value.check === "string" && value.type !== "template") problem("check", CHECK_PROBLEM);
+  if (typeof value.check === "string" && value.type !== "template") report("check", CHECK_PROBLEM);
   if (value.type !== "template" && value.template !== undefined)
-    problem("template", `applies only to type: template, not to ${title}: remove it`);
-  if (value.type !== "template" && typeof value.path === "object") problem("path", FILES_PROBLEM);
-  if (value.type !== "template" && value.module !== undefined) problem("module", MODULE_PROBLEM);
+    report("template", `applies only to type: template, not to ${title}: remove it`);
+  if (value.type !== "template" && typeof value.path === "object") report("path", FILES_PROBLEM);
+  if (value.type !== "template" && value.module !== undefined) report("module", MODULE_PROBLEM);
   if (value.type === "template") {
-    const [pathNames, templateNames] = [namesOf(value.path), namesOf(value.template)];
+    const [pathNames, templateNames] = [fileNamesOf(value.path), fileNamesOf(value.template)];
     const hasModule = value.module !== undefined;
     if (value.path !== undefined && value.template !== undefined && !hasModule && pathNames !== templateNames)
-      problem(
+      report(
         "path",
         `defines ${pathNames}, but "template" defines ${templateNames}: use the same names in both`,
       );
     if (value.template === undefined && !hasModule)
-      problem("template", "is missing: set it to the Liquid template of the file");
+      report("template", "is missing: set it to the Liquid template of the file");
     for (const key of ["bind", "protocol"] as const)
-      if (value[key] !== undefined)
-        problem(key, 'is not supported by type: template: write it in "template"');
+      if (value[key] !== undefined) report(key, 'is not supported by type: template: write it in "template"');
     if (value.check === true)
-      problem("check", "must be a validation command with type: template, such as jq . $FILE");
+      report("check", "must be a validation command with type: template, such as jq . $FILE");
   }
   const checkDirectives = (key: string | readonly string[], directives: readonly string[]): void => {
     for (const directive of directives) {
-      const why = rules.directiveProblem(directive);
-      if (why !== null) problem(key, `${JSON.stringify(directive)} ${why}`);
+      const reason = rules.directiveProblem(directive);
+      if (reason !== null) report(key, `${JSON.stringify(directive)} ${reason}`);
     }
   };
   for (const key of ["global", "defaults", "options"] as const) checkDirectives(key, value[key]);
   for (const key of value.type === "envoy" ? [] : ENVOY_KEYS)
-    if (value[key] !== undefined) problem(key, `applies only to Envoy, not to ${title}: remove it`);
+    if (value[key] !== undefined) report(key, `applies only to Envoy, not to ${title}: remove it`);
   const isSet = {
     check: value.check === true,
     agent_check: value.agent_check !== undefined,
@@ -316,37 +316,37 @@ function checkBalancer(value: BalancerInput, context: z.RefinementCtx): void {
     stats_socket: value.stats_socket !== undefined,
   };
   for (const [key, message] of Object.entries(rules.unsupportedKeys))
-    if (isSet[key as keyof typeof isSet]) problem(key, message);
+    if (isSet[key as keyof typeof isSet]) report(key, message);
   if (value.type !== "haproxy") {
-    checkBinds(["bind"], value.bind ?? [], problem);
+    checkBinds(["bind"], value.bind ?? [], report);
     for (const [cluster, { bind, options }] of Object.entries(value.frontends)) {
-      checkBinds(["frontends", cluster, "bind"], bind, problem);
+      checkBinds(["frontends", cluster, "bind"], bind, report);
       checkDirectives(["frontends", cluster, "options"], options);
     }
   }
   if (mode === "ads") {
     for (const key of [...hostKeysOf(value), ...DELIVERY_KEYS.filter((each) => value[each] !== undefined)])
-      problem(key, "cannot be used with mode: ads, which writes no file: remove it");
+      report(key, "cannot be used with mode: ads, which writes no file: remove it");
     return;
   }
   const isLocal = (value.deliver ?? (value.path === undefined ? "agents" : "local")) === "local";
   if (isLocal && value.path === undefined)
-    problem("path", "is missing: deliver: local needs the path of the file to write");
+    report("path", "is missing: deliver: local needs the path of the file to write");
   if (value.reload !== undefined || (isLocal && value.path !== undefined))
     checkReload(value.type, value.reload, context);
   if (isLocal && value.agents !== undefined)
-    problem(
+    report(
       "agents",
       "applies only to deliver: agents; with deliver: local, the coordinator writes the file on its own host",
     );
   for (const key of isLocal ? [] : hostKeysOf(value))
-    problem(
+    report(
       key,
       "applies only to deliver: local; with deliver: agents, set it under agent.proxies on each agent",
     );
-  if (value.quiet_max < value.quiet) problem("quiet_max", "must not be shorter than quiet");
+  if (value.quiet_max < value.quiet) report("quiet_max", "must not be shorter than quiet");
   if (mode !== "file" && (value.bind !== undefined || Object.keys(value.frontends).length > 0)) {
-    problem(
+    report(
       value.bind === undefined ? "frontends" : "bind",
       "requires mode: file; in the other modes, define frontends in your own proxy configuration",
     );
@@ -357,33 +357,33 @@ function checkBalancer(value: BalancerInput, context: z.RefinementCtx): void {
 function checkBinds(
   keyPath: readonly string[],
   binds: readonly string[],
-  problem: (keyPath: readonly string[], message: string) => void,
+  report: (keyPath: readonly string[], message: string) => void,
 ): void {
   for (const bind of binds) {
     const result = parseBind(bind);
-    if (result.kind === "refused") problem(keyPath, `${JSON.stringify(bind)} ${result.problem}`);
+    if (result.kind === "refused") report(keyPath, `${JSON.stringify(bind)} ${result.problem}`);
   }
 }
 
 function checkReload(type: ProxyType, reload: ReloadConfig | undefined, context: z.RefinementCtx): void {
   const { title, reloadSignal } = PROXY_RULES[type];
-  const problem = (message: string): void =>
+  const report = (message: string): void =>
     void context.addIssue({ code: "custom", path: ["reload"], message });
   const kind = reloadOf(type, reload)?.kind;
-  if (kind === undefined) problem(`is missing: set a reload method for ${title} (${RELOAD_METHODS})`);
+  if (kind === undefined) report(`is missing: set a reload method for ${title} (${RELOAD_METHODS})`);
   else if (reloadSignal === null && kind !== "none")
-    problem(`is not needed, because ${title} watches its files: remove it`);
+    report(`is not needed, because ${title} watches its files: remove it`);
   else if (kind === "master" && type !== "haproxy")
-    problem(`${title} has no master socket: use pid_file: FILE, command: COMMAND, or none`);
+    report(`${title} has no master socket: use pid_file: FILE, command: COMMAND, or none`);
 }
 
-/** Undefined if the proxy type needs a reload method and none is set. */
+/** The reload method, or `none` if the proxy watches its files. Undefined if a required method is missing. */
 function reloadOf(type: ProxyType, reload: ReloadConfig | undefined): ReloadConfig | undefined {
   return reload ?? (PROXY_RULES[type].reloadSignal === null ? { kind: "none" } : undefined);
 }
 
 /** The sorted file names as text, for comparison and for messages. */
-function namesOf(value: BalancerInput["path"]): string {
+function fileNamesOf(value: BalancerInput["path"]): string {
   return typeof value === "object" ? Object.keys(value).sort().join(", ") : "one unnamed file";
 }
 

@@ -9,7 +9,7 @@ const DNS_PORT = 53;
 /** Recursors are tried in order, and a client would time out before more were reached. */
 const RECURSORS_MAX = 4;
 
-/** Never a host name: resolving it could need the recursor itself. */
+/** An upstream DNS server. Never a host name: resolving it could need the recursor itself. */
 const recursor = z.string().transform((text, context): ListenConfig => {
   const [, v6, v4, digits = DNS_PORT] = /^(?:\[([^\]]+)\]|([\d.]+))(?::(\d{1,5}))?$/.exec(text) ?? [];
   const [host, port] = [v6 ?? v4 ?? text, Number(digits)];

@@ -67,7 +67,7 @@ export function mailServerOf({ server }: Pick<MailSettings, "server">): MailServ
   return { host, port: Number(port) || (isImplicitTls ? 465 : 25), isImplicitTls };
 }
 
-/** A password that leaves this host needs verified TLS, unless the operator has allowed otherwise. */
+/** Whether verified TLS is required: a password leaves this host, and `allow_insecure_auth` is not set. */
 export function mustProtectPassword(settings: MailSettings): boolean {
   const { username, allow_insecure_auth: isAllowed = false } = settings;
   return username !== undefined && !isAllowed && !isLoopbackHost(mailServerOf(settings).host);

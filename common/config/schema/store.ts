@@ -26,7 +26,7 @@ const etcd = z
         cert: certificate.optional().describe("Client certificate for etcd. Default: none"),
         key: privateKeyPath.optional().describe("Path of the private key"),
       })
-      .refine(({ cert, key: own }) => (cert === undefined) === (own === undefined), {
+      .refine(({ cert, key }) => (cert === undefined) === (key === undefined), {
         message: "has only one of cert and key: set both or neither",
       })
       .optional()

@@ -10,7 +10,9 @@ const RETRIES = 3;
 /** A cluster's route configuration, and a second one if some of its listeners accept the PROXY protocol. */
 export function renderRoutes(plan: ClusterPlan, binds: readonly string[]): readonly JsonObject[] {
   const direct = routeOf(plan);
-  const isBehindProxy = binds.map(parseBind).some((each) => each.kind === "read" && each.bind.isBehindProxy);
+  const isBehindProxy = binds
+    .map(parseBind)
+    .some((each) => each.kind === "parsed" && each.bind.isBehindProxy);
   if (!isBehindProxy || plan.hasLegacySettings) return [direct];
   // The direct peer is the proxy in front. These listeners append the client's address themselves.
   const { request_headers_to_add: _, ...rest } = direct;

@@ -28,7 +28,7 @@ export function frontendsOf(
     const binds: Bind[] = [];
     for (const text of config.bind) {
       const parsed = parseBind(text);
-      if (parsed.kind === "read") binds.push(parsed.bind);
+      if (parsed.kind === "parsed") binds.push(parsed.bind);
       else problems.push(`bind ${JSON.stringify(text)} of frontend "${upstream.name}" ${parsed.problem}`);
     }
     frontends.push({ upstream, binds, options: config.options, tls, hasLegacySettings });
