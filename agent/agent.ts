@@ -45,7 +45,7 @@ export class Agent {
   readonly #primaries: PrimariesCache;
   readonly #proxies: LocalProxies;
   readonly #fencers: Fencers;
-  readonly #supervisedServers: HostServers;
+  readonly #hostServers: HostServers;
   readonly #triggerRuns: TriggerRuns;
   readonly #pool: PoolServers;
   #config: AgentConfig;
@@ -94,7 +94,7 @@ export class Agent {
       memories: new Map(Object.entries(state.fencing)),
       onMemoryChange: () => this.#saver.saveState(),
     });
-    this.#supervisedServers = new HostServers({
+    this.#hostServers = new HostServers({
       clock,
       logger: logger.child("servers"),
       stateDir: config.stateDir,
@@ -158,7 +158,7 @@ export class Agent {
         this.#proxies.run(signal),
         this.#watchAddresses(signal),
         this.#fencers.run(signal),
-        this.#supervisedServers.run(signal),
+        this.#hostServers.run(signal),
       ]);
     } finally {
       this.#schedule.close();
@@ -183,7 +183,7 @@ export class Agent {
       checks: { ...checks, tainted: checks.stalls },
       selfDoubt: this.#schedule.selfDoubt(),
       proxies: this.#proxies.dispatcher.states(),
-      servers: this.#supervisedServers.all().map(({ name, cluster, addr, phase }) => {
+      servers: this.#hostServers.all().map(({ name, cluster, addr, phase }) => {
         const isRegistered = this.#findNode(nodeKey({ cluster, addr })) !== null;
         return { name, cluster, addr, phase, isRegistered };
       }),
@@ -213,7 +213,7 @@ export class Agent {
       hello: () => {
         const config = {
           ...this.#config,
-          nodes: [...this.#config.nodes, ...this.#supervisedServers.nodes()],
+          nodes: [...this.#config.nodes, ...this.#hostServers.nodes()],
         };
         return buildHello(this.#identity, config, dispatcher.states(), this.#clusterId, this.#addresses);
       },

@@ -32,13 +32,11 @@ export async function loadEndpoint(
 export function endpointLoader(checks: readonly CheckConfig[], addr: string): () => Promise<RedisEndpoint> {
   const options = checks.find(({ type }) => type === "info" || type === "basic")?.options ?? {};
   const { username, password, password_file, tls, database } = options;
-  const connectionOptions = { username, password, password_file, tls, database };
-  const definedOptions = Object.fromEntries(
-    Object.entries(connectionOptions).filter(([, value]) => value !== undefined),
-  );
+  const picked = { username, password, password_file, tls, database };
+  const defined = Object.fromEntries(Object.entries(picked).filter(([, value]) => value !== undefined));
   const address = parseAddress(addr);
   return async () => ({
-    ...(await loadEndpoint({ address, reach: address }, infoOptions.parse(definedOptions))),
+    ...(await loadEndpoint({ address, reach: address }, infoOptions.parse(defined))),
     isBrief: false,
   });
 }

@@ -40,16 +40,16 @@ export function App() {
   const isLeaderless = leaderlessMs !== null;
   // These pages report on the coordinators themselves, which stays current without a leader.
   const isAboutCoordinators = route.value.page === "overview" || route.value.page === "coordinators";
-  const isOld = isDisconnected || (isLeaderless && !isAboutCoordinators);
+  const isStale = isDisconnected || (isLeaderless && !isAboutCoordinators);
   const asOfMs = isAboutCoordinators ? heartbeatMs.value : (leaderlessMs ?? heartbeatMs.value);
-  const prefix = isOld ? `As of ${clockTime(new Date(asOfMs).toISOString(), nowMs.value)}: ` : "";
+  const prefix = isStale ? `As of ${clockTime(new Date(asOfMs).toISOString(), nowMs.value)}: ` : "";
   const headline = prefix + headlineOf(route.value);
   const problemCount = status.value?.problems.length ?? 0;
   useEffect(() => {
     document.title = `${isDisconnected ? "(not live) " : problemCount === 0 ? "" : `(${problemCount}) `}clusterduck`;
   }, [problemCount, isDisconnected]);
   return (
-    <div class={isOld ? "stale" : isLeaderless ? "undecided" : ""}>
+    <div class={isStale ? "stale" : isLeaderless ? "undecided" : ""}>
       <header class="top">
         <a href="/" class="brand">
           <Duck /> clusterduck

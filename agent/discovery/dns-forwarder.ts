@@ -111,14 +111,10 @@ export class DnsForwarder {
   }
 }
 
-type UpstreamRequest = { readonly query: Buffer; readonly questionBytes: number; readonly isTcp: boolean };
+type Upstream = { readonly query: Buffer; readonly questionBytes: number; readonly isTcp: boolean };
 
 /** Sends one query on a socket of its own. Rejects on a network error, and when `signal` aborts. */
-function exchange(
-  { host, port }: ListenConfig,
-  request: UpstreamRequest,
-  signal: AbortSignal,
-): Promise<Buffer> {
+function exchange({ host, port }: ListenConfig, request: Upstream, signal: AbortSignal): Promise<Buffer> {
   signal.throwIfAborted();
   let close = (): void => undefined;
   return new Promise<Buffer>((resolve, reject) => {
@@ -149,7 +145,7 @@ function exchange(
   }).finally(() => close());
 }
 
-function isResponseTo({ query, questionBytes }: UpstreamRequest, message: Buffer): boolean {
+function isResponseTo({ query, questionBytes }: Upstream, message: Buffer): boolean {
   if (message.length < HEADER_BYTES || message.readUInt16BE(0) !== query.readUInt16BE(0)) return false;
   if ((message.readUInt16BE(2) & RESPONSE_FLAG) === 0) return false;
   // Some servers leave the question out of an error.

@@ -31,7 +31,7 @@ export class Failsafe {
   }
 
   /** @param others The other nodes of the cluster. An empty list disables the failsafe. */
-  async check(others: readonly string[], localStatus: ServerStatus): Promise<FailsafeResult> {
+  async check(others: readonly string[], local: ServerStatus): Promise<FailsafeResult> {
     if (others.length === 0) return "no";
     // A hard limit that a process stall does not extend, because fencing waits for this result.
     const timeout = new AbortController();
@@ -41,11 +41,11 @@ export class Failsafe {
     ]);
     timeout.abort();
     const isInSync = (replica: ServerStatus): boolean =>
-      replica.isLinkUp && replica.replicationId === localStatus.replicationId;
+      replica.isLinkUp && replica.replicationId === local.replicationId;
     if (replicas === null || !replicas.every((each) => isInSync(each) || each.source === this.#addr))
       return "no";
     // A replica in a full sync reports its link as down, but the primary counts it as connected.
-    return replicas.every(isInSync) || localStatus.connectedReplicas >= others.length
+    return replicas.every(isInSync) || local.connectedReplicas >= others.length
       ? "replicating"
       : "configured";
   }

@@ -18,18 +18,12 @@ export function openInheritedFiles(
   output: "inherit" | "ignore",
 ): InheritedFiles {
   const input = openSync("/dev/null", "r+");
-  const markerFd = openMarker(join(dir, marker));
+  const fd = openMarker(join(dir, marker));
   return {
-    stdio: [
-      input,
-      output,
-      output,
-      ...Array.from({ length: MARKER_FD - 3 }, () => "ignore" as const),
-      markerFd,
-    ],
+    stdio: [input, output, output, ...Array.from({ length: MARKER_FD - 3 }, () => "ignore" as const), fd],
     close: () => {
       closeSync(input);
-      if (markerFd !== "ignore") closeSync(markerFd);
+      if (fd !== "ignore") closeSync(fd);
     },
   };
 }

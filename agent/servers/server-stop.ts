@@ -17,7 +17,7 @@ const POLL_MS = 50;
 /** A script may signal its server and exit immediately. The server has this long to close its port. */
 const AFTER_SCRIPT_MS = 1_000;
 
-export type ServerStop = ExitWait & {
+export type StopOptions = ExitWait & {
   /** Processes that got SIGTERM from an earlier duck-agent process. They do not get another. */
   readonly signalled: readonly ProcessId[] | undefined;
   readonly onSignalled: (processes: readonly ProcessId[]) => void;
@@ -26,7 +26,7 @@ export type ServerStop = ExitWait & {
 /** Stops the server, with SIGKILL after the deadline. Returns the processes that got SIGKILL. */
 export async function stopServer(
   server: ServerProcesses,
-  request: ServerStop,
+  request: StopOptions,
 ): Promise<readonly ProcessInfo[]> {
   const isAbandoned = (): boolean => request.abandon?.aborted === true;
   let signalled = request.signalled ?? [];

@@ -3,7 +3,7 @@ import { truncate } from "../../common/text/truncate.js";
 import { postableAlert } from "../notices/alerts.js";
 import type { Alert } from "../notices/alerts.js";
 import type { ActionContext, ActionOutcome } from "./action.js";
-import { buildReceiverRequest, readReceiverSecret } from "./receiver.js";
+import { loadRequest, readReceiverSecret } from "./receiver.js";
 import { postWithResponse } from "./send.js";
 
 const ALERTS_PATH = "/api/v2/alerts";
@@ -20,7 +20,7 @@ export async function postAlerts(
   alerts: readonly Alert[],
   context: Pick<ActionContext, "clock" | "signal">,
 ): Promise<ActionOutcome> {
-  const request = await buildReceiverRequest(action, await readReceiverSecret(action));
+  const request = await loadRequest(action, await readReceiverSecret(action));
   const post = (body: readonly object[]): ReturnType<typeof postWithResponse> =>
     postWithResponse({ ...request, url: alertsUrl(request.url), body: JSON.stringify(body) }, context);
   const probe = await post([]);

@@ -8,7 +8,7 @@ import type { Notice } from "../notices/notice.js";
 import { EMPTY_OUTCOME, failedOutcome } from "./action.js";
 import type { ActionContext, ActionOutcome } from "./action.js";
 import { postAlerts } from "./alertmanager.js";
-import { buildReceiverRequest, readReceiverSecret } from "./receiver.js";
+import { loadRequest, readReceiverSecret } from "./receiver.js";
 import type { HttpReceiver } from "./receiver.js";
 import { postMessage } from "./send.js";
 
@@ -30,7 +30,7 @@ async function post(action: HttpReceiver, notice: Notice, context: ActionContext
   if (action.via === "alertmanager")
     return postAlerts(action, [alertOf(notice, action.labels, context.clock.wallMs())], context);
   const secret = await readReceiverSecret(action);
-  const request = await buildReceiverRequest(action, secret);
+  const request = await loadRequest(action, secret);
   let outcome = EMPTY_OUTCOME;
   for (const body of bodiesFor(action.via, secret, notice, context.input)) {
     outcome = await postMessage({ ...request, body: JSON.stringify(body) }, context);

@@ -24,10 +24,7 @@ export async function readReceiverSecret(action: NotifyAction): Promise<string> 
 }
 
 /** Builds a request to a receiver, without a body. @throws ClusterduckError if `headers_file` is unusable. */
-export async function buildReceiverRequest(
-  action: HttpReceiver,
-  secret: string,
-): Promise<Omit<HttpMessage, "body">> {
+export async function loadRequest(action: HttpReceiver, secret: string): Promise<Omit<HttpMessage, "body">> {
   const { via, timeoutMs } = action;
   const { headers = {}, headers_file: file, tls } = via === "url" || via === "alertmanager" ? action : {};
   const configured = Object.entries({ ...headers, ...(file === undefined ? {} : await readHeaders(file)) });

@@ -18,8 +18,8 @@ export function Log({ id }: { readonly id: string }) {
     // The coordinator resends its recent lines after a reconnect.
     source.onopen = () => setLines([]);
     source.onmessage = ({ data }: MessageEvent<string>) =>
-      setLines((previous) =>
-        [{ number: (previous[0]?.number ?? 0) + 1, text: data }, ...previous].slice(0, LINES_MAX),
+      setLines((older) =>
+        [{ number: (older[0]?.number ?? 0) + 1, text: data }, ...older].slice(0, LINES_MAX),
       );
     return () => {
       source.close();

@@ -66,8 +66,8 @@ export function advanceClock(): void {
   });
 }
 
-export function recordHeartbeat(at: string): void {
-  skewMs = Date.parse(at) - Date.now();
+export function recordHeartbeat(logIndex: string): void {
+  skewMs = Date.parse(logIndex) - Date.now();
   heartbeatMs.value = Date.now();
   advanceClock();
 }
@@ -94,23 +94,23 @@ export function resetStore(loaded: {
 }
 
 export function applyUpdate({
-  index: at,
+  index: logIndex,
   at: atIso,
   events,
-  nodes: changedNodes,
+  nodes: changed,
   removed,
 }: StoreUpdate): void {
   // Already applied: resent after a reconnect, or included in the initial load.
-  if (at <= appliedIndex.value) return;
+  if (logIndex <= appliedIndex.value) return;
   batch(() => {
-    appliedIndex.value = at;
-    if (events.some(({ type }) => /^(run\.|delivery\.|failover$)/.test(type))) effectsIndex.value = at;
+    appliedIndex.value = logIndex;
+    if (events.some(({ type }) => /^(run\.|delivery\.|failover$)/.test(type))) effectsIndex.value = logIndex;
     if (removed.length > 0) {
       nodes.value = without(nodes.value, removed.map(keyOf));
       histories.value = without(histories.value, removed.map(keyOf));
     }
-    const added = changedNodes.filter((node) => !nodes.value.has(keyOf(node)));
-    for (const node of changedNodes) {
+    const added = changed.filter((node) => !nodes.value.has(keyOf(node)));
+    for (const node of changed) {
       const known = nodes.value.get(keyOf(node));
       if (known !== undefined) known.value = node;
       appendHistory(node, { at: atIso, state: node.state, overlay: node.overlay, cutIndex: node.cutIndex });
