@@ -34,8 +34,9 @@ function invalidFile(file: string, key: string, problem: string): ClusterduckErr
 
 function unreadable(file: string, key: string, cause: unknown): ClusterduckError {
   const { code } = cause as NodeJS.ErrnoException;
-  const cue = code === "ENOENT" ? "no such file" : code === "EACCES" ? "permission denied" : messageOf(cause);
-  return new ClusterduckError("CONFIG_UNREADABLE", `Cannot read ${key} "${file}": ${cue}`, {
+  const reason =
+    code === "ENOENT" ? "no such file" : code === "EACCES" ? "permission denied" : messageOf(cause);
+  return new ClusterduckError("CONFIG_UNREADABLE", `Cannot read ${key} "${file}": ${reason}`, {
     cause,
     hint:
       code === "ENOENT"
