@@ -112,7 +112,7 @@ commit(
 );
 const decider = new Decider(world, nowMs);
 for (const { id } of agents) decider.observerConnected(id, "boot", nowMs);
-decider.leadership(true, nowMs, 1);
+decider.onLeadership(true, nowMs, 1);
 
 /** Feeds the decider observations of these nodes, and matching votes from the other two coordinators. */
 function observe(observed: readonly NodeRef[], isHealthy: boolean): void {
@@ -122,7 +122,7 @@ function observe(observed: readonly NodeRef[], isHealthy: boolean): void {
       for (let peer = 0; peer < PEERS; peer++) observers.push(agents[(at + peer) % agents.length]?.id ?? "");
     const changes = { check, consecutive: 3, refusals: isHealthy ? 0 : 3 };
     for (const observer of observers)
-      decider.reports(observer, [aReport(node, isHealthy ? PASSED : REFUSED, nowMs, changes)], nowMs);
+      decider.onReports(observer, [aReport(node, isHealthy ? PASSED : REFUSED, nowMs, changes)], nowMs);
     const own = decider.evaluate(node, { nowMs, leaderNowMs: nowMs })?.votes[0];
     for (const voter of MEMBERS.slice(1))
       if (own !== undefined)
@@ -147,7 +147,7 @@ function decide(name: string): void {
     if (transitions.length > 0) {
       const command: Command = { type: "cut", transitions, term: 1 };
       commit(command, name);
-      measureTurn(`${name}: settle`, () => decider.committed(command));
+      measureTurn(`${name}: settle`, () => decider.onCommitted(command));
     }
     nowMs = Math.max(nowMs + 1, Math.min(step.nextTickAtMs, nowMs + 50));
   }

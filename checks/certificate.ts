@@ -23,9 +23,7 @@ export class CertificateMonitor {
     this.#reconnectedAtMs = clock.monotonicMs();
   }
 
-  /**
-   * Whether the caller must close its idle connections now, to see a renewed certificate. True restarts the interval.
-   */
+  /** Whether to close idle connections now, to see a renewed certificate. True at most once per interval. */
   claimReconnect(): boolean {
     if (this.#expiresAtMs === null || !isExpiring(this.#expiresAtMs, this.#expiryDays, this.#clock.wallMs()))
       return false;

@@ -43,7 +43,7 @@ export async function runAdminCommand(
   }
   const cluster = view.clusters.all.find((each) => each.name === target);
   if (cluster === undefined) return NO_SUCH_MASTER;
-  if (name === "sentinel|set") return set(args, masterRecord(cluster, view));
+  if (name === "sentinel|set") return runSet(args, masterRecord(cluster, view));
   // Every switchover is coordinated with the old primary, so Valkey's option changes nothing.
   if (!args.every((option) => /^coordinated$/i.test(option)))
     return { error: "ERR Unknown failover option specified" };
@@ -76,8 +76,8 @@ const SET_OPTIONS = new Set([
   "rename-command",
 ]);
 
-/** Accepts only the present values, so that idempotent scripts work while the configuration stays in one place. */
-function set(args: readonly string[], { record }: InstanceRecord): RespValue {
+/** SENTINEL SET. Accepts only the current values, so idempotent scripts work but cannot change the configuration. */
+function runSet(args: readonly string[], { record }: InstanceRecord): RespValue {
   for (let at = 0; at < args.length; at += 2) {
     const [option = "", value] = args.slice(at, at + 2);
     if (value === undefined || !SET_OPTIONS.has(option.toLowerCase()))

@@ -6,7 +6,7 @@ import type { SentinelTier } from "./records.js";
 
 export type Announcement = { readonly channel: string; readonly text: string };
 
-/** Sentinel's events in its order. Some clients act on `+switch-master`, others only on the `+slave` after it. */
+/** The messages for an event, in Sentinel's order. Some clients act on `+switch-master`, others on `+slave`. */
 export function announcementsOf(
   event: SentinelEvent,
   { quorum }: Pick<SentinelTier, "quorum">,
@@ -24,10 +24,10 @@ export function announcementsOf(
   const { kind, instance, cluster } = event;
   const text = describe(instance, cluster);
   if (kind === "joined") return [{ channel: "+slave", text }];
-  const subjective = { channel: kind === "down" ? "+sdown" : "-sdown", text };
-  if (instance !== cluster.primary) return [subjective];
+  const sdown = { channel: kind === "down" ? "+sdown" : "-sdown", text };
+  if (instance !== cluster.primary) return [sdown];
   return [
-    subjective,
+    sdown,
     kind === "down"
       ? { channel: "+odown", text: `${text} #quorum ${quorum}/${quorum}` }
       : { channel: "-odown", text },

@@ -46,13 +46,15 @@ const SUBSCRIPTIONS_MAX = 100;
 /** The maximum length of a channel, pattern or client name, in characters. */
 const NAME_MAX = 200;
 
-/** The checks run in Redis's order: syntax, authentication, subscriber mode. */
+/**
+ * Executes one command and returns its replies. Validates in Redis's order: syntax, authentication, subscriber mode.
+ */
 export async function handleCommand(
-  words: readonly string[],
+  argv: readonly string[],
   client: SentinelClient,
   context: SentinelContext,
 ): Promise<readonly RespValue[]> {
-  const command = parseCommand(words);
+  const command = parseCommand(argv);
   if ("error" in command) return [command];
   const { name, sentAs, args } = command;
   if (!client.isAuthenticated && !/^(auth|hello|quit)$/.test(name))
@@ -125,13 +127,13 @@ function runAdminIfAllowed(
 }
 
 async function hello(
-  [wanted, ...options]: readonly string[],
+  [version, ...options]: readonly string[],
   client: SentinelClient,
   auth: SentinelAuth,
 ): Promise<RespValue> {
-  if (wanted !== undefined && !isInteger(wanted))
+  if (version !== undefined && !isInteger(version))
     return { error: "ERR Protocol version is not an integer or out of range" };
-  const protocol = wanted === undefined ? client.protocol : Number(wanted);
+  const protocol = version === undefined ? client.protocol : Number(version);
   if (protocol !== 2 && protocol !== 3) return { error: "NOPROTO unsupported protocol version" };
   for (let at = 0; at < options.length; at++) {
     const [option = "", first = "", second = ""] = options.slice(at, at + 3);
@@ -176,7 +178,7 @@ async function authCommand(
   return (await logIn(client, auth, second ?? first, second === undefined ? undefined : first)) ?? OK;
 }
 
-/** Returns the error, or null on success. */
+/** Authenticates the client. Returns the error reply, or null on success. */
 async function logIn(
   client: SentinelClient,
   auth: SentinelAuth,
@@ -189,7 +191,7 @@ async function logIn(
   return null;
 }
 
-/** Returns the error, or null on success. */
+/** Sets the client's name. Returns the error reply, or null on success. */
 function setName(name: string, client: SentinelClient): RespValue {
   if (/[^!-~]/.test(name))
     return { error: "ERR Client names cannot contain spaces, newlines or special characters." };
@@ -206,7 +208,7 @@ function setInfo([attribute = "", value = ""]: readonly string[], client: Sentin
 function subscribe(kind: string, names: readonly string[], client: SentinelClient): readonly RespValue[] {
   const { channels, patterns } = client;
   if (
-    subscriptions(client) + names.length > SUBSCRIPTIONS_MAX ||
+    countSubscriptions(client) + names.length > SUBSCRIPTIONS_MAX ||
     names.some((name) => name.length > NAME_MAX)
   ) {
     client.isClosing = true;
@@ -219,25 +221,25 @@ function subscribe(kind: string, names: readonly string[], client: SentinelClien
   return names.map((name) => {
     if (kind === "subscribe") channels.add(name);
     else patterns.set(name, new Set(CHANNELS.filter((channel) => matchesGlob(name, channel))));
-    return { push: [kind, name, subscriptions(client)] };
+    return { push: [kind, name, countSubscriptions(client)] };
   });
 }
 
 function unsubscribe(kind: string, args: readonly string[], client: SentinelClient): readonly RespValue[] {
   const subscribed = kind === "unsubscribe" ? client.channels : client.patterns;
   const names = args.length === 0 ? [...subscribed.keys()] : args;
-  if (names.length === 0) return [{ push: [kind, NULL_STRING, subscriptions(client)] }];
+  if (names.length === 0) return [{ push: [kind, NULL_STRING, countSubscriptions(client)] }];
   return names.map((name) => {
     subscribed.delete(name);
-    return { push: [kind, name, subscriptions(client)] };
+    return { push: [kind, name, countSubscriptions(client)] };
   });
 }
 
-function subscriptions({ channels, patterns }: SentinelClient): number {
+function countSubscriptions({ channels, patterns }: SentinelClient): number {
   return channels.size + patterns.size;
 }
 
 /** RESP3 marks messages as pushes, so only RESP2 restricts a subscribed connection. */
 function isInSubscriberMode(client: SentinelClient): boolean {
-  return client.protocol === 2 && subscriptions(client) > 0;
+  return client.protocol === 2 && countSubscriptions(client) > 0;
 }

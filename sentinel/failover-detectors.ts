@@ -24,7 +24,7 @@ const DELAYS_MS = {
   exited: 6_000,
 } as const;
 
-/** Other ioredis subscribers send INFO as their ready check, or subscribe to more. */
+/** Whether the client is ioredis's failover detector. Its other subscribers send INFO or subscribe to more. */
 export function isFailoverDetector({ library, hasQueried, channels, patterns }: SentinelClient): boolean {
   const isOnlySwitch = channels.size === 1 && channels.has("+switch-master") && patterns.size === 0;
   return isOnlySwitch && !hasQueried && /^io(redis|valkey)\b/.test(library);
@@ -39,7 +39,7 @@ export async function waitForReconnects(
   await clock.sleep(DELAYS_MS[await probe(oldPrimary, clock)], signal);
 }
 
-/** Needs no credentials or TLS: an error reply or a closed connection also shows that the server runs. */
+/** Tests whether the old primary runs. Needs no credentials or TLS: an error reply or a close also proves it. */
 function probe({ host, port }: HostAndPort, clock: Clock): Promise<keyof typeof DELAYS_MS> {
   return new Promise((resolve) => {
     const socket = connect({ host, port }, () => socket.write("PING\r\n"));

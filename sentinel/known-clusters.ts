@@ -22,15 +22,15 @@ export type ServerInfo = {
   /** The server that it replicates from. Null for a primary. */
   readonly source: HostAndPort | null;
   readonly isLinkUp: boolean;
-  /** `replica-priority` */
+  /** `replica-priority`: the lowest is promoted first, and 0 never. */
   readonly priority: number;
-  /** `replica-announced` */
+  /** `replica-announced`: whether the replica is listed to clients. */
   readonly isAnnounced: boolean;
   /** `replica-announce-ip` and `replica-announce-port`. Null if neither is set. */
   readonly announcedAs: HostAndPort | null;
 };
 
-/** Values that change with every health check. They are never written to the log or to disk. */
+/** Replication progress, which changes with every health check. It is never written to the log or to disk. */
 export type Progress = {
   readonly offset: number;
   /** 0 while the replication link is up, -1000 if it never was. */
@@ -88,7 +88,7 @@ export class KnownClusters {
     return this.#tracked.get(keyOf(cluster, instance)) ?? { stateMs: nowMs, roleMs: nowMs };
   }
 
-  /** Replies change before listeners are notified, because clients query immediately after an event. */
+  /** Replaces the view and then notifies listeners. The order matters: clients query immediately after an event. */
   update(clusters: readonly MasterGroup[]): void {
     const before = this.#all;
     const tracked = new Map<string, TrackedInstance>();
@@ -152,15 +152,15 @@ function track(last: TrackedInstance | undefined, reported: Instance, nowMs: num
   };
 }
 
-function eventsOf(last: MasterGroup | undefined, now: MasterGroup): readonly SentinelEvent[] {
+function eventsOf(last: MasterGroup | undefined, current: MasterGroup): readonly SentinelEvent[] {
   if (last === undefined) return [];
-  if (instanceName(last.primary) !== instanceName(now.primary))
-    return [{ kind: "switched", from: last, to: now }];
+  if (instanceName(last.primary) !== instanceName(current.primary))
+    return [{ kind: "switched", from: last, to: current }];
   const before = new Map([last.primary, ...last.replicas].map((each) => [instanceName(each), each]));
-  return [now.primary, ...now.replicas].flatMap((instance): readonly SentinelEvent[] => {
+  return [current.primary, ...current.replicas].flatMap((instance): readonly SentinelEvent[] => {
     const known = before.get(instanceName(instance));
-    if (known === undefined) return [{ kind: "joined", instance, cluster: now }];
+    if (known === undefined) return [{ kind: "joined", instance, cluster: current }];
     if (known.isDown === instance.isDown) return [];
-    return [{ kind: instance.isDown ? "down" : "up", instance, cluster: now }];
+    return [{ kind: instance.isDown ? "down" : "up", instance, cluster: current }];
   });
 }

@@ -7,31 +7,31 @@ const PATTERN_MAX = 200;
 export function matchesGlob(pattern: string, text: string): boolean {
   if (pattern.length > PATTERN_MAX) return false;
   const parts = partsOf(pattern);
-  let [at, next] = [0, 0];
+  let [textAt, partAt] = [0, 0];
   // The last `*` and the end of its match so far. Backtracking never has to return to an earlier `*`.
   let [star, starEnd] = [-1, 0];
-  while (at < text.length) {
-    const part = parts[next];
-    if (part === "any") [star, starEnd, next] = [next, at, next + 1];
-    else if (part?.(text[at] ?? "") === true) [at, next] = [at + 1, next + 1];
-    else if (star >= 0) [starEnd, at, next] = [starEnd + 1, starEnd + 1, star + 1];
+  while (textAt < text.length) {
+    const part = parts[partAt];
+    if (part === "any") [star, starEnd, partAt] = [partAt, textAt, partAt + 1];
+    else if (part?.(text[textAt] ?? "") === true) [textAt, partAt] = [textAt + 1, partAt + 1];
+    else if (star >= 0) [starEnd, textAt, partAt] = [starEnd + 1, starEnd + 1, star + 1];
     else return false;
   }
-  return parts.slice(next).every((part) => part === "any");
+  return parts.slice(partAt).every((part) => part === "any");
 }
 
 function partsOf(pattern: string): readonly Part[] {
   const found = pattern.matchAll(/\\(.)|(\*)|(\?)|\[(\^?)([^\]]{0,200})\]|(.)/gs);
-  return [...found].map(([, escaped, star, one, not, set, plain]): Part => {
+  return [...found].map(([, escaped, star, single, negation, set, plain]): Part => {
     if (star !== undefined) return "any";
-    if (one !== undefined) return () => true;
+    if (single !== undefined) return () => true;
     if (set === undefined) return (character) => character === (escaped ?? plain);
-    return (character) => isIn(set, character) === (not === "");
+    return (character) => isIn(set, character) === (negation === "");
   });
 }
 
 function isIn(set: string, character: string): boolean {
-  return [...set.matchAll(/(.)-(.)|(.)/gs)].some(([, from = "", to = "", one]) =>
-    one === undefined ? from <= character && character <= to : one === character,
+  return [...set.matchAll(/(.)-(.)|(.)/gs)].some(([, from = "", to = "", single]) =>
+    single === undefined ? from <= character && character <= to : single === character,
   );
 }

@@ -29,11 +29,11 @@ export function runQuery(name: QueryName, args: readonly string[], view: Sentine
     case "sentinel|ckquorum":
       return cluster === undefined ? NO_SUCH_MASTER : checkQuorum(view);
     case "sentinel|is-master-down-by-addr":
-      return isPrimaryDown(args, view.clusters.all);
+      return primaryDownReply(args, view.clusters.all);
     case "sentinel|myid":
       return runIdOf(view.id);
     case "sentinel|config":
-      return config(args);
+      return runConfig(args);
     case "sentinel|pending-scripts":
       return [];
     case "sentinel|flushconfig":
@@ -49,7 +49,7 @@ function primaryAddress(cluster: MasterGroup): RespValue {
   return [host, String(port)];
 }
 
-/** The quorum is always the majority, so both of Sentinel's conditions fail together. */
+/** SENTINEL CKQUORUM. The quorum is always the majority, so both of Sentinel's conditions fail together. */
 function checkQuorum({ usable, quorum }: SentinelView): RespValue {
   if (usable >= quorum)
     return { status: `OK ${usable} usable Sentinels. Quorum and failover authorization can be reached` };
@@ -59,8 +59,8 @@ function checkQuorum({ usable, quorum }: SentinelView): RespValue {
   };
 }
 
-/** Never grants a vote: a real Sentinel must not win an election with the coordinators' help. */
-function isPrimaryDown(
+/** SENTINEL IS-MASTER-DOWN-BY-ADDR. Never grants a vote, so a real Sentinel cannot win an election with it. */
+function primaryDownReply(
   [host, port = "", epoch = ""]: readonly string[],
   all: readonly MasterGroup[],
 ): RespValue {
@@ -72,7 +72,7 @@ function isPrimaryDown(
   return [isDown ? 1 : 0, "*", 0];
 }
 
-/** Clients get host names as they are configured. */
+/** The values for SENTINEL CONFIG GET. Clients get host names as they are configured. */
 const SETTINGS: Readonly<Record<string, string>> = {
   "resolve-hostnames": "yes",
   "announce-hostnames": "yes",
@@ -82,7 +82,7 @@ const SETTINGS: Readonly<Record<string, string>> = {
   "sentinel-pass": "",
 };
 
-function config([verb = "", ...args]: readonly string[]): RespValue {
+function runConfig([verb = "", ...args]: readonly string[]): RespValue {
   if (/^get$/i.test(verb) && args.length > 0) {
     const found = args.flatMap((pattern) =>
       Object.entries(SETTINGS).filter(([name]) => matchesGlob(pattern.toLowerCase(), name)),

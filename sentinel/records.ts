@@ -11,7 +11,7 @@ import type { HostAndPort, Instance, KnownClusters, MasterGroup } from "./known-
 /** A coordinator that serves the Sentinel protocol. */
 export type SentinelPeer = HostAndPort & {
   readonly id: string;
-  /** Equal for processes that share a loopback interface. */
+  /** Identifies the host's network namespace. Equal for processes that share a loopback interface. */
   readonly networkIdentity: string;
 };
 
@@ -93,7 +93,7 @@ export function sentinelRecords(
   );
 }
 
-/** Sentinel IDs are 40 hexadecimal digits, and some tools accept nothing else. */
+/** Hashes an ID into a Sentinel run ID: 40 hexadecimal digits, as some tools accept nothing else. */
 export function runIdOf(id: string): string {
   return createHash("sha1").update(id).digest("hex");
 }
@@ -115,7 +115,7 @@ function serverFields(instance: Instance, cluster: MasterGroup, { clusters, nowM
   const endpoint = clientEndpoint(instance, cluster);
   const since = clusters.since(cluster.name, instance);
   const downMs = isDown ? nowMs - since.stateMs : null;
-  const repliedMs = progress === undefined ? (downMs ?? 0) : nowMs - progress.repliedAtMs;
+  const replyAgeMs = progress === undefined ? (downMs ?? 0) : nowMs - progress.repliedAtMs;
   return {
     name: isPrimary ? cluster.name : instanceName(endpoint),
     ip: endpoint.host,
@@ -124,20 +124,20 @@ function serverFields(instance: Instance, cluster: MasterGroup, { clusters, nowM
     flags: flagsOf(instance, cluster),
     ...LINK,
     ...(isPrimary && cluster.failover !== undefined ? { "failover-state": "wait_promotion" } : {}),
-    ...pingFields(repliedMs, downMs),
+    ...pingFields(replyAgeMs, downMs),
     ...(isPrimary && downMs !== null ? { "o-down-time": downMs } : {}),
     "down-after-milliseconds": cluster.downAfterMs,
-    "info-refresh": progress === undefined ? 0 : repliedMs,
+    "info-refresh": progress === undefined ? 0 : replyAgeMs,
     "role-reported": (info?.isPrimary ?? isPrimary) ? "master" : "slave",
     "role-reported-time": nowMs - since.roleMs,
   };
 }
 
-function pingFields(repliedMs: number, downMs: number | null): Fields {
+function pingFields(replyAgeMs: number, downMs: number | null): Fields {
   return {
-    "last-ping-sent": downMs === null ? 0 : repliedMs,
-    "last-ok-ping-reply": repliedMs,
-    "last-ping-reply": repliedMs,
+    "last-ping-sent": downMs === null ? 0 : replyAgeMs,
+    "last-ok-ping-reply": replyAgeMs,
+    "last-ping-reply": replyAgeMs,
     ...(downMs === null ? {} : { "s-down-time": downMs }),
   };
 }

@@ -23,7 +23,7 @@ export function createRequestReader(): (bytes: Buffer) => Requests {
   const isResp = (firstByte: number | undefined): boolean =>
     inline === "" && (firstByte === ASTERISK || !reader.isIdle);
 
-  /** A command can end only at a line end, so that is where the other form may begin. Returns the problem. */
+  /** Reads one line as RESP or inline; the form can change only at a line end. Returns a protocol error, or null. */
   const readLine = (line: Buffer): string | null => {
     if (isResp(line[0])) {
       reader.push(line);
@@ -32,10 +32,10 @@ export function createRequestReader(): (bytes: Buffer) => Requests {
     inline += line.toString("latin1");
     if (inline.length > COMMAND_BYTES_MAX) return "too big inline request";
     if (line.at(-1) !== LF) return null;
-    const words = splitArguments(Buffer.from(inline, "latin1").toString());
+    const argv = splitArguments(Buffer.from(inline, "latin1").toString());
     inline = "";
-    if (words === null) return "unbalanced quotes in request";
-    if (words.length > 0) commands.push(words);
+    if (argv === null) return "unbalanced quotes in request";
+    if (argv.length > 0) commands.push(argv);
     return null;
   };
 

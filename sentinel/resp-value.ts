@@ -14,7 +14,7 @@ export type RespValue =
   | { readonly push: readonly RespValue[] };
 
 export const OK = { status: "OK" } as const;
-/** RESP2 has two nulls, and clients expect the right one. */
+/** The null bulk string. RESP2 has two nulls, and clients expect the right one. */
 export const NULL_STRING = { isNullString: true } as const;
 
 export type RespVersion = 2 | 3;

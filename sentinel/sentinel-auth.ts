@@ -28,7 +28,7 @@ export class SentinelAuth {
     return this.#file === null;
   }
 
-  /** The file is read each time, so that passwords change without a restart. */
+  /** Checks the credentials. Rereads the password file each time, so that passwords change without a restart. */
   async verify(password: string, username = DEFAULT_USER): Promise<boolean> {
     // As in Redis, a `nopass` user accepts any password.
     if (this.isDisabled) return username === this.#username;

@@ -23,7 +23,7 @@ export type SentinelOptions = {
   readonly config: SentinelConfig;
   readonly clusters: KnownClusters;
   readonly tier: () => SentinelTier;
-  /** Null makes the server read-only. */
+  /** Executes the admin commands. Null makes the server read-only. */
   readonly operations: SentinelOperations | null;
   readonly clock: Clock;
 };
@@ -44,7 +44,7 @@ export async function startSentinel(options: SentinelOptions): Promise<SentinelS
   const auth = await SentinelAuth.open(config);
   const clients = new Map<Socket, SentinelClient>();
   const closing = new AbortController();
-  // One listener for each cluster whose failover detectors are waiting.
+  // Allows unlimited abort listeners: there is one for each cluster whose failover detectors are waiting.
   setMaxListeners(0, closing.signal);
   const startedAtMs = clock.monotonicMs();
   let lastId = 0;

@@ -43,7 +43,7 @@ export type CommandName = keyof typeof ARITIES;
 /** The subcommands that change something. */
 export type AdminCommandName = "sentinel|failover" | "sentinel|reset" | "sentinel|set";
 
-/** Valkey's names, and the one from before Redis 5. */
+/** Alternative subcommand names: Valkey's, and SLAVES from before Redis 5. */
 const ALIASES: ReadonlyMap<string, CommandName> = new Map([
   ["sentinel|get-primary-addr-by-name", "sentinel|get-master-addr-by-name"],
   ["sentinel|is-primary-down-by-addr", "sentinel|is-master-down-by-addr"],

@@ -24,7 +24,7 @@ export type PrimariesSnapshot = {
   readonly quorum: number;
 };
 
-/** Monotonic clocks differ between processes, so times are sent as ages. `nowMs` is monotonic. */
+/** Encodes the snapshot. Times are sent as ages at `nowMs`, because monotonic clocks differ between processes. */
 export function encodePrimaries(
   snapshot: PrimariesSnapshot,
   nowMs: number,

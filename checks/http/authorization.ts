@@ -15,10 +15,7 @@ export type AuthorizationOptions = {
   readonly bearer_token_file?: string | undefined;
 };
 
-/**
- * Builds the Authorization header from basic auth or a bearer token. Secret files are reread on change. The returned
- * function rejects with CONFIG_UNREADABLE if one is empty or unreadable.
- */
+/** Builds the Authorization header. Rereads changed secret files; an unusable one gives CONFIG_UNREADABLE. */
 export function createAuthorization(options: AuthorizationOptions, clock: Clock): AuthorizationSource {
   const { basic_auth: basic, bearer_token_file: tokenFile } = options;
   if (tokenFile !== undefined) {

@@ -17,11 +17,7 @@ export type ConnectionCapacity = {
   readonly blockedCount: number;
 };
 
-export const UNTESTED_CAPACITY: ConnectionCapacity = {
-  isProven: false,
-  isYielding: false,
-  blockedCount: 0,
-};
+export const UNTESTED_CAPACITY: ConnectionCapacity = { isProven: false, isYielding: false, blockedCount: 0 };
 
 /** The timeout for a second connection. Short at first, because a blocked service makes real clients wait too. */
 export function probeTimeoutMs(capacity: ConnectionCapacity, latencyMs: number, timeoutMs: number): number {
@@ -48,11 +44,7 @@ export function onSecondConnection(
 export function onOnlyConnection(capacity: ConnectionCapacity, observation: Observation): ConnectionCapacity {
   if (!capacity.isYielding || observation.outcome === "inconclusive") return capacity;
   const didClosingHelp = observation.outcome !== "failed";
-  return {
-    isProven: false,
-    isYielding: false,
-    blockedCount: didClosingHelp ? capacity.blockedCount + 1 : 0,
-  };
+  return { isProven: false, isYielding: false, blockedCount: didClosingHelp ? capacity.blockedCount + 1 : 0 };
 }
 
 /** Whether a persistent connection blocks the service. Each run then opens and closes its own. */

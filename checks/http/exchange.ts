@@ -37,13 +37,7 @@ export class ExchangeState {
   readonly #limits: BodyLimits;
   readonly #settle: (exchange: ExchangeResult) => void;
   #phase: ExchangePhase = "connecting";
-  #head: HttpResponseHead = {
-    status: 0,
-    location: null,
-    encoding: "",
-    contentType: "",
-    hasLength: false,
-  };
+  #head: HttpResponseHead = { status: 0, location: null, encoding: "", contentType: "", hasLength: false };
   #chunks: Buffer[] = [];
   #bytesRead = 0;
   #isSettled = false;

@@ -134,9 +134,8 @@ function problemOfBody(text: string, expected: BodyExpectation): string | null {
     return `${actual}, expected it not to contain ${quote(notContains)}`;
   if (equals !== null && text.trim() !== equals.trim()) return `${actual}, expected ${quote(equals)}`;
   if (regex !== null && !regex.test(text)) {
-    const limitNote =
-      text.length > SEARCHED_CHARACTERS ? ` in its first ${SEARCHED_CHARACTERS} characters` : "";
-    return `${actual}, expected it to match ${quote(regex.source)}${limitNote}`;
+    const scope = text.length > SEARCHED_CHARACTERS ? ` in its first ${SEARCHED_CHARACTERS} characters` : "";
+    return `${actual}, expected it to match ${quote(regex.source)}${scope}`;
   }
   return json.length === 0 ? null : problemOfJson("body", text, json);
 }

@@ -62,10 +62,9 @@ function assumePrimary(finding: RedisFinding): RedisFinding {
 const PRIMARY: Facts = { role: "primary" };
 
 function runSteps(connection: RedisConnection, steps: readonly Step[]): Promise<RedisFinding> {
-  const onlyStep = steps.length === 1 ? steps[0] : undefined;
+  const only = steps.length === 1 ? steps[0] : undefined;
   // Fast path for the common case of a single PING.
-  if (onlyStep !== undefined)
-    return connection.sendBytes(onlyStep.bytes).then((reply) => evaluateReply(onlyStep, reply));
+  if (only !== undefined) return connection.sendBytes(only.bytes).then((reply) => evaluateReply(only, reply));
   return runAll(connection, steps);
 }
 

@@ -42,7 +42,7 @@ export class LocalProcess {
   }
 
   /** Turns a timeout into `degraded` if the process is running; returns any other finding unchanged. */
-  reclassifyTimeout(finding: RedisFinding): RedisFinding {
+  reclassify(finding: RedisFinding): RedisFinding {
     const isTimeout = finding.outcome === "failed" && finding.reason === "timedOut";
     return isTimeout && this.#process?.activity() === "busy" ? BUSY : finding;
   }

@@ -77,11 +77,7 @@ export class RedisSession {
       const settle = (finding: RedisFinding): void => {
         if (abort.handle === onAbort) abort.handle = null;
         const latencyMs = this.#clock.monotonicMs() - startedAtMs;
-        const observation = this.#toObservation(
-          this.#process.reclassifyTimeout(finding),
-          borrowed,
-          latencyMs,
-        );
+        const observation = this.#toObservation(this.#process.reclassify(finding), borrowed, latencyMs);
         resolve(this.#certificate.annotate(observation, this.#freshProbe.certificateEndMs));
       };
       const onAbort = (): void => {

@@ -9,7 +9,7 @@ import { detectWritePause } from "./write-pause.js";
 async function outcomeWhenWritten(writtenMs: number): Promise<string> {
   const clock = new VirtualClock();
   const connection = { open: async () => undefined, send: () => clock.sleep(900) };
-  const session = { lend: () => ({ connection, release: () => undefined }) } as unknown as RedisSession;
+  const session = { acquire: () => ({ connection, release: () => undefined }) } as unknown as RedisSession;
   const write = clock.sleep(writtenMs).then(() => ({ outcome: "passed" }) as const);
 
   const finding = detectWritePause({ write, session, clock, timeoutMs: 2_000 });

@@ -3,7 +3,7 @@ import type { CheckConfig } from "../../common/config/model.js";
 import { Deadline, stalledMs, type DeadlineTimers } from "../../common/async/deadline.js";
 import type { Observation } from "../../common/model/observation.js";
 import type { HealthCheck } from "../check.js";
-import { observationOfBug, markSlow, CheckRun, timeoutObservation, type RunOwner } from "./run.js";
+import { observationOfBug, markSlow, CheckRun, toTimeout, type RunOwner } from "./run.js";
 import { outcomeClass } from "./streak.js";
 import { concurrentRunsMax, overdueAfterMs } from "./watch-rules.js";
 import type { TimingWheel } from "./wheel.js";
@@ -155,7 +155,7 @@ export class CheckRunner implements RunOwner {
   #onTimeout(run: CheckRun, afterAbort: Observation | null): void {
     const nowMs = this.#host.clock.monotonicMs();
     this.#remove(run);
-    this.#onNotPassed(run, timeoutObservation(run, nowMs, afterAbort), nowMs);
+    this.#onNotPassed(run, toTimeout(run, nowMs, afterAbort), nowMs);
   }
 
   #onNotPassed(run: CheckRun, observation: Observation, nowMs: number): void {
@@ -174,7 +174,7 @@ export class CheckRunner implements RunOwner {
   }
 
   #remove(run: CheckRun): void {
-    run.stage = "over";
+    run.stage = "finished";
     run.deadline?.cancel();
     this.#host.wheel.cancel(run.entry);
     const index = this.#runs.indexOf(run);

@@ -1,7 +1,7 @@
 import type { Clock } from "../../common/async/clock.js";
 import type { Observation } from "../../common/model/observation.js";
 import type { HealthCheck } from "../check.js";
-import { observationOfBug, markSlow, CheckRun, timeoutObservation } from "./run.js";
+import { observationOfBug, markSlow, CheckRun, toTimeout } from "./run.js";
 
 export type RunOnceOptions = {
   readonly clock: Clock;
@@ -32,7 +32,7 @@ function runWithTimeout(
   return new Promise((resolve) => {
     const startedMs = clock.monotonicMs();
     const finish = (run: CheckRun, observation: Observation): void => {
-      run.stage = "over";
+      run.stage = "finished";
       cancelTimer();
       resolve(observation);
     };
@@ -41,15 +41,14 @@ function runWithTimeout(
       onSettled: (run: CheckRun, observation: Observation) => {
         const hasResponded = observation.outcome === "passed" || observation.outcome === "degraded";
         const nowMs = clock.monotonicMs();
-        if (run.stage === "aborted" && !hasResponded)
-          finish(run, timeoutObservation(run, nowMs, observation));
+        if (run.stage === "aborted" && !hasResponded) finish(run, toTimeout(run, nowMs, observation));
         else if (nowMs - startedMs <= timeoutMs) finish(run, observation);
         else finish(run, markSlow(observation, `the response took ${Math.round(nowMs - startedMs)} ms`));
       },
     };
     const run = new CheckRun(owner, startedMs, timeoutMs);
     const cancelTimer = clock.deadline(timeoutMs, () =>
-      run.expire(afterReads, () => finish(run, timeoutObservation(run, clock.monotonicMs(), null))),
+      run.expire(afterReads, () => finish(run, toTimeout(run, clock.monotonicMs(), null))),
     );
     run.start(check);
   });

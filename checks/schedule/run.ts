@@ -9,7 +9,7 @@ import { wheelEntry } from "./wheel.js";
  * waiting: not late yet. overdue: later than the usual latency allows. aborted: timed out, but the check may still
  * return its own details. finished: settled or abandoned.
  */
-export type RunStage = "waiting" | "overdue" | "aborted" | "over";
+export type RunStage = "waiting" | "overdue" | "aborted" | "finished";
 
 export type RunOwner = {
   onSettled(run: CheckRun, observation: Observation): void;
@@ -75,7 +75,7 @@ export class CheckRun {
   }
 
   readonly #onSettled = (observation: Observation): void => {
-    if (this.stage !== "over") this.owner.onSettled(this, observation);
+    if (this.stage !== "finished") this.owner.onSettled(this, observation);
   };
 
   readonly #onThrown = (thrown: unknown): void => this.#onSettled(observationOfBug(thrown));
@@ -87,11 +87,7 @@ export function observationOfBug(thrown: unknown): Observation {
 }
 
 /** The observation of a run that timed out. `afterAbort` is what the check returned when aborted, if anything. */
-export function timeoutObservation(
-  run: CheckRun,
-  nowMs: number,
-  afterAbort: Observation | null,
-): Observation {
+export function toTimeout(run: CheckRun, nowMs: number, afterAbort: Observation | null): Observation {
   const latencyMs = nowMs - run.startedMs;
   const hasOwnDetail =
     afterAbort?.outcome === "failed" && afterAbort.reason === "timedOut" && afterAbort.detail !== "";

@@ -116,20 +116,18 @@ class WheelSchedule implements Schedule {
 
   assign(nodes: readonly ScheduledNode[]): void {
     if (this.#isClosed) return;
-    const assigned = new Map(
+    const desired = new Map(
       nodes.flatMap((node) => node.checks.map((check) => [watchKey(node, check), { node, check }])),
     );
     for (const [key, watch] of this.#watches) {
-      const entry = assigned.get(key);
+      const entry = desired.get(key);
       if (entry === undefined) {
         if (watch.isAssigned) watch.unassign();
       } else if (!isSameCheck(watch.target, entry.node, entry.check)) this.#remove(watch);
     }
-    const newCheckCount = [...assigned.keys()].filter(
-      (key) => this.#watches.get(key)?.isAssigned !== true,
-    ).length;
-    for (const [key, { node, check }] of assigned) {
-      (this.#watches.get(key) ?? this.#addWatch(key, node, check)).assign(check, spreadMs(newCheckCount));
+    const newCount = [...desired.keys()].filter((key) => this.#watches.get(key)?.isAssigned !== true).length;
+    for (const [key, { node, check }] of desired) {
+      (this.#watches.get(key) ?? this.#addWatch(key, node, check)).assign(check, spreadMs(newCount));
     }
     this.#startSampling();
     this.#updateTargets(nodes);

@@ -36,18 +36,12 @@ export class NodeCertificateWatch {
 
   /** The commands to propose now. Only the leader calls it. */
   changes(state: State, wallMs: number): readonly Command[] {
-    const expiring = new Map(
-      this.#expiringConditions(state, wallMs).map((each) => [conditionKey(each), each]),
-    );
+    const expiring = new Map(this.#findExpiring(state, wallMs).map((each) => [conditionKey(each), each]));
     const changes: ConditionChange[] = [];
     for (const [key, condition] of expiring)
       if (!state.conditions.has(key)) changes.push({ type: "noteCondition", condition, isOver: false });
     for (const [key, condition] of state.conditions)
-      if (
-        condition.kind === "nodeCertificate" &&
-        !expiring.has(key) &&
-        this.#isRenewalVerified(state, condition)
-      )
+      if (condition.kind === "nodeCertificate" && !expiring.has(key) && this.#isRenewed(state, condition))
         changes.push({ type: "noteCondition", condition, isOver: true });
 
     const before = this.#differences;
@@ -67,7 +61,7 @@ export class NodeCertificateWatch {
   }
 
   /** One condition per cluster and expiry day. It lists all that day's nodes once any is in its warning period. */
-  #expiringConditions(state: State, wallMs: number): readonly NodeCertificateCondition[] {
+  #findExpiring(state: State, wallMs: number): readonly NodeCertificateCondition[] {
     const conditions: NodeCertificateCondition[] = [];
     for (const { name: cluster, checks } of Object.values(state.config.value.clusters)) {
       if (!checks.some(usesTls)) continue;
@@ -97,7 +91,7 @@ export class NodeCertificateWatch {
   }
 
   /** Whether all the nodes show a certificate again. A node that does not respond proves no renewal. */
-  #isRenewalVerified(state: State, { cluster, addrs }: NodeCertificateCondition): boolean {
+  #isRenewed(state: State, { cluster, addrs }: NodeCertificateCondition): boolean {
     if (clusterConfig(state, cluster)?.checks.some(usesTls) !== true) return true;
     return addrs
       .map((addr) => ({ cluster, addr }))

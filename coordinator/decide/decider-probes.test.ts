@@ -32,7 +32,7 @@ function withAbstainingAgent(nodeCount: number): Decider {
   };
   const decider = new Decider(context, 0);
   decider.observerConnected(AGENT, "boot1", 0);
-  decider.leadership(true, 0);
+  decider.onLeadership(true, 0);
   return decider;
 }
 
@@ -46,7 +46,7 @@ function watchProbes(decider: Decider): {
   const probed = new Set<string>();
   let peak = 0;
   for (let nowMs = 0; nowMs <= 60_000; nowMs += 250) {
-    decider.heartbeat(AGENT, ABSTAINING);
+    decider.onHeartbeat(AGENT, ABSTAINING);
     for (const { node, durationMs } of decider.tick({ nowMs, leaderNowMs: nowMs }).probes) {
       assert.equal(durationMs, PROBE_MS);
       underProbe.set(nodeKey(node.node), nowMs + durationMs);
@@ -74,10 +74,10 @@ test("a few nodes without reports are all probed concurrently", () => {
 test("a suspect node is probed immediately, however many nodes lack reports", () => {
   const decider = withAbstainingAgent(300);
   const { underProbe } = watchProbes(decider);
-  decider.heartbeat(AGENT, NOT_OVERLOADED);
+  decider.onHeartbeat(AGENT, NOT_OVERLOADED);
   const suspects = Array.from({ length: 100 }, (_, index) => aNode(index + 201));
   for (const node of suspects) {
-    decider.reports(AGENT, [aReport(node, TIMED_OUT, 60_250, { consecutive: 1 })], 60_250);
+    decider.onReports(AGENT, [aReport(node, TIMED_OUT, 60_250, { consecutive: 1 })], 60_250);
   }
 
   const { probes } = decider.tick({ nowMs: 60_250, leaderNowMs: 60_250 });

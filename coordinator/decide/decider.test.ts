@@ -56,14 +56,14 @@ function fixture(setup: Setup = {}): Fixture {
   };
   const decider = new Decider(context, startMs);
   if (setup.agent != null) decider.observerConnected(setup.agent, "boot1", startMs);
-  decider.leadership(true, startMs);
+  decider.onLeadership(true, startMs);
   let nowMs = startMs;
   const now = (atMs: number): { nowMs: number; leaderNowMs: number } => ({ nowMs: atMs, leaderNowMs: atMs });
   return {
     decider,
     see: (observer, observation, atMs, consecutive = 1) => {
       const refusals = observation === REFUSED ? consecutive : 0;
-      decider.reports(observer, [aReport(NODE, observation, atMs, { consecutive, refusals })], atMs);
+      decider.onReports(observer, [aReport(NODE, observation, atMs, { consecutive, refusals })], atMs);
     },
     until: (atMs) => {
       let step: DeciderStep = decider.tick(now(nowMs));
@@ -116,7 +116,7 @@ test("a decision contains its ballots, and a node is not proposed twice", () => 
   it.see(OWN, TIMED_OUT, 11_000, 4);
   assert.equal(it.until(15_000), null);
 
-  it.decider.rejected(decision ?? []);
+  it.decider.onRejected(decision ?? []);
   assert.equal(it.until(16_000)?.length, 1);
 });
 
@@ -198,7 +198,7 @@ test("a healthy node that stops reporting its role keeps that role, and causes n
 test("a follower proposes nothing", () => {
   const it = fixture();
   settle(it, 10_000);
-  it.decider.leadership(false, 10_000);
+  it.decider.onLeadership(false, 10_000);
   fail(it, 10_000);
 
   assert.equal(it.until(15_000), null);
@@ -284,9 +284,9 @@ test("a thousand simultaneous failures are all committed, in decisions of 250", 
     mayProbe: () => true,
   };
   const decider = new Decider(context, 0);
-  decider.leadership(true, 0);
+  decider.onLeadership(true, 0);
   const reports = nodes.map((node) => aReport(node, REFUSED, LATER_MS, { consecutive: 3, refusals: 3 }));
-  decider.reports(OWN, reports, LATER_MS);
+  decider.onReports(OWN, reports, LATER_MS);
 
   const sizes: number[] = [];
   const gone = new Set<string>();
@@ -300,7 +300,7 @@ test("a thousand simultaneous failures are all committed, in decisions of 250", 
       gone.add(nodeKey(node));
       state.nodes.set(nodeKey(node), aRecord(node, { state: "down", heldState: "down" }));
     }
-    decider.committed({ type: "cut", transitions: step.decision });
+    decider.onCommitted({ type: "cut", transitions: step.decision });
   }
 
   assert.deepEqual(sizes, [250, 250, 250, 250]);
@@ -313,7 +313,7 @@ test("without checks, a server is down from its exit until its agent reports it 
   const it = fixture({ agent: "a1", record, cluster: { checks: [], passWithoutChecks: true } });
   const report = (hasProcessExited: boolean, atMs: number): void => {
     const fields = { check: PROCESS_CHECK.id, hasProcessExited };
-    it.decider.reports("a1", [aReport(NODE, hasProcessExited ? REFUSED : PASSED, atMs, fields)], atMs);
+    it.decider.onReports("a1", [aReport(NODE, hasProcessExited ? REFUSED : PASSED, atMs, fields)], atMs);
   };
 
   report(true, 0);
@@ -323,7 +323,7 @@ test("without checks, a server is down from its exit until its agent reports it 
     [["down", "its process has exited"]],
   );
   it.set({ ...record, state: "down", isConclusive: true });
-  it.decider.committed({ type: "cut", transitions: decision });
+  it.decider.onCommitted({ type: "cut", transitions: decision });
 
   it.decider.observerDisconnected("a1", 1_000);
   assert.equal(it.until(60_000), null);

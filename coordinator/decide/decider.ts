@@ -1,6 +1,6 @@
 /**
  * Turns reports and votes into decisions, for one coordinator. Deterministic: every call is given the time, and `tick`
- * returns what to do. The single owner commits the proposed decisions and reports back what was committed.
+ * returns what to do. The caller commits the proposed decisions and reports back what was committed.
  */
 import type { ClusterConfig } from "../../common/config/model.js";
 import { freshnessMs } from "../../common/model/assignment.js";
@@ -16,7 +16,7 @@ import type { NodeStateChange } from "./decision-queue.js";
 import type { Evidence } from "./evidence.js";
 import { ReportStore } from "./report-store.js";
 import { NodeEvaluator } from "./node-evaluator.js";
-import type { Evaluated } from "./node-evaluator.js";
+import type { EvaluatedNode } from "./node-evaluator.js";
 import { NodeTracker } from "./node-tracker.js";
 import type { TrackedNode } from "./node-tracker.js";
 import { PROBE_MS, ProbePlanner, scheduledNode } from "./probe-planner.js";
@@ -29,7 +29,7 @@ import type { DeciderContext, MemberVote, DeciderTime } from "./context.js";
 export type PlannedProbe = { readonly node: ScheduledNode; readonly durationMs: number };
 
 export type DeciderStep = {
-  /** The decision to commit now. The owner reports the result through `committed` or `rejected`. */
+  /** The decision to commit now. The caller reports the result through `onCommitted` or `onRejected`. */
   readonly decision: readonly Transition[] | null;
   /** Nodes for which this coordinator has recomputed its vote. */
   readonly voted: readonly NodeRef[];
@@ -39,12 +39,12 @@ export type DeciderStep = {
   readonly nextTickAtMs: number;
 };
 
-export type NodeEvaluation = Evaluated & {
+export type NodeEvaluation = EvaluatedNode & {
   readonly record: NodeRecord;
   readonly cluster: ClusterConfig;
   readonly tally: Tally;
   readonly votes: readonly MemberVote[];
-  /** Why the committed state cannot follow the votes yet, if there is such a reason. */
+  /** Why the state change that the votes call for must wait. Null if it need not. */
   readonly hold: string | null;
 };
 
@@ -56,7 +56,7 @@ const NODES_PER_TICK = 250;
 const DECISION_DELAY_MAX_MS = 250;
 /** A tick this late means that this process stalled, and must first read the input that arrived meanwhile. */
 const STALL_MS = 1_000;
-const AFTER_STALL_MS = 2_000;
+const STALL_GRACE_MS = 2_000;
 
 export class Decider {
   readonly #context: DeciderContext;
@@ -81,7 +81,7 @@ export class Decider {
     this.#store.onConnected(coordinatorObserverId(context.coordinatorId), context.coordinatorId, nowMs);
   }
 
-  reports(observer: string, reports: readonly ObservationReport[], nowMs: number): void {
+  onReports(observer: string, reports: readonly ObservationReport[], nowMs: number): void {
     for (const report of reports) {
       const key = nodeKey(report.node);
       const record = this.#context.state.nodes.get(key);
@@ -91,18 +91,18 @@ export class Decider {
     }
   }
 
-  heartbeat(observer: string, overload: Pick<ObserverOverload, "level">): void {
-    if (this.#store.setOverload(observer, overload.level)) this.#markNodesOf(observer);
+  onHeartbeat(observer: string, overload: Pick<ObserverOverload, "level">): void {
+    if (this.#store.setOverload(observer, overload.level)) this.#markDirtyFor(observer);
   }
 
   observerConnected(observer: string, bootId: string, nowMs: number): void {
     this.#store.onConnected(observer, bootId, nowMs);
-    this.#markNodesOf(observer);
+    this.#markDirtyFor(observer);
   }
 
   observerDisconnected(observer: string, nowMs: number): void {
     this.#store.onDisconnected(observer, nowMs);
-    this.#markNodesOf(observer);
+    this.#markDirtyFor(observer);
   }
 
   /** Records another coordinator's vote, unless it is for a different epoch of the node. */
@@ -125,7 +125,7 @@ export class Decider {
     for (const [key, { votes }] of this.#tracker.nodes) if (votes.delete(voter)) this.#dirty.add(key);
   }
 
-  leadership(isLeader: boolean, nowMs: number, term = 0): void {
+  onLeadership(isLeader: boolean, nowMs: number, term = 0): void {
     if (isLeader === this.#isLeader && term === this.#term) return;
     this.#isLeader = isLeader;
     this.#term = term;
@@ -139,7 +139,7 @@ export class Decider {
   }
 
   /** Call for every applied log entry, including those that another coordinator proposed. */
-  committed(command: Command | null): void {
+  onCommitted(command: Command | null): void {
     if (command === null) return;
     if (command.type === "cut") this.#settle(command.transitions);
     else if (command.type === "applyConfig") this.#markAllDirty();
@@ -149,13 +149,13 @@ export class Decider {
     else if ("node" in command) this.#dirty.add(nodeKey(command.node));
   }
 
-  /** A snapshot has replaced the state. */
-  replaced(): void {
+  /** Call when a snapshot has replaced the state. */
+  onStateReplaced(): void {
     this.#markAllDirty();
   }
 
   /** Call when a decision was not committed. Its nodes are evaluated again. */
-  rejected(transitions: readonly Transition[]): void {
+  onRejected(transitions: readonly Transition[]): void {
     this.#settle(transitions);
   }
 
@@ -175,8 +175,8 @@ export class Decider {
       if (record !== undefined) voted.push(record);
     }
     // Evaluate all dirty nodes first, up to a time limit, so that nodes that fail together share a decision.
-    const lateMs = this.#dirty.size === 0 ? 0 : DECISION_DELAY_MAX_MS;
-    const decision = this.#queue.dueAtMs(nowMs) + lateMs <= nowMs ? this.#takeDecision(nowMs) : null;
+    const delayMs = this.#dirty.size === 0 ? 0 : DECISION_DELAY_MAX_MS;
+    const decision = this.#queue.dueAtMs(nowMs) + delayMs <= nowMs ? this.#takeDecision(nowMs) : null;
     const nextTickAtMs =
       this.#dirty.size > 0 ? nowMs : Math.min(this.#tracker.nextSweepMs, this.#queue.dueAtMs(nowMs));
     return { decision, voted, probes, nextTickAtMs };
@@ -185,9 +185,9 @@ export class Decider {
   /** Evaluates a node without side effects. Null if it does not exist. */
   evaluate(node: NodeRef, { nowMs }: DeciderTime): NodeEvaluation | null {
     const key = nodeKey(node);
-    const known = this.#find(key);
-    if (known === null) return null;
-    const { record, cluster } = known;
+    const found = this.#find(key);
+    if (found === null) return null;
+    const { record, cluster } = found;
     const tracked = this.#tracker.nodes.get(key);
     const evaluated = this.#evaluator.evaluate(record, cluster, tracked?.sinceMs ?? nowMs, nowMs);
     const own = this.#evaluator.vote(record, evaluated);
@@ -202,8 +202,8 @@ export class Decider {
   }
 
   evidenceOf(node: NodeRef, { nowMs }: DeciderTime): readonly Evidence[] {
-    const known = this.#find(nodeKey(node));
-    return known === null ? [] : this.#evaluator.evidenceOf(known.record, known.cluster, nowMs);
+    const found = this.#find(nodeKey(node));
+    return found === null ? [] : this.#evaluator.evidenceOf(found.record, found.cluster, nowMs);
   }
 
   /** This coordinator's latest vote on a node, if it has one. */
@@ -211,19 +211,19 @@ export class Decider {
     return this.#tracker.nodes.get(nodeKey(node))?.votes.get(this.#context.coordinatorId)?.vote ?? null;
   }
 
-  /** After its own stall, this process must not mistake unread reports for silent observers. */
+  /** Starts a grace period after this process stalled, so that unread reports do not look like silent observers. */
   #detectStall(nowMs: number): void {
     const { nextSweepMs } = this.#tracker;
     if (nextSweepMs === Number.NEGATIVE_INFINITY || nowMs - nextSweepMs < STALL_MS) return;
-    this.#graceUntilMs = nowMs + AFTER_STALL_MS;
+    this.#graceUntilMs = nowMs + STALL_GRACE_MS;
     this.#tracker.restartSilence(nowMs);
   }
 
   /** Recomputes this coordinator's vote, tallies all votes, and queues the resulting change. */
   #updateNode(key: NodeKey, nowMs: number): PlannedProbe | null {
-    const known = this.#find(key);
-    if (known === null) return null;
-    const { record, cluster } = known;
+    const found = this.#find(key);
+    if (found === null) return null;
+    const { record, cluster } = found;
     const tracked = this.#tracker.track(key, record, nowMs);
     const evaluated = this.#evaluator.evaluate(record, cluster, tracked.sinceMs, nowMs);
     const { verdict } = evaluated;
@@ -245,7 +245,7 @@ export class Decider {
     return { node: scheduledNode(record, cluster), durationMs: PROBE_MS };
   }
 
-  /** Only fresh votes of current members for the current configuration revision count. */
+  /** The votes that count: fresh ones, from current coordinators, for the current configuration revision. */
   #countedVotes(tracked: TrackedNode, nowMs: number): readonly MemberVote[] {
     const members = this.#context.members();
     const { revision } = this.#context.state.config;
@@ -272,9 +272,9 @@ export class Decider {
   ): string | null {
     if (to === "healthy" || isConclusive || record.heldState === "unknown") return null;
     const roundsMs = cluster.checks.map((check) => Math.max(freshnessMs(check, 0), 2 * check.everyMs));
-    const leftMs = Math.max(this.#leaderSinceMs + Math.max(0, ...roundsMs), this.#graceUntilMs) - nowMs;
-    if (leftMs <= 0) return null;
-    return `the leader is warming up and collects check results for another ${Math.ceil(leftMs / 1_000)} s`;
+    const remainingMs = Math.max(this.#leaderSinceMs + Math.max(0, ...roundsMs), this.#graceUntilMs) - nowMs;
+    if (remainingMs <= 0) return null;
+    return `the leader is warming up and collects check results for another ${Math.ceil(remainingMs / 1_000)} s`;
   }
 
   #takeDecision(nowMs: number): readonly Transition[] | null {
@@ -303,7 +303,7 @@ export class Decider {
     return record === undefined || cluster === undefined ? null : { record, cluster };
   }
 
-  #markNodesOf(observer: string): void {
+  #markDirtyFor(observer: string): void {
     for (const key of this.#store.nodesOf(observer)) this.#dirty.add(key);
   }
 

@@ -6,7 +6,7 @@ export type NodeStateChange = {
   readonly to: NodeState;
   readonly isConclusive: boolean;
   readonly role: NodeRole | null;
-  /** See `Transition` for this field and `ip`. */
+  /** Why the node's Redis role keeps it out of rotation. Empty if it does not. */
   readonly standby: string;
   readonly ip: string | undefined;
 };
@@ -20,7 +20,7 @@ export type QueuedChange = NodeStateChange & {
 const SUSPECT_WINDOW_MS = 1_000;
 
 /**
- * Limits the changes in one decision: each carries all ballots, and applying them blocks every coordinator. The rest
+ * Limits the changes in one decision: each carries all votes, and applying them blocks every coordinator. The rest
  * follows in the next decision, a few milliseconds later.
  */
 export const DECISION_SIZE_MAX = 250;
@@ -81,6 +81,7 @@ export class DecisionQueue {
     return taken;
   }
 
+  /** Call when the node's proposed change was committed or rejected, so that another can be queued. */
   settle(key: NodeKey): void {
     this.#proposed.delete(key);
   }
@@ -115,9 +116,9 @@ export type BatchState = {
   /** When the first conclusive failure was queued, if there is one. */
   readonly firstConclusiveAtMs: number | null;
   readonly changes: number;
-  /** Other nodes that recently became suspect and have no decision yet. */
+  /** The number of other nodes that recently became suspect and have no decision yet. */
   readonly undecided: number;
-  /** Those of them that became suspect just now, and may be failing from the same cause. */
+  /** How many of those became suspect within `conclusiveMaxMs`, and may be failing from the same cause. */
   readonly dying: number;
 };
 

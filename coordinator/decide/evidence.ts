@@ -11,7 +11,7 @@ import type { CheckHistory, ObserverState } from "./report-store.js";
 export type ObserverRole = "local" | "own" | "peer";
 
 export type EvidenceStatus =
-  /** Passed at least `rise` times in a row. */
+  /** Passed at least `rise` times in a row. `rise` and `fall` are the check's thresholds. */
   | "passing"
   /** Degraded at least `fall` times in a row. */
   | "degraded"
@@ -38,11 +38,11 @@ export type Evidence = {
   readonly check: CheckConfig;
   readonly history: CheckHistory;
   readonly status: EvidenceStatus;
-  /** Time since the run ended. */
+  /** Time since the check produced this result. */
   readonly ageMs: number;
   /** The next report is late. This one still holds the current state, but does not outweigh newer evidence. */
   readonly isOverdue: boolean;
-  /** No response, seen by an overloaded observer. It is ignored if another observer gets a response. */
+  /** A timeout or similar seen by an overloaded observer. Ignored if another observer gets a response. */
   readonly isWeak: boolean;
 };
 
@@ -52,23 +52,23 @@ export function overdueMs(check: CheckConfig, overloadLevel: number): number {
 }
 
 export function toEvidence(
-  source: { readonly observer: string; readonly role: ObserverRole; readonly history: CheckHistory },
+  current: { readonly observer: string; readonly role: ObserverRole; readonly history: CheckHistory },
   check: CheckConfig,
   observer: ObserverState,
   nowMs: number,
 ): Evidence {
-  const ageMs = Math.max(0, nowMs - source.history.report.takenAtMs);
+  const ageMs = Math.max(0, nowMs - current.history.report.takenAtMs);
   const isFresh = ageMs <= freshnessMs(check, observer.overloadLevel);
   return {
     // No object spread: this runs for every report on every node, and a spread costs several times as much.
-    observer: source.observer,
-    role: source.role,
-    history: source.history,
+    observer: current.observer,
+    role: current.role,
+    history: current.history,
     check,
     ageMs,
-    status: statusOf(source.history, check, observer, isFresh),
+    status: statusOf(current.history, check, observer, isFresh),
     isOverdue: ageMs > overdueMs(check, observer.overloadLevel),
-    isWeak: observer.overloadLevel > 0 && isSilence(source.history.report.observation),
+    isWeak: observer.overloadLevel > 0 && isSilence(current.history.report.observation),
   };
 }
 
@@ -135,8 +135,8 @@ const OUTDATED: ReadonlySet<EvidenceStatus> = new Set(["stale", "unverified", "d
 
 /** The current evidence, or the outdated evidence if there is no other. */
 export function currentEvidence(evidence: readonly Evidence[]): readonly Evidence[] {
-  const source = evidence.filter(({ status }) => !OUTDATED.has(status));
-  return source.length > 0 ? source : evidence;
+  const current = evidence.filter(({ status }) => !OUTDATED.has(status));
+  return current.length > 0 ? current : evidence;
 }
 
 const ROLES: readonly ObserverRole[] = ["local", "own", "peer"];
@@ -158,7 +158,7 @@ export function roleOf(evidence: readonly Evidence[]): { role: NodeRole | null; 
   const reported = [...byCheck.values()];
   const role = (reported.find(({ check }) => check.type === "info") ?? reported[0])?.history.facts["role"];
   const standby =
-    reported.map(({ history }) => history.facts["standby"] ?? "").find((why) => why !== "") ?? "";
+    reported.map(({ history }) => history.facts["standby"] ?? "").find((reason) => reason !== "") ?? "";
   return { role: role === "primary" || role === "replica" ? role : null, standby };
 }
 

@@ -37,10 +37,10 @@ export function describeHold({ record, verdict, tally, hold }: NodeEvaluation): 
   }
   if (tally.kind === "silent") {
     const isUnknown = record.state === "unknown";
-    const end = isUnknown
+    const suffix = isUnknown
       ? ""
       : `; ${hold ?? `the node becomes unknown after ${SILENCE_MS / 1_000} s without results`}`;
-    return `${verdict.isInconclusive === true ? "" : `${tally.summary}: `}${verdict.rule}${end}`;
+    return `${verdict.isInconclusive === true ? "" : `${tally.summary}: `}${verdict.rule}${suffix}`;
   }
   return verdict.state === "unknown" ? verdict.rule : tally.summary;
 }
@@ -49,7 +49,7 @@ export function ballotEvidence(evidence: readonly Evidence[]): readonly BallotEv
   return nearestFirst(evidence).map(toBallotEvidence);
 }
 
-/** The facts from all checks. If observers disagree, the nearest one wins. */
+/** The node's metadata (`facts`) from all checks. If observers disagree, the one nearest to the node wins. */
 export function factsOf(evidence: readonly Evidence[]): Facts {
   return Object.assign(
     {},

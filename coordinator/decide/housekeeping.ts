@@ -29,14 +29,14 @@ export const AGENT_GRACE_MS = 3_000;
 /** An agent that stays lost this long is removed, together with the nodes that it declared. */
 export const AGENT_RETENTION_MS = 86_400_000;
 
-/** Records agents that connected, changed or stayed disconnected. `awaySinceMs` uses the clock of `nowMs`. */
+/** Records agents that connected, changed or stayed disconnected. `disconnectedAtMs` uses the clock of `nowMs`. */
 export function agentChores(
   state: Pick<StateView, "agents" | "featureLevel">,
   sessions: readonly AgentSessionInfo[],
-  awaySinceMs: (agentId: string) => number,
+  disconnectedAtMs: (agentId: string) => number,
   nowMs: number,
 ): readonly Chore[] {
-  const areGuardsKnown = allows(state, "storedFencing");
+  const storesFencing = allows(state, "storedFencing");
   const found = sessions
     .filter((agent) => agent.isConnected && !isRecorded(state, agent))
     .map((each): Chore => {
@@ -51,7 +51,7 @@ export function agentChores(
         version,
         proxies,
         networkIdentity,
-        ...(areGuardsKnown && guards.length > 0 ? { guards } : {}),
+        ...(storesFencing && guards.length > 0 ? { guards } : {}),
         ...(commands.length > 0 ? { commands } : {}),
       };
       return { key: `agent ${id}`, command: { type: "agentFound", agent } };
@@ -59,7 +59,7 @@ export function agentChores(
   const byId = new Map(sessions.map((agent) => [agent.id, agent]));
   const lost = [...state.agents.values()]
     .filter((record) => record.state === "connected" && byId.get(record.id)?.isConnected !== true)
-    .filter((record) => nowMs - awaySinceMs(record.id) >= AGENT_GRACE_MS)
+    .filter((record) => nowMs - disconnectedAtMs(record.id) >= AGENT_GRACE_MS)
     .map(({ id, bootId }): Chore => {
       const agent = byId.get(id);
       const cause = agent?.lostCause ?? "";
@@ -69,7 +69,7 @@ export function agentChores(
         agentId: id,
         bootId,
         cause: cause || "it did not reconnect",
-        ...(areGuardsKnown && hasEnded ? { hasEnded: true as const } : {}),
+        ...(storesFencing && hasEnded ? { hasEnded: true as const } : {}),
       } as const;
       return { key: `agent ${id}`, command };
     });
@@ -87,7 +87,7 @@ export function nodeChores(
   >,
   leaderNowMs: number,
 ): readonly Chore[] {
-  const ended = expiredOverlays(state, leaderNowMs).map(({ node, untilMs }): Chore => ({
+  const overrideEnds = expiredOverlays(state, leaderNowMs).map(({ node, untilMs }): Chore => ({
     key: `overlay ${nodeKey(node)}`,
     // `ifUntilMs` protects a new override that an operator sets concurrently.
     command: { type: "setOverlay", node, overlay: null, ifUntilMs: untilMs },
@@ -116,7 +116,7 @@ export function nodeChores(
     key: `agent ${agentId}`,
     command: { type: "removeAgent", agentId },
   }));
-  return [...ended, ...undrains, ...rotate, ...purged, ...removals];
+  return [...overrideEnds, ...undrains, ...rotate, ...purged, ...removals];
 }
 
 /**
@@ -124,26 +124,26 @@ export function nodeChores(
  * still be serving, because missing reports must never remove a node.
  */
 function expiredAgents(state: Pick<StateView, "nodes" | "agents">, leaderNowMs: number): readonly string[] {
-  const gone = [...state.agents.values()].filter(
+  const expired = [...state.agents.values()].filter(
     (agent) =>
       agent.state === "lost" &&
       agent.drain === undefined &&
       leaderNowMs - agent.sinceMs >= AGENT_RETENTION_MS,
   );
-  if (gone.length === 0) return [];
-  const needed = new Set<string>();
+  if (expired.length === 0) return [];
+  const neededAgents = new Set<string>();
   for (const node of state.nodes.values())
-    if (node.declaredBy !== null && !isRemovableWithAgent(node, state)) needed.add(node.declaredBy);
-  return gone.map(({ id }) => id).filter((id) => !needed.has(id));
+    if (node.declaredBy !== null && !isRemovableWithAgent(node, state)) neededAgents.add(node.declaredBy);
+  return expired.map(({ id }) => id).filter((id) => !neededAgents.has(id));
 }
 
-/** A local address is reachable only on its own host, and an agent there would declare it again. */
+/** Whether a node may go with its lost agent. A local address may: a new agent on that host would declare it again. */
 function isRemovableWithAgent(node: NodeRecord, state: Pick<StateView, "nodes">): boolean {
   if (node.overlay !== null) return false;
   return isLocalAddress(node.addr) || (node.state === "down" && !isMostlyDown(state, node.cluster));
 }
 
-/** The state machine has no clock, so the leader ends these through the log, at one entry for all members. */
+/** The operator overrides that have expired. The state machine has no clock, so the leader removes them by command. */
 export function expiredOverlays(
   state: Pick<StateView, "nodes">,
   nowMs: number,
@@ -187,7 +187,7 @@ function sameEntries(one: readonly unknown[], other: readonly unknown[]): boolea
   );
 }
 
-/** A node that an operator has set aside is never purged. */
+/** Whether a node was down for `purge_unavailable`. One that is disabled, draining or in maintenance is kept. */
 function isPurgeDue(record: NodeRecord, state: Pick<StateView, "config">, leaderNowMs: number): boolean {
   const afterMs = state.config.value.clusters[record.cluster]?.purgeUnavailableMs ?? null;
   if (afterMs === null || record.state !== "down") return false;

@@ -11,7 +11,7 @@ import type { Verdict } from "./verdict.js";
 import { coordinatorObserverId } from "./context.js";
 import type { DeciderContext, MemberVote } from "./context.js";
 
-export type Evaluated = {
+export type EvaluatedNode = {
   readonly evidence: readonly Evidence[];
   readonly verdict: Verdict;
 };
@@ -25,8 +25,8 @@ export class NodeEvaluator {
     this.#reports = reports;
   }
 
-  /** `knownSinceMs`: when this coordinator first saw the node in the state. */
-  evaluate(record: NodeRecord, cluster: ClusterConfig, knownSinceMs: number, nowMs: number): Evaluated {
+  /** Computes the verdict. `knownSinceMs`: when this coordinator first saw the node in the state. */
+  evaluate(record: NodeRecord, cluster: ClusterConfig, knownSinceMs: number, nowMs: number): EvaluatedNode {
     const agent = this.#context.localAgentOf(record);
     const evidence = this.evidenceOf(record, cluster, nowMs, agent);
     if (cluster.checks.length === 0) {
@@ -49,7 +49,7 @@ export class NodeEvaluator {
     return { evidence, verdict };
   }
 
-  vote(record: NodeRecord, { evidence, verdict }: Evaluated): MemberVote {
+  vote(record: NodeRecord, { evidence, verdict }: EvaluatedNode): MemberVote {
     return {
       epoch: record.epoch,
       policyRevision: this.#context.state.config.revision,
@@ -74,17 +74,17 @@ export class NodeEvaluator {
   ): readonly Evidence[] {
     const byObserver = this.#reports.of(nodeKey(record));
     const checks = cluster.checks.length > 0 ? cluster.checks : [PROCESS_CHECK];
-    const found: Evidence[] = [];
+    const collected: Evidence[] = [];
     for (const [id, byCheck] of byObserver) {
       const role = this.#roleOf(id, agent);
       const observer = this.#reports.observer(id);
       for (const check of checks) {
         const history = byCheck.get(check.id);
         if (history !== undefined)
-          found.push(toEvidence({ observer: id, role, history }, check, observer, nowMs));
+          collected.push(toEvidence({ observer: id, role, history }, check, observer, nowMs));
       }
     }
-    return found;
+    return collected;
   }
 
   #roleOf(observer: string, agent: string | null): ObserverRole {

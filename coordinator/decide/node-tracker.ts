@@ -6,14 +6,14 @@ import type { ReportStore } from "./report-store.js";
 import type { Verdict } from "./verdict.js";
 import type { DeciderContext, MemberVote } from "./context.js";
 
-/** Times are monotonic milliseconds. */
+/** The decider's in-memory record of one node. Times are monotonic milliseconds. */
 export type TrackedNode = {
   readonly epoch: number;
   /** When this coordinator first saw the node in the state. */
   readonly sinceMs: number;
-  /** By voter, with the time of arrival. */
+  /** The latest vote of each coordinator, with its time of arrival. */
   readonly votes: Map<string, { readonly vote: MemberVote; readonly atMs: number }>;
-  /** When a quorum of voters last had evidence. */
+  /** When a majority of the coordinators last had evidence. */
   informedAtMs: number;
   /** Too few voters had evidence at the last evaluation. */
   isSilent: boolean;
@@ -24,11 +24,11 @@ export type TrackedNode = {
 
 /** A node whose verdict differs from its committed state is evaluated this often. */
 const SWEEP_MS = 250;
-/** The same for a stable node, whose verdict and state agree. */
+/** How often a stable node, whose verdict and state agree, is evaluated. */
 export const STABLE_SWEEP_MS = 1_500;
 /** The most nodes per millisecond that are evaluated while they are stable or lack evidence. */
 const SWEPT_PER_MS = 5;
-/** How long ballots include the last report of an observer that left or probed only once. */
+/** How long votes include the last report of an observer that left or probed only once. */
 const REPORT_RETENTION_MS = 600_000;
 
 export class NodeTracker {
@@ -48,7 +48,7 @@ export class NodeTracker {
     return this.#nodes;
   }
 
-  /** -Infinity before the first sweep. */
+  /** When the next sweep is due. -Infinity before the first one. */
   get nextSweepMs(): number {
     return this.#nextSweepMs;
   }
@@ -71,8 +71,8 @@ export class NodeTracker {
     return tracked;
   }
 
-  /** Adds the nodes that are due to `due`, and drops removed nodes and old reports. */
-  sweep(due: Set<NodeKey>, nowMs: number): void {
+  /** Adds the nodes that need evaluation to `dirty`, and drops removed nodes and old reports. */
+  sweep(dirty: Set<NodeKey>, nowMs: number): void {
     this.#nextSweepMs = nowMs + SWEEP_MS;
     const { nodes } = this.#context.state;
     if (this.#nodes.size !== nodes.size) {
@@ -87,7 +87,7 @@ export class NodeTracker {
         this.#forget(key);
         continue;
       }
-      due.add(key);
+      dirty.add(key);
       this.#reports.forgetBefore(key, nowMs - this.#retentionMs(record));
     }
   }
@@ -98,7 +98,7 @@ export class NodeTracker {
     tracked.dueMs = nowMs + Math.max(isStable ? STABLE_SWEEP_MS : SWEEP_MS, spreadMs);
   }
 
-  /** Records whether too few voters have evidence, which starts or ends a silence. */
+  /** Records whether too few coordinators have evidence. A node becomes unknown after a long such silence. */
   noteSilence(tracked: TrackedNode, isSilent: boolean, nowMs: number): void {
     if (!isSilent) tracked.informedAtMs = nowMs;
     // With very many nodes the last evaluation may be long ago, and the silence began later than that.

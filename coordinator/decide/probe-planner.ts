@@ -21,7 +21,7 @@ const SILENT_COOLDOWN_MS = 30_000;
 
 export class ProbePlanner {
   readonly #reports: ReportStore;
-  /** The occupied slots for silent nodes, with the end of each probe. */
+  /** The nodes being probed for lack of reports (silent nodes), with the end time of each probe. */
   readonly #silentProbes = new Map<NodeKey, number>();
   /** When a silent node last found all slots occupied. */
   #fullAtMs = -Infinity;

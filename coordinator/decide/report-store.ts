@@ -27,7 +27,7 @@ export type CheckHistory = {
   readonly refusedSinceMs: number | null;
   /** When the current streak of busy results began, if there is one. */
   readonly busySinceMs: number | null;
-  /** The latest facts. A report without facts leaves them unchanged. */
+  /** The latest node metadata, such as the Redis role. A report without `facts` leaves it unchanged. */
   readonly facts: Facts;
   /** When the process was reported to have exited. Null again once the node responds. */
   readonly exitedAtMs: number | null;
@@ -84,7 +84,7 @@ export class ReportStore {
     this.#observers.set(observer, { ...before, isConnected: false, sinceMs: nowMs });
   }
 
-  /** Returns whether the level changed, which can change verdicts. */
+  /** Stores an observer's overload level. Returns whether it changed, which can change verdicts. */
   setOverload(observer: string, level: number): boolean {
     const before = this.observer(observer);
     if (before.overloadLevel === level) return false;
@@ -172,13 +172,13 @@ function updateHistory(before: CheckHistory | undefined, report: ObservationRepo
         ? known.sameOutcome + report.consecutive - known.report.consecutive
         : report.consecutive,
     refusedSinceMs: report.refusals === 0 ? null : (known?.refusedSinceMs ?? report.takenAtMs),
-    busySinceMs: busyTime(isSameStreak ? known : undefined, report),
+    busySinceMs: busyStartMs(isSameStreak ? known : undefined, report),
     facts: report.observation.facts ?? known?.facts ?? {},
-    exitedAtMs: exitTime(known, report),
+    exitedAtMs: exitTimeMs(known, report),
   };
 }
 
-function busyTime(
+function busyStartMs(
   known: CheckHistory | undefined,
   { observation, takenAtMs }: ObservationReport,
 ): number | null {
@@ -186,8 +186,8 @@ function busyTime(
   return known?.busySinceMs ?? takenAtMs - observation.latencyMs;
 }
 
-/** An exit is reported once, and remains valid until the node responds. */
-function exitTime(known: CheckHistory | undefined, report: ObservationReport): number | null {
+/** When the process exited. An exit is reported once, and remains valid until the node responds. */
+function exitTimeMs(known: CheckHistory | undefined, report: ObservationReport): number | null {
   if (hasResponded(report)) return null;
   return known?.exitedAtMs ?? (report.hasProcessExited ? report.takenAtMs : null);
 }

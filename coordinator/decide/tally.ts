@@ -49,16 +49,16 @@ export function tally(
 ): Tally {
   const count = (state: NodeState): number => votes.filter((vote) => vote.verdict === state).length;
   const down = count("down");
-  const bad = down + count("degraded");
+  const unhealthy = down + count("degraded");
   const healthy = count("healthy");
   const needed = downQuorum(policy, memberCount);
   const neededUp = upQuorum(policy, memberCount);
   if (down >= needed)
     return decided("down", `${down} of ${counted(memberCount, "coordinator")} voted down, ${needed} needed`);
-  if (bad >= needed) {
+  if (unhealthy >= needed) {
     return decided(
       "degraded",
-      `${bad} of ${counted(memberCount, "coordinator")} voted degraded or down, ${needed} needed`,
+      `${unhealthy} of ${counted(memberCount, "coordinator")} voted degraded or down, ${needed} needed`,
     );
   }
   if (healthy >= neededUp) {
@@ -74,7 +74,7 @@ export function tally(
       summary: `recent check results on only ${informed} of ${counted(memberCount, "coordinator")}`,
     };
   }
-  const summary = `no quorum: ${down} down, ${bad - down} degraded and ${healthy} healthy of ${counted(memberCount, "vote")}; down needs ${needed}, healthy needs ${neededUp}`;
+  const summary = `no quorum: ${down} down, ${unhealthy - down} degraded and ${healthy} healthy of ${counted(memberCount, "vote")}; down needs ${needed}, healthy needs ${neededUp}`;
   return { kind: "hold", summary };
 }
 

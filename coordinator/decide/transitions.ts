@@ -6,30 +6,30 @@ import { allows } from "../state/features.js";
 import type { NodeRecord } from "../state/model.js";
 import type { NodeStateChange } from "./decision-queue.js";
 import { chooseNodeIp, roleOf } from "./evidence.js";
-import type { Evaluated } from "./node-evaluator.js";
+import type { EvaluatedNode } from "./node-evaluator.js";
 import { SILENCE_MS } from "./tally.js";
 import type { Tally } from "./tally.js";
 import type { DeciderContext, MemberVote } from "./context.js";
 
-/** If a second primary were committed with that role, clients would be sent to it for writes. */
+/** Replaces the role of a second primary. If it were committed as a primary, clients would write to it. */
 const ANOTHER_PRIMARY = {
   role: null,
   standby: "it reports the primary role but is not the cluster's primary",
 } as const;
 
-/** The state that the votes call for, or else the committed one. `silentMs`: since a quorum of voters had evidence. */
+/** The state that the votes call for, else the committed one. `silentMs`: time since a majority had evidence. */
 export function desiredState(record: NodeRecord, tally: Tally, silentMs: number): NodeState {
   if (tally.kind === "decided") return tally.state;
   return tally.kind === "silent" && silentMs >= SILENCE_MS ? "unknown" : record.state;
 }
 
-/** Includes the role and IP address that checks report, and whether a failure is conclusive, which matters in panic mode. */
+/** The desired record: state, reported role and IP address, and whether a failure is conclusive (for panic mode). */
 export function desiredChange(
   state: DeciderContext["state"],
   record: NodeRecord,
   to: NodeState,
   votes: readonly MemberVote[],
-  { evidence, verdict }: Evaluated,
+  { evidence, verdict }: EvaluatedNode,
 ): NodeStateChange {
   const isConclusive =
     isConclusivelyDown(to, votes) || (to === "down" && to === record.state && record.isConclusive);
@@ -39,8 +39,8 @@ export function desiredChange(
   const isAnotherPrimary =
     reported.role === "primary" && record.role === null && isForeignNode(state, record);
   const { role, standby } = isAnotherPrimary ? ANOTHER_PRIMARY : reported;
-  const followsIp = (to === "healthy" || to === "degraded") && allows(state, "resolvedIps");
-  const ip = followsIp ? chooseNodeIp(evidence, record.ip) : record.ip;
+  const updatesIp = (to === "healthy" || to === "degraded") && allows(state, "resolvedIps");
+  const ip = updatesIp ? chooseNodeIp(evidence, record.ip) : record.ip;
   // A transition can set a role but cannot clear it, so a change to no role would be proposed forever.
   return { to, isConclusive, role: role ?? record.role, standby, ip };
 }

@@ -32,7 +32,7 @@ export type VerdictContext = {
   readonly mayProbe: boolean;
 };
 
-/** Remote observers whose refused connections are conclusive without the local agent. */
+/** How many remote observers must get refused connections for a conclusive failure without the local agent. */
 const REMOTE_REFUSALS = 3;
 
 const SEVERITY: readonly CheckState[] = ["down", "hold", "silent", "degraded", "healthy"];
@@ -45,7 +45,7 @@ const CONCLUSIVELY_DOWN = {
   isProbeWanted: false,
 } as const;
 
-/** Requires a cluster with at least one check. See `evaluateUnchecked` for the others. */
+/** The verdict on a node whose cluster has at least one check. See `evaluateUnchecked` for the others. */
 export function evaluateNode(evidence: readonly Evidence[], context: VerdictContext): Verdict {
   const { checks } = context.cluster;
   const isInformed = evidence.some(isCounted);
@@ -112,7 +112,7 @@ function conclusiveFailure(evidence: readonly Evidence[]): { rule: string; cause
   };
 }
 
-/** An inconclusive check decides only if all checks are inconclusive. */
+/** The most severe verdict. An inconclusive check decides only if all checks are inconclusive. */
 function worstOf(verdicts: readonly CheckVerdict[]): CheckVerdict {
   for (const state of SEVERITY) {
     const found = verdicts.find((each) => each.state === state);
@@ -147,10 +147,10 @@ export function evaluateUnchecked(
     : unchecked("unknown", "");
 }
 
-function unchecked(state: NodeState, more: string): Verdict {
+function unchecked(state: NodeState, ruleSuffix: string): Verdict {
   return {
     state,
-    rule: `its cluster has no health checks${more}`,
+    rule: `its cluster has no health checks${ruleSuffix}`,
     cause: "",
     isConclusive: false,
     isInformed: true,

@@ -88,7 +88,7 @@ export function startControlLoops(parts: ControlLoopOptions, closers: Closers): 
     createCheck: createHealthCheck,
     execChecks: agentConfig.execChecks,
     extensions: agentConfig.extensions,
-    onReports: (reports) => decisions?.ownReports(reports),
+    onReports: (reports) => decisions?.onOwnReports(reports),
   });
   closers.add(() => schedule.close());
   const loop = new DecisionLoop({

@@ -128,7 +128,7 @@ export async function startTier(parts: TierOptions, closers: Closers): Promise<T
   });
   closers.add(() => server.close());
   return {
-    voted: (nodes) => sender.voted(nodes),
+    voted: (nodes) => sender.onVoted(nodes),
     presenceOf: (member) => receiver.presenceOf(member),
     fileTroubles: () => receiver.fileTroubles(),
     localProxies: () => receiver.localProxies(),

@@ -5,7 +5,7 @@ import type { StateView } from "../../state/model.js";
 export class AgentAbsences {
   /** When this coordinator started. */
   readonly startedAtMs: number;
-  /** By agent, when it disconnected. Has no entry for an agent that is connected, or has not connected yet. */
+  /** When each agent disconnected. Has no entry for an agent that is connected, or has not connected yet. */
   readonly lostAtMs = new Map<string, number>();
   readonly #state: Pick<StateView, "agents">;
 

@@ -32,7 +32,7 @@ export class CheckDispatcher {
     this.#options = options;
   }
 
-  /** The state has changed, or an agent has connected or disconnected. */
+  /** Call when the state has changed, or an agent has connected or disconnected. */
   invalidate(): void {
     this.#isAssignmentDue = true;
   }

@@ -22,7 +22,7 @@ type ChoreRunnerOptions = {
 
 /** The delay before a failed or rejected command is proposed again. */
 const RETRY_MS = 2_000;
-/** After all hosts restart, agents have this long to connect before empty servers replace their pool servers. */
+/** After all hosts restart, agents have this long to connect before their pool servers are replaced by empty ones. */
 const STARTUP_GRACE_MS = 60_000;
 /** How often to search for node chores, such as expired overrides and nodes to purge. */
 const NODE_CHORES_MS = 1_000;
@@ -31,7 +31,7 @@ const IDLE_PAUSE_FACTOR = 4;
 
 export class ChoreRunner {
   readonly #options: ChoreRunnerOptions;
-  /** By chore, when it may be proposed again. Infinity while it is in flight. */
+  /** When each chore may be proposed again. Infinity while it is in flight. */
   readonly #blockedUntilMs = new Map<string, number>();
   #hasChanged = true;
   #lastRoundMs = -Infinity;
@@ -41,12 +41,12 @@ export class ChoreRunner {
     this.#options = options;
   }
 
-  /** The state has changed, or an agent has connected or disconnected. */
+  /** Call when the state has changed, or an agent has connected or disconnected. */
   invalidate(): void {
     this.#hasChanged = true;
   }
 
-  /** Call it only on the leader. */
+  /** Proposes the housekeeping commands (chores) that are due. Call it only on the leader. */
   run(): void {
     const { replica, fleet, absences, clock, wakeAt } = this.#options;
     const { state } = replica;

@@ -104,7 +104,7 @@ class Fixture {
   }
 
   ownSees(observation: Observation, consecutive: number): void {
-    this.loop.ownReports([aReport(NODE, observation, this.clock.monotonicMs(), { consecutive })]);
+    this.loop.onOwnReports([aReport(NODE, observation, this.clock.monotonicMs(), { consecutive })]);
   }
 
   get state(): string {
@@ -295,7 +295,7 @@ test("a decision's log message lists the first nodes and counts the rest", async
   const fixture = new Fixture(nodes.map(({ addr }) => addr));
 
   for (const consecutive of [1, 2])
-    fixture.loop.ownReports(
+    fixture.loop.onOwnReports(
       nodes.map((node) => aReport(node, PASSED, fixture.clock.monotonicMs(), { consecutive })),
     );
   await fixture.clock.advance(200);

@@ -30,7 +30,7 @@ export type DecisionLoopOptions = {
   readonly coordinatorId: string;
   readonly replica: Replica;
   readonly fleet: Fleet;
-  /** The caller must pass this schedule's reports to `ownReports`. */
+  /** The caller must pass this schedule's reports to `onOwnReports`. */
   readonly schedule: Pick<Schedule, "assign" | "probe" | "selfDoubt">;
   readonly log: Pick<ReplicatedLog, "leadership" | "onLeadership" | "members">;
   /** Its wall time must be the leader's, to match the timestamps in the log. */
@@ -90,14 +90,14 @@ export class DecisionLoop {
     this.#unsubscribe = [fleet.listen(this.#fleetListener()), ...this.#listenToLog()];
     for (const session of fleet.sessions()) {
       if (session.isConnected) this.#decider.observerConnected(session.id, session.bootId, startedAtMs);
-      this.#decider.heartbeat(session.id, session.selfDoubt);
+      this.#decider.onHeartbeat(session.id, session.selfDoubt);
     }
     this.#wakeAt(startedAtMs);
   }
 
   /** Receives the reports of this coordinator's own checks, timed by its monotonic clock. */
-  ownReports(reports: readonly ObservationReport[]): void {
-    this.#reports(this.#observerId, reports);
+  onOwnReports(reports: readonly ObservationReport[]): void {
+    this.#onReports(this.#observerId, reports);
   }
 
   /** This coordinator's latest vote on a node, if it has one. */
@@ -117,7 +117,7 @@ export class DecisionLoop {
     },
   };
 
-  /** Null if the node does not exist. */
+  /** Explains this coordinator's verdict on a node. Null if the node does not exist. */
   explain(node: NodeRef): NodeExplanation | null {
     const evaluation = this.#evaluate(node);
     return evaluation === null ? null : explain(evaluation);
@@ -164,16 +164,16 @@ export class DecisionLoop {
 
   #fleetListener(): Parameters<Fleet["listen"]>[0] {
     return {
-      onReports: (agentId, reports) => this.#reports(agentId, reports),
+      onReports: (agentId, reports) => this.#onReports(agentId, reports),
       onHeartbeat: (agentId, overload) => {
-        this.#decider.heartbeat(agentId, overload);
+        this.#decider.onHeartbeat(agentId, overload);
         // The heartbeat may report a pool server that the leader is waiting for.
         if (this.#options.replica.state.poolServers.size > 0) this.#wakeAt(this.#nowMs());
       },
       onFound: (session) => {
         this.#absences.lostAtMs.delete(session.id);
         this.#decider.observerConnected(session.id, session.bootId, this.#nowMs());
-        this.#decider.heartbeat(session.id, session.selfDoubt);
+        this.#decider.onHeartbeat(session.id, session.selfDoubt);
         this.#invalidate();
       },
       onLost: (session) => {
@@ -187,19 +187,19 @@ export class DecisionLoop {
   #listenToLog(): readonly (() => void)[] {
     const { replica, log } = this.#options;
     const onLeadership = ({ isLeader, term }: Leadership): void => {
-      this.#decider.leadership(isLeader, this.#nowMs(), term);
+      this.#decider.onLeadership(isLeader, this.#nowMs(), term);
       this.#wakeAt(this.#nowMs());
     };
     onLeadership(log.leadership());
     return [
       log.onLeadership(onLeadership),
       replica.onReplaced(() => {
-        this.#decider.replaced();
+        this.#decider.onStateReplaced();
         this.#invalidate();
       }),
       replica.onApplied(({ command, result }) => {
         if (command !== null && !definitionOf(command).updates.decider) return;
-        if (result.isAccepted) this.#decider.committed(command);
+        if (result.isAccepted) this.#decider.onCommitted(command);
         if (command?.type === "removeAgent" && result.isAccepted)
           this.#absences.lostAtMs.delete(command.agentId);
         this.#invalidate();
@@ -207,8 +207,8 @@ export class DecisionLoop {
     ];
   }
 
-  #reports(observer: string, reports: readonly ObservationReport[]): void {
-    this.#decider.reports(observer, reports, this.#nowMs());
+  #onReports(observer: string, reports: readonly ObservationReport[]): void {
+    this.#decider.onReports(observer, reports, this.#nowMs());
     this.#wakeAt(this.#nowMs());
   }
 
@@ -225,15 +225,15 @@ export class DecisionLoop {
     this.#wakeAtMs = atMs;
     this.#cancelWake = this.#options.clock.after(Math.max(0, atMs - this.#nowMs()), () => {
       this.#wakeAtMs = Infinity;
-      this.#run();
+      this.#tick();
     });
   }
 
-  #run(): void {
+  #tick(): void {
     if (this.#closing.signal.aborted) return;
     const { schedule } = this.#options;
     this.#checks.assign(this.#nowMs());
-    this.#decider.heartbeat(this.#observerId, schedule.selfDoubt());
+    this.#decider.onHeartbeat(this.#observerId, schedule.selfDoubt());
     const step = this.#decider.tick(this.#now());
     for (const probe of step.probes) this.#checks.probe(probe);
     if (step.voted.length > 0) this.#options.onVoted?.(step.voted);
@@ -262,7 +262,7 @@ export class DecisionLoop {
       logger.warn("cut.failed", { message: messageOf(thrown), ...logFieldsOf(decision) });
     }
     await clock.sleep(DECISION_RETRY_MS, this.#closing.signal);
-    this.#decider.rejected(decision);
+    this.#decider.onRejected(decision);
     this.#wakeAt(this.#nowMs());
   }
 
@@ -280,7 +280,7 @@ export class DecisionLoop {
     return agent === null ? "" : (replica.state.agents.get(agent)?.zone ?? "");
   }
 
-  /** The decider uses only `nowMs`, but each read of the wall time also re-anchors it (see `leaderTime`). */
+  /** The decider uses only `nowMs`, but reading the wall time also re-anchors that clock (see `leaderTime`). */
   #now(): DeciderTime {
     return { nowMs: this.#nowMs(), leaderNowMs: this.#options.clock.wallMs() };
   }
@@ -299,6 +299,6 @@ function logFieldsOf(decision: readonly Transition[]) {
     cause,
     ...(role === undefined ? {} : { role }),
   }));
-  const more = decision.length - nodes.length;
-  return { transitions: decision.length, nodes, ...(more === 0 ? {} : { not_named: more }) };
+  const omittedCount = decision.length - nodes.length;
+  return { transitions: decision.length, nodes, ...(omittedCount === 0 ? {} : { not_named: omittedCount }) };
 }

@@ -26,7 +26,7 @@ type VoteReceiverOptions = {
   readonly log: Pick<ReplicatedLog, "leadership" | "status">;
   readonly state: Pick<StateView, "clusterId" | "members">;
   readonly votes: MemberVotes;
-  /** Commits a member's details. @throws ClusterduckError CONFLICT if it may not be a member. */
+  /** Commits a coordinator's details. @throws ClusterduckError CONFLICT if it is not allowed to be a member. */
   readonly admit: (member: RunningMember) => Promise<void>;
   readonly clock: Clock;
   readonly logger: Logger;
@@ -43,7 +43,7 @@ export type MemberPresence = {
 };
 
 /** A self-report expires after this time, which is several heartbeats. */
-const STALE_MS = 5_000;
+const SELF_REPORT_TTL_MS = 5_000;
 
 /** Another coordinator's report on its local proxies, and its monotonic time of arrival. */
 export type ReportedProxies = { readonly proxies: readonly LocalProxy[]; readonly atMs: number };
@@ -57,7 +57,7 @@ export class VoteReceiver {
 
   readonly #reports = new Map<string, { readonly report: SelfReport; readonly atMs: number }>();
 
-  readonly #fileTroubles = new Map<string, FileTrouble>();
+  readonly #fileProblems = new Map<string, FileTrouble>();
 
   readonly #envoys = new Map<string, readonly string[]>();
 
@@ -70,13 +70,13 @@ export class VoteReceiver {
   /** What a member last reported about itself. Empty once its heartbeats have stopped. */
   reportOf(id: string): SelfReport {
     const last = this.#reports.get(id);
-    const isFresh = last !== undefined && this.#options.clock.monotonicMs() - last.atMs < STALE_MS;
+    const isFresh = last !== undefined && this.#options.clock.monotonicMs() - last.atMs < SELF_REPORT_TTL_MS;
     return isFresh ? last.report : {};
   }
 
   /** Problems with the configuration files of connected members, by member. */
   fileTroubles(): ReadonlyMap<string, FileTrouble> {
-    return this.#fileTroubles;
+    return this.#fileProblems;
   }
 
   /** The Envoys that each connected member serves. Members that do not report them are absent. */
@@ -89,7 +89,7 @@ export class VoteReceiver {
     return this.#localProxies;
   }
 
-  /** Undefined if the member has not connected since this coordinator started. */
+  /** The state of a member's stream. Undefined if it has not connected since this coordinator started. */
   presenceOf(id: string): MemberPresence | undefined {
     return this.#presence.get(id);
   }
@@ -125,7 +125,7 @@ export class VoteReceiver {
         const { id, bootId } = session.member;
         this.#streams.delete(id);
         this.#reports.delete(id);
-        this.#fileTroubles.delete(id);
+        this.#fileProblems.delete(id);
         this.#envoys.delete(id);
         this.#localProxies.delete(id);
         this.#presence.set(id, { bootId, isConnected: false, sinceMs: this.#options.clock.monotonicMs() });
@@ -139,14 +139,14 @@ export class VoteReceiver {
     const atMs = this.#options.clock.monotonicMs();
     this.#reports.set(id, { report: decodeSelfReport(heartbeat), atMs });
     const fileTrouble = decodeFileTrouble(heartbeat.fileTrouble, atMs);
-    if (fileTrouble === null) this.#fileTroubles.delete(id);
-    else this.#fileTroubles.set(id, fileTrouble);
+    if (fileTrouble === null) this.#fileProblems.delete(id);
+    else this.#fileProblems.set(id, fileTrouble);
     this.#localProxies.set(id, { proxies: heartbeat.localProxies, atMs });
     if (heartbeat.envoys === undefined) this.#envoys.delete(id);
     else this.#envoys.set(id, heartbeat.envoys.names);
   }
 
-  /** @throws ClusterduckError if the sender is not a member, or this coordinator is not the leader of its term. */
+  /** Accepts a stream. @throws ClusterduckError if the sender is no member, or we do not lead its term. */
   async #open(opening: ReportOpening, context: CallContext): Promise<VoteSession> {
     const { id, log, state, votes, clock, logger, admit } = this.#options;
     const member = decodeMember(opening.member);
@@ -161,8 +161,9 @@ export class VoteReceiver {
     assertIsLeader(this.#options, term);
     if (!log.status().members.some((each) => each.id === member.id)) {
       const removedAtMs = state.members.get(member.id)?.removedAtMs ?? null;
-      const why = removedAtMs === null ? "" : `: it was removed at ${new Date(removedAtMs).toISOString()}`;
-      throw new ClusterduckError("CONFLICT", `Coordinator "${member.id}" is not a member${why}`, {
+      const removalNote =
+        removedAtMs === null ? "" : `: it was removed at ${new Date(removedAtMs).toISOString()}`;
+      throw new ClusterduckError("CONFLICT", `Coordinator "${member.id}" is not a member${removalNote}`, {
         hint: "Stop it, remove its data directory, give it a new ID and join it again",
       });
     }

@@ -62,7 +62,7 @@ export class VoteSender {
   }
 
   /** Call when the votes on these nodes have been recomputed. */
-  voted(nodes: readonly NodeRef[]): void {
+  onVoted(nodes: readonly NodeRef[]): void {
     for (const node of nodes) this.#stream?.offer(node);
   }
 
@@ -84,7 +84,7 @@ export class VoteSender {
     void this.#run(leaderId, term);
   }
 
-  /** Never rejects. */
+  /** Runs one stream to the leader until it ends, then schedules a reconnect. Never rejects. */
   async #run(leaderId: string, term: number): Promise<void> {
     const { clock, logger, clients } = this.#options;
     const stream = new VoteStream(this.#options, leaderId, term);
@@ -119,11 +119,11 @@ class VoteStream {
   readonly #controller = new AbortController();
   readonly #sentVotes = new VoteDeduplicator();
   readonly #waiting = new Map<NodeKey, NodeVote>();
-  /** Paused until the leader's welcome. Its lanes follow, highest priority first. */
+  /** Paused until the leader accepts the stream. Heartbeats are added first, so they take priority over votes. */
   readonly #outbox = new Outbox<Request>({ isPaused: true });
-  readonly #sendHeartbeat = this.#outbox.addFlag(() => this.#heartbeat());
-  readonly #sendVotes = this.#outbox.addLane(() => this.#votes());
-  #heartbeats = 0;
+  readonly #sendHeartbeat = this.#outbox.addFlag(() => this.#nextHeartbeat());
+  readonly #sendVotes = this.#outbox.addLane(() => this.#takeVotes());
+  #sequence = 0;
   #cancelTimer: () => void = () => undefined;
 
   constructor(options: VoteSenderOptions, leaderId: string, term: number) {
@@ -147,14 +147,15 @@ class VoteStream {
   onWelcome(): void {
     this.#outbox.isPaused = false;
     for (const node of this.#options.state.nodes.values()) this.offer(node);
-    this.#beat();
+    this.#startHeartbeats();
   }
 
   /** Sends this coordinator's vote on a node, unless the leader already has it. */
   offer({ cluster, addr }: NodeRef): void {
     const node = { cluster, addr };
     const vote = this.#outbox.isPaused ? null : this.#options.ownVote(node);
-    if (vote === null || !this.#sentVotes.take({ node, vote }, this.#options.clock.monotonicMs())) return;
+    if (vote === null || !this.#sentVotes.claimSend({ node, vote }, this.#options.clock.monotonicMs()))
+      return;
     this.#waiting.set(nodeKey(node), { node, vote });
     this.#sendVotes();
   }
@@ -164,18 +165,18 @@ class VoteStream {
     if (!this.signal.aborted) this.#controller.abort(error);
   }
 
-  #beat(): void {
+  #startHeartbeats(): void {
     this.#sendHeartbeat();
     this.#cancelTimer = this.#options.clock.after(HEARTBEAT_MS, () => {
       this.#sentVotes.forget((key) => !this.#options.state.nodes.has(key));
-      this.#beat();
+      this.#startHeartbeats();
     });
   }
 
-  #heartbeat(): Request {
-    this.#heartbeats++;
+  #nextHeartbeat(): Request {
+    this.#sequence++;
     const value = {
-      sequence: toUint64(this.#heartbeats),
+      sequence: toUint64(this.#sequence),
       ...encodeSelfReport(this.#options.report()),
       ...encodeFileTrouble(this.#options.fileTrouble(), this.#options.clock.monotonicMs()),
       envoys: { names: [...this.#options.envoys()] },
@@ -184,7 +185,7 @@ class VoteStream {
     return { message: { case: "heartbeat", value } };
   }
 
-  #votes(): Request | null {
+  #takeVotes(): Request | null {
     const votes: NodeVote[] = [];
     for (const [key, vote] of this.#waiting) {
       if (votes.length === VOTES_PER_MESSAGE) break;
@@ -198,17 +199,17 @@ class VoteStream {
 
 /** Unchanged votes are sent again this often, so that the evidence in a decision is recent. */
 const REPEAT_MS = 1_500;
-/** The same for healthy votes. */
+/** How often an unchanged healthy vote is sent again. */
 const REPEAT_HEALTHY_MS = 10_000;
 
-type Sent = { readonly digest: string; readonly atMs: number };
+type SentVote = { readonly digest: string; readonly atMs: number };
 
-/** Heartbeats keep unchanged votes valid, so 10,000 healthy nodes need at most 1,000 votes per second. */
+/** Suppresses unchanged votes, which heartbeats keep valid: 10,000 healthy nodes need 1,000 votes per second. */
 export class VoteDeduplicator {
-  readonly #sent = new Map<NodeKey, Sent>();
+  readonly #sent = new Map<NodeKey, SentVote>();
 
   /** Returns whether a vote has changed or is due again, and if so records it as sent. */
-  take({ node, vote }: NodeVote, nowMs: number): boolean {
+  claimSend({ node, vote }: NodeVote, nowMs: number): boolean {
     const key = nodeKey(node);
     const digest = digestOf(vote);
     const before = this.#sent.get(key);
@@ -218,8 +219,8 @@ export class VoteDeduplicator {
     return true;
   }
 
-  forget(isGone: (key: NodeKey) => boolean): void {
-    for (const key of this.#sent.keys()) if (isGone(key)) this.#sent.delete(key);
+  forget(isRemoved: (key: NodeKey) => boolean): void {
+    for (const key of this.#sent.keys()) if (isRemoved(key)) this.#sent.delete(key);
   }
 }
 

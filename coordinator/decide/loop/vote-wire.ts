@@ -55,11 +55,11 @@ export function encodeSelfReport({
 }
 
 export function decodeSelfReport(heartbeat: ReportHeartbeat): SelfReport {
-  const [trouble, warning] = [decodeTrouble(heartbeat.trouble), decodeTrouble(heartbeat.warning)];
+  const [trouble, warning] = [decodeProblem(heartbeat.trouble), decodeProblem(heartbeat.warning)];
   return { ...(trouble && { trouble }), ...(warning && { warning }) };
 }
 
-function decodeTrouble(wire: WireTrouble | undefined): MemberTrouble | null {
+function decodeProblem(wire: WireTrouble | undefined): MemberTrouble | null {
   if (wire?.since === undefined) return null;
   const { kind, message, hint, since } = wire;
   return { kind, message, hint, sinceMs: timestampMs(since) };

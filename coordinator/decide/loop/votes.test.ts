@@ -62,9 +62,9 @@ test("a healthy vote is repeated only after ten seconds, even if its streak grow
   const sent = new VoteDeduplicator();
   const later = aVote({ ballot: { ...aVote().ballot, rule: "agent a1: passed 6 times in a row" } });
 
-  assert.equal(sent.take({ node: NODE, vote: aVote() }, 0), true);
-  assert.equal(sent.take({ node: NODE, vote: later }, 1_000), false);
-  assert.equal(sent.take({ node: NODE, vote: later }, 10_000), true);
+  assert.equal(sent.claimSend({ node: NODE, vote: aVote() }, 0), true);
+  assert.equal(sent.claimSend({ node: NODE, vote: later }, 1_000), false);
+  assert.equal(sent.claimSend({ node: NODE, vote: later }, 10_000), true);
 });
 
 test("a change that affects the tally or its explanation is sent immediately", () => {
@@ -77,25 +77,25 @@ test("a change that affects the tally or its explanation is sent immediately", (
     { isInformed: false },
   ];
   const sent = new VoteDeduplicator();
-  sent.take({ node: NODE, vote: aVote() }, 0);
+  sent.claimSend({ node: NODE, vote: aVote() }, 0);
 
-  for (const each of changes) assert.equal(sent.take({ node: NODE, vote: aVote(each) }, 1), true);
+  for (const each of changes) assert.equal(sent.claimSend({ node: NODE, vote: aVote(each) }, 1), true);
 });
 
 test("a down vote is repeated sooner, so that the evidence in a decision is fresh", () => {
   const sent = new VoteDeduplicator();
   const vote = aVote({ verdict: "down" });
-  sent.take({ node: NODE, vote }, 0);
+  sent.claimSend({ node: NODE, vote }, 0);
 
-  assert.equal(sent.take({ node: NODE, vote }, 1_000), false);
-  assert.equal(sent.take({ node: NODE, vote }, 1_500), true);
+  assert.equal(sent.claimSend({ node: NODE, vote }, 1_000), false);
+  assert.equal(sent.claimSend({ node: NODE, vote }, 1_500), true);
 });
 
 test("the vote on a removed node is sent again when the node returns", () => {
   const sent = new VoteDeduplicator();
-  sent.take({ node: NODE, vote: aVote() }, 0);
+  sent.claimSend({ node: NODE, vote: aVote() }, 0);
 
   sent.forget(() => true);
 
-  assert.equal(sent.take({ node: NODE, vote: aVote() }, 1), true);
+  assert.equal(sent.claimSend({ node: NODE, vote: aVote() }, 1), true);
 });

@@ -25,7 +25,7 @@ export type PoolAgent = {
   readonly clusters?: readonly string[];
   /** Names of the commands that the agent may start servers with. */
   readonly serverCommands?: readonly string[];
-  /** The agent's report on each server that it was told to start, by server ID. */
+  /** The agent's report on each server that it was assigned, by server ID. */
   readonly poolServers?: ReadonlyMap<string, PoolServerReport>;
 };
 
@@ -77,8 +77,9 @@ function reconcileServer(
   const agent = agents.find((each) => each.id === agentId && each.isConnected);
   const reports = agent?.poolServers;
   const report = reports?.get(id);
-  const isGone = !state.agents.has(agentId) || (reports !== undefined && report === undefined);
-  if (isGone && (phase === "stopping" || phase === "missing")) return { type: "endServer", id, error: "" };
+  const hasVanished = !state.agents.has(agentId) || (reports !== undefined && report === undefined);
+  if (hasVanished && (phase === "stopping" || phase === "missing"))
+    return { type: "endServer", id, error: "" };
   if (phase === "stopping") return null;
   if (report !== undefined && report.error !== "") return { type: "endServer", id, error: report.error };
   const stop = (reason: string, isFailure: boolean): Command => ({
@@ -137,7 +138,7 @@ function reconcilePool(cluster: ClusterConfig, pool: Pool, input: PoolInput): re
   const reason = `the pool has ${have} of ${counted(wanted, "required node")}`;
   if (have < wanted) {
     const isSpare = have - spare >= minActiveNodes;
-    const agentId = mayStart(name, input) ? chooseAgent(name, pool, input) : null;
+    const agentId = isStartAllowed(name, input) ? chooseAgent(name, pool, input) : null;
     if (agentId === null) return [];
     const besides = all.map(({ id }) => id);
     const server = { cluster: name, command: pool.start, agentId, isSpare, reason, besides };
@@ -171,7 +172,7 @@ function isReplicated(nodes: readonly NodeRecord[]): boolean {
   return nodes.some(({ role }) => role === "replica");
 }
 
-function mayStart(cluster: string, input: PoolInput): boolean {
+function isStartAllowed(cluster: string, input: PoolInput): boolean {
   const { state, nowMs } = input;
   const starting = poolServersOf(state, cluster).filter(({ phase }) => phase === "starting");
   const failures = failedServersOf(state, cluster);

@@ -105,7 +105,7 @@ export class HealthSimulation {
       },
       0,
     );
-    this.#decider.leadership(true, 0);
+    this.#decider.onLeadership(true, 0);
     this.#coordinatorObserver = new SimulatedObserver({
       timeline: this.timeline,
       random: this.random,
@@ -114,7 +114,9 @@ export class HealthSimulation {
       isCutOff: () => this.partitioned.has("own"),
       delayMs: () => 0,
       deliver: (reports) =>
-        this.#input(() => this.#decider.reports(coordinatorObserverId(COORDINATOR_ID), reports, this.#nowMs)),
+        this.#input(() =>
+          this.#decider.onReports(coordinatorObserverId(COORDINATOR_ID), reports, this.#nowMs),
+        ),
     });
     for (const agent of new Set(this.#agentOf.values())) this.startAgent(agent);
     this.#assign();
@@ -166,7 +168,7 @@ export class HealthSimulation {
       doubtLevel: () => this.#overloadLevels.get(id) ?? 0,
       isCutOff: () => this.partitioned.has(id),
       delayMs: () => agent.delayMs + this.random() * 2,
-      deliver: (reports) => this.#input(() => this.#decider.reports(id, reports, this.#nowMs)),
+      deliver: (reports) => this.#input(() => this.#decider.onReports(id, reports, this.#nowMs)),
     });
     this.#agents.set(id, { observer, isConnected: true, delayMs: 1 });
     observer.assign(this.services.filter((service) => this.agentOf(service) === id));
@@ -193,7 +195,7 @@ export class HealthSimulation {
   setOverload(observer: string, level: number): void {
     this.#overloadLevels.set(observer, level);
     const id = observer === "own" ? coordinatorObserverId(COORDINATOR_ID) : observer;
-    this.#input(() => this.#decider.heartbeat(id, { level }));
+    this.#input(() => this.#decider.onHeartbeat(id, { level }));
   }
 
   /** Stalls the coordinator's process. On resuming, its timers fire before it reads the queued input. */
@@ -303,7 +305,7 @@ export class HealthSimulation {
     this.#execute({ type: "cut", transitions });
     this.decisions.push({ atMs: this.#nowMs, transitions });
     this.#assign();
-    this.#decider.committed({ type: "cut", transitions });
+    this.#decider.onCommitted({ type: "cut", transitions });
   }
 
   #execute(command: Command): void {
