@@ -12,11 +12,11 @@ test("any number of proposals that a new leader overwrote are retried in order",
   const results = Array.from({ length: MANY }, () => proposals.add(new Uint8Array(0), 0));
 
   proposals.submit(core.asCore());
-  core.commit = MANY;
+  core.commitIndex = MANY;
   core.term = 2;
   proposals.settle(core.asCore());
   proposals.submit(core.asCore());
-  core.commit = 2 * MANY;
+  core.commitIndex = 2 * MANY;
   proposals.settle(core.asCore());
 
   const positions = await Promise.all(results);
@@ -55,11 +55,11 @@ test("proposals that are found overwritten one at a time are retried in their or
 
   core.term = 2;
   for (const commit of [1, 2]) {
-    core.commit = commit;
+    core.commitIndex = commit;
     proposals.settle(core.asCore());
   }
   proposals.submit(core.asCore());
-  core.commit = 4;
+  core.commitIndex = 4;
   proposals.settle(core.asCore());
 
   assert.deepEqual(await Promise.all(results), [
@@ -74,7 +74,7 @@ function fakeLeader(term: number) {
   const core = {
     role: "leader",
     term,
-    commit: 0,
+    commitIndex: 0,
     propose: (payloads: readonly Uint8Array[]) => {
       const first = { index: last + 1, term: core.term };
       last += payloads.length;
