@@ -111,10 +111,10 @@ export class DnsForwarder {
   }
 }
 
-type Upstream = { readonly query: Buffer; readonly questionBytes: number; readonly isTcp: boolean };
+type DnsRequest = { readonly query: Buffer; readonly questionBytes: number; readonly isTcp: boolean };
 
 /** Sends one query on a socket of its own. Rejects on a network error, and when `signal` aborts. */
-function exchange({ host, port }: ListenConfig, request: Upstream, signal: AbortSignal): Promise<Buffer> {
+function exchange({ host, port }: ListenConfig, request: DnsRequest, signal: AbortSignal): Promise<Buffer> {
   signal.throwIfAborted();
   let close = (): void => undefined;
   return new Promise<Buffer>((resolve, reject) => {
@@ -145,7 +145,7 @@ function exchange({ host, port }: ListenConfig, request: Upstream, signal: Abort
   }).finally(() => close());
 }
 
-function isResponseTo({ query, questionBytes }: Upstream, message: Buffer): boolean {
+function isResponseTo({ query, questionBytes }: DnsRequest, message: Buffer): boolean {
   if (message.length < HEADER_BYTES || message.readUInt16BE(0) !== query.readUInt16BE(0)) return false;
   if ((message.readUInt16BE(2) & RESPONSE_FLAG) === 0) return false;
   // Some servers leave the question out of an error.

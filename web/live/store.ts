@@ -66,8 +66,8 @@ export function advanceClock(): void {
   });
 }
 
-export function recordHeartbeat(logIndex: string): void {
-  skewMs = Date.parse(logIndex) - Date.now();
+export function recordHeartbeat(atIso: string): void {
+  skewMs = Date.parse(atIso) - Date.now();
   heartbeatMs.value = Date.now();
   advanceClock();
 }
