@@ -14,7 +14,7 @@ export type CredentialWatcherOptions = {
 /** Ends open streams whose access token or session has expired or was revoked. */
 export class CredentialWatcher {
   readonly #options: CredentialWatcherOptions;
-  readonly #watched = new Map<object, { readonly who: Caller; readonly onInvalid: () => void }>();
+  readonly #watched = new Map<object, { readonly caller: Caller; readonly onInvalid: () => void }>();
   readonly #unsubscribe: () => void;
   #cancelCheck: (() => void) | null = null;
 
@@ -30,7 +30,7 @@ export class CredentialWatcher {
     // Other kinds of credentials are not rechecked.
     if (caller.tokenId === undefined && caller.session === undefined) return () => undefined;
     const key = {};
-    this.#watched.set(key, { who: caller, onInvalid });
+    this.#watched.set(key, { caller, onInvalid });
     this.#scheduleCheck();
     return () => void this.#watched.delete(key);
   }
@@ -52,7 +52,7 @@ export class CredentialWatcher {
   #notifyInvalid(): void {
     const { replica, clock } = this.#options;
     const wallMs = clock.wallMs();
-    for (const [key, { who: caller, onInvalid }] of this.#watched) {
+    for (const [key, { caller, onInvalid }] of this.#watched) {
       if (!isExpiredOrRevoked(replica.state, caller, wallMs)) continue;
       this.#watched.delete(key);
       onInvalid();

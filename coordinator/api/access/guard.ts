@@ -13,7 +13,7 @@ import { requiredClusterOf, isAuditedByGuard, authorizationError } from "./autho
 import type { CredentialWatcher } from "./credential-watcher.js";
 import { isMessageVisible, redact } from "./redact.js";
 
-type MessageInit = Record<string, unknown>;
+type Init = Record<string, unknown>;
 
 const SUBJECT_CHARS_MAX = 200;
 
@@ -36,10 +36,10 @@ export function guardService(service: BoundService, options: GuardOptions): Boun
 
 function guardUnary({ handlers }: BoundService, method: DescMethod, options: GuardOptions) {
   const name = method.localName as ControlMethod;
-  const handler = handlers[name] as (request: Message, context: CallContext) => Promise<MessageInit>;
-  return async (request: Message, context: CallContext): Promise<MessageInit> => {
+  const handler = handlers[name] as (request: Message, context: CallContext) => Promise<Init>;
+  return async (request: Message, context: CallContext): Promise<Init> => {
     const { who } = context;
-    chargeAndAuthorize(context, name, request, options);
+    admit(context, name, request, options);
     const response = await handler(request, context);
     if (isAuditedByGuard(name, request)) {
       const what = [name, ...auditSubjectOf(request)].join(" ");
@@ -51,10 +51,10 @@ function guardUnary({ handlers }: BoundService, method: DescMethod, options: Gua
 
 function guardStream({ handlers }: BoundService, method: DescMethod, options: GuardOptions) {
   const name = method.localName as ControlMethod;
-  const handler = handlers[name] as (request: Message, context: CallContext) => AsyncIterable<MessageInit>;
-  return async function* (request: Message, context: CallContext): AsyncGenerator<MessageInit> {
+  const handler = handlers[name] as (request: Message, context: CallContext) => AsyncIterable<Init>;
+  return async function* (request: Message, context: CallContext): AsyncGenerator<Init> {
     const { who } = context;
-    chargeAndAuthorize(context, name, request, options);
+    admit(context, name, request, options);
     if (isAuditedByGuard(name, request))
       options.notes.add({ by: auditCallerOf(who), what: name, why: "", isRefused: false });
     const closeStream = options.rateLimiter.openStream(who);
@@ -66,10 +66,7 @@ function guardStream({ handlers }: BoundService, method: DescMethod, options: Gu
         if (credentialsEnded.signal.aborted) break;
         const [payloadField] = method.output.fields;
         const isScalar = payloadField?.fieldKind !== "message";
-        if (
-          isScalar ||
-          isMessageVisible(who, payloadField.message, response[payloadField.localName] as MessageInit)
-        )
+        if (isScalar || isMessageVisible(who, payloadField.message, response[payloadField.localName] as Init))
           yield redact(who, method.output, response);
       }
       if (credentialsEnded.signal.aborted)
@@ -84,12 +81,7 @@ function guardStream({ handlers }: BoundService, method: DescMethod, options: Gu
   };
 }
 
-function chargeAndAuthorize(
-  context: CallContext,
-  name: ControlMethod,
-  request: Message,
-  options: GuardOptions,
-): void {
+function admit(context: CallContext, name: ControlMethod, request: Message, options: GuardOptions): void {
   const { who, untriedSocket = null } = context;
   options.rateLimiter.chargeRequest(who);
   const denial = authorizationError(who, name, requiredClusterOf(name, request));

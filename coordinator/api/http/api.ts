@@ -97,14 +97,9 @@ async function fetchStatus(
   { control }: RestApiOptions,
 ): Promise<MessageInitShape<typeof GetStatusResponseSchema>> {
   const { getStatus } = control.handlers as ControlHandlers<"getStatus">;
-  const caller = { ...ADMIN_GRANT, clusters, name: "page", from: "" };
+  const who = { ...ADMIN_GRANT, clusters, name: "page", from: "" };
   const { signal } = new AbortController();
-  return getStatus(create(GetStatusRequestSchema), {
-    signal,
-    caller: caller.name,
-    identity: null,
-    who: caller,
-  });
+  return getStatus(create(GetStatusRequestSchema), { signal, caller: who.name, identity: null, who });
 }
 
 async function handleRoute(

@@ -17,13 +17,9 @@ export function rejectCrossSiteRequests(
   auth: Pick<HttpAuth, "auditDenial">,
   isTls: boolean,
 ): void {
-  const audit = (
-    callerName: string,
-    { method = "", url = "", socket }: IncomingMessage,
-    reason: string,
-  ): void =>
+  const audit = (name: string, { method = "", url = "", socket }: IncomingMessage, reason: string): void =>
     auth.auditDenial({
-      callerName,
+      callerName: name,
       from: `${socket.remoteAddress ?? ""}:${socket.remotePort ?? 0}`,
       what: `${method} ${truncate(url, AUDITED_URL_CHARS_MAX)}`,
       why: reason,

@@ -43,12 +43,12 @@ export function addEventRoutes(server: FastifyInstance, options: EventRoutesOpti
     const caller = authorize(request, reply);
     const subscription = readSubscription(query, context, caller);
     const { state } = context.replica;
-    const sinceParam = request.headers["last-event-id"] ?? query["since"];
+    const input = request.headers["last-event-id"] ?? query["since"];
     const isStream = wantsStream(request);
     const defaultSince = { index: isStream ? state.index : 0, ordinal: Infinity };
-    const since = sinceParam === undefined ? defaultSince : readSince(sinceParam);
+    const since = input === undefined ? defaultSince : readSince(input);
     try {
-      if (sinceParam !== undefined)
+      if (input !== undefined)
         assertEventsRetained(state, since, "Reload the current state, then subscribe from its index");
     } catch (thrown) {
       return sendProblem(reply, toProblemDetails(thrown, 410));
@@ -120,24 +120,20 @@ function readSubscription(
 export function assertKnownParameters(query: Query, names: readonly string[]): void {
   const unknownName = Object.keys(query).find((name) => !names.includes(name));
   if (unknownName === undefined) return;
-  const expectation =
-    names.length === 0 ? "this endpoint takes no parameters" : `expected ${names.join(", ")}`;
-  const message = `Unknown parameter ${JSON.stringify(unknownName)}: ${expectation}`;
+  const expected = names.length === 0 ? "this endpoint takes no parameters" : `expected ${names.join(", ")}`;
+  const message = `Unknown parameter ${JSON.stringify(unknownName)}: ${expected}`;
   throw new ClusterduckError("INVALID_ARGUMENT", message);
 }
 
-function readSince(sinceParam: string | readonly string[]): EventPosition {
-  const position = typeof sinceParam === "string" ? parseEventPosition(sinceParam) : null;
-  if (position === null) throw invalid("since", sinceParam, "a log index or an event ID");
+function readSince(input: string | readonly string[]): EventPosition {
+  const position = typeof input === "string" ? parseEventPosition(input) : null;
+  if (position === null) throw invalid("since", input, "a log index or an event ID");
   return position;
 }
 
-function readTime(sinceParam: string | readonly string[]): number {
-  const ms =
-    typeof sinceParam === "string" && /^\d{4}-\d\d-\d\dT/.test(sinceParam)
-      ? Date.parse(sinceParam)
-      : Number.NaN;
-  if (Number.isNaN(ms)) throw invalid("since", sinceParam, "a time like 2026-03-05T03:10:00Z");
+function readTime(input: string | readonly string[]): number {
+  const ms = typeof input === "string" && /^\d{4}-\d\d-\d\dT/.test(input) ? Date.parse(input) : Number.NaN;
+  if (Number.isNaN(ms)) throw invalid("since", input, "a time like 2026-03-05T03:10:00Z");
   return ms;
 }
 

@@ -12,7 +12,7 @@ export type RouteParameter = {
   readonly fields: readonly [DescField, ...DescField[]];
 };
 
-/** Omits the fields that the route fixes, and `isStale`, which is set through `consistency`. */
+/** The parameters that a route accepts: the request's fields, except fixed ones and `isStale` (see `consistency`). */
 export function routeParametersOf(route: Route): readonly RouteParameter[] {
   const { input } = methodOf(route);
   const names = Object.entries(route.aliases ?? {});

@@ -1,3 +1,4 @@
+/** The REST routes of the method table, as a flat list. */
 import type { DescMethod } from "@bufbuild/protobuf";
 
 import type { ControlMethod } from "../../../common/grpc/control-methods.js";

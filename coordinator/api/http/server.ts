@@ -68,8 +68,8 @@ export type HttpServerOptions = {
  * monitoring needs no certificate. Other addresses use TLS, and `/metrics` then requires a client certificate.
  * @throws ClusterduckError LISTEN_FAILED if the address cannot be bound, or is not loopback and TLS is missing.
  */
-export async function startHttpServer(listen: ListenConfig, parts: HttpServerOptions): Promise<HttpServer> {
-  const { tls, publicTls, context } = parts;
+export async function startHttpServer(listen: ListenConfig, options: HttpServerOptions): Promise<HttpServer> {
+  const { tls, publicTls, context } = options;
   assertMayListen(listen, tls !== null);
   const secure = isLoopbackHost(listen.host) ? null : tls;
   let httpsServer: Server | null = null;
@@ -101,10 +101,10 @@ export async function startHttpServer(listen: ListenConfig, parts: HttpServerOpt
   limitConnections(server.server, { isLoopback: isLoopbackHost(listen.host) });
   serializePipelined(server);
   server.setNotFoundHandler((request, reply) => sendProblem(reply, toProblemDetails(notFoundError(request))));
-  rejectCrossSiteRequests(server, parts.access, secure !== null);
-  addRoutes(server, parts, secure);
+  rejectCrossSiteRequests(server, options.access, secure !== null);
+  addRoutes(server, options, secure);
   await addWebUi(server);
-  await server.register(async (scope) => addRestApi(scope, parts), { prefix: "/api/v1" });
+  await server.register(async (scope) => addRestApi(scope, options), { prefix: "/api/v1" });
   const unsubscribe = secure?.onChange((material) =>
     httpsServer?.setSecureContext(tlsServerOptions(material)),
   );
@@ -130,7 +130,7 @@ export async function startHttpServer(listen: ListenConfig, parts: HttpServerOpt
   }
 }
 
-/** Routes validate with protobuf. Without this replacement, Fastify loads Ajv and its serializer at every start. */
+/** Replaces Fastify's schema compilers, so that it does not load Ajv at every start. Routes validate with protobuf. */
 function noSchemas(): never {
   throw new Error("Routes of this server cannot have JSON schemas");
 }
@@ -152,7 +152,7 @@ function httpsOptions(tls: TlsSource) {
   return {
     ...tlsServerOptions(tls.material),
     requestCert: true,
-    // Probes have no client certificate. `/metrics` checks it itself, and can explain a rejection.
+    // Health probes have no client certificate. `/metrics` checks the certificate itself, and explains a rejection.
     rejectUnauthorized: false,
     handshakeTimeout: HANDSHAKE_TIMEOUT_MS,
   };
@@ -200,10 +200,10 @@ function authorizeMetrics({ raw }: FastifyRequest, reply: FastifyReply, tls: Tls
     });
     const { grant = ADMIN_GRANT } = caller ?? {};
     if (denied === null && grant.clusters === null) return true;
-    const why =
+    const detail =
       denied?.message ??
       `Permission denied: metrics require access to all clusters, and you are ${describeGrant(grant)}`;
-    void reply.code(403).type("text/plain").send(`${why}\n`);
+    void reply.code(403).type("text/plain").send(`${detail}\n`);
     return false;
   }
   const { message, hint } = peerProblemOf(String(socket.authorizationError), certificate, {

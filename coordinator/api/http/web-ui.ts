@@ -42,7 +42,7 @@ type StaticFile = {
   readonly type: string;
   readonly isImmutable: boolean;
   readonly plain: Buffer;
-  /** A cache by encoding. Null if the file format is already compressed. */
+  /** The compressed contents, cached by encoding. Null if the file format is already compressed. */
   readonly compressed: Record<string, Promise<Buffer>> | null;
 };
 
@@ -84,7 +84,7 @@ async function send(
     .send(body);
 }
 
-/** Empty if the web UI has not been built. */
+/** The web UI's files, by URL path. Empty if the web UI has not been built. */
 async function loadFiles(folder: string): Promise<ReadonlyMap<string, StaticFile>> {
   const files = (await rawFiles(folder))
     .filter(([name]) => extname(name) in CONTENT_TYPES)

@@ -7,7 +7,7 @@ import { renderBalancer } from "../../render/render.js";
 import type { Rendering } from "../../render/rendering.js";
 import type { StateView } from "../../state/model.js";
 
-/** Predicts how a change affects each existing load balancer. `price` is how the change would be applied. */
+/** Predicts how a change affects each existing load balancer. The wire field `price` is the apply method. */
 export function balancerChanges(
   before: StateView,
   after: StateView,
@@ -35,7 +35,7 @@ export function balancerChanges(
   });
 }
 
-/** The time that HAProxy or nginx gives old workers to finish their connections. */
+/** The time that HAProxy or nginx gives old workers to finish their connections (the wire field `patience`). */
 const DRAIN_TIMEOUT_PATTERN = /^[ \t]*(?:hard-stop-after|worker_shutdown_timeout)\s+([^\s;]+)/m;
 
 function textOf(rendering: Rendering): string {

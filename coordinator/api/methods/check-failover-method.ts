@@ -1,6 +1,7 @@
 import type { ControlContext, ControlHandlers } from "../context.js";
 import { requireCluster } from "../rpc/lookup.js";
 
+/** Reports whether an automatic failover of a cluster would work, as a checklist. */
 export function checkFailoverMethod(context: ControlContext): ControlHandlers["checkFailover"] {
   return async (request) => {
     const { replica, readiness } = context;

@@ -8,6 +8,7 @@ import type { FormerConfig, StateView } from "../../state/model.js";
 import type { ControlContext, ControlHandlers } from "../context.js";
 import { syncUnlessStale } from "../rpc/read-barrier.js";
 
+/** The control methods that list and compare configuration revisions. */
 export function configHistoryMethods(
   context: ControlContext,
 ): ControlHandlers<"listConfigs" | "compareConfigs"> {
@@ -28,7 +29,7 @@ export function configHistoryMethods(
       const parsed = queueTail.then(() => {
         if (signal.aborted)
           throw new ClusterduckError("TIMED_OUT", "The comparison was cancelled by the client");
-        return Promise.all([valueOf(context, from), valueOf(context, to)]);
+        return Promise.all([loadRevision(context, from), loadRevision(context, to)]);
       });
       queueTail = parsed.then(() => undefined).catch(() => undefined);
       const [before, after] = await parsed;
@@ -46,7 +47,7 @@ export function configRevisions({
   return config.revision === 0 ? [] : [config, ...formerConfigs.toReversed()];
 }
 
-/** Returns the current configuration if `revision` is undefined. @throws ClusterduckError NOT_FOUND */
+/** Finds a revision; undefined means the current one. @throws ClusterduckError NOT_FOUND */
 export function requireConfig(state: StateView, revision: bigint | undefined): FormerConfig {
   if (revision === undefined) return state.config;
   const revisions = configRevisions(state);
@@ -76,8 +77,8 @@ function configBefore(state: StateView, { revision }: FormerConfig): FormerConfi
   );
 }
 
-/** @throws ClusterduckError CONFIG_INVALID if this coordinator cannot parse an earlier revision. */
-async function valueOf(
+/** Parses a revision, unless it is the current one. @throws ClusterduckError CONFIG_INVALID */
+async function loadRevision(
   { replica, parseConfig }: ControlContext,
   { revision, yaml }: FormerConfig,
 ): Promise<ReplicatedConfig> {

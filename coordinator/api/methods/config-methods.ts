@@ -24,13 +24,18 @@ import { requesterOf, oncePerRequest, proposeFor } from "../rpc/propose.js";
 import { readReason } from "../rpc/reason-and-expiry.js";
 import { syncUnlessStale } from "../rpc/read-barrier.js";
 
+/** The control methods that read and apply the replicated configuration. */
 export function configMethods(context: ControlContext): ControlHandlers<"getConfig" | "applyConfig"> {
   const { replica } = context;
   return {
     getConfig: async (request) => {
       await syncUnlessStale(replica, request);
       const { yaml, revision, source } = requireConfig(replica.state, request.revision);
-      return { yaml: maskSecrets(yaml, await maskKey(context, yaml)), revision: BigInt(revision), source };
+      return {
+        yaml: maskSecrets(yaml, await ensureMaskKey(context, yaml)),
+        revision: BigInt(revision),
+        source,
+      };
     },
 
     applyConfig: async (request, call) => {
@@ -54,8 +59,8 @@ export function configMethods(context: ControlContext): ControlHandlers<"getConf
   };
 }
 
-/** Placeholders for secrets are derived from the shared secret, which is created on first use. */
-async function maskKey({ replica, coordinatorId }: ControlContext, yaml: string): Promise<string> {
+/** The key from which placeholders for secrets are derived: the shared secret, which is created on first use. */
+async function ensureMaskKey({ replica, coordinatorId }: ControlContext, yaml: string): Promise<string> {
   const { joinSecret } = replica.state;
   if (maskSecrets(yaml, "") === yaml) return joinSecret;
   // Without a leader the configuration can still be read, but its placeholders cannot be applied again.
@@ -123,7 +128,7 @@ async function apply(
     ifRevision: before.revision,
     ...(request.reason === "" ? {} : { reason: request.reason }),
   } as const;
-  // Skip this if possible: rendering everything twice is slow with many nodes.
+  // Skip the preview if nothing changes: rendering everything twice is slow with many nodes.
   const balancers =
     changes.length === 0
       ? []

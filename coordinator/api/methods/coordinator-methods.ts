@@ -28,6 +28,7 @@ const USES_MAX = 10_000;
 /** An agent name, in which `*` matches any characters. */
 const AGENT_NAME_PATTERN = /^[A-Za-z0-9_.:@*-]{1,128}$/;
 
+/** The control methods for the coordinators' membership and leadership, and for join tokens. */
 export function coordinatorMethods(context: ControlContext): CoordinatorMethods {
   const { tierControl, log, replica, clock } = context;
   return {

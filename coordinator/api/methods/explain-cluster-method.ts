@@ -24,7 +24,7 @@ export function explainClusterMethod(context: ControlContext): ControlHandlers["
     return {
       ...(cluster === undefined ? {} : { cluster }),
       nodes: nodesInOrder(state, name).map((node) => nodeView(node, context)),
-      protections: protectionsOf(name, context),
+      protections: safeguardTexts(name, context),
       balancers: balancers.filter((each) => each.clusters?.includes(name) === true),
       events: state.events
         .filter((event) => event.cluster === name)
@@ -35,7 +35,7 @@ export function explainClusterMethod(context: ControlContext): ControlHandlers["
   };
 }
 
-function protectionsOf(name: string, context: ControlContext): string[] {
+function safeguardTexts(name: string, context: ControlContext): string[] {
   const { replica, log, clock } = context;
   const { state } = replica;
   const hasLeader = log.leadership().leaderId !== null;

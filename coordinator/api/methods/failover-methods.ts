@@ -11,6 +11,7 @@ import { failoverView } from "../views/failover.js";
 
 type FailoverMethods = ControlHandlers<"promoteNode" | "resyncNode" | "listFailovers">;
 
+/** The control methods that promote or resync a Redis node, and list past failovers. */
 export function failoverMethods(context: ControlContext): FailoverMethods {
   const { replica, failovers } = context;
   return {
@@ -83,7 +84,7 @@ export function failoverMethods(context: ControlContext): FailoverMethods {
   };
 }
 
-/** Resolves to undefined if the failover's record is gone. Throws the abort reason if `signal` aborts. */
+/** Waits until a failover ends. Resolves to undefined if its record was deleted. Throws if `signal` aborts. */
 async function waitForFailoverEnd(
   replica: Pick<Replica, "state" | "onApplied">,
   id: string,

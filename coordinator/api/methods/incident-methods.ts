@@ -1,3 +1,4 @@
+/** The control methods that list and acknowledge incidents. */
 import { ClusterduckError } from "../../../common/errors.js";
 import type { CallContext } from "../../../common/grpc/service.js";
 import type { ControlContext, ControlHandlers } from "../context.js";

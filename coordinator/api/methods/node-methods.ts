@@ -30,6 +30,7 @@ const INTENTS: Readonly<
 /** Per cluster. Without a limit, a caller could add nodes until the coordinators run out of memory. */
 const NODES_MAX = 10_000;
 
+/** The control methods that list, add and remove nodes, and set their overrides (`Overlay`). */
 export function nodeMethods(context: ControlContext): NodeMethods {
   const { replica } = context;
   return {
@@ -127,7 +128,7 @@ function recordedResult({ replica }: ControlContext, ref: NodeRef, first: Reques
   return { index, node: { ...node, attributes: current?.attributes ?? {} } };
 }
 
-/** Returns the node as of this command. Other commands may have changed or removed it before we resume. */
+/** Commits a command and returns the node as it was right then. Later commands may already have changed it. */
 async function proposeNodeChange(
   context: ControlContext,
   requester: Requester,

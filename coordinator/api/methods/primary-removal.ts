@@ -14,7 +14,7 @@ import { requireFeature } from "../rpc/feature-gate.js";
 export type Switchover = {
   readonly cluster: string;
   readonly from: string;
-  /** Empty if no replica can take over; `problem` then gives the reason. */
+  /** The replica to promote. Empty if none can take over; `problem` then gives the reason. */
   readonly to: string;
   readonly problem: string;
 };
@@ -54,7 +54,7 @@ export function nodeRemoval(context: ControlContext, node: NodeRef): RemovalTarg
   };
 }
 
-/** Undefined if there is no primary, if it is down, or if another tool manages the roles. */
+/** The cluster's primary. Undefined if there is none, if it is down, or if another tool manages the roles. */
 function workingPrimary({ replica: { state } }: ControlContext, cluster: string): NodeRecord | undefined {
   if (!managesRoles(clusterConfig(state, cluster))) return undefined;
   const node = currentPrimary(state, cluster)?.node;
@@ -104,10 +104,10 @@ async function planSwitchover(
   { cluster, addr: from }: NodeRef,
 ): Promise<Switchover> {
   const { wouldPromote, nodes } = await failovers.assess(cluster);
-  const staying = clusterNodes(replica.state, cluster).filter(
+  const remaining = clusterNodes(replica.state, cluster).filter(
     (node) => !affects(node) && !isOutOfService(replica.state, nodeKey(node)),
   );
-  const candidates = nodes.filter(({ addr }) => staying.some((node) => node.addr === addr));
+  const candidates = nodes.filter(({ addr }) => remaining.some((node) => node.addr === addr));
   const eligible = candidates.filter(({ isEligible }) => isEligible);
   const best = eligible.find(({ addr }) => addr === wouldPromote) ?? eligible[0];
   if (best !== undefined) return { cluster, from, to: best.addr, problem: "" };

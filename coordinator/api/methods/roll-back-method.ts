@@ -4,7 +4,7 @@ import type { ControlContext, ControlHandlers } from "../context.js";
 import { requireBalancer } from "../rpc/lookup.js";
 import { requesterOf, oncePerRequest, proposeFor } from "../rpc/propose.js";
 
-/** Rolls back a load balancer's last settings change. `isUndone` instead applies it everywhere, unmonitored. */
+/** Rolls back a load balancer's last settings change. `isUndone` cancels a rollback, without a canary phase. */
 export function rollBackMethod(context: ControlContext): ControlHandlers["rollBackBalancer"] {
   const { replica } = context;
   return async (request, call) => {

@@ -4,7 +4,7 @@ import type { ControlContext, ControlHandlers } from "../context.js";
 import { readNodeRef, requireCluster, requireNode } from "../rpc/lookup.js";
 import { syncUnlessStale } from "../rpc/read-barrier.js";
 
-/** Runs a node's checks once from this coordinator, on new connections. The results do not affect its state. */
+/** Runs a node's checks once from this coordinator, on new connections. The node's state is not affected. */
 export function runCheckMethod(context: ControlContext): ControlHandlers["runCheck"] {
   const { replica, schedule } = context;
   return async (request) => {

@@ -17,7 +17,7 @@ import { statusProblemsOf } from "../status/problems.js";
 import { requesterOf, oncePerRequest, proposeFor } from "../rpc/propose.js";
 import { headlineInputOf } from "../status/headline-input.js";
 
-/** Short, because an operator is waiting for the result. A test is not retried. */
+/** Timeout of a test action. It is short, because an operator is waiting. A test is not retried. */
 const TEST_MAX_MS = 5_000;
 const TEST_MESSAGE = "This is a test, not a real event";
 
@@ -45,7 +45,7 @@ export function runTriggerMethod(context: ControlContext): ControlHandlers["runT
         does: describeAction(action),
         env: isMessageAction(action) ? {} : redactedEnvironment(run, { env }, action, headline),
       }));
-      const onAgents = commands.map((does) => ({ does, env: eventVariables(run, headline) }));
+      const onAgents = commands.map((summary) => ({ does: summary, env: eventVariables(run, headline) }));
       return { actions: [...planned, ...onAgents], event: eventJson(run) };
     }
     await requireFeature(context, "triggerActions", "manual trigger runs");
@@ -79,26 +79,26 @@ async function testAction(
   event: string,
   { context, signal }: { readonly context: ControlContext; readonly signal: AbortSignal },
 ): Promise<MessageInitShape<typeof TriggerActionSchema>> {
-  const does = describeAction(action);
-  if (!isMessageAction(action)) return skipped(does);
+  const summary = describeAction(action);
+  if (!isMessageAction(action)) return skipped(summary);
   const { runAction } = await import("../../../triggers/run-action.js");
   const timeoutMs = Math.min(action.timeoutMs, TEST_MAX_MS);
   const { isSuccess, outputTail, error } = await runAction(
     { ...action, timeoutMs },
     { key: `test_${ulid()}`, env: { HEADLINE: TEST_MESSAGE }, input: event, clock: context.clock, signal },
   );
-  return { does, outcome: isSuccess ? "succeeded" : "failed", outputTail, error };
+  return { does: summary, outcome: isSuccess ? "succeeded" : "failed", outputTail, error };
 }
 
-function skipped(does: string): MessageInitShape<typeof TriggerActionSchema> {
+function skipped(summary: string): MessageInitShape<typeof TriggerActionSchema> {
   return {
-    does,
+    does: summary,
     outcome: "skipped",
     error: "Commands are not run in a test, because they could have real effects",
   };
 }
 
-/** Shows the values of the event's variables only. Any other value may be a secret. */
+/** An action's environment, with every value hidden except the event's variables: the others may be secrets. */
 function redactedEnvironment(
   run: RunRecord,
   trigger: Pick<TriggerConfig, "env">,

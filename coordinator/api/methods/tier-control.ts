@@ -60,9 +60,9 @@ export function tierControl(options: TierControlOptions): TierControl {
     if (log.status().storeSilentMs !== undefined) throw selfRegistrationError(id);
     const existing = replica.state.members.get(id);
     if (existing === undefined) return;
-    const what =
+    const reason =
       existing.removedAtMs === null ? "is already a member" : "was removed, and IDs cannot be reused";
-    throw new ClusterduckError("CONFLICT", `Cannot add coordinator "${id}": it ${what}`, {
+    throw new ClusterduckError("CONFLICT", `Cannot add coordinator "${id}": it ${reason}`, {
       hint: "Give the new coordinator another ID",
     });
   };
@@ -72,8 +72,11 @@ export function tierControl(options: TierControlOptions): TierControl {
     if (record === undefined) throw new ClusterduckError("NOT_FOUND", `No join token "${tokenId}"`);
     const { id, coordinatorId, expiresAtMs, agents } = record;
     const { clusterId, joinSecret } = replica.state;
-    const authority = caFingerprintOf(tls);
-    const token = signJoinToken({ id, coordinatorId, clusterId, authority, expiresAtMs }, joinSecret);
+    const caFingerprint = caFingerprintOf(tls);
+    const token = signJoinToken(
+      { id, coordinatorId, clusterId, authority: caFingerprint, expiresAtMs },
+      joinSecret,
+    );
     const addresses =
       agents === undefined
         ? log.status().members.map(({ address }) => address)
@@ -111,7 +114,7 @@ export function tierControl(options: TierControlOptions): TierControl {
       requireLeader();
       const isMember = log.status().members.some((each) => each.id === id);
       const isRecorded = replica.state.members.get(id)?.removedAtMs === null;
-      // Finish a removal that was interrupted between its two steps.
+      // Finish an interrupted removal: the coordinator has left the log's membership, but the state still lists it.
       if (!isMember && isRecorded) {
         await proposeFor(options, requester, { type: "removeMember", memberId: id });
         return;
@@ -140,7 +143,7 @@ export function tierControl(options: TierControlOptions): TierControl {
   };
 }
 
-/** The ID is not secret. Deriving it from the request ID gives a retry the same token. */
+/** Derives a token's ID, which is not secret, from the request ID, so that a retry gets the same token. */
 function tokenIdOf(requestId: string): string {
   return createHash("sha256")
     .update(requestId)

@@ -13,7 +13,7 @@ const OUTPUT_BYTES = 4 * 1024;
 type ModuleUse = {
   readonly configPath: string;
   readonly part: ModuleExport;
-  /** Null if the module is not installed on this host. */
+  /** The module's file. Null if the module is not installed on this host. */
   readonly path: string | null;
   readonly options: JsonObject;
 };
@@ -31,7 +31,7 @@ export async function validateModules(
   if (uses.length === 0) return;
   await requireFeature(context, "modules", "custom modules");
   const unchanged = new Set(usesIn(context.replica.state.config.value, context.extensions).map(keyOf));
-  const results = await Promise.all(uses.filter((use) => !unchanged.has(keyOf(use))).map(problemsOf));
+  const results = await Promise.all(uses.filter((use) => !unchanged.has(keyOf(use))).map(validateUse));
   const problems = results.flat();
   if (problems.length > 0)
     throw new ClusterduckError("CONFIG_INVALID", `Cannot use the configuration: ${problems.join("; ")}`);
@@ -70,7 +70,7 @@ function keyOf({ part, path, options }: ModuleUse): string {
   return JSON.stringify([part, path, options] satisfies JsonValue);
 }
 
-async function problemsOf({ configPath, part, path, options }: ModuleUse): Promise<readonly string[]> {
+async function validateUse({ configPath, part, path, options }: ModuleUse): Promise<readonly string[]> {
   if (path === null) return [];
   const { answer } = await callModule(
     { path, env: inheritedEnvironment(), timeoutMs: VALIDATION_TIMEOUT_MS, outputBytes: OUTPUT_BYTES },

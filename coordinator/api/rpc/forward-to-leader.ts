@@ -25,7 +25,7 @@ export type LeaderForwardOptions = LeaderCallOptions & {
   readonly id: string;
   /** Whether the coordinators deduplicate changes by request ID at the current feature level. */
   readonly deduplicatesRequests: () => boolean;
-  /** Prevents attempts that are still in flight from taking effect, unless one already has. */
+  /** Prevents the request's attempts that are still in flight from taking effect, unless one already has. */
   readonly closeRequest: (requestId: string) => Promise<void>;
 };
 
@@ -98,7 +98,7 @@ export function handleForwarded(
       throw new ClusterduckError("INVALID_ARGUMENT", `Method ${name} cannot be forwarded to the leader`);
     const { isLeader, leaderId } = log.leadership();
     const from = context.identity?.name ?? forwardedBy;
-    // The leader tells every coordinator to reload its own proxies.
+    // The exception: the leader forwards a reload to every follower, which then reloads its own proxies.
     const isReloadFromLeader = name === "reloadBalancer" && from === leaderId;
     if (!isLeader && !isReloadFromLeader) {
       throw new ClusterduckError(
@@ -151,6 +151,7 @@ function statusFromLeader(handler: UnaryControlHandler, options: LeaderForwardOp
   };
 }
 
+/** Calls a control method on another coordinator. `id` is the ID of this, the forwarding, coordinator. */
 export async function forwardTo(
   member: TierCalls,
   method: DescMethod,

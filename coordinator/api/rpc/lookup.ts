@@ -67,7 +67,7 @@ export function selectNodes(state: StateView, { cluster, addr }: NodeRef): reado
   return nodesInOrder(state, cluster).filter((node) => wanted === "" || node.addr === wanted);
 }
 
-/** Also accepts a removed trigger that still has runs in the history. */
+/** Checks that a trigger is configured, or was removed but still has runs in the history. */
 export function requireTrigger(state: StateView, cluster: string, trigger: string): void {
   const clusters = Object.values(state.config.value.clusters).filter(
     (each) => cluster === "" || each.name === cluster,

@@ -8,7 +8,7 @@ import type { Requester } from "../../state/requests.js";
 
 const REQUEST_ID = /^[\w-]{0,64}$/;
 
-/** @throws ClusterduckError INVALID_ARGUMENT */
+/** The author and request ID to record with a change. @throws ClusterduckError INVALID_ARGUMENT */
 export function requesterOf(
   { requestId }: { readonly requestId: string },
   { caller }: { readonly caller: string },

@@ -1,7 +1,7 @@
 import { ClusterduckError } from "../../../common/errors.js";
 import type { Replica } from "../../replica/replica.js";
 
-/** Waits until all acknowledged writes are applied here, unless the caller accepts a stale read. */
+/** Waits until all acknowledged writes are applied here, unless `isStale` is set, which allows a stale read. */
 export async function syncUnlessStale(
   replica: Pick<Replica, "readBarrier">,
   request: { readonly isStale: boolean },
@@ -10,8 +10,8 @@ export async function syncUnlessStale(
 }
 
 /**
- * Runs a lookup for a change, and repeats it after a read barrier if it throws NOT_FOUND. A leader that was just
- * elected, or was replaced without knowing it, may not have applied all acknowledged writes.
+ * Looks up the object that a write request refers to. On NOT_FOUND, retries once after a read barrier: a leader that
+ * was just elected, or was replaced without knowing it, may not have applied all acknowledged writes.
  */
 export async function lookUpWithBarrier<Found>(
   replica: Pick<Replica, "readBarrier">,

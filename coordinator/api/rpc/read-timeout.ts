@@ -28,16 +28,16 @@ export function withReadTimeout(
     readBarrier: async () => {
       const deadlineMs = clock.monotonicMs() + ELECTION_WAIT_MS;
       let stopWaiting = (): void => undefined;
-      const gaveUp = new Promise<"gaveUp">((resolve) => {
+      const timeout = new Promise<"timeout">((resolve) => {
         const poll = (): void => {
-          if (clock.monotonicMs() >= deadlineMs || isQuorumLost()) resolve("gaveUp");
+          if (clock.monotonicMs() >= deadlineMs || isQuorumLost()) resolve("timeout");
           else stopWaiting = clock.after(POLL_INTERVAL_MS, poll);
         };
         poll();
       });
       try {
-        const first = await Promise.race([replica.readBarrier(), gaveUp]);
-        if (first !== "gaveUp") return;
+        const result = await Promise.race([replica.readBarrier(), timeout]);
+        if (result !== "timeout") return;
       } catch (thrown) {
         const isLeaderUnavailable =
           thrown instanceof ClusterduckError && ["NOT_LEADER", "UNREACHABLE"].includes(thrown.code);

@@ -16,7 +16,7 @@ function ownProblems({ tls, coordinatorId }: ControlContext): Problem[] {
   const subject = `coordinator ${coordinatorId}`;
   const now = new Date(wallMs).toISOString();
   const certificates = [own, ...authorities];
-  // The clock is the common cause, so report one problem. Renewing would not help: it starts even later.
+  // A wrong clock affects all certificates, so report one problem. A renewed one would start even later.
   const early = certificates.find((certificate) => validityAt(certificate, wallMs) === "notYetValid");
   if (early !== undefined) {
     const start = new Date(early.notBeforeMs).toISOString();

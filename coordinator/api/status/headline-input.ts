@@ -36,9 +36,9 @@ export function headlineInputOf(context: ControlContext, problems: readonly Prob
     nowMs,
     leaderless:
       log.leadership().leaderId === null
-        ? { missing: [...ownTrouble(members), ...missing], rejecting, sinceMs: tier.knownAtMs() }
+        ? { missing: [...ownFault(members), ...missing], rejecting, sinceMs: tier.knownAtMs() }
         : null,
-    stalledLeader: log.leadership().isLeader ? ownTrouble(members)[0] : undefined,
+    stalledLeader: log.leadership().isLeader ? ownFault(members)[0] : undefined,
     missing,
     isQuorumLost:
       missing.length > 0 && isMajorityMissing(members) && log.status().storeSilentMs !== undefined,
@@ -58,12 +58,12 @@ export function headlineInputOf(context: ControlContext, problems: readonly Prob
   };
 }
 
-/** `edge`, or `edge on web-1` */
+/** A load balancer's name, with the proxy's host if it has one: `edge`, or `edge on web-1`. */
 function balancerAt(balancer: string, target: string): string {
   return target === "local" ? balancer : `${balancer} on ${target.replace(/^local@/, "")}`;
 }
 
-/** An unreachable proxy may still have the latest configuration. It is a problem, but it is not lagging. */
+/** Whether a proxy has missed an update. An unreachable proxy with the latest configuration is not lagging. */
 export function isProxyLagging({ state, lagMs }: Pick<ProxySyncStatus, "state" | "lagMs">): boolean {
   return state !== "converged" && state !== "pending" && lagMs > 0;
 }
@@ -97,12 +97,12 @@ function lossOf(all: readonly NodeRecord[], context: ControlContext): NodeLoss |
   };
 }
 
-/** A damped node has recovered since, so use the earlier time at which it left rotation. */
+/** When a node failed. A flap-damped node has recovered since, so use the time at which it left rotation. */
 function lostSinceMs({ rotation, sinceMs }: NodeRecord): number {
   return rotation.rule === "damping" ? rotation.sinceMs : sinceMs;
 }
 
-/** The coordinators whose log does not respond, and since when. */
+/** The coordinators that do not take part in log replication, and since when. */
 export function unavailableCoordinatorsOf(
   members: readonly MemberHealth[],
   nowMs: number,
@@ -117,13 +117,13 @@ export function unavailableCoordinatorsOf(
 }
 
 /** This coordinator, if it cannot write its log. It never counts itself as missing. */
-function ownTrouble(members: readonly MemberHealth[]): readonly UnavailableCoordinator[] {
+function ownFault(members: readonly MemberHealth[]): readonly UnavailableCoordinator[] {
   return members.flatMap(({ id, isSelf, trouble }) =>
     isSelf && trouble !== undefined ? [{ name: id, sinceMs: trouble.sinceMs, trouble: trouble.kind }] : [],
   );
 }
 
-/** A healthy node that cannot be checked any more keeps its traffic, so it is not lost. */
+/** Whether a node is unhealthy or flap-damped. An unknown node counts by its last known state. */
 function isLost(node: NodeRecord): boolean {
   return heldStateOf(node) !== "healthy" || node.rotation.rule === "damping";
 }

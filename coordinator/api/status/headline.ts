@@ -11,13 +11,13 @@ import { formatUtcTime } from "../../../common/text/time-format.js";
 
 export type HeadlineInput = {
   readonly nowMs: number;
-  /** Null if there is a leader. */
+  /** Details of the leader's absence. Null if there is a leader. */
   readonly leaderless: {
     /** Unavailable coordinators, possibly including this one. Empty if an election is in progress. */
     readonly missing: readonly Omit<UnavailableCoordinator, "sinceMs">[];
     /** The missing ones that are reachable but whose connections are rejected, for example after a removal. */
     readonly rejecting?: readonly string[];
-    /** Null if there has been no leader since this coordinator started. */
+    /** When the leader was lost. Null if there has been no leader since this coordinator started. */
     readonly sinceMs: number | null;
   } | null;
   /** The leader, if it cannot commit changes. */
@@ -38,11 +38,11 @@ export type ClusterHealth = NodeCounts & {
   readonly name: string;
   /** Nodes that have had a first state, or have stayed unknown for longer than a normal start. */
   readonly assessed: number;
-  /** Nodes that are not healthy, without those that were healthy when they were last checked. */
+  /** The number of lost nodes: unhealthy or flap-damped. An unknown node counts by its last known state. */
   readonly lost: number;
   /** The nodes have roles, and no primary is up. */
   readonly lacksPrimary: boolean;
-  /** Null if no node is lost. */
+  /** Details of the lost nodes. Null if there are none. */
   readonly loss: NodeLoss | null;
 };
 
@@ -98,17 +98,17 @@ function leaderlessText({ leaderless, nowMs }: HeadlineInput): string | null {
   const reassurance = "Load balancers keep their current configuration.";
   if (missing.length === 0) return `A leader election is in progress. ${reassurance}`;
   // This is when the leader was lost. A coordinator may have been unreachable for much longer.
-  const what = sinceMs === null ? "No leader is elected" : `No leader since ${formatUtcTime(sinceMs, nowMs)}`;
+  const lead = sinceMs === null ? "No leader is elected" : `No leader since ${formatUtcTime(sinceMs, nowMs)}`;
   const rejected =
     rejecting.length === 0
       ? ""
       : `Connections between this coordinator and ${andList(rejecting)} are rejected.`;
-  const why = unavailableText(
+  const causes = unavailableText(
     missing.filter(({ name }) => !rejecting.includes(name)),
     (failures) =>
       `${andList(failures.map(({ name }) => name))} ${failures.length === 1 ? "is" : "are"} unreachable`,
   );
-  return [`${what}.`, rejected, why, reassurance].filter((each) => each !== "").join(" ");
+  return [`${lead}.`, rejected, causes, reassurance].filter((each) => each !== "").join(" ");
 }
 
 function stalledLeaderText({ stalledLeader, nowMs }: HeadlineInput): string | null {
@@ -133,22 +133,22 @@ function unavailableText<Item extends Omit<UnavailableCoordinator, "sinceMs">>(
       : [`Coordinator ${name} ${FAULT_TEXTS[trouble] ?? `cannot write its log (${trouble})`}.`],
   );
   const unreachable = coordinators.filter(({ trouble }) => trouble === undefined);
-  const who = unreachable.length === 1 ? "Coordinator" : "Coordinators";
-  if (unreachable.length > 0) sentences.push(`${who} ${describeUnreachable(unreachable)}.`);
+  const noun = unreachable.length === 1 ? "Coordinator" : "Coordinators";
+  if (unreachable.length > 0) sentences.push(`${noun} ${describeUnreachable(unreachable)}.`);
   return sentences.join(" ");
 }
 
 function outageText(clusters: readonly ClusterHealth[], { nowMs }: HeadlineInput): string | null {
-  const dead = clusters.filter(({ nodes, lost }) => lost === nodes);
-  if (dead.length === 0) return null;
-  const all = andList(dead.map(({ name }) => name));
-  const others = alsoAffected(clusters, dead);
-  if (dead.every(({ nodes }) => nodes === 0)) return `All nodes of ${all} are set aside.${others}`;
+  const outages = clusters.filter(({ nodes, lost }) => lost === nodes);
+  if (outages.length === 0) return null;
+  const all = andList(outages.map(({ name }) => name));
+  const others = alsoAffected(clusters, outages);
+  if (outages.every(({ nodes }) => nodes === 0)) return `All nodes of ${all} are set aside.${others}`;
   // An outage starts when the last node fails. A cluster whose nodes are all set aside has no such time.
-  const failures = dead.flatMap(({ name, loss }) =>
+  const failures = outages.flatMap(({ name, loss }) =>
     loss === null ? [] : [{ name, sinceMs: Math.max(...loss.nodes.map(({ sinceMs }) => sinceMs)) }],
   );
-  if (failures.length < dead.length) return `No healthy nodes in ${all}.${others}`;
+  if (failures.length < outages.length) return `No healthy nodes in ${all}.${others}`;
   const { names, since, isSimultaneous } = failuresSince(failures, nowMs);
   return `No healthy nodes in ${names}${isSimultaneous ? ` since ${since}` : ""}.${others}`;
 }
@@ -202,7 +202,7 @@ function failuresText(failures: TimedFailures, state: string, nowMs: number): st
   return `${names} ${failures.length === 1 ? "has" : "have"} been ${state} since ${since}`;
 }
 
-/** Oldest first. If the times differ, the first name carries its time. */
+/** Lists the names, oldest failure first. If the times differ, the first name carries its time. */
 function failuresSince(
   failures: TimedFailures,
   nowMs: number,
@@ -221,9 +221,11 @@ function sentence(text: string): string {
 
 function startupText({ clusters }: HeadlineInput): string | null {
   const nodes = total(clusters, "nodes");
-  const judged = total(clusters, "assessed");
+  const checked = total(clusters, "assessed");
   if (clusters.length === 0) return "No clusters are configured.";
-  return judged < nodes ? `${judged} of ${counted(nodes, "node")} checked, ${nodes - judged} unknown.` : null;
+  return checked < nodes
+    ? `${checked} of ${counted(nodes, "node")} checked, ${nodes - checked} unknown.`
+    : null;
 }
 
 function healthyText({ clusters, missing, subjects, changedAtMs, nowMs }: HeadlineInput): string {
@@ -241,6 +243,6 @@ function healthyText({ clusters, missing, subjects, changedAtMs, nowMs }: Headli
   return stableMs < STABLE_AFTER_MS ? `${all}.` : `${all}. Nothing has changed for ${formatSpan(stableMs)}.`;
 }
 
-function total(clusters: readonly ClusterHealth[], what: keyof NodeCounts | "assessed"): number {
-  return clusters.reduce((sum, cluster) => sum + cluster[what], 0);
+function total(clusters: readonly ClusterHealth[], term: keyof NodeCounts | "assessed"): number {
+  return clusters.reduce((sum, cluster) => sum + cluster[term], 0);
 }

@@ -18,13 +18,13 @@ export type NodeTimeline = {
 export type NodeTimelineEntry = {
   readonly at: string;
   readonly state: string;
-  /** Empty if there is no override. */
+  /** The kind of the operator's override. Empty if there is none. */
   readonly overlay: string;
   /** Log index of the decision that set the state, or 0 if there is none or it is unknown. */
   readonly cutIndex: number;
 };
 
-/** Built from the retained events. An empty `cluster` means all; `sinceMs` is in Unix milliseconds. */
+/** Builds the timelines from the retained events. An empty `cluster` means all; `sinceMs` is Unix milliseconds. */
 export function nodeTimelinesOf(
   state: Pick<StateView, "nodes" | "events">,
   { cluster, sinceMs }: { readonly cluster: string; readonly sinceMs: number },

@@ -10,8 +10,8 @@ import type { ControlContext, Problem } from "../context.js";
 type Context = Pick<ControlContext, "replica" | "fleet">;
 
 /**
- * Key: the agent's ID. An address may also move to another host on purpose, as a virtual IP does. A node that the agent
- * does not declare therefore counts only while it is not healthy and has no other local agent.
+ * The nodes at a former address, by agent ID. An address may also move to another host on purpose, as a virtual IP
+ * does. So a node that the agent does not declare counts only while it is not healthy and has no other local agent.
  */
 export function nodesAtFormerAddresses(
   { replica, fleet }: Context,

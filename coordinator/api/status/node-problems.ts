@@ -26,7 +26,7 @@ export function nodeProblems(context: ControlContext): Problem[] {
   const { config, nodes: all } = context.replica.state;
   // Group in one pass: there may be thousands of nodes in hundreds of clusters.
   const groups = groupBy(all.values(), ({ cluster }) => cluster);
-  // A load balancer without any nodes reports that as its own problem.
+  // The clusters to warn about if empty. A load balancer with no nodes at all reports its own problem.
   const needed = new Set(
     Object.values(config.value.balancers)
       .filter(({ mayBeEmpty, clusters }) => !mayBeEmpty && clusters.some((name) => groups.has(name)))
@@ -90,7 +90,7 @@ function outageProblems(
       : successor === undefined
         ? "No nodes in rotation"
         : "No primary is available";
-  // With `failover: auto` the reconciler gives the advice. A silent primary may still accept writes.
+  // With `failover: auto`, `failoverProblems` supplies the hint. An unresponsive primary may still accept writes.
   const isSafe = nodes.every(({ role, isConclusive }) => role !== "primary" || isConclusive);
   const hint =
     successor === undefined || failover !== undefined
@@ -130,12 +130,12 @@ export function heldProblems(nodes: readonly NodeRecord[], context: ControlConte
     const isServing = rotation.place === "in";
     const isOne = group.length === 1;
     const subject = `${group.length} of ${counted(total, "node")} of ${cluster} ${isOne ? "is" : "are"} ${isServing ? "in" : "out of"} rotation`;
-    const but = `although ${isOne ? "it is" : "they are"} ${state}`;
+    const contrast = `although ${isOne ? "it is" : "they are"} ${state}`;
     return {
-      // Paced nodes leave rotation within moments, provided that healthy nodes remain.
+      // Nodes held by the removal rate limit (`pace`) leave rotation soon, provided that healthy nodes remain.
       severity: isServing && !(rotation.rule === "pace" && hasHealthyActive) ? "error" : "warning",
       subject: `cluster ${cluster}`,
-      message: `${subject} ${but}: ${rotationReasonText(group[0], context)}`,
+      message: `${subject} ${contrast}: ${rotationReasonText(group[0], context)}`,
       hint: `duckctl nodes list ${cluster}`,
     };
   });
@@ -171,7 +171,7 @@ function stateProblems(nodes: readonly NodeRecord[], context: ControlContext): P
   });
 }
 
-/** For an unknown node, uses the inconclusive check's reason. An authentication failure needs an operator. */
+/** The cause of a node's state; if unknown, the inconclusive check. An authentication failure needs an operator. */
 function causeOf(node: NodeRecord, { knowledge }: ControlContext): { text: string; isAuthFailure: boolean } {
   if (node.state !== "unknown") return { text: formatCause(node.cause), isAuthFailure: false };
   const evidence = knowledge.evidenceOf(node).find(({ outcome }) => outcome === "inconclusive");

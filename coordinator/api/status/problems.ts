@@ -44,7 +44,7 @@ export function statusProblemsOf(context: ControlContext): Problem[] {
     ...certificateProblems(context),
   ];
   return problems.sort(
-    (remaining, right) => Number(remaining.severity === "warning") - Number(right.severity === "warning"),
+    (left, right) => Number(left.severity === "warning") - Number(right.severity === "warning"),
   );
 }
 
@@ -111,7 +111,7 @@ function memberProblems({ log, tier }: ControlContext): Problem[] {
   const { answering, needed } = quorumStatusOf(all);
   // Only the leader is in contact with all coordinators.
   const isQuorumLost = isLeader && answering < needed;
-  const members = all.flatMap(({ id, isSelf, problem, trouble, warning }): Problem[] => {
+  const members = all.flatMap(({ id, isSelf, problem, trouble: fault, warning }): Problem[] => {
     const subject = `coordinator ${id}`;
     const reported: Problem[] = problem === undefined ? [] : [{ severity: "warning", subject, ...problem }];
     if (warning !== undefined) {
@@ -120,8 +120,8 @@ function memberProblems({ log, tier }: ControlContext): Problem[] {
       reported.push({ severity: "warning", subject, message, hint, consequence, ...sinceField(sinceMs) });
     }
     // If there is no leader, the no-leader report already includes this coordinator's fault.
-    if (trouble === undefined || (isSelf && leaderId === null)) return reported;
-    const { message, hint, sinceMs } = trouble;
+    if (fault === undefined || (isSelf && leaderId === null)) return reported;
+    const { message, hint, sinceMs } = fault;
     const severity = isQuorumLost || id === leaderId ? "error" : "warning";
     return [{ severity, subject, message, hint, ...sinceField(sinceMs) }, ...reported];
   });
@@ -151,10 +151,10 @@ function fileProblems({ fileTroubles, fleet, clock, replica }: ControlContext): 
   const ofAgents = fleet
     .sessions()
     .map(({ id, fileTrouble }) => [`agent ${id}`, fileTrouble ?? null] as const);
-  const ofCoordinators = [...fileTroubles()].map(([id, trouble]) => [`coordinator ${id}`, trouble] as const);
-  return [...ofCoordinators, ...ofAgents].flatMap(([subject, trouble]): Problem[] => {
-    if (trouble === null) return [];
-    const { message, hint, sinceMs } = trouble;
+  const ofCoordinators = [...fileTroubles()].map(([id, fault]) => [`coordinator ${id}`, fault] as const);
+  return [...ofCoordinators, ...ofAgents].flatMap(([subject, fault]): Problem[] => {
+    if (fault === null) return [];
+    const { message, hint, sinceMs } = fault;
     const since = sinceField(clock.wallMs() - (clock.monotonicMs() - sinceMs));
     const consequence =
       replica.state.config.revision === 0
@@ -238,7 +238,7 @@ function sinceField(atMs: number | null): Pick<Problem, "since"> {
   return atMs === null ? {} : { since: timestampFromMs(floorToSecond(atMs)) };
 }
 
-/** Only a configuration that an older version accepted can have conflicts. */
+/** Conflicting load balancer settings. Only a configuration that an older version accepted can have any. */
 export function conflictProblems({ replica }: Pick<ControlContext, "replica">): Problem[] {
   return balancerConflicts(replica.state.config.value).map(({ balancer, message, hint }) => ({
     severity: "error",
@@ -248,7 +248,7 @@ export function conflictProblems({ replica }: Pick<ControlContext, "replica">): 
   }));
 }
 
-/** Settings that an operator rolled back but that are still in the configuration. */
+/** Settings that an operator rolled back (stored as "returned") but that are still in the configuration. */
 function rollbackProblems({ replica }: ControlContext): Problem[] {
   return [...replica.state.rollouts.values()]
     .filter(({ phase, reason }) => phase === "returned" && reason === "")
@@ -279,13 +279,13 @@ function agentProblems({ replica }: ControlContext): Problem[] {
 
 function drainProblems({ replica }: ControlContext): Problem[] {
   return [...replica.state.agents.values()].flatMap(({ id, drain }): Problem[] =>
-    Object.entries(drain?.waiting ?? {}).flatMap(([node, why]) =>
-      why === ""
+    Object.entries(drain?.waiting ?? {}).flatMap(([node, reason]) =>
+      reason === ""
         ? []
         : {
             severity: "warning",
             subject: `agent ${id}`,
-            message: `Cannot drain the host: ${node} is still the primary: ${why}`,
+            message: `Cannot drain the host: ${node} is still the primary: ${reason}`,
             hint: `To cancel the drain: duckctl agents undrain ${id}`,
             ...sinceField(drain?.sinceMs ?? null),
           },
@@ -305,7 +305,7 @@ function pendingNodeProblems({ replica, declarations }: ControlContext): Problem
   });
 }
 
-/** Fewer failures may be transient. Waiting for the last retry would hide undelivered notifications for 15 min. */
+/** Failed attempts before a run is reported. Fewer may be transient; waiting for the last takes 15 minutes. */
 const REPORT_AFTER_ATTEMPTS = 3;
 
 /** One problem per trigger whose latest run has failed or keeps failing, on any number of hosts. */
@@ -354,19 +354,19 @@ function resendProblems({ alerts }: ControlContext): Problem[] {
 }
 
 function overloadProblems({ fleet, schedule, coordinatorId }: ControlContext): Problem[] {
-  const own = { subject: `coordinator ${coordinatorId}`, doubt: schedule.selfDoubt() };
+  const own = { subject: `coordinator ${coordinatorId}`, overload: schedule.selfDoubt() };
   const agents = fleet
     .sessions()
     .filter(({ isConnected }) => isConnected)
-    .map((each) => ({ subject: `agent ${each.id}`, doubt: each.selfDoubt }));
+    .map((each) => ({ subject: `agent ${each.id}`, overload: each.selfDoubt }));
   return (
     [own, ...agents]
       // At lower levels the observer only extends its timeouts, which `duckctl agents list` shows.
-      .filter(({ doubt }) => doubt.level >= ABSTAIN_LEVEL)
-      .map(({ subject, doubt }) => ({
+      .filter(({ overload }) => overload.level >= ABSTAIN_LEVEL)
+      .map(({ subject, overload }) => ({
         severity: "warning",
         subject,
-        message: `Its check timeouts are ignored: ${doubt.cause}`,
+        message: `Its check timeouts are ignored: ${overload.cause}`,
         hint: "duckctl agents list",
         consequence: "It cannot detect nodes that hang; responses and refused connections still count",
       }))

@@ -22,7 +22,7 @@ const LAG_THRESHOLD_BYTES = 64 * 1_024;
 
 type Context = Pick<ControlContext, "replica" | "knowledge">;
 
-/** Null if nothing is unusual, or if there is too little information. */
+/** A node's anomaly, based on its latest check results (facts). Null if there is none, or too little is known. */
 export function roleAnomalyOf(node: NodeRecord, context: Context): RoleAnomaly | null {
   if (heldStateOf(node) === "down" && node.isConclusive)
     return node.role === "primary" ? extraPrimaryAnomaly(node, context) : null;
@@ -88,7 +88,7 @@ function linkDownText(facts: Facts, from: string): string {
     : `waiting for the first sync from ${from}`;
 }
 
-/** Prefers the primary's figure, which compares both offsets at one instant. The replica knows only its apply lag. */
+/** A replica's lag. Prefers the primary's figure, which compares both offsets at one instant, to the replica's own. */
 function lagBytes(node: NodeRecord, facts: Facts, primary: Facts): number {
   const reported = (primary["replica_lag_bytes"] ?? "")
     .split(" ")

@@ -4,6 +4,7 @@ import type { ClusterSummarySchema } from "../../../proto/gen/clusterduck/v1/con
 import { clusterNodes, isActive } from "../../state/state.js";
 import type { StateView } from "../../state/model.js";
 
+/** A summary of every configured cluster, with its node counts by state. */
 export function clusterViews(state: StateView): MessageInitShape<typeof ClusterSummarySchema>[] {
   const balancers = Object.values(state.config.value.balancers);
   return Object.values(state.config.value.clusters).map((cluster) => {

@@ -1,3 +1,4 @@
+/** Converts events and decisions (`Cut` in the proto files) to API messages. */
 import type { MessageInitShape } from "@bufbuild/protobuf";
 import type { JsonObject } from "@bufbuild/protobuf";
 import { timestampFromMs } from "@bufbuild/protobuf/wkt";

@@ -16,6 +16,7 @@ type ViewContext = Pick<ControlContext, "replica" | "clock">;
 const RECENT_MS = 24 * 3_600_000;
 const RECENT_MAX = 20;
 
+/** Converts the record of a failover or switchover to its API message. */
 export function failoverView(record: FailoverRecord, { replica, clock }: ViewContext): FailoverView {
   const report = failoverReport(replica.state, record);
   const { pauseMs, lostBytes } = report;
@@ -48,7 +49,7 @@ export function failoverView(record: FailoverRecord, { replica, clock }: ViewCon
   };
 }
 
-/** Completed changes of the last day, newest first and without their steps. A new backup makes an old change recent. */
+/** Completed changes of the last day, newest first, without steps. Older ones count if they have a recent backup. */
 export function recentFailoverViews(context: ViewContext): FailoverView[] {
   const { state } = context.replica;
   const sinceMs = context.clock.wallMs() - RECENT_MS;

@@ -68,6 +68,7 @@ function connectionReports(
     .map(({ connections, askedMs }) => ({ count: connections[name] ?? 0, askedMs }));
 }
 
+/** `state` is a wire value: "leads" (still the primary), "kept" (has another override), "draining" or "empty". */
 export function drainedNodeView({ cluster, addr }: NodeRecord, state: string, problem = ""): DrainedNode {
   return { cluster, addr, state, problem };
 }

@@ -6,7 +6,7 @@ import type { IncidentSchema } from "../../../proto/gen/clusterduck/v1/control_p
 import { affectedClusters } from "../../state/triggers/incidents.js";
 import type { IncidentRecord, StateView } from "../../state/model.js";
 
-/** An incident, restricted to the clusters that the caller may see. Null if none of them is affected. */
+/** An incident, limited to the caller's clusters; null if none is affected. The wire state "over" means closed. */
 export function incidentView(
   state: StateView,
   record: IncidentRecord,
@@ -19,7 +19,7 @@ export function incidentView(
   const clusters = [first, ...others] as const;
   const { id, openedAtMs, wellSinceMs, closedAtMs, acknowledged, news } = record;
   const summary = { id, sinceMs: openedAtMs, untilMs: wellSinceMs, clusters, acknowledged };
-  // The record holds the worst point, but an open incident is described as it is now.
+  // The record holds the incident at its worst. While it is open (`wellSinceMs` is null), describe it as it is now.
   const [affected, ...more] = wellSinceMs === null ? affectedClusters(state, record).filter(isVisible) : [];
   const { text } = incidentText(
     affected === undefined

@@ -4,6 +4,7 @@ import { timestampFromMs } from "@bufbuild/protobuf/wkt";
 import type { JoinTokenSchema } from "../../../proto/gen/clusterduck/v1/control_pb.js";
 import type { JoinTokenRecord } from "../../state/model.js";
 
+/** Converts a join token's record to its API message. The state "open" means that it can still be used. */
 export function joinTokenView(
   token: JoinTokenRecord,
   wallMs: number,

@@ -43,7 +43,7 @@ export function nodeView(node: NodeRecord, context: ControlContext): MessageInit
   };
 }
 
-/** For an unknown node, the cause is the rule behind this coordinator's current verdict, if there is one. */
+/** The cause of a node's state. For an unknown node, the rule behind this coordinator's verdict, if there is one. */
 export function currentCauseOf(node: NodeRecord, { knowledge }: Pick<ControlContext, "knowledge">): string {
   return node.state === "unknown" ? (knowledge.ballotOf(node)?.rule ?? node.cause) : node.cause;
 }

@@ -9,6 +9,7 @@ import { currentRuns } from "../../state/triggers/host-runs.js";
 import { runHostName } from "../../state/triggers/run-records.js";
 import { coordinatorOf } from "../../triggers/run-owners.js";
 
+/** Converts the record of a trigger run to its API message. */
 export function runView(
   run: RunRecord,
   { agents }: Pick<StateView, "agents">,
