@@ -137,7 +137,10 @@ function expiredAgents(state: Pick<StateView, "nodes" | "agents">, leaderNowMs: 
   return expired.map(({ id }) => id).filter((id) => !neededAgents.has(id));
 }
 
-/** Whether a node may go with its lost agent. A local address may: a new agent on that host would declare it again. */
+/**
+ * Whether a node can be removed together with its lost agent. A node with a local address can: it is reachable only
+ * on its own host, and an agent there would declare it again.
+ */
 function isRemovableWithAgent(node: NodeRecord, state: Pick<StateView, "nodes">): boolean {
   if (node.overlay !== null) return false;
   return isLocalAddress(node.addr) || (node.state === "down" && !isMostlyDown(state, node.cluster));

@@ -146,7 +146,10 @@ export class VoteReceiver {
     else this.#envoys.set(id, heartbeat.envoys.names);
   }
 
-  /** Accepts a stream. @throws ClusterduckError if the sender is no member, or we do not lead its term. */
+  /**
+   * Accepts a follower's stream.
+   * @throws ClusterduckError if the sender is not a member, or this coordinator is not the leader of its term.
+   */
   async #open(opening: ReportOpening, context: CallContext): Promise<VoteSession> {
     const { id, log, state, votes, clock, logger, admit } = this.#options;
     const member = decodeMember(opening.member);
