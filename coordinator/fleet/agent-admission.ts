@@ -43,7 +43,7 @@ export class AgentAdmission {
   readonly #fleetBucket: TokenBucket;
   /** Rate limits of recently connected agents, most recent last. Key: agent ID. */
   readonly #agentBuckets = new Map<string, TokenBucket>();
-  /** The cluster IDs of refused agents of other installations, so that each is logged once. Key: agent ID. */
+  /** The installation IDs (`clusterId`) of refused foreign agents, so that each is logged once. Key: agent ID. */
   readonly #foreignAgents = new Map<string, string>();
 
   constructor(options: AgentAdmissionOptions) {
@@ -54,7 +54,7 @@ export class AgentAdmission {
 
   /** Reads the first message of a stream. @throws ClusterduckError if the stream is refused. */
   async admit(iterator: AsyncIterator<ConnectRequest>, context: CallContext): Promise<AgentHello> {
-    const first = await this.#firstMessage(iterator, context);
+    const first = await this.#readFirstMessage(iterator, context);
     if (first.message.case !== "hello") {
       throw invalidMessage(`the first message is ${first.message.case ?? "empty"}, expected hello`);
     }
@@ -72,7 +72,7 @@ export class AgentAdmission {
       if (waitMs > 0) await clock.sleep(waitMs, context.signal);
     };
     await awaitToken(
-      this.#bucketOf(hello.id),
+      this.#ensureBucket(hello.id),
       PER_AGENT_WAIT_MAX_MS,
       `Agent "${hello.id}" is reconnecting too often`,
     );
@@ -94,7 +94,7 @@ export class AgentAdmission {
     return hello;
   }
 
-  #bucketOf(id: string): TokenBucket {
+  #ensureBucket(id: string): TokenBucket {
     const bucket = this.#agentBuckets.get(id) ?? new TokenBucket(PER_AGENT_RATE);
     this.#agentBuckets.delete(id);
     for (const [otherId, otherBucket] of this.#agentBuckets) {
@@ -106,7 +106,7 @@ export class AgentAdmission {
   }
 
   /**
-   * The state of another installation's agent is invalid here, and may do harm. Repeated refusals are logged only once.
+   * Refuses an agent of another installation, whose state is invalid here and may do harm. Logs each agent once.
    * @throws ClusterduckError CONFLICT
    */
   #refuseForeignAgent({ id, host, clusterId }: AgentHello): void {
@@ -128,7 +128,7 @@ export class AgentAdmission {
     throw error;
   }
 
-  async #firstMessage(
+  async #readFirstMessage(
     iterator: AsyncIterator<ConnectRequest>,
     context: CallContext,
   ): Promise<ConnectRequest> {
@@ -161,7 +161,7 @@ export function assertMayConnect(
 ): void {
   const isAlive =
     existing.connection !== null &&
-    nowMs - existing.lastHeardMs <= tuning.heartbeatsMissed * existing.heartbeatIntervalMs;
+    nowMs - existing.lastMessageAtMs <= tuning.heartbeatsMissed * existing.heartbeatIntervalMs;
   if (!isAlive || hello.bootId === existing.hello.bootId) return;
   const isSameHost = hello.networkIdentity !== "" && hello.networkIdentity === existing.hello.networkIdentity;
   if (isSameHost && !existing.replacedBoots.has(hello.bootId)) return;

@@ -47,15 +47,15 @@ export class AgentConnection {
   readonly sendPrimaries = this.#outbox.addFlag(() => this.#sources.primaries());
   readonly sendPoolOrders = this.#outbox.addFlag(() => this.#sources.poolOrders());
   readonly sendServices = this.#outbox.addFlag(() => this.#sources.services());
-  /** Key: balancer. */
+  /** Unsent proxy configurations. Key: balancer. */
   readonly bundles = this.#outbox.addKeyed((bundle: Bundle) => ({
     message: { case: "apply", value: encodeBundle(bundle) },
   }));
-  /** Key: trigger. */
+  /** Unsent orders to run a trigger. Key: trigger. */
   readonly runs = this.#outbox.addKeyed((order: RunOrder) => ({
     message: { case: "run", value: encodeRunOrder(order) },
   }));
-  /** Key: node key. */
+  /** Unsent requests to check a node immediately. Key: node key. */
   readonly probes = this.#outbox.addKeyed((probe: { node: ScheduledNode; durationMs: number }) => ({
     message: {
       case: "probe",
@@ -81,7 +81,7 @@ export class AgentConnection {
     return this.#ended.signal;
   }
 
-  /** The first error is kept. */
+  /** Ends the connection. If it has already ended, the first error remains the reason. */
   end(error: ClusterduckError): void {
     this.#ended.abort(error);
   }
@@ -130,13 +130,13 @@ export class ObservationReader {
         throw invalidMessage(
           `an observation has the number ${wire.number}, expected at most ${OBSERVATION_NUMBERS_MAX}`,
         );
-      if (wire.number !== 0) this.#remember(wire.number, report);
+      if (wire.number !== 0) this.#cacheReport(wire.number, report);
       reports.push(report);
     }
     return reports;
   }
 
-  #remember(number: number, report: ObservationReport): void {
+  #cacheReport(number: number, report: ObservationReport): void {
     this.#cacheChars += sizeOf(report) - sizeOf(this.#cache.get(number));
     if (this.#cacheChars > CACHE_MAX_CHARS)
       throw invalidMessage(`the agent's observations exceed ${CACHE_MAX_CHARS} characters`);

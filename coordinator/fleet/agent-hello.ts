@@ -14,12 +14,12 @@ export type DeclaredNode = NodeRef & { readonly attributes: NodeAttributes };
 /** The validated first message of an agent's stream. */
 export type AgentHello = AgentDescription & {
   readonly nodes: readonly DeclaredNode[];
-  /** The generations that the agent's proxies currently have. */
+  /** The configuration generation that each of the agent's proxies currently has. */
   readonly proxies: readonly ApplyOutcome[];
   /** How long an update of each proxy may take. Key: balancer. Milliseconds. */
   readonly updateTimeouts?: ReadonlyMap<string, number>;
   readonly addresses: readonly string[];
-  /** Addresses that the agent's host has lost. */
+  /** Addresses that the agent's host had earlier and does not have now. */
   readonly formerAddresses: readonly string[];
   readonly networkIdentity: string;
   readonly assignmentRevision: number;
@@ -43,7 +43,7 @@ const NODES_MAX = 10_000;
 const LIST_MAX = 1_000;
 const TEXT_MAX_CHARS = 512;
 
-/** @throws ClusterduckError INVALID_ARGUMENT, naming the field and its valid values. */
+/** Validates and decodes a hello. @throws ClusterduckError INVALID_ARGUMENT, naming the invalid field. */
 export function decodeHello(wire: Hello): AgentHello {
   if (!AGENT_ID.test(wire.agentId)) {
     throw invalidMessage(
@@ -112,14 +112,14 @@ function decodeNodes(wire: Hello): readonly DeclaredNode[] {
     return {
       cluster: node.cluster,
       addr: canonicalAddress(node.addr),
-      attributes: attributesOf(node, declared.attributes ?? {}),
+      attributes: validateAttributes(node, declared.attributes ?? {}),
     };
   });
   return [...new Map(nodes.map((node) => [nodeKey(node), node])).values()];
 }
 
 /** Declared attributes are validated by the same rules as those in the configuration file. */
-function attributesOf(node: NodeRef, attributes: Readonly<Record<string, unknown>>): NodeAttributes {
+function validateAttributes(node: NodeRef, attributes: Readonly<Record<string, unknown>>): NodeAttributes {
   try {
     return validateNodeAttributes(attributes);
   } catch (thrown) {

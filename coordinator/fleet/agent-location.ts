@@ -6,12 +6,12 @@ import type { AgentHello } from "./agent-hello.js";
 
 /** The verified part of the location that an agent claims. A mere claim must not make it the local agent of a node. */
 export type VerifiedLocation = {
-  /** Empty if the host name could not be verified. */
+  /** The agent's host name. Empty if it could not be verified. */
   readonly host: string;
   readonly addresses: readonly string[];
   readonly networkIdentity: string;
   readonly unverified: readonly string[];
-  /** See `Declarer` for this field and `clusters`. */
+  /** Whether the agent connected over TLS. `clusters`: those that its certificate covers, absent if all. */
   readonly isCertified: boolean;
   readonly clusters?: readonly string[];
 };
@@ -26,21 +26,25 @@ type HostLocation = Pick<AgentHello, "host" | "addresses" | "networkIdentity">;
 export function verifyLocation(
   hello: HostLocation,
   { who, identity, certifiedHosts = [] }: Pick<CallContext, "who" | "identity" | "certifiedHosts">,
-  own: HostLocation,
+  coordinatorHost: HostLocation,
 ): VerifiedLocation {
   const { host, addresses, networkIdentity } = hello;
   if (identity === null) return { host, addresses, networkIdentity, unverified: [], isCertified: false };
   const clusters = identity.grant?.clusters;
   const sourceHost = canonicalHost(who.from.replace(/:\d+$/, ""));
   const isLocal =
-    isLoopbackHost(sourceHost) || own.addresses.some((each) => canonicalHost(each) === sourceHost);
-  const trustedHosts = [...certifiedHosts, ...(isLocal ? [own.host, ...own.addresses] : [])];
+    isLoopbackHost(sourceHost) ||
+    coordinatorHost.addresses.some((each) => canonicalHost(each) === sourceHost);
+  const trustedHosts = [
+    ...certifiedHosts,
+    ...(isLocal ? [coordinatorHost.host, ...coordinatorHost.addresses] : []),
+  ];
   const verified = new Set([sourceHost, ...trustedHosts.map(canonicalHost)]);
   const isVerified = (each: string): boolean => verified.has(canonicalHost(each));
   return {
     host: isVerified(host) ? host : "",
     addresses: addresses.filter(isVerified),
-    networkIdentity: networkIdentity === own.networkIdentity && !isLocal ? "" : networkIdentity,
+    networkIdentity: networkIdentity === coordinatorHost.networkIdentity && !isLocal ? "" : networkIdentity,
     unverified: [host, ...addresses].filter((each) => each !== "" && !isVerified(each)),
     isCertified: true,
     ...(clusters == null ? {} : { clusters }),

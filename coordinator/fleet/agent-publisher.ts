@@ -41,13 +41,13 @@ export type PublisherOptions = {
 
 type Topic = "assignment" | "members" | "poolOrders" | "primaries" | "services";
 
-/** Keeps agents up to date: marks a topic as due on their connections when it changes, and builds its message. */
+/** Keeps agents up to date: flags a changed topic for sending on their connections, and builds its message. */
 export class AgentPublisher {
   readonly #options: PublisherOptions;
   readonly #plan: Pick<AssignmentPlan, "assignmentOf" | "unverifiedNodesOf">;
   readonly #agents: ReadonlyMap<string, FleetAgent>;
   readonly #broadcasts: Readonly<Record<Topic, Broadcast<FleetAgent>>>;
-  readonly #refusals: RefusalLog;
+  readonly #warnings: RefusalLog;
   readonly #closing = new AbortController();
   /** New connections that wait for their first list of services. */
   readonly #awaitingServices = new Set<AgentConnection>();
@@ -59,7 +59,7 @@ export class AgentPublisher {
     this.#options = options;
     this.#plan = plan;
     this.#agents = agents;
-    this.#refusals = new RefusalLog(options.logger);
+    this.#warnings = new RefusalLog(options.logger);
     const toAll = (send: (agent: FleetAgent) => unknown): Broadcast<FleetAgent> =>
       new Broadcast(options.clock, () => agents.values(), send);
     this.#broadcasts = {
@@ -81,18 +81,18 @@ export class AgentPublisher {
     return { message: { case: "welcome", value } };
   }
 
-  /** Without a leader, no primaries or services are sent: a partitioned coordinator may know less than the agent. */
+  /** The message builders for one stream. Without a leader they omit primaries and services, which may be stale. */
   sourcesFor(agent: FleetAgent, sentServices: SentServices): MessageSources {
     const { members, services, replica, hasLeader } = this.#options;
     return {
-      primaries: () => (hasLeader() ? this.#primaries(agent) : null),
+      primaries: () => (hasLeader() ? this.#primariesMessage(agent) : null),
       services: () => (hasLeader() ? sentServices.next(replica.state, services.current()) : null),
       poolOrders: () => {
         // All coordinators apply the same log, so the agent follows the orders with the highest index.
         const orders = { index: replica.state.index, servers: this.#poolOrders(agent.hello.id) };
         return { message: { case: "poolOrders", value: encodePoolOrders(orders) } };
       },
-      assignment: () => this.#assignment(agent),
+      assignment: () => this.#nextAssignmentMessage(agent),
       members: () => ({ message: { case: "members", value: { members: members() } } }),
       hasLeader,
     };
@@ -144,19 +144,19 @@ export class AgentPublisher {
     });
   }
 
-  #assignment(agent: FleetAgent): AgentResponse | null {
+  #nextAssignmentMessage(agent: FleetAgent): AgentResponse | null {
     const { id } = agent.hello;
     // These nodes are checked remotely, which is slower, and impossible if only their own host can reach them.
     const unverified = this.#plan.unverifiedNodesOf(id);
     if (unverified.length > 0) {
       const message = `Agent "${id}" claims to be on the host of ${quoteList(unverified)}, but neither its source address nor its certificate confirms that`;
       const hint = `duckctl tls issue agent ${id} --host ADDRESS --replace, where ADDRESS is the address of these nodes`;
-      this.#refusals.warn(message, "agent.place_not_shown", { agent: id, message, hint });
+      this.#warnings.warn(message, "agent.place_not_shown", { agent: id, message, hint });
     }
     return agent.nextAssignment(this.#plan.assignmentOf(id), this.#options.replica.state.index);
   }
 
-  #primaries(agent: FleetAgent): AgentResponse {
+  #primariesMessage(agent: FleetAgent): AgentResponse {
     const value = create(PrimariesSchema, this.#options.primaries.current());
     value.clusters = value.clusters.filter(({ name }) => mayAccessCluster(agent.location, name));
     return { message: { case: "primaries", value } };

@@ -47,10 +47,10 @@ export async function readAgentMessages(
 function handleMessage(agent: FleetAgent, { message }: ConnectRequest, options: ReaderOptions): void {
   const { plan, listeners, tuning, clock, logger } = options;
   const { id } = agent.hello;
-  agent.lastHeardMs = clock.monotonicMs();
+  agent.lastMessageAtMs = clock.monotonicMs();
   switch (message.case) {
     case "observations": {
-      const batch = agent.receiveBatch(message.value, agent.lastHeardMs, tuning.acknowledgeEvery);
+      const batch = agent.receiveBatch(message.value, agent.lastMessageAtMs, tuning.acknowledgeEvery);
       if (batch === null) return;
       if (batch.missing > 0) logger.warn("agent.batches_dropped", { agent: id, batches: batch.missing });
       // An agent can report on any node. Only the nodes that it was assigned or asked to probe count.

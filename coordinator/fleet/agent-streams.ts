@@ -50,7 +50,7 @@ export type FleetOptions = PublisherOptions & {
 export class FleetServer implements Fleet {
   /** Serves one stream. Stream workers call it for the streams that they relay. */
   readonly serve: ServeAgent = (...call) => this.#serve(...call);
-  /** For `createGrpcServer`. */
+  /** The gRPC service, to pass to `createGrpcServer`. */
   readonly service = bindService(AgentService, { connect: this.serve }, ["agent"]);
   readonly #options: FleetOptions;
   readonly #tuning: FleetTuning;
@@ -170,9 +170,10 @@ export class FleetServer implements Fleet {
     const { agent, connection } = this.#connect(hello, verifyLocation(hello, context, ownHost));
     agent.certificate = context.certificate;
     if (relayed !== undefined) relayed.onRepeat = () => this.#onRepeatedHeartbeat(agent, connection);
-    const onGone = () => connection.end(new ClusterduckError("UNREACHABLE", "the connection was lost"));
-    context.signal.addEventListener("abort", onGone, { once: true });
-    if (context.signal.aborted) onGone();
+    const endConnection = () =>
+      connection.end(new ClusterduckError("UNREACHABLE", "the connection was lost"));
+    context.signal.addEventListener("abort", endConnection, { once: true });
+    if (context.signal.aborted) endConnection();
     try {
       yield this.#publisher.welcome(agent);
       const options = { plan: this.#plan, listeners: this.#listeners, tuning: this.#tuning, clock, logger };
@@ -181,8 +182,8 @@ export class FleetServer implements Fleet {
       yield* connection.messages();
       throw connection.ended.reason;
     } finally {
-      context.signal.removeEventListener("abort", onGone);
-      onGone();
+      context.signal.removeEventListener("abort", endConnection);
+      endConnection();
     }
   }
 
@@ -192,9 +193,9 @@ export class FleetServer implements Fleet {
   ): { agent: FleetAgent; connection: AgentConnection } {
     const { id, host, bootId, version } = hello;
     const nowMs = this.#options.clock.monotonicMs();
-    const known = this.#agents.get(id);
-    if (known !== undefined) assertMayConnect(hello, known, nowMs, this.#tuning);
-    const agent = known ?? new FleetAgent(hello, location, nowMs);
+    const existing = this.#agents.get(id);
+    if (existing !== undefined) assertMayConnect(hello, existing, nowMs, this.#tuning);
+    const agent = existing ?? new FleetAgent(hello, location, nowMs);
     const sentServices = new SentServices(hello.servicesDigest, location);
     const connection = new AgentConnection(this.#publisher.sourcesFor(agent, sentServices));
     const previous = agent.connection;
@@ -218,8 +219,8 @@ export class FleetServer implements Fleet {
 
   #notifyConnected(agent: FleetAgent, hasChanged: boolean): void {
     const { hello } = agent;
-    if (!agent.isFound || hasChanged) {
-      agent.isFound = true;
+    if (!agent.isAnnounced || hasChanged) {
+      agent.isAnnounced = true;
       const session = agent.session();
       for (const listener of this.#listeners) listener.onFound?.(session);
     }
@@ -237,7 +238,7 @@ export class FleetServer implements Fleet {
     agent.connection = null;
     agent.lostCause = error.message;
     agent.hasGoneSilent = error.code === "TIMED_OUT";
-    agent.isFound = false;
+    agent.isAnnounced = false;
     if (this.#stopping.signal.aborted) return;
     this.#observers.delete(agent.hello.id);
     this.#publisher.sendAssignments(this.#plan.setAgent(agent.hello.id, agent.toPlannedAgent()));
@@ -249,7 +250,7 @@ export class FleetServer implements Fleet {
   /** A stream worker has received an unchanged heartbeat. Returns whether the last acknowledgement is still valid. */
   #onRepeatedHeartbeat(agent: FleetAgent, connection: AgentConnection): boolean {
     if (agent.connection !== connection) return false;
-    agent.lastHeardMs = this.#options.clock.monotonicMs();
+    agent.lastMessageAtMs = this.#options.clock.monotonicMs();
     if (connection.hasAcknowledged(agent.lastSequence, this.#options.hasLeader())) return true;
     agent.acknowledge();
     return false;
@@ -263,7 +264,7 @@ export class FleetServer implements Fleet {
     return Math.min(heartbeatMaxMs, Math.max(heartbeatMinMs, agents * heartbeatPerAgentMs));
   }
 
-  /** `applied` is null if a snapshot replaced the state. */
+  /** Updates the agents after a state change. `applied` is null if a snapshot replaced the state. */
   #onStateChange(applied: AppliedEntry | null): void {
     if (applied === null) {
       // The snapshot may include removals whose log entries this coordinator never received.
@@ -283,7 +284,7 @@ export class FleetServer implements Fleet {
     this.#connectionOf(agentId)?.end(error);
   }
 
-  /** Drops an agent that was removed or has been lost for long. One that has just reconnected stays, as a new agent. */
+  /** Drops a removed or long-lost agent from memory, unless it is connected. */
   #forget(agentId: string): void {
     if (this.#agents.get(agentId)?.connection !== null) return;
     this.#agents.delete(agentId);

@@ -33,13 +33,13 @@ export class FleetAgent {
   selfDoubt: ObserverOverload = NOT_OVERLOADED;
   fileTrouble: FileTrouble | null = null;
   proxyHealth: ReadonlyMap<string, ProxyHealth> = new Map();
-  /** See `AgentSession`. */
+  /** The Redis servers that the agent can fence. Null until it has reported them. */
   guards: readonly NodeKey[] | null = null;
-  /** Undefined if the agent has not reported its pool servers since it started. */
+  /** The state of the agent's pool servers, by server ID. Undefined until its first report since it started. */
   poolServers: ReadonlyMap<string, PoolServerReport> | undefined;
-  lastHeardMs: number;
+  lastMessageAtMs: number;
   /** `onFound` was called for this agent, and `onLost` has not been called since. */
-  isFound = false;
+  isAnnounced = false;
   heartbeatIntervalMs = 0;
   certificate: AgentSession["certificate"] | undefined;
   /** Sequence number of the newest batch received. */
@@ -59,7 +59,7 @@ export class FleetAgent {
   constructor(hello: AgentHello, location: VerifiedLocation, nowMs: number) {
     this.hello = hello;
     this.location = location;
-    this.lastHeardMs = nowMs;
+    this.lastMessageAtMs = nowMs;
   }
 
   /**
@@ -86,7 +86,7 @@ export class FleetAgent {
     this.connection = connection;
     this.lostCause = "";
     this.hasGoneSilent = false;
-    this.lastHeardMs = nowMs;
+    this.lastMessageAtMs = nowMs;
     this.#unacknowledged = 0;
     this.#hasConnected = true;
     return receivedSequence;
@@ -120,7 +120,7 @@ export class FleetAgent {
     return { reports, missing };
   }
 
-  /** The acknowledgement proves that this coordinator is alive. @throws the same as `receiveBatch`. */
+  /** Stores and acknowledges a heartbeat, which proves this coordinator alive. @throws as `receiveBatch` does. */
   receiveHeartbeat(heartbeat: Heartbeat): void {
     this.selfDoubt = {
       level: Math.min(8, heartbeat.selfDoubt),
@@ -128,8 +128,8 @@ export class FleetAgent {
       loopDelayP99Ms: fromDuration(heartbeat.loopDelayP99Ms, "a heartbeat's loop delay"),
       cpuPressure: heartbeat.cpuPressure,
     };
-    this.fileTrouble = decodeFileTrouble(heartbeat.fileTrouble, this.lastHeardMs);
-    this.proxyHealth = proxyHealthsFromWire(heartbeat.proxies, this.lastHeardMs);
+    this.fileTrouble = decodeFileTrouble(heartbeat.fileTrouble, this.lastMessageAtMs);
+    this.proxyHealth = proxyHealthsFromWire(heartbeat.proxies, this.lastMessageAtMs);
     this.poolServers = decodePoolReports(heartbeat.poolWords);
     this.acknowledge();
   }
@@ -139,7 +139,7 @@ export class FleetAgent {
     this.connection?.acknowledge(this.lastSequence);
   }
 
-  /** Builds the message that updates the agent to `assignment`. Null if the agent already has it. */
+  /** Builds the message that updates the agent to `assignment`, and records it as sent. Null if nothing changed. */
   nextAssignment(assignment: ReadonlyMap<NodeKey, ScheduledNode>, stateIndex: number): AgentResponse | null {
     const isFull = this.#sentRevision === 0;
     const { changed, removed } = diffAssignments(this.#sentAssignment, assignment);
@@ -200,7 +200,7 @@ export class FleetAgent {
       isConnected: this.connection !== null,
       lostCause: this.lostCause,
       hasGoneSilent: this.hasGoneSilent,
-      lastHeartbeatMs: this.lastHeardMs,
+      lastHeartbeatMs: this.lastMessageAtMs,
       selfDoubt: this.selfDoubt,
       fileTrouble: this.fileTrouble,
       proxies: proxies.map(({ balancer }) => balancer),

@@ -34,7 +34,7 @@ export class AssignmentPlan {
   readonly #agents = new Map<string, PlannedAgent>();
   readonly #byHost = new GroupedMap<string, PlannedAgent>();
   readonly #byNetwork = new GroupedMap<string, PlannedAgent>();
-  /** Connected here, but lost by the leader. Another agent may declare their nodes in an entry that omits them. */
+  /** Agents connected here that the leader considers lost. Another agent's declaration may take their nodes. */
   readonly #lostByLeader = new Set<string>();
   /** Nodes that no agent has declared, by host. Null after a change, and rebuilt on demand. */
   #undeclared: Map<string, NodeKey[]> | null = null;
@@ -160,9 +160,10 @@ export class AssignmentPlan {
       return null;
     const candidates =
       host === LOCAL_HOST ? this.#byNetwork.of(this.#networkIdentity) : this.#byHost.of(host);
-    let first: PlannedAgent | null = null;
-    for (const agent of candidates.values()) if (first === null || isPreferred(agent, first)) first = agent;
-    return first?.id ?? null;
+    let preferred: PlannedAgent | null = null;
+    for (const agent of candidates.values())
+      if (preferred === null || isPreferred(agent, preferred)) preferred = agent;
+    return preferred?.id ?? null;
   }
 
   #hostsOf(agent: PlannedAgent): readonly string[] {
@@ -238,10 +239,10 @@ export function networkScopeOf(
 }
 
 /** The network of the configuration's loopback addresses. Null if the coordinators are in different networks. */
-function commonNetwork({ members }: Pick<StateView, "members">, own: string): string | null {
+function commonNetwork({ members }: Pick<StateView, "members">, ownNetwork: string): string | null {
   for (const { removedAtMs, networkIdentity } of members.values())
-    if (removedAtMs === null && networkIdentity !== own) return null;
-  return own;
+    if (removedAtMs === null && networkIdentity !== ownNetwork) return null;
+  return ownNetwork;
 }
 
 type AssignmentDiff = {
@@ -272,8 +273,8 @@ function isPreferred(one: PlannedAgent, other: PlannedAgent): boolean {
 }
 
 /**
- * Null if the node's cluster is not configured or has no checks. A declared node is assigned even without checks, so
- * that its agent knows that the server is still a node and must not be stopped yet.
+ * What the local agent needs to check a node. Null if the cluster is not configured or has no checks, except that a
+ * declared node is assigned even without checks, so that its agent does not stop the server yet.
  */
 function scheduledNode(state: PlanState, record: NodeRecord): ScheduledNode | null {
   const cluster = clusterConfig(state, record.cluster);
@@ -310,7 +311,7 @@ function verifiedHostsOf({ addresses, host }: PlannedAgent): readonly string[] {
   return nonLoopbackHosts([...addresses, host]);
 }
 
-/** An agent that claimed a loopback address would be assigned nodes of another machine. */
+/** Canonical hosts without loopback ones: an agent that claimed one would be assigned another machine's nodes. */
 function nonLoopbackHosts(claimed: readonly string[]): readonly string[] {
   return claimed.filter((host) => host !== "" && !isLoopbackHost(host)).map(canonicalHost);
 }

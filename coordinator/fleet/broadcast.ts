@@ -1,8 +1,8 @@
 import type { Clock } from "../../common/async/clock.js";
 
-/** Listeners notified without yielding to the event loop. A batch takes a few milliseconds. */
+/** The number of listeners notified before yielding to the event loop. A batch takes a few milliseconds. */
 const BATCH_SIZE = 200;
-/** The pause between two rounds, as a multiple of the first round's duration. */
+/** The pause after a round, as a multiple of that round's duration. */
 const PAUSE_FACTOR = 4;
 const PAUSE_MAX_MS = 5_000;
 

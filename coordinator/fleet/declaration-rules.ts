@@ -5,7 +5,7 @@ import { matchesName } from "../state/name-pattern.js";
 import type { StateView } from "../state/model.js";
 import { clusterConfig, clusterNodes, quoteList } from "../state/state.js";
 
-/** An agent that declares nodes. */
+/** An agent that declares nodes, that is, registers the servers on its host as nodes of a cluster. */
 export type Declarer = {
   readonly id: string;
   /** The agent connected over TLS. Otherwise it uses the local socket of the coordinator's operator, and is trusted. */
@@ -25,7 +25,7 @@ export function mayAccessCluster({ clusters }: Pick<Declarer, "clusters">, clust
  */
 export type DeclarationObstacle = "noCluster" | "notAllowed" | "notCertified" | "taken";
 
-/** Null if the node is accepted. */
+/** Why the agent may not declare this node. Null if it may. */
 export function obstacleTo(
   state: Pick<StateView, "config" | "nodes" | "agents" | "poolServers">,
   agent: Declarer,

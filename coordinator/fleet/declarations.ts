@@ -51,7 +51,7 @@ export class Declarations {
         command?.type === "removeAgent"
       )
         for (const agentId of this.#loggedWaiting.keys())
-          if (this.#logWaiting(agentId)) void this.#commit(agentId);
+          if (this.#logWaitingIfChanged(agentId)) void this.#commit(agentId);
     });
   }
 
@@ -61,7 +61,7 @@ export class Declarations {
     void this.#commit(agent.id);
   }
 
-  /** Call this when the coordinator becomes the leader. */
+  /** Commits every agent's latest declaration. Call this when the coordinator becomes the leader. */
   commitAll(): void {
     for (const agentId of this.#latest.keys()) void this.#commit(agentId);
   }
@@ -95,7 +95,7 @@ export class Declarations {
       ),
     );
     for (const [agentId, { nodes }] of this.#latest) {
-      const hasWaitingChanged = this.#logWaiting(agentId);
+      const hasWaitingChanged = this.#logWaitingIfChanged(agentId);
       if (hasWaitingChanged || nodes.some((node) => added.has(node.cluster) || removed.has(nodeKey(node))))
         void this.#commit(agentId);
     }
@@ -111,7 +111,7 @@ export class Declarations {
       !log.leadership().isLeader
     )
       return;
-    this.#logWaiting(agentId);
+    this.#logWaitingIfChanged(agentId);
     const nodes = this.#acceptedNodes(declaration);
     if (isCommitted(replica.state, agentId, nodes)) return;
     this.#inFlight.add(agentId);
@@ -138,7 +138,7 @@ export class Declarations {
   }
 
   /** On the leader, logs the agent's waiting nodes if they or their obstacles changed. Returns whether they did. */
-  #logWaiting(agentId: string): boolean {
+  #logWaitingIfChanged(agentId: string): boolean {
     const { log, logger } = this.#options;
     const waiting = this.waitingOf(agentId);
     const summary = waiting.map((node) => `${nodeKey(node)} ${node.obstacle}`).join(", ");

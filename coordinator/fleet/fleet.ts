@@ -22,7 +22,7 @@ export type AgentSession = {
   readonly networkIdentity: string;
   /** How long an update of each proxy may take. Key: balancer. Milliseconds. */
   readonly updateTimeouts?: ReadonlyMap<string, number> | undefined;
-  /** As the agent reports them, unverified: for display only. */
+  /** The addresses of the agent's host as it reports them, unverified: for display only. */
   readonly addresses?: readonly string[];
   readonly formerAddresses?: readonly string[];
   readonly isConnected: boolean;
@@ -38,13 +38,13 @@ export type AgentSession = {
   readonly fileTrouble?: FileTrouble | null;
   /** The certificate of the agent's connection. Absent without TLS. */
   readonly certificate?: Pick<Certificate, "notBeforeMs" | "notAfterMs">;
-  /** See `Declarer` for this field and `clusters`. */
+  /** Whether the agent connected over TLS. `clusters`: those that its certificate covers, absent if all. */
   readonly isCertified?: boolean;
   readonly clusters?: readonly string[];
   readonly proxies: readonly string[];
   /** Names of the commands that triggers may run on the agent's host. */
   readonly commands?: readonly string[];
-  /** As last reported by the agent. Key: balancer. */
+  /** The health of the agent's proxies, as last reported. Key: balancer. */
   readonly proxyHealth?: ReadonlyMap<string, ProxyHealth>;
   /** The Redis servers that the agent can fence. Null or absent until it has reported them. */
   readonly guards?: readonly NodeKey[] | null;
@@ -58,10 +58,11 @@ export type FleetListener = {
   /** `takenAtMs` is on this coordinator's monotonic clock: the time of arrival minus the report's age. */
   readonly onReports?: (agentId: string, reports: readonly ObservationReport[]) => void;
   readonly onHeartbeat?: (agentId: string, overload: ObserverOverload) => void;
+  /** Called when an agent connects, and again if it reconnects with a changed description. */
   readonly onFound?: (session: AgentSession) => void;
   readonly onLost?: (session: AgentSession, cause: string) => void;
   readonly onApplied?: (agentId: string, outcome: ApplyOutcome) => void;
-  /** `nodes` includes only those whose local agent is the sender. */
+  /** An agent requests write leases for Redis servers. `nodes` has only those whose local agent is the sender. */
   readonly onLeaseRequest?: (agentId: string, askedAtMs: number, nodes: readonly GuardedNode[]) => void;
   /** Called for each new stream, even one that replaces another. Messages in flight on the old stream may be lost. */
   readonly onStream?: (agentId: string) => void;
@@ -79,7 +80,7 @@ export interface Fleet {
   remoteObserversOf(node: NodeRef): readonly ObserverCandidate[];
   /** Asks an agent to check a node immediately. Does nothing if the agent is not connected. */
   probe(agentId: string, node: ScheduledNode, durationMs: number): void;
-  /** Sends a bundle to an agent. Returns false if it is not connected. The outcome arrives at `onApplied`. */
+  /** Sends an agent rendered proxy files. False if it is not connected. The outcome arrives at `onApplied`. */
   apply(agentId: string, bundle: Bundle): boolean;
   /** Tells an agent which of its Redis servers may accept writes. Does nothing if it is not connected. */
   lease(agentId: string, lease: LeaseResponse): void;

@@ -5,7 +5,7 @@ import type { NodeRef } from "../../common/model/node.js";
 /** An agent that could check a node remotely. */
 export type ObserverCandidate = {
   readonly id: string;
-  /** Empty if unknown. Such agents do not count as sharing a zone. */
+  /** The agent's failure zone. Empty if unknown; such agents do not count as sharing a zone. */
   readonly zone: string;
 };
 
@@ -46,33 +46,33 @@ export function chooseObservers(node: NodeRef, candidates: readonly ObserverCand
 
 /** Enough candidates for one node to include agents of every zone. */
 const CANDIDATES_MIN = 64;
-const ARCS = 128;
+const RING_SEGMENTS = 128;
 
 /** A hash ring of agents, which finds the observer candidates for a node without scanning the whole fleet. */
 export class ObserverRing<Agent> {
-  readonly #arcs = new GroupedMap<string, Agent>();
+  readonly #segments = new GroupedMap<string, Agent>();
 
   set(id: string, agent: Agent): void {
-    this.#arcs.set(arcOf(id, 0), id, agent);
+    this.#segments.set(segmentOf(id, 0), id, agent);
   }
 
   delete(id: string): void {
-    this.#arcs.delete(arcOf(id, 0), id);
+    this.#segments.delete(segmentOf(id, 0), id);
   }
 
   /** The eligible agents that follow the node on the ring (all, in a small fleet), regardless of insertion order. */
   near(node: NodeRef, isEligible: (agent: Agent) => boolean): readonly Agent[] {
     const candidates: Agent[] = [];
     const key = nodeKey(node);
-    for (let step = 0; step < ARCS && candidates.length < CANDIDATES_MIN; step++)
-      for (const agent of this.#arcs.of(arcOf(key, step)).values())
+    for (let step = 0; step < RING_SEGMENTS && candidates.length < CANDIDATES_MIN; step++)
+      for (const agent of this.#segments.of(segmentOf(key, step)).values())
         if (isEligible(agent)) candidates.push(agent);
     return candidates;
   }
 }
 
-function arcOf(name: string, step: number): string {
-  return String((mixBits(hashOf(name)) + step) % ARCS);
+function segmentOf(name: string, step: number): string {
+  return String((mixBits(hashOf(name)) + step) % RING_SEGMENTS);
 }
 
 type Ranked = { readonly id: string; readonly rank: number };

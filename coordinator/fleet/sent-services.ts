@@ -30,17 +30,17 @@ export class SentServices {
   next(position: FencingToken, all: Services): AgentResponse | null {
     if (all === this.#lastUnfiltered) return null;
     this.#lastUnfiltered = all;
-    const services = this.#visible(all);
+    const services = this.#accessibleServices(all);
     // When a coordinator stops, thousands of agents reconnect that are already up to date.
     if (this.#lastSent === undefined)
       this.#lastSent =
         this.#knownDigest !== "" && servicesDigest(services) === this.#knownDigest ? services : null;
-    const response = responseOf(position, this.#lastSent, services);
+    const response = cachedResponse(position, this.#lastSent, services);
     this.#lastSent = services;
     return response;
   }
 
-  #visible(all: Services): Services {
+  #accessibleServices(all: Services): Services {
     if (this.#agent.clusters === undefined) return all;
     return new Map([...all].filter(([cluster]) => mayAccessCluster(this.#agent, cluster)));
   }
@@ -53,7 +53,11 @@ const responseCache = new WeakMap<
 >();
 const NO_SERVICES = {};
 
-function responseOf(position: FencingToken, before: Services | null, after: Services): AgentResponse | null {
+function cachedResponse(
+  position: FencingToken,
+  before: Services | null,
+  after: Services,
+): AgentResponse | null {
   const byPrevious = responseCache.get(after) ?? new WeakMap();
   responseCache.set(after, byPrevious);
   const cached = byPrevious.get(before ?? NO_SERVICES);

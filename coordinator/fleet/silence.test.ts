@@ -10,7 +10,7 @@ test("a coordinator that stalled for hours times out no agent for it, and detect
   let stalledMs = 0;
   const monotonicMs = (): number => clock.monotonicMs() + stalledMs;
   const agent = (): FleetAgent =>
-    ({ lastHeardMs: monotonicMs(), heartbeatIntervalMs: 1_000, connection: {} }) as FleetAgent;
+    ({ lastMessageAtMs: monotonicMs(), heartbeatIntervalMs: 1_000, connection: {} }) as FleetAgent;
   const [early, late] = [agent(), agent()];
   const silent: FleetAgent[] = [];
   const stop = watchSilence(
@@ -28,11 +28,11 @@ test("a coordinator that stalled for hours times out no agent for it, and detect
 
   stalledMs = 7_200_000;
   // This agent's message is read before the watch runs.
-  late.lastHeardMs = monotonicMs();
+  late.lastMessageAtMs = monotonicMs();
   await clock.advance(FLEET_TUNING.heartbeatMinMs);
 
   assert.equal(silent.length, 0);
-  assert.ok(late.lastHeardMs <= monotonicMs());
+  assert.ok(late.lastMessageAtMs <= monotonicMs());
 
   await clock.advance((FLEET_TUNING.heartbeatsMissed + 2) * 1_000);
 

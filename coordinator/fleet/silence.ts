@@ -27,9 +27,9 @@ export function watchSilence(
     const extensionMs = stalledMs(nowMs - lastCheckMs, intervalMs);
     lastCheckMs = nowMs;
     for (const agent of [...agents()]) {
-      // Capped at now for an agent heard since the stall. Otherwise its next silence would be detected late.
-      agent.lastHeardMs = Math.min(nowMs, agent.lastHeardMs + extensionMs);
-      const silentMs = nowMs - agent.lastHeardMs;
+      // Capped at now if a message arrived since the stall. Otherwise the next silence would be detected late.
+      agent.lastMessageAtMs = Math.min(nowMs, agent.lastMessageAtMs + extensionMs);
+      const silentMs = nowMs - agent.lastMessageAtMs;
       if (agent.connection === null) {
         if (silentMs > tuning.forgetAfterMs) onForgotten(agent);
       } else if (silentMs > tuning.heartbeatsMissed * agent.heartbeatIntervalMs) {

@@ -1,4 +1,4 @@
-type Closer = (end: { readonly hasStarted: boolean }) => Promise<void> | void;
+type Closer = (outcome: { readonly hasStarted: boolean }) => Promise<void> | void;
 
 /** Cleanup functions, run in reverse order because a component may depend on those started before it. */
 export class Closers {
@@ -8,7 +8,7 @@ export class Closers {
     this.#closers.push(closer);
   }
 
-  async close(end = { hasStarted: true }): Promise<void> {
-    for (const closer of this.#closers.splice(0).reverse()) await closer(end);
+  async close(outcome = { hasStarted: true }): Promise<void> {
+    for (const closer of this.#closers.splice(0).reverse()) await closer(outcome);
   }
 }

@@ -23,11 +23,11 @@ import { clusterNodes } from "../state/state.js";
 export type ConfigFileSyncOptions = {
   readonly coordinatorId: string;
   readonly directory: string;
-  /** Null if the configuration does not come from a file and is never reloaded. */
+  /** Rereads and parses the file. Null if the configuration does not come from a file and is never reloaded. */
   readonly source: ConfigFileSource | null;
   /** This is the only coordinator, so no other coordinator's file can have been applied. */
   readonly isAlone: boolean;
-  /** See `ControlContext`. */
+  /** The extension modules that the configuration may refer to. See `ControlContext`. */
   readonly extensions: Readonly<Record<string, string>>;
   readonly replica: Replica;
   readonly clock: Clock;
@@ -50,33 +50,33 @@ const ATTEMPTS_MAX = 10;
  */
 export class ConfigFileSync {
   readonly #options: ConfigFileSyncOptions;
-  readonly #trouble: FileTroubleTracker;
+  readonly #problemTracker: FileTroubleTracker;
 
   constructor(options: ConfigFileSyncOptions) {
     const { source, replica, clock } = options;
     this.#options = options;
-    this.#trouble = new FileTroubleTracker({
+    this.#problemTracker = new FileTroubleTracker({
       path: source?.path ?? null,
-      matchesRunning: () => this.#isSettled(),
+      matchesRunning: () => this.#recheckFile(),
       revision: () => replica.state.config.revision,
       clock,
     });
   }
 
   /** Why the file is not applied. Null if there is no problem. */
-  get trouble(): FileTrouble | null {
-    return this.#trouble.current;
+  get fileProblem(): FileTrouble | null {
+    return this.#problemTracker.current;
   }
 
   recordRejection(error: unknown): void {
-    this.#trouble.recordRejection(error);
+    this.#problemTracker.recordRejection(error);
   }
 
   close(): void {
-    this.#trouble.close();
+    this.#problemTracker.close();
   }
 
-  /** Retries until a leader responds. Never rejects: if the file is refused, the running configuration stays. */
+  /** Applies the file, retrying until a leader responds. Never rejects: a refused file changes nothing. */
   async applyAtStart(file: ConfigFile): Promise<void> {
     const { clock, logger, signal } = this.#options;
     let lastLogged = "";
@@ -100,6 +100,7 @@ export class ConfigFileSync {
   }
 
   /**
+   * Applies the file's edits. `isAgreed`: the operator has confirmed large removals.
    * @returns Whether the running configuration changed.
    * @throws FileRefused if the file cannot be applied as it is; ClusterduckError while there is no leader.
    */
@@ -120,7 +121,7 @@ export class ConfigFileSync {
       logger.warn("config.file_differs", { message });
     }
     if (seen?.hash !== hash) await this.#writeSeen({ hash, text: file.text });
-    this.#trouble.clear();
+    this.#problemTracker.clear();
     return hasChanged;
   }
 
@@ -130,8 +131,8 @@ export class ConfigFileSync {
       const { revision, yaml, value } = replica.state.config;
       const next = await this.#merge(file, base, yaml);
       if (configHashOf(next.config.replicated) === configHashOf(value)) return false;
-      const losses = isAgreed ? [] : this.#lossesOf(next);
-      if (losses.length > 0) throw this.#confirmationError(losses);
+      const removals = isAgreed ? [] : this.#removalsToConfirm(next);
+      if (removals.length > 0) throw this.#confirmationError(removals);
       if (await this.#propose(next, file, revision)) return true;
     }
     throw new ClusterduckError(
@@ -140,8 +141,8 @@ export class ConfigFileSync {
     );
   }
 
-  /** Older versions read a top-level `x-` key that holds anchors as a cluster. Without nodes, it is no loss. */
-  #lossesOf({ text, config: { replicated } }: ConfigFile): readonly string[] {
+  /** The removals that need confirmation. An empty `x-` anchor key that older versions read as a cluster is exempt. */
+  #removalsToConfirm({ text, config: { replicated } }: ConfigFile): readonly string[] {
     const { state } = this.#options.replica;
     const empty = Object.entries(state.config.value.clusters).filter(
       ([name]) => isExtensionKey(name) && clusterNodes(state, name).length === 0,
@@ -152,13 +153,13 @@ export class ConfigFileSync {
     return configLossesOf(state, { ...replicated, clusters: { ...exempt, ...replicated.clusters } });
   }
 
-  /** @throws FileRefused */
+  /** Three-way merge of the file and the running `yaml`, from the last applied text `base`. @throws FileRefused */
   async #merge(file: ConfigFile, base: string, yaml: string): Promise<ConfigFile> {
     const { source } = this.#options;
     const merged = mergeConfigs({ base, ours: file.text, theirs: yaml });
     if (merged.kind === "conflict") {
-      const places = merged.paths.join(", ");
-      const message = `Cannot apply the file: ${places} changed both in the file and in the running configuration (through duckctl config apply or another coordinator's file). The running configuration is unchanged`;
+      const conflictingKeys = merged.paths.join(", ");
+      const message = `Cannot apply the file: ${conflictingKeys} changed both in the file and in the running configuration (through duckctl config apply or another coordinator's file). The running configuration is unchanged`;
       throw new FileRefused("CONFLICT", message, { hint: this.#conflictHint() });
     }
     if (merged.text === file.text || source === null) return file;
@@ -205,11 +206,11 @@ export class ConfigFileSync {
     throw new FileRefused("CONFLICT", `Cannot apply the file: ${result.message}`);
   }
 
-  #confirmationError(losses: readonly string[]): FileRefused {
+  #confirmationError(removals: readonly string[]): FileRefused {
     const path = this.#options.source?.path ?? "FILE";
     return new FileRefused(
       "INVALID_ARGUMENT",
-      `The file was not applied, because it needs confirmation: it removes ${losses.join(", ")}`,
+      `The file was not applied, because it needs confirmation: it removes ${removals.join(", ")}`,
       { hint: `To confirm: duck-coordinator reload --yes -c ${path}` },
     );
   }
@@ -219,8 +220,8 @@ export class ConfigFileSync {
     return `Compare them with \`duckctl config diff ${path}\`. Then apply the file with \`duckctl config apply ${path}\`, or undo your edit to keep the running configuration`;
   }
 
-  /** Rereads the file. Returns whether it equals its last applied version or the running configuration. */
-  async #isSettled(): Promise<boolean> {
+  /** Rereads the file. True if it equals its last applied version, or the running one (then it is marked as seen). */
+  async #recheckFile(): Promise<boolean> {
     const { source, replica } = this.#options;
     if (source === null) return false;
     const file = await source.read();

@@ -57,7 +57,7 @@ type ControlLoopOptions = {
   readonly identity: OwnIdentity;
   /** Null until the tier services have started (they depend on the loops), and for a standalone coordinator. */
   readonly tier: () => TierHooks | null;
-  /** See `RunningServers.headline`. The servers start after the loops. */
+  /** The web UI's status headline. A function, because the servers that compute it start after the loops. */
   readonly headline: (afterIndex: number) => string;
 };
 
@@ -190,7 +190,7 @@ function startFleet(
 ): FleetServer {
   const { replica, log } = opened;
   const { id, version, networkIdentity } = identity.self();
-  const { agentHeartbeatMs: everyMs } = options.file.config.coordinator;
+  const { agentHeartbeatMs: heartbeatMs } = options.file.config.coordinator;
   return new FleetServer({
     coordinatorId: id,
     version,
@@ -208,7 +208,7 @@ function startFleet(
     onDeclared: (agent, nodes) => declarations.declare(agent, nodes),
     clock: options.clock,
     logger: options.logger.child("agents"),
-    tuning: everyMs === null ? {} : { heartbeatMinMs: everyMs, heartbeatMaxMs: everyMs },
+    tuning: heartbeatMs === null ? {} : { heartbeatMinMs: heartbeatMs, heartbeatMaxMs: heartbeatMs },
   });
 }
 

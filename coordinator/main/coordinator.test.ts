@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { VirtualClock } from "../../test/support/virtual-clock.js";
 import { fakeReplica, nodeRecord } from "../../test/support/fake-replica.js";
-import { firstStates } from "./coordinator.js";
+import { waitForFirstStates } from "./coordinator.js";
 
 const LIMIT_MS = 10_000;
 const KEY = "web/127.0.0.1:2";
@@ -17,7 +17,7 @@ function fixture() {
     ],
   );
   const stopping = new AbortController();
-  const states = firstStates(replica, clock, LIMIT_MS, stopping.signal);
+  const states = waitForFirstStates(replica, clock, LIMIT_MS, stopping.signal);
   let outcome: string | null = null;
   void states.then(
     (nodes) => (outcome = nodes.map(({ addr }) => addr).join(" ")),

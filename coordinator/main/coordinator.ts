@@ -32,8 +32,8 @@ export type RunningCoordinator = {
   readonly grpcAddress: string;
   /** Null if HTTP is off. */
   readonly httpAddress: string | null;
-  /** See `firstStates` below. @throws if the coordinator stops meanwhile. */
-  readonly firstStates: (limitMs: number) => Promise<readonly NodeRef[]>;
+  /** Waits until every node has a state, and returns those without one. @throws if the coordinator stops meanwhile. */
+  readonly waitForFirstStates: (limitMs: number) => Promise<readonly NodeRef[]>;
   /**
    * Applies a file: clusters and load balancers immediately, process settings at the next start.
    * @throws ClusterduckError if the file is refused, for example for large removals without `isAgreed`.
@@ -94,13 +94,13 @@ async function start(options: CoordinatorOptions, closers: Closers): Promise<Run
   const headline = (afterIndex: number): string => servers?.headline(afterIndex) ?? "";
   const loops = startControlLoops({ options, opened, identity, tier: () => tier, headline }, closers);
   const fileTroubles = (): ReadonlyMap<string, FileTrouble> => {
-    const own = configSync.trouble;
+    const own = configSync.fileProblem;
     return new Map([...(own === null ? [] : [[config.id, own] as const]), ...(tier?.fileTroubles() ?? [])]);
   };
   const localProxies = (): ReadonlyMap<string, ReportedProxies> => tier?.localProxies() ?? new Map();
   servers = await startServers({ options, opened, loops, identity, fileTroubles, localProxies }, closers);
   if (membership !== null) {
-    const fileTrouble = (): FileTrouble | null => configSync.trouble;
+    const fileTrouble = (): FileTrouble | null => configSync.fileProblem;
     tier = await startTier({ options, opened, membership, loops, servers, identity, fileTrouble }, closers);
     void configSync.applyAtStart(file);
     persistClusterId(config.dataDir, membership.file, replica, logger);
@@ -127,7 +127,7 @@ async function start(options: CoordinatorOptions, closers: Closers): Promise<Run
     id: config.id,
     grpcAddress: servers.grpcAddress,
     httpAddress: servers.httpAddress,
-    firstStates: (limitMs) => firstStates(replica, clock, limitMs, stopping.signal),
+    waitForFirstStates: (limitMs) => waitForFirstStates(replica, clock, limitMs, stopping.signal),
     reload: async (next, consent) => {
       // If the TLS paths changed, the old files may be gone. The new ones are read at the next start.
       if (isDeepStrictEqual(next.config.coordinator.tls, config.tls)) await tls?.reload();
@@ -153,7 +153,7 @@ async function start(options: CoordinatorOptions, closers: Closers): Promise<Run
   };
 }
 
-/** Avoids an election timeout at a planned stop. Never rejects. */
+/** Transfers leadership at a planned stop, which avoids an election timeout. Never rejects. */
 async function transferLeadership(log: ReplicatedLog, logger: Logger): Promise<void> {
   const others = log.members().length - 1;
   if (!log.leadership().isLeader || others < 1) return;
@@ -165,7 +165,7 @@ async function transferLeadership(log: ReplicatedLog, logger: Logger): Promise<v
   }
 }
 
-/** A formerly standalone coordinator has the cluster ID only in its log. This copies it to the tier file. */
+/** Copies the installation's ID to the tier file. A formerly standalone coordinator has it only in its log. */
 function persistClusterId(dir: string, file: TierFile, replica: Replica, logger: Logger): void {
   if (file.clusterId !== "") return;
   let isDone = false;
@@ -186,7 +186,7 @@ function persistClusterId(dir: string, file: TierFile, replica: Replica, logger:
  * Waits up to `limitMs` until every node has a decided state, and returns the nodes that still have none.
  * @throws the signal's reason if it aborts.
  */
-export function firstStates(
+export function waitForFirstStates(
   replica: Pick<Replica, "state" | "onApplied" | "onReplaced">,
   clock: Pick<Clock, "after">,
   limitMs: number,

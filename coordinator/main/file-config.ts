@@ -1,3 +1,4 @@
+/** Types and hashing for the coordinator's configuration file. */
 import { createHash } from "node:crypto";
 
 import type { FileConfig, ReplicatedConfig } from "../../common/config/model.js";

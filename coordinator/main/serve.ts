@@ -129,11 +129,11 @@ export async function startServers(parts: ServerOptions, closers: Closers): Prom
     // `duckctl config apply` must be able to send the largest valid file.
     messageBytesMax: CONFIG_LIMITS.fileBytes + MESSAGE_FRAME_BYTES,
   };
-  const wanted = (): number => config.streamWorkers ?? defaultWorkerCount(replica.state.agents.size);
+  const maxWorkers = (): number => config.streamWorkers ?? defaultWorkerCount(replica.state.agents.size);
   const streams =
     tls === null
       ? undefined
-      : new StreamWorkers({ ...grpcOptions, tls, clock, wanted, serve: loops.fleet.serve });
+      : new StreamWorkers({ ...grpcOptions, tls, clock, maxWorkers, serve: loops.fleet.serve });
   closers.add(() => streams?.close());
   const server = await createGrpcServer({
     ...grpcOptions,

@@ -30,7 +30,7 @@ export class StreamRelay {
   #unsentBytes = 0;
   readonly #trustedFingerprints = new Set<string>();
   /** Callers waiting for the coordinator to validate a certificate. Key: fingerprint. */
-  readonly #inquiries = new Map<string, (() => void)[]>();
+  readonly #pendingValidations = new Map<string, (() => void)[]>();
   #server: RelayServer | null = null;
   readonly #tlsListeners = new Set<(material: TlsMaterial) => void>();
 
@@ -49,8 +49,8 @@ export class StreamRelay {
   handle(ipc: ToWorker, socket: Socket | undefined): void {
     switch (ipc[0]) {
       case "message": {
-        const [, id, bytes, isAwaited] = ipc;
-        const onWritten = isAwaited ? () => this.#batcher.add(["taken", id]) : undefined;
+        const [, id, bytes, needsAck] = ipc;
+        const onWritten = needsAck ? () => this.#batcher.add(["taken", id]) : undefined;
         const call = this.#calls.get(id);
         call?.filter.recordResponse(bytes);
         return void call?.stream.write(bytes, onWritten);
@@ -77,15 +77,15 @@ export class StreamRelay {
     }
   }
 
-  /** Skipped if the agent has unread messages, which equally prove that the coordinator is alive. */
+  /** Resends the last acknowledgement, unless unread messages already prove that the coordinator is alive. */
   #repeatAcknowledgement(id: number): void {
     const call = this.#calls.get(id);
     if (call?.stream.writableLength === 0 && call.filter.lastAcknowledgement !== null)
       call.stream.write(call.filter.lastAcknowledgement);
   }
 
-  async #configure({ material: texts, names, messageBytesMax }: WorkerSettings): Promise<void> {
-    const material = await readTlsMaterial(texts, {});
+  async #configure({ material: pems, names, messageBytesMax }: WorkerSettings): Promise<void> {
+    const material = await readTlsMaterial(pems, {});
     for (const listener of this.#tlsListeners) listener(material);
     if (this.#server !== null) return;
     const onChange = (listener: (material: TlsMaterial) => void) => {
@@ -100,7 +100,7 @@ export class StreamRelay {
       messageBytesMax,
       logger: forwardingLogger((...line) => this.#batcher.add(["log", ...line])),
       vouchFor: ({ fingerprint }) => this.#trustedFingerprints.has(fingerprint),
-      prepareVouch: (certificate) => this.#prepareVouch(certificate),
+      prepareVouch: (certificate) => this.#requestValidation(certificate),
       onCall: (call) => this.#relay(call),
     });
     this.#batcher.add(["ready"]);
@@ -114,9 +114,9 @@ export class StreamRelay {
     this.#server?.take(socket);
   }
 
-  #prepareVouch({ identity, fingerprint, notBeforeMs, notAfterMs }: CertificateSummary): Promise<void> {
-    const waiting = this.#inquiries.get(fingerprint) ?? [];
-    this.#inquiries.set(fingerprint, waiting);
+  #requestValidation({ identity, fingerprint, notBeforeMs, notAfterMs }: CertificateSummary): Promise<void> {
+    const waiting = this.#pendingValidations.get(fingerprint) ?? [];
+    this.#pendingValidations.set(fingerprint, waiting);
     this.#batcher.add(["inquiry", { identity, fingerprint, notBeforeMs, notAfterMs }]);
     return new Promise((resolve) => void waiting.push(resolve));
   }
@@ -124,8 +124,8 @@ export class StreamRelay {
   #setTrusted(fingerprint: string, isTrusted: boolean): void {
     if (isTrusted) this.#trustedFingerprints.add(fingerprint);
     else this.#trustedFingerprints.delete(fingerprint);
-    for (const resolve of this.#inquiries.get(fingerprint) ?? []) resolve();
-    this.#inquiries.delete(fingerprint);
+    for (const resolve of this.#pendingValidations.get(fingerprint) ?? []) resolve();
+    this.#pendingValidations.delete(fingerprint);
   }
 
   #relay(call: RawCall): void {
@@ -137,23 +137,23 @@ export class StreamRelay {
     const filter = new HeartbeatFilter();
     this.#calls.set(id, { filter, ...call });
     this.#batcher.add(["call", id, context]);
-    const onGone = (): void => {
+    const onAborted = (): void => {
       if (this.#calls.delete(id)) this.#batcher.add(["gone", id]);
     };
     call.stream.on("data", (bytes: Uint8Array) => {
       if (bytes.length > WINDOW_BYTES && this.#unsentBytes > UNSENT_BYTES_MAX) {
         call.stream.pause();
         call.fail(busyError());
-        return onGone();
+        return onAborted();
       }
       if (filter.isRepeat(bytes, performance.now())) return this.#heartbeats.add(id);
-      const isAwaited = window.isFilledBy(bytes);
-      if (isAwaited) call.stream.pause();
-      this.#batcher.add(["message", id, bytes, isAwaited]);
+      const needsAck = window.isFilledBy(bytes);
+      if (needsAck) call.stream.pause();
+      this.#batcher.add(["message", id, bytes, needsAck]);
     });
     // grpc-js also emits "end" for a broken stream, just before it reports the cancellation.
     call.stream.once("end", () => setImmediate(() => signal.aborted || this.#batcher.add(["end", id])));
-    signal.addEventListener("abort", onGone);
+    signal.addEventListener("abort", onAborted);
   }
 }
 

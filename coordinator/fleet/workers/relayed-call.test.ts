@@ -19,7 +19,7 @@ test("no more than one window of messages is produced for an agent that does not
   assert.equal(sent.length, 32);
   call.taken();
   await turn();
-  call.gone();
+  call.abort();
   await finished;
 
   assert.equal(sent.length, 64);

@@ -21,12 +21,12 @@ const METHOD = AgentService.method.connect;
 
 /** The coordinator's end of a stream that a worker holds. The handler sees it as an ordinary stream. */
 export class RelayedCall {
-  /** Set by the handler. Returns whether the last acknowledgement is still valid. */
+  /** Set by the handler and called for a repeated heartbeat. Returns whether the last acknowledgement is valid. */
   onRepeat = (): boolean => false;
   readonly #id: number;
   readonly #batcher: Pick<Batcher<ToWorker>, "add">;
-  readonly #gone = new AbortController();
-  readonly #unread: { readonly bytes: Uint8Array; readonly isAwaited: boolean }[] = [];
+  readonly #aborted = new AbortController();
+  readonly #unread: { readonly bytes: Uint8Array; readonly needsAck: boolean }[] = [];
   #hasEnded = false;
   #wakeReader = (): void => undefined;
   #wakeWriter = (): void => undefined;
@@ -36,17 +36,17 @@ export class RelayedCall {
     this.#batcher = batcher;
   }
 
-  /** Resolves when the stream has ended. Never rejects. */
+  /** Runs the handler and relays its responses. Resolves when the stream has ended, and never rejects. */
   async run(serve: ServeAgent, context: Omit<CallContext, "signal">, logger: Logger): Promise<void> {
-    const { signal } = this.#gone;
+    const { signal } = this.#aborted;
     const window = new FlowWindow();
     try {
       for await (const response of serve(this.#requests(), { signal, ...context }, this)) {
         if (signal.aborted) break;
         const bytes = encodeResponse(METHOD.output, response);
-        const isAwaited = window.isFilledBy(bytes);
-        this.#batcher.add(["message", this.#id, bytes, isAwaited]);
-        if (isAwaited) await new Promise<void>((resolve) => (this.#wakeWriter = resolve));
+        const needsAck = window.isFilledBy(bytes);
+        this.#batcher.add(["message", this.#id, bytes, needsAck]);
+        if (needsAck) await new Promise<void>((resolve) => (this.#wakeWriter = resolve));
       }
       throw new ClusterduckError("UNREACHABLE", "The coordinator ended the stream");
     } catch (thrown) {
@@ -54,11 +54,12 @@ export class RelayedCall {
     }
   }
 
-  receive(bytes: Uint8Array, isAwaited: boolean): void {
-    this.#unread.push({ bytes, isAwaited });
+  receive(bytes: Uint8Array, needsAck: boolean): void {
+    this.#unread.push({ bytes, needsAck });
     this.#wakeReader();
   }
 
+  /** The worker has written the message that filled the flow-control window, so sending may resume. */
   taken(): void {
     this.#wakeWriter();
   }
@@ -71,20 +72,20 @@ export class RelayedCall {
 
   fail({ code, message, hint }: ClusterduckError): void {
     this.#batcher.add(["fail", this.#id, code, message, hint]);
-    this.gone();
+    this.abort();
   }
 
-  gone(): void {
-    this.#gone.abort();
+  abort(): void {
+    this.#aborted.abort();
     this.end();
     this.#wakeWriter();
   }
 
   async *#requests(): AsyncGenerator<ConnectRequest> {
-    while (!this.#gone.signal.aborted) {
+    while (!this.#aborted.signal.aborted) {
       const next = this.#unread.shift();
       if (next !== undefined) {
-        if (next.isAwaited) this.#batcher.add(["taken", this.#id]);
+        if (next.needsAck) this.#batcher.add(["taken", this.#id]);
         yield decodeRequest(METHOD.input, next.bytes) as ConnectRequest;
       } else if (this.#hasEnded) return;
       else await new Promise<void>((resolve) => (this.#wakeReader = resolve));

@@ -29,7 +29,7 @@ const SILENCE_MAX_SECONDS = { running: 10, starting: 30, stopping: 3 };
 export class StreamWorker {
   /** Resolves when the process has exited and its streams are closed. */
   readonly ended: Promise<void>;
-  /** Includes connections that are still queued for the worker. */
+  /** The number of the worker's connections, including those that are still queued for it. */
   connections = 0;
   readonly #options: WorkerOptions;
   readonly #child: ChildProcess;
@@ -37,10 +37,10 @@ export class StreamWorker {
   readonly #calls = new Map<number, RelayedCall>();
   /** Certificates that the worker trusts, revalidated at every ping. Key: fingerprint. */
   readonly #trusted = new Map<string, CertificateSummary>();
-  readonly #waiting: { readonly socket: Socket; readonly clientHello: Uint8Array }[] = [];
+  readonly #queuedSockets: { readonly socket: Socket; readonly clientHello: Uint8Array }[] = [];
   #phase: keyof typeof SILENCE_MAX_SECONDS = "starting";
   readonly #time = new RunningTime(systemClock, PING_INTERVAL_MS);
-  #lastHeardMs = this.#time.nowMs();
+  #lastResponseMs = this.#time.nowMs();
 
   constructor(options: WorkerOptions) {
     this.#options = options;
@@ -65,11 +65,11 @@ export class StreamWorker {
     return this.#phase !== "starting";
   }
 
-  /** @param clientHello The bytes already read from the socket. */
+  /** Passes an agent's connection to the worker. @param clientHello The bytes already read from the socket. */
   take(socket: Socket, clientHello: Uint8Array): void {
     stopReading(socket);
     this.connections += 1;
-    if (this.#waiting.push({ socket, clientHello }) === 1) this.#sendNextSocket();
+    if (this.#queuedSockets.push({ socket, clientHello }) === 1) this.#sendNextSocket();
   }
 
   /** Fails the worker's streams with STOPPING, and resolves when it has exited. */
@@ -83,11 +83,11 @@ export class StreamWorker {
 
   /** One socket at a time: Node queues all IPC messages behind a socket until the receiver has acknowledged it. */
   #sendNextSocket(): void {
-    const [next] = this.#waiting;
+    const [next] = this.#queuedSockets;
     if (next === undefined || this.#phase !== "running") return;
     const batch: readonly ToWorker[] = [["connection", next.clientHello]];
     this.#child.send(batch, next.socket, { keepOpen: true }, () => {
-      this.#waiting.shift()?.socket.destroy();
+      this.#queuedSockets.shift()?.socket.destroy();
       this.#sendNextSocket();
     });
   }
@@ -110,7 +110,7 @@ export class StreamWorker {
         return this.#calls.get(ipc[1])?.[ipc[0]]();
       case "gone":
         // Lets the handler first read the messages that arrived in the same batch.
-        return void setImmediate(() => this.#calls.get(ipc[1])?.gone());
+        return void setImmediate(() => this.#calls.get(ipc[1])?.abort());
       case "call": {
         const [, id, context] = ipc;
         const call = new RelayedCall(id, this.#batcher);
@@ -125,12 +125,12 @@ export class StreamWorker {
       case "log":
         return logger[ipc[1]](ipc[2], ipc[3]);
       case "ready":
-        this.#lastHeardMs = this.#time.nowMs();
+        this.#lastResponseMs = this.#time.nowMs();
         if (this.#phase === "starting") this.#phase = "running";
         logger.info("worker.started", { pid: this.#child.pid });
         return this.#sendNextSocket();
       case "pong":
-        this.#lastHeardMs = this.#time.nowMs();
+        this.#lastResponseMs = this.#time.nowMs();
         return;
     }
   }
@@ -143,7 +143,7 @@ export class StreamWorker {
   }
 
   get #silentSeconds(): number {
-    return Math.round((this.#time.nowMs() - this.#lastHeardMs) / 1_000);
+    return Math.round((this.#time.nowMs() - this.#lastResponseMs) / 1_000);
   }
 
   #checkLiveness(): void {
@@ -165,8 +165,8 @@ export class StreamWorker {
         hint,
       });
     }
-    for (const call of this.#calls.values()) call.gone();
-    for (const { socket } of this.#waiting.splice(0)) socket.destroy();
+    for (const call of this.#calls.values()) call.abort();
+    for (const { socket } of this.#queuedSockets.splice(0)) socket.destroy();
   }
 }
 

@@ -9,16 +9,16 @@ import type { WorkerOptions } from "./stream-worker.js";
 
 type StreamWorkersOptions = WorkerOptions & {
   /** The number of workers currently allowed. */
-  readonly wanted: () => number;
+  readonly maxWorkers: () => number;
   readonly clock: Clock;
 };
 
 /** The number of agents that a coordinator can handle alone, and that each worker can (bench/fleet.ts). */
 const AGENTS_PER_WORKER = 2_000;
 /** A fixed delay after a worker failed to start. Meanwhile agents are served without it. */
-const RESTARTS = { firstMs: 5_000, maxMs: 5_000 };
+const RESTART_BACKOFF = { firstMs: 5_000, maxMs: 5_000 };
 
-/** One processor is reserved for the coordinator. */
+/** The number of workers for a fleet of this size. One processor is reserved for the coordinator. */
 export function defaultWorkerCount(agents: number, processors = availableParallelism()): number {
   return agents <= AGENTS_PER_WORKER ? 0 : Math.min(processors - 1, Math.ceil(agents / AGENTS_PER_WORKER));
 }
@@ -35,16 +35,16 @@ export class StreamWorkers implements StreamOffloader {
 
   constructor(options: StreamWorkersOptions) {
     this.#options = options;
-    this.#supervisor = new Supervisor(RESTARTS, options.clock);
+    this.#supervisor = new Supervisor(RESTART_BACKOFF, options.clock);
   }
 
   isAccepting(): boolean {
-    return this.#options.wanted() > 0;
+    return this.#options.maxWorkers() > 0;
   }
 
   take(socket: Socket, clientHello: Uint8Array): boolean {
     const mayStart = !this.#isClosed && !this.#supervisor.isBackingOff;
-    if (mayStart && this.#workers.size < this.#options.wanted()) this.#start();
+    if (mayStart && this.#workers.size < this.#options.maxWorkers()) this.#start();
     const [leastLoaded] = [...this.#workers].sort(
       (left, right) =>
         Number(right.hasStarted) - Number(left.hasStarted) || left.connections - right.connections,

@@ -1,12 +1,15 @@
-/** IPC between a coordinator and its stream workers. Tuples, because tens of thousands pass per second. */
+/**
+ * IPC between a coordinator and its stream workers. Tuples, because tens of thousands pass per second.
+ * "inquiry" requests a certificate's validation and "vouch" is the response. "gone" means that a call was aborted.
+ */
 import type { TlsConfig } from "../../../common/config/model.js";
 import type { ErrorCode } from "../../../common/errors.js";
 import type { CallContext } from "../../../common/grpc/service.js";
 import type { CertificateSummary } from "../../../common/grpc/tls-listener.js";
 import type { LogFields, LogLevel } from "../../../common/logging/logger.js";
 
-/** An encoded gRPC message. If `isAwaited`, the sender pauses the stream until the receiver replies `taken`. */
-type StreamMessage = readonly ["message", call: number, bytes: Uint8Array, isAwaited: boolean];
+/** An encoded gRPC message. If `needsAck`, the sender pauses the stream until the receiver replies `taken`. */
+type StreamMessage = readonly ["message", call: number, bytes: Uint8Array, needsAck: boolean];
 type Taken = readonly ["taken", call: number];
 
 export type WorkerSettings = {

@@ -40,7 +40,7 @@ export async function runExample(
       // Wait until the exercises in the greeting will work.
       onStarted: (coordinator) => {
         Promise.all([
-          coordinator.firstStates(READY_MS),
+          coordinator.waitForFirstStates(READY_MS),
           example.redis.length === 0 ? null : waitForFailoverReadiness(coordinator.grpcAddress, READY_MS),
         ])
           .then(([undecided, redis]) =>
