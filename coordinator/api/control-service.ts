@@ -149,7 +149,7 @@ export function controlService(context: ControlContext): BoundService {
       if (after !== null && !request.isStale) assertPositionExists(replica.state, after);
       const retainedSinceMs = eventsRetainedSinceMs(replica.state);
       if (sinceMs > 0 && sinceMs < retainedSinceMs) yield { keptSince: timestampFromMs(retainedSinceMs) };
-      const query = { since: after, follow: request.follow, filter: { cluster, types, sinceMs } };
+      const query = { after, follow: request.follow, filter: { cluster, types, sinceMs } };
       for await (const event of eventStream(replica, query, signal))
         if (isEventVisible(who, event, replica.state)) yield { event: eventView(event, replica.state) };
     },

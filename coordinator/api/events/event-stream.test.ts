@@ -66,7 +66,7 @@ async function collect(stream: AsyncIterable<EventRecord>): Promise<readonly Eve
 test("without follow, a stream yields the events after an index and ends", async () => {
   const { replica } = replicaWith([event(1), event(2), event(2, 1), event(3)]);
 
-  const request = { since: { index: 1, ordinal: Infinity }, follow: false, filter: ALL };
+  const request = { after: { index: 1, ordinal: Infinity }, follow: false, filter: ALL };
   const seen = await collect(eventStream(replica, request, new AbortController().signal));
 
   assert.deepEqual(names(seen), ["2.0", "2.1", "3.0"]);
@@ -75,7 +75,7 @@ test("without follow, a stream yields the events after an index and ends", async
 test("with follow, no event is lost or repeated between the history and new events", async () => {
   const { replica, emit, listeners } = replicaWith([event(1), event(2)]);
   const abort = new AbortController();
-  const stream = eventStream(replica, { since: null, follow: true, filter: ALL }, abort.signal);
+  const stream = eventStream(replica, { after: null, follow: true, filter: ALL }, abort.signal);
   const seen: EventRecord[] = [];
 
   for await (const each of stream) {
@@ -95,7 +95,7 @@ test("a stream continues with the events from an installed snapshot", async () =
   const abort = new AbortController();
   const seen: EventRecord[] = [];
 
-  for await (const each of eventStream(replica, { since: null, follow: true, filter: ALL }, abort.signal)) {
+  for await (const each of eventStream(replica, { after: null, follow: true, filter: ALL }, abort.signal)) {
     seen.push(each);
     if (seen.length === 2) setImmediate(() => replace(event(2), event(7), event(9)));
     if (seen.length === 4) setImmediate(() => emit(event(10)));
@@ -113,7 +113,7 @@ test("a stream filters by cluster, type and time", async () => {
     event(4, 0, { atMs: 500 }),
   ]);
   const read = async (wanted: Partial<EventFilter>): Promise<readonly string[]> => {
-    const request = { since: null, follow: false, filter: { ...ALL, ...wanted } };
+    const request = { after: null, follow: false, filter: { ...ALL, ...wanted } };
     return names(await collect(eventStream(replica, request, new AbortController().signal)));
   };
 
@@ -128,7 +128,7 @@ test("a stream fails if unread events were discarded, but not if only read ones 
   const seen: EventRecord[] = [];
 
   const reading = async (): Promise<void> => {
-    for await (const each of eventStream(replica, { since: null, follow: true, filter: ALL }, signal)) {
+    for await (const each of eventStream(replica, { after: null, follow: true, filter: ALL }, signal)) {
       seen.push(each);
       if (seen.length === 1) emit(event(3), event(3, 1));
       if (seen.length === 3) replace(event(3, 1), event(8));
@@ -142,7 +142,7 @@ test("a stream fails if unread events were discarded, but not if only read ones 
 
 test("a stream resumes after an event in the middle of an entry", async () => {
   const { replica } = replicaWith([event(1), event(2), event(2, 1), event(2, 2), event(3)]);
-  const request = { since: { index: 2, ordinal: 0 }, follow: false, filter: ALL };
+  const request = { after: { index: 2, ordinal: 0 }, follow: false, filter: ALL };
 
   const seen = await collect(eventStream(replica, request, new AbortController().signal));
 
@@ -161,10 +161,10 @@ test("a client that switches coordinators gets every event once and in order, or
         applied[member] = count;
         const { replica } = replicaWith(history.slice(Math.max(0, count - retained), count));
         const eventsLostTo = history[count - retained - 1]?.index ?? 0;
-        const since = received.at(-1) ?? { index: 0, ordinal: Infinity };
+        const after = received.at(-1) ?? { index: 0, ordinal: Infinity };
         const { signal } = new AbortController();
         const laggingReplica = { ...replica, state: { ...replica.state, eventsLostTo } };
-        const stream = eventStream(laggingReplica, { since, follow: false, filter: ALL }, signal);
+        const stream = eventStream(laggingReplica, { after, follow: false, filter: ALL }, signal);
         try {
           for (let at = 0; at < taken; at++) {
             const next = await stream.next();
@@ -172,7 +172,7 @@ test("a client that switches coordinators gets every event once and in order, or
             received.push(next.value);
           }
         } catch {
-          assert.ok(eventsLostTo >= since.index, "the gap is real");
+          assert.ok(eventsLostTo >= after.index, "the gap is real");
         }
       }
       assert.deepEqual(names(received), names(history.slice(0, received.length)));
@@ -183,7 +183,7 @@ test("a client that switches coordinators gets every event once and in order, or
 test("no events are buffered for a client that has stopped reading", async () => {
   const { replica, emit } = replicaWith([event(1)]);
   const abort = new AbortController();
-  const stream = eventStream(replica, { since: null, follow: true, filter: ALL }, abort.signal);
+  const stream = eventStream(replica, { after: null, follow: true, filter: ALL }, abort.signal);
   await stream.next();
   const discarded = new WeakRef(event(2, 0, { message: "x".repeat(1_000) }));
   emit(discarded.deref() as EventRecord);
@@ -201,7 +201,7 @@ test("closing a stream removes its listeners", async () => {
   const { replica, listeners } = replicaWith([event(1)]);
   const { signal } = new AbortController();
 
-  for await (const _ of eventStream(replica, { since: null, follow: true, filter: ALL }, signal)) break;
+  for await (const _ of eventStream(replica, { after: null, follow: true, filter: ALL }, signal)) break;
 
   assert.equal(listeners.size, 0);
 });

@@ -23,14 +23,14 @@ export type EventFilter = EventSelector & {
  */
 export async function* eventStream(
   replica: Replica,
-  request: { readonly since: EventPosition | null; readonly follow: boolean; readonly filter: EventFilter },
+  request: { readonly after: EventPosition | null; readonly follow: boolean; readonly filter: EventFilter },
   signal: AbortSignal,
 ): AsyncGenerator<EventRecord> {
   let wake: (() => void) | null = null;
   const onChange = (): void => wake?.();
   const subscriptions = request.follow ? [replica.onApplied(onChange), replica.onReplaced(onChange)] : [];
   signal.addEventListener("abort", onChange, { once: true });
-  let cursor = request.since;
+  let cursor = request.after;
   try {
     while (!signal.aborted) {
       const { events } = replica.state;

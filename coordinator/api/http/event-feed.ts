@@ -83,7 +83,7 @@ export class EventFeed {
   /** Subscribers that resume from an index that this coordinator has not applied yet. */
   readonly #ahead = new Map<
     EventSubscriber,
-    { readonly subscription: EventSubscription; readonly since: EventPosition }
+    { readonly subscription: EventSubscription; readonly after: EventPosition }
   >();
   /** Subscribers that are replaying a long history in batches. */
   readonly #behind = new Set<EventSubscriber>();
@@ -124,7 +124,7 @@ export class EventFeed {
   add(subscriber: EventSubscriber, subscription: EventSubscription, after: EventPosition): void {
     const { context } = this.#options;
     if (after.index > this.#newestIndex) {
-      this.#ahead.set(subscriber, { subscription, since: after });
+      this.#ahead.set(subscriber, { subscription, after });
       return;
     }
     const events = eventsAfter(context.replica.state.events, after);
@@ -185,7 +185,7 @@ export class EventFeed {
         channel.pending.push(...changes.map(changeText));
       }
     }
-    for (const [subscriber, { subscription, since: after }] of this.#ahead) {
+    for (const [subscriber, { subscription, after }] of this.#ahead) {
       if (after.index > index) continue;
       this.#ahead.delete(subscriber);
       this.add(subscriber, subscription, after);
