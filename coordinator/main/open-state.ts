@@ -23,7 +23,7 @@ export type OpenedState = {
   readonly tls: TlsSource | null;
   readonly passphrase: TierPassphrase;
   readonly log: ReplicatedLog;
-  /** Null for a standalone coordinator. */
+  /** This coordinator's tier file, Raft address and transport. Null for a standalone coordinator. */
   readonly membership: OpenedLog["tier"];
   readonly replica: OpenReplica;
   readonly watch: TierWatch;
@@ -31,7 +31,7 @@ export type OpenedState = {
   readonly clock: Clock;
 };
 
-/** @throws ClusterduckError from `openTlsSource`, `TierPassphrase.open`, `openLog` or `openReplica`. */
+/** Opens the credentials, the log and the replicated state. @throws ClusterduckError if one of them fails. */
 export async function openState(options: CoordinatorOptions, closers: Closers): Promise<OpenedState> {
   const { clock, random, logger, file } = options;
   const { coordinator: config } = file.config;
@@ -76,8 +76,8 @@ export async function openState(options: CoordinatorOptions, closers: Closers): 
   const steady = steadyClock(clock);
   const commits = new CommitMonitor({ log, clock: steady });
   closers.add(() => commits.close());
-  const space = config.store === null ? new FreeSpaceMonitor(config.dataDir, clock) : null;
-  closers.add(() => space?.close());
+  const freeSpace = config.store === null ? new FreeSpaceMonitor(config.dataDir, clock) : null;
+  closers.add(() => freeSpace?.close());
   const replica = await openReplica({
     log,
     proposer: commits,
@@ -89,7 +89,14 @@ export async function openState(options: CoordinatorOptions, closers: Closers): 
   });
   closers.add(() => replica.close());
   membership?.transport?.restrictTo(memberRosterOf({ log, state: replica.state, file: membership.file }));
-  const watch = new TierWatch({ id: config.id, log, commits, space, clock, logger: logger.child("tier") });
+  const watch = new TierWatch({
+    id: config.id,
+    log,
+    commits,
+    space: freeSpace,
+    clock,
+    logger: logger.child("tier"),
+  });
   closers.add(() => watch.close());
   const decisionClock = leaderClock(steady, () => replica.state.atMs);
   return { tls, passphrase, log, membership, replica, watch, clock: decisionClock };

@@ -3,6 +3,7 @@ import type { Logger } from "../../common/logging/logger.js";
 import type { Random } from "../../common/async/random.js";
 import type { ConfigFile, ConfigFileSource } from "./file-config.js";
 
+/** What `startCoordinator` needs: the configuration and the process's dependencies. */
 export type CoordinatorOptions = {
   readonly file: ConfigFile;
   /** Where `file` came from. Absent for the demo. */

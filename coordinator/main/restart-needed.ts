@@ -1,3 +1,4 @@
+/** Finds the changed settings that a reload cannot apply, because they need a restart. */
 import type { AgentConfig, CoordinatorConfig, FileConfig } from "../../common/config/model.js";
 
 /** The YAML keys that are not simply the field's name in snake case. */
@@ -48,7 +49,7 @@ export function changedSettings(before: ProcessSettings, after: ProcessSettings)
   ];
 }
 
-/** The model copies `control_group` into both listen addresses; in the file it is a key of its own. */
+/** Groups the settings as in the YAML file, where `control_group` and `transports` are keys of their own. */
 function bySection({ raft, ...coordinator }: CoordinatorConfig) {
   const { controlGroup, ...grpc } = coordinator.grpc;
   const { host, port } = raft.address;

@@ -58,7 +58,7 @@ export type RunningServers = {
   /** Rate limits and the audit log, shared by all ports. */
   readonly rateLimiter: CallerRateLimiter;
   readonly notes: AuditNotes;
-  /** This coordinator's own view of the proxies. */
+  /** The sync status of each load balancer's proxies, as this coordinator sees it. */
   readonly syncStatuses: () => readonly BalancerSyncStatus[];
   /** The web UI's status headline, as of log entry `afterIndex` or later. */
   readonly headline: (afterIndex: number) => string;
@@ -79,7 +79,7 @@ export type ServerOptions = {
 /** Allowance for the fields of a message other than the configuration text. */
 const MESSAGE_FRAME_BYTES = 64 * 1024;
 
-/** @throws ClusterduckError LISTEN_FAILED. */
+/** Starts the gRPC, HTTP and Sentinel servers. @throws ClusterduckError LISTEN_FAILED. */
 export async function startServers(parts: ServerOptions, closers: Closers): Promise<RunningServers> {
   const { options, opened, loops, identity } = parts;
   const { logger } = options;
@@ -114,8 +114,8 @@ export async function startServers(parts: ServerOptions, closers: Closers): Prom
       await replica.propose({ type: "closeRequest" }, `coordinator:${config.id}`, requestId);
     },
   });
-  const guarded = guardService(forwarding, { rateLimiter, notes, credentialWatcher });
-  const joins = agentJoinService({
+  const guardedControl = guardService(forwarding, { rateLimiter, notes, credentialWatcher });
+  const joinService = agentJoinService({
     replica,
     tls,
     rateLimiter,
@@ -138,7 +138,7 @@ export async function startServers(parts: ServerOptions, closers: Closers): Prom
   const server = await createGrpcServer({
     ...grpcOptions,
     listen: config.grpc,
-    services: [loops.fleet.service, ...loops.envoys.services, guarded, joins],
+    services: [loops.fleet.service, ...loops.envoys.services, guardedControl, joinService],
     tls,
     streams,
     hasSocket: true,
@@ -166,7 +166,7 @@ export async function startServers(parts: ServerOptions, closers: Closers): Prom
   });
   let httpAddress: string | null = null;
   if (config.http !== null) {
-    const httpOptions = { context, metrics, control: guarded, access, tls, publicTls: config.httpTls };
+    const httpOptions = { context, metrics, control: guardedControl, access, tls, publicTls: config.httpTls };
     const http = await startHttpServer(config.http, httpOptions);
     closers.add(() => http.close());
     httpAddress = http.address;
@@ -177,7 +177,7 @@ export async function startServers(parts: ServerOptions, closers: Closers): Prom
       agentAddress: identity.agentAddress,
     });
   }
-  identity.sentinelAddress = await serveSentinel(parts, { control: guarded, notes }, closers);
+  identity.sentinelAddress = await serveSentinel(parts, { control: guardedControl, notes }, closers);
   return {
     grpcAddress: server.address,
     httpAddress,
@@ -195,14 +195,14 @@ export async function startServers(parts: ServerOptions, closers: Closers): Prom
 const HEADLINE_CACHE_MS = 1_000;
 
 function cachedHeadline(context: ControlContext): RunningServers["headline"] {
-  let last = { index: -1, atMs: 0, text: "" };
+  let cached = { index: -1, atMs: 0, text: "" };
   return (afterIndex) => {
     const atMs = context.clock.monotonicMs();
-    if (last.index < afterIndex || atMs - last.atMs > HEADLINE_CACHE_MS) {
+    if (cached.index < afterIndex || atMs - cached.atMs > HEADLINE_CACHE_MS) {
       const text = headlineOf(headlineInputOf(context, statusProblemsOf(context)));
-      last = { index: context.replica.state.index, atMs, text };
+      cached = { index: context.replica.state.index, atMs, text };
     }
-    return last.text;
+    return cached.text;
   };
 }
 

@@ -41,7 +41,7 @@ export async function runCoordinatorService(request: ServiceRequest): Promise<vo
   const { logger, config } = request;
   const source = "read" in config ? config : null;
   const file = "read" in config ? await config.read() : config;
-  const started = processSettingsOf(file.config, request.hasAgent);
+  const settingsAtStart = processSettingsOf(file.config, request.hasAgent);
   let coordinator: RunningCoordinator | null = null;
   let end: (failure: { readonly error: unknown } | null) => void = () => undefined;
   const ended = new Promise<{ readonly error: unknown } | null>((resolve) => {
@@ -65,7 +65,7 @@ export async function runCoordinatorService(request: ServiceRequest): Promise<vo
         });
       }
       if (source === null) return ["The demo has no configuration file to reload"];
-      return reload({ ...request, source, coordinator, started }, consent);
+      return reload({ ...request, source, coordinator, started: settingsAtStart }, consent);
     },
   });
   try {
@@ -108,16 +108,16 @@ type ReloadContext = ServiceRequest & {
   readonly started: ProcessSettings;
 };
 
-/** @returns Messages for the operator. @throws ClusterduckError, which is also logged. */
+/** Rereads and applies the file. @returns Messages for the operator. @throws ClusterduckError (also logged). */
 async function reload(
-  { program, logger, hasAgent, source, coordinator, started }: ReloadContext,
+  { program, logger, hasAgent, source, coordinator, started: settingsAtStart }: ReloadContext,
   consent: ReloadConsent,
 ): Promise<readonly string[]> {
   try {
     const file = await source.read();
     const { hasChanged } = await coordinator.reload(file, consent);
     logger.info("config.reloaded", { has_changed: hasChanged });
-    const settings = changedSettings(started, processSettingsOf(file.config, hasAgent));
+    const settings = changedSettings(settingsAtStart, processSettingsOf(file.config, hasAgent));
     if (settings.length === 0) return hasChanged ? [] : ["The configuration is unchanged"];
     const message = `${settings.join(", ")} changed in the file: restart ${program} to apply the change`;
     logger.warn("config.restart_needed", { settings, message });

@@ -105,7 +105,7 @@ export async function startTier(parts: TierOptions, closers: Closers): Promise<T
       report: (requests, context) => receiver.serve(requests, context),
       forwardCall: handleForwarded(control, log),
       introduce: introduceHandler({
-        view: () => viewOf(parts),
+        view: () => foundingViewOf(parts),
         onView: () => undefined,
         version: self().version,
         passphrase,
@@ -139,7 +139,7 @@ export async function startTier(parts: TierOptions, closers: Closers): Promise<T
 const MESSAGE_BYTES_MAX = Math.max(MAX_FRAME_BYTES, CONFIG_LIMITS.fileBytes + 128 * 1024);
 
 /** The response of an existing tier's member to a coordinator that is bootstrapping. */
-function viewOf({ opened, membership, identity }: TierOptions): FoundingView {
+function foundingViewOf({ opened, membership, identity }: TierOptions): FoundingView {
   const { replica, log } = opened;
   const { clusterId, founders } = membership.file;
   const own = founderOf(identity.self());

@@ -27,7 +27,7 @@ export function webUiAddress(options: {
   readonly listen: ListenConfig;
   /** The actual port, which differs from `listen.port` if that is 0. */
   readonly port: number;
-  /** Null if the web UI has no certificate of its own. */
+  /** The host name in the web UI's own certificate. Null if it has none. */
   readonly publicName: string | null;
   readonly agentAddress: string;
 }): string {

@@ -8,7 +8,7 @@ import type { Logger } from "../../common/logging/logger.js";
 import type { TlsSource } from "../../common/tls/source.js";
 import { RaftService } from "../../proto/gen/clusterduck/v1/raft_pb.js";
 import { TierService } from "../../proto/gen/clusterduck/v1/tier_pb.js";
-import { dataLost, refusalError } from "./bootstrap-protocol.js";
+import { dataLostRefusal, refusalError } from "./bootstrap-protocol.js";
 import { assertCertifiedAs } from "./identity.js";
 
 /** Members retry an unreachable peer at least once per second. */
@@ -28,7 +28,7 @@ export async function assertNotFormerMember(options: {
   readonly signal: AbortSignal;
 }): Promise<void> {
   const { id, listen, tls, clock, logger, signal } = options;
-  const called = new AbortController();
+  const contacted = new AbortController();
   const callers: { from: string; clusterId: string }[] = [];
   const service = bindService(
     RaftService,
@@ -39,7 +39,7 @@ export async function assertNotFormerMember(options: {
           assertCertifiedAs(envelope.from, identity);
           if (envelope.to === id && envelope.clusterId !== "" && envelope.from !== id) {
             callers.push(envelope);
-            called.abort();
+            contacted.abort();
           }
           break;
         }
@@ -59,12 +59,12 @@ export async function assertNotFormerMember(options: {
     hasSocket: true,
   });
   try {
-    await clock.sleep(LISTEN_MS, AbortSignal.any([called.signal, signal]));
+    await clock.sleep(LISTEN_MS, AbortSignal.any([contacted.signal, signal]));
   } finally {
     await server.close(0);
   }
   const [caller] = callers;
-  if (caller !== undefined) throw refusalError(dataLost(id, caller.clusterId, caller.from));
+  if (caller !== undefined) throw refusalError(dataLostRefusal(id, caller.clusterId, caller.from));
   if (signal.aborted) throw new ClusterduckError("STOPPING", "Stopped before bootstrap finished");
 }
 

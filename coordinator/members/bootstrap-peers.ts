@@ -44,12 +44,12 @@ export class BootstrapPeers {
     this.#clients = new MemberClients(() => null, options.tls);
   }
 
-  /** Excludes this coordinator's own view, which it may have received through another of its addresses. */
+  /** The peers' latest views. Excludes this coordinator's own, which may arrive through another of its addresses. */
   get views(): readonly FoundingView[] {
     return [...this.#views.values()].filter(({ self }) => self.diskId !== this.#self.diskId);
   }
 
-  /** Undefined while that peer does not respond. */
+  /** The latest view of the peer at this address. Undefined while it does not respond. */
   viewAt(address: string): FoundingView | undefined {
     return this.#views.get(address);
   }
@@ -77,8 +77,8 @@ export class BootstrapPeers {
     const peers = new Set([...bootstrap, ...[...mentioned, ...promised].map(({ address }) => address)]);
     peers.delete(this.#self.address);
     const nowMs = clock.monotonicMs();
-    const isDue = (peer: string): boolean => (this.#refusals.get(peer)?.untilMs ?? nowMs) <= nowMs;
-    await Promise.all([...peers].filter(isDue).map((peer) => this.#exchangeWith(peer, own)));
+    const isPastBackoff = (peer: string): boolean => (this.#refusals.get(peer)?.untilMs ?? nowMs) <= nowMs;
+    await Promise.all([...peers].filter(isPastBackoff).map((peer) => this.#exchangeWith(peer, own)));
   }
 
   close(): void {

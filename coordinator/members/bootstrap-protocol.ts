@@ -11,7 +11,7 @@ export type Founder = {
   readonly id: string;
   /** The advertised Raft address. */
   readonly address: string;
-  /** See `TierFile.diskId`. */
+  /** A random ID of the founder's data directory. */
   readonly diskId: string;
 };
 
@@ -21,9 +21,9 @@ export type FoundingView = {
   /** The expected number of founders. */
   readonly expect: number;
   readonly known: readonly Founder[];
-  /** Null if it has not promised a list yet. */
+  /** The list of founders that this coordinator has promised. Null if it has promised none yet. */
   readonly promised: readonly Founder[] | null;
-  /** Empty until it belongs to a tier. */
+  /** The installation's ID. Empty until this coordinator belongs to a tier. */
   readonly clusterId: string;
   /** Current and former members of that tier. */
   readonly members: readonly Founder[];
@@ -45,34 +45,34 @@ export type BootstrapStep =
     }
   | Refusal;
 
-/** An operator must intervene. */
+/** Bootstrap cannot continue until an operator intervenes. */
 type Refusal = { readonly kind: "refuse"; readonly problem: string; readonly remedy: string };
 
-/** `peers`: the latest view of each other coordinator that responded. */
+/** Decides what this coordinator does next. `peers`: the latest view of each other coordinator that responded. */
 export function nextBootstrapStep(own: FoundingView, peers: readonly FoundingView[]): BootstrapStep {
-  const problem = existingTierStep(own, peers) ?? listProblem(own, peers);
+  const problem = existingTierStep(own, peers) ?? peerMismatchRefusal(own, peers);
   if (problem !== null) return problem;
-  const known = unionOf(own, peers);
-  if (own.promised !== null) return afterPromise(own, own.promised, peers, known);
+  const known = knownFounders(own, peers);
+  if (own.promised !== null) return stepAfterPromise(own, own.promised, peers, known);
   // Only peers that responded count. Those that they mention are merely contacted next.
   const present = uniqueByDisk([own.self, ...peers.map(({ self }) => self)]);
   if (present.length < own.expect) return { kind: "wait", known, missing: own.expect - present.length };
   if (present.length > own.expect) {
     return refuse(
-      `Found ${present.length} coordinators (${names(present)}), but expected ${own.expect}`,
+      `Found ${present.length} coordinators (${describeFounders(present)}), but expected ${own.expect}`,
       `Bootstrap with --expect ${present.length}, or stop the coordinators that should not be members`,
     );
   }
-  return { kind: "promise", founders: sorted(present) };
+  return { kind: "promise", founders: sortedById(present) };
 }
 
-/** Deterministic, so all founders derive the same ID. */
+/** The new installation's ID. It is deterministic, so all founders derive the same one. */
 export function clusterIdOf(founders: readonly Founder[]): string {
-  return createHash("sha256").update(listText(founders)).digest("hex").slice(0, 26);
+  return createHash("sha256").update(canonicalList(founders)).digest("hex").slice(0, 26);
 }
 
 /** Refuses a former member whose data directory is new. `witness`: the member that still knows it. */
-export function dataLost(id: string, clusterId: string, witness?: string): Refusal {
+export function dataLostRefusal(id: string, clusterId: string, witness?: string): Refusal {
   const source = witness === undefined ? "" : ` (according to "${witness}")`;
   return refuse(
     `Coordinator "${id}" was a member of coordinator tier ${clusterId}${source} and has lost its data directory, including its election votes. It cannot rejoin under the same ID`,
@@ -84,7 +84,7 @@ export function refusalError({ problem, remedy }: Refusal): ClusterduckError {
   return new ClusterduckError("CONFLICT", problem, { hint: remedy });
 }
 
-function afterPromise(
+function stepAfterPromise(
   own: FoundingView,
   promised: readonly Founder[],
   peers: readonly FoundingView[],
@@ -97,9 +97,9 @@ function afterPromise(
       if (view !== undefined && view.self.diskId !== diskId) return brokenPromise(id);
       return { kind: "wait", known, missing: 0 };
     }
-    if (listText(view.promised) !== listText(promised)) return brokenPromise(id);
+    if (canonicalList(view.promised) !== canonicalList(promised)) return brokenPromise(id);
   }
-  return { kind: "create", clusterId: clusterIdOf(promised), founders: sorted(promised) };
+  return { kind: "create", clusterId: clusterIdOf(promised), founders: sortedById(promised) };
 }
 
 function brokenPromise(id: string): BootstrapStep {
@@ -111,9 +111,9 @@ function brokenPromise(id: string): BootstrapStep {
 
 /** The step to take if a peer already belongs to a tier. Null if none does. */
 function existingTierStep(own: FoundingView, peers: readonly FoundingView[]): BootstrapStep | null {
-  const founded = peers.find(({ clusterId }) => clusterId !== "");
-  if (founded === undefined) return null;
-  const { clusterId, members, self } = founded;
+  const tierPeer = peers.find(({ clusterId }) => clusterId !== "");
+  if (tierPeer === undefined) return null;
+  const { clusterId, members, self } = tierPeer;
   const ownRecord = members.find(({ id }) => id === own.self.id);
   if (
     ownRecord?.diskId === own.self.diskId &&
@@ -122,7 +122,7 @@ function existingTierStep(own: FoundingView, peers: readonly FoundingView[]): Bo
   )
     return { kind: "create", clusterId, founders: own.promised };
   if (ownRecord !== undefined && ownRecord.diskId !== own.self.diskId)
-    return dataLost(own.self.id, clusterId);
+    return dataLostRefusal(own.self.id, clusterId);
   const refusal = refuse(
     `Coordinator "${self.id}" at ${self.address} already belongs to coordinator tier ${clusterId}`,
     "Join the existing coordinators instead: `duckctl coordinators add ID` prints the command. Or give this coordinator their passphrase",
@@ -132,7 +132,7 @@ function existingTierStep(own: FoundingView, peers: readonly FoundingView[]): Bo
   return { kind: "join", clusterId, addresses, refusal };
 }
 
-function listProblem(own: FoundingView, peers: readonly FoundingView[]): BootstrapStep | null {
+function peerMismatchRefusal(own: FoundingView, peers: readonly FoundingView[]): BootstrapStep | null {
   for (const { self, expect } of peers) {
     if (self.id === own.self.id && self.diskId !== own.self.diskId) {
       return refuse(
@@ -150,8 +150,8 @@ function listProblem(own: FoundingView, peers: readonly FoundingView[]): Bootstr
   return null;
 }
 
-function unionOf(own: FoundingView, peers: readonly FoundingView[]): readonly Founder[] {
-  return sorted(
+function knownFounders(own: FoundingView, peers: readonly FoundingView[]): readonly Founder[] {
+  return sortedById(
     uniqueByDisk([own.self, ...own.known, ...peers.flatMap(({ self, known }) => [self, ...known])]),
   );
 }
@@ -162,16 +162,16 @@ function uniqueByDisk(founders: readonly Founder[]): readonly Founder[] {
   return [...byDisk.values()];
 }
 
-function sorted(founders: readonly Founder[]): readonly Founder[] {
+function sortedById(founders: readonly Founder[]): readonly Founder[] {
   return [...founders].sort((left, right) => (left.id < right.id ? -1 : left.id > right.id ? 1 : 0));
 }
 
-function listText(founders: readonly Founder[]): string {
-  return JSON.stringify(sorted(founders).map(({ id, address, diskId }) => [id, address, diskId]));
+function canonicalList(founders: readonly Founder[]): string {
+  return JSON.stringify(sortedById(founders).map(({ id, address, diskId }) => [id, address, diskId]));
 }
 
-function names(founders: readonly Founder[]): string {
-  return sorted(founders)
+function describeFounders(founders: readonly Founder[]): string {
+  return sortedById(founders)
     .map(({ id, address }) => `${id} at ${address}`)
     .join(", ");
 }

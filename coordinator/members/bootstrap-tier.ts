@@ -28,7 +28,7 @@ export type BootstrapTierOptions = BootstrapPeersOptions & {
 
 const POLL_MS = 300;
 const LINGER_MAX_MS = 60_000;
-/** Consecutive requests without a response after which a founder counts as gone. */
+/** Consecutive requests without a response after which `#linger` stops waiting for a founder. */
 const FAILURES_MAX = 10;
 
 /**
@@ -145,8 +145,8 @@ class Bootstrap {
   }
 
   /**
-   * The others can finish only after they have received this founder's promise. A peer that stops responding has either
-   * finished and exited, or will finish later with the help of a running member.
+   * Keeps serving until the other founders have finished, because they need this founder's promise. A peer that stops
+   * responding has either finished and exited, or will finish later with the help of a running member.
    */
   async #linger(): Promise<void> {
     const { shouldLinger, clock, signal } = this.#options;

@@ -14,7 +14,7 @@ const INPUTS: ConditionInputs = {
   id: "c1",
   isLeader: true,
   members: [],
-  own: null,
+  ownCertificate: null,
   authorities: [],
   agents: [],
   wallMs: NOW_MS,
@@ -79,10 +79,10 @@ test("the leader records an agent's expiring certificate, and resolves it only w
 });
 
 test("each coordinator records its own expiring certificate, and the leader records the CA's", () => {
-  const [own, authority] = [certificate("c1", 5), certificate("CA", 5)];
+  const [ownCertificate, authority] = [certificate("c1", 5), certificate("CA", 5)];
 
-  const follower = reconcile({ isLeader: false, own, authorities: [authority] });
-  const leader = reconcile({ own, authorities: [authority] });
+  const follower = reconcile({ isLeader: false, ownCertificate, authorities: [authority] });
+  const leader = reconcile({ ownCertificate, authorities: [authority] });
 
   assert.deepEqual(follower.told, ['begun: certificate "c1"']);
   assert.deepEqual(leader.told, ['begun: certificate "c1"', 'begun: certificate "CA"']);

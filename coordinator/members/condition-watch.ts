@@ -47,7 +47,7 @@ export type ConditionInputs = {
   readonly id: string;
   readonly isLeader: boolean;
   readonly members: readonly MemberHealth[];
-  readonly own: Certificate | null;
+  readonly ownCertificate: Certificate | null;
   readonly authorities: readonly Certificate[];
   readonly agents: readonly AgentCertificateInfo[];
   /** Unix milliseconds. */
@@ -55,8 +55,8 @@ export type ConditionInputs = {
 };
 
 /**
- * Records missing members and expiring certificates in the log. Each coordinator reports its own certificate, and the
- * leader reports everything else. Returns a function that stops the watch.
+ * Records conditions in the log: missing members and expiring certificates (kind "ending"). Each coordinator reports
+ * its own certificate, and the leader reports everything else. Returns a function that stops the watch.
  */
 export function watchConditions(options: ConditionWatchOptions): () => void {
   const { id, log, replica, watch, agents, tls, nodeCertificates, clock, logger } = options;
@@ -68,7 +68,7 @@ export function watchConditions(options: ConditionWatchOptions): () => void {
       id,
       isLeader,
       members: watch.members(),
-      own: tls?.material.own ?? null,
+      ownCertificate: tls?.material.own ?? null,
       authorities: tls?.material.authorities ?? [],
       agents: isLeader && allows(replica.state, "agentCertificates") ? agents() : [],
       wallMs: clock.wallMs(),
@@ -83,7 +83,7 @@ export function watchConditions(options: ConditionWatchOptions): () => void {
   );
 }
 
-/** The command for the first condition that has begun or ended unrecorded. Null if the log is up to date. */
+/** The command that records the first new or resolved condition (`isOver`). Null if the log is up to date. */
 export function nextConditionCommand(
   { conditions, members }: Pick<StateView, "conditions" | "members">,
   inputs: ConditionInputs,
@@ -117,8 +117,8 @@ function missingMembersOf({ isLeader, members, wallMs }: ConditionInputs): reado
 }
 
 function expiringCertificatesOf(inputs: ConditionInputs): readonly ConditionRecord[] {
-  const { id, isLeader, own, authorities, wallMs } = inputs;
-  const named = (certificate: Certificate, coordinator: string) => ({
+  const { id, isLeader, ownCertificate, authorities: caCertificates, wallMs } = inputs;
+  const withLabel = (certificate: Certificate, coordinator: string) => ({
     certificate,
     coordinator,
     label: describeCertificate(certificate),
@@ -127,7 +127,7 @@ function expiringCertificatesOf(inputs: ConditionInputs): readonly ConditionReco
     ({ certificate }) => certificate !== undefined && isRenewalDue(certificate, wallMs),
   );
   const shared = [
-    ...newestByName(authorities).map((each) => named(each, "")),
+    ...newestByName(caCertificates).map((each) => withLabel(each, "")),
     // `label` is stored as the key of the condition, so all versions must spell it the same way.
     ...connectedCertificates(agents).map((each) => ({
       ...each,
@@ -135,7 +135,7 @@ function expiringCertificatesOf(inputs: ConditionInputs): readonly ConditionReco
       label: `agent "${each.agent}"`,
     })),
   ];
-  return [...(own === null ? [] : [named(own, id)]), ...(isLeader ? shared : [])]
+  return [...(ownCertificate === null ? [] : [withLabel(ownCertificate, id)]), ...(isLeader ? shared : [])]
     .filter(({ certificate }) => isRenewalDue(certificate, wallMs))
     .map(({ certificate, label, ...owner }) => ({
       kind: "ending",
@@ -151,10 +151,10 @@ function connectedCertificates(agents: ConditionInputs["agents"]) {
   );
 }
 
-/** During a CA rotation the file has both certificates, often with the same name. */
-function newestByName(authorities: readonly Certificate[]): readonly Certificate[] {
+/** Keeps the CA that expires last for each name. During a CA rotation the file has both the old and the new one. */
+function newestByName(caCertificates: readonly Certificate[]): readonly Certificate[] {
   const byName = new Map<string, Certificate>();
-  for (const each of authorities) {
+  for (const each of caCertificates) {
     const known = byName.get(describeCertificate(each));
     if (known === undefined || known.notAfterMs < each.notAfterMs)
       byName.set(describeCertificate(each), each);

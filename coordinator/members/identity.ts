@@ -1,3 +1,4 @@
+/** How a coordinator describes itself to the others, and the checks of a caller's claimed identity. */
 import { randomUUID } from "node:crypto";
 import { ClusterduckError } from "../../common/errors.js";
 import { canonicalAddress } from "../../common/model/address.js";
@@ -80,12 +81,12 @@ export class OwnIdentity {
 
 const COORDINATOR_ID = /^[A-Za-z0-9][A-Za-z0-9._:@-]{0,127}$/;
 
-/** @param what The value's name in the error message. @throws ClusterduckError INVALID_ARGUMENT */
-export function assertCoordinatorId(id: string, what: string): void {
+/** @param label The value's name in the error message. @throws ClusterduckError INVALID_ARGUMENT */
+export function assertCoordinatorId(id: string, label: string): void {
   if (COORDINATOR_ID.test(id)) return;
   throw new ClusterduckError(
     "INVALID_ARGUMENT",
-    `Invalid ${what} ${JSON.stringify(id.slice(0, 200))}: expected 1 to 128 letters, digits or any of . _ : @ -`,
+    `Invalid ${label} ${JSON.stringify(id.slice(0, 200))}: expected 1 to 128 letters, digits or any of . _ : @ -`,
   );
 }
 

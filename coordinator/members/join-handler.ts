@@ -86,7 +86,7 @@ export async function handleJoin(
   return { ...response, confirmation };
 }
 
-/** Runs on the leader. @throws ClusterduckError NOT_ADMITTED, CONFLICT, INVALID_ARGUMENT */
+/** On the leader, adds the member without a vote. @throws ClusterduckError NOT_ADMITTED, CONFLICT, INVALID_ARGUMENT */
 async function addLearner(
   options: JoinHandlerOptions,
   member: RunningMember,

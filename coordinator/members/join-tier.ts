@@ -83,7 +83,7 @@ export function joinSubject({ id, raftAddress, diskId }: RunningMember, token: s
 type JoinRequestOptions = {
   /** Raft addresses of members; one suffices. */
   readonly addresses: readonly string[];
-  /** Null to join with the passphrase alone. */
+  /** The join token. Null to join with the passphrase alone. */
   readonly token: string | null;
   readonly member: RunningMember;
   readonly tls: TlsSource | null;
@@ -123,7 +123,7 @@ async function requestJoin(options: JoinRequestOptions): Promise<JoinResponse> {
 
 /** Rejects a token for another coordinator or CA without contacting the tier. */
 function assertTokenMatches(token: string, member: RunningMember, tls: TlsSource | null): void {
-  const { coordinatorId, authority } = decodeJoinToken(token);
+  const { coordinatorId, authority: caFingerprint } = decodeJoinToken(token);
   if (coordinatorId === "") {
     throw new ClusterduckError("INVALID_ARGUMENT", "The join token is for agents, not for a coordinator", {
       hint: `Create a token for this coordinator: duckctl tokens create ${member.id}`,
@@ -136,7 +136,7 @@ function assertTokenMatches(token: string, member: RunningMember, tls: TlsSource
       { hint: `Set coordinator.id to "${coordinatorId}"` },
     );
   }
-  if (authority === caFingerprintOf(tls)) return;
+  if (caFingerprint === caFingerprintOf(tls)) return;
   throw new ClusterduckError(
     "CONFIG_INVALID",
     "This coordinator trusts a different certificate authority (CA) than the coordinators it is joining",

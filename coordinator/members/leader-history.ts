@@ -44,13 +44,13 @@ export class LeaderHistory {
   #previousLeaderId: string | null = null;
   #leaderId: string | null = null;
   /** Why the previous leader stopped leading. Set only if this coordinator took over. */
-  #reason = "";
+  #changeReason = "";
 
   constructor(options: LeaderHistoryOptions) {
     this.#options = options;
     this.close = repeatWithPause(options.clock, POLL_MS, () => {
       this.#trackLeader();
-      return this.#record();
+      return this.#recordNext();
     });
   }
 
@@ -61,7 +61,7 @@ export class LeaderHistory {
     else if (leaderId !== this.#leaderId) {
       this.#previousLeaderId = this.#leaderId;
       this.#leaderId = leaderId;
-      this.#reason = leaderId === id ? this.#reasonForChange(this.#previousLeaderId) : "";
+      this.#changeReason = leaderId === id ? this.#reasonForChange(this.#previousLeaderId) : "";
     }
   }
 
@@ -91,8 +91,8 @@ export class LeaderHistory {
     return `the previous leader has been unreachable since ${formatUtcTime(nowMs - peer.awayMs, nowMs)}`;
   }
 
-  /** Never rejects. */
-  async #record(): Promise<void> {
+  /** Commits the next unrecorded leader change or outage, if any. Never rejects. */
+  async #recordNext(): Promise<void> {
     const { replica, logger } = this.#options;
     const command = this.#nextCommand();
     if (command === null) return;
@@ -109,10 +109,10 @@ export class LeaderHistory {
     const { state } = replica;
     if (leaderId === null || !allows(state, "leaderEvents")) return null;
     if (state.leader?.term !== term) {
-      const ledMs = watch.leadershipMs();
-      if (!isLeader || ledMs < this.#minLeadershipMs()) return null;
-      const sinceMs = Math.round(clock.wallMs() - ledMs);
-      const reason = state.leader?.id === this.#previousLeaderId ? this.#reason : "";
+      const leadershipMs = watch.leadershipMs();
+      if (!isLeader || leadershipMs < this.#minLeadershipMs()) return null;
+      const sinceMs = Math.round(clock.wallMs() - leadershipMs);
+      const reason = state.leader?.id === this.#previousLeaderId ? this.#changeReason : "";
       return { type: "noteLeader", leaderId: id, term, sinceMs, reason };
     }
     const outage = this.#outage;

@@ -21,20 +21,20 @@ export class MemberClients {
     this.#tls = tls;
   }
 
-  /** @throws ClusterduckError UNREACHABLE if the member's address is unknown. */
+  /** The client for a member. @throws ClusterduckError UNREACHABLE if the member's address is unknown. */
   to(id: string): TierCalls {
     const address = this.#addressOf(id);
     if (address === null)
       throw new ClusterduckError("UNREACHABLE", `The address of coordinator "${id}" is unknown`);
-    return this.#client(address, id);
+    return this.#ensureClient(address, id);
   }
 
-  /** Unlike `to`, accepts any coordinator at that address. */
+  /** The client for an address. Unlike `to`, it accepts any coordinator there. */
   at(address: string): TierCalls {
-    return this.#client(address, null);
+    return this.#ensureClient(address, null);
   }
 
-  #client(address: string, member: string | null): TierCalls {
+  #ensureClient(address: string, member: string | null): TierCalls {
     const key = member === null ? address : `${member}@${address}`;
     const known = this.#clients.get(key);
     if (known !== undefined) return known.calls;

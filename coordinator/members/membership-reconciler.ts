@@ -17,7 +17,7 @@ import type { TierWatch } from "./tier-watch.js";
 
 type MembershipReconcilerOptions = {
   readonly self: () => RunningMember;
-  /** The first leader of a new tier commits this ID to the state. */
+  /** The installation's ID. The first leader of a new tier commits it to the state. */
   readonly clusterId: string;
   readonly replica: Replica;
   readonly log: Pick<ReplicatedLog, "leadership" | "onLeadership" | "status" | "changeMembership">;
@@ -72,7 +72,7 @@ export class MembershipReconciler {
     };
     const { replica } = this.#options;
     const known = replica.state.members.get(id);
-    if (token === undefined && known !== undefined && isSame(known, reported)) return;
+    if (token === undefined && known !== undefined && isRecordCurrent(known, reported)) return;
     const isLeader = id === this.#options.self().id && this.#options.log.leadership().isLeader;
     const command = {
       type: "setMember",
@@ -98,7 +98,7 @@ export class MembershipReconciler {
     this.#cancel();
   }
 
-  /** Never rejects. */
+  /** On the leader, runs one reconciliation round unless one is in progress. Never rejects. */
   async #tick(): Promise<void> {
     const { log, logger } = this.#options;
     if (this.#isBusy || this.#isClosed || !log.leadership().isLeader) return;
@@ -130,8 +130,8 @@ export class MembershipReconciler {
       if (member.role === "learner" && this.#isReadyToVote(member, commitIndex))
         await this.#promote(member.id);
     }
-    await this.#replaceDead();
-    for (const id of this.#expiredOrphans(members))
+    await this.#removeReplacedVoter();
+    for (const id of this.#trackOrphans(members))
       await replica.propose({ type: "removeMember", memberId: id }, "leader");
   }
 
@@ -153,8 +153,8 @@ export class MembershipReconciler {
     logger.info("tier.member_promoted", { coordinator: id });
   }
 
-  /** Removes one at a time, so that the next round sees the new number of voters. */
-  async #replaceDead(): Promise<void> {
+  /** Removes at most one dead voter, so that the next round sees the new number of voters. */
+  async #removeReplacedVoter(): Promise<void> {
     const { log, watch, replica, replaceDeadAfterMs, logger } = this.#options;
     if (replaceDeadAfterMs === null) return;
     const id = replacedMember(watch.members(), replaceDeadAfterMs);
@@ -163,7 +163,8 @@ export class MembershipReconciler {
     logger.warn("tier.dead_member_removed", { coordinator: id, silent_for_ms: replaceDeadAfterMs });
   }
 
-  #expiredOrphans(members: readonly MemberStatus[]): readonly string[] {
+  /** Updates when each orphan was first seen, and returns those that have timed out. */
+  #trackOrphans(members: readonly MemberStatus[]): readonly string[] {
     const { replica, clock } = this.#options;
     const nowMs = clock.monotonicMs();
     const orphans = [...replica.state.members.values()].filter(
@@ -179,7 +180,10 @@ export class MembershipReconciler {
   }
 }
 
-function isSame({ sinceMs: _since, removedAtMs, ...known }: MemberRecord, reported: TierMember): boolean {
+function isRecordCurrent(
+  { sinceMs: _since, removedAtMs, ...known }: MemberRecord,
+  reported: TierMember,
+): boolean {
   return removedAtMs === null && isDeepStrictEqual({ featureLevel: 0, ...known }, { ...reported });
 }
 

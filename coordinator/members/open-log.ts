@@ -43,7 +43,7 @@ export type OpenLogOptions = {
 
 export type OpenedLog = {
   readonly log: ReplicatedLog;
-  /** Null for a standalone coordinator. */
+  /** This coordinator's membership in a tier. Null for a standalone coordinator. */
   readonly tier: {
     readonly file: TierFile;
     /** This coordinator's advertised Raft address. */
@@ -73,14 +73,14 @@ export async function openLog(options: OpenLogOptions): Promise<OpenedLog> {
   }
   if (config.store !== null)
     return openInEtcd({ ...options, etcd: config.store, address: raftAddressOf(config) }, stored);
-  if (stored?.isInEtcd === true) throw stateInEtcd(id);
-  const isUsable = stored !== null || (await assertTierFileNotLost(id, dataDir));
+  if (stored?.isInEtcd === true) throw stateInEtcdError(id);
+  const isLogUsable = stored !== null || (await assertTierFileNotLost(id, dataDir));
   if (!raft.isEnabled) {
-    if (stored !== null && stored.clusterId !== "") throw transportMissing(id, stored);
+    if (stored !== null && stored.clusterId !== "") throw transportMissingError(id, stored);
     const log = await openSingleMemberLog({ dir: dataDir, memberId: id, clock, logger: logger.child("log") });
     return { log, tier: null };
   }
-  return openMember(options, stored ?? newTierFile(id), { isOnDisk: stored !== null, isUsable });
+  return openMember(options, stored ?? newTierFile(id), { hasTierFile: stored !== null, isLogUsable });
 }
 
 /** This coordinator's advertised Raft address. @throws ClusterduckError CONFIG_INVALID if the port is 0. */
@@ -103,19 +103,19 @@ export function raftAddressOf({ raft, id }: CoordinatorConfig): string {
 async function openMember(
   options: OpenLogOptions,
   stored: TierFile,
-  { isOnDisk, isUsable }: { readonly isOnDisk: boolean; readonly isUsable: boolean },
+  { hasTierFile, isLogUsable }: { readonly hasTierFile: boolean; readonly isLogUsable: boolean },
 ): Promise<OpenedLog> {
   const { config, tls, clock, random, logger } = options;
   const { dataDir, id, raft } = config;
   const address = raftAddressOf(config);
   const hasLog = await hasSegments(dataDir);
-  if (stored.hasLog && !hasLog) throw logLost(id, stored, dataDir);
-  // A standalone coordinator becomes the first member of its tier. The cluster ID is in its log.
+  if (stored.hasLog && !hasLog) throw logLostError(id, stored, dataDir);
+  // A standalone coordinator becomes the first member of its tier. The installation's ID is in its log.
   const wasStandalone = stored.clusterId === "" && hasLog;
   const file = wasStandalone
-    ? await convertStandalone(dataDir, stored, isUsable)
+    ? await convertStandalone(dataDir, stored, isLogUsable)
     : stored.clusterId === ""
-      ? await bootstrapOrJoin(options, { file: stored, isOnDisk, address })
+      ? await bootstrapOrJoin(options, { file: stored, hasTierFile, address })
       : stored;
   const transport = createGrpcTransport({
     memberId: id,
@@ -149,9 +149,13 @@ async function openMember(
 }
 
 /** Starts a new incarnation. The log may be a snapshot restored over a former member, whose peers must be kept out. */
-async function convertStandalone(directory: string, stored: TierFile, isUsable: boolean): Promise<TierFile> {
+async function convertStandalone(
+  directory: string,
+  stored: TierFile,
+  isLogUsable: boolean,
+): Promise<TierFile> {
   // A log that is damaged or belongs to another coordinator will fail to open anyway.
-  if (stored.incarnation !== "" || !isUsable) return stored;
+  if (stored.incarnation !== "" || !isLogUsable) return stored;
   const file = { ...stored, incarnation: newIncarnation() };
   await writeTierFile(directory, file);
   return file;
@@ -167,15 +171,15 @@ async function bootstrapOrJoin(
   options: OpenLogOptions,
   {
     file,
-    isOnDisk,
+    hasTierFile,
     address,
-  }: { readonly file: TierFile; readonly isOnDisk: boolean; readonly address: string },
+  }: { readonly file: TierFile; readonly hasTierFile: boolean; readonly address: string },
 ): Promise<TierFile> {
   const { config, logger, onWaiting, passphrase } = options;
   const { dataDir, raft, id } = config;
   const others = raft.bootstrap.filter((peer) => peer !== address);
   if (others.length === 0 && file.promised === null) {
-    if (isOnDisk) throw joinUnfinished(id, dataDir);
+    if (hasTierFile) throw joinUnfinishedError(id, dataDir);
     await assertNotFormerMember({ ...options, listen: raft.address, id });
     const founders = [{ id, address, diskId: file.diskId }];
     const alone = { ...file, promised: founders, founders, clusterId: clusterIdOf(founders) };
@@ -205,7 +209,7 @@ async function bootstrapOrJoin(
   return founded;
 }
 
-/** With the passphrase, a coordinator needs no join token. */
+/** Joins with the passphrase, which replaces a join token. */
 async function joinTier(
   options: OpenLogOptions,
   peer: { readonly file: TierFile; readonly address: string; readonly addresses: readonly string[] },
@@ -221,7 +225,7 @@ async function joinTier(
   return joined;
 }
 
-function transportMissing(id: string, file: TierFile): ClusterduckError {
+function transportMissingError(id: string, file: TierFile): ClusterduckError {
   return new ClusterduckError(
     "CONFIG_INVALID",
     `Cannot start coordinator "${id}" without a raft transport: its data directory belongs to coordinator tier ${file.clusterId}`,
@@ -231,7 +235,7 @@ function transportMissing(id: string, file: TierFile): ClusterduckError {
   );
 }
 
-function stateInEtcd(id: string): ClusterduckError {
+function stateInEtcdError(id: string): ClusterduckError {
   return new ClusterduckError(
     "CONFLICT",
     `Cannot start coordinator "${id}" without coordinator.store.etcd: its state is stored in etcd`,
@@ -241,7 +245,7 @@ function stateInEtcd(id: string): ClusterduckError {
   );
 }
 
-function joinUnfinished(id: string, directory: string): ClusterduckError {
+function joinUnfinishedError(id: string, directory: string): ClusterduckError {
   return new ClusterduckError(
     "CONFLICT",
     `Cannot start coordinator "${id}": an earlier attempt to join other coordinators did not finish`,
@@ -251,7 +255,7 @@ function joinUnfinished(id: string, directory: string): ClusterduckError {
   );
 }
 
-function logLost(id: string, file: TierFile, directory: string): ClusterduckError {
+function logLostError(id: string, file: TierFile, directory: string): ClusterduckError {
   return new ClusterduckError(
     "LOG_CORRUPT",
     `Cannot start coordinator "${id}": its log in "${directory}" is missing, including its election votes in coordinator tier ${file.clusterId}`,

@@ -15,11 +15,11 @@ export type TierFile = {
   readonly diskId: string;
   /** The only list of founders with which this coordinator may bootstrap. Null if it has promised none. */
   readonly promised: readonly Founder[] | null;
-  /** Empty until the coordinator belongs to a tier. */
+  /** The installation's ID. Empty until the coordinator belongs to a tier. */
   readonly clusterId: string;
-  /** Changes at quorum recovery or a snapshot restore, to keep the old members out. Empty for the first. */
+  /** A random ID that quorum recovery or a snapshot restore changes, to keep old members out. Initially empty. */
   readonly incarnation: string;
-  /** Empty for a coordinator that joined later. */
+  /** The coordinators that bootstrapped the tier. Empty for a coordinator that joined later. */
   readonly founders: readonly Founder[];
   /** The IDs of the members when this coordinator joined. It accepts these until it has a log. */
   readonly introducedTo: readonly string[];
@@ -68,7 +68,7 @@ export async function beginIncarnation(directory: string): Promise<void> {
  * Like `beginIncarnation`, but also moves the directory to the tier of a restored snapshot.
  * @param clusterId The snapshot's. If empty, it is later taken from the restored state.
  */
-export async function adoptSnapshotTier(clusterId: string, directory: string): Promise<void> {
+export async function resetTierFileForSnapshot(clusterId: string, directory: string): Promise<void> {
   const file = await readTierFile(directory);
   if (file === null) return;
   const reset = {
@@ -118,7 +118,7 @@ export async function writeTierFile(directory: string, file: TierFile): Promise<
 }
 
 function parse(text: string, path: string): TierFile {
-  const fail = (problem: string): ClusterduckError =>
+  const corruptError = (problem: string): ClusterduckError =>
     new ClusterduckError("LOG_CORRUPT", `Cannot read "${path}": ${problem}`, {
       hint: "If the other coordinators are healthy, remove this one and add a new one: see docs/how-to/high-availability.md",
     });
@@ -126,9 +126,10 @@ function parse(text: string, path: string): TierFile {
   try {
     json = JSON.parse(text) as typeof json;
   } catch (thrown) {
-    throw fail(messageOf(thrown));
+    throw corruptError(messageOf(thrown));
   }
-  if (json.format !== FORMAT) throw fail(`its format is ${JSON.stringify(json.format)}, not "${FORMAT}"`);
+  if (json.format !== FORMAT)
+    throw corruptError(`its format is ${JSON.stringify(json.format)}, not "${FORMAT}"`);
   if (json.version !== VERSION) {
     throw new ClusterduckError(
       "VERSION_UNSUPPORTED",
@@ -139,7 +140,7 @@ function parse(text: string, path: string): TierFile {
   const { coordinatorId, diskId, promised, clusterId, incarnation, founders, hasLog } = json;
   const { introducedTo = [], membershipKey = "", isInEtcd = false } = json;
   if (typeof coordinatorId !== "string" || typeof diskId !== "string" || diskId === "")
-    throw fail("coordinatorId or diskId is missing");
+    throw corruptError("coordinatorId or diskId is missing");
   return {
     coordinatorId,
     diskId,
@@ -171,7 +172,7 @@ type LogMembership =
  */
 export async function assertTierFileNotLost(id: string, directory: string): Promise<boolean> {
   const membership = await readLogMembership(id, directory);
-  if (membership.kind === "member") throw tierFileLost(id, directory, membership);
+  if (membership.kind === "member") throw tierFileLostError(id, directory, membership);
   return membership.kind === "alone";
 }
 
@@ -191,7 +192,7 @@ async function readLogMembership(id: string, directory: string): Promise<LogMemb
   return others.length > 0 || isWaiting ? { kind: "member", clusterId, others } : { kind: "alone" };
 }
 
-function tierFileLost(
+function tierFileLostError(
   id: string,
   directory: string,
   { clusterId, others }: Extract<LogMembership, { kind: "member" }>,

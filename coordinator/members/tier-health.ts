@@ -4,7 +4,7 @@ import { counted } from "../../common/text/plural.js";
 import { formatUtcTime } from "../../common/text/time-format.js";
 import type { Leadership, MemberTrouble, MemberProblem, MemberStatus } from "../log/replicated-log.js";
 
-/** What a coordinator reports about itself. It is running, whether its log responds or not. */
+/** What a coordinator reports about itself. A report proves that it is running, even if its log does not respond. */
 export type SelfReport = {
   /** Why it cannot commit. */
   readonly trouble?: MemberTrouble;
@@ -17,14 +17,14 @@ export type MemberHealth = SelfReport & {
   readonly role: MemberStatus["role"];
   readonly address: string;
   readonly isSelf: boolean;
-  /** `unknown`: a follower's view of another follower, or no response yet since the leader was lost. */
+  /** `answers`: responding. `unknown`: a follower's view of another, or no response since the leader was lost. */
   readonly state: "answers" | "missing" | "unknown";
   /** How long the member has been silent while messages were expected. Null if unknown. */
   readonly silentMs: number | null;
   /** Time since the last message, regardless of leader changes. Null if there was none, or if unknown. */
   readonly unheardMs: number | null;
   readonly matchIndex: number | null;
-  /** See `MemberStatus.problem`. */
+  /** Why the member and this coordinator refuse each other, if they do. */
   readonly problem?: MemberProblem;
 };
 
@@ -175,14 +175,16 @@ export function describeNoLeader(
       hint: `Run duckctl coordinators list against another coordinator. If ${selfId} is not listed, stop it. To add it again, give it a new coordinator.id and an empty data directory, and run: duckctl coordinators add NEW_ID`,
     };
   }
-  const own = members.find(({ isSelf }) => isSelf)?.trouble;
-  if (own !== undefined) {
+  const ownProblem = members.find(({ isSelf }) => isSelf)?.trouble;
+  if (ownProblem !== undefined) {
     const others = describeMissing(members, nowMs);
-    const more = others === "" ? "" : `; ${others}`;
+    const othersSuffix = others === "" ? "" : `; ${others}`;
     return {
-      message: `No leader in term ${term}: coordinator "${selfId}" cannot take part in elections. ${own.message}${more}`,
+      message: `No leader in term ${term}: coordinator "${selfId}" cannot take part in elections. ${ownProblem.message}${othersSuffix}`,
       hint:
-        others === "" ? own.hint : `${own.hint}. Also check the unreachable coordinators. ${CHECK_EACH_HINT}`,
+        others === ""
+          ? ownProblem.hint
+          : `${ownProblem.hint}. Also check the unreachable coordinators. ${CHECK_EACH_HINT}`,
     };
   }
   const silent = describeSilent(

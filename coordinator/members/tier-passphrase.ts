@@ -58,12 +58,12 @@ const HINT = "Give all coordinators the same passphrase: transports: [{type: raf
  */
 export class TierPassphrase {
   readonly #options: TierPassphraseOptions;
-  /** Null if there is no passphrase. */
+  /** The key derived from the passphrase. Null if there is no passphrase. */
   readonly #key: Buffer | null;
   readonly #challenges = new Challenges(randomBytes);
   readonly #wrongProofs = new GuessLimiter();
   readonly #refusals: RefusalLog;
-  /** Includes earlier certificates, because a connection may predate a renewal. */
+  /** The fingerprints of this coordinator's current and earlier certificates: a connection may predate a renewal. */
   readonly #ownFingerprints = new Set<string>();
 
   private constructor(options: TierPassphraseOptions, key: Buffer | null) {
@@ -111,7 +111,7 @@ export class TierPassphrase {
     const waitMs = this.#wrongProofs.waitMs(source, nowMs);
     if (waitMs > 0) {
       const wait = formatDuration(Math.ceil(waitMs / 1_000) * 1_000);
-      throw this.#refusal(
+      throw this.#logRefusal(
         caller,
         context,
         `Too many wrong passphrases from ${source}: further attempts are blocked for ${wait}`,
@@ -119,7 +119,7 @@ export class TierPassphrase {
       );
     }
     if (proof === undefined) {
-      throw this.#refusal(
+      throw this.#logRefusal(
         caller,
         context,
         `A passphrase is required, but coordinator "${caller.id}" has none`,
@@ -127,7 +127,7 @@ export class TierPassphrase {
     }
     if (!this.#challenges.spend(proof.nonce, nowMs)) {
       const message = `Cannot verify the passphrase of coordinator "${caller.id}": the challenge has expired or was already used`;
-      throw this.#refusal(caller, context, message, { hint: "Try again" });
+      throw this.#logRefusal(caller, context, message, { hint: "Try again" });
     }
     const handshake = (serverFingerprint: string): PassphraseHandshake => ({
       ...this.#handshake(caller, proof),
@@ -138,7 +138,7 @@ export class TierPassphrase {
     );
     if (fingerprint === undefined) {
       this.#wrongProofs.add(source, nowMs);
-      throw this.#wrongProof(proof, caller, context);
+      throw this.#logWrongProof(proof, caller, context);
     }
     return { proof: computeProof(key, "coordinator", handshake(fingerprint)) };
   }
@@ -192,22 +192,22 @@ export class TierPassphrase {
     return { joiner: { role: "member", name: id, cluster }, nonce, joinerNonce, subject };
   }
 
-  #wrongProof(
+  #logWrongProof(
     { seenFingerprint }: PassphraseProof,
     caller: PassphraseCaller,
     context: Pick<CallContext, "caller" | "identity">,
   ): ClusterduckError {
     if (this.#ownFingerprints.has(seenFingerprint)) {
-      return this.#refusal(caller, context, `Coordinator "${caller.id}" has the wrong passphrase`);
+      return this.#logRefusal(caller, context, `Coordinator "${caller.id}" has the wrong passphrase`);
     }
     const [own = ""] = this.#ownFingerprints;
     const message = `Coordinator "${caller.id}" saw a certificate (SHA-256 ${abbreviate(seenFingerprint)}) that is not this coordinator's (${abbreviate(own)}): the connection is intercepted`;
-    return this.#refusal(caller, context, message, {
+    return this.#logRefusal(caller, context, message, {
       hint: "Check what listens at the address that it connected to. TLS must terminate at the coordinator, not at a proxy",
     });
   }
 
-  #refusal(
+  #logRefusal(
     caller: PassphraseCaller,
     { caller: from }: Pick<CallContext, "caller">,
     message: string,

@@ -22,7 +22,7 @@ export type TierWatchOptions = {
   readonly id: string;
   readonly log: Pick<ReplicatedLog, "leadership" | "onLeadership" | "status">;
   readonly commits?: Pick<CommitMonitor, "trouble">;
-  /** Null if the log is not on this host's disk. */
+  /** Warns of low disk space. Null if the log is not on this host's disk. */
   readonly space?: Pick<FreeSpaceMonitor, "warning"> | null;
   readonly clock: Clock;
   readonly logger: Logger;
@@ -106,7 +106,7 @@ export class TierWatch {
     return this.#options.clock.monotonicMs() - this.#sinceMs;
   }
 
-  /** Empty if no member is known to be missing. */
+  /** Describes the missing members for operators. Empty if no member is known to be missing. */
   missingSummary(): string {
     return describeMissing(this.members(), this.#options.clock.wallMs());
   }
@@ -132,6 +132,7 @@ export class TierWatch {
     return agoMs === null ? null : Math.round(clock.wallMs() - agoMs);
   }
 
+  /** The error for a call that needs a leader while there is none. */
   noLeader(): ClusterduckError {
     const { message, hint } = this.noLeaderReport();
     const { answering, needed } = quorumStatusOf(this.#electors());
@@ -171,12 +172,12 @@ export class TierWatch {
       .filter(({ role }) => role === "voter")
       .map((peer) => (peer.id === id ? 0 : (peer.silentMs ?? Infinity)))
       .sort((left, right) => left - right);
-    const ofLeader = members.find((peer) => peer.id === this.#leaderId)?.silentMs ?? 0;
-    if (this.#leaderId !== id) return this.#adjustForStall(ofLeader);
+    const leaderSilentMs = members.find((peer) => peer.id === this.#leaderId)?.silentMs ?? 0;
+    if (this.#leaderId !== id) return this.#adjustForStall(leaderSilentMs);
     // A single voter is always up to date.
     if (silences.length <= 1) return 0;
-    const ofMajority = silences[majorityOf(silences.length) - 1] ?? 0;
-    return Math.min(this.#adjustForStall(ofMajority), this.leadershipMs());
+    const majoritySilentMs = silences[majorityOf(silences.length) - 1] ?? 0;
+    return Math.min(this.#adjustForStall(majoritySilentMs), this.leadershipMs());
   }
 
   /** A message read just after a stall may have been queued throughout it, so it counts as that old. */
@@ -202,8 +203,8 @@ export class TierWatch {
     const members = this.members();
     this.#logMissing(members);
     this.#logProblems(members);
-    const isLost = this.#leaderId === null && this.leadershipMs() > MISSING_AFTER_MS;
-    if (!isLost || this.#isLossLogged) return;
+    const isLeaderLost = this.#leaderId === null && this.leadershipMs() > MISSING_AFTER_MS;
+    if (!isLeaderLost || this.#isLossLogged) return;
     this.#isLossLogged = true;
     const { answering, voters, needed } = quorumStatusOf(members);
     const { message, hint, consequence } = this.noLeaderReport();
@@ -221,19 +222,19 @@ export class TierWatch {
     const { logger } = this.#options;
     const seen = new Map<string, boolean>();
     for (const { id, problem, trouble, warning } of members) {
-      // A trouble's message has changing numbers, so its start time identifies it.
+      // A fault's message has changing numbers, so its start time identifies it.
       for (const [key, issue] of [
         [`${id} ${problem?.message ?? ""}`, problem],
         [`${id} ${trouble?.kind ?? ""} ${trouble?.sinceMs ?? ""}`, trouble],
         [`${id} warning ${warning?.sinceMs ?? ""}`, warning],
       ] as const) {
         if (issue === undefined) continue;
-        const before = this.#problems.get(key);
-        if (before === false) {
+        const wasLogged = this.#problems.get(key);
+        if (wasLogged === false) {
           const { message, hint } = issue;
           logger.warn("tier.member_problem", { coordinator: id, message, hint });
         }
-        seen.set(key, before !== undefined);
+        seen.set(key, wasLogged !== undefined);
       }
     }
     this.#problems = seen;

@@ -63,14 +63,14 @@ export async function withLeader<Result>(
     }
     if (outcome !== null && "thrown" in outcome && call.isChange && !hadNoEffect(outcome.thrown))
       uncertain = { thrown: outcome.thrown, leaderId };
-    const isOver = call.signal.aborted || clock.monotonicMs() >= deadlineMs || watch.isQuorumLost();
-    if (isOver)
+    const mustGiveUp = call.signal.aborted || clock.monotonicMs() >= deadlineMs || watch.isQuorumLost();
+    if (mustGiveUp)
       throw uncertain === null ? watch.noLeader() : toCallerError(uncertain.thrown, uncertain.leaderId);
-    await nextLeadership(options, call.signal);
+    await waitForLeaderChange(options, call.signal);
   }
 }
 
-/** Null if there is no leader. */
+/** Tries the call once on the current leader. Null if there is no leader. */
 async function attempt<Result>(
   options: LeaderCallOptions,
   { leaderId, isLeader }: Leadership,
@@ -110,7 +110,7 @@ async function whileLeader<Result>(
   invoke: (signal: AbortSignal) => Promise<Result>,
 ): Promise<Result> {
   const superseded = new AbortController();
-  const isOver = new Promise<never>((_resolve, reject) =>
+  const abandoned = new Promise<never>((_resolve, reject) =>
     superseded.signal.addEventListener("abort", () => reject(superseded.signal.reason as Error)),
   );
   const giveUp = (): void =>
@@ -119,8 +119,8 @@ async function whileLeader<Result>(
     );
   const noTimer = (): void => undefined;
   let cancel = noTimer;
-  const unsubscribe = log.onLeadership((now) => {
-    if (now.leaderId === leaderId) {
+  const unsubscribe = log.onLeadership((leadership) => {
+    if (leadership.leaderId === leaderId) {
       cancel();
       cancel = noTimer;
     } else if (cancel === noTimer) {
@@ -128,7 +128,7 @@ async function whileLeader<Result>(
     }
   });
   try {
-    return await Promise.race([invoke(AbortSignal.any([signal, superseded.signal])), isOver]);
+    return await Promise.race([invoke(AbortSignal.any([signal, superseded.signal])), abandoned]);
   } finally {
     unsubscribe();
     cancel();
@@ -151,16 +151,16 @@ function toCallerError(thrown: unknown, leaderId: string): unknown {
   if (thrown.code !== "UNREACHABLE" && thrown.code !== "STOPPING") return thrown;
   // An UNREACHABLE that the leader itself reports is about something that the leader could not reach.
   const isLeaderLost = thrown.code === "STOPPING" || thrown instanceof TransportError;
-  const what = isLeaderLost ? "became unavailable during" : "did not confirm";
+  const failure = isLeaderLost ? "became unavailable during" : "did not confirm";
   return new ClusterduckError(
     "OUTCOME_UNKNOWN",
-    `The leader, coordinator "${leaderId}", ${what} this change (${thrown.message}). The change may or may not have been applied`,
+    `The leader, coordinator "${leaderId}", ${failure} this change (${thrown.message}). The change may or may not have been applied`,
     { cause: thrown, hint: "Check the current state before you try again" },
   );
 }
 
 /** Resolves at the next leader change, or after a short delay in which the leader's address may become known. */
-async function nextLeadership(options: LeaderCallOptions, signal: AbortSignal): Promise<void> {
+async function waitForLeaderChange(options: LeaderCallOptions, signal: AbortSignal): Promise<void> {
   const changed = new AbortController();
   const unsubscribe = options.log.onLeadership(() => changed.abort());
   try {

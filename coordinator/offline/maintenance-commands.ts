@@ -17,7 +17,7 @@ import { inspectSnapshot, restoreSnapshot } from "../log/storage/restore-snapsho
 import { verifyLog } from "../log/storage/verify.js";
 import type { LogReport } from "../log/storage/verify.js";
 import { quoteList } from "../state/state.js";
-import { adoptSnapshotTier, readTierFile } from "../members/tier-file.js";
+import { resetTierFileForSnapshot, readTierFile } from "../members/tier-file.js";
 
 /** Commands for a stopped coordinator: `log verify`, `log skip`, `snapshot inspect` and `snapshot restore`. */
 export function addMaintenanceCommands({ program, io, exit, withCommonFlags }: DaemonCommands): void {
@@ -90,7 +90,7 @@ export function addMaintenanceCommands({ program, io, exit, withCommonFlags }: D
         snapshotPath: file,
         memberId: id,
         clock: systemClock,
-        beforeReplacing: () => adoptSnapshotTier(clusterId, dataDir),
+        beforeReplacing: () => resetTierFileForSnapshot(clusterId, dataDir),
       });
       io.err(movedTo === null ? "" : `The old log was moved to ${movedTo}\n`);
       io.out(`Restored up to index ${last.index} (term ${last.term})\n`);

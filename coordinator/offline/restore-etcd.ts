@@ -2,7 +2,7 @@ import type { EtcdConfig } from "../../common/config/model.js";
 import type { LogPosition } from "../log/replicated-log.js";
 import { realDisk } from "../log/storage/disk.js";
 import { readSnapshotFile } from "../log/storage/snapshot-file.js";
-import { adoptSnapshotTier } from "../members/tier-file.js";
+import { resetTierFileForSnapshot } from "../members/tier-file.js";
 import { StateMachine } from "../state/machine.js";
 import { confirm } from "./confirm.js";
 
@@ -41,6 +41,6 @@ export async function restoreFileIntoEtcd(options: RestoreOptions): Promise<LogP
         hint: "Back up the current state first (duckctl snapshot save FILE) and repeat with --yes, or use another prefix",
       }),
   });
-  await adoptSnapshotTier(clusterId, dataDir);
+  await resetTierFileForSnapshot(clusterId, dataDir);
   return last;
 }

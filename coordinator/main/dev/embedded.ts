@@ -31,12 +31,12 @@ export async function startEmbedded(options: CoordinatorOptions): Promise<Runnin
   const coordinator = await startCoordinator(options);
   const abort = new AbortController();
   let running: Promise<void> = Promise.resolve();
-  const started = agentStartSettings(options.file.config.agent);
+  const settingsAtStart = agentStartSettings(options.file.config.agent);
   const configOf = (file: ConfigFile): AgentConfig => ({
     ...file.config.agent,
     coordinators: [sameHostAddress(listen, Number(coordinator.grpcAddress.split(":").at(-1)))],
     // Settings that need a restart keep their values, so that they do not block the rest of a reload.
-    ...started,
+    ...settingsAtStart,
   });
   let agent: RunningAgentProgram;
   try {

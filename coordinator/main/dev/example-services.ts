@@ -1,3 +1,4 @@
+/** Starts the demo's server processes, and finds programs and free ports for them. */
 import { spawn } from "node:child_process";
 import type { ChildProcess } from "node:child_process";
 import { once } from "node:events";
@@ -36,9 +37,9 @@ export function installCommand(packages: readonly string[]): string {
   return process.getuid?.() === 0 ? install : `sudo ${install}`;
 }
 
-/** Returns `wanted` if it is free, or else any free port. */
-export async function freePortNear(wanted: number): Promise<number> {
-  return (await tryPort(wanted)) ?? (await tryPort(0)) ?? wanted;
+/** Returns `preferred` if it is free, or else any free port. */
+export async function choosePort(preferred: number): Promise<number> {
+  return (await tryPort(preferred)) ?? (await tryPort(0)) ?? preferred;
 }
 
 async function tryPort(port: number): Promise<number | null> {
@@ -93,18 +94,18 @@ export async function startExampleService(
 async function untilListening(port: number): Promise<string | null> {
   const deadlineMs = performance.now() + START_TIMEOUT_MS;
   while (performance.now() < deadlineMs) {
-    if (await accepts(port)) return null;
+    if (await acceptsConnections(port)) return null;
     await new Promise((resolve) => setTimeout(resolve, POLL_MS));
   }
   return `it is not listening on 127.0.0.1:${port} after ${START_TIMEOUT_MS / 1000} s`;
 }
 
-function accepts(port: number): Promise<boolean> {
+function acceptsConnections(port: number): Promise<boolean> {
   return new Promise((resolve) => {
     const socket = createConnection({ host: "127.0.0.1", port });
-    const settle = (isOpen: boolean): void => {
+    const settle = (isConnected: boolean): void => {
       socket.destroy();
-      resolve(isOpen);
+      resolve(isConnected);
     };
     socket.once("connect", () => settle(true));
     socket.once("error", () => settle(false));

@@ -10,7 +10,7 @@ import { isWritable, userStateDir } from "../../../common/config/state-dir.js";
 import { ClusterduckError, messageOf } from "../../../common/errors.js";
 import { exitOf } from "../../../common/process/child.js";
 import type { ConfigFile } from "../file-config.js";
-import { findProgram, freePortNear, occupyPort, startExampleService } from "./example-services.js";
+import { findProgram, choosePort, occupyPort, startExampleService } from "./example-services.js";
 import type { ExampleService } from "./example-services.js";
 
 type Environment = Readonly<Record<string, string | undefined>>;
@@ -21,7 +21,7 @@ export type Example = {
   readonly env: Environment;
   readonly ports: ExamplePorts;
   readonly web: readonly ExampleService[];
-  /** Empty if redis-server is not installed. */
+  /** The Redis servers. Empty if redis-server is not installed. */
   readonly redis: readonly ExampleService[];
   readonly hasProxy: boolean;
   readonly stop: () => Promise<void>;
@@ -52,14 +52,14 @@ const STOP_GRACE_MS = 2_000;
  */
 export async function startExample(root: string, env: Environment): Promise<Example> {
   const source = join(root, "examples", "first-run");
-  const folder = exampleFolder(root, env);
+  const folder = ensureExampleFolder(root, env);
   const programs = {
     redis: findProgram("redis-server", env["PATH"]),
     haproxy: findProgram("haproxy", env["PATH"]),
   };
   const services: ExampleService[] = [];
   const { ports, guard } = await choosePorts(source);
-  const sockets = socketFolder(env);
+  const sockets = createSocketFolder(env);
   const stop = async (): Promise<void> => {
     await stopServices(services);
     guard.close();
@@ -93,7 +93,7 @@ export async function startExample(root: string, env: Environment): Promise<Exam
 }
 
 /** A folder in the checkout, or in the user's state directory if the installation is read-only. */
-function exampleFolder(root: string, env: Environment): string {
+function ensureExampleFolder(root: string, env: Environment): string {
   const folder =
     !isSea() && isWritable(root) ? join(root, ".clusterduck", "first-run") : userStateDir("first-run", env);
   try {
@@ -111,7 +111,7 @@ function exampleFolder(root: string, env: Environment): string {
 const SOCKET_FOLDER_BYTES_MAX = 70;
 
 /** Creates a private folder with a short, random path for sockets. @throws ClusterduckError DISK_FAILED */
-export function socketFolder(env: Environment): string {
+export function createSocketFolder(env: Environment): string {
   let cause: unknown = null;
   // After `su`, XDG_RUNTIME_DIR may still name another user's directory.
   for (const parent of [env["XDG_RUNTIME_DIR"] ?? "", tmpdir(), "/tmp"]) {
@@ -130,9 +130,9 @@ export function socketFolder(env: Environment): string {
 
 /** The content of the example's ports.json. */
 type PreferredPorts = {
-  /** Far below the kernel's range of ephemeral ports. */
+  /** The ports of the demo's servers, far below the kernel's range of ephemeral ports. */
   readonly services: readonly number[];
-  /** Held while an example runs, so that a second example, perhaps of another user, moves to other ports. */
+  /** A port held as a lock while a demo runs, so that a second demo, perhaps of another user, uses other ports. */
   readonly guard: number;
 };
 
@@ -142,15 +142,15 @@ async function choosePorts(
   source: string,
 ): Promise<{ readonly ports: ExamplePorts; readonly guard: Server }> {
   const preferred = JSON.parse(readFileSync(join(source, "ports.json"), "utf8")) as PreferredPorts;
-  for (let shift = 0; shift < EXAMPLES_MAX * 10; shift += 10) {
-    const guard = await occupyPort(preferred.guard + shift);
+  for (let offset = 0; offset < EXAMPLES_MAX * 10; offset += 10) {
+    const guard = await occupyPort(preferred.guard + offset);
     if (guard === null) continue;
     guard.unref();
     const chosen: number[] = [];
     // Sequentially, because concurrent requests may get the same free port.
-    for (const wanted of preferred.services) {
-      let port = await freePortNear(wanted + shift);
-      while (chosen.includes(port)) port = await freePortNear(0);
+    for (const preferredPort of preferred.services) {
+      let port = await choosePort(preferredPort + offset);
+      while (chosen.includes(port)) port = await choosePort(0);
       chosen.push(port);
     }
     const [front = 0, web1 = 0, web2 = 0, redis1 = 0, redis2 = 0, redisFront = 0, ...rest] = chosen;

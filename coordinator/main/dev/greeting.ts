@@ -11,7 +11,7 @@ import type { ExampleService } from "./example-services.js";
 export type GreetingOptions = {
   /** The command that runs duckctl in the user's directory. */
   readonly duckctl: string;
-  /** Null if the coordinator listens at duckctl's default address. */
+  /** The value for DUCK_SERVER. Null if the coordinator listens at duckctl's default address. */
   readonly server: string | null;
   /** Returns the command that installs these packages. */
   readonly install: (packages: readonly string[]) => string;
@@ -34,13 +34,13 @@ export function greeting(example: Demo, state: DemoState, options: GreetingOptio
   const primary = example.redis.find((service) => addressOf(service) === state.redis?.primary);
   const exercises = [
     inspectExercise(duckctl),
-    ...example.web.slice(0, 1).map((victim) => killWebServer(victim, example, duckctl)),
-    ...(primary === undefined ? [] : [killPrimary(primary, example, duckctl)]),
+    ...example.web.slice(0, 1).map((victim) => killWebServerExercise(victim, example, duckctl)),
+    ...(primary === undefined ? [] : [killPrimaryExercise(primary, example, duckctl)]),
   ];
   const paragraphs = [
     ["The clusterduck demo is running."],
-    table(services(example, primary), ""),
-    warnings(example, state, options),
+    table(serviceRows(example, primary), ""),
+    warningLines(example, state, options),
     [
       "Try these in a second terminal, in this directory:",
       ...(server === null ? [] : [`  export DUCK_SERVER=${server}`]),
@@ -52,7 +52,7 @@ export function greeting(example: Demo, state: DemoState, options: GreetingOptio
   return `\n${text.join("\n\n")}\n`;
 }
 
-function services({ ports, web, redis, hasProxy }: Demo, primary: ExampleService | undefined): Row[] {
+function serviceRows({ ports, web, redis, hasProxy }: Demo, primary: ExampleService | undefined): Row[] {
   const rows: Row[] = [["Web UI", `http://127.0.0.1:${ports.http}/`]];
   const webFront = hasProxy ? `http://127.0.0.1:${ports.front.web} → HAProxy → ` : "";
   rows.push(["HTTP", webFront + web.map(addressOf).join(", ")]);
@@ -64,7 +64,7 @@ function services({ ports, web, redis, hasProxy }: Demo, primary: ExampleService
   return [...rows, ["", `replicas: ${replicas.map(addressOf).join(", ")}`]];
 }
 
-function warnings(
+function warningLines(
   { redis, hasProxy }: Demo,
   state: DemoState,
   { duckctl, install }: GreetingOptions,
@@ -93,7 +93,7 @@ function inspectExercise(duckctl: string): Exercise {
   };
 }
 
-function killWebServer(victim: ExampleService, { hasProxy, ports }: Demo, duckctl: string): Exercise {
+function killWebServerExercise(victim: ExampleService, { hasProxy, ports }: Demo, duckctl: string): Exercise {
   const request: Row = [`curl http://127.0.0.1:${ports.front.web}/`, "the other server responds"];
   // The single executable contains Node, and the host may have no other.
   const node = isSea() ? victim.command[0] : "node";
@@ -108,7 +108,7 @@ function killWebServer(victim: ExampleService, { hasProxy, ports }: Demo, duckct
   };
 }
 
-function killPrimary(primary: ExampleService, { hasProxy, ports }: Demo, duckctl: string): Exercise {
+function killPrimaryExercise(primary: ExampleService, { hasProxy, ports }: Demo, duckctl: string): Exercise {
   const write: Row = [`redis-cli -p ${ports.front.redis} SET hello world`, "the new primary accepts writes"];
   return {
     title: "Kill the Redis primary",
