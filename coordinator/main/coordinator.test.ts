@@ -26,7 +26,7 @@ function fixture() {
   return { clock, replica, stopping, states, outcome: () => outcome };
 }
 
-test("firstStates resolves when the last node gets its first state", async () => {
+test("waitForFirstStates resolves when the last node gets its first state", async () => {
   const { clock, replica, outcome } = fixture();
   await clock.advance(LIMIT_MS - 1);
   assert.equal(outcome(), null);
@@ -45,7 +45,7 @@ test("a node that had a state and is now unknown counts as decided", async () =>
   assert.equal(outcome(), "");
 });
 
-test("firstStates returns the undecided nodes after the time limit", async () => {
+test("waitForFirstStates returns the undecided nodes after the time limit", async () => {
   const { clock, states } = fixture();
   await clock.advance(LIMIT_MS);
   assert.deepEqual(
@@ -54,7 +54,7 @@ test("firstStates returns the undecided nodes after the time limit", async () =>
   );
 });
 
-test("firstStates rejects when the coordinator stops", async () => {
+test("waitForFirstStates rejects when the coordinator stops", async () => {
   const { states, stopping } = fixture();
   stopping.abort(new Error("stopped"));
   await assert.rejects(states, /stopped/);

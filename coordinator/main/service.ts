@@ -65,7 +65,7 @@ export async function runCoordinatorService(request: ServiceRequest): Promise<vo
         });
       }
       if (source === null) return ["The demo has no configuration file to reload"];
-      return reload({ ...request, source, coordinator, started: settingsAtStart }, consent);
+      return reload({ ...request, source, coordinator, settingsAtStart }, consent);
     },
   });
   try {
@@ -105,12 +105,12 @@ export function configSource(path: string): ConfigFileSource {
 type ReloadContext = ServiceRequest & {
   readonly source: ConfigFileSource;
   readonly coordinator: RunningCoordinator;
-  readonly started: ProcessSettings;
+  readonly settingsAtStart: ProcessSettings;
 };
 
 /** Rereads and applies the file. @returns Messages for the operator. @throws ClusterduckError (also logged). */
 async function reload(
-  { program, logger, hasAgent, source, coordinator, started: settingsAtStart }: ReloadContext,
+  { program, logger, hasAgent, source, coordinator, settingsAtStart }: ReloadContext,
   consent: ReloadConsent,
 ): Promise<readonly string[]> {
   try {

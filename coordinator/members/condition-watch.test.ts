@@ -15,7 +15,7 @@ const INPUTS: ConditionInputs = {
   isLeader: true,
   members: [],
   ownCertificate: null,
-  authorities: [],
+  caCertificates: [],
   agents: [],
   wallMs: NOW_MS,
 };
@@ -81,12 +81,15 @@ test("the leader records an agent's expiring certificate, and resolves it only w
 test("each coordinator records its own expiring certificate, and the leader records the CA's", () => {
   const [ownCertificate, authority] = [certificate("c1", 5), certificate("CA", 5)];
 
-  const follower = reconcile({ isLeader: false, ownCertificate, authorities: [authority] });
-  const leader = reconcile({ ownCertificate, authorities: [authority] });
+  const follower = reconcile({ isLeader: false, ownCertificate, caCertificates: [authority] });
+  const leader = reconcile({ ownCertificate, caCertificates: [authority] });
 
   assert.deepEqual(follower.told, ['begun: certificate "c1"']);
   assert.deepEqual(leader.told, ['begun: certificate "c1"', 'begun: certificate "CA"']);
-  const renewed = { own: certificate("c1", 365), authorities: [authority, certificate("CA", 3_650)] };
+  const renewed = {
+    ownCertificate: certificate("c1", 365),
+    caCertificates: [authority, certificate("CA", 3_650)],
+  };
   assert.deepEqual(reconcile({ ...renewed, isLeader: false }, leader.known).told, ['over: certificate "c1"']);
   assert.deepEqual(reconcile(renewed, leader.known).told, [
     'over: certificate "c1"',

@@ -48,7 +48,7 @@ export type ConditionInputs = {
   readonly isLeader: boolean;
   readonly members: readonly MemberHealth[];
   readonly ownCertificate: Certificate | null;
-  readonly authorities: readonly Certificate[];
+  readonly caCertificates: readonly Certificate[];
   readonly agents: readonly AgentCertificateInfo[];
   /** Unix milliseconds. */
   readonly wallMs: number;
@@ -69,7 +69,7 @@ export function watchConditions(options: ConditionWatchOptions): () => void {
       isLeader,
       members: watch.members(),
       ownCertificate: tls?.material.own ?? null,
-      authorities: tls?.material.authorities ?? [],
+      caCertificates: tls?.material.authorities ?? [],
       agents: isLeader && allows(replica.state, "agentCertificates") ? agents() : [],
       wallMs: clock.wallMs(),
     });
@@ -117,7 +117,7 @@ function missingMembersOf({ isLeader, members, wallMs }: ConditionInputs): reado
 }
 
 function expiringCertificatesOf(inputs: ConditionInputs): readonly ConditionRecord[] {
-  const { id, isLeader, ownCertificate, authorities: caCertificates, wallMs } = inputs;
+  const { id, isLeader, ownCertificate, caCertificates, wallMs } = inputs;
   const withLabel = (certificate: Certificate, coordinator: string) => ({
     certificate,
     coordinator,

@@ -24,7 +24,7 @@ export type MemberHealth = SelfReport & {
   /** Time since the last message, regardless of leader changes. Null if there was none, or if unknown. */
   readonly unheardMs: number | null;
   readonly matchIndex: number | null;
-  /** Why the member and this coordinator refuse each other, if they do. */
+  /** What prevents the member from participating until an operator acts, if known. */
   readonly problem?: MemberProblem;
 };
 
