@@ -32,7 +32,7 @@ test("serversOf() falls back to the context's server", () => {
   assert.throws(() => serversOf({}, {}, { server: "a b" }), { hint: /duckctl contexts set NAME --server/ });
 });
 
-test("tlsOf() takes each file from flag, environment or context, in this order", () => {
+test("resolveTlsConfig() takes each file from flag, environment or context, in this order", () => {
   const context = { cacert: "/c/ca", cert: "/c/cert", key: "/c/key" };
 
   assert.deepEqual(resolveTlsConfig({ key: "/f/key" }, { DUCK_CERT: "/e/cert" }, context), {

@@ -119,7 +119,7 @@ function worstOf(verdicts: readonly CheckVerdict[]): CheckVerdict {
     if (found !== undefined) return found;
   }
   const [inconclusive] = verdicts;
-  if (inconclusive === undefined) throw new Error("judge() needs at least one check");
+  if (inconclusive === undefined) throw new Error("evaluateNode() needs at least one check");
   return inconclusive;
 }
 

@@ -10,8 +10,8 @@ import { must } from "./violation.js";
 export interface CoreView {
   readonly term: number;
   readonly role: RaftRole;
-  readonly commit: number;
-  readonly last: Position;
+  readonly commitIndex: number;
+  readonly lastPosition: Position;
   /** The position just before the first entry in memory. */
   readonly base: Position;
   entry(index: number): RaftEntry | undefined;
@@ -80,20 +80,20 @@ export class RaftInvariantChecker {
     const lastSeen = this.#lastSeen.get(core) ?? { term: 0, commit: 0, role: "follower" };
     must(core.term >= lastSeen.term, "term never goes back", () => `${id}: ${lastSeen.term} → ${core.term}`);
     must(
-      core.commit >= lastSeen.commit,
+      core.commitIndex >= lastSeen.commit,
       "commit never goes back",
-      () => `${id}: ${lastSeen.commit} → ${core.commit}`,
+      () => `${id}: ${lastSeen.commit} → ${core.commitIndex}`,
     );
     must(
-      core.commit <= core.last.index,
+      core.commitIndex <= core.lastPosition.index,
       "commit is within the log",
-      () => `${id}: ${core.commit} > ${core.last.index}`,
+      () => `${id}: ${core.commitIndex} > ${core.lastPosition.index}`,
     );
     const isNewLeader = core.role === "leader" && (lastSeen.role !== "leader" || lastSeen.term !== core.term);
     if (isNewLeader) this.#checkElection(member, core);
-    if (core.commit > lastSeen.commit) this.#checkCommitAdvance(member, core, lastSeen);
+    if (core.commitIndex > lastSeen.commit) this.#checkCommitAdvance(member, core, lastSeen);
     lastSeen.term = core.term;
-    lastSeen.commit = core.commit;
+    lastSeen.commit = core.commitIndex;
     lastSeen.role = core.role;
     this.#lastSeen.set(core, lastSeen);
   }
@@ -241,8 +241,8 @@ export class RaftInvariantChecker {
     const isCommittingAsLeader =
       core.role === "leader" || (lastSeen.role === "leader" && lastSeen.term === core.term);
     const inTerm = core.role === "leader" ? core.term : lastSeen.term;
-    if (isCommittingAsLeader && core.commit >= this.#committed.length) this.#mustBeOnQuorum(id, core);
-    for (let index = Math.max(lastSeen.commit, core.base.index) + 1; index <= core.commit; index++) {
+    if (isCommittingAsLeader && core.commitIndex >= this.#committed.length) this.#mustBeOnQuorum(id, core);
+    for (let index = Math.max(lastSeen.commit, core.base.index) + 1; index <= core.commitIndex; index++) {
       const entry = core.entry(index);
       must(entry !== undefined, "commit is within the log", () => `${id} has no entry ${index}`);
       if (index === this.#committed.length) {
@@ -258,7 +258,7 @@ export class RaftInvariantChecker {
 
   /** Checks that a leader's new commit index is of its own term and durable on a quorum. */
   #mustBeOnQuorum(id: string, core: CoreView): void {
-    const position = { index: core.commit, term: core.termAt(core.commit) ?? -1 };
+    const position = { index: core.commitIndex, term: core.termAt(core.commitIndex) ?? -1 };
     must(
       position.term === core.term,
       "only entries of the own term commit by counting",
@@ -329,7 +329,7 @@ export class RaftInvariantChecker {
   #checkMembershipChange({ id }: CheckedMember, core: CoreView, entry: RaftEntry): void {
     if (core.role !== "leader" || entry.term !== core.term) return;
     const after = JSON.parse(DECODER.decode(entry.payload)) as Membership;
-    for (let index = entry.index - 1; index > core.commit; index--) {
+    for (let index = entry.index - 1; index > core.commitIndex; index--) {
       must(
         core.entry(index)?.kind !== "members",
         "one membership change at a time",
@@ -338,9 +338,9 @@ export class RaftInvariantChecker {
     }
     const first = this.#firstOfTerm(core);
     must(
-      core.commit >= first,
+      core.commitIndex >= first,
       "membership changes after an entry of the own term",
-      () => `${id}: commit ${core.commit}, own term begins at ${first}`,
+      () => `${id}: commit ${core.commitIndex}, own term begins at ${first}`,
     );
     const before = this.#membershipBefore(core, entry.index);
     if (before === null) return;
@@ -357,7 +357,7 @@ export class RaftInvariantChecker {
   }
 
   #firstOfTerm(core: CoreView): number {
-    let index = core.last.index;
+    let index = core.lastPosition.index;
     while (index > core.base.index && core.termAt(index - 1) === core.term) index--;
     return index;
   }
