@@ -4,13 +4,13 @@ import { ClusterduckError } from "./errors.js";
 /** Exit codes, the same for all programs. */
 export const EXIT = {
   ok: 0,
-  /** A retry may help. */
+  /** Any failure that has no code of its own. `config diff` also returns it when it finds differences. */
   failed: 1,
   /** The command line or the configuration is invalid. */
   usage: 2,
   notFound: 3,
   unreachable: 4,
-  /** The service is reachable, but something is unhealthy. */
+  /** The command worked, but found something unhealthy, or `wait` timed out. */
   degraded: 5,
   conflict: 6,
   denied: 7,

@@ -1,4 +1,4 @@
-/** SENTINEL FAILOVER, RESET and SET: the subcommands that change something. */
+/** SENTINEL FAILOVER (a switchover), RESET (an immediate health check) and SET (accepts only the current values). */
 import { messageOf } from "../common/errors.js";
 import { OK } from "./resp-value.js";
 import type { RespValue } from "./resp-value.js";

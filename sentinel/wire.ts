@@ -1,3 +1,4 @@
+/** Protobuf encoding of the Sentinel state that coordinators send to agents. */
 import type { MessageInitShape } from "@bufbuild/protobuf";
 
 import { CONFIG_DEFAULTS } from "../common/config/defaults.js";
@@ -15,7 +16,7 @@ import type {
 import type { HostAndPort, Instance, ServerInfo, MasterGroup } from "./known-clusters.js";
 import type { SentinelPeer } from "./records.js";
 
-/** The state that coordinators send to an agent, so that it gives Sentinel clients the same replies. */
+/** The Redis clusters and Sentinels that coordinators send to an agent, so that both give clients the same replies. */
 export type PrimariesSnapshot = {
   /** The log position of this state. */
   readonly position: FencingToken;

@@ -11,12 +11,13 @@ const stateSchema = z.object({
   version: z.literal(1),
   /** The managed file. If the path changes, everything except `fencing` is reset. */
   path: z.string(),
-  /** The fencing token of the newest accepted update. Older updates are rejected. */
+  /** The log term and index of the newest accepted update. Older updates are rejected. Unrelated to Redis fencing. */
   fencing: z.object({ term: z.number(), index: z.number() }),
   /** The content that the proxy last loaded. If the file's checksum differs, a reload is pending. */
   loaded: z
     .object({
       checksum: z.string(),
+      /** The hash of everything that only a reload can change. */
       structure: z.string(),
       /** The worker that ran this content. Null if the proxy could not be queried. */
       worker: z.string().nullable(),

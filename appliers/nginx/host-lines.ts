@@ -25,8 +25,8 @@ export function hostLines({
       // nginx's compiled-in default paths are writable only by root.
       const isRoot = process.getuid?.() === 0;
       const pidFile = reload.kind === "pidFile" ? reload.path : isRoot ? null : `${path}.pid`;
-      const hasPid = pidFile === null || /^[ \t]*pid\s/m.test(text);
-      const pid = hasPid ? "" : `pid ${quoted(pidFile)}; ${HOST_MARK}\n`;
+      const needsPid = pidFile !== null && !/^[ \t]*pid\s/m.test(text);
+      const pid = needsPid ? `pid ${quoted(pidFile)}; ${HOST_MARK}\n` : "";
       const folder = quoted(join(dirname(path), `.${basename(path)}.temporary`));
       const folders = TEMP_PATH_PREFIXES.map((each) => `${each}_temp_path ${folder};`).join(" ");
       return (pid + text).replace(/^http \{\n/m, (line) =>

@@ -9,7 +9,7 @@ export type CallDeadline = {
   readonly cancel: () => void;
 };
 
-/** Shares the timeout of a call between its attempts. */
+/** Shares the timeout of a call between its attempts. A stall of this process extends the timeout, up to a limit. */
 export function startCallDeadline(options: CallOptions): CallDeadline {
   const { timeoutMs } = options;
   if (timeoutMs === undefined) return { remaining: () => options, cancel: () => undefined };

@@ -83,7 +83,7 @@ export function addAgentCommands(agents: Command, context: CommandContext): void
         );
         if (request.isConnectedToo && response.switchovers.length > 0)
           io.err(
-            `Stop agent ${id} on its host: while it runs, it fences its Redis whenever that is a primary\n`,
+            `Stop agent ${id} on its host. Otherwise it will block writes whenever its local Redis server is a primary\n`,
           );
         const index = Number(response.index);
         if (format === "json" || format === "yaml") printData(io, format, { removed: id, index });

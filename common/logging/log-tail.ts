@@ -4,7 +4,7 @@ import { Wakeup } from "../async/wakeup.js";
 const SIZE_MAX = 1_000_000;
 const LINES_MAX = 500;
 
-/** Buffers a program's latest log lines for remote readers. */
+/** Buffers the latest log lines. The coordinator serves them over gRPC and HTTP. */
 export class LogTail {
   #lines: string[] = [];
   #size = 0;

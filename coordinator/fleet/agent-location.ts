@@ -9,19 +9,22 @@ export type VerifiedLocation = {
   /** The agent's host name. Empty if it could not be verified. */
   readonly host: string;
   readonly addresses: readonly string[];
+  /** Identifies the machine and its network namespace. Empty if a remote agent claims the coordinator's. */
   readonly networkIdentity: string;
+  /** The claimed names and addresses that could not be verified. */
   readonly unverified: readonly string[];
-  /** Whether the agent connected over TLS. `clusters`: those that its certificate covers, absent if all. */
+  /** Whether the agent connected over TLS. */
   readonly isCertified: boolean;
+  /** The clusters that the agent's certificate covers. Absent if it covers all. */
   readonly clusters?: readonly string[];
 };
 
 type HostLocation = Pick<AgentHello, "host" | "addresses" | "networkIdentity">;
 
 /**
- * Verifies an agent's claimed host name and addresses against its connection's source address and its certificate (name
- * and `--host`). Without TLS the claims are trusted, because only users who may control this coordinator can open that
- * socket.
+ * Verifies an agent's claimed host name and addresses against its connection's source address and the names in its
+ * certificate (`duckctl tls issue --host`). Without TLS the claims are trusted, because only users who may control this
+ * coordinator can open that socket.
  */
 export function verifyLocation(
   hello: HostLocation,

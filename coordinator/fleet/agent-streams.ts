@@ -79,7 +79,7 @@ export class FleetServer implements Fleet {
     });
     this.#stopSilenceWatch = watchSilence(clock, this.#tuning, () => this.#agents.values(), {
       onSilent: (agent, cause) => agent.connection?.end(new ClusterduckError("TIMED_OUT", cause)),
-      onForgotten: (agent) => this.#forget(agent.hello.id),
+      onExpired: (agent) => this.#forget(agent.hello.id),
     });
     this.#subscriptions = [
       replica.onApplied((applied) => this.#onStateChange(applied)),

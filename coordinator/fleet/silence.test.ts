@@ -23,7 +23,7 @@ test("a coordinator that stalled for hours times out no agent for it, and detect
     },
     FLEET_TUNING,
     () => [early, late],
-    { onSilent: (gone) => void silent.push(gone), onForgotten: () => undefined },
+    { onSilent: (gone) => void silent.push(gone), onExpired: () => undefined },
   );
 
   stalledMs = 7_200_000;

@@ -7,7 +7,8 @@ import type { FleetTuning } from "./fleet.js";
 
 type SilenceHandlers = {
   readonly onSilent: (agent: FleetAgent, cause: string) => void;
-  readonly onForgotten: (agent: FleetAgent) => void;
+  /** Called for an agent that has been disconnected for `forgetAfterMs`, so that the caller can forget it. */
+  readonly onExpired: (agent: FleetAgent) => void;
 };
 
 /**
@@ -18,7 +19,7 @@ export function watchSilence(
   clock: Clock,
   tuning: FleetTuning,
   agents: () => Iterable<FleetAgent>,
-  { onSilent, onForgotten }: SilenceHandlers,
+  { onSilent, onExpired }: SilenceHandlers,
 ): () => void {
   const intervalMs = tuning.heartbeatMinMs / 2;
   let lastCheckMs = clock.monotonicMs();
@@ -31,7 +32,7 @@ export function watchSilence(
       agent.lastMessageAtMs = Math.min(nowMs, agent.lastMessageAtMs + extensionMs);
       const silentMs = nowMs - agent.lastMessageAtMs;
       if (agent.connection === null) {
-        if (silentMs > tuning.forgetAfterMs) onForgotten(agent);
+        if (silentMs > tuning.forgetAfterMs) onExpired(agent);
       } else if (silentMs > tuning.heartbeatsMissed * agent.heartbeatIntervalMs) {
         onSilent(agent, `it missed ${counted(tuning.heartbeatsMissed, "heartbeat")}`);
       }

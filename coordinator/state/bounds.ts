@@ -22,7 +22,7 @@ export const MAX_FINISHED_RUNS_SIZE_PER_CLUSTER = 1024 * 1024;
 /** How long finished runs are kept for a cluster that was removed from the configuration. */
 export const REMOVED_CLUSTER_RUNS_TTL_MS = 86_400_000;
 /** Once a trigger has this many pending runs, new events are merged into them. */
-export const MAX_WAITING_RUNS = 10;
+export const MAX_PENDING_TRIGGER_RUNS = 10;
 /** How many characters are kept from the end of a run's output. */
 export const MAX_OUTPUT_TAIL = 16_384;
 
@@ -89,7 +89,7 @@ function quotaOf(counts: readonly number[], capacity: number): number {
 }
 
 /** Returns whether another record fits. If the map is full, first evicts its oldest evictable record. */
-export function tryReserve<T>(
+export function evictIfFull<T>(
   records: Map<string, T>,
   max: number,
   canEvict: (record: T) => boolean,

@@ -24,7 +24,7 @@ import { addEventRoutes } from "./events.js";
 import { assertJsonContentType, limitJsonStructure } from "./json-body.js";
 import { addLogRoute } from "./log.js";
 import { freshnessHeaders } from "./freshness-headers.js";
-import { readRequest } from "./read-request.js";
+import { toProtoRequest } from "./read-request.js";
 import { toProblemDetails, sendProblem } from "./problem-details.js";
 import { ROUTES, methodOf } from "./routes.js";
 import type { Route } from "./routes.js";
@@ -111,7 +111,7 @@ async function handleRoute(
   const { query, params, body, headers } = request;
   const isConfig = route.path === "/config";
   const ifMatch = isConfig ? headers["if-match"] : undefined;
-  const message = readRequest(route, {
+  const message = toProtoRequest(route, {
     path: params as Readonly<Record<string, string>>,
     query: query as Readonly<Record<string, string>>,
     body: { ...readBody(body), ...(ifMatch === undefined ? {} : { ifRevision: readRevision(ifMatch) }) },

@@ -12,7 +12,10 @@ export type RouteParameter = {
   readonly fields: readonly [DescField, ...DescField[]];
 };
 
-/** The parameters that a route accepts: the request's fields, except fixed ones and `isStale` (see `consistency`). */
+/**
+ * The parameters that a route accepts: the request's fields, except fixed ones and `isStale`, which `?consistency=`
+ * sets.
+ */
 export function routeParametersOf(route: Route): readonly RouteParameter[] {
   const { input } = methodOf(route);
   const names = Object.entries(route.aliases ?? {});
@@ -40,7 +43,7 @@ export type HttpRequestInput = {
 };
 
 /** Builds the protobuf request from an HTTP request. @throws ClusterduckError INVALID_ARGUMENT */
-export function readRequest(route: Route, { path, query, body }: HttpRequestInput): Message {
+export function toProtoRequest(route: Route, { path, query, body }: HttpRequestInput): Message {
   const { consistency = "stale", ...queryParameters } = query;
   if (consistency !== "stale" && consistency !== "leader")
     throw invalid(`Invalid consistency ${JSON.stringify(consistency)}: expected leader or stale`);

@@ -17,6 +17,7 @@ export function handleAppend(self: LocalMember, leader: string, append: Append):
   // Entries after `match` may come from an earlier leader, so they are neither committed nor acknowledged.
   const match = previous.index + entries.length;
   log.commitTo(Math.min(append.commit, match));
+  // A quiet append only announces a new commit index, so it needs no acknowledgement.
   if (append.isQuiet !== true) self.sendWhenDurable(leader, { kind: "appendReply", isAccepted: true, match });
 }
 
@@ -36,7 +37,7 @@ function withoutCommitted(
 }
 
 /**
- * Detects a leader from a diverged tier with the same name, before this member acknowledges anything to it.
+ * Detects a leader that has our installation ID but a different committed log, before we acknowledge anything to it.
  * @throws InvariantViolation if the entry is committed here with another term. Compacted entries pass.
  */
 function assertNotDiverged({ log }: LocalMember, { index, term }: Position): void {

@@ -128,7 +128,7 @@ export function memberRemovedError(id: string): ClusterduckError {
   });
 }
 
-/** Whether a peer rejected a request because the caller was removed from the tier. */
+/** Whether a peer rejected a request because the caller was removed. Older peers send only this text, so it is fixed. */
 export function isMemberRemovedError({ code, message }: ClusterduckError): boolean {
   return code === "PERMISSION_DENIED" && message.endsWith(REMOVED_SUFFIX);
 }

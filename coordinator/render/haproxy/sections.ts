@@ -71,7 +71,9 @@ export function frontendSection(
   ];
 }
 
-/** An HTTP frontend's options, plus our rules for the headers that the user's lines do not deal with. */
+/**
+ * An HTTP frontend's options, plus rules that set X-Forwarded-Proto and strip h2c upgrades, unless the user's lines do.
+ */
 export function withHeaderRules({ bind, options }: Frontend, balancer: BalancerConfig): readonly string[] {
   const { globalOptions, defaultsOptions, backendOptions } = balancer;
   const userText = [...globalOptions, ...defaultsOptions, ...backendOptions, ...options].join("\n");

@@ -1,6 +1,6 @@
 /** Commands that create, revoke and redeem join tokens. */
 import { counted } from "../../../common/text/plural.js";
-import { tryReserve } from "../bounds.js";
+import { evictIfFull } from "../bounds.js";
 import { ACCEPTED, refused } from "../context.js";
 import type { ApplyContext } from "../context.js";
 import { allows } from "../features.js";
@@ -39,7 +39,7 @@ export function addJoinToken(context: ApplyContext, { token }: AddJoinTokenComma
     if (expiresAtMs + RETENTION_MS <= atMs) state.joinTokens.delete(id);
   const isEvictable = ({ end, expiresAtMs: untilMs }: JoinTokenRecord): boolean =>
     allows(state, "runAndTokenEviction") && (end !== null || untilMs <= atMs);
-  if (!tryReserve(state.joinTokens, TOKENS_MAX, isEvictable))
+  if (!evictIfFull(state.joinTokens, TOKENS_MAX, isEvictable))
     return refused(
       "CONFLICT",
       `The limit of ${TOKENS_MAX} join tokens is reached: revoke some, or wait until they expire`,

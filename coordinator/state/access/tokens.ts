@@ -1,5 +1,5 @@
 /** Commands that create and revoke access tokens, and revoke web UI sessions. */
-import { tryReserve } from "../bounds.js";
+import { evictIfFull } from "../bounds.js";
 import { ACCEPTED, refused } from "../context.js";
 import type { ApplyContext } from "../context.js";
 import { allows } from "../features.js";
@@ -23,7 +23,7 @@ export function addAccessToken(context: ApplyContext, { token }: AddAccessTokenC
     if (expiresAtMs + RETENTION_MS <= atMs) accessTokens.delete(id);
   const isEvictable = ({ expiresAtMs, revokedAtMs }: AccessTokenRecord): boolean =>
     allows(state, "runAndTokenEviction") && (revokedAtMs !== null || expiresAtMs <= atMs);
-  if (!tryReserve(accessTokens, TOKENS_MAX, isEvictable))
+  if (!evictIfFull(accessTokens, TOKENS_MAX, isEvictable))
     return refused(
       "CONFLICT",
       `The limit of ${TOKENS_MAX} access tokens is reached: revoke some, or wait until they expire`,

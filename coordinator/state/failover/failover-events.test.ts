@@ -3,7 +3,7 @@ import { test } from "node:test";
 
 import { parseConfigText } from "../../../common/config/load.js";
 import { BY_ADOPTION, BY_INITIAL_PRIMARY } from "../../../common/model/failover.js";
-import { MAX_WAITING_RUNS } from "../bounds.js";
+import { MAX_PENDING_TRIGGER_RUNS } from "../bounds.js";
 import { encodeCommand } from "../codec.js";
 import type { Command } from "../commands.js";
 import { failoverReport } from "./failover-report.js";
@@ -83,7 +83,7 @@ test("lost writes and backups are reported once each, and routine notes are not"
 test("reports for an unreachable receiver are bounded, and neither replace an incident nor are replaced by one", () => {
   const { machine, apply, change, runs } = cache();
   const ids = Array.from(
-    { length: 2 * MAX_WAITING_RUNS },
+    { length: 2 * MAX_PENDING_TRIGGER_RUNS },
     (_, at) => change({ to: at % 2 ? "a:1" : "b:1" }).id,
   );
   const transitions = [...machine.view.nodes.values()].map(({ cluster, addr, epoch }) => ({
@@ -102,7 +102,7 @@ test("reports for an unreachable receiver are bounded, and neither replace an in
   assert.equal(waiting().at(-2)?.event.failover?.id, ids.at(-1));
   const { id } = change({ to: "b:1" });
 
-  assert.equal(waiting().length, MAX_WAITING_RUNS + 1);
+  assert.equal(waiting().length, MAX_PENDING_TRIGGER_RUNS + 1);
   assert.equal(waiting().at(-2)?.event.failover?.id, id);
   assert.equal(waiting().at(-1)?.event.incident?.phase, "opened");
 });

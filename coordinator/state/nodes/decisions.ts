@@ -123,7 +123,7 @@ function describeTransition(node: NodeRecord, transition: Transition, role: Node
 
 type RotateCommand = { readonly type: "rotate"; readonly clusters: readonly string[] };
 
-/** Evaluates clusters again after a delay has expired that held nodes in or out of rotation, or held back an incident. */
+/** Recomputes the rotation and the incidents of clusters for which a delay has expired. */
 export function reevaluateClusters(context: ApplyContext, { clusters }: RotateCommand): CommandResult {
   for (const cluster of clusters) context.touch(cluster);
   return ACCEPTED;

@@ -5,7 +5,7 @@ import type { IncidentReport } from "../../../common/model/incident.js";
 import type { CertificateReport } from "../../../common/model/node-certificate.js";
 import { nodeKey } from "../../../common/model/node.js";
 import type { NodeRef } from "../../../common/model/node.js";
-import { MAX_WAITING_RUNS } from "../bounds.js";
+import { MAX_PENDING_TRIGGER_RUNS } from "../bounds.js";
 import { ACCEPTED, refused } from "../context.js";
 import type { ApplyContext } from "../context.js";
 import { allows } from "../features.js";
@@ -115,7 +115,7 @@ function mergeableRuns(state: State, cluster: string, trigger: string): Readonly
     (run) =>
       run.outcome === "pending" && run.attempts === 0 && run.cluster === cluster && run.trigger === trigger,
   );
-  if (waiting.length < MAX_WAITING_RUNS || !allows(state, "boundedRuns")) return new Map();
+  if (waiting.length < MAX_PENDING_TRIGGER_RUNS || !allows(state, "boundedRuns")) return new Map();
   return new Map(waiting.map((run) => [run.event.node?.addr ?? "", run]));
 }
 
@@ -147,7 +147,7 @@ export function createIncidentRuns(
       );
       const last = queue.at(-1);
       const isSuperseded = isNotifyOnly && last?.event.incident?.id === incident.id;
-      if (last !== undefined && (isSuperseded || queue.length >= MAX_WAITING_RUNS)) {
+      if (last !== undefined && (isSuperseded || queue.length >= MAX_PENDING_TRIGGER_RUNS)) {
         state.runs.set(last.id, { ...last, event, eventIndex: index });
         continue;
       }
@@ -172,7 +172,7 @@ export function createFailoverRuns(context: ApplyContext, failover: FailoverRepo
     event,
     (waiting) =>
       waiting.find((run) => run.event.failover?.id === failover.id) ??
-      (waiting.length >= MAX_WAITING_RUNS ? waiting.at(-1) : undefined),
+      (waiting.length >= MAX_PENDING_TRIGGER_RUNS ? waiting.at(-1) : undefined),
   );
 }
 
