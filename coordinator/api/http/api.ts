@@ -24,7 +24,7 @@ import { addEventRoutes } from "./events.js";
 import { assertJsonContentType, limitJsonStructure } from "./json-body.js";
 import { addLogRoute } from "./log.js";
 import { freshnessHeaders } from "./freshness-headers.js";
-import { toProtoRequest } from "./read-request.js";
+import { toProtoRequest } from "./parse-request.js";
 import { toProblemDetails, sendProblem } from "./problem-details.js";
 import { ROUTES, methodOf } from "./routes.js";
 import type { Route } from "./routes.js";

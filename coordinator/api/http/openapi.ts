@@ -10,7 +10,7 @@ import { FIELD_ALIASES } from "../../../common/wire/plain.js";
 import { EventSchema, NodeSchema } from "../../../proto/gen/clusterduck/v1/control_pb.js";
 import { ACCESS_TOKEN_MAX_MS, ACCESS_TOKEN_MIN_MS } from "../access/methods.js";
 import { JOIN_TOKEN_MAX_MS, JOIN_TOKEN_MIN_MS } from "../methods/coordinator-methods.js";
-import { supportsStaleRead, routeParametersOf } from "./read-request.js";
+import { supportsStaleRead, routeParametersOf } from "./parse-request.js";
 import { ROUTES, methodOf, pathParameterNames } from "./routes.js";
 import type { Route } from "./routes.js";
 
