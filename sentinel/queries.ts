@@ -1,4 +1,6 @@
-/** The read-only SENTINEL subcommands. */
+/**
+ * The SENTINEL subcommands that change nothing. CONFIG SET accepts only the current value, and FLUSHCONFIG is a no-op.
+ */
 import { OK } from "./resp-value.js";
 import type { RespValue } from "./resp-value.js";
 import { clientEndpoint, instanceName } from "./known-clusters.js";

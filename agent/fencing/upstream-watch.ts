@@ -10,6 +10,7 @@ import type { FencingMemoryStore } from "./memory.js";
 
 export type UpstreamWatchOptions = {
   readonly connect: (addr: string, onLoss: () => void) => Pick<RedisDriver, "addr" | "status" | "close">;
+  /** Saved on disk, so that it survives a restart of the agent. */
   readonly memory: FencingMemoryStore;
   /** The replica must not sync from `addr`. Repeated at every check until the replica is detached. */
   readonly onUnsafe: (addr: string) => void;
@@ -62,6 +63,7 @@ export class UpstreamWatch {
     const knownRunId = memory.read().upstream?.runId;
     if (typeof primary !== "string") {
       if (primary.runId === knownRunId) return;
+      // A new run ID means a restart. That is safe only if the replica already has the primary's replication ID.
       if (knownRunId === undefined || primary.replicationId === this.#replicationId)
         return memory.update({ upstream: { addr: driver.addr, runId: primary.runId } });
     }

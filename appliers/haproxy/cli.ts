@@ -1,3 +1,4 @@
+/** Client for HAProxy's runtime API and master CLI. */
 import { connect } from "node:net";
 
 import { systemClock } from "../../common/async/clock.js";

@@ -19,9 +19,9 @@ type FreshProbeOptions = {
   readonly clock: Clock;
   readonly timeoutMs: number;
   /** Called when a new connection is refused. */
-  readonly onLost: () => void;
+  readonly onRefused: () => void;
   /** Called when a new connection opens without a handshake warning. */
-  readonly onHealthy: () => void;
+  readonly onCleanHandshake: () => void;
 };
 
 /**
@@ -38,7 +38,10 @@ export class RedisFreshProbe {
   /** The handshake warning of the last successful probe, if any. */
   warning: string | null = null;
 
-  /** When the certificate on the newest connection expires, in Unix milliseconds. Older connections miss a renewal. */
+  /**
+   * When the certificate on the newest connection expires, in Unix milliseconds. After a renewal, existing connections
+   * still show the old certificate.
+   */
   certificateEndMs: number | null = null;
 
   constructor(options: FreshProbeOptions) {
@@ -72,7 +75,7 @@ export class RedisFreshProbe {
 
   /** Opens and closes one connection, and records the result. Never rejects. */
   async #probe(): Promise<void> {
-    const { createConnection, clock, timeoutMs, onHealthy } = this.#options;
+    const { createConnection, clock, timeoutMs, onCleanHandshake } = this.#options;
     const connection = createConnection();
     this.#connection = connection;
     let hasTimedOut = false;
@@ -85,7 +88,7 @@ export class RedisFreshProbe {
       await connection.open();
       this.warning = connection.warning;
       this.certificateEndMs = connection.certificateEndMs;
-      if (this.warning === null) onHealthy();
+      if (this.warning === null) onCleanHandshake();
       this.#record(null);
     } catch (thrown) {
       if (!this.#isClosed) this.#onFailure(hasTimedOut ? timedOut(timeoutMs) : findingOfError(thrown));
@@ -102,7 +105,7 @@ export class RedisFreshProbe {
     if (wasAccepted) return this.#record(null);
     const { reason, detail } = finding;
     this.#record({ outcome: "degraded", reason, detail: `a new connection failed: ${detail}` });
-    if (reason === "refused") this.#options.onLost();
+    if (reason === "refused") this.#options.onRefused();
   }
 
   #record(failure: FreshProbeFailure | null): void {

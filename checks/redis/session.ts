@@ -36,10 +36,10 @@ export class RedisSession {
       ...(await loadEndpoint(context, options)),
       isBrief: this.#useBriefHandshake,
     });
-    const onLost = context.onConnectionLost;
+    const onRefused = context.onConnectionLost;
     this.#clock = clock;
     this.#certificate = new CertificateMonitor(options.certificate_expiry_days, clock);
-    this.#pool = new RedisConnectionPool(() => new RedisConnection(load, onLost));
+    this.#pool = new RedisConnectionPool(() => new RedisConnection(load, onRefused));
     this.#process = new LocalProcess(context.reach);
     // On a short-lived, unnamed connection, because Redis proxies close the connection that sends INFO.
     this.#readServerInfo = async () => {
@@ -60,8 +60,8 @@ export class RedisSession {
       createConnection: () => new RedisConnection(load, () => undefined),
       clock,
       timeoutMs: context.config.timeoutMs,
-      onLost,
-      onHealthy: () => this.#pool.closeIdleWithWarning(),
+      onRefused,
+      onCleanHandshake: () => this.#pool.closeIdleWithWarning(),
     });
   }
 

@@ -88,7 +88,8 @@ function parseAge(text: string): number {
 function sinceRequest(since: Since | null) {
   if (since === null) return {};
   if ("atMs" in since) return { sinceTime: timestampFromMs(since.atMs) };
-  // Older coordinators ignore `sinceId` and resend all events of that log entry. `streamEvents` skips those.
+  // Older coordinators ignore `sinceId` and resend all events of that log entry. `streamEvents` skips those. An ID
+  // without an ordinal (`4711`) has the ordinal Infinity, which means after all events of that entry.
   const sinceIndex = BigInt(since.ordinal === Infinity ? since.index : Math.max(0, since.index - 1));
   return { sinceIndex, sinceId: formatEventPosition(since) };
 }

@@ -5,7 +5,7 @@ import { dirname } from "node:path";
 import type { Command } from "commander";
 
 import { ClusterduckError, messageOf } from "../../common/errors.js";
-import { irregularFile } from "../../common/system/irregular-file.js";
+import { describeIrregularFile } from "../../common/system/irregular-file.js";
 import { printData } from "../output/print.js";
 import { inSession } from "./command.js";
 import type { CommandContext } from "./command.js";
@@ -71,7 +71,7 @@ async function assertValidTarget(file: string): Promise<void> {
       hint: `give a file name, such as ${file.replace(/(?<!\/)\/+$/, "")}/clusterduck.snapshot`,
     });
   }
-  const fileKind = irregularFile(file);
+  const fileKind = describeIrregularFile(file);
   if (fileKind !== null) {
     throw new ClusterduckError(
       "INVALID_ARGUMENT",

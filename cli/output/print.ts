@@ -36,7 +36,7 @@ export async function prepareYaml(): Promise<void> {
 }
 
 function toYaml(data: Plain): string {
-  assert(stringify !== null, "prepareYaml() comes before the first YAML");
+  assert(stringify !== null, "Call prepareYaml() before printing YAML");
   return stringify(data);
 }
 

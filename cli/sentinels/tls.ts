@@ -1,4 +1,4 @@
-/** Which connections of a Sentinel deployment use TLS, and with which certificates. */
+/** The TLS settings with which `duckctl sentinels adopt` connects to existing Sentinels and their Redis servers. */
 import { resolve } from "node:path";
 
 import { tlsOption } from "../../common/config/checks/common-options.js";
@@ -21,8 +21,8 @@ export type TlsPlan = { readonly toRedis: TlsOption; toSentinel(port: number): T
 const DEFAULT_PORT = 26_379;
 
 /**
- * sentinel.conf says where TLS is used, and flags replace its certificates. With `--tls`, or with another flag and no TLS
- * in sentinel.conf, every connection uses TLS. @throws ClusterduckError INVALID_ARGUMENT
+ * sentinel.conf says where TLS is used, and flags replace its certificates. With `--tls`, or with any `--tls-*` flag
+ * and no TLS in sentinel.conf, every connection uses TLS. @throws ClusterduckError INVALID_ARGUMENT
  */
 export function planTls(conf: string, flags: TlsFlags): TlsPlan {
   const settings = new Map(directivesIn(conf).map(([name = "", value = ""]) => [name.toLowerCase(), value]));
@@ -37,7 +37,7 @@ export function planTls(conf: string, flags: TlsFlags): TlsPlan {
   if (!isConfigured && !isForced) return { toRedis: false, toSentinel: () => false };
 
   const option = toTlsOption(settings, flags);
-  // Another port is a peer's, and Sentinels announce their TLS port if they have `tls-replication yes`.
+  // A port that is not in this sentinel.conf belongs to another Sentinel. With `tls-replication yes` it is a TLS port.
   const isTlsPort = (port: number): boolean =>
     tlsPort !== 0 && (port === tlsPort || (port !== plainPort && (isOutgoingTls || plainPort === 0)));
   return {

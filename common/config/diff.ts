@@ -1,7 +1,7 @@
 import { isDeepStrictEqual } from "node:util";
 
 import { isObject } from "./preprocess.js";
-import { toCompleteForm, toFileForm } from "./file-form.js";
+import { toFileFormWithEmptyValues, toFileForm } from "./file-form.js";
 import type { JsonValue, ReplicatedConfig } from "./model.js";
 import { formatPath } from "./problem.js";
 import type { KeyPath } from "./problem.js";
@@ -33,7 +33,7 @@ export function diffConfig(before: ReplicatedConfig, after: ReplicatedConfig): C
 type Side = { readonly complete: JsonValue | undefined; readonly shown: JsonValue | undefined };
 
 function sideOf(config: ReplicatedConfig): Side {
-  return { complete: toCompleteForm(config), shown: toFileForm(config) };
+  return { complete: toFileFormWithEmptyValues(config), shown: toFileForm(config) };
 }
 
 function compare(before: Side, after: Side, path: KeyPath, changes: ConfigChange[]): void {

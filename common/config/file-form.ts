@@ -33,8 +33,8 @@ export function toFileForm(config: ReplicatedConfig): JsonObject {
   return toJson(config, () => undefined);
 }
 
-/** As `toFileForm`, but a setting that is not set has its empty value instead of being omitted. */
-export function toCompleteForm(config: ReplicatedConfig): JsonObject {
+/** As `toFileForm`, but an unset option has its empty value, so that a diff shows setting it as a change. */
+export function toFileFormWithEmptyValues(config: ReplicatedConfig): JsonObject {
   return toJson(config, (empty) => empty);
 }
 

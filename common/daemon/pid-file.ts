@@ -1,7 +1,7 @@
 import { linkSync, mkdirSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { dirname } from "node:path";
 import { ClusterduckError, messageOf, hasCode } from "../errors.js";
-import { irregularFile } from "../system/irregular-file.js";
+import { describeIrregularFile } from "../system/irregular-file.js";
 import { identifyProcess, isRunning } from "../process/processes.js";
 import type { ProcessId } from "../process/processes.js";
 
@@ -72,7 +72,7 @@ function parsePidFile(text: string): ProcessId | null {
 
 /** Rejects anything but a regular file or a missing one. Reading a FIFO, for example, would block. */
 function assertRegular(path: string): void {
-  const irregular = irregularFile(path);
+  const irregular = describeIrregularFile(path);
   if (irregular === null) return;
   throw new ClusterduckError("DISK_FAILED", `Cannot write pid file "${path}": it is ${irregular}`, {
     hint: "Set pid_file to a regular file, or to a path that does not exist yet",

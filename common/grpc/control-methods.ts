@@ -5,7 +5,7 @@ import type { ControlService } from "../../proto/gen/clusterduck/v1/control_pb.j
 type Methods = typeof ControlService.method;
 export type ControlMethod = keyof Methods;
 
-/** Write methods that add no command to the log, so the state machine cannot deduplicate them by request ID. */
+/** Changes that add no command to the log, so the state machine cannot deduplicate them by request ID. */
 export const CHANGES_WITHOUT_REQUEST_ID = [
   "promoteCoordinator",
   "transferLeadership",
@@ -17,5 +17,5 @@ type ChangeWithRequestId = {
   [Name in ControlMethod]: "requestId" extends keyof MessageShape<Methods[Name]["input"]> ? Name : never;
 }[ControlMethod];
 
-/** The control API's write methods. A client must not blindly resend one that got no response. */
+/** The control methods that change something. duckctl must not blindly resend one that got no response. */
 export type ControlChange = ChangeWithRequestId | (typeof CHANGES_WITHOUT_REQUEST_ID)[number];

@@ -5,7 +5,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
 import { claimPidFile } from "../daemon/pid-file.js";
-import { irregularFile } from "./irregular-file.js";
+import { describeIrregularFile } from "./irregular-file.js";
 
 test("a path that is not a regular file is described, and is not replaced by a pid file", (t) => {
   const folder = mkdtempSync(join(tmpdir(), "duck-irregular-"));
@@ -19,19 +19,19 @@ test("a path that is not a regular file is described, and is not replaced by a p
   execFileSync("mkfifo", [pipe]);
   symlinkSync(file, link);
 
-  assert.equal(irregularFile(file), null);
-  assert.equal(irregularFile(join(folder, "none")), null);
-  assert.equal(irregularFile("/dev/null"), "a device");
-  assert.equal(irregularFile(folder), "a directory");
+  assert.equal(describeIrregularFile(file), null);
+  assert.equal(describeIrregularFile(join(folder, "none")), null);
+  assert.equal(describeIrregularFile("/dev/null"), "a device");
+  assert.equal(describeIrregularFile(folder), "a directory");
   for (const [path, what] of [
     [pipe, "a named pipe"],
     [link, `a symbolic link to "${file}"`],
   ] as const) {
-    assert.equal(irregularFile(path), what);
+    assert.equal(describeIrregularFile(path), what);
     assert.throws(() => claimPidFile(path, "duck-test"), {
       code: "DISK_FAILED",
       message: `Cannot write pid file "${path}": it is ${what}`,
     });
-    assert.equal(irregularFile(path), what);
+    assert.equal(describeIrregularFile(path), what);
   }
 });

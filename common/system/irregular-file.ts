@@ -2,10 +2,10 @@ import { lstatSync, readlinkSync } from "node:fs";
 import type { Stats } from "node:fs";
 
 /**
- * Describes what is at a path unless it is a regular file: `a device`, `a symbolic link to "/x"`. Callers must not
- * replace such a thing. Also null if the path is missing or inaccessible, which a later write reports.
+ * Describes a path that is not a regular file, for error messages: `a device`, `a symbolic link to "/x"`. Callers must
+ * not replace it. Returns null for a regular file, and for a missing or inaccessible one, which a later write reports.
  */
-export function irregularFile(path: string): string | null {
+export function describeIrregularFile(path: string): string | null {
   try {
     const stats = lstatSync(path);
     return stats.isSymbolicLink() ? `a symbolic link to "${readlinkSync(path)}"` : describeIrregular(stats);
@@ -14,7 +14,7 @@ export function irregularFile(path: string): string | null {
   }
 }
 
-/** Like `irregularFile`, for the result of `stat`. */
+/** Like `describeIrregularFile`, for the result of `stat`. */
 export function describeIrregular(stats: Stats): string | null {
   if (stats.isFile()) return null;
   if (stats.isDirectory()) return "a directory";

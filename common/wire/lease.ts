@@ -10,6 +10,7 @@ import type { Activity, FencingReport, FencingState, GuardedNode, LeaseResponse 
 import type { NodeRef } from "../model/node.js";
 import { fromDuration, fromNodeRef } from "./values.js";
 
+/** In order: primary, replica, replica that awaits promotion, fenced, and cannot be fenced. */
 const STATES: readonly FencingState[] = ["leading", "following", "ready", "fenced", "unable"];
 const ACTIVITIES: readonly Activity[] = ["responsive", "busy", "stopped", "stuck", "gone", "unknown"];
 

@@ -5,7 +5,7 @@ import { create } from "@bufbuild/protobuf";
 import { LocalProxySchema } from "../../proto/gen/clusterduck/v1/tier_pb.js";
 import { HEALTHY_PROXY } from "../../test/support/delivery-fixtures.js";
 import type { BalancerSyncStatus, ProxySyncStatus } from "./sync-status.js";
-import { localProxiesToWire, withRemoteProxies } from "./local-proxies.js";
+import { localProxiesToWire, withProxiesOfPeers } from "./local-proxies.js";
 
 const APPLIED: ProxySyncStatus = {
   target: "local",
@@ -25,7 +25,12 @@ const C1 = { id: "c1", boot: "boot of c1" };
 const REFUSED: ProxySyncStatus = { ...APPLIED, state: "failed", error: "HAProxy refuses it", lagMs: 9 };
 
 test("the leader's status includes the local proxies of all coordinators", () => {
-  const shown = withRemoteProxies([balancer("g1", APPLIED)], C1, reports({ c2: REFUSED, c3: APPLIED }), 0)[0];
+  const shown = withProxiesOfPeers(
+    [balancer("g1", APPLIED)],
+    C1,
+    reports({ c2: REFUSED, c3: APPLIED }),
+    0,
+  )[0];
 
   assert.deepEqual(shown?.proxies, [
     { ...APPLIED, target: "local@c1" },
@@ -35,7 +40,7 @@ test("the leader's status includes the local proxies of all coordinators", () =>
 });
 
 test("a report about an older generation shows the proxy as pending", () => {
-  const shown = withRemoteProxies([balancer("g2", APPLIED)], C1, reports({ c2: APPLIED }), 0)[0];
+  const shown = withProxiesOfPeers([balancer("g2", APPLIED)], C1, reports({ c2: APPLIED }), 0)[0];
 
   assert.equal(shown?.proxies[1]?.state, "pending");
 });
@@ -49,15 +54,16 @@ test("the lag of a report grows with the time since it was received", () => {
   } as const;
 
   const [line] =
-    withRemoteProxies([balancer("g1", APPLIED)], C1, reports({ c2: frozen }), 700)[0]?.proxies.slice(1) ?? [];
+    withProxiesOfPeers([balancer("g1", APPLIED)], C1, reports({ c2: frozen }), 700)[0]?.proxies.slice(1) ??
+    [];
 
   assert.deepEqual([line?.lagMs, line?.health?.silentSinceMs], [2_700, -2_000]);
 });
 
 test("coordinators on one host are shown with one proxy, whichever of them owns the file", () => {
   const standby = { ...APPLIED, state: "failed", error: 'Cannot manage "/etc/haproxy.cfg": …' } as const;
-  const targets = (own: ProxySyncStatus, others: Parameters<typeof withRemoteProxies>[2]) =>
-    withRemoteProxies([balancer("g1", own)], C1, others, 0)[0]?.proxies.map(({ target }) => target);
+  const targets = (own: ProxySyncStatus, others: Parameters<typeof withProxiesOfPeers>[2]) =>
+    withProxiesOfPeers([balancer("g1", own)], C1, others, 0)[0]?.proxies.map(({ target }) => target);
 
   assert.deepEqual(targets(standby, reports({ c2: APPLIED, c3: standby }, "c1")), ["local@c2"]);
   assert.deepEqual(
@@ -71,7 +77,7 @@ test("a single local proxy keeps the name local, and the proxies of agents are n
   const alone = balancer("g1", APPLIED);
   const ofAgent = balancer("g1", { ...APPLIED, target: "edge-1" });
 
-  assert.deepEqual(withRemoteProxies([alone], C1, new Map(), 0), [alone]);
+  assert.deepEqual(withProxiesOfPeers([alone], C1, new Map(), 0), [alone]);
   assert.deepEqual(localProxiesToWire([ofAgent], "", 0), []);
 });
 

@@ -9,7 +9,7 @@ import type { BalancerSyncStatus, DeliveryState, ProxySyncStatus } from "./sync-
 
 /* With `deliver: local`, each coordinator updates the proxy on its own host and reports its status to the leader. */
 
-/** Encodes the status of this coordinator's local proxies. `boot` identifies the host, and `nowMs` is monotonic. */
+/** Encodes the status of this coordinator's local proxies. `boot` is the host's boot ID, and `nowMs` is monotonic. */
 export function localProxiesToWire(
   balancers: readonly BalancerSyncStatus[],
   boot: string,
@@ -18,8 +18,8 @@ export function localProxiesToWire(
   return balancers.flatMap(({ name: balancer, proxies }) =>
     proxies
       .filter(({ target }) => target === LOCAL_TARGET)
-      .map(({ warnings, health, ...line }) => ({
-        ...line,
+      .map(({ warnings, health, ...status }) => ({
+        ...status,
         balancer,
         boot,
         warnings: [...warnings],
@@ -32,7 +32,7 @@ export function localProxiesToWire(
  * Adds the local proxies of the other coordinators to the leader's statuses, named `local@ID`. Coordinators on one host
  * (same `boot`) share one proxy, so only the one that owns the file is listed.
  */
-export function withRemoteProxies(
+export function withProxiesOfPeers(
   balancers: readonly BalancerSyncStatus[],
   self: { readonly id: string; readonly boot: string },
   others: ReadonlyMap<string, ReportedProxies>,
@@ -48,19 +48,21 @@ export function withRemoteProxies(
         })),
     );
     if (remote.length === 0) return balancer;
-    const own = balancer.proxies.map((line) => ({
+    const own = balancer.proxies.map((status) => ({
       boot: self.boot,
-      line: { ...line, target: uniqueProxyName(line.target, self.id) },
+      line: { ...status, target: uniqueProxyName(status.target, self.id) },
     }));
     const all = [...own, ...remote];
     const hostsWithOwner = new Set(
-      all.filter(({ line }) => !isManagedElsewhere(line.error)).map(({ boot }) => boot),
+      all.filter(({ line: status }) => !isManagedElsewhere(status.error)).map(({ boot }) => boot),
     );
     const proxies = all
-      .filter(({ boot, line }) => !isManagedElsewhere(line.error) || !hostsWithOwner.has(boot))
-      .map(({ line }) => line)
+      .filter(({ boot, line: status }) => !isManagedElsewhere(status.error) || !hostsWithOwner.has(boot))
+      .map(({ line: status }) => status)
       .sort((left, right) => (left.target < right.target ? -1 : 1));
-    const warnings = remote.flatMap(({ line }) => line.warnings.map((each) => `${line.target}: ${each}`));
+    const warnings = remote.flatMap(({ line: status }) =>
+      status.warnings.map((each) => `${status.target}: ${each}`),
+    );
     return { ...balancer, proxies, warnings: [...balancer.warnings, ...warnings] };
   });
 }

@@ -25,7 +25,7 @@ import type { Closers } from "./closers.js";
 import { identifyProcess } from "../../common/process/processes.js";
 import { withCommittedRecords } from "../deliver/sync-status.js";
 import type { BalancerSyncStatus } from "../deliver/sync-status.js";
-import { withRemoteProxies } from "../deliver/local-proxies.js";
+import { withProxiesOfPeers } from "../deliver/local-proxies.js";
 import { exportSnapshot } from "../replica/replica-snapshots.js";
 import type { OpenedState } from "./open-state.js";
 import { createMetrics } from "../api/http/metrics.js";
@@ -274,7 +274,7 @@ function controlContext(
     alerts: loops.alerts,
     balancers: {
       reload: (name) => delivery.reload(name),
-      balancers: () => withRemoteProxies(syncStatuses(), { id, boot }, localProxies(), clock.monotonicMs()),
+      balancers: () => withProxiesOfPeers(syncStatuses(), { id, boot }, localProxies(), clock.monotonicMs()),
     },
     // Relative paths are resolved against the folder of this coordinator's own file.
     parseConfig: (yaml) =>
