@@ -46,7 +46,7 @@ test("an unreachable canary gets a grace period before the rollback", () => {
 
 test("only a proxy that becomes unhealthy is rolled back, and earlier problems are ignored", () => {
   const everywhere = watch({ phase: "everywhere" }, ["edge-1"]);
-  const unhealthy = stateOf("edge-1", { problem: "its own command finds it unwell" });
+  const unhealthy = stateOf("edge-1", { problem: "its health command failed" });
   assert.equal(everywhere.next([unhealthy, stateOf("edge-2")], "", 0), null);
   const broken = stateOf("edge-2", { problem: "nobody listens on port 80 any more" });
   assert.deepEqual(everywhere.next([unhealthy, broken], "", 1_000), {

@@ -47,13 +47,13 @@ const RUN: RunRecord = {
 };
 
 test("environmentOf() sets the variables that describe the event", () => {
-  const env = environmentOf(RUN, TRIGGER, ACTION, {}, "Calm.");
+  const env = environmentOf(RUN, TRIGGER, ACTION, {}, "All healthy.");
 
   assert.deepEqual(env, {
     CLUSTER: "web",
     EVENT: "active",
     EVENT_INDEX: "7",
-    HEADLINE: "Calm.",
+    HEADLINE: "All healthy.",
     RUN_ID: "7.0",
     TRIGGER: "active",
     nodes_active_addrs: '["10.0.0.1:80"]',
@@ -102,7 +102,7 @@ test("an agent passes on all event variables that a command on a coordinator get
     acknowledged: null,
   };
 
-  const variables = eventVariables({ ...RUN, event: { ...RUN.event, node, incident } }, "Calm.");
+  const variables = eventVariables({ ...RUN, event: { ...RUN.event, node, incident } }, "All healthy.");
 
   assert.deepEqual([variables["NODE"], variables["INCIDENT"]], ["a", "7"]);
   assert.deepEqual(allowedVariablesOf({ ...variables, LD_PRELOAD: "x" }), variables);

@@ -182,7 +182,7 @@ test("a reload request through the watchdog returns its outcome and leaves no fi
       });
 
     if (outcome instanceof RegExp)
-      await assert.rejects(reload(), { code: "CONFIG_INVALID", message: outcome, hint: "mend it" });
+      await assert.rejects(reload(), { code: "CONFIG_INVALID", message: outcome, hint: "Fix line 3" });
     else assert.deepEqual(await reload(), outcome);
 
     assert.ok(lines().includes("reloaded"));

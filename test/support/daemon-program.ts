@@ -53,7 +53,7 @@ async function serve(): Promise<void> {
     onReload: async () => {
       record("reloaded");
       if (behaviour === "refusing")
-        throw new ClusterduckError("CONFIG_INVALID", "line 3 is wrong", { hint: "mend it" });
+        throw new ClusterduckError("CONFIG_INVALID", "line 3 is wrong", { hint: "Fix line 3" });
       return ["no change"];
     },
   });
