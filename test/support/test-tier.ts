@@ -12,6 +12,7 @@ import { startEmbedded } from "../../coordinator/main/dev/embedded.js";
 import { DATA_PARENT } from "./data-parent.js";
 import { runDuckctl } from "./duckctl.js";
 import type { CliResult } from "./duckctl.js";
+import { freePort } from "./free-port.js";
 import { until } from "./until.js";
 
 export { runDuckctl };
@@ -40,7 +41,9 @@ type TierOptions = {
 
 export async function startTestTier(options: TierOptions): Promise<TestTier> {
   const folder = mkdtempSync(join(DATA_PARENT, "clusterduck-tier-"));
-  let coordinator = await start(options, folder, options.yaml, "127.0.0.1:0").catch((thrown: unknown) => {
+  // Not port 0: during a restart, the system could give that port to another process.
+  const listen = `127.0.0.1:${await freePort()}`;
+  let coordinator = await start(options, folder, options.yaml, listen).catch((thrown: unknown) => {
     rmSync(folder, { recursive: true, force: true, maxRetries: 20 });
     throw thrown;
   });
@@ -60,9 +63,8 @@ export async function startTestTier(options: TierOptions): Promise<TestTier> {
       );
     },
     restart: async (yaml = options.yaml) => {
-      const address = coordinator.grpcAddress;
       await coordinator.stop();
-      coordinator = await start(options, folder, yaml, address);
+      coordinator = await start(options, folder, yaml, listen);
     },
     stop: async () => {
       await coordinator.stop();
