@@ -85,6 +85,8 @@ function setField(
 }
 
 function parseQueryValue(field: DescField, name: string, value: string | readonly string[]): JsonValue {
+  // A list is given by repeating its parameter: `?addrs=a&addrs=b`.
+  if (field.fieldKind === "list") return [value].flat();
   if (typeof value !== "string") throw invalid(`Parameter ${JSON.stringify(name)} is given more than once`);
   if (field.scalar !== ScalarType.BOOL) return value;
   if (value !== "true" && value !== "false")
