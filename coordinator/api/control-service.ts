@@ -28,6 +28,7 @@ import { syncUnlessStale } from "./rpc/read-barrier.js";
 import { failoverMethods } from "./methods/failover-methods.js";
 import { hostDrainMethods } from "./methods/host-drain-methods.js";
 import { incidentMethods } from "./methods/incident-methods.js";
+import { listEventsMethod } from "./methods/list-events-method.js";
 import { rollBackMethod } from "./methods/roll-back-method.js";
 import { runCheckMethod } from "./methods/run-check-method.js";
 import { runTriggerMethod } from "./methods/run-trigger-method.js";
@@ -138,6 +139,7 @@ export function controlService(context: ControlContext): BoundService {
     ...failoverMethods(context),
     ...hostDrainMethods(context),
     ...incidentMethods(context),
+    ...listEventsMethod(context),
 
     watchEvents: async function* (request, { signal, who }) {
       await syncUnlessStale(replica, request);

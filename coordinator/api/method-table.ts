@@ -114,6 +114,9 @@ export const METHOD_TABLE: MethodTable = {
   listIncidents: local({ role: "guest", scope: namedCluster, audit: "none" }, [
     get("/incidents", "List incidents, newest first", { unwrap: "incidents" }),
   ]),
+  listEvents: local({ role: "guest", scope: namedCluster, audit: "none" }, [
+    get("/events/recent", "List events, newest first", { unwrap: "events", aliases: { type: "types" } }),
+  ]),
   listAgents: leaderQuery({ role: "guest", scope: "visible", audit: "none" }, [
     get("/agents", "List agents", { unwrap: "agents" }),
   ]),

@@ -1,6 +1,8 @@
 import type { MessageInitShape } from "@bufbuild/protobuf";
 
+import { CLUSTER_TYPES } from "../../../common/config/cluster-types.js";
 import type { ClusterSummarySchema } from "../../../proto/gen/clusterduck/v1/control_pb.js";
+import { currentPrimary } from "../../state/failover/primary.js";
 import { clusterNodes, isActive } from "../../state/state.js";
 import type { StateView } from "../../state/model.js";
 
@@ -23,6 +25,8 @@ export function clusterViews(state: StateView): MessageInitShape<typeof ClusterS
       checks: cluster.checks.length,
       triggers: cluster.triggers.length,
       balancers: balancers.filter((each) => each.clusters.includes(cluster.name)).map((each) => each.name),
+      primary: currentPrimary(state, cluster.name)?.node.addr ?? "",
+      failover: CLUSTER_TYPES[cluster.type].hasFailover ? (cluster.failover ?? "manual") : "",
     };
   });
 }

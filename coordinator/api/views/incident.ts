@@ -21,7 +21,7 @@ export function incidentView(
   const summary = { id, sinceMs: openedAtMs, untilMs: wellSinceMs, clusters, acknowledged };
   // The record holds the incident at its worst. While it is open (`wellSinceMs` is null), describe it as it is now.
   const [affected, ...more] = wellSinceMs === null ? affectedClusters(state, record).filter(isVisible) : [];
-  const { text } = incidentText(
+  const { title, text } = incidentText(
     affected === undefined
       ? { ...summary, phase: "over" }
       : { ...summary, phase: "opened", clusters: [affected, ...more] },
@@ -34,6 +34,8 @@ export function incidentView(
     state: closedAtMs !== null ? "over" : wellSinceMs !== null ? "settling" : "open",
     began: timestampFromMs(openedAtMs),
     ...(wellSinceMs === null ? {} : { ended: timestampFromMs(wellSinceMs) }),
+    // A recovered incident is named by what went wrong, not by its resolution.
+    title: affected === undefined ? incidentText({ ...summary, phase: "opened" }, nowMs).title : title,
     text,
     ...(isAcknowledged ? { acknowledgedBy: callerName(acknowledged.by) } : {}),
     ...(isAcknowledged && acknowledged.untilMs !== null

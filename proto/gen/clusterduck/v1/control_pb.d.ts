@@ -370,6 +370,27 @@ export declare type ClusterSummary = Message<"clusterduck.v1.ClusterSummary"> & 
    * @generated from field: repeated string balancers = 12;
    */
   balancers: string[];
+
+  /**
+   * The status that availability counts: "healthy", "degraded", "down" (cannot serve), "maintenance" or "unknown".
+   *
+   * @generated from field: string status = 13;
+   */
+  status: string;
+
+  /**
+   * The address of the Redis primary; empty if there is none.
+   *
+   * @generated from field: string primary = 14;
+   */
+  primary: string;
+
+  /**
+   * The `failover` setting of a Redis cluster: "auto", "manual" or "off"; empty for other types.
+   *
+   * @generated from field: string failover = 15;
+   */
+  failover: string;
 };
 
 /**
@@ -1844,6 +1865,13 @@ export declare type Incident = Message<"clusterduck.v1.Incident"> & {
    * @generated from field: repeated clusterduck.v1.IncidentNews news = 9;
    */
   news: IncidentNews[];
+
+  /**
+   * A short description, such as "web: 2 of 5 nodes down".
+   *
+   * @generated from field: string title = 10;
+   */
+  title: string;
 };
 
 /**
@@ -2757,6 +2785,68 @@ export declare type WatchEventsResponse = Message<"clusterduck.v1.WatchEventsRes
  * Use `create(WatchEventsResponseSchema)` to create a new message.
  */
 export declare const WatchEventsResponseSchema: GenMessage<WatchEventsResponse>;
+
+/**
+ * @generated from message clusterduck.v1.ListEventsRequest
+ */
+export declare type ListEventsRequest = Message<"clusterduck.v1.ListEventsRequest"> & {
+  /**
+   * `cluster` and `types` select events as in WatchEventsRequest.
+   *
+   * @generated from field: string cluster = 1;
+   */
+  cluster: string;
+
+  /**
+   * @generated from field: repeated string types = 2;
+   */
+  types: string[];
+
+  /**
+   * Return events before the one with this ID, for the next page.
+   *
+   * @generated from field: string before = 3;
+   */
+  before: string;
+
+  /**
+   * At most 1,000; 0 means 100.
+   *
+   * @generated from field: uint32 limit = 4;
+   */
+  limit: number;
+
+  /**
+   * Read from this coordinator's local state without contacting the leader. The result may be stale.
+   *
+   * @generated from field: bool is_stale = 5;
+   */
+  isStale: boolean;
+};
+
+/**
+ * Describes the message clusterduck.v1.ListEventsRequest.
+ * Use `create(ListEventsRequestSchema)` to create a new message.
+ */
+export declare const ListEventsRequestSchema: GenMessage<ListEventsRequest>;
+
+/**
+ * @generated from message clusterduck.v1.ListEventsResponse
+ */
+export declare type ListEventsResponse = Message<"clusterduck.v1.ListEventsResponse"> & {
+  /**
+   * Newest first.
+   *
+   * @generated from field: repeated clusterduck.v1.Event events = 1;
+   */
+  events: Event[];
+};
+
+/**
+ * Describes the message clusterduck.v1.ListEventsResponse.
+ * Use `create(ListEventsResponseSchema)` to create a new message.
+ */
+export declare const ListEventsResponseSchema: GenMessage<ListEventsResponse>;
 
 /**
  * Its JSON form is a CloudEvent.
@@ -4442,6 +4532,16 @@ export declare const ControlService: GenService<{
     methodKind: "server_streaming";
     input: typeof WatchEventsRequestSchema;
     output: typeof WatchEventsResponseSchema;
+  },
+  /**
+   * Lists retained events, newest first.
+   *
+   * @generated from rpc clusterduck.v1.ControlService.ListEvents
+   */
+  listEvents: {
+    methodKind: "unary";
+    input: typeof ListEventsRequestSchema;
+    output: typeof ListEventsResponseSchema;
   },
   /**
    * @generated from rpc clusterduck.v1.ControlService.Explain
