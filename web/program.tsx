@@ -4,7 +4,7 @@ import { App } from "./app.js";
 import { syncStore } from "./live/event-stream.js";
 import { advanceClock } from "./live/store.js";
 import { bindShortcuts } from "./components/shortcuts.js";
-import { startRouter } from "./route.js";
+import { startRouter } from "./router.js";
 import { signInFromUrl } from "./sign-in.js";
 
 const root = document.getElementById("page");

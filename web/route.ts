@@ -1,12 +1,25 @@
-import { signal } from "@preact/signals";
+/** Maps URLs to pages and back. Every view has its own URL, so that it can be shared. */
 
-/** The current page. Every view has its own URL, so that it can be shared. `cut` is a decision's log index. */
+/** The pages with a fixed path, `/NAME`. */
+const FIXED_PAGES = [
+  "clusters",
+  "incidents",
+  "events",
+  "balancers",
+  "triggers",
+  "agents",
+  "coordinators",
+  "configuration",
+] as const;
+export type FixedPage = (typeof FIXED_PAGES)[number];
+
+/** `cut` is a decision's log index. */
 export type PageRoute =
-  | { readonly page: "overview" | "proxies" | "coordinators" }
+  | { readonly page: "overview" | "notFound" | FixedPage }
   | { readonly page: "cluster"; readonly cluster: string }
   | { readonly page: "node"; readonly cluster: string; readonly addr: string; readonly cut: number | null };
 
-/** Reserved first path segments. A cluster with one of these names is found under `/clusters/`. */
+/** `/NAME` never shows a cluster with one of these names. It is found under `/clusters/NAME`. */
 const RESERVED = new Set([
   "proxies",
   "coordinators",
@@ -17,48 +30,64 @@ const RESERVED = new Set([
   "readyz",
   "metrics",
 ]);
+/** Selects the fixed page if a cluster has the same name. */
+const PAGE_PARAMETER = "page";
 
-export const route = signal<PageRoute>({ page: "overview" });
+type IsCluster = (name: string) => boolean;
 
-export function readRoute({ pathname, search }: Pick<URL, "pathname" | "search">): PageRoute {
-  const segments = pathname
-    .split("/")
-    .filter((segment) => segment !== "")
-    .map(decodeURIComponent);
-  const [first, ...rest] = segments[0] === "clusters" ? segments.slice(1) : segments;
+/** A cluster named like a page, such as `events`, owns `/events`. That page is then at `/events?page`. */
+export function readRoute(
+  { pathname, search }: Pick<URL, "pathname" | "search">,
+  isCluster: IsCluster,
+): PageRoute {
+  const segments = decodeSegments(pathname);
+  if (segments === null) return { page: "notFound" };
+  const query = new URLSearchParams(search);
+  const [first, ...rest] = segments;
   if (first === undefined) return { page: "overview" };
-  if (segments[0] === first && (first === "proxies" || first === "coordinators")) return { page: first };
-  if (rest.length === 0) return { page: "cluster", cluster: first };
-  const cut = Number(new URLSearchParams(search).get("cut"));
-  return { page: "node", cluster: first, addr: rest.join("/"), cut: cut > 0 ? cut : null };
+  if (rest.length === 0 && (query.has(PAGE_PARAMETER) || !ownsShortPath(first, isCluster))) {
+    const page = first === "proxies" ? "balancers" : FIXED_PAGES.find((name) => name === first);
+    if (page !== undefined) return { page };
+  }
+  const [cluster = "", ...addr] = first === "clusters" ? rest : segments;
+  if (!isCluster(cluster)) return { page: "notFound" };
+  if (addr.length === 0) return { page: "cluster", cluster };
+  const cut = Number(query.get("cut"));
+  return { page: "node", cluster, addr: addr.join("/"), cut: cut > 0 ? cut : null };
 }
 
+function decodeSegments(pathname: string): readonly string[] | null {
+  try {
+    return pathname
+      .split("/")
+      .filter((segment) => segment !== "")
+      .map(decodeURIComponent);
+  } catch {
+    return null;
+  }
+}
+
+function ownsShortPath(name: string, isCluster: IsCluster): boolean {
+  return !RESERVED.has(name) && isCluster(name);
+}
+
+/** The path of a cluster's page, or of a node's. */
 export function pathTo({ cluster, addr }: { readonly cluster: string; readonly addr?: string }): string {
   const first = encodeURIComponent(cluster);
   const base = RESERVED.has(cluster) ? `/clusters/${first}` : `/${first}`;
   return addr === undefined ? base : `${base}/${addr.split("/").map(encodeURIComponent).join("/")}`;
 }
 
-export function navigate(path: string): void {
-  history.pushState(null, "", path);
-  syncRoute();
-}
-
-function syncRoute(): void {
-  route.value = readRoute(location);
-  scrollTo(0, 0);
-}
-
-/** Handles clicks on internal links and the back button without reloading the page. */
-export function startRouter(): void {
-  syncRoute();
-  addEventListener("popstate", syncRoute);
-  document.addEventListener("click", (event) => {
-    const link = event.target instanceof Element ? event.target.closest("a") : null;
-    const isPlain = event.button === 0 && !(event.metaKey || event.ctrlKey || event.shiftKey || event.altKey);
-    if (link === null || !isPlain || link.target !== "" || link.origin !== location.origin) return;
-    if (link.pathname.startsWith("/api/")) return;
-    event.preventDefault();
-    navigate(link.pathname + link.search);
-  });
+export function fixedPagePath(
+  page: FixedPage,
+  parameters: Readonly<Record<string, string>>,
+  isCluster: IsCluster,
+): string {
+  const query = [
+    ownsShortPath(page, isCluster) ? PAGE_PARAMETER : "",
+    new URLSearchParams(parameters).toString(),
+  ]
+    .filter((part) => part !== "")
+    .join("&");
+  return query === "" ? `/${page}` : `/${page}?${query}`;
 }

@@ -1,16 +1,20 @@
-import { useState } from "preact/hooks";
+import { shellArg } from "../../common/text/shell-quote.js";
+import { showNotice } from "../actions/dialogs.js";
+
+/** A duckctl command line that is safe to paste into a shell, whatever the arguments contain. */
+export function duckctlLine(...args: readonly string[]): string {
+  return ["duckctl", ...args.map(shellArg)].join(" ");
+}
 
 /** Shows the equivalent duckctl command. A click copies it. */
 export function CliCommand({ text }: { readonly text: string }) {
-  const [isCopied, setCopied] = useState(false);
   const copy = async (): Promise<void> => {
     await navigator.clipboard.writeText(text);
-    setCopied(true);
-    setTimeout(() => setCopied(false), 1_500);
+    showNotice("Command copied.");
   };
   return (
-    <button type="button" class="command" title="Copy" onClick={() => void copy()}>
-      {isCopied ? "copied" : text}
+    <button type="button" class="command" title="Copy this command" onClick={() => void copy()}>
+      {text}
     </button>
   );
 }

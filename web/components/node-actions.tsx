@@ -2,9 +2,9 @@ import { useRef, useState } from "preact/hooks";
 
 import { apiErrorText, apiSend } from "../live/api.js";
 import type { NodeJson, ObservationJson } from "../live/model.js";
-import { nodesOf, session } from "../live/store.js";
+import { nodesOf } from "../live/store.js";
 import { CliCommand } from "./cli-command.js";
-import { mayChange } from "./may-change.js";
+import { hasRole } from "../live/permissions.js";
 
 /** The actions on a node, keyed by their `duckctl nodes` subcommand. */
 const ACTIONS = {
@@ -33,7 +33,7 @@ export function NodeActions({ node, path }: { readonly node: NodeJson; readonly 
   const offered = (Object.keys(ACTIONS) as Action[]).filter(
     (each) => (each === "enable") === (overlay !== "") || each === "remove",
   );
-  if (!mayChange(session.value, cluster)) {
+  if (!hasRole("operator", cluster)) {
     return (
       <p class="tools">
         {offered.map((each) => (

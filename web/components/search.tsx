@@ -1,69 +1,72 @@
-import { signal, useSignal } from "@preact/signals";
-import { useEffect, useRef } from "preact/hooks";
+import { useSignal } from "@preact/signals";
 
+import { closeDialog, openDialog } from "../actions/dialogs.js";
 import { keyOf } from "../live/model.js";
 import { nodes, status } from "../live/store.js";
-import { navigate, pathTo } from "../route.js";
+import { pathTo } from "../route.js";
+import { navigate, pagePath } from "../router.js";
 
-const isOpen = signal(false);
 const RESULTS_MAX = 12;
 
 export function openSearch(): void {
-  isOpen.value = true;
+  openDialog(<Search />);
 }
 
-/** A dialog that finds clusters and nodes by substring. */
-export function SearchDialog() {
-  const dialog = useRef<HTMLDialogElement>(null);
+/** Finds clusters, nodes and agents by substring. */
+function Search() {
   const query = useSignal("");
-  useEffect(() => {
-    if (isOpen.value) dialog.current?.showModal();
-  }, [isOpen.value]);
-  const close = (): void => {
-    isOpen.value = false;
-    query.value = "";
-    dialog.current?.close();
-  };
-  const results = isOpen.value ? search(query.value) : [];
+  const results = search(query.value);
   return (
-    <dialog ref={dialog} class="find" aria-label="Search" onClose={close}>
-      <form
-        method="dialog"
-        onSubmit={() => {
-          const [first] = results;
-          close();
-          if (first !== undefined) navigate(first.path);
-        }}
-      >
-        <input
-          type="search"
-          aria-label="Cluster or node"
-          placeholder="cluster or node"
-          value={query.value}
-          onInput={({ currentTarget }) => (query.value = currentTarget.value)}
-        />
-        <ul class="plain">
-          {results.map(({ path, name }) => (
-            <li key={path}>
-              <a href={path} onClick={close}>
-                <code>{name}</code>
-              </a>
-            </li>
-          ))}
-        </ul>
-      </form>
-    </dialog>
+    <form
+      class="find"
+      onSubmit={(event) => {
+        event.preventDefault();
+        if (results[0] === undefined) return;
+        closeDialog();
+        navigate(results[0].path);
+      }}
+    >
+      <h2 id="dialog-title">Search</h2>
+      <input
+        type="search"
+        aria-label="Cluster, node or agent"
+        placeholder="Cluster, node or agent"
+        value={query.value}
+        onInput={({ currentTarget }) => (query.value = currentTarget.value)}
+      />
+      <ul>
+        {results.map(({ path, name, kind }) => (
+          <li key={path}>
+            <a href={path} onClick={closeDialog}>
+              {name} <span class="quiet">{kind}</span>
+            </a>
+          </li>
+        ))}
+      </ul>
+      {results.length === 0 && <p class="empty">Nothing matches.</p>}
+    </form>
   );
 }
 
-function search(text: string): readonly { readonly path: string; readonly name: string }[] {
+type Result = { readonly path: string; readonly name: string; readonly kind: string };
+
+function search(text: string): readonly Result[] {
   const query = text.trim().toLowerCase();
-  const clusters = (status.value?.clusters ?? []).map(({ name }) => ({
-    name,
-    path: pathTo({ cluster: name }),
-  }));
-  const members = [...nodes.value.values()].map(({ value }) => ({ name: keyOf(value), path: pathTo(value) }));
-  return [...clusters, ...members]
-    .filter(({ name }) => name.toLowerCase().includes(query))
-    .slice(0, RESULTS_MAX);
+  const { clusters = [], agents = [] } = status.value ?? {};
+  const matching = <Item,>(items: readonly Item[], textOf: (item: Item) => string): readonly Item[] =>
+    items.filter((item) => textOf(item).toLowerCase().includes(query)).slice(0, RESULTS_MAX);
+  const allNodes = [...nodes.value.values()].map((node) => node.peek());
+  return [
+    ...matching(clusters, ({ name }) => name).map(({ name }) => ({
+      name,
+      kind: "cluster",
+      path: pathTo({ cluster: name }),
+    })),
+    ...matching(allNodes, keyOf).map((node) => ({ name: keyOf(node), kind: "node", path: pathTo(node) })),
+    ...matching(agents, ({ id, host }) => `${id} ${host}`).map(({ id }) => ({
+      name: id,
+      kind: "agent",
+      path: pagePath("agents", { filter: id }),
+    })),
+  ].slice(0, RESULTS_MAX);
 }

@@ -1,7 +1,7 @@
 import { signal } from "@preact/signals";
 
-import { navigate, route } from "../route.js";
 import { pathTo } from "../route.js";
+import { navigate, route } from "../router.js";
 import { openSearch } from "./search.js";
 
 const KEYS = [
@@ -21,8 +21,8 @@ const isListOpen = signal(false);
 export function ShortcutHelp() {
   if (!isListOpen.value) return null;
   return (
-    <aside class="panel keys" aria-label="Keyboard shortcuts">
-      <dl>
+    <aside class="card keys" aria-label="Keyboard shortcuts">
+      <dl class="facts">
         {KEYS.map(([key, meaning]) => (
           <>
             <dt>
@@ -61,7 +61,7 @@ export function bindShortcuts(): void {
 function runShortcut(key: string): boolean {
   switch (key) {
     case "/":
-      (document.querySelector<HTMLInputElement>("[data-find]") ?? { focus: openSearch }).focus();
+      openSearch();
       return true;
     case "j":
     case "k":
@@ -71,7 +71,7 @@ function runShortcut(key: string): boolean {
       navigate(route.value.page === "node" ? pathTo({ cluster: route.value.cluster }) : "/");
       return true;
     case "c":
-      (document.activeElement?.closest("li") ?? document)
+      (document.activeElement?.closest("li, tr") ?? document)
         .querySelector<HTMLElement>("button.command")
         ?.click();
       return true;
@@ -80,9 +80,9 @@ function runShortcut(key: string): boolean {
   }
 }
 
-/** Moves the focus to the next or previous list item's link. */
+/** Moves the focus to the next or previous link in a list or table. */
 function moveFocus(by: number): void {
-  const links = [...document.querySelectorAll<HTMLElement>("main li a")];
+  const links = [...document.querySelectorAll<HTMLElement>("main li a, main td:first-child a")];
   const at = links.indexOf(document.activeElement as HTMLElement);
   links[Math.min(links.length - 1, Math.max(0, at + by))]?.focus();
 }

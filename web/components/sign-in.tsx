@@ -1,5 +1,8 @@
-import { useRef, useState } from "preact/hooks";
+import { useState } from "preact/hooks";
 
+import type { Role } from "../../common/auth/roles.js";
+import { callerName } from "../../common/display/incident-text.js";
+import { closeDialog, openDialog } from "../actions/dialogs.js";
 import { apiErrorText, apiSend } from "../live/api.js";
 import { session } from "../live/store.js";
 import { CliCommand } from "./cli-command.js";
@@ -7,48 +10,53 @@ import { CliCommand } from "./cli-command.js";
 /** Replaces the whole UI if the coordinator does not allow anonymous viewing. */
 export function SignIn() {
   return (
-    <main>
+    <main class="card sign-in">
       <h1>Sign in to clusterduck</h1>
       <TokenForm />
     </main>
   );
 }
 
-/** The sign-in or sign-out button in the header. */
+/** The current user, with a button to sign in or out. */
 export function SessionButton() {
-  const dialog = useRef<HTMLDialogElement>(null);
   const { name, role } = session.value;
   const signOut = async (): Promise<void> => {
     await apiSend("session", {}, "DELETE").catch(() => undefined);
     location.reload();
   };
-  if (role !== "guest") {
-    return (
-      <button
-        type="button"
-        class="quiet"
-        title={`${name} is signed in as ${role}`}
-        onClick={() => void signOut()}
-      >
-        sign out
-      </button>
-    );
-  }
   return (
-    <>
-      <button type="button" class="quiet" onClick={() => dialog.current?.showModal()}>
-        sign in
+    <p class="session">
+      <span>{role === "guest" ? "Read-only" : `${callerName(name)} (${role})`}</span>
+      <button type="button" onClick={role === "guest" ? openSignIn : () => void signOut()}>
+        {role === "guest" ? "Sign in" : "Sign out"}
       </button>
-      <dialog ref={dialog} aria-labelledby="sign-in-title">
-        <h2 id="sign-in-title">Sign in to clusterduck</h2>
-        <TokenForm />
-        <p>
-          <button type="button" onClick={() => dialog.current?.close()}>
-            Cancel
-          </button>
-        </p>
-      </dialog>
-    </>
+    </p>
+  );
+}
+
+/** Replaces content that the user's role does not allow. */
+export function NeedsRole({ role, what }: { readonly role: Role; readonly what: string }) {
+  return (
+    <p class="tools empty">
+      To see {what}, you need the {role} role for all clusters.
+      <button type="button" onClick={openSignIn}>
+        Sign in
+      </button>
+    </p>
+  );
+}
+
+function openSignIn(): void {
+  openDialog(
+    <div class="sign-in">
+      <h2 id="dialog-title">Sign in to clusterduck</h2>
+      <TokenForm />
+      <p>
+        <button type="button" onClick={closeDialog}>
+          Cancel
+        </button>
+      </p>
+    </div>,
   );
 }
 
@@ -78,9 +86,11 @@ function TokenForm() {
           required
           autocomplete="current-password"
           aria-label="Access token"
-          placeholder="access token"
+          placeholder="Access token"
         />
-        <button type="submit">Sign in</button>
+        <button type="submit" class="primary">
+          Sign in
+        </button>
       </form>
       {problem !== "" && <p role="alert">{problem}</p>}
       <p>

@@ -2,9 +2,14 @@ import type {
   ExplainResponse,
   Failover as WireFailover,
   GetStatusResponse,
+  Incident as WireIncident,
   Node as WireNode,
   Run as WireRun,
 } from "../../proto/gen/clusterduck/v1/control_pb.js";
+import type {
+  GetMeasurementsResponse,
+  GetUptimeResponse,
+} from "../../proto/gen/clusterduck/v1/history_pb.js";
 import type { Observation as WireObservation } from "../../proto/gen/clusterduck/v1/model_pb.js";
 import type { CloudEvent } from "../../common/events/cloud-event.js";
 import type { Json } from "./json.js";
@@ -18,6 +23,12 @@ export type NodeJson = Json<WireNode>;
 export type ObservationJson = Json<WireObservation>;
 export type RunJson = Json<WireRun>;
 export type FailoverJson = Json<WireFailover>;
+export type IncidentJson = Json<WireIncident>;
+export type UptimeResponseJson = Json<GetUptimeResponse>;
+export type UptimeJson = UptimeResponseJson["clusters"][number];
+export type TimeByStatusJson = UptimeJson["buckets"][number];
+export type MeasurementsResponseJson = Json<GetMeasurementsResponse>;
+export type MeasurementPointJson = MeasurementsResponseJson["clusters"][number]["points"][number];
 export type Event = CloudEvent;
 export type ExplainJson = Json<ExplainResponse>;
 

@@ -1,12 +1,16 @@
 import { batch, computed, signal } from "@preact/signals";
 import type { Signal } from "@preact/signals";
 
+import { groupBy } from "../../common/group-by.js";
 import { keyOf } from "./model.js";
 import type { NodeChange, Event, History, NodeJson, UiSession, StatusJson } from "./model.js";
 
 /* The web UI's state. Each node has its own signal, so that a change to one node re-renders only its row. */
 
 export const status = signal<StatusJson | null>(null);
+export const clusterNames = computed<ReadonlySet<string>>(
+  () => new Set(status.value?.clusters.map(({ name }) => name)),
+);
 export const session = signal<UiSession>({ name: "", role: "guest", clusters: null });
 export const nodes = signal<ReadonlyMap<string, Signal<NodeJson>>>(new Map());
 export const histories = signal<ReadonlyMap<string, Signal<History>>>(new Map());
@@ -39,6 +43,9 @@ export const isOnline = computed(
   () => heartbeatMs.value > 0 && browserClockMs.value - heartbeatMs.value < SILENCE_MS,
 );
 const browserClockMs = signal(Date.now());
+export const connection = computed(() =>
+  isOnline.value ? "live" : heartbeatMs.value === 0 ? "connecting" : "lost",
+);
 
 /**
  * Since when there has been no leader, by the coordinator's clock. Node and proxy data is that old. Null if there is a
@@ -54,8 +61,11 @@ export const nowMs = computed(() => noLeaderSinceMs.value ?? liveClockMs.value);
 /** How far the coordinator's clock is ahead of the browser's. */
 let skewMs = 0;
 
+/** A node never changes its cluster, so this is computed again only when nodes are added or removed. */
+const nodesByCluster = computed(() => groupBy([...nodes.value.values()], (node) => node.peek().cluster));
+
 export function nodesOf(cluster: string): readonly Signal<NodeJson>[] {
-  return [...nodes.value.values()].filter(({ value }) => value.cluster === cluster);
+  return nodesByCluster.value.get(cluster) ?? [];
 }
 
 export function advanceClock(): void {

@@ -5,18 +5,18 @@ import { useEffect, useRef } from "preact/hooks";
 import { formatCause } from "../../common/display/cause-text.js";
 import { formatRole } from "../../common/display/role-text.js";
 import type { NodeJson } from "../live/model.js";
-import { nodesOf, nowMs, session } from "../live/store.js";
+import { nodesOf, nowMs } from "../live/store.js";
 import { AddNode } from "../components/add-node.js";
 import { CliCommand } from "../components/cli-command.js";
 import { Failovers } from "../components/failovers.js";
 import { Mark } from "../components/mark.js";
-import { mayChange } from "../components/may-change.js";
+import { hasRole } from "../live/permissions.js";
 import { pathTo } from "../route.js";
 import { DISPLAY_STATES, isFlapping, currentState } from "../timeline/lane.js";
 import { LAST_DAY, LAST_HOUR } from "../timeline/scale.js";
 import { Strip } from "../timeline/timeline.js";
 import { labelAge, nodeLabel } from "../text/node-label.js";
-import { spansOf } from "./overview.js";
+import { spansOf } from "../timeline/node-lane.js";
 
 /** Row heights in pixels. They must match style.css, where narrow screens use two lines per row. */
 const ROW_HEIGHT = { wide: 36, narrow: 60 };
@@ -74,7 +74,7 @@ export function ClusterPage({ cluster }: { readonly cluster: string }) {
       </ul>
       {matches.value.length === 0 && <p class="quiet">No matching nodes.</p>}
       <Failovers cluster={cluster} />
-      {mayChange(session.value, cluster) && <AddNode cluster={cluster} />}
+      {hasRole("operator", cluster) && <AddNode cluster={cluster} />}
     </>
   );
 }

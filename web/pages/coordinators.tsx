@@ -1,13 +1,13 @@
 import { counted } from "../../common/text/plural.js";
 import type { CoordinatorJson } from "../live/model.js";
-import { nowMs, session, status, liveClockMs } from "../live/store.js";
+import { nowMs, status, liveClockMs } from "../live/store.js";
 import { CliCommand } from "../components/cli-command.js";
 import { Log } from "../components/log.js";
 import { Mark } from "../components/mark.js";
-import { mayChange } from "../components/may-change.js";
+import { hasRole } from "../live/permissions.js";
 import { coordinatorText } from "../text/coordinator-status.js";
 import { timeSpan } from "../text/time.js";
-import { Problems } from "./overview.js";
+import { Problems } from "../components/problems.js";
 
 /** The coordinators with their roles and health, the agents, and this coordinator's log. */
 export function CoordinatorsPage() {
@@ -57,7 +57,7 @@ export function CoordinatorsPage() {
           </li>
         ))}
       </ul>
-      {mayChange(session.value, "") && <Log id={coordinatorId} />}
+      {hasRole("operator") && <Log id={coordinatorId} />}
     </>
   );
 }

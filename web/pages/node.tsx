@@ -17,7 +17,7 @@ import { isFlapping, currentState } from "../timeline/lane.js";
 import { Timeline } from "../timeline/timeline.js";
 import { clockTime } from "../text/time.js";
 import { nodeLabel } from "../text/node-label.js";
-import { decisionMarksOf, spansOf } from "./overview.js";
+import { decisionMarksOf, spansOf } from "../timeline/node-lane.js";
 
 type NodeRoute = { readonly cluster: string; readonly addr: string; readonly cut: number | null };
 

@@ -23,3 +23,28 @@ export function clockTime(iso: string, nowMs: number): string {
 export function timeOffset(ms: number): string {
   return `${ms < 0 ? "−" : "+"}${timeSpan(Math.abs(ms))}`;
 }
+
+/** A period for a chart's tooltip: "5 Mar, 03:00 to 03:30". */
+export function timeRange(fromMs: number, untilMs: number): string {
+  const [from, until] = [new Date(fromMs), new Date(untilMs)];
+  const unit = untilMs - fromMs < MINUTE_MS ? "medium" : "short";
+  const time = (date: Date): string => date.toLocaleTimeString("en-GB", { timeStyle: unit });
+  const untilDay = dayOf(from) === dayOf(until) ? "" : `${dayOf(until)}, `;
+  return `${dayOf(from)}, ${time(from)} to ${untilDay}${time(until)}`;
+}
+
+/** A label of a time axis: the date at local midnight, otherwise the time of day. */
+export function axisTime(atMs: number): string {
+  const date = new Date(atMs);
+  const isMidnight = date.getHours() === 0 && date.getMinutes() === 0;
+  return isMidnight ? dayOf(date) : date.toLocaleTimeString("en-GB", { timeStyle: "short" });
+}
+
+function dayOf(date: Date): string {
+  return date.toLocaleDateString("en-GB", { day: "numeric", month: "short" });
+}
+
+/** A check latency with two significant digits: "0.42 ms", "12 ms", "1.5 s". */
+export function latencyText(ms: number): string {
+  return ms < 995 ? `${Number(ms.toPrecision(2))} ms` : `${Number((ms / 1_000).toPrecision(2))} s`;
+}

@@ -1,0 +1,45 @@
+import type { ComponentChildren } from "preact";
+import { useId } from "preact/hooks";
+
+type CardProps = {
+  readonly title: ComponentChildren;
+  /** Shown opposite the title: a legend, a link, filters or buttons. */
+  readonly aside?: ComponentChildren;
+  /** Why the card's data could not be loaded. */
+  readonly problem?: string;
+  readonly children?: ComponentChildren;
+};
+
+/** A titled section of a page. Titles must be unique on a page, because screen readers list them. */
+export function Card({ title, aside, problem = "", children }: CardProps) {
+  const id = useId();
+  return (
+    <section class="card" aria-labelledby={id}>
+      <header>
+        <h2 id={id}>{title}</h2>
+        {aside !== undefined && <div class="tools">{aside}</div>}
+      </header>
+      {problem !== "" && <p class="load-problem">{problem}</p>}
+      {children}
+    </section>
+  );
+}
+
+type FigureProps = {
+  readonly label: string;
+  readonly value: ComponentChildren;
+  readonly note?: ComponentChildren;
+  readonly href?: string;
+};
+
+/** One headline number. Put several into `<div class="figures">`. */
+export function Figure({ label, value, note, href }: FigureProps) {
+  const Tag = href === undefined ? "div" : "a";
+  return (
+    <Tag class="card figure" href={href}>
+      <span class="quiet">{label}</span>
+      <b>{value}</b>
+      <span class="quiet">{note}</span>
+    </Tag>
+  );
+}

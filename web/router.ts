@@ -1,0 +1,76 @@
+/** The browser's location as signals: the current page, its query parameters, and the period that charts show. */
+import { computed, signal } from "@preact/signals";
+
+import { clusterNames } from "./live/store.js";
+import { fixedPagePath, readRoute } from "./route.js";
+import type { FixedPage } from "./route.js";
+
+export const PERIODS = ["1h", "24h", "7d", "30d", "90d"] as const;
+export type Period = (typeof PERIODS)[number];
+const DEFAULT_PERIOD = "24h";
+
+const pathname = signal("/");
+const search = signal("");
+
+export const route = computed(() => readRoute({ pathname: pathname.value, search: search.value }, isCluster));
+export const period = computed<Period>(
+  () => PERIODS.find((each) => each === queryParameter("period")) ?? DEFAULT_PERIOD,
+);
+
+function isCluster(name: string): boolean {
+  return clusterNames.value.has(name);
+}
+
+/** The path of a page of the main menu. */
+export function pagePath(page: FixedPage, parameters: Readonly<Record<string, string>> = {}): string {
+  return fixedPagePath(page, parameters, isCluster);
+}
+
+/** A parameter of the current URL, or empty. A component that reads it renders again when it changes. */
+export function queryParameter(name: string): string {
+  return new URLSearchParams(search.value).get(name) ?? "";
+}
+
+/** Stores a filter or a selection in the URL, without a new history entry. An empty value removes the parameter. */
+export function setQueryParameter(name: string, value: string): void {
+  const url = new URL(location.href);
+  if (value === "") url.searchParams.delete(name);
+  else url.searchParams.set(name, value);
+  search.value = url.search;
+  history.replaceState(null, "", url);
+}
+
+export function setPeriod(chosen: Period): void {
+  setQueryParameter("period", chosen === DEFAULT_PERIOD ? "" : chosen);
+}
+
+/** Opens a page of the web UI, and keeps the chosen period. */
+export function navigate(path: string): void {
+  const url = new URL(path, location.href);
+  if (period.value !== DEFAULT_PERIOD && !url.searchParams.has("period"))
+    url.searchParams.set("period", period.value);
+  const isSamePage = url.pathname === location.pathname;
+  history.pushState(null, "", url);
+  readLocation();
+  if (!isSamePage) scrollTo(0, 0);
+}
+
+function readLocation(): void {
+  pathname.value = location.pathname;
+  search.value = location.search;
+}
+
+/** Handles clicks on internal links and the back button without reloading the page. */
+export function startRouter(): void {
+  readLocation();
+  addEventListener("popstate", readLocation);
+  document.addEventListener("click", (event) => {
+    const link = event.target instanceof Element ? event.target.closest("a") : null;
+    // `link.href` is not a string if the link is part of an SVG image.
+    const href = link?.getAttribute("href") ?? "";
+    const isPlain = event.button === 0 && !(event.metaKey || event.ctrlKey || event.shiftKey || event.altKey);
+    if (!isPlain || !/^\/(?!\/|api\/)/.test(href)) return;
+    event.preventDefault();
+    navigate(href);
+  });
+}
