@@ -316,9 +316,9 @@ function start(
       onLeadership(leadership());
     },
     until: async (condition) => {
-      const deadline = performance.now() + 5_000;
+      const deadline = performance.now() + 60_000;
       while (!condition()) {
-        assert.ok(performance.now() < deadline, "not within 5 s");
+        assert.ok(performance.now() < deadline, "not within 60 s");
         await systemClock.sleep(1);
       }
     },

@@ -3,7 +3,6 @@ import { readFileSync, writeFileSync } from "node:fs";
 import { readFile } from "node:fs/promises";
 import { join } from "node:path";
 import { test, type TestContext } from "node:test";
-import { setTimeout as delay } from "node:timers/promises";
 import type { HealthCheck } from "../../checks/check.js";
 import { createExecCheck } from "../../checks/exec.js";
 import { afterPendingInput } from "../../common/async/deadline.js";
@@ -49,14 +48,11 @@ async function isAlive(pid: number): Promise<boolean> {
   return stat !== null && !/^\d+ \(.*\) Z/.test(stat);
 }
 
-async function pidFrom(file: string): Promise<number> {
-  const deadline = performance.now() + 5_000;
-  while (performance.now() < deadline) {
+function pidFrom(file: string): Promise<number> {
+  return until(async () => {
     const text = await readFile(file, "utf8").catch(() => "");
-    if (/^\d+\n$/.test(text)) return Number(text);
-    await delay(5);
-  }
-  throw new Error(`No pid appeared in ${file}`);
+    return /^\d+\n$/.test(text) && Number(text);
+  }, `a pid appears in ${file}`);
 }
 
 async function temporary(t: TestContext): Promise<string> {
@@ -110,9 +106,7 @@ test("a timeout settles the run immediately and kills the whole process group, e
 
   assert.equal(summary(observation), "failed/timedOut");
   assert.ok(tookMs < 5_000, `took ${tookMs} ms`);
-  const deadline = performance.now() + 5_000;
-  while ((await isAlive(pid)) && performance.now() < deadline) await delay(20);
-  assert.equal(await isAlive(pid), false);
+  await until(async () => !(await isAlive(pid)), "the process is killed");
 });
 
 test("a background process that keeps the command's output open does not delay the run, and is killed with it", async (t) => {
@@ -189,14 +183,12 @@ test("a command name that this host does not define is inconclusive, including n
 
 test("close() ends a running command", async (t) => {
   const dir = await temporary(t);
-  const checker = script(t, `echo $$ > ${dir}/pid; exec sleep 30`);
+  const checker = script(t, `echo $$ > ${dir}/pid; exec sleep 600`);
   const observation = checker.run(new AbortController().signal);
   const pid = await pidFrom(join(dir, "pid"));
 
   checker.close();
 
   assert.equal((await observation).outcome, "failed");
-  const deadline = performance.now() + 5_000;
-  while ((await isAlive(pid)) && performance.now() < deadline) await delay(20);
-  assert.equal(await isAlive(pid), false);
+  await until(async () => !(await isAlive(pid)), "the process is killed");
 });

@@ -1,7 +1,6 @@
 import assert from "node:assert/strict";
 import { createServer } from "node:http";
 import { test, type TestContext } from "node:test";
-import { setTimeout as delay } from "node:timers/promises";
 import { Server, ServerCredentials, type ServerUnaryCall, type sendUnaryData } from "@grpc/grpc-js";
 import { HealthImplementation } from "grpc-health-check";
 import type { HealthCheck } from "../../checks/check.js";
@@ -14,6 +13,7 @@ import { createAuthority } from "../support/certificates.js";
 import { makeCheck, runOnce, summary } from "../support/check-context.js";
 import { startFakeServer } from "../support/fake-server.js";
 import { freePort } from "../support/free-port.js";
+import { until } from "../support/until.js";
 
 /** Long enough for a responsive server on a busy machine. */
 const TIMEOUT_MS = 2_000;
@@ -95,8 +95,7 @@ test("the loss of an idle connection is reported", async (t) => {
 
   server.forceShutdown();
 
-  const deadline = performance.now() + 5_000;
-  while (losses === 0 && performance.now() < deadline) await delay(5);
+  await until(() => losses > 0, "the loss is reported");
   assert.equal(losses, 1);
 });
 

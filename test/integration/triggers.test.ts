@@ -78,7 +78,7 @@ test("a run records exit code and the end of its output, and duckctl shows both"
   assert.deepEqual([run?.outcome, run?.exitCode, run?.attempts, run?.event], ["failed", 3, 1, "active"]);
   assert.match(run?.outputTail ?? "", /9000\nlast words\n$/);
   assert.ok((run?.outputTail.length ?? 0) <= 4_096 + "[...]\n".length, `${run?.outputTail.length}`);
-  assert.match(table.out, /failed +3 +\d+s +Command 1 \(seq\) exited with code 3\n$/);
+  assert.match(table.out, /failed +3 +(\d+[ms])+ +Command 1 \(seq\) exited with code 3\n$/);
   assert.match(status.out, /warning: trigger web\/t: Run .* failed: Command/);
 });
 

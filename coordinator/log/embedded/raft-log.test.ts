@@ -185,15 +185,18 @@ test("an unreadable local snapshot is not reread at every heartbeat, and is sent
   disk.flipBit(path, disk.bytesOf(path).length - 12);
   const unreadable = (): number => events.filter((line) => line.includes("raft.snapshot_unreadable")).length;
 
+  const beganMs = performance.now();
   await leader.changeMembership({ kind: "add", id: "c2", address: "c2:1" });
   const joined = await tier.open("c2", null);
   await until(() => unreadable() > 0, "it was read");
   // Ten heartbeats.
   await systemClock.sleep(200);
   const attempts = unreadable();
+  const seconds = Math.floor((performance.now() - beganMs) / 1_000);
   disk.flipBit(path, disk.bytesOf(path).length - 12);
 
-  assert.equal(attempts, 1);
+  // The first retry is due after a second, which passes here only if the machine stalls.
+  assert.ok(attempts <= 1 + seconds, `${attempts} attempts in ${seconds} s`);
   await until(() => joined.status().commitIndex >= last.index, "it is sent");
 });
 

@@ -30,3 +30,8 @@ test("table padding and the values of hashes are ignored", () => {
   assert.equal(mismatch(["edge  0123abcd4567  local"], "edge   fedcba987654   local\n"), null);
   assert.notEqual(mismatch(["edge  0123abcd4567  local"], "edge   -   local\n"), null);
 });
+
+test("output matches although more than a minute has passed", () => {
+  assert.equal(mismatch(["resolved after 4 s"], "resolved after 1 min 4 s\n"), null);
+  assert.equal(mismatch(["All are healthy."], "All are healthy. Nothing has changed for 1 min.\n"), null);
+});

@@ -11,7 +11,9 @@ const PLACEHOLDERS: readonly (readonly [pattern: RegExp, word: string])[] = [
   [/\b\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d(\.\d+)?Z/g, "<time>"],
   [/\b[0-9A-HJKMNP-TV-Z]{26}\b/g, "<id>"],
   [/\b(?=[0-9a-f]*\d)(?=[0-9a-f]*[a-f])[0-9a-f]{8,64}\b/g, "<hash>"],
-  [/\b(\d+(\.\d+)?(ms|s|m|h|d))+\b|\b\d+(\.\d+)? (ms|s)\b/g, "<duration>"],
+  // The status headline gains this sentence after a minute.
+  [/ Nothing has changed for [^.]+\./g, ""],
+  [/\b(\d+(\.\d+)?(ms|s|m|h|d))+\b|\b\d+ min( \d+ s)?\b|\b\d+(\.\d+)? (ms|s)\b/g, "<duration>"],
   [/\b(pid|process|index|term|cut|revision|run) \d+(\.\d+)?\b/g, "$1 <number>"],
   [/\bduck-(coordinator|agent) \d+\b/g, "duck-$1 <number>"],
   [/\b(leader|follower)(?= +healthy\b)/g, "<voter>"],
