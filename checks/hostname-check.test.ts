@@ -1,18 +1,24 @@
 import assert from "node:assert/strict";
 import { createServer } from "node:http";
-import type { AddressInfo } from "node:net";
 import { test } from "node:test";
 import type { TestContext } from "node:test";
 
 import { VirtualClock } from "../test/support/virtual-clock.js";
 import { atEnd } from "../test/support/at-end.js";
 import { checkContext, runOnce, summary } from "../test/support/check-context.js";
+import { freePort } from "../test/support/free-port.js";
 import { createHttpCheck } from "./http/http.js";
 import { HostnameCheck } from "./hostname-check.js";
 import { DnsCache } from "./dns-cache.js";
 
 /** Starts an HTTP server that records Host headers. Any address in 127.0.0.0/8 is loopback. */
-async function listen(t: TestContext, host: string, port = 0): Promise<{ port: number; hosts: string[] }> {
+async function listen(
+  t: TestContext,
+  host: string,
+  wantedPort?: number,
+): Promise<{ port: number; hosts: string[] }> {
+  // The tests use the same port at other addresses, where port 0 would guarantee nothing.
+  const port = wantedPort ?? (await freePort());
   const hosts: string[] = [];
   const server = createServer((request, response) => {
     hosts.push(request.headers.host ?? "");
@@ -23,7 +29,7 @@ async function listen(t: TestContext, host: string, port = 0): Promise<{ port: n
     server.close();
     server.closeAllConnections();
   });
-  return { port: (server.address() as AddressInfo).port, hosts };
+  return { port, hosts };
 }
 
 function createHostnameCheck(t: TestContext, port: number, dns: DnsCache): HostnameCheck {

@@ -12,6 +12,7 @@ import { ControlService } from "../../proto/gen/clusterduck/v1/control_pb.js";
 import { startFakeServer } from "../../test/support/fake-server.js";
 import { createTierClient } from "./tier-client.js";
 import { runDuckctl } from "../../test/support/duckctl.js";
+import { freePort } from "../../test/support/free-port.js";
 
 type Handlers = ServiceHandlers<typeof ControlService>;
 
@@ -44,9 +45,7 @@ async function startHung(t: TestContext): Promise<string> {
 }
 
 async function closedPort(): Promise<string> {
-  const server = await startFakeServer(() => undefined);
-  await server.stop();
-  return server.addr;
+  return `127.0.0.1:${await freePort()}`;
 }
 
 test("concurrent calls each move on from a hung server to the next", async (t) => {

@@ -12,7 +12,7 @@ import { atEnd, temporaryFolder } from "../support/at-end.js";
 import { coordinatorYaml, startCoordinatorProgram } from "../support/coordinator-program.js";
 import { startCoordinatorTier } from "../support/coordinator-tier.js";
 import { longTest } from "../support/effort.js";
-import { freePorts } from "../support/free-port.js";
+import { freePort, freePorts } from "../support/free-port.js";
 import { runProgram } from "../support/program.js";
 import type { LoggedEvent, RunningProgram } from "../support/program.js";
 import { until } from "../support/until.js";
@@ -25,7 +25,7 @@ test("discovery drops a dead node, and still serves the others without a coordin
   const web = `{type: tcp, nodes: ["${one.addr}", "${other.addr}"], health_checks: [{type: tcp, every: 100ms, timeout: 5s}]}`;
   const { grpc, program: coordinator } = await startCoordinatorProgram(
     t,
-    coordinatorYaml(`clusters: {web: ${web}}`),
+    coordinatorYaml(`clusters: {web: ${web}}`, `listen: "127.0.0.1:${await freePort()}", http: off`),
   );
   const agent = await prepareAgent(t, [grpc]);
   const first = agent.start();

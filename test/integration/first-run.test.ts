@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { spawn } from "node:child_process";
 import { once } from "node:events";
-import { cpSync, mkdirSync, readdirSync, symlinkSync } from "node:fs";
+import { cpSync, mkdirSync, readdirSync, symlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import type { TestContext } from "node:test";
@@ -11,20 +11,29 @@ import { Redis } from "ioredis";
 
 import { atEnd, temporaryFolder } from "../support/at-end.js";
 import { longTest } from "../support/effort.js";
+import { freePortRange } from "../support/free-port.js";
 import { until } from "../support/until.js";
 
 const ROOT = fileURLToPath(new URL("../..", import.meta.url));
 
 type Demo = { said: string; runtime: string; stop: () => Promise<void> };
 
-/** A built clone whose path is too long for a socket, and needs quoting in a shell. */
-async function makeClone(t: TestContext): Promise<{ folder: string; clone: string }> {
+/** A demo uses ten ports. A second demo that prefers the same ports uses the next ten. */
+const DEMO_PORTS = 10;
+
+/**
+ * A built clone whose path is too long for a socket, and needs quoting in a shell. Its demo prefers the ports from
+ * `firstPort` on, because a concurrent test may take the default ports at any time.
+ */
+async function makeClone(t: TestContext, firstPort: number): Promise<{ folder: string; clone: string }> {
   const folder = await temporaryFolder(t);
   const clone = join(folder, "a folder's subfolder".repeat(5), "clusterduck");
   mkdirSync(join(folder, "run"));
   for (const part of ["bin", "dist", "examples", "package.json"])
     cpSync(join(ROOT, part), join(clone, part), { recursive: true });
   symlinkSync(join(ROOT, "node_modules"), join(clone, "node_modules"));
+  const [guard, ...services] = Array.from({ length: DEMO_PORTS }, (_, at) => firstPort + at);
+  writeFileSync(join(clone, "examples", "first-run", "ports.json"), JSON.stringify({ services, guard }));
   return { folder, clone };
 }
 
@@ -55,7 +64,9 @@ async function startDemo(
 }
 
 test("two demos run side by side under long paths, each with its own servers and proxy", async (t) => {
-  const examples = await Promise.all([startDemo(t, await makeClone(t)), startDemo(t, await makeClone(t))]);
+  const firstPort = await freePortRange(2 * DEMO_PORTS);
+  const places = [await makeClone(t, firstPort), await makeClone(t, firstPort)];
+  const examples = await Promise.all(places.map((place) => startDemo(t, place)));
 
   const fronts = examples.map(({ said }) => ({
     web: /(http:\/\/127\.0\.0\.1:\d+) +→/.exec(said)?.[1] ?? said,
@@ -78,7 +89,7 @@ test("two demos run side by side under long paths, each with its own servers and
 longTest(
   "the demo's Redis fails over as its greeting says, and keeps its data across a restart",
   async (t) => {
-    const place = await makeClone(t);
+    const place = await makeClone(t, await freePortRange(DEMO_PORTS));
     const first = await startDemo(t, place);
     const [, pid = ""] = /kill -9 (\d+) +# a replica is promoted/.exec(first.said) ?? assert.fail(first.said);
     const [, restart = ""] = /(redis-server .*) & +# it rejoins/.exec(first.said) ?? assert.fail(first.said);

@@ -17,7 +17,7 @@ import { systemClock } from "../../common/async/clock.js";
 import { raceDeadline } from "../../common/async/deadline.js";
 import { longTest } from "../support/effort.js";
 import { atEnd, temporaryFolder } from "../support/at-end.js";
-import { freePorts } from "../support/free-port.js";
+import { freePort, freePorts } from "../support/free-port.js";
 import { startHaproxy } from "../support/haproxy.js";
 import { startHaproxyFixture } from "../support/haproxy-fixture.js";
 import { nodeSlice } from "../support/haproxy-views.js";
@@ -108,7 +108,7 @@ coordinator: { id: c1, data_dir: data, listen: "127.0.0.1:${grpc}", http: false 
 test("an agent check result is not drift, and the coordinators' decision overrides a stopped agent's last \"down\"", async (t) => {
   let verdict: LocalVerdict = { kind: "up" };
   const queries = new Set<string>();
-  const agent = await serveAgentCheck({ host: "127.0.0.1", port: 0 }, (key) => {
+  const agent = await serveAgentCheck({ host: "127.0.0.1", port: await freePort() }, (key) => {
     queries.add(key);
     return verdict;
   });

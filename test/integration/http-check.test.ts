@@ -29,9 +29,10 @@ after(() => authority.remove());
 function serve(
   context: TestContext,
   handler: RequestListener,
+  port = 0,
 ): Promise<ListeningServer & { server: Server }> {
   const server = createServer(handler);
-  return listenForTest(context, server).then((listening) => ({ ...listening, server }));
+  return listenForTest(context, server, port).then((listening) => ({ ...listening, server }));
 }
 
 /** A TCP server that reacts to the first bytes of each connection. */
@@ -427,7 +428,7 @@ test("a reset on a new connection fails without a retry", async (context) => {
 });
 
 test("a new connection is tried periodically, so a closed listener fails the node although an old connection works", async (context) => {
-  const { address, connections, server } = await serve(context, ok);
+  const { address, connections, server } = await serve(context, ok, await freePort());
   const check = makeCheck(context, address, { fresh_every: 3 });
   for (let run = 0; run < 7; run++) assert.equal((await runOnce(check)).outcome, "passed");
   await until(() => connections() >= 3, "new connections were made");
@@ -444,7 +445,8 @@ test("a new connection is tried periodically, so a closed listener fails the nod
 });
 
 test("a listener that comes back passes again, and each failure mentions the refused connections only once", async (context) => {
-  const { address, server } = await serve(context, ok);
+  const port = await freePort();
+  const { address, server } = await serve(context, ok, port);
   const check = makeCheck(context, address, { fresh_every: 3 });
   const runUntil = async (outcome: string): Promise<void> => {
     for (let run = 0; run < 50; run++) {
@@ -462,7 +464,7 @@ test("a listener that comes back passes again, and each failure mentions the ref
   server.close();
   await runUntil("failed");
 
-  server.listen(address.kind === "tcp" ? address.port : 0, "127.0.0.1");
+  server.listen(port, "127.0.0.1");
 
   await runUntil("passed");
   for (let run = 0; run < 7; run++) assert.equal((await runOnce(check)).outcome, "passed");

@@ -10,7 +10,7 @@ import { atEnd } from "../support/at-end.js";
 import { coordinatorYaml, startCoordinatorProgram, temporaryFolder } from "../support/coordinator-program.js";
 import { runDuckctl } from "../support/duckctl.js";
 import { longTest } from "../support/effort.js";
-import { freePorts } from "../support/free-port.js";
+import { freePort, freePortRange } from "../support/free-port.js";
 import { runProgram } from "../support/program.js";
 import { until } from "../support/until.js";
 
@@ -20,8 +20,8 @@ longTest(
   "a pool fills up across a coordinator restart, has one primary, and keeps its data when the primary dies",
   async (t) => {
     const folder = temporaryFolder(t);
-    const [grpcPort = 0, first = 0, second = 0] = await freePorts(3);
-    const grpc = `127.0.0.1:${grpcPort}`;
+    const [first, second] = [await freePortRange(3), await freePortRange(3)];
+    const grpc = `127.0.0.1:${await freePort()}`;
     const pool = "min_active_nodes: 3, pool: {start: redis, max_per_agent: 2}";
     const yaml = coordinatorYaml(
       `clusters: {cache: {type: redis, failover: auto, ${CHECK}, ${pool}}}`,

@@ -67,7 +67,7 @@ test(
   async (t) => {
     const folder = await temporaryFolder(t, "duck-pl-");
     const { resolveTo, before: withNames } = await privateHostsFile(folder, "127.0.0.11");
-    const before = await serveText(t, "before", { host: "127.0.0.11", port: 0 });
+    const before = await serveText(t, "before", { host: "127.0.0.11", port: await freePort() });
     const port = await freePort();
     const path = join(folder, "haproxy.cfg");
     const masterSocket = join(folder, "m.sock");
@@ -124,7 +124,7 @@ test(
     const folder = await temporaryFolder(t, "duck-pl-");
     const unreachable = "2001:db8::1";
     const { resolveTo, before: withNames } = await privateHostsFile(folder, unreachable, "127.0.0.11");
-    const first = await serveText(t, "first", { host: "127.0.0.11", port: 0 });
+    const first = await serveText(t, "first", { host: "127.0.0.11", port: await freePort() });
     const ports = { haproxy: await freePort(), nginx: await freePort() };
     const path = (name: string) => join(folder, name);
     const balancer = (type: keyof typeof ports, reload: string) =>

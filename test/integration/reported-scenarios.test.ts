@@ -36,7 +36,9 @@ import { longTest } from "../support/effort.js";
 const { signal } = new AbortController();
 
 test("Xabaril/AspNetCore.Diagnostics.HealthChecks 732: a node of a Redis Cluster that is down is degraded although it answers PING", async (t) => {
-  const server = await startRedis({ config: { "cluster-enabled": "yes" } });
+  // The default cluster bus port, 10,000 above the client port, is not reserved.
+  const config = { "cluster-enabled": "yes", "cluster-port": String(await freePort()) };
+  const server = await startRedis({ config });
   atEnd(t, () => server.stop());
   const admin = new Redis(server.port, "127.0.0.1");
   atEnd(t, () => admin.disconnect());

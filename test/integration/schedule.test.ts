@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { spawn, type ChildProcess } from "node:child_process";
 import { once } from "node:events";
-import { connect, createServer, type AddressInfo, type Socket } from "node:net";
+import { connect, createServer, type Socket } from "node:net";
 import { afterEach, test } from "node:test";
 import type { HealthCheck, CheckContext } from "../../checks/check.js";
 import { createSchedule, type ScheduleOptions } from "../../checks/schedule/scheduler.js";
@@ -235,9 +235,10 @@ test(
   "a live process that closes its port is not evidence of an exit, nor is a port that never had a listener",
   { skip: !hasProc },
   async () => {
-    const server = createServer().listen(0, "127.0.0.1");
+    const port = await freePort();
+    const server = createServer().listen(port, "127.0.0.1");
     await once(server, "listening");
-    const addr = `127.0.0.1:${(server.address() as AddressInfo).port}`;
+    const addr = `127.0.0.1:${port}`;
     const watcher = await watcherFor(addr);
 
     server.close();

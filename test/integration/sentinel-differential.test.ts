@@ -229,7 +229,7 @@ async function startSides(
     t,
     coordinatorYaml(
       `clusters: {cache: ${JSON.stringify(cluster)}}`,
-      `listen: "127.0.0.1:0", http: off, ${listen(coordinator)}`,
+      `listen: "127.0.0.1:${await freePort()}", http: off, ${listen(coordinator)}`,
     ),
   );
   const file = join(folder, "agent.yaml");

@@ -215,7 +215,7 @@ async function startSentinelCluster(t: TestContext, options = "") {
   const clusters = `clusters: {cache: {type: redis, nodes: ["${old.addr}", "${next.addr}"], health_checks: [{type: info, every: 200ms, timeout: 5s}]}}`;
   const yaml = coordinatorYaml(
     clusters,
-    `listen: "127.0.0.1:0", http: off, sentinel: {listen: ${port}, ${options}}`,
+    `listen: "127.0.0.1:${await freePort()}", http: off, sentinel: {listen: ${port}, ${options}}`,
   );
   const { grpc, program: coordinator } = await startCoordinatorProgram(t, yaml);
   const duckctl = (...args: readonly string[]) => runDuckctl(args, { env: { DUCK_SERVER: grpc } });

@@ -13,7 +13,7 @@ import { NodeState } from "../../proto/gen/clusterduck/v1/model_pb.js";
 import { atEnd } from "../support/at-end.js";
 import { coordinatorYaml, startCoordinatorProgram, temporaryFolder } from "../support/coordinator-program.js";
 import { effort } from "../support/effort.js";
-import { freePortPair } from "../support/free-port.js";
+import { freePortRange } from "../support/free-port.js";
 import { runProgram } from "../support/program.js";
 import type { RunningProgram } from "../support/program.js";
 import { until } from "../support/until.js";
@@ -32,7 +32,8 @@ test(`a pool is complete again within ${BACK_WITHIN_MS} ms after a server or an 
     t,
     coordinatorYaml(`clusters: {cache: {type: redis, health_checks: [${check}], ${pool}}}`),
   );
-  const agents = (await Promise.all(Array.from({ length: 3 }, freePortPair))).map((port, at) => {
+  const firstPorts = await Promise.all(Array.from({ length: 3 }, () => freePortRange(2)));
+  const agents = firstPorts.map((port, at) => {
     const id = `a${at + 1}`;
     const home = join(folder, id);
     mkdirSync(home);

@@ -23,6 +23,7 @@ import type { FleetTuning } from "../../coordinator/fleet/fleet.js";
 import type { AppliedEntry } from "../../coordinator/replica/replica.js";
 import type { NodeRecord, StateView } from "../../coordinator/state/model.js";
 import { atEnd, temporaryFolder } from "./at-end.js";
+import { freePort } from "./free-port.js";
 import { until } from "./until.js";
 
 export { until };
@@ -190,7 +191,8 @@ export async function startCoordinator(
       ),
   });
   const server = await createGrpcServer({
-    listen: { host: "127.0.0.1", port },
+    // Agents keep connecting to a killed coordinator, so no other test may get its port.
+    listen: { host: "127.0.0.1", port: options.port ?? (await freePort()) },
     logger: silentLogger,
     services: [fleet.service],
   });

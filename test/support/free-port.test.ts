@@ -5,7 +5,7 @@ import { once } from "node:events";
 import { test } from "node:test";
 import { promisify } from "node:util";
 
-import { canListen, freePorts } from "./free-port.js";
+import { canListen, freeDnsPort, freePortRange, freePorts } from "./free-port.js";
 
 const PORT_COUNT = 700;
 const PROGRAM = `
@@ -35,9 +35,27 @@ test("a process releases its ports when it exits", async () => {
   running.child.stdin?.end();
   const { stdout } = await running;
   const ports = JSON.parse(stdout) as number[];
-  const free = await Promise.all(ports.map(async (port) => (await canBind(port)) && (await canListen(port))));
+  // Only the locks are probed. Listening on a port without its lock could disturb a test that has just reserved it.
+  const free = await Promise.all(ports.map(canBind));
   // A concurrent test may have reserved some of them by now.
   assert.ok(free.filter(Boolean).length > 0.8 * PORT_COUNT);
+});
+
+test("every port of a range is reserved", async () => {
+  const first = await freePortRange(3);
+
+  for (const port of [first, first + 1, first + 2])
+    assert.deepEqual([await canBind(port), await canListen(port)], [false, true]);
+});
+
+test("a DNS port is not handed out twice, although no server has bound it yet", async () => {
+  const ports = new Set<number>();
+  // Without a reservation, 400 of 10,000 ports almost certainly include a duplicate.
+  for (let count = 0; count < 400; count++) ports.add(await freeDnsPort());
+
+  assert.equal(ports.size, 400);
+  const [port = 0] = ports;
+  assert.deepEqual([await canBind(port), await canListen(port)], [true, true]);
 });
 
 function anotherProcess() {

@@ -1,15 +1,18 @@
+import { randomInt } from "node:crypto";
 import { createSocket } from "node:dgram";
+import type { Socket } from "node:dgram";
 import { once } from "node:events";
 import { createServer } from "node:net";
 
 /** The range is below the ephemeral ports that the system uses for outgoing connections (Linux: 32768 and up). */
 const LOWEST = 20_000;
 const HIGHEST = 31_999;
+/** Lower ports include the defaults of clusterduck and the ports in the documentation. */
+const LOWEST_DNS = 10_000;
 
 /** Reserves one TCP port on 127.0.0.1: see `freePorts`. */
 export async function freePort(): Promise<number> {
-  const [port = 0] = await freePorts(1);
-  return port;
+  return freePortRange(1);
 }
 
 /**
@@ -18,54 +21,55 @@ export async function freePort(): Promise<number> {
  */
 export async function freePorts(count: number): Promise<readonly number[]> {
   const ports: number[] = [];
-  while (ports.length < count) {
-    const port = LOWEST + Math.floor(Math.random() * (HIGHEST - LOWEST + 1));
-    if ((await reserve(port)) && (await canListen(port))) ports.push(port);
-  }
+  while (ports.length < count) ports.push(await freePort());
   return ports.sort((left, right) => left - right);
 }
 
-/** Like `freePort`, but also reserves the next port. */
-export async function freePortPair(): Promise<number> {
+/** Like `freePorts`, but the ports are consecutive. Returns the lowest. */
+export async function freePortRange(count: number): Promise<number> {
   for (;;) {
-    const port = await freePort();
-    if ((await reserve(port + 1)) && (await canListen(port + 1))) return port;
+    const first = randomInt(LOWEST, HIGHEST - count + 2);
+    const locks: Socket[] = [];
+    for (let port = first; port < first + count; port++) {
+      const lock = await bindUdp(port);
+      if (lock === null) break;
+      locks.push(lock);
+      if (!(await canListen(port))) break;
+      if (locks.length === count) return first;
+    }
+    for (const lock of locks) lock.close();
   }
 }
 
 /**
- * Binds the UDP port of the same number as a lock on the TCP port. The system grants it to only one process, and
- * releases it however that process exits.
+ * Like `freePort`, but the port is free for both TCP and UDP, for a DNS server. The server needs the UDP port itself,
+ * so the port is below the usual range, and its lock is a reserved port at a fixed distance.
  */
-async function reserve(port: number): Promise<boolean> {
+export async function freeDnsPort(): Promise<number> {
+  for (;;) {
+    const port = (await freePort()) - (HIGHEST - LOWEST + 1);
+    if (port < LOWEST_DNS) continue;
+    const probe = await bindUdp(port);
+    if (probe === null) continue;
+    await new Promise<void>((resolve) => probe.close(resolve));
+    if (await canListen(port)) return port;
+  }
+}
+
+/**
+ * Returns null if the port is in use. A bound UDP port is the lock on the TCP port of the same number: the system grants
+ * it to only one process, and releases it however that process exits.
+ */
+async function bindUdp(port: number): Promise<Socket | null> {
   const socket = createSocket("udp4");
   socket.bind({ port, address: "127.0.0.1", exclusive: true });
   try {
     await once(socket, "listening");
   } catch {
     socket.close();
-    return false;
+    return null;
   }
-  socket.unref();
-  return true;
-}
-
-/**
- * Finds a port that is free for both TCP and UDP, for a DNS server. It is below the range of `freePorts` and is not
- * reserved.
- */
-export async function freeDnsPort(): Promise<number> {
-  for (;;) {
-    const port = LOWEST / 2 + Math.floor(Math.random() * (LOWEST / 2));
-    const socket = createSocket("udp4");
-    const isFree = new Promise<boolean>((resolve) => {
-      socket.once("error", () => resolve(false));
-      socket.bind({ port, address: "127.0.0.1", exclusive: true }, () => resolve(true));
-    });
-    const isFound = (await isFree) && (await canListen(port));
-    socket.close();
-    if (isFound) return port;
-  }
+  return socket.unref();
 }
 
 export async function canListen(port: number): Promise<boolean> {

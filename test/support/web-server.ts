@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { once } from "node:events";
 import { createServer } from "node:http";
-import type { AddressInfo } from "node:net";
 
+import { freePort } from "./free-port.js";
 import { until } from "./until.js";
 
 export type WebServer = {
@@ -15,8 +15,12 @@ export type WebServer = {
   stop(): Promise<void>;
 };
 
-/** Starts a web server on loopback that responds to every request with its own port. Port 0 picks a free one. */
-export async function startWebServer(wantedPort = 0): Promise<WebServer> {
+/**
+ * Starts a web server on loopback that responds to every request with its own port. By default the port is reserved, so
+ * it refuses connections after `stop` and can be used again.
+ */
+export async function startWebServer(wantedPort?: number): Promise<WebServer> {
+  const port = wantedPort ?? (await freePort());
   let requests = 0;
   const server = createServer(({ url }, response) => {
     if (url !== "/health") requests++;
@@ -25,9 +29,8 @@ export async function startWebServer(wantedPort = 0): Promise<WebServer> {
   // Never close idle connections. If a close races with HAProxy reusing the connection, HAProxy disconnects its client
   // to make it retry.
   server.keepAliveTimeout = 0;
-  server.listen(wantedPort, "127.0.0.1");
+  server.listen(port, "127.0.0.1");
   await once(server, "listening");
-  const { port } = server.address() as AddressInfo;
   return {
     port,
     addr: `127.0.0.1:${port}`,

@@ -1,11 +1,9 @@
 import assert from "node:assert/strict";
-import { once } from "node:events";
-import { createServer } from "node:net";
-import type { AddressInfo } from "node:net";
 import { test } from "node:test";
 
 import { systemClock } from "../../common/async/clock.js";
 import { createAuthority } from "../../test/support/certificates.js";
+import { freePort } from "../../test/support/free-port.js";
 import { respondWith, startReceiver } from "../../test/support/receiver.js";
 import { OUTPUT_TAIL_BYTES } from "./action.js";
 import { postMessage } from "./send.js";
@@ -15,12 +13,12 @@ const post = (url: string, more: Partial<HttpMessage> = {}, signal = new AbortCo
   postMessage({ url, headers: {}, body: "{}", timeoutMs: 60_000, ...more }, { clock: systemClock, signal });
 
 test("the response status determines the outcome, and the body becomes the output", async (t) => {
-  const later = new Date(Date.now() + 90_000).toUTCString();
+  const [date, later] = ["Thu, 01 Jan 2026 00:00:00 GMT", "Thu, 01 Jan 2026 00:01:30 GMT"];
   const { url, received } = await startReceiver(t, [
     respondWith(202, "queued"),
     respondWith(500, "oh"),
     respondWith(503, "", { "retry-after": "7" }),
-    respondWith(429, "", { "retry-after": later }),
+    respondWith(429, "", { date, "retry-after": later }),
     respondWith(404),
     respondWith(308, "", { location: "http://127.0.0.1:1/elsewhere" }),
     respondWith(307, "", { location: "http://127.0.0.1:1/elsewhere" }),
@@ -39,7 +37,7 @@ test("the response status determines the outcome, and the body becomes the outpu
   );
   assert.equal(broken?.error, `${url} returned 500 Internal Server Error`);
   assert.equal(busy?.retryAfterMs, 7_000);
-  assert.ok((limited?.retryAfterMs ?? 0) > 80_000, String(limited?.retryAfterMs));
+  assert.equal(limited?.retryAfterMs, 90_000);
   assert.equal(unknown?.retryAfterMs, null);
   assert.match(moved?.error ?? "", /308 Permanent Redirect; redirects are not followed/);
   assert.deepEqual([moved?.retryAfterMs, redirected?.retryAfterMs], [null, 0]);
@@ -59,12 +57,7 @@ test("a receiver that hangs, refuses connections or sends an endless body does n
   ]);
   const silent = await post(url, { timeoutMs: 50 });
   const endless = await post(flooding.url);
-  const closed = createServer().listen(0, "127.0.0.1");
-  await once(closed, "listening");
-  const { port } = closed.address() as AddressInfo;
-  closed.close();
-  await once(closed, "close");
-  const refused = await post(`http://127.0.0.1:${port}/token`);
+  const refused = await post(`http://127.0.0.1:${await freePort()}/token`);
 
   assert.equal(silent.error, `${url} did not respond within the timeout of 50ms`);
   assert.equal(endless.isSuccess, true);

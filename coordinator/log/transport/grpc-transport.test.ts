@@ -9,6 +9,7 @@ import type { GrpcServer } from "../../../common/grpc/server.js";
 import { createLogger, silentLogger } from "../../../common/logging/logger.js";
 import { systemRandom } from "../../../common/async/random.js";
 import { RaftMessageSchema, RaftService } from "../../../proto/gen/clusterduck/v1/raft_pb.js";
+import { freePort } from "../../../test/support/free-port.js";
 import { contentOf, concatPieces } from "../../../test/support/snapshots.js";
 import { until } from "../../../test/support/until.js";
 import type { RaftEntry } from "../raft/entry.js";
@@ -348,7 +349,7 @@ async function startMember(
     onSnapshot: async (message, data) => void snapshots.push({ message, data: await concatPieces(data) }),
   });
   const server = await createGrpcServer({
-    listen: { host: "127.0.0.1", port: options.port ?? 0 },
+    listen: { host: "127.0.0.1", port: options.port ?? (await freePort()) },
     logger: silentLogger,
     services: [transport.service],
     messageBytesMax: MAX_FRAME_BYTES,
