@@ -39,6 +39,7 @@ const COORDINATOR_LAYERS = [
   "coordinator/triggers",
   "coordinator/failover",
   "coordinator/readiness",
+  "coordinator/measurements",
   "coordinator/sentinel",
   "coordinator/discovery",
   "coordinator/api",

@@ -17,6 +17,7 @@ import type { FailoverManager } from "../failover/failover-manager.js";
 import type { Declarations } from "../fleet/declarations.js";
 import type { Fleet } from "../fleet/fleet.js";
 import type { ReplicatedLog } from "../log/replicated-log.js";
+import type { MeasurementStore } from "../measurements/measurement-store.js";
 import type { TierWatch } from "../members/tier-watch.js";
 import type { Replica } from "../replica/replica.js";
 import type { Readiness } from "../readiness/readiness.js";
@@ -46,6 +47,10 @@ export type ControlContext = {
   readonly declarations: Pick<Declarations, "waitingOf">;
   readonly schedule: Pick<Schedule, "runOnce" | "selfDoubt">;
   readonly knowledge: NodeKnowledge;
+  readonly measurements: Pick<
+    MeasurementStore,
+    "seriesOf" | "lagBytesOf" | "recentChecksOf" | "latencyTotalsOf"
+  >;
   readonly failovers: Pick<FailoverManager, "promote" | "preview" | "resync" | "assess" | "problemsOf">;
   readonly readiness: Pick<Readiness, "check" | "problemsOf">;
   /** Failures to resend alerts to Alertmanager. Absent if no resender is running. */

@@ -29,6 +29,7 @@ import { failoverMethods } from "./methods/failover-methods.js";
 import { hostDrainMethods } from "./methods/host-drain-methods.js";
 import { incidentMethods } from "./methods/incident-methods.js";
 import { listEventsMethod } from "./methods/list-events-method.js";
+import { measurementsMethod } from "./methods/measurements-method.js";
 import { rollBackMethod } from "./methods/roll-back-method.js";
 import { runCheckMethod } from "./methods/run-check-method.js";
 import { runTriggerMethod } from "./methods/run-trigger-method.js";
@@ -55,6 +56,7 @@ export function controlService(context: ControlContext): BoundService {
     explain: explainMethod(context),
     explainCluster: explainClusterMethod(context),
     checkFailover: checkFailoverMethod(context),
+    getMeasurements: measurementsMethod(context),
     runCheck: runCheckMethod(context),
     runTrigger: runTriggerMethod(context),
 

@@ -102,6 +102,9 @@ export const METHOD_TABLE: MethodTable = {
   listChecks: local({ role: "guest", scope: namedCluster, audit: "none" }, [
     get("/checks", "List the latest health check results of every observer", { unwrap: "checks" }),
   ]),
+  getMeasurements: local({ role: "guest", scope: namedCluster, audit: "none" }, [
+    get("/measurements", "Get check latency and replication lag over time"),
+  ]),
   listTriggers: local({ role: "guest", scope: namedCluster, audit: "none" }, [
     get("/triggers", "List triggers", { unwrap: "triggers" }),
   ]),

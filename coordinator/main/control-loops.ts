@@ -4,6 +4,7 @@ import { createHealthCheck } from "../../checks/registry.js";
 import type { Schedule } from "../../checks/schedule.js";
 import { createSchedule } from "../../checks/schedule/scheduler.js";
 import type { NodeRef } from "../../common/model/node.js";
+import { coordinatorObserverId } from "../decide/context.js";
 import { DecisionLoop } from "../decide/loop/decision-loop.js";
 import type { MemberPresence } from "../decide/loop/vote-receiver.js";
 import { startDelivery } from "../deliver/delivery.js";
@@ -16,6 +17,7 @@ import { runOwnerOf } from "../members/identity.js";
 import type { OwnIdentity } from "../members/identity.js";
 import { FleetServer } from "../fleet/agent-streams.js";
 import { Declarations } from "../fleet/declarations.js";
+import { MeasurementStore } from "../measurements/measurement-store.js";
 import { Readiness } from "../readiness/readiness.js";
 import { primariesSource } from "../sentinel/primaries-source.js";
 import { RedisClusters } from "../sentinel/redis-clusters.js";
@@ -33,6 +35,7 @@ export type ControlLoops = {
   readonly fleet: FleetServer;
   readonly schedule: Schedule;
   readonly decisions: DecisionLoop;
+  readonly measurements: MeasurementStore;
   readonly delivery: Delivery;
   readonly envoys: EnvoyService;
   readonly triggers: TriggerRunner;
@@ -82,13 +85,19 @@ export function startControlLoops(parts: ControlLoopOptions, closers: Closers): 
   const fleet = startFleet(parts, declarations, redisClusters, services);
   closers.add(() => fleet.close());
 
+  const measurements = new MeasurementStore(replica, clock);
+  closers.add(fleet.listen({ onReports: (agentId, reports) => measurements.record(agentId, reports) }));
+  const ownObserverId = coordinatorObserverId(config.id);
   const schedule = createSchedule({
     clock: options.clock,
     random,
     createCheck: createHealthCheck,
     execChecks: agentConfig.execChecks,
     extensions: agentConfig.extensions,
-    onReports: (reports) => decisions?.onOwnReports(reports),
+    onReports: (reports) => {
+      decisions?.onOwnReports(reports);
+      measurements.record(ownObserverId, reports);
+    },
   });
   closers.add(() => schedule.close());
   const loop = new DecisionLoop({
@@ -171,6 +180,7 @@ export function startControlLoops(parts: ControlLoopOptions, closers: Closers): 
     fleet,
     schedule,
     decisions: loop,
+    measurements,
     delivery,
     envoys,
     triggers,

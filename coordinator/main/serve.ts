@@ -269,6 +269,7 @@ function controlContext(
     declarations,
     schedule,
     knowledge: decisions,
+    measurements: loops.measurements,
     failovers,
     readiness: loops.readiness,
     alerts: loops.alerts,

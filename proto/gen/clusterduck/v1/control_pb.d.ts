@@ -8,6 +8,7 @@ import type { GenFile, GenMessage, GenService } from "@bufbuild/protobuf/codegen
 import type { JsonObject, Message } from "@bufbuild/protobuf";
 import type { Timestamp } from "@bufbuild/protobuf/wkt";
 import type { Ballot, BallotEvidence, Cut, NodeRef, NodeState, Observation, ProxyHealth } from "./model_pb.js";
+import type { GetMeasurementsRequestSchema, GetMeasurementsResponseSchema } from "./history_pb.js";
 
 /**
  * Describes the file clusterduck/v1/control.proto.
@@ -4420,6 +4421,16 @@ export declare const ControlService: GenService<{
     methodKind: "unary";
     input: typeof ListChecksRequestSchema;
     output: typeof ListChecksResponseSchema;
+  },
+  /**
+   * Returns check latency and replication lag over time, as the responding coordinator saw them.
+   *
+   * @generated from rpc clusterduck.v1.ControlService.GetMeasurements
+   */
+  getMeasurements: {
+    methodKind: "unary";
+    input: typeof GetMeasurementsRequestSchema;
+    output: typeof GetMeasurementsResponseSchema;
   },
   /**
    * Runs a node's checks once from the coordinator and returns the observations. Does not affect the node's state.

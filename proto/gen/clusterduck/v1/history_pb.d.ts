@@ -224,11 +224,25 @@ export declare type GetMeasurementsRequest = Message<"clusterduck.v1.GetMeasurem
   addrs: string[];
 
   /**
-   * The length of the period, which ends now, such as "30d". Default: "24h".
+   * The length of the period, which ends now, such as "30d", at most 90 days. Default: "24h".
    *
    * @generated from field: string since = 3;
    */
   since: string;
+
+  /**
+   * Also return all nodes of the selected clusters. Only those in `addrs` have points and recent checks.
+   *
+   * @generated from field: bool with_nodes = 4;
+   */
+  withNodes: boolean;
+
+  /**
+   * Omit all points and recent checks. The points of clusters are also omitted if more than 100 are selected.
+   *
+   * @generated from field: bool without_points = 5;
+   */
+  withoutPoints: boolean;
 };
 
 /**
@@ -301,7 +315,7 @@ export declare type Measurements = Message<"clusterduck.v1.Measurements"> & {
   points: MeasurementPoint[];
 
   /**
-   * Percentiles for the whole period; unset if no check passed.
+   * Percentiles for the whole period, estimated from those of its steps; unset if no check passed.
    *
    * @generated from field: optional double latency_p50_ms = 4;
    */
