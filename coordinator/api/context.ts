@@ -69,6 +69,8 @@ export type ControlContext = {
   /** The health of the coordinators, as this one sees it. */
   readonly tier: Pick<TierWatch, "members" | "missingSummary" | "noLeaderReport" | "knownAtMs">;
   readonly tierControl: TierControl;
+  /** Since when no leader has confirmed the state, or null if the state is current. Absent if that is not tracked. */
+  readonly unconfirmedSinceMs?: () => number | null;
   readonly sessions: Pick<Sessions, "createCode">;
   /** The most recent lines of this coordinator's process log. */
   readonly logTail: LogTail;

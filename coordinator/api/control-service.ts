@@ -34,6 +34,7 @@ import { rollBackMethod } from "./methods/roll-back-method.js";
 import { runCheckMethod } from "./methods/run-check-method.js";
 import { runTriggerMethod } from "./methods/run-trigger-method.js";
 import { statusMethod } from "./methods/status-method.js";
+import { uptimeMethod } from "./methods/uptime-method.js";
 import { agentViews } from "./views/agent.js";
 import { balancerViews } from "./views/balancer.js";
 import { checkViews } from "./views/check.js";
@@ -57,6 +58,7 @@ export function controlService(context: ControlContext): BoundService {
     explainCluster: explainClusterMethod(context),
     checkFailover: checkFailoverMethod(context),
     getMeasurements: measurementsMethod(context),
+    getUptime: uptimeMethod(context),
     runCheck: runCheckMethod(context),
     runTrigger: runTriggerMethod(context),
 

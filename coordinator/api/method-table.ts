@@ -120,6 +120,9 @@ export const METHOD_TABLE: MethodTable = {
   listEvents: local({ role: "guest", scope: namedCluster, audit: "none" }, [
     get("/events/recent", "List events, newest first", { unwrap: "events", aliases: { type: "types" } }),
   ]),
+  getUptime: local({ role: "guest", scope: namedCluster, audit: "none" }, [
+    get("/uptime", "Get the availability of clusters and nodes during a period"),
+  ]),
   listAgents: leaderQuery({ role: "guest", scope: "visible", audit: "none" }, [
     get("/agents", "List agents", { unwrap: "agents" }),
   ]),

@@ -6,6 +6,7 @@
 import { nodeKey } from "../../common/model/node.js";
 import { addAccessToken, revokeAccess } from "./access/tokens.js";
 import { agentFound, agentLost, removeAgent } from "./agents/agents.js";
+import { noteGap, shortenGap } from "./availability/gaps.js";
 import { applyConfig } from "./config/apply-config.js";
 import { noteAccess } from "./access/audit.js";
 import type { AuditedChange } from "./access/audit.js";
@@ -319,6 +320,18 @@ const COMMANDS = {
     audit: null,
     touches: NONE,
     updates: { observers: true, decider: true, runHosts: false, pools: false, agents: false },
+  }),
+  noteGap: define({
+    apply: noteGap,
+    audit: null,
+    touches: NONE,
+    updates: { observers: false, decider: false, runHosts: false, pools: false, agents: false },
+  }),
+  shortenGap: define({
+    apply: shortenGap,
+    audit: null,
+    touches: NONE,
+    updates: { observers: false, decider: false, runHosts: false, pools: false, agents: false },
   }),
   noteCondition: define({
     apply: noteCondition,

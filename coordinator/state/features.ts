@@ -109,6 +109,8 @@ export const SINCE = {
   receiverHeaders: 17,
   /** Expiring certificates of nodes are conditions and notify. Redis and gRPC checks have `certificate_expiry_days`. */
   nodeCertificates: 17,
+  /** The state holds the availability history of nodes and clusters, and the gaps in it. */
+  availability: 18,
 } as const;
 
 export type Feature = keyof typeof SINCE;

@@ -1,5 +1,6 @@
 import type { LogEntry, LogPosition, ByteChunks } from "../log/replicated-log.js";
 import { audit } from "./access/audit.js";
+import { trackAvailability } from "./availability/track.js";
 import { decodeCommand, encodeCommand } from "./codec.js";
 import { definitionOf } from "./commands.js";
 import type { Command } from "./commands.js";
@@ -84,6 +85,7 @@ export class StateMachine {
       (name) => !Object.hasOwn(configured, name),
     );
     applyDerivedChanges(context, new Set(newClusters));
+    trackAvailability(context, command);
     if (placements !== null) reconcileHostRuns(context, placements, agentId);
     if (requestId !== undefined) rememberRequest(context, requestId, { command, result });
     return { position, command, result, events: context.events };

@@ -85,7 +85,25 @@ export type StateView = {
   readonly leader: LeaderRecord | null;
   /** Conditions that were reported and are not resolved yet. Key: `conditionKey()`. */
   readonly conditions: ReadonlyMap<string, ConditionRecord>;
+  /** The status history of each node and cluster. There is no record before the first status with data. */
+  readonly nodeAvailability: ReadonlyMap<NodeKey, AvailabilityRecord>;
+  readonly clusterAvailability: ReadonlyMap<string, AvailabilityRecord>;
+  /** Oldest first, without overlaps, bounded. */
+  readonly dataGaps: readonly DataGap[];
 };
+
+/** availability/history.ts encodes and decodes the numbers. */
+export type AvailabilityRecord = {
+  /** The time per status in the periods before the first change, oldest first. */
+  readonly totals: readonly number[];
+  /** The status changes, oldest first. */
+  readonly changes: readonly number[];
+  /** The downtime so far of the outage that was open before the first change. Null if none was. */
+  readonly outageMs: number | null;
+};
+
+/** A time during which no coordinator could commit state changes. The leader of `term` recorded it. */
+export type DataGap = { readonly fromMs: number; readonly untilMs: number; readonly term: number };
 
 /** An ongoing problem that coordinators detect and an operator should know about. */
 export type ConditionRecord =

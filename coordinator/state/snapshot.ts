@@ -35,8 +35,10 @@ const MAPS = [
   "revokedSessions",
   "requests",
   "conditions",
+  "nodeAvailability",
+  "clusterAvailability",
 ] as const;
-const LISTS = ["formerConfigs", "events", "cuts", "audit", "refusals"] as const;
+const LISTS = ["formerConfigs", "events", "cuts", "audit", "refusals", "dataGaps"] as const;
 
 /** Copies the state. Records are immutable, so only the collections are copied. The copied maps have no indexes. */
 export function copyOf(state: StateView): StateView {

@@ -51,6 +51,9 @@ export function emptyState(): State {
     featureLevel: { level: 0, version: "" },
     leader: null,
     conditions: new Map(),
+    nodeAvailability: new Map(),
+    clusterAvailability: new Map(),
+    dataGaps: [],
   };
 }
 

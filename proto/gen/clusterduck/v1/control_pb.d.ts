@@ -8,7 +8,7 @@ import type { GenFile, GenMessage, GenService } from "@bufbuild/protobuf/codegen
 import type { JsonObject, Message } from "@bufbuild/protobuf";
 import type { Timestamp } from "@bufbuild/protobuf/wkt";
 import type { Ballot, BallotEvidence, Cut, NodeRef, NodeState, Observation, ProxyHealth } from "./model_pb.js";
-import type { GetMeasurementsRequestSchema, GetMeasurementsResponseSchema } from "./history_pb.js";
+import type { GetMeasurementsRequestSchema, GetMeasurementsResponseSchema, GetUptimeRequestSchema, GetUptimeResponseSchema } from "./history_pb.js";
 
 /**
  * Describes the file clusterduck/v1/control.proto.
@@ -4413,6 +4413,16 @@ export declare const ControlService: GenService<{
     methodKind: "unary";
     input: typeof AcknowledgeIncidentRequestSchema;
     output: typeof AcknowledgeIncidentResponseSchema;
+  },
+  /**
+   * Returns the availability of clusters and nodes during a period.
+   *
+   * @generated from rpc clusterduck.v1.ControlService.GetUptime
+   */
+  getUptime: {
+    methodKind: "unary";
+    input: typeof GetUptimeRequestSchema;
+    output: typeof GetUptimeResponseSchema;
   },
   /**
    * @generated from rpc clusterduck.v1.ControlService.ListChecks

@@ -136,7 +136,7 @@ export declare type Uptime = Message<"clusterduck.v1.Uptime"> & {
   time?: TimeByStatus | undefined;
 
   /**
-   * The number of outages: uninterrupted periods of downtime that overlap the period.
+   * The number of outages that overlap the period. An outage is uninterrupted downtime; time without data does not end it.
    *
    * @generated from field: uint32 incidents = 5;
    */
