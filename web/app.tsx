@@ -9,6 +9,8 @@ import { needsSignIn, status } from "./live/store.js";
 import { ClusterPage } from "./pages/cluster.js";
 import { ClustersPage } from "./pages/clusters.js";
 import { CoordinatorsPage } from "./pages/coordinators.js";
+import { EventsPage } from "./pages/events/events.js";
+import { IncidentsPage } from "./pages/incidents/incidents.js";
 import { NodePage } from "./pages/node.js";
 import { NotFoundPage } from "./pages/not-found.js";
 import { OverviewPage } from "./pages/overview/overview.js";
@@ -48,7 +50,9 @@ function CurrentPage() {
     case "coordinators":
       return <CoordinatorsPage />;
     case "incidents":
+      return <IncidentsPage />;
     case "events":
+      return <EventsPage />;
     case "configuration":
     case "notFound":
       return <NotFoundPage />;

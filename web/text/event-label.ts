@@ -1,3 +1,4 @@
+import type { Tone } from "../components/badge.js";
 import type { Event } from "../live/model.js";
 
 /** The kinds of events, by the part of their type before the dot. */
@@ -20,6 +21,7 @@ export const EVENT_KINDS: Readonly<Record<string, string>> = {
   majority: "Quorum",
   coordinator: "Coordinator",
   certificate: "Certificate",
+  node_certificate: "Node certificate",
   access: "Access token",
   token: "Join token",
 };
@@ -29,6 +31,32 @@ export function eventLabel({ type, data }: Event): string {
   if (type === "state") return `Node ${String(data["to"])}`;
   const [kind = type] = type.split(".");
   return EVENT_KINDS[kind] ?? kind;
+}
+
+const STATE_TONES: Readonly<Record<string, Tone>> = {
+  healthy: "healthy",
+  degraded: "degraded",
+  down: "down",
+};
+const TYPE_TONES: Readonly<Record<string, Tone>> = {
+  overlay: "maintenance",
+  "agent.drained": "maintenance",
+  "agent.lost": "down",
+  "coordinator.lost": "down",
+  "delivery.failed": "down",
+  "delivery.late": "degraded",
+  "certificate.ending": "degraded",
+  "node_certificate.expiring": "degraded",
+  "failover.started": "degraded",
+  failover: "degraded",
+};
+
+/** The colour that makes failures and recoveries stand out in a list. Other events are neutral. */
+export function eventTone({ type, data }: Event): Tone {
+  if (type === "state") return STATE_TONES[String(data["to"])] ?? "unknown";
+  if (type === "panic") return data["isPanic"] === true ? "down" : "healthy";
+  if (type !== "incident") return TYPE_TONES[type] ?? "unknown";
+  return data["phase"] === "over" ? "healthy" : data["phase"] === "acknowledged" ? "degraded" : "down";
 }
 
 /** An event's message, with the cluster and node that it concerns. */
