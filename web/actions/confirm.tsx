@@ -11,8 +11,8 @@ type ConfirmProps = {
   readonly verb: string;
   /** The equivalent duckctl command, with the values that the user has entered. */
   readonly command: string;
-  /** Sends the request, and returns the notice that reports its success. An error stays in the dialog. */
-  readonly run: () => Promise<string>;
+  /** Sends the request, and returns the notice that reports its success. After null or an error, the dialog stays open. */
+  readonly run: () => Promise<string | null>;
   readonly isDangerous?: boolean;
   /** The action cannot run, or its dry run is still loading. The children say why. */
   readonly isBlocked?: boolean;
@@ -30,8 +30,9 @@ export function Confirm({ title, verb, command, run, isDangerous, isBlocked, chi
     setRunning(true);
     setProblem("");
     try {
-      showNotice(await run());
-      if (isShown.current) closeDialog();
+      const notice = await run();
+      if (notice !== null) showNotice(notice);
+      if (notice !== null && isShown.current) closeDialog();
     } catch (thrown) {
       // The user may have closed the dialog while the request was running.
       (isShown.current ? setProblem : showNotice)(apiErrorText(thrown));

@@ -3,7 +3,7 @@ import type { Signal } from "@preact/signals";
 
 import { groupBy } from "../../common/group-by.js";
 import { keyOf } from "./model.js";
-import type { NodeChange, Event, History, NodeJson, UiSession, StatusJson } from "./model.js";
+import type { ClusterJson, NodeChange, Event, History, NodeJson, UiSession, StatusJson } from "./model.js";
 
 /* The web UI's state. Each node has its own signal, so that a change to one node re-renders only its row. */
 
@@ -63,6 +63,10 @@ let skewMs = 0;
 
 /** A node never changes its cluster, so this is computed again only when nodes are added or removed. */
 const nodesByCluster = computed(() => groupBy([...nodes.value.values()], (node) => node.peek().cluster));
+
+export function clusterOf(name: string): ClusterJson | undefined {
+  return status.value?.clusters.find((cluster) => cluster.name === name);
+}
 
 export function nodesOf(cluster: string): readonly Signal<NodeJson>[] {
   return nodesByCluster.value.get(cluster) ?? [];

@@ -6,7 +6,7 @@ import { formatCause } from "../../common/display/cause-text.js";
 import { formatRole } from "../../common/display/role-text.js";
 import type { NodeJson } from "../live/model.js";
 import { nodesOf, nowMs } from "../live/store.js";
-import { AddNode } from "../components/add-node.js";
+import { AddNodeButton } from "../actions/add-node.js";
 import { CliCommand } from "../components/cli-command.js";
 import { Failovers } from "../components/failovers.js";
 import { Mark } from "../components/mark.js";
@@ -74,7 +74,7 @@ export function ClusterPage({ cluster }: { readonly cluster: string }) {
       </ul>
       {matches.value.length === 0 && <p class="quiet">No matching nodes.</p>}
       <Failovers cluster={cluster} />
-      {hasRole("operator", cluster) && <AddNode cluster={cluster} />}
+      {hasRole("operator", cluster) && <AddNodeButton cluster={cluster} />}
     </>
   );
 }

@@ -10,7 +10,7 @@ import { newestOnly } from "../live/newest.js";
 import { effectsIndex, nodes, nowMs, proxyStates, status } from "../live/store.js";
 import type { StoreUpdate } from "../live/store.js";
 import { CliCommand } from "../components/cli-command.js";
-import { NodeActions } from "../components/node-actions.js";
+import { NodeActions } from "../actions/node-actions.js";
 import { DecisionPanel } from "../components/decision.js";
 import { pathTo } from "../route.js";
 import { isFlapping, currentState } from "../timeline/lane.js";
@@ -72,7 +72,7 @@ export function NodePage({ cluster, addr, cut: wantedIndex }: NodeRoute) {
       {warnings.map((warning) => (
         <p key={warning}>{warning}</p>
       ))}
-      <NodeActions node={node} path={path} />
+      <NodeActions node={node} />
       <CliCommand text={`duckctl explain ${cluster} ${addr}`} />
       <Timeline
         lanes={[

@@ -1,0 +1,54 @@
+/** Consequences and safeguards that the dialogs of several node actions share. */
+import type { ComponentChildren } from "preact";
+
+import { counted } from "../../common/text/plural.js";
+import type { NodeJson } from "../live/model.js";
+import { nodesOf } from "../live/store.js";
+
+/** How many nodes stay in rotation without this one. If that is a minority, the user must type the cluster name. */
+export function RemainingCapacity({ node: { cluster, addr } }: { readonly node: NodeJson }) {
+  const members = nodesOf(cluster).map(({ value }) => value);
+  const active = members.filter((each) => each.active);
+  const remaining = active.filter((each) => each.addr !== addr).length;
+  const share = `${remaining} of ${counted(members.length, "node")} of ${cluster}`;
+  if (remaining === active.length) return <p>The node is already out of rotation. In rotation: {share}.</p>;
+  return (
+    <>
+      <p>
+        This leaves <b>{share}</b> in rotation.
+      </p>
+      {remaining * 2 < members.length && <ClusterNameField cluster={cluster} />}
+    </>
+  );
+}
+
+/** The form cannot be submitted until the user has typed the cluster name. */
+export function ClusterNameField({ cluster }: { readonly cluster: string }) {
+  return (
+    <label>
+      Type the cluster name to confirm
+      <input required pattern={cluster.replaceAll(/[^\w-]/g, "\\$&")} title={cluster} autocomplete="off" />
+    </label>
+  );
+}
+
+type ForceFieldProps = {
+  readonly label: string;
+  readonly onChange: (isForced: boolean) => void;
+  /** What can go wrong. */
+  readonly children: ComponentChildren;
+};
+
+export function ForceField({ label, onChange, children }: ForceFieldProps) {
+  return (
+    <>
+      <div class="banner down">
+        <p>{children}</p>
+      </div>
+      <label>
+        <input type="checkbox" onChange={({ currentTarget }) => onChange(currentTarget.checked)} />
+        {label}
+      </label>
+    </>
+  );
+}

@@ -1,0 +1,129 @@
+/** Dialogs that change a Redis node's role. Each starts with a dry run, to show what would happen. */
+import { useEffect, useState } from "preact/hooks";
+
+import { formatBytes } from "../../common/text/format-bytes.js";
+import { counted } from "../../common/text/plural.js";
+import type { ResyncNodeResponse } from "../../proto/gen/clusterduck/v1/control_pb.js";
+import { apiErrorText } from "../live/api.js";
+import type { Json } from "../live/json.js";
+import type { FailoverJson, NodeJson } from "../live/model.js";
+import { clusterOf } from "../live/store.js";
+import { Confirm } from "./confirm.js";
+import { ClusterNameField, ForceField } from "./node-fields.js";
+import { nodeCommand, sendNodeAction } from "./node-request.js";
+
+/** The plan of a dry run, or why the coordinator refuses. Null while it is loading. */
+type DryRun<Plan> = { readonly plan: Plan } | { readonly refusal: string } | null;
+
+/** Runs again if the primary changes while the dialog is open. A null body sends nothing. */
+function useDryRun<Plan>(node: NodeJson, verb: string, body: object | null): DryRun<Plan> {
+  const [result, setResult] = useState<DryRun<Plan>>(null);
+  const primary = clusterOf(node.cluster)?.primary;
+  useEffect(() => {
+    let isCurrent = true;
+    setResult(null);
+    if (body !== null)
+      sendNodeAction<Plan>(node, verb, { ...body, isDryRun: true }).then(
+        (plan) => isCurrent && setResult({ plan }),
+        (thrown: unknown) => isCurrent && setResult({ refusal: apiErrorText(thrown) }),
+      );
+    return () => void (isCurrent = false);
+  }, [node, primary, body === null]);
+  return result;
+}
+
+function PendingOrRefused({ dryRun }: { readonly dryRun: DryRun<unknown> }) {
+  if (dryRun === null) return <p class="quiet">Checking what would happen …</p>;
+  return "refusal" in dryRun ? <p role="alert">Refused: {dryRun.refusal}</p> : null;
+}
+
+export function PromoteDialog({ node }: { readonly node: NodeJson }) {
+  const { cluster, addr } = node;
+  const dryRun = useDryRun<FailoverJson | null>(node, "promote", {});
+  const isRefused = dryRun !== null && "refusal" in dryRun;
+  // Force is offered only if it would overcome the refusal.
+  const forcedRun = useDryRun<FailoverJson | null>(node, "promote", isRefused ? { isForced: true } : null);
+  const plan = dryRun !== null && "plan" in dryRun ? dryRun.plan : undefined;
+  const forcedPlan = isRefused && forcedRun !== null && "plan" in forcedRun ? forcedRun.plan : null;
+  // Consent holds only for the plan that the user saw.
+  const [agreedPlan, setAgreedPlan] = useState<FailoverJson | null>(null);
+  const isForced = forcedPlan !== null && agreedPlan === forcedPlan;
+  const run = async (): Promise<string> => {
+    const failover = await sendNodeAction<FailoverJson | null>(node, "promote", { isForced });
+    return failover?.text ?? `${addr} is already the primary of ${cluster}.`;
+  };
+  return (
+    <Confirm
+      title={`Promote ${addr}`}
+      verb={isForced ? "Force promotion" : "Promote"}
+      command={nodeCommand(node, "nodes promote", isForced ? ["--force"] : [])}
+      run={run}
+      isDangerous={isForced || plan?.from === ""}
+      isBlocked={plan == null && !isForced}
+    >
+      <PendingOrRefused dryRun={dryRun} />
+      {plan !== undefined && <p>{promotionText(node, plan)}</p>}
+      {node.overlay !== "" && (
+        <div class="banner down">
+          <p>This node has the override {node.overlay}. Clients are not routed to it until it is enabled.</p>
+        </div>
+      )}
+      {forcedPlan !== null && (
+        <ForceField label="Force the promotion" onChange={(isOn) => setAgreedPlan(isOn ? forcedPlan : null)}>
+          <b>A forced promotion can lose data.</b> {lossText(forcedPlan)} If the old primary is still running,
+          stop it first, or the cluster may have two primaries.
+        </ForceField>
+      )}
+      {isForced && <ClusterNameField cluster={cluster} />}
+    </Confirm>
+  );
+}
+
+function promotionText({ cluster, addr }: NodeJson, plan: FailoverJson | null): string {
+  if (plan === null) return `${addr} is already the primary of ${cluster}.`;
+  return plan.from === ""
+    ? `${addr} becomes the primary of ${cluster} as soon as the old primary is fenced. ${lossText(plan)}`
+    : `${addr} replaces ${plan.from} as the primary of ${cluster}. Writes pause until it has caught up, for at most one second. No write is lost.`;
+}
+
+function lossText({ to, lostBytes }: FailoverJson): string {
+  return (lostBytes ?? 0) > 0
+    ? `At least ${formatBytes(lostBytes ?? 0)} of writes will be lost.`
+    : `Writes that ${to} has not received will be lost.`;
+}
+
+export function ResyncDialog({ node }: { readonly node: NodeJson }) {
+  const { cluster, addr } = node;
+  const dryRun = useDryRun<Json<ResyncNodeResponse>>(node, "resync", {});
+  const plan = dryRun !== null && "plan" in dryRun ? dryRun.plan : null;
+  const run = async (): Promise<string> => {
+    const { primary } = await sendNodeAction<Json<ResyncNodeResponse>>(node, "resync");
+    return `${addr} replicates from ${primary}.`;
+  };
+  return (
+    <Confirm
+      title={`Resync ${addr}`}
+      verb="Discard data and resync"
+      command={nodeCommand(node, "nodes resync")}
+      run={run}
+      isDangerous
+      isBlocked={plan?.isUnchanged !== false}
+    >
+      <PendingOrRefused dryRun={dryRun} />
+      {plan?.isUnchanged === true && (
+        <p>
+          {addr} already replicates from {plan.primary}.
+        </p>
+      )}
+      {plan?.isUnchanged === false && (
+        <>
+          <p>
+            This replaces the <b>{counted(plan.keys, "key")}</b> of {addr} with the data of {plan.primary}. No
+            backup is made.
+          </p>
+          <ClusterNameField cluster={cluster} />
+        </>
+      )}
+    </Confirm>
+  );
+}
