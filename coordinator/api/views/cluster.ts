@@ -2,6 +2,7 @@ import type { MessageInitShape } from "@bufbuild/protobuf";
 
 import { CLUSTER_TYPES } from "../../../common/config/cluster-types.js";
 import type { ClusterSummarySchema } from "../../../proto/gen/clusterduck/v1/control_pb.js";
+import { clusterAvailability } from "../../state/availability/status.js";
 import { currentPrimary } from "../../state/failover/primary.js";
 import { clusterNodes, isActive } from "../../state/state.js";
 import type { StateView } from "../../state/model.js";
@@ -12,6 +13,7 @@ export function clusterViews(state: StateView): MessageInitShape<typeof ClusterS
   return Object.values(state.config.value.clusters).map((cluster) => {
     const nodes = clusterNodes(state, cluster.name);
     const count = (wanted: string): number => nodes.filter((node) => node.state === wanted).length;
+    const status = clusterAvailability(state, cluster.name);
     return {
       name: cluster.name,
       type: cluster.type,
@@ -25,6 +27,7 @@ export function clusterViews(state: StateView): MessageInitShape<typeof ClusterS
       checks: cluster.checks.length,
       triggers: cluster.triggers.length,
       balancers: balancers.filter((each) => each.clusters.includes(cluster.name)).map((each) => each.name),
+      status: status === "noData" ? "unknown" : status,
       primary: currentPrimary(state, cluster.name)?.node.addr ?? "",
       failover: CLUSTER_TYPES[cluster.type].hasFailover ? (cluster.failover ?? "manual") : "",
     };
