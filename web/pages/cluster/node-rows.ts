@@ -1,0 +1,47 @@
+/** The order, the filters and the texts of the node table. Pure. */
+import type { NodeJson } from "../../live/model.js";
+import { nodeLabel } from "../../text/node-label.js";
+import { currentState, DISPLAY_STATES } from "../../timeline/lane.js";
+
+/** Lowest for the worst state. */
+export function severityRank(node: NodeJson): number {
+  return -DISPLAY_STATES.indexOf(currentState(node));
+}
+
+type StateFilter = { readonly value: string; readonly label: string; readonly matches: (node: NodeJson) => boolean };
+
+export const STATE_FILTERS: readonly StateFilter[] = [
+  { value: "", label: "All states", matches: () => true },
+  {
+    value: "unhealthy",
+    label: "Only unhealthy",
+    matches: (node) => node.state !== "healthy" || currentState(node) === "degraded",
+  },
+  { value: "down", label: "Down", matches: ({ state }) => state === "down" },
+  { value: "degraded", label: "Degraded", matches: ({ state }) => state === "degraded" },
+  { value: "unknown", label: "Unknown", matches: ({ state }) => state === "unknown" },
+  { value: "flapping", label: "Flapping", matches: (node) => nodeLabel(node) === "flapping" },
+  { value: "override", label: "With an override", matches: ({ overlay }) => overlay !== "" },
+  { value: "healthy", label: "Healthy", matches: ({ state }) => state === "healthy" },
+];
+
+/** The nodes that match both filters, worst first. Nodes in the same state keep their order. */
+export function filterNodes(nodes: readonly NodeJson[], text: string, state: string): readonly NodeJson[] {
+  const words = text.toLowerCase().split(/\s+/).filter(Boolean);
+  const matchesState = STATE_FILTERS.find(({ value }) => value === state)?.matches ?? (() => false);
+  const matchesText = (node: NodeJson): boolean => {
+    const { addr, agent, role, cause, overlayReason } = node;
+    const searched = [addr, agent, role, cause, overlayReason, nodeLabel(node)].join(" ").toLowerCase();
+    return words.every((word) => searched.includes(word));
+  };
+  return nodes
+    .filter((node) => matchesState(node) && (words.length === 0 || matchesText(node)))
+    .sort((left, right) => severityRank(left) - severityRank(right));
+}
+
+/** The traffic that a node gets. `primary` is the address of the cluster's Redis primary, or empty. */
+export function trafficOf({ addr, active, rotation, role, routedRole }: NodeJson, primary: string): string {
+  if (!active && routedRole === "") return rotation === "draining" ? "draining" : "none";
+  if (addr === primary) return "writes";
+  return role === "replica" ? "reads" : "in rotation";
+}
