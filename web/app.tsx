@@ -6,7 +6,7 @@ import { Page } from "./layout/page.js";
 import { Sidebar } from "./layout/sidebar.js";
 import { IncidentLoader } from "./live/incidents.js";
 import { needsSignIn, status } from "./live/store.js";
-import { ClusterPage } from "./pages/cluster.js";
+import { ClusterPage } from "./pages/cluster/cluster.js";
 import { ClustersPage } from "./pages/clusters.js";
 import { CoordinatorsPage } from "./pages/coordinators.js";
 import { EventsPage } from "./pages/events/events.js";

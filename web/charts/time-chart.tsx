@@ -97,7 +97,7 @@ function chartOptions(element: HTMLElement, props: () => TimeChartProps): uPlot.
     width: element.clientWidth,
     height: HEIGHT_PX,
     ms: 1,
-    padding: [14, 16, 0, 0],
+    padding: [18, 22, 0, 0],
     legend: { show: false },
     cursor: { y: false, drag: { x: false, y: false } },
     scales: {

@@ -51,7 +51,7 @@ function ProblemList({ problems }: { readonly problems: readonly ProblemJson[] }
   );
 }
 
-function isCommand(hint: string): boolean {
+export function isCommand(hint: string): boolean {
   return hint.startsWith("duckctl ");
 }
 

@@ -29,7 +29,7 @@ const INITIATORS: Readonly<Record<string, string>> = {
 };
 const PHASES: Readonly<Record<Phase, string>> = {
   outage: "Outage",
-  prepare: "Detect and fence",
+  prepare: "Prepare",
   promote: "Promote",
   reconfigure: "Reconfigure",
 };
@@ -50,7 +50,9 @@ export function FailoverHistory({ failovers }: { readonly failovers: Loaded<read
       {shown !== undefined && <FailoverDetails failover={shown} />}
       {shown === undefined && data !== null && (
         <p class="empty">
-          {chosenId === "" ? "No failover has been recorded." : `This cluster has no record of failover ${chosenId}.`}
+          {chosenId === ""
+            ? "No failover has been recorded."
+            : `This cluster has no record of failover ${chosenId}.`}
         </p>
       )}
     </Card>
@@ -58,7 +60,8 @@ export function FailoverHistory({ failovers }: { readonly failovers: Loaded<read
 }
 
 function FailoverDetails({ failover }: { readonly failover: FailoverJson }) {
-  const { id, kind, from, to, by, began, ended, outcome, reason, note, pauseMs, lostBytes, backups } = failover;
+  const { id, kind, from, to, by, began, ended, outcome, reason, note, pauseMs, lostBytes, backups } =
+    failover;
   const waterfall = waterfallOf(failover);
   const facts = [
     ["Started by", INITIATORS[by] ?? callerName(by)],

@@ -1,26 +1,34 @@
 /** The order, the filters and the texts of the node table. Pure. */
 import type { NodeJson } from "../../live/model.js";
 import { nodeLabel } from "../../text/node-label.js";
-import { currentState, DISPLAY_STATES } from "../../timeline/lane.js";
+import { currentState, DISPLAY_STATES, isFlapping } from "../../timeline/lane.js";
 
 /** Lowest for the worst state. */
 export function severityRank(node: NodeJson): number {
   return -DISPLAY_STATES.indexOf(currentState(node));
 }
 
-type StateFilter = { readonly value: string; readonly label: string; readonly matches: (node: NodeJson) => boolean };
+export function isUnhealthy(node: NodeJson): boolean {
+  return node.state !== "healthy" || isFlapping(node);
+}
+
+type StateFilter = {
+  readonly value: string;
+  readonly label: string;
+  readonly matches: (node: NodeJson) => boolean;
+};
 
 export const STATE_FILTERS: readonly StateFilter[] = [
   { value: "", label: "All states", matches: () => true },
   {
     value: "unhealthy",
     label: "Only unhealthy",
-    matches: (node) => node.state !== "healthy" || currentState(node) === "degraded",
+    matches: isUnhealthy,
   },
   { value: "down", label: "Down", matches: ({ state }) => state === "down" },
   { value: "degraded", label: "Degraded", matches: ({ state }) => state === "degraded" },
   { value: "unknown", label: "Unknown", matches: ({ state }) => state === "unknown" },
-  { value: "flapping", label: "Flapping", matches: (node) => nodeLabel(node) === "flapping" },
+  { value: "flapping", label: "Flapping", matches: isFlapping },
   { value: "override", label: "With an override", matches: ({ overlay }) => overlay !== "" },
   { value: "healthy", label: "Healthy", matches: ({ state }) => state === "healthy" },
 ];

@@ -10,7 +10,7 @@ import { availabilityText, periodTitle, StatusBars } from "../../charts/status-b
 import { Card } from "../../components/card.js";
 import { CliCommand, duckctlLine } from "../../components/cli-command.js";
 import { SelectFilter, TextFilter } from "../../components/filters.js";
-import { NodeBadge, nodeTone } from "../../components/node-badge.js";
+import { NodeBadge } from "../../components/node-badge.js";
 import { naturalOrder, Table, useTableView } from "../../components/table.js";
 import type { Column } from "../../components/table.js";
 import { useUptime } from "../../live/history.js";
@@ -20,7 +20,7 @@ import { apiPath, useApi } from "../../live/use-api.js";
 import { pathTo } from "../../route.js";
 import { period, queryParameter } from "../../router.js";
 import { latencyText } from "../../text/time.js";
-import { filterNodes, severityRank, STATE_FILTERS, trafficOf } from "./node-rows.js";
+import { filterNodes, isUnhealthy, severityRank, STATE_FILTERS, trafficOf } from "./node-rows.js";
 import type { ReplicationFacts } from "./replication-facts.js";
 
 const AVAILABILITY = "Availability";
@@ -40,7 +40,10 @@ export function NodeTable({ cluster, replication }: NodeTableProps) {
   const [text, state] = [queryParameter("filter"), queryParameter("state")];
   const rows = useMemo(() => filterNodes(all, text, state), [all, text, state]);
   const stateOptions = useMemo(
-    () => STATE_FILTERS.map(({ value, label, matches }) => [value, `${label} (${all.filter(matches).length})`] as const),
+    () =>
+      STATE_FILTERS.map(
+        ({ value, label, matches }) => [value, `${label} (${all.filter(matches).length})`] as const,
+      ),
     [all],
   );
   const [sortTitle, setSortTitle] = useState("");
@@ -62,7 +65,10 @@ export function NodeTable({ cluster, replication }: NodeTableProps) {
         <Table
           label="Nodes"
           view={{ ...view, rows: visible }}
-          columns={columns.map((column) => ({ ...column, ...sortKeys.find(({ title }) => title === column.title) }))}
+          columns={columns.map((column) => ({
+            ...column,
+            ...sortKeys.find(({ title }) => title === column.title),
+          }))}
           keyOf={({ addr }) => addr}
           empty={all.length === 0 ? "This cluster has no nodes." : "No matching nodes."}
         />
@@ -94,7 +100,7 @@ function useSortKeys(cluster: string, sortTitle: string) {
       { title: "Agent", sortBy: ({ agent }) => agent || null },
       { title: AVAILABILITY, sortBy: ({ addr }) => percents.get(addr) ?? null },
       { title: LATENCY, sortBy: ({ addr }) => latencies.get(addr) ?? null },
-      { title: "Version", sortBy: ({ facts }) => facts["version"] ?? null },
+      { title: "Version", sortBy: (node) => versionOf(node) || null },
     ];
   }, [uptime.data, latency.data, primary]);
   return { sortKeys, problem: uptime.problem || latency.problem };
@@ -143,7 +149,7 @@ function useColumns({ cluster, replication, visible }: ColumnInput) {
         return ms === undefined ? null : ms === null ? "no data" : latencyText(ms);
       },
     },
-    ...ifAny("Version", ({ facts }) => facts["version"] ?? ""),
+    ...ifAny("Version", versionOf),
     { title: "Actions", kind: "actions", cell: (node) => <ActionsCell node={node} /> },
   ];
   return { columns, problem: uptime.problem || latency.problem };
@@ -172,7 +178,7 @@ function ActionsCell({ node }: { readonly node: NodeJson }) {
   return (
     <>
       <NodeRowActions node={node} />
-      {(nodeTone(node) === "down" || nodeTone(node) === "degraded" || nodeTone(node) === "unknown") && (
+      {isUnhealthy(node) && (
         <a class="button" href={pathTo(node)}>
           Why?
         </a>
@@ -189,6 +195,11 @@ function roleText(node: NodeJson, primary: string, lagBytes: number | null): str
   return role === "replica" && roleNote === "" && lagBytes !== null
     ? `replica, lag ${lagText(lagBytes)}`
     : formatRole(node);
+}
+
+/** Valkey also reports a `redis_version`, which stays the same for compatibility. */
+function versionOf({ facts }: NodeJson): string {
+  return facts["valkey_version"] ?? facts["redis_version"] ?? "";
 }
 
 function agentText({ agent }: NodeJson): string {

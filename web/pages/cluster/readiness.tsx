@@ -3,6 +3,7 @@ import { counted } from "../../../common/text/plural.js";
 import { Badge } from "../../components/badge.js";
 import { Card } from "../../components/card.js";
 import { CliCommand, duckctlLine } from "../../components/cli-command.js";
+import { isCommand } from "../../components/problems.js";
 import { NeedsRole } from "../../components/sign-in.js";
 import type { Json } from "../../live/json.js";
 import type { ClusterJson } from "../../live/model.js";
@@ -27,11 +28,15 @@ export function ReadinessCard({ cluster }: { readonly cluster: ClusterJson }) {
     <Card title="Failover readiness" aside={<CliCommand text={command} />} problem={problem}>
       {!isAllowed && (
         <>
-          <p>This check queries the Redis servers. Known obstacles to a failover are listed under Problems.</p>
+          <p>
+            This check queries the Redis servers. Known obstacles to a failover are listed under Problems.
+          </p>
           <NeedsRole role="viewer" what="the full check" />
         </>
       )}
-      {isAllowed && problem === "" && (data === null ? <p class="empty">Checking …</p> : <Verdict {...data} />)}
+      {isAllowed &&
+        problem === "" &&
+        (data === null ? <p class="empty">Checking …</p> : <Verdict {...data} />)}
     </Card>
   );
 }
@@ -43,7 +48,11 @@ function Verdict({ isReady, wouldPromote, items }: Readiness) {
     <>
       <p>
         <Badge tone={!isReady ? "down" : warnings.length > 0 ? "degraded" : "healthy"}>
-          {!isReady ? "Not ready" : warnings.length > 0 ? `Ready, ${counted(warnings.length, "warning")}` : "Ready"}
+          {!isReady
+            ? "Not ready"
+            : warnings.length > 0
+              ? `Ready, ${counted(warnings.length, "warning")}`
+              : "Ready"}
         </Badge>{" "}
         {wouldPromote === "" ? (
           "No replica can be promoted."
@@ -75,8 +84,9 @@ function Items({ items }: Pick<Readiness, "items">) {
           </Badge>
           <div class="grow">
             <p>{message}</p>
-            {hint !== "" && <p class="quiet">{hint}</p>}
+            {hint !== "" && !isCommand(hint) && <p class="quiet">{hint}</p>}
           </div>
+          {isCommand(hint) && <CliCommand text={hint} />}
         </li>
       ))}
     </ul>

@@ -27,7 +27,9 @@ export function useReplicationFacts({ name: cluster, nodes: count, primary }: Cl
   return {
     refreshed: (node) => {
       // A response from before the node's last decision is older than the store.
-      const polled = nodes.data?.find(({ addr, cutIndex }) => addr === node.addr && cutIndex === node.cutIndex);
+      const polled = nodes.data?.find(
+        ({ addr, cutIndex }) => addr === node.addr && cutIndex === node.cutIndex,
+      );
       if (polled === undefined || nodes.problem !== "") return node;
       return { ...node, facts: polled.facts, roleNote: polled.roleNote, routedRole: polled.routedRole };
     },

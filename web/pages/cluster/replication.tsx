@@ -60,7 +60,10 @@ export function ReplicationCard({ cluster, replication, failovers }: Replication
 }
 
 function warningOf({ primary, secondPrimaries }: Topology<NodeJson>): string {
-  const running = [...(primary === null || primary.node.state === "down" ? [] : [primary]), ...secondPrimaries];
+  const running = [
+    ...(primary === null || primary.node.state === "down" ? [] : [primary]),
+    ...secondPrimaries,
+  ];
   if (running.length > 1)
     return `${running.length === 2 ? "Two" : running.length} primaries: each may accept writes that the others lack.`;
   if (primary === null) return "No primary: the cluster cannot accept writes.";
@@ -110,7 +113,10 @@ function placeOf({ agent }: NodeJson): readonly string[] {
   return [state === "lost" ? `${agent} (lost)` : agent, zone && `zone ${zone}`].filter((part) => part !== "");
 }
 
-function linkDetails({ node, position, isLinked }: Branch<NodeJson>, { lagBytesOf }: Context): readonly string[] {
+function linkDetails(
+  { node, position, isLinked }: Branch<NodeJson>,
+  { lagBytesOf }: Context,
+): readonly string[] {
   if (position === "primary") return isFenced(node) ? ["fenced"] : [];
   if (position !== "replica") return [];
   if (!isLinked) return [(node.state !== "down" && node.roleNote) || "not replicating"];

@@ -15,7 +15,10 @@ const primary = (addr: string, rest: Partial<Server> = {}): Server => ({
   ...rest,
 });
 const replica = (addr: string, source: string, facts: Server["facts"] = {}): Server =>
-  primary(addr, { role: "replica", facts: { role: "replica", primary: source, link: "connected", ...facts } });
+  primary(addr, {
+    role: "replica",
+    facts: { role: "replica", primary: source, link: "connected", ...facts },
+  });
 const change = (kind: string) => [{ id: "10", kind, from: "a", to: "b", outcome: "done" }];
 
 /** "=" marks a working link to the parent. */
@@ -27,7 +30,12 @@ function draw(...args: Parameters<typeof topologyOf>): string {
 }
 
 test("replicas are placed below their source, also in a chain or under another name", () => {
-  const nodes = [primary("a"), replica("b", "a"), replica("c", "b"), replica("d", "ip", { master_replid: "a" })];
+  const nodes = [
+    primary("a"),
+    replica("b", "a"),
+    replica("c", "b"),
+    replica("d", "ip", { master_replid: "a" }),
+  ];
 
   assert.equal(draw(nodes, "a", []), "a primary (=b replica (=c replica), =d replica)");
 });
@@ -62,7 +70,10 @@ test("fenced, detached, disconnected and foreign replicas have no link", () => {
     replica("e", "elsewhere"),
   ];
 
-  assert.equal(draw(nodes, "b", change("failover")), "b primary (a fenced, c detached, d replica, e replica)");
+  assert.equal(
+    draw(nodes, "b", change("failover")),
+    "b primary (a fenced, c detached, d replica, e replica)",
+  );
 });
 
 test("without a primary every node is still listed, even in a replication circle", () => {

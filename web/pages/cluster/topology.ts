@@ -49,7 +49,8 @@ export function topologyOf<Node extends Server>(
   // Replicas that replicate from each other in a circle have no path to a primary.
   const parentOf = (node: Node): Node | undefined => {
     let ancestor = sourceOf(node);
-    for (let depth = 0; ancestor !== undefined && depth < nodes.length; depth++) ancestor = sourceOf(ancestor);
+    for (let depth = 0; ancestor !== undefined && depth < nodes.length; depth++)
+      ancestor = sourceOf(ancestor);
     return (ancestor === undefined ? sourceOf(node) : undefined) ?? primary;
   };
   const parents = new Map(nodes.filter((node) => !isRoot(node)).map((node) => [node, parentOf(node)]));
@@ -60,7 +61,8 @@ export function topologyOf<Node extends Server>(
       .sort((left, right) => Number(right.isLinked) - Number(left.isLinked));
   const branchOf = (node: Node): Branch<Node> => {
     const source = sourceOf(node);
-    const isLinked = source !== undefined && source === parents.get(node) && node.facts["link"] === "connected";
+    const isLinked =
+      source !== undefined && source === parents.get(node) && node.facts["link"] === "connected";
     return { node, position: positions.get(node) ?? "role unknown", isLinked, children: branchesBelow(node) };
   };
   return {
@@ -95,7 +97,8 @@ function findSource<Node extends Server>(
   primary: Node | undefined,
 ): Node | undefined {
   // A replica may know the primary under another name. They then share the replication ID.
-  const hasSameId = facts["master_replid"] !== undefined && facts["master_replid"] === primary?.facts["master_replid"];
+  const hasSameId =
+    facts["master_replid"] !== undefined && facts["master_replid"] === primary?.facts["master_replid"];
   const source = nodes.find(({ addr }) => addr === facts["primary"]) ?? (hasSameId ? primary : undefined);
   return source?.state === "down" ? undefined : source;
 }

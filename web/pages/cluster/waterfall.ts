@@ -24,10 +24,10 @@ export type Waterfall = {
 
 const AFTERMATH_MS = 3_000;
 
-type Recorded = Pick<FailoverJson, "to" | "began" | "ended" | "outcome" | "pauseMs" | "steps">;
+type Recorded = Pick<FailoverJson, "kind" | "to" | "began" | "ended" | "outcome" | "pauseMs" | "steps">;
 
 /** A step is recorded when it completes, so its bar begins at the step before it. Null while a failover is in progress. */
-export function waterfallOf({ to, began, ended, outcome, pauseMs, steps }: Recorded): Waterfall | null {
+export function waterfallOf({ kind, to, began, ended, outcome, pauseMs, steps }: Recorded): Waterfall | null {
   if (began === null || ended === null) return null;
   const [beganMs, endedMs] = [Date.parse(began), Date.parse(ended)];
   const timed = steps.map(({ at, text }) => ({ atMs: Date.parse(at ?? ended), text }));
@@ -36,7 +36,7 @@ export function waterfallOf({ to, began, ended, outcome, pauseMs, steps }: Recor
   const result = outcome === "done" ? "The new primary was committed" : "The change was aborted";
   const points = [
     ...between("prepare", -Infinity, beganMs),
-    { phase: "prepare" as const, atMs: beganMs, text: `${to} was chosen` },
+    { phase: "prepare" as const, atMs: beganMs, text: kind === "failover" ? `The primary had failed, and ${to} was chosen` : `${to} was chosen` },
     ...between("promote", beganMs, endedMs),
     { phase: "promote" as const, atMs: endedMs, text: result },
     ...between("reconfigure", endedMs, endedMs + AFTERMATH_MS),
