@@ -86,6 +86,18 @@ test("subscribers that may see the same clusters share a status that omits other
   feed.close();
 });
 
+test("a change soon after a status refresh gets its own status, without waiting for the next heartbeat", async () => {
+  const { feed, clock, apply, join } = setUp();
+  const { text } = join(0);
+  await clock.advance(100);
+
+  apply(1);
+  await clock.advance(300);
+
+  assert.match(text(), /"configRevision":1\b/);
+  feed.close();
+});
+
 function setUp() {
   const clock = new VirtualClock();
   const state = emptyState();
@@ -104,7 +116,7 @@ function setUp() {
   const status: EventFeedOptions["status"] = async (clusters) => {
     const name = clusters?.join() ?? "all";
     statusRequests.push(name);
-    return { headline: `for ${name}` };
+    return { headline: `for ${name}`, configRevision: BigInt(state.index) };
   };
   const feed = new EventFeed({ context, status });
   return {

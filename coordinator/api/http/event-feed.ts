@@ -96,6 +96,7 @@ export class EventFeed {
   #cancelHeartbeat: () => void;
   #statusRefreshedAtMs = -Infinity;
   #isRefreshingStatus = false;
+  #cancelStatusRefresh: (() => void) | null = null;
 
   constructor(options: EventFeedOptions) {
     const { replica, clock } = options.context;
@@ -165,6 +166,7 @@ export class EventFeed {
     for (const unsubscribe of this.#unsubscribe) unsubscribe();
     this.#cancelHeartbeat();
     this.#cancelFlush?.();
+    this.#cancelStatusRefresh?.();
   }
 
   #continueReplay(subscriber: EventSubscriber, subscription: EventSubscription, index: number): void {
@@ -269,8 +271,18 @@ export class EventFeed {
   /** Sends the status if anything other than its ages and counters has changed. */
   async #refreshStatus({ isUrgent } = { isUrgent: false }): Promise<void> {
     const nowMs = this.#clock.monotonicMs();
-    const isTooSoon = !isUrgent && nowMs - this.#statusRefreshedAtMs < STATUS_EVERY_MS;
-    if (this.#isRefreshingStatus || this.#channels.size === 0 || isTooSoon) return;
+    const waitMs = isUrgent ? 0 : this.#statusRefreshedAtMs + STATUS_EVERY_MS - nowMs;
+    if (this.#channels.size === 0) return;
+    if (this.#isRefreshingStatus || waitMs > 0) {
+      // The last change of a burst, such as the end of a failover, must not wait for the next heartbeat.
+      this.#cancelStatusRefresh ??= this.#clock.after(waitMs > 0 ? waitMs : STATUS_EVERY_MS, () => {
+        this.#cancelStatusRefresh = null;
+        void this.#refreshStatus();
+      });
+      return;
+    }
+    this.#cancelStatusRefresh?.();
+    this.#cancelStatusRefresh = null;
     this.#isRefreshingStatus = true;
     this.#statusRefreshedAtMs = nowMs;
     try {
