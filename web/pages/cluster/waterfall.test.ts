@@ -4,7 +4,15 @@ import { test } from "node:test";
 import { waterfallOf } from "./waterfall.js";
 
 const at = (ms: number): string => new Date(1_800_000_000_000 + ms).toISOString();
-const FAILOVER = { kind: "switchover", to: "b", began: at(2_200), ended: at(2_400), outcome: "done", pauseMs: 2_400, steps: [] };
+const FAILOVER = {
+  kind: "switchover",
+  to: "b",
+  began: at(2_200),
+  ended: at(2_400),
+  outcome: "done",
+  pauseMs: 2_400,
+  steps: [],
+};
 
 test("each step's bar begins at the step before it, and the first at the start of the outage", () => {
   const late = { at: at(60_000), text: "a is back" };

@@ -36,7 +36,11 @@ export function waterfallOf({ kind, to, began, ended, outcome, pauseMs, steps }:
   const result = outcome === "done" ? "The new primary was committed" : "The change was aborted";
   const points = [
     ...between("prepare", -Infinity, beganMs),
-    { phase: "prepare" as const, atMs: beganMs, text: kind === "failover" ? `The primary had failed, and ${to} was chosen` : `${to} was chosen` },
+    {
+      phase: "prepare" as const,
+      atMs: beganMs,
+      text: kind === "failover" ? `The primary had failed, and ${to} was chosen` : `${to} was chosen`,
+    },
     ...between("promote", beganMs, endedMs),
     { phase: "promote" as const, atMs: endedMs, text: result },
     ...between("reconfigure", endedMs, endedMs + AFTERMATH_MS),
