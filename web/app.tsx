@@ -11,7 +11,7 @@ import { ClustersPage } from "./pages/clusters.js";
 import { CoordinatorsPage } from "./pages/coordinators.js";
 import { EventsPage } from "./pages/events/events.js";
 import { IncidentsPage } from "./pages/incidents/incidents.js";
-import { NodePage } from "./pages/node.js";
+import { NodePage } from "./pages/node/node.js";
 import { NotFoundPage } from "./pages/not-found.js";
 import { OverviewPage } from "./pages/overview/overview.js";
 import { ProxiesPage } from "./pages/proxies.js";

@@ -17,6 +17,9 @@ export function useUptime({ cluster = "", addrs = [] }: Selection): Loaded<Uptim
   return useApi(path, { on: [appliedIndex.value], everyMs: REFRESH_MS });
 }
 
-export function useMeasurements({ cluster = "", addrs = [] }: Selection): Loaded<MeasurementsResponseJson> {
-  return useApi(apiPath("measurements", { cluster, addrs, since: period.value }), { everyMs: REFRESH_MS });
+export function useMeasurements(
+  { cluster = "", addrs = [] }: Selection,
+  everyMs = REFRESH_MS,
+): Loaded<MeasurementsResponseJson> {
+  return useApi(apiPath("measurements", { cluster, addrs, since: period.value }), { everyMs });
 }

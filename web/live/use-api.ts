@@ -1,6 +1,6 @@
 import { useEffect, useRef, useState } from "preact/hooks";
 
-import { apiErrorText, apiGet } from "./api.js";
+import { ApiError, apiErrorText, apiGet } from "./api.js";
 import { startPolling } from "./polling.js";
 import type { Polling } from "./polling.js";
 
@@ -9,6 +9,8 @@ export type Loaded<Body> = {
   readonly data: Body | null;
   /** Why the last request failed, or empty. */
   readonly problem: string;
+  /** The HTTP status of the last response, if it was an error. */
+  readonly errorStatus?: number | undefined;
 };
 
 type Refresh = {
@@ -30,7 +32,12 @@ export function useApi<Body>(path: string | null, { on = [], everyMs }: Refresh 
     const started = startPolling({
       load: () => apiGet<Body>(path),
       onData: (body) => setLoaded({ data: (data = body), problem: "" }),
-      onError: (thrown) => setLoaded({ data, problem: apiErrorText(thrown) }),
+      onError: (thrown) =>
+        setLoaded({
+          data,
+          problem: apiErrorText(thrown),
+          errorStatus: thrown instanceof ApiError ? thrown.status : undefined,
+        }),
       isPaused: () => document.hidden,
       everyMs,
     });

@@ -1,5 +1,6 @@
 import type { Tone } from "../components/badge.js";
 import type { Event } from "../live/model.js";
+import { stateTone } from "./node-label.js";
 
 /** The kinds of events, by the part of their type before the dot. */
 export const EVENT_KINDS: Readonly<Record<string, string>> = {
@@ -33,11 +34,6 @@ export function eventLabel({ type, data }: Event): string {
   return EVENT_KINDS[kind] ?? kind;
 }
 
-const STATE_TONES: Readonly<Record<string, Tone>> = {
-  healthy: "healthy",
-  degraded: "degraded",
-  down: "down",
-};
 const TYPE_TONES: Readonly<Record<string, Tone>> = {
   overlay: "maintenance",
   "agent.drained": "maintenance",
@@ -53,7 +49,7 @@ const TYPE_TONES: Readonly<Record<string, Tone>> = {
 
 /** The colour that makes failures and recoveries stand out in a list. Other events are neutral. */
 export function eventTone({ type, data }: Event): Tone {
-  if (type === "state") return STATE_TONES[String(data["to"])] ?? "unknown";
+  if (type === "state") return stateTone(String(data["to"]));
   if (type === "panic") return data["isPanic"] === true ? "down" : "healthy";
   if (type !== "incident") return TYPE_TONES[type] ?? "unknown";
   return data["phase"] === "over" ? "healthy" : data["phase"] === "acknowledged" ? "degraded" : "down";

@@ -1,3 +1,4 @@
+import type { Tone } from "../components/badge.js";
 import type { NodeJson } from "../live/model.js";
 import { isFlapping } from "../timeline/lane.js";
 import { clockTime, timeSpan } from "./time.js";
@@ -6,6 +7,11 @@ type LabelFields = Pick<
   NodeJson,
   "state" | "overlay" | "since" | "rotationRule" | "rotationSince" | "rotationUntil"
 >;
+
+/** The colour of a node state. */
+export function stateTone(state: string): Tone {
+  return state === "healthy" || state === "degraded" || state === "down" ? state : "unknown";
+}
 
 /** A node's label: its override, else "flapping" under flap damping, else its state. */
 export function nodeLabel(node: LabelFields): string {

@@ -1,8 +1,7 @@
 /** How one event is shown in the table. */
-import { Fragment } from "preact";
-
 import { Badge } from "../../components/badge.js";
 import { Disclosure } from "../../components/disclosure.js";
+import { ValueList } from "../../components/facts.js";
 import type { Column } from "../../components/table.js";
 import { ClockTime } from "../../components/time.js";
 import type { Event } from "../../live/model.js";
@@ -34,11 +33,13 @@ function Subject({ event }: { readonly event: Event }) {
 }
 
 /** Null if the subject has no page, such as a cluster that has been removed. */
-function subjectPath({ data }: Event, subject: string): string | null {
+function subjectPath({ id, type, data }: Event, subject: string): string | null {
   const { cluster, addr } = data;
   if (cluster !== undefined) {
     if (!clusterNames.value.has(cluster)) return null;
-    return addr === undefined ? pathTo({ cluster }) : pathTo({ cluster, addr });
+    if (addr === undefined) return pathTo({ cluster });
+    // A state event has the log index of its decision.
+    return `${pathTo({ cluster, addr })}${type === "state" ? `?cut=${Number.parseInt(id, 10)}` : ""}`;
   }
   if (data["agent"] === subject) return pagePath("agents", { filter: subject });
   return pagePath(data["balancer"] === subject ? "balancers" : "coordinators");
@@ -47,16 +48,5 @@ function subjectPath({ data }: Event, subject: string): string | null {
 function EventFields({ event: { id, type, time, data } }: { readonly event: Event }) {
   const { message: _message, ...rest } = data;
   const fields = [["event ID", id], ["event type", type], ["time", time], ...Object.entries(rest)] as const;
-  return (
-    <dl class="facts">
-      {fields.map(([name, value]) => (
-        <Fragment key={name}>
-          <dt>{name}</dt>
-          <dd>
-            <code>{typeof value === "string" ? value : JSON.stringify(value)}</code>
-          </dd>
-        </Fragment>
-      ))}
-    </dl>
-  );
+  return <ValueList entries={fields} />;
 }

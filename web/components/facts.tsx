@@ -1,0 +1,30 @@
+import { Fragment } from "preact";
+import type { ComponentChildren } from "preact";
+
+/** Names and their values. A name whose value is the empty string is left out. */
+export function Facts({ facts }: { readonly facts: readonly (readonly [string, ComponentChildren])[] }) {
+  return (
+    <dl class="facts">
+      {facts
+        .filter(([, value]) => value !== "")
+        .map(([name, value], position) => (
+          <Fragment key={position}>
+            <dt>{name}</dt>
+            <dd>{value}</dd>
+          </Fragment>
+        ))}
+    </dl>
+  );
+}
+
+/** Names and their raw values. A value that is not a string is shown as JSON. */
+export function ValueList({ entries }: { readonly entries: readonly (readonly [string, unknown])[] }) {
+  return (
+    <Facts
+      facts={entries.map(([name, value]) => [
+        name,
+        <code key={name}>{typeof value === "string" ? value : JSON.stringify(value)}</code>,
+      ])}
+    />
+  );
+}

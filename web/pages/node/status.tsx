@@ -1,0 +1,72 @@
+/** The cards with a node's current facts. */
+import { formatRole } from "../../../common/display/role-text.js";
+import { Badge } from "../../components/badge.js";
+import { Card } from "../../components/card.js";
+import { Facts, ValueList } from "../../components/facts.js";
+import type { ExplainJson, NodeJson } from "../../live/model.js";
+import { session } from "../../live/store.js";
+import { pagePath } from "../../router.js";
+import { trafficText } from "./text.js";
+
+const SOURCES: Readonly<Record<string, string>> = {
+  file: "Configuration",
+  api: "duckctl, the API or the web UI",
+  agent: "Its agent",
+};
+
+export function Status({
+  node,
+  explanation,
+}: {
+  readonly node: NodeJson;
+  readonly explanation: ExplainJson | null;
+}) {
+  const { cluster, addr, rotationReason, overlayReason, agent, source } = node;
+  const { warnings } = explanation?.node ?? node;
+  const { lateProxies = [], hold = "" } = explanation ?? {};
+  const traffic = trafficText(node, lateProxies);
+  const hasReason = rotationReason !== "" && node.routedRole !== "replica";
+  return (
+    <Card
+      title="Status"
+      aside={<a href={pagePath("events", { cluster, filter: addr })}>Events of this node</a>}
+    >
+      <Facts
+        facts={[
+          ["Traffic", hasReason ? `${traffic}: ${rotationReason}` : traffic],
+          ["Standby reason", hasReason ? "" : rotationReason],
+          ["Override reason", rotationReason === overlayReason ? "" : overlayReason],
+          ["State change delayed", hold],
+          ["Role", formatRole(node)],
+          ["Agent", agent === "" ? "None" : <a href={pagePath("agents", { filter: agent })}>{agent}</a>],
+          ["Added by", SOURCES[source] ?? source],
+        ]}
+      />
+      {warnings.map((warning) => (
+        <p key={warning}>
+          <Badge tone="degraded">Warning</Badge> {warning}
+        </p>
+      ))}
+    </Card>
+  );
+}
+
+/** The attributes that the operator has set, and the facts that checks have collected. */
+export function Properties({ attributes, facts }: Pick<NodeJson, "attributes" | "facts">) {
+  const isGuest = session.value.role === "guest";
+  return (
+    <div class="cards node-properties">
+      <Card title="Attributes">
+        <Values values={attributes ?? {}} empty={isGuest ? "Sign in to see attributes." : "No attributes."} />
+      </Card>
+      <Card title="Facts from checks">
+        <Values values={facts} empty="The checks have collected no facts." />
+      </Card>
+    </div>
+  );
+}
+
+function Values({ values, empty }: { readonly values: object; readonly empty: string }) {
+  const entries = Object.entries(values).sort(([left], [right]) => left.localeCompare(right));
+  return entries.length === 0 ? <p class="empty">{empty}</p> : <ValueList entries={entries} />;
+}

@@ -1,0 +1,39 @@
+/** The sentences that describe a node's current state. */
+import { STANDBY_REPLICA, roleRoutingText } from "../../../common/display/role-text.js";
+import type { NodeJson } from "../../live/model.js";
+import { clockTime } from "../../text/time.js";
+import { isFlapping } from "../../timeline/lane.js";
+
+/** Which requests the node gets. */
+export function trafficText(
+  { rotation, routedRole }: Pick<NodeJson, "rotation" | "routedRole">,
+  lateProxies: readonly string[],
+): string {
+  if (rotation === "in") return "In rotation";
+  if (routedRole === "replica") return STANDBY_REPLICA;
+  if (routedRole !== "") return `Out of rotation, but ${roleRoutingText(routedRole)}`;
+  if (lateProxies.length > 0)
+    return `Out of rotation, but ${lateProxies.join(", ")} may still send requests to it`;
+  return rotation === "draining" ? "Draining, no new connections" : "Out of rotation";
+}
+
+export function nodeHeadline(node: NodeJson, nowMs: number): string {
+  const { addr, state, since, overlay, overlayUntil, rotationUntil } = node;
+  if (overlay !== "") {
+    const until = overlayUntil === null ? "" : `, until ${clockTime(overlayUntil, nowMs)}`;
+    return `${addr} is ${OVERRIDE_TEXT[overlay] ?? overlay}${until}.`;
+  }
+  if (isFlapping(node)) {
+    const until = rotationUntil === null ? "" : ` until ${clockTime(rotationUntil, nowMs)}`;
+    return `${addr} is healthy, but flap damping keeps it out of rotation${until}.`;
+  }
+  const age = since === null ? "" : ` (since ${clockTime(since, nowMs)})`;
+  return `${addr} is ${state}${age}.`;
+}
+
+/** Overrides as they read after "ADDR is". */
+const OVERRIDE_TEXT: Readonly<Record<string, string>> = {
+  drain: "being drained",
+  maintenance: "in maintenance",
+  spare: "a spare",
+};
