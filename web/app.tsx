@@ -6,15 +6,17 @@ import { Page } from "./layout/page.js";
 import { Sidebar } from "./layout/sidebar.js";
 import { IncidentLoader } from "./live/incidents.js";
 import { needsSignIn, status } from "./live/store.js";
+import { AgentsPage } from "./pages/agents/agents.js";
 import { ClusterPage } from "./pages/cluster/cluster.js";
 import { ClustersPage } from "./pages/clusters.js";
-import { CoordinatorsPage } from "./pages/coordinators.js";
+import { CoordinatorsPage } from "./pages/coordinators/coordinators.js";
 import { EventsPage } from "./pages/events/events.js";
 import { IncidentsPage } from "./pages/incidents/incidents.js";
 import { NodePage } from "./pages/node/node.js";
 import { NotFoundPage } from "./pages/not-found.js";
 import { OverviewPage } from "./pages/overview/overview.js";
 import { ProxiesPage } from "./pages/proxies.js";
+import { TriggersPage } from "./pages/triggers/triggers.js";
 import { route } from "./router.js";
 
 /** The root component of the web UI. */
@@ -44,9 +46,11 @@ function CurrentPage() {
     case "node":
       return <NodePage key={`${current.cluster}/${current.addr}`} {...current} />;
     case "balancers":
-    case "triggers":
       return <ProxiesPage />;
+    case "triggers":
+      return <TriggersPage />;
     case "agents":
+      return <AgentsPage />;
     case "coordinators":
       return <CoordinatorsPage />;
     case "incidents":

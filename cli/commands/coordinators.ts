@@ -3,7 +3,7 @@ import type { Command } from "commander";
 import { ClusterduckError } from "../../common/errors.js";
 import { formatLogLine } from "../../common/logging/log-line.js";
 import type { Plain } from "../../common/wire/plain.js";
-import { majorityOf } from "../../common/model/majority.js";
+import { countVoters } from "../../common/model/majority.js";
 import { counted } from "../../common/text/plural.js";
 import { CoordinatorSchema } from "../../proto/gen/clusterduck/v1/control_pb.js";
 import type { Coordinator } from "../../proto/gen/clusterduck/v1/control_pb.js";
@@ -167,15 +167,12 @@ async function confirmRemoval(
 ): Promise<void> {
   if (isConfirmed) return;
   const { coordinators } = await control.listCoordinators({}, call);
-  const voters = coordinators.filter(({ role }) => role !== "learner");
-  if (!voters.some((each) => each.id === id)) return;
-  const remaining = voters.filter((each) => each.id !== id);
-  const healthy = remaining.filter(({ state }) => state === "answers").length;
-  const quorum = majorityOf(remaining.length);
+  if (!coordinators.some((each) => each.id === id && each.role !== "learner")) return;
+  const { voters, healthy, quorum } = countVoters(coordinators.filter((each) => each.id !== id));
   if (healthy > quorum) return;
   const consequence =
     healthy < quorum ? "the quorum would be lost immediately" : "one more failure would lose the quorum";
-  const impact = `This leaves ${counted(remaining.length, "voting coordinator")} (${healthy} healthy, quorum ${quorum}): ${consequence}`;
+  const impact = `This leaves ${counted(voters, "voting coordinator")} (${healthy} healthy, quorum ${quorum}): ${consequence}`;
   if (io.prompt === null) {
     throw new ClusterduckError("INVALID_ARGUMENT", `Not removed: confirmation is required. ${impact}`, {
       // Do not suggest --yes if the quorum would be lost: the coordinators reject that removal.

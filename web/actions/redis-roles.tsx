@@ -1,48 +1,33 @@
 /** Dialogs that change a Redis node's role. Each starts with a dry run, to show what would happen. */
-import { useEffect, useState } from "preact/hooks";
+import { useState } from "preact/hooks";
 
 import { formatBytes } from "../../common/text/format-bytes.js";
 import { counted } from "../../common/text/plural.js";
 import type { ResyncNodeResponse } from "../../proto/gen/clusterduck/v1/control_pb.js";
-import { apiErrorText } from "../live/api.js";
 import type { Json } from "../live/json.js";
 import type { FailoverJson, NodeJson } from "../live/model.js";
 import { clusterOf } from "../live/store.js";
 import { Confirm } from "./confirm.js";
+import { PendingOrRefused, useDryRun } from "./dry-run.js";
+import type { DryRun } from "./dry-run.js";
 import { ClusterNameField, ForceField } from "./node-fields.js";
-import { nodeCommand, sendNodeAction } from "./node-request.js";
+import { nodeActionPath, nodeCommand, sendNodeAction } from "./node-request.js";
 
-/** The plan of a dry run, or why the coordinator refuses. Null while it is loading. */
-type DryRun<Plan> = { readonly plan: Plan } | { readonly refusal: string } | null;
-
-/** Runs again if the primary changes while the dialog is open. A null body sends nothing. */
-function useDryRun<Plan>(node: NodeJson, verb: string, body: object | null): DryRun<Plan> {
-  const [result, setResult] = useState<DryRun<Plan>>(null);
-  const primary = clusterOf(node.cluster)?.primary;
-  useEffect(() => {
-    let isCurrent = true;
-    setResult(null);
-    if (body !== null)
-      sendNodeAction<Plan>(node, verb, { ...body, isDryRun: true }).then(
-        (plan) => isCurrent && setResult({ plan }),
-        (thrown: unknown) => isCurrent && setResult({ refusal: apiErrorText(thrown) }),
-      );
-    return () => void (isCurrent = false);
-  }, [node, primary, body === null]);
-  return result;
-}
-
-function PendingOrRefused({ dryRun }: { readonly dryRun: DryRun<unknown> }) {
-  if (dryRun === null) return <p class="quiet">Checking what would happen …</p>;
-  return "refusal" in dryRun ? <p role="alert">Refused: {dryRun.refusal}</p> : null;
+/** Runs again if the primary changes while the dialog is open. */
+function useNodeDryRun<Plan>(node: NodeJson, verb: string, body: object | null): DryRun<Plan> {
+  return useDryRun(nodeActionPath(node, verb), body, [node, clusterOf(node.cluster)?.primary]);
 }
 
 export function PromoteDialog({ node }: { readonly node: NodeJson }) {
   const { cluster, addr } = node;
-  const dryRun = useDryRun<FailoverJson | null>(node, "promote", {});
+  const dryRun = useNodeDryRun<FailoverJson | null>(node, "promote", {});
   const isRefused = dryRun !== null && "refusal" in dryRun;
   // Force is offered only if it would overcome the refusal.
-  const forcedRun = useDryRun<FailoverJson | null>(node, "promote", isRefused ? { isForced: true } : null);
+  const forcedRun = useNodeDryRun<FailoverJson | null>(
+    node,
+    "promote",
+    isRefused ? { isForced: true } : null,
+  );
   const plan = dryRun !== null && "plan" in dryRun ? dryRun.plan : undefined;
   const forcedPlan = isRefused && forcedRun !== null && "plan" in forcedRun ? forcedRun.plan : null;
   // Consent holds only for the plan that the user saw.
@@ -94,7 +79,7 @@ function lossText({ to, lostBytes }: FailoverJson): string {
 
 export function ResyncDialog({ node }: { readonly node: NodeJson }) {
   const { cluster, addr } = node;
-  const dryRun = useDryRun<Json<ResyncNodeResponse>>(node, "resync", {});
+  const dryRun = useNodeDryRun<Json<ResyncNodeResponse>>(node, "resync", {});
   const plan = dryRun !== null && "plan" in dryRun ? dryRun.plan : null;
   const run = async (): Promise<string> => {
     const { primary } = await sendNodeAction<Json<ResyncNodeResponse>>(node, "resync");

@@ -6,6 +6,19 @@ export function duckctlLine(...args: readonly string[]): string {
   return ["duckctl", ...args.map(shellArg)].join(" ");
 }
 
+/** Like `duckctlLine`, for operands that may start with "-". `subcommand` is such as "nodes drain". */
+export function duckctlCommand(
+  subcommand: string,
+  operands: readonly string[],
+  flags: readonly string[] = [],
+): string {
+  const isLikeFlag = operands.some((operand) => operand.startsWith("-"));
+  return duckctlLine(
+    ...subcommand.split(" "),
+    ...(isLikeFlag ? [...flags, "--", ...operands] : [...operands, ...flags]),
+  );
+}
+
 /** Shows the equivalent duckctl command. A click copies it. */
 export function CliCommand({ text }: { readonly text: string }) {
   const copy = async (): Promise<void> => {

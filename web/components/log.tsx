@@ -2,9 +2,11 @@ import { useEffect, useState } from "preact/hooks";
 
 import { parseLogLine, roundedNumber } from "../../common/logging/log-format.js";
 import { clockTime } from "../text/time.js";
+import { Badge } from "./badge.js";
+import type { Tone } from "./badge.js";
 
 const LINES_MAX = 500;
-const LEVEL_CLASSES: Readonly<Record<string, string>> = { error: "down", warn: "degraded" };
+const LEVEL_TONES: Readonly<Record<string, Tone>> = { error: "down", warn: "degraded" };
 
 type Line = { readonly number: number; readonly text: string };
 
@@ -42,13 +44,13 @@ function LogLine({ text }: { readonly text: string }) {
   const entry = parseLogLine(text);
   if (entry === null) return <li>{text}</li>;
   const { time, level, event, fields } = entry;
+  const tone = LEVEL_TONES[level];
   return (
     <li title={text}>
       <time dateTime={time} class="quiet">
         {clockTime(time, Date.now())}
       </time>{" "}
-      {level in LEVEL_CLASSES && <span class={`word ${LEVEL_CLASSES[level]}`}>{level} </span>}
-      <b>{event}</b>
+      {tone !== undefined && <Badge tone={tone}>{level}</Badge>} <b>{event}</b>
       {fields
         .filter(([, value]) => value !== "")
         .map(([name, value]) => (

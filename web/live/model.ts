@@ -5,6 +5,7 @@ import type {
   Incident as WireIncident,
   Node as WireNode,
   Run as WireRun,
+  Trigger as WireTrigger,
 } from "../../proto/gen/clusterduck/v1/control_pb.js";
 import type {
   GetMeasurementsResponse,
@@ -19,8 +20,10 @@ export type ProblemJson = StatusJson["problems"][number];
 export type ClusterJson = StatusJson["clusters"][number];
 export type BalancerJson = StatusJson["balancers"][number];
 export type CoordinatorJson = StatusJson["coordinators"][number];
+export type AgentJson = StatusJson["agents"][number];
 export type NodeJson = Json<WireNode>;
 export type ObservationJson = Json<WireObservation>;
+export type TriggerJson = Json<WireTrigger>;
 export type RunJson = Json<WireRun>;
 export type FailoverJson = Json<WireFailover>;
 export type IncidentJson = Json<WireIncident>;

@@ -3,7 +3,7 @@ import { timestampFromMs } from "@bufbuild/protobuf/wkt";
 
 import type { ClusterConfig, TriggerConfig } from "../../../common/config/model.js";
 import type { RunSchema, TriggerSchema } from "../../../proto/gen/clusterduck/v1/control_pb.js";
-import { describeAction, describeAgentCommand } from "../../../triggers/describe-action.js";
+import { describeAction, describeAgentCommand, isMessageAction } from "../../../triggers/describe-action.js";
 import type { RunRecord, StateView } from "../../state/model.js";
 import { currentRuns } from "../../state/triggers/host-runs.js";
 import { runHostName } from "../../state/triggers/run-records.js";
@@ -82,6 +82,7 @@ function triggerView(
       ...trigger.actions.map(describeAction),
       ...(trigger.runOn?.kind === "agents" ? trigger.runOn.commands.map(describeAgentCommand) : []),
     ],
+    sendsMessages: trigger.actions.some(isMessageAction),
     runs: runs?.count ?? 0,
     lastOutcome: last?.outcome ?? "",
     ...(last === undefined ? {} : { lastAt: timestampFromMs(last.finishedAtMs ?? last.createdAtMs) }),

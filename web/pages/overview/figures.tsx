@@ -1,9 +1,9 @@
 import { andList } from "../../../common/text/name-list.js";
 import { counted } from "../../../common/text/plural.js";
 import { Figure } from "../../components/card.js";
-import type { StatusJson } from "../../live/model.js";
 import { nodes, status } from "../../live/store.js";
 import { pagePath } from "../../router.js";
+import { leaderNote } from "../../text/coordinator-status.js";
 import { countsOf } from "../../text/counts.js";
 
 /** The headline numbers of the installation. */
@@ -55,8 +55,4 @@ function NodesFigure({ down }: { readonly down: number }) {
       note={note.join(", ")}
     />
   );
-}
-
-function leaderNote({ leaderId }: StatusJson): string {
-  return leaderId === "" ? "no leader" : `leader ${leaderId}`;
 }

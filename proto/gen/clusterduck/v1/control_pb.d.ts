@@ -1043,6 +1043,13 @@ export declare type Trigger = Message<"clusterduck.v1.Trigger"> & {
    * @generated from field: google.protobuf.Timestamp last_at = 7;
    */
   lastAt?: Timestamp | undefined;
+
+  /**
+   * It has a webhook or notify action, so a test (RunTriggerRequest.is_test) sends something.
+   *
+   * @generated from field: bool sends_messages = 8;
+   */
+  sendsMessages: boolean;
 };
 
 /**

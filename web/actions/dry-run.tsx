@@ -1,0 +1,31 @@
+import { useEffect, useState } from "preact/hooks";
+
+import { apiErrorText, apiSend } from "../live/api.js";
+
+/** The plan of a dry run, or why the coordinator refuses. Null while it is loading. */
+export type DryRun<Plan> = { readonly plan: Plan } | { readonly refusal: string } | null;
+
+/** Sends a request as a dry run, and again whenever a value of `on` changes. A null body sends nothing. */
+export function useDryRun<Plan>(
+  path: string,
+  body: object | null,
+  on: readonly unknown[] = [],
+): DryRun<Plan> {
+  const [result, setResult] = useState<DryRun<Plan>>(null);
+  useEffect(() => {
+    let isCurrent = true;
+    setResult(null);
+    if (body !== null)
+      apiSend<Plan>(path, { ...body, isDryRun: true }).then(
+        (plan) => isCurrent && setResult({ plan }),
+        (thrown: unknown) => isCurrent && setResult({ refusal: apiErrorText(thrown) }),
+      );
+    return () => void (isCurrent = false);
+  }, [path, body === null, ...on]);
+  return result;
+}
+
+export function PendingOrRefused({ dryRun }: { readonly dryRun: DryRun<unknown> }) {
+  if (dryRun === null) return <p class="quiet">Checking what would happen …</p>;
+  return "refusal" in dryRun ? <p role="alert">Refused: {dryRun.refusal}</p> : null;
+}
