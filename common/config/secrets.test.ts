@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { parseDocument } from "yaml";
 
-import { describeWithoutSecrets, hasSecrets, maskSecrets, unmaskSecrets } from "./secrets.js";
+import { describeWithoutSecrets, hasSecrets, maskLine, maskSecrets, unmaskSecrets } from "./secrets.js";
 
 const TEXT = `clusters:
   shop: # the shop
@@ -107,4 +107,33 @@ test("a secret embedded in a URL, JSON text or command is detected", () => {
   }
   for (const text of ["/tokens?page=1", "/health?token=${TOKEN}", 'PGPASSWORD="$PW" psql'])
     assert.ok(!hasSecrets({ text }), text);
+});
+
+test("credentials in load balancer directives are masked in the configuration and in rendered files", () => {
+  for (const [prefix, secret] of [
+    ["  stats auth ", "admin:hunter"],
+    ["stats auth ", "admin:${PASSWORD:-hunter}"],
+    ["user bob insecure-password ", "hunter"],
+    ["user bob password ", "$6$hunter"],
+    ["tcp-check send AUTH\\ ", "hunter\\r\\n"],
+    ["http-request set-header Authorization ", '"Bearer hunter"'],
+    ["http-check send hdr X-Api-Key ", "hunter"],
+    ["proxy_set_header X-Auth-Token ", "hunter;"],
+    ["proxy_pass http://", "bob:hunter@web;"],
+    ["option httpchk GET /health?token=", "hunter&password=hunter"],
+  ]) {
+    const line = `${prefix}${secret}`;
+    assert.equal(maskLine(line), `${prefix}(secret)`);
+    assert.doesNotMatch(maskSecrets(`options: [${JSON.stringify(line)}]`, "key"), /hunter/);
+    assert.deepEqual(describeWithoutSecrets([line], ["balancers", "edge", "options"]), ["(secret)"]);
+  }
+  for (const line of [
+    "stats auth admin:${PASSWORD}",
+    "proxy_set_header Authorization $http_authorization;",
+    'proxy_set_header Authorization "";',
+    "http-request set-header X-Token %[var(txn.token)]",
+    "http-request set-header X-Forwarded-Proto https",
+    "server auth 10.0.0.1:80 check",
+  ])
+    assert.equal(maskLine(line), line);
 });
