@@ -1,5 +1,5 @@
 import { ClusterduckError } from "../../common/errors.js";
-import { counted } from "../../common/text/plural.js";
+import { impactText } from "../../common/display/balancer-text.js";
 import type { ApplyConfigResponse, BalancerChange } from "../../proto/gen/clusterduck/v1/control_pb.js";
 import { ApplyConfigResponseSchema } from "../../proto/gen/clusterduck/v1/control_pb.js";
 import { formatChange } from "../output/format-change.js";
@@ -113,23 +113,8 @@ export function printPlan(session: CliSession, plan: ApplyConfigResponse): void 
   });
 }
 
-/** Describes how the proxies would apply a change. `price` is the apply method, `patience` the drain timeout. */
 function formatImpact(change: BalancerChange, io: CliIo): string {
-  const { name, type, price, problems, connections, patience } = change;
-  if (price === "refused")
-    return paint(`! load balancer ${name} cannot be rendered: ${problems.join("; ")}\n`, "red", io);
-  if (price === "replaced")
-    return paint(
-      `! load balancer ${name} needs new proxies: stop the old ones and start ${type} with the new configuration file\n`,
-      "yellow",
-      io,
-    );
-  // For a template, the effect on open connections is unknown.
-  if (type === "template") return `> load balancer ${name}: rewrites its files and runs its reload command\n`;
-  const limit = patience === "" ? "or time out" : `for up to ${patience}`;
-  const effect =
-    price === "runtime"
-      ? "applies this at runtime; no connections are closed"
-      : `reloads; ${connections === 0n ? "open connections" : counted(Number(connections), "open connection")} may finish ${limit}`;
-  return `> load balancer ${name}: ${type} ${effect}\n`;
+  const line = `${impactText(change)}\n`;
+  if (change.price === "refused") return paint(`! ${line}`, "red", io);
+  return change.price === "replaced" ? paint(`! ${line}`, "yellow", io) : `> ${line}`;
 }

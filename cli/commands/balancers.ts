@@ -1,7 +1,8 @@
 import type { Command } from "commander";
 
+import { shortGeneration } from "../../common/display/balancer-text.js";
 import { BalancerSchema } from "../../proto/gen/clusterduck/v1/control_pb.js";
-import { BALANCER_LIST, BALANCER_STATS, shortGeneration, perProxy } from "../output/listings.js";
+import { BALANCER_LIST, BALANCER_STATS, perProxy } from "../output/listings.js";
 import { printData, printList, printOne } from "../output/print.js";
 import { balancerLines } from "./balancer-lines.js";
 import { defineBootstrap } from "./balancer-bootstrap.js";

@@ -2,6 +2,7 @@
 import { timestampMs } from "@bufbuild/protobuf/wkt";
 import type { Timestamp } from "@bufbuild/protobuf/wkt";
 
+import { shortGeneration } from "../../common/display/balancer-text.js";
 import { formatCause } from "../../common/display/cause-text.js";
 import { formatAge, formatDuration, formatOutage } from "../../common/text/duration.js";
 import { ABSTAIN_LEVEL } from "../../common/model/assignment.js";
@@ -27,9 +28,6 @@ import type { CliIo } from "../io.js";
 import { paint, paintState } from "./paint.js";
 import type { Listing } from "./print.js";
 
-/** Generation hashes are abbreviated to this many characters, like Git commit ids. */
-const GENERATION_LENGTH = 12;
-
 export function stateName(state: NodeState): string {
   return enumWord(NodeStateSchema, state);
 }
@@ -49,10 +47,6 @@ export function age(time: Timestamp | undefined, io: CliIo): string {
 
 export function formatValue(value: unknown): string {
   return typeof value === "string" ? value : JSON.stringify(value);
-}
-
-export function shortGeneration(generation: string): string {
-  return generation === "" ? "-" : generation.slice(0, GENERATION_LENGTH);
 }
 
 export const CLUSTER_LIST: Listing<typeof ClusterSummarySchema> = {

@@ -12,6 +12,7 @@ import type { Ballot, BallotEvidence } from "../../common/model/decision.js";
 import type { NodeRef } from "../../common/model/node.js";
 import type { Facts } from "../../common/model/observation.js";
 import type { TlsSource } from "../../common/tls/source.js";
+import type { RenderedHistory } from "../deliver/rendered-history.js";
 import type { BalancerSyncStatus } from "../deliver/sync-status.js";
 import type { FailoverManager } from "../failover/failover-manager.js";
 import type { Declarations } from "../fleet/declarations.js";
@@ -56,6 +57,7 @@ export type ControlContext = {
   /** Failures to resend alerts to Alertmanager. Absent if no resender is running. */
   readonly alerts?: Pick<AlertResender, "failures">;
   readonly balancers: BalancerLedger;
+  readonly renderedHistory: Pick<RenderedHistory, "generationsOf">;
   /** This coordinator's certificates. Null or absent if TLS is not configured. */
   readonly tls?: TlsSource | null;
   /** Parses a configuration as the daemon does. @throws ClusterduckError CONFIG_INVALID, listing every problem. */

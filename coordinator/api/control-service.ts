@@ -30,6 +30,7 @@ import { hostDrainMethods } from "./methods/host-drain-methods.js";
 import { incidentMethods } from "./methods/incident-methods.js";
 import { listEventsMethod } from "./methods/list-events-method.js";
 import { measurementsMethod } from "./methods/measurements-method.js";
+import { renderedConfigMethod } from "./methods/rendered-config-method.js";
 import { rollBackMethod } from "./methods/roll-back-method.js";
 import { runCheckMethod } from "./methods/run-check-method.js";
 import { runTriggerMethod } from "./methods/run-trigger-method.js";
@@ -138,6 +139,7 @@ export function controlService(context: ControlContext): BoundService {
       return {};
     },
 
+    getRenderedConfig: renderedConfigMethod(context),
     rollBackBalancer: rollBackMethod(context),
 
     ...failoverMethods(context),

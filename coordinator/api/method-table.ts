@@ -130,6 +130,10 @@ export const METHOD_TABLE: MethodTable = {
     get("/balancers", "List load balancers and their proxies", BALANCERS),
     get("/balancers/{name}", "Get a load balancer", { ...BALANCERS, isSingle: true }),
   ]),
+  // The handler requires the role for all clusters of the load balancer.
+  getRenderedConfig: local({ role: "viewer", scope: "visible", audit: "none" }, [
+    get("/balancers/{name}/rendered", "Get a load balancer's files and their diff, with secrets masked"),
+  ]),
   listCoordinators: leaderQuery({ role: "guest", scope: "visible", audit: "none" }, [
     get("/coordinators", "List coordinators", { unwrap: "coordinators" }),
   ]),

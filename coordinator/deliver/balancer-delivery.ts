@@ -27,6 +27,7 @@ import type { EnvoyService } from "./envoy/service.js";
 import { LOCAL_TARGET, uniqueProxyName } from "./sync-status.js";
 import type { BalancerSyncStatus, ProxySyncStatus } from "./sync-status.js";
 import type { DeliveryRecorder } from "./recorder.js";
+import type { RenderedHistory } from "./rendered-history.js";
 import type { ProxyRolloutState } from "./rollout-watch.js";
 import { ProxyDelivery, runsGeneration } from "./proxy-delivery.js";
 
@@ -41,6 +42,7 @@ export type BalancerDependencies = {
   readonly createApplier: ApplierFactory;
   readonly envoys: Pick<EnvoyService, "setBundles" | "retry" | "forget" | "statuses">;
   readonly recorder: DeliveryRecorder;
+  readonly history: Pick<RenderedHistory, "setWanted" | "remember">;
   /** Removes and returns the state that an agent reported before its proxy had a `ProxyDelivery`. */
   readonly takeReport: (balancer: string, agentId: string) => ApplyOutcome | undefined;
   /** Cancels pending updates of a local proxy. */
@@ -86,12 +88,11 @@ export class BalancerDelivery {
       this.#updateFencing(this.#fencing());
     }
     this.#deliver();
+    this.#recordHistory();
   }
 
   status(): BalancerSyncStatus {
-    // An operator requested the rollback, so the previous settings are the desired ones.
-    const isManualRollback = this.#rollout?.phase === "returned" && this.#rollout.reason === "";
-    const { rendered, refusals } = (isManualRollback ? this.#previous : null) ?? this.#current;
+    const { rendered, refusals } = this.#wanted();
     const proxies = this.#proxyStatuses();
     const unclaimed = proxies.length === 0 ? this.#noProxiesReason() : "";
     return {
@@ -122,6 +123,15 @@ export class BalancerDelivery {
         proxy: uniqueProxyName(target, coordinatorId),
         problem: health?.problem ?? "",
       }));
+  }
+
+  /** The generations that the proxies have applied. A follower knows those of remote proxies only from the log. */
+  runningGenerations(): readonly string[] {
+    const records = [...this.#deps.replica.state.deliveries.values()];
+    return [
+      ...records.filter(({ balancer }) => balancer === this.#config.name),
+      ...[...this.#targets.values()].map((target) => target.status()),
+    ].map(({ appliedGeneration }) => appliedGeneration);
   }
 
   /** The render errors of the new settings. Empty if there are none, or if the previous settings fail too. */
@@ -187,6 +197,23 @@ export class BalancerDelivery {
 
   close(): void {
     for (const target of this.#targets.values()) target.close();
+  }
+
+  #wanted(): BundleTracker {
+    // An operator requested the rollback, so the previous settings are the desired ones.
+    const isManualRollback = this.#rollout?.phase === "returned" && this.#rollout.reason === "";
+    return (isManualRollback ? this.#previous : null) ?? this.#current;
+  }
+
+  #recordHistory(): void {
+    const { history } = this.#deps;
+    for (const tracker of [this.#current, this.#previous]) {
+      if (tracker?.rendered == null) continue;
+      const { balancer, generation, files } = tracker.rendered;
+      const rendered = { balancer, generation, files, clusters: tracker.clusters };
+      if (tracker === this.#wanted()) history.setWanted(rendered);
+      else history.remember(rendered);
+    }
   }
 
   #proxyStatuses(): readonly ProxySyncStatus[] {

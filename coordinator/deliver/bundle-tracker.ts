@@ -8,6 +8,8 @@ export class BundleTracker {
   /** The last successful rendering, and its bundle. */
   rendered: Rendered | null = null;
   bundle: Bundle | null = null;
+  /** The clusters of the settings from which `rendered` was made. */
+  clusters: readonly string[] = [];
   /** The errors of the latest rendering. Empty if it succeeded. */
   refusals: readonly string[] = [];
 
@@ -26,6 +28,7 @@ export class BundleTracker {
     const before = this.rendered;
     this.refusals = [];
     this.rendered = rendering;
+    this.clusters = settings.clusters;
     const { balancer, generation, files } = rendering;
     if (this.bundle?.generation === generation) return "same";
     this.bundle = {

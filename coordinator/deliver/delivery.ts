@@ -11,6 +11,7 @@ import { hasInitialResults } from "./first-round.js";
 import type { BalancerSyncStatus } from "./sync-status.js";
 import { DeliveryRecorder } from "./recorder.js";
 import { clustersToRender } from "./clusters-to-render.js";
+import { RenderedHistory } from "./rendered-history.js";
 import { Rollouts } from "./rollouts.js";
 
 export type DeliveryOptions = Pick<
@@ -37,6 +38,7 @@ export function startDelivery(options: DeliveryOptions): Delivery {
 }
 
 export class Delivery {
+  readonly history = new RenderedHistory((name) => this.#balancers.get(name)?.runningGenerations() ?? []);
   readonly #options: DeliveryOptions;
   readonly #balancers = new Map<string, BalancerDelivery>();
   readonly #readyClusters = new Set<string>();
@@ -163,6 +165,7 @@ export class Delivery {
       // The proxies of a removed load balancer keep their last configuration.
       balancer.close();
       this.#options.envoys.forget(name);
+      this.history.forget(name);
       this.#balancers.delete(name);
     }
     for (const config of Object.values(balancers)) this.#updateBalancer(config);
@@ -228,6 +231,7 @@ export class Delivery {
       random: systemRandom,
       ...this.#options,
       recorder: this.#recorder,
+      history: this.history,
       takeReport: (balancer, agentId) => {
         const key = `${balancer}@${agentId}`;
         const report = this.#reports.get(key);

@@ -277,6 +277,7 @@ function controlContext(
       reload: (name) => delivery.reload(name),
       balancers: () => withProxiesOfPeers(syncStatuses(), { id, boot }, localProxies(), clock.monotonicMs()),
     },
+    renderedHistory: delivery.history,
     // Relative paths are resolved against the folder of this coordinator's own file.
     parseConfig: (yaml) =>
       parseConfigAsync(yaml, join(dirname(options.source?.path ?? ""), "configuration"), options.env),

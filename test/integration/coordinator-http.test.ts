@@ -251,6 +251,7 @@ function contextWithoutLeader(): ControlContext {
     } as unknown as ControlContext["replica"],
     fleet: { sessions: () => [] } as unknown as ControlContext["fleet"],
     balancers: { balancers: () => [], reload: () => false },
+    renderedHistory: { generationsOf: () => null },
     tier: {
       members: () => [],
       missingSummary: () => "",

@@ -6,7 +6,15 @@ import { formatAddress } from "../../../common/model/address.js";
 import type { BalancerSchema } from "../../../proto/gen/clusterduck/v1/control_pb.js";
 import { proxyHealthToWire } from "../../../common/wire/proxy-health.js";
 import type { ProxySyncStatus } from "../../deliver/sync-status.js";
+import type { RolloutRecord } from "../../state/model.js";
 import type { ControlContext } from "../context.js";
+
+const ROLLOUT_PHASES = {
+  canary: "canary",
+  everywhere: "monitoring",
+  settled: "complete",
+  returned: "rolledBack",
+} as const;
 
 /** Every configured load balancer, with the sync status of its proxies. */
 export function balancerViews(
@@ -17,6 +25,7 @@ export function balancerViews(
   const statuses = new Map(context.balancers.balancers().map((each) => [each.name, each]));
   return Object.values(context.replica.state.config.value.balancers).map((config) => {
     const status = statuses.get(config.name);
+    const rollout = context.replica.state.rollouts.get(config.name);
     return {
       name: config.name,
       type: config.type,
@@ -43,8 +52,18 @@ export function balancerViews(
       warnings: [...(status?.warnings ?? [])],
       deliver: config.deliver,
       admin: config.envoy?.admin == null ? "" : formatAddress({ kind: "tcp", ...config.envoy.admin }),
+      ...(rollout === undefined ? {} : { rollout: rolloutView(rollout) }),
     };
   });
+}
+
+function rolloutView({ revision, phase, canary, returned }: RolloutRecord) {
+  return {
+    revision: BigInt(revision),
+    phase: ROLLOUT_PHASES[phase],
+    canary,
+    rolledBackProxies: Object.keys(returned),
+  };
 }
 
 /** A file that was written does not count as acknowledged if the proxy is not running or failed to load it. */

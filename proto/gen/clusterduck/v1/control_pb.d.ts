@@ -2495,6 +2495,114 @@ export declare type ListBalancersResponse = Message<"clusterduck.v1.ListBalancer
 export declare const ListBalancersResponseSchema: GenMessage<ListBalancersResponse>;
 
 /**
+ * @generated from message clusterduck.v1.GetRenderedConfigRequest
+ */
+export declare type GetRenderedConfigRequest = Message<"clusterduck.v1.GetRenderedConfigRequest"> & {
+  /**
+   * @generated from field: string name = 1;
+   */
+  name: string;
+
+  /**
+   * The generation to compare with. Default: the one that was wanted before the last change.
+   *
+   * @generated from field: string from = 2;
+   */
+  from: string;
+
+  /**
+   * Read from this coordinator's local state without contacting the leader. The result may be stale.
+   *
+   * @generated from field: bool is_stale = 3;
+   */
+  isStale: boolean;
+};
+
+/**
+ * Describes the message clusterduck.v1.GetRenderedConfigRequest.
+ * Use `create(GetRenderedConfigRequestSchema)` to create a new message.
+ */
+export declare const GetRenderedConfigRequestSchema: GenMessage<GetRenderedConfigRequest>;
+
+/**
+ * @generated from message clusterduck.v1.GetRenderedConfigResponse
+ */
+export declare type GetRenderedConfigResponse = Message<"clusterduck.v1.GetRenderedConfigResponse"> & {
+  /**
+   * @generated from field: string name = 1;
+   */
+  name: string;
+
+  /**
+   * The wanted generation; empty if nothing has been rendered yet.
+   *
+   * @generated from field: string generation = 2;
+   */
+  generation: string;
+
+  /**
+   * @generated from field: string text = 3;
+   */
+  text: string;
+
+  /**
+   * The generation that the diff starts from; empty if there is none.
+   *
+   * @generated from field: string from = 4;
+   */
+  from: string;
+
+  /**
+   * "compared": `hunks` is the diff. "none": no change since this coordinator started. "unknown": this coordinator
+   * does not have the text of `from`. "tooLarge": too many lines differ.
+   *
+   * @generated from field: string comparison = 5;
+   */
+  comparison: string;
+
+  /**
+   * @generated from field: repeated clusterduck.v1.DiffHunk hunks = 6;
+   */
+  hunks: DiffHunk[];
+};
+
+/**
+ * Describes the message clusterduck.v1.GetRenderedConfigResponse.
+ * Use `create(GetRenderedConfigResponseSchema)` to create a new message.
+ */
+export declare const GetRenderedConfigResponseSchema: GenMessage<GetRenderedConfigResponse>;
+
+/**
+ * @generated from message clusterduck.v1.DiffHunk
+ */
+export declare type DiffHunk = Message<"clusterduck.v1.DiffHunk"> & {
+  /**
+   * The number of the hunk's first line in the older and in the newer text, counted from 1.
+   *
+   * @generated from field: uint32 old_start = 1;
+   */
+  oldStart: number;
+
+  /**
+   * @generated from field: uint32 new_start = 2;
+   */
+  newStart: number;
+
+  /**
+   * Each starts with "+" (added), "-" (removed) or a space (unchanged).
+   *
+   * @generated from field: repeated string lines = 3;
+   */
+  lines: string[];
+};
+
+/**
+ * Describes the message clusterduck.v1.DiffHunk.
+ * Use `create(DiffHunkSchema)` to create a new message.
+ */
+export declare const DiffHunkSchema: GenMessage<DiffHunk>;
+
+/**
  * @generated from message clusterduck.v1.ReloadBalancerRequest
  */
 export declare type ReloadBalancerRequest = Message<"clusterduck.v1.ReloadBalancerRequest"> & {
@@ -2627,6 +2735,13 @@ export declare type Balancer = Message<"clusterduck.v1.Balancer"> & {
    * @generated from field: string deliver = 9;
    */
   deliver: string;
+
+  /**
+   * The last change of the settings; unset if there is none that could be rolled back.
+   *
+   * @generated from field: clusterduck.v1.BalancerRollout rollout = 10;
+   */
+  rollout?: BalancerRollout | undefined;
 };
 
 /**
@@ -2634,6 +2749,46 @@ export declare type Balancer = Message<"clusterduck.v1.Balancer"> & {
  * Use `create(BalancerSchema)` to create a new message.
  */
 export declare const BalancerSchema: GenMessage<Balancer>;
+
+/**
+ * @generated from message clusterduck.v1.BalancerRollout
+ */
+export declare type BalancerRollout = Message<"clusterduck.v1.BalancerRollout"> & {
+  /**
+   * The configuration revision that changed the settings.
+   *
+   * @generated from field: uint64 revision = 1;
+   */
+  revision: bigint;
+
+  /**
+   * "canary": one proxy has the new settings. "monitoring": all have them, and a failure rolls them back. "complete".
+   * "rolledBack": all proxies are on the previous settings.
+   *
+   * @generated from field: string phase = 2;
+   */
+  phase: string;
+
+  /**
+   * The canary proxy; empty until one is chosen.
+   *
+   * @generated from field: string canary = 3;
+   */
+  canary: string;
+
+  /**
+   * The proxies that were rolled back individually.
+   *
+   * @generated from field: repeated string rolled_back_proxies = 4;
+   */
+  rolledBackProxies: string[];
+};
+
+/**
+ * Describes the message clusterduck.v1.BalancerRollout.
+ * Use `create(BalancerRolloutSchema)` to create a new message.
+ */
+export declare const BalancerRolloutSchema: GenMessage<BalancerRollout>;
 
 /**
  * The delivery status of one proxy.
@@ -4530,6 +4685,16 @@ export declare const ControlService: GenService<{
     methodKind: "unary";
     input: typeof ListBalancersRequestSchema;
     output: typeof ListBalancersResponseSchema;
+  },
+  /**
+   * Returns a load balancer's wanted files and their diff from an earlier generation, with secrets masked.
+   *
+   * @generated from rpc clusterduck.v1.ControlService.GetRenderedConfig
+   */
+  getRenderedConfig: {
+    methodKind: "unary";
+    input: typeof GetRenderedConfigRequestSchema;
+    output: typeof GetRenderedConfigResponseSchema;
   },
   /**
    * Resends a load balancer's configuration to all its proxies and reloads them, even if they are in sync.
