@@ -7,15 +7,16 @@ import { Sidebar } from "./layout/sidebar.js";
 import { IncidentLoader } from "./live/incidents.js";
 import { needsSignIn, status } from "./live/store.js";
 import { AgentsPage } from "./pages/agents/agents.js";
+import { BalancersPage } from "./pages/balancers/balancers.js";
 import { ClusterPage } from "./pages/cluster/cluster.js";
 import { ClustersPage } from "./pages/clusters.js";
+import { ConfigurationPage } from "./pages/configuration/configuration.js";
 import { CoordinatorsPage } from "./pages/coordinators/coordinators.js";
 import { EventsPage } from "./pages/events/events.js";
 import { IncidentsPage } from "./pages/incidents/incidents.js";
 import { NodePage } from "./pages/node/node.js";
 import { NotFoundPage } from "./pages/not-found.js";
 import { OverviewPage } from "./pages/overview/overview.js";
-import { ProxiesPage } from "./pages/proxies.js";
 import { TriggersPage } from "./pages/triggers/triggers.js";
 import { route } from "./router.js";
 
@@ -46,7 +47,7 @@ function CurrentPage() {
     case "node":
       return <NodePage key={`${current.cluster}/${current.addr}`} {...current} />;
     case "balancers":
-      return <ProxiesPage />;
+      return <BalancersPage />;
     case "triggers":
       return <TriggersPage />;
     case "agents":
@@ -58,6 +59,7 @@ function CurrentPage() {
     case "events":
       return <EventsPage />;
     case "configuration":
+      return <ConfigurationPage />;
     case "notFound":
       return <NotFoundPage />;
   }

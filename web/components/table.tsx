@@ -169,7 +169,9 @@ function Heading<Row>({ column, view }: { readonly column: Column<Row>; readonly
   );
 }
 
-function Pager<Row>({ view: { first, pageSize, total, setFirst } }: { readonly view: TableView<Row> }) {
+type PagerProps = { readonly view: Pick<TableView<unknown>, "first" | "pageSize" | "total" | "setFirst"> };
+
+export function Pager({ view: { first, pageSize, total, setFirst } }: PagerProps) {
   const last = Math.min(total, first + pageSize);
   return (
     <p class="tools pager">

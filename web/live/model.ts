@@ -1,6 +1,11 @@
 import type {
+  ApplyConfigResponse,
+  CompareConfigsResponse,
+  ConfigRevision,
   ExplainResponse,
   Failover as WireFailover,
+  GetConfigResponse,
+  GetRenderedConfigResponse,
   GetStatusResponse,
   Incident as WireIncident,
   Node as WireNode,
@@ -19,6 +24,12 @@ export type StatusJson = Json<GetStatusResponse>;
 export type ProblemJson = StatusJson["problems"][number];
 export type ClusterJson = StatusJson["clusters"][number];
 export type BalancerJson = StatusJson["balancers"][number];
+export type RenderedConfigJson = Json<GetRenderedConfigResponse>;
+export type ConfigJson = Json<GetConfigResponse>;
+export type ConfigRevisionJson = Json<ConfigRevision>;
+export type ConfigDiffJson = Json<CompareConfigsResponse>;
+export type ConfigChangeJson = ConfigDiffJson["changes"][number];
+export type ConfigPlanJson = Json<ApplyConfigResponse>;
 export type CoordinatorJson = StatusJson["coordinators"][number];
 export type AgentJson = StatusJson["agents"][number];
 export type NodeJson = Json<WireNode>;

@@ -1,0 +1,92 @@
+import { useEffect, useMemo, useState } from "preact/hooks";
+
+import { impactText } from "../../common/display/balancer-text.js";
+import { Badge } from "../components/badge.js";
+import { duckctlLine } from "../components/cli-command.js";
+import { Diff } from "../components/code.js";
+import { apiErrorText, apiSend } from "../live/api.js";
+import type { ConfigPlanJson } from "../live/model.js";
+import { hasRole } from "../live/permissions.js";
+import { changeLines } from "../text/diff-lines.js";
+import { Confirm, ReasonField } from "./confirm.js";
+import { openDialog } from "./dialogs.js";
+
+type Props = { readonly revision: number };
+
+/** Renders nothing unless the user is an admin. */
+export function RevertButton({ revision }: Props) {
+  if (!hasRole("admin")) return null;
+  return (
+    <button
+      type="button"
+      aria-label={`Revert to revision ${revision}`}
+      onClick={() => openDialog(<RevertDialog revision={revision} />)}
+    >
+      Revert
+    </button>
+  );
+}
+
+function RevertDialog({ revision }: Props) {
+  const path = `config/history/${revision}/revert`;
+  const [plan, setPlan] = useState<ConfigPlanJson | null>(null);
+  const [problem, setProblem] = useState("");
+  const [reason, setReason] = useState("");
+  useEffect(() => {
+    apiSend<ConfigPlanJson>(path, { isDryRun: true }).then(setPlan, (thrown) =>
+      setProblem(apiErrorText(thrown)),
+    );
+  }, [path]);
+  // The plan is valid only for the revision from which it was computed.
+  const ifRevision = plan?.revision;
+  const run = async (): Promise<string> => {
+    const applied = await apiSend<ConfigPlanJson>(path, { ifRevision, reason });
+    return `Reverted to revision ${revision}. The new revision is ${applied.revision}.`;
+  };
+  const options = [
+    ...(ifRevision === undefined ? [] : ["--if-revision", String(ifRevision)]),
+    ...(reason === "" ? [] : ["--reason", reason]),
+  ];
+  return (
+    <Confirm
+      title={`Revert to revision ${revision}`}
+      verb="Revert"
+      command={duckctlLine("config", "revert", String(revision), ...options)}
+      run={run}
+      isDangerous
+      isBlocked={plan === null || plan.changes.length === 0}
+    >
+      {problem !== "" && <p role="alert">{problem}</p>}
+      {plan === null ? (
+        problem === "" && <p class="quiet">Computing the changes …</p>
+      ) : (
+        <Consequences plan={plan} />
+      )}
+      <ReasonField onChange={setReason} />
+    </Confirm>
+  );
+}
+
+function Consequences({ plan: { changes, losses, balancers, warnings } }: { readonly plan: ConfigPlanJson }) {
+  const lines = useMemo(() => changeLines(changes), [changes]);
+  if (changes.length === 0) return <p>This revision has the same settings as the current one.</p>;
+  return (
+    <>
+      <p>These changes are applied as a new revision:</p>
+      <Diff label="Changes of the revert" lines={lines} />
+      {losses.length > 0 && (
+        <p>
+          <Badge tone="down">Removal</Badge> This removes {losses.join(", ")}.
+        </p>
+      )}
+      {balancers.map((change) => (
+        <p key={change.name}>{impactText(change).replace(/^./, (first) => first.toUpperCase())}.</p>
+      ))}
+      {warnings.map((warning) => (
+        <p key={warning}>
+          <Badge tone="degraded">Warning</Badge> {warning}
+        </p>
+      ))}
+    </>
+  );
+}
