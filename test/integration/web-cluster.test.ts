@@ -1,0 +1,178 @@
+/** The cluster page and the node actions in Chromium, against the demo of `npm start`. */
+import assert from "node:assert/strict";
+import type { Browser, Locator, Page } from "playwright-core";
+
+import { openPage, startBrowser } from "../support/browser.js";
+import { DEMO_PORTS, makeClone, startDemo } from "../support/demo.js";
+import { runDuckctl, succeed } from "../support/duckctl.js";
+import { longTest } from "../support/effort.js";
+import { freePortRange } from "../support/free-port.js";
+import { until } from "../support/until.js";
+
+const REDIS = "my_redis_cluster";
+const HTML = "<img src=x onerror=alert(1)>";
+
+longTest(
+  "an operator follows a Redis failover in the web UI and acts on it, and a viewer cannot",
+  async (t) => {
+    const { said } = await startDemo(t, await makeClone(t, await freePortRange(DEMO_PORTS)));
+    const find = (pattern: RegExp): string => pattern.exec(said)?.[1] ?? assert.fail(said);
+    const [address, server] = [find(/Web UI +(\S+)\//), find(/DUCK_SERVER=(\S+)/)];
+    const demo = { duckctl: (...args: readonly string[]) => runDuckctl(["-s", server, ...args]) };
+    const browser = await startBrowser(t);
+    const open = async (name: string, role: string, path: string) => {
+      const token = await succeed(demo, "access", "create", name, "--role", role);
+      return signIn(browser, `${address}${path}`, token.trim());
+    };
+    const [page, overview] = [
+      await open("alice", "operator", `/${REDIS}`),
+      await open("bob", "operator", "/"),
+    ];
+    const killed = find(/primary (127\.0\.0\.1:\d+)/);
+    await box(page, killed).getByText("primary", { exact: true }).waitFor();
+    await page.getByText("The best replica to promote is").waitFor();
+
+    // Both pages follow the failover without a reload.
+    process.kill(Number(find(/kill -9 (\d+) +# a replica is promoted/)), "SIGKILL");
+    await overview.getByRole("heading", { name: `${REDIS}: failed over from ${killed} to` }).waitFor();
+    await box(page, killed).getByText("former primary").waitFor();
+    const promoted = await primaryLink(page).innerText();
+    assert.notEqual(promoted, killed);
+    await page.getByRole("heading", { name: `Failover: ${killed} → ${promoted}` }).waitFor();
+    await page
+      .getByRole("list", { name: "Steps", exact: true })
+      .getByText(`${promoted} is the primary`)
+      .hover();
+    await page.getByRole("tooltip").getByText("Ended at").waitFor();
+    const replica = await page.locator(".topology .linked a").innerText();
+    await button(overview, "Acknowledge").waitFor();
+    await button(row(page, replica), "Promote").waitFor();
+
+    // The viewer sees the same incident and replica, but no buttons, and the API refuses.
+    const viewer = await open("carol", "viewer", "/");
+    const incident = viewer.getByRole("region", { name: /^Incident / }).first();
+    const id = (await incident.getAttribute("aria-label"))?.replace("Incident ", "");
+    assert.equal(await button(viewer, "Acknowledge").count(), 0);
+    await viewer.getByRole("table").getByRole("link", { name: REDIS }).click();
+    await row(viewer, replica).waitFor();
+    assert.equal(await viewer.getByRole("button", { name: /^(Promote|Drain|Add node)$/ }).count(), 0);
+    for (const path of [`incidents/${id}/ack`, `nodes/${REDIS}/${replica}/promote`]) {
+      const request = JSON.stringify({
+        method: "POST",
+        headers: { "content-type": "application/json" },
+        body: "{}",
+      });
+      assert.equal(
+        await viewer.evaluate(`fetch("/api/v1/${path}", ${request}).then(({ status }) => status)`),
+        403,
+      );
+    }
+    assert.deepEqual(
+      viewer.complaints.filter((line) => !/ 403 .*\/(ack|promote)$/.test(line)),
+      [],
+    );
+    await viewer.close();
+
+    await button(overview, "Acknowledge").click();
+    await button(overview.getByRole("dialog"), "Acknowledge").click();
+    await overview.getByText("Acknowledged by").first().waitFor();
+    assert.deepEqual(overview.complaints, []);
+    await overview.close();
+
+    await promote(page, replica, promoted);
+    await page.getByRole("heading", { name: `Switchover: ${promoted} → ${replica}` }).waitFor();
+    await page.locator(".topology .linked").getByRole("link", { name: promoted }).waitFor();
+    await page.getByLabel("Failover to show").selectOption({ index: 2 });
+    await page.getByRole("heading", { name: `Failover: ${killed} → ${promoted}` }).waitFor();
+
+    await page.getByLabel("State", { exact: true }).selectOption("down");
+    await row(page, replica).waitFor({ state: "detached" });
+    await row(page, killed).getByRole("link", { name: "Why?" }).waitFor();
+
+    await page.goto(`${address}/web`);
+    await drainAndEnable(page);
+    // On a busy machine, the coordinator may refuse an attempt to promote.
+    assert.deepEqual(
+      page.complaints.filter((line) => !/ (409|503) .*\/promote$/.test(line)),
+      [],
+    );
+  },
+);
+
+/** Tries again if the coordinator refuses, which it does while the replica is not in sync. */
+async function promote(page: Page, replica: string, oldPrimary: string): Promise<void> {
+  const dialog = page.getByRole("dialog");
+  const refusal = dialog.getByRole("alert");
+  const isRefusedBefore = async (success: Locator): Promise<boolean> => {
+    await success.or(refusal).first().waitFor();
+    if (!(await refusal.isVisible())) return false;
+    await button(dialog, "Cancel").click();
+    return true;
+  };
+  await until(async () => {
+    await button(row(page, replica), "Promote").click();
+    if (await isRefusedBefore(dialog.getByText(`${replica} replaces ${oldPrimary} as the primary`)))
+      return false;
+    await button(dialog, `duckctl nodes promote ${REDIS} ${replica}`).waitFor();
+    await button(dialog, "Promote").click();
+    return !(await isRefusedBefore(primaryLink(page).filter({ hasText: replica })));
+  }, `the promotion of ${replica}`);
+  await dialog.waitFor({ state: "hidden" });
+}
+
+/** Drains both nodes of the cluster "web". The second needs the cluster name, because no node would remain. */
+async function drainAndEnable(page: Page): Promise<void> {
+  const dialog = page.getByRole("dialog");
+  const nodes = page.getByRole("table", { name: "Nodes" });
+  await page.getByText("All 2 nodes are healthy.").waitFor();
+  await button(nodes, "Drain").first().click();
+  await dialog.getByText("This leaves 1 of 2 nodes of web in rotation.").waitFor();
+  await dialog.getByLabel("Reason").fill(HTML);
+  await dialog.getByText(`--reason '${HTML}'`).waitFor();
+  await button(dialog, "Drain").click();
+  await nodes.getByText(HTML).waitFor();
+  assert.equal(await page.locator("main img").count(), 0);
+
+  await button(nodes, "Drain").click();
+  await dialog.getByLabel("Type the cluster name").fill("wrong");
+  await button(dialog, "Drain").click();
+  assert.equal(await dialog.locator("input:invalid").count(), 1);
+  await dialog.getByLabel("Type the cluster name").fill("web");
+  await button(dialog, "Drain").click();
+  await page.getByText("All nodes are set aside.").waitFor();
+
+  await page.getByLabel("Filter nodes").fill("onerror");
+  await nodes.getByRole("row").nth(2).waitFor({ state: "detached" });
+  await button(nodes, "Enable").click();
+  await button(dialog, "Enable").click();
+  await page.getByText("No matching nodes.").waitFor();
+}
+
+async function signIn(browser: Browser, address: string, token: string) {
+  const page = await openPage(browser, address);
+  page.setDefaultTimeout(60_000);
+  await button(page.locator(".session"), "Sign in").click();
+  await page.getByLabel("Access token").fill(token);
+  await page.keyboard.press("Enter");
+  await button(page, "Sign out").waitFor();
+  return page;
+}
+
+function button(scope: Page | Locator, name: string): Locator {
+  return scope.getByRole("button", { name, exact: true });
+}
+
+function row(page: Page, addr: string): Locator {
+  return page.getByRole("row").filter({ has: page.getByRole("link", { name: addr, exact: true }) });
+}
+
+/** A node of the replication diagram. */
+function box(page: Page, addr: string): Locator {
+  return page
+    .locator(".topology .server")
+    .filter({ has: page.getByRole("link", { name: addr, exact: true }) });
+}
+
+function primaryLink(page: Page): Locator {
+  return page.locator(".topology .root a");
+}
