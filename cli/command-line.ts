@@ -9,7 +9,7 @@ import { EXIT, exitCodeOf } from "../common/exit-code.js";
 import type { CliIo } from "./io.js";
 import { DEFAULT_SERVER, durationOption, optionWarnings } from "./input/options.js";
 import { sanitizedIo } from "./output/sanitize.js";
-import { FORMATS } from "./output/format.js";
+import { CSV_FORMAT, FORMATS } from "./output/format.js";
 import type { Format } from "./output/format.js";
 import type { GlobalOptions } from "./client/session.js";
 
@@ -94,8 +94,8 @@ export function buildProgram(context: CommandContext, writeErr: CliIo["err"] = c
     .option("--context <name>", "saved connection settings (default: DUCK_CONTEXT, then the current context)")
     .option("--stale", "allow stale data: read from the coordinator without contacting the leader")
     .addOption(
-      new Option("-o, --output <format>", "output format")
-        .choices(FORMATS)
+      new Option("-o, --output <format>", "output format; csv only for uptime")
+        .choices([...FORMATS, CSV_FORMAT])
         .default(defaultFormat(io), "DUCK_OUTPUT, then table"),
     )
     .addOption(
@@ -131,11 +131,22 @@ export function buildProgram(context: CommandContext, writeErr: CliIo["err"] = c
   program.hook("preAction", async (_program, command) => {
     rejectEmptyArguments(command);
     for (const warning of optionWarnings(command)) io.err(`warning: ${warning}\n`);
-    if (program.opts<{ output: Format }>().output !== "yaml") return;
+    const { output } = program.opts<{ output: string }>();
+    if (output === CSV_FORMAT) assertPrintsCsv(command);
+    if (output !== "yaml") return;
     const { prepareYaml } = await import("./output/print.js");
     await prepareYaml();
   });
   return program;
+}
+
+/** @throws ClusterduckError INVALID_ARGUMENT */
+function assertPrintsCsv(command: Command): void {
+  if (["uptime", "help", COMPLETE_COMMAND].includes(command.name())) return;
+  throw new ClusterduckError(
+    "INVALID_ARGUMENT",
+    `Only duckctl uptime prints CSV: use --output with one of ${FORMATS.join(", ")}`,
+  );
 }
 
 /** Free-text options, which may be empty. */

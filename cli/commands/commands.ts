@@ -39,6 +39,11 @@ const GROUPS: Readonly<Record<string, readonly CommandStub[]>> = {
       load: async () => (await import("./online-commands.js")).addIncidentCommands,
     },
     {
+      usage: "uptime [cluster]",
+      description: "show the availability of clusters and nodes",
+      load: async () => (await import("./online-commands.js")).defineUptime,
+    },
+    {
       usage: "checks",
       alias: "check",
       description: "list and run health checks",

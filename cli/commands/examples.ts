@@ -24,6 +24,10 @@ export const EXAMPLES: Readonly<Record<string, readonly Example[]>> = {
     ["One cluster in the last hour", "duckctl events --cluster web --since 1h"],
     ["Follow failovers as JSON", "duckctl events -f --type failover -o json"],
   ],
+  "duckctl uptime": [
+    ["All clusters in the last week", "duckctl uptime --since 7d"],
+    ["One month for a spreadsheet", "duckctl uptime web --since 2026-03-01 --until 2026-04-01 -o csv"],
+  ],
   "duckctl wait": [
     ["Until all nodes are healthy", "duckctl wait nodes web --for healthy --timeout 1m"],
     ["Until all proxies are in sync", "duckctl wait balancers"],

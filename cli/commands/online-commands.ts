@@ -14,3 +14,4 @@ export * from "./legacy-commands.js";
 export * from "./status.js";
 export * from "./tokens.js";
 export * from "./triggers.js";
+export * from "./uptime.js";

@@ -1,5 +1,6 @@
 import { assertCanListen } from "../../common/grpc/server.js";
 import type { Clock } from "../../common/async/clock.js";
+import { raceDeadline } from "../../common/async/deadline.js";
 import { openTlsSource } from "../../common/tls/source.js";
 import type { TlsSource } from "../../common/tls/source.js";
 import { VERSION } from "../../common/version.js";
@@ -9,6 +10,8 @@ import { openReplica } from "../replica/log-replica.js";
 import type { OpenReplica } from "../replica/replica.js";
 import { readSkippedEntries } from "../replica/skipped-entries.js";
 import type { ReplicatedLog } from "../log/replicated-log.js";
+import { contactFile } from "../members/contact-file.js";
+import { GapRecorder } from "../members/gap-recorder.js";
 import { openLog } from "../members/open-log.js";
 import type { OpenedLog } from "../members/open-log.js";
 import { memberRosterOf } from "../members/member-roster.js";
@@ -27,9 +30,13 @@ export type OpenedState = {
   readonly membership: OpenedLog["tier"];
   readonly replica: OpenReplica;
   readonly watch: TierWatch;
+  readonly gaps: Pick<GapRecorder, "unconfirmedSinceMs">;
   /** The clock for decisions. See `leaderClock`. */
   readonly clock: Clock;
 };
+
+/** How long a standalone coordinator's start waits for the commit of the time during which it was stopped. */
+const GAP_COMMIT_WAIT_MS = 3_000;
 
 /** Opens the credentials, the log and the replicated state. @throws ClusterduckError if one of them fails. */
 export async function openState(options: CoordinatorOptions, closers: Closers): Promise<OpenedState> {
@@ -99,5 +106,19 @@ export async function openState(options: CoordinatorOptions, closers: Closers): 
   });
   closers.add(() => watch.close());
   const decisionClock = leaderClock(steady, () => replica.state.atMs);
-  return { tls, passphrase, log, membership, replica, watch, clock: decisionClock };
+  const store = contactFile(config.dataDir);
+  const gaps = new GapRecorder({
+    id: config.id,
+    log,
+    replica,
+    watch,
+    commits,
+    store,
+    stored: await store.read(),
+    clock: decisionClock,
+    logger: logger.child("tier"),
+  });
+  closers.add(() => gaps.close());
+  if (membership === null) await raceDeadline(clock, GAP_COMMIT_WAIT_MS, gaps.record(), null);
+  return { tls, passphrase, log, membership, replica, watch, gaps, clock: decisionClock };
 }

@@ -269,6 +269,7 @@ function controlContext(
     declarations,
     schedule,
     knowledge: decisions,
+    unconfirmedSinceMs: () => opened.gaps.unconfirmedSinceMs(),
     measurements: loops.measurements,
     failovers,
     readiness: loops.readiness,

@@ -29,8 +29,14 @@ const DAY_MS = 86_400_000;
 /** Rounds of activity per simulated day. */
 const ROUNDS = 6;
 const OUTPUT = "The mail server did not answer\n".repeat(600);
-/** These collections keep expired records for weeks, so they still grow during the month. */
-const LISTED_FOR_WEEKS: ReadonlySet<string> = new Set(["accessTokens", "joinTokens", "revokedSessions"]);
+/** These collections keep old records for weeks, so they still grow during the month. */
+const LISTED_FOR_WEEKS: ReadonlySet<string> = new Set([
+  "accessTokens",
+  "joinTokens",
+  "revokedSessions",
+  "nodeAvailability",
+  "clusterAvailability",
+]);
 
 test("after a month the state is no larger than after three days", () => {
   const fleet = new Fleet();
@@ -46,6 +52,9 @@ test("after a month the state is no larger than after three days", () => {
   });
   const sum = (sizes: ReadonlyMap<string, number>): number => [...sizes.values()].reduce((a, b) => a + b, 0);
   assert.deepEqual(grown, []);
+  const { nodes, config, nodeAvailability, clusterAvailability } = fleet.state;
+  assert.ok([...nodeAvailability.keys()].every((key) => nodes.has(key)));
+  assert.ok([...clusterAvailability.keys()].every((name) => name in config.value.clusters));
   assert.ok(sum(late) <= sum(early) * 1.1, `${sum(early)} to ${sum(late)} bytes`);
 });
 

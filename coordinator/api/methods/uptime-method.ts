@@ -19,7 +19,7 @@ import { requireFeature } from "../rpc/feature-gate.js";
 import { clusterFilter } from "../rpc/lookup.js";
 import { syncUnlessStale } from "../rpc/read-barrier.js";
 
-export const MAX_UPTIME_BUCKETS = 200;
+const MAX_UPTIME_BUCKETS = 200;
 /** Rows times buckets. This many take about 6 MB as JSON. */
 const MAX_RESPONSE_BUCKETS = 60_000;
 

@@ -5,7 +5,7 @@ import type { ApplyContext } from "../context.js";
 import type { CommandResult, StateView } from "../model.js";
 
 /** A shorter time without a leader counts as a normal election. */
-const OUTAGE_MIN_MS = 5_000;
+export const OUTAGE_MIN_MS = 5_000;
 /** Entries in flight may still be committed this long after the last contact with a leader. */
 const IN_FLIGHT_GRACE_MS = 2_000;
 
