@@ -28,7 +28,7 @@ test("a node's outage survives a restart of the coordinator, whose own downtime 
   atEnd(t, () => Promise.all([kept.stop(), killed.stop()]).then(() => undefined));
   const nodes = JSON.stringify([kept.addr, killed.addr]);
   const yaml = coordinatorYaml(
-    `clusters: {web: {type: http, nodes: ${nodes}, health_checks: [{type: http, every: 200ms, timeout: 30s}]}}`,
+    `clusters: {web: {type: tcp, nodes: ${nodes}, health_checks: [{type: tcp, every: 200ms, timeout: 500ms}]}}`,
   );
   let coordinator = await startCoordinatorProgram(t, yaml);
   const duckctl = (...args: readonly string[]) =>
@@ -46,7 +46,8 @@ test("a node's outage survives a restart of the coordinator, whose own downtime 
   await killed.stop();
   await until(async () => rowOf(await report(), killed).time.downMs > 0, "the outage is recorded");
   const before = await report();
-  await coordinator.program.stop();
+  coordinator.program.signal("SIGTERM");
+  await coordinator.program.ended;
   const stoppedAt = new Date().toISOString();
   await until(() => Date.now() > Date.parse(stoppedAt) + 200, "the coordinator has been stopped for a while");
   const restartedAt = new Date().toISOString();
