@@ -17,7 +17,9 @@ import { runOwnerOf } from "../members/identity.js";
 import type { OwnIdentity } from "../members/identity.js";
 import { FleetServer } from "../fleet/agent-streams.js";
 import { Declarations } from "../fleet/declarations.js";
+import { realDisk } from "../log/storage/disk.js";
 import { MeasurementStore } from "../measurements/measurement-store.js";
+import { MeasurementUpkeep } from "../measurements/upkeep.js";
 import { Readiness } from "../readiness/readiness.js";
 import { primariesSource } from "../sentinel/primaries-source.js";
 import { RedisClusters } from "../sentinel/redis-clusters.js";
@@ -69,6 +71,8 @@ export function startControlLoops(parts: ControlLoopOptions, closers: Closers): 
   const { random, logger, file } = options;
   const { coordinator: config, agent: agentConfig } = file.config;
   const { log, replica, clock } = opened;
+  // Started first, so that its last save comes after everything that is more urgent at a stop.
+  const measurements = startMeasurements(parts, closers);
   const declarations = new Declarations({
     replica,
     log,
@@ -85,7 +89,6 @@ export function startControlLoops(parts: ControlLoopOptions, closers: Closers): 
   const fleet = startFleet(parts, declarations, redisClusters, services);
   closers.add(() => fleet.close());
 
-  const measurements = new MeasurementStore(replica, clock);
   closers.add(fleet.listen({ onReports: (agentId, reports) => measurements.record(agentId, reports) }));
   const ownObserverId = coordinatorObserverId(config.id);
   const schedule = createSchedule({
@@ -190,6 +193,21 @@ export function startControlLoops(parts: ControlLoopOptions, closers: Closers): 
     readiness,
     redisClusters,
   };
+}
+
+function startMeasurements({ options, opened }: ControlLoopOptions, closers: Closers): MeasurementStore {
+  const { replica, clock } = opened;
+  const store = new MeasurementStore(replica, clock);
+  const upkeep = new MeasurementUpkeep({
+    store,
+    replica,
+    disk: realDisk,
+    directory: options.file.config.coordinator.dataDir,
+    clock,
+    logger: options.logger.child("measurements"),
+  });
+  closers.add((outcome) => upkeep.close(outcome));
+  return store;
 }
 
 function startFleet(
