@@ -26,7 +26,7 @@ clusters:
   events:
     type: http
     nodes: [{addr: "${addr}", rack: "${markup("attribute")}"}]
-    health_checks: [{type: http, url: /, every: 200ms, timeout: 30s, expect: {body: fine}}]
+    health_checks: [{type: http, url: /, every: 200ms, timeout: 30s, expect_body: fine}]
 `,
   });
   atEnd(t, () => tier.stop());
