@@ -18,7 +18,8 @@ longTest("an operator follows an outage through the Incidents, Events and Node p
   const addr = `127.0.0.1:${port}`;
   const server = createServer((_request, response) => response.end(body)).listen(port, "127.0.0.1");
   await once(server, "listening");
-  atEnd(t, () => void server.close().closeAllConnections());
+  const stopServer = (): void => server.close().closeAllConnections();
+  atEnd(t, stopServer);
   const tier = await startTestTier({
     yaml: `
 clusters:
@@ -48,23 +49,26 @@ clusters:
     await title("Node not found");
     await page.goto(`${origin}/events/${addr}`);
     await title(addr);
-    await page.getByText(`${addr} is healthy (since`).waitFor();
+    await page.getByText(`${addr} is healthy (since`).first().waitFor();
     await card("Attributes").getByText("Sign in to see attributes").waitFor();
   });
 
   await t.test("the node page explains a failure as it happens", async () => {
     body = markup("error");
+    await rows("Latest check results").getByText(markup("error")).waitFor();
+    await rows("Recent checks").getByText("bad body").first().waitFor();
+    await assertNoMarkup();
+
+    // A new leader waits for three check timeouts before it acts on a failure, unless the failure is conclusive.
+    stopServer();
 
     const decision = page.getByRole("article");
     await decision.getByText("down", { exact: true }).first().waitFor();
     await decision.getByText("Coordinator votes: 1 of 1").waitFor();
-    await rows("Latest check results").getByText(markup("error")).waitFor();
-    await rows("Recent checks").getByText("bad body").first().waitFor();
     await card("Availability")
       .getByRole("img", { name: /unavailable for/ })
       .waitFor();
     await card("Check latency").getByText("p99").waitFor();
-    await assertNoMarkup();
 
     await rows("Decision history").last().getByRole("link").click();
     await card("Earlier decision").getByText("healthy", { exact: true }).first().waitFor();

@@ -1,5 +1,5 @@
 import { ApiError, apiErrorText, apiGet } from "./api.js";
-import type { History, NodeJson, UiSession, StatusJson } from "./model.js";
+import type { NodeJson, UiSession, StatusJson } from "./model.js";
 import * as store from "./store.js";
 
 /*
@@ -34,13 +34,12 @@ export async function syncStore(): Promise<void> {
 async function loadFullState(): Promise<void> {
   for (;;) {
     try {
-      const [status, nodes, histories, session] = await Promise.all([
+      const [status, nodes, session] = await Promise.all([
         apiGet<StatusJson>("status"),
         apiGet<readonly NodeJson[]>("nodes"),
-        apiGet<readonly History[]>("history"),
         apiGet<UiSession>("session"),
       ]);
-      store.resetStore({ status, nodes, histories });
+      store.resetStore({ status, nodes });
       store.session.value = session;
       store.needsSignIn.value = false;
       store.loadProblem.value = "";

@@ -46,22 +46,6 @@ export type MeasurementPointJson = MeasurementsResponseJson["clusters"][number][
 export type Event = CloudEvent;
 export type ExplainJson = Json<ExplainResponse>;
 
-/** A node's state from the time `at` onward. */
-export type NodeChange = {
-  readonly at: string;
-  readonly state: string;
-  /** The operator's override, or empty. */
-  readonly overlay: string;
-  readonly cutIndex: number;
-};
-
-/** A node's state changes, oldest first. The first entry is its state at the start of the retained history. */
-export type History = {
-  readonly cluster: string;
-  readonly addr: string;
-  readonly changes: readonly NodeChange[];
-};
-
 export function keyOf({ cluster, addr }: { readonly cluster: string; readonly addr: string }): string {
   return `${cluster}/${addr}`;
 }

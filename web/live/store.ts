@@ -3,7 +3,7 @@ import type { Signal } from "@preact/signals";
 
 import { groupBy } from "../../common/group-by.js";
 import { keyOf } from "./model.js";
-import type { ClusterJson, NodeChange, Event, History, NodeJson, UiSession, StatusJson } from "./model.js";
+import type { ClusterJson, Event, NodeJson, UiSession, StatusJson } from "./model.js";
 
 /* The web UI's state. Each node has its own signal, so that a change to one node re-renders only its row. */
 
@@ -13,7 +13,6 @@ export const clusterNames = computed<ReadonlySet<string>>(
 );
 export const session = signal<UiSession>({ name: "", role: "guest", clusters: null });
 export const nodes = signal<ReadonlyMap<string, Signal<NodeJson>>>(new Map());
-export const histories = signal<ReadonlyMap<string, Signal<History>>>(new Map());
 /** True if the coordinator requires sign-in before it shows anything. */
 export const needsSignIn = signal(false);
 /** The latest log index that the store reflects. */
@@ -56,7 +55,7 @@ export const noLeaderSinceMs = computed(() => {
   const sinceMs = Date.parse(status.value.asOf);
   return liveClockMs.value - sinceMs < SILENCE_MS ? null : sinceMs;
 });
-/** The time up to which the data is current, by the coordinator's clock. Timelines and ages stop here. */
+/** The time up to which the data is current, by the coordinator's clock. Ages stop here. */
 export const nowMs = computed(() => noLeaderSinceMs.value ?? liveClockMs.value);
 /** How far the coordinator's clock is ahead of the browser's. */
 let skewMs = 0;
@@ -97,57 +96,29 @@ export type StoreUpdate = {
 export function resetStore(loaded: {
   readonly status: StatusJson;
   readonly nodes: readonly NodeJson[];
-  readonly histories: readonly History[];
 }): void {
   batch(() => {
     status.value = loaded.status;
     appliedIndex.value = loaded.status.appliedIndex;
     nodes.value = new Map(loaded.nodes.map((node) => [keyOf(node), signal(node)]));
-    histories.value = new Map(loaded.histories.map((history) => [keyOf(history), signal(history)]));
   });
 }
 
-export function applyUpdate({
-  index: logIndex,
-  at: atIso,
-  events,
-  nodes: changed,
-  removed,
-}: StoreUpdate): void {
+export function applyUpdate({ index: logIndex, events, nodes: changed, removed }: StoreUpdate): void {
   // Already applied: resent after a reconnect, or included in the initial load.
   if (logIndex <= appliedIndex.value) return;
   batch(() => {
     appliedIndex.value = logIndex;
     if (events.some(({ type }) => /^(run\.|delivery\.|failover$)/.test(type))) effectsIndex.value = logIndex;
-    if (removed.length > 0) {
-      nodes.value = without(nodes.value, removed.map(keyOf));
-      histories.value = without(histories.value, removed.map(keyOf));
-    }
+    if (removed.length > 0) nodes.value = without(nodes.value, removed.map(keyOf));
     const added = changed.filter((node) => !nodes.value.has(keyOf(node)));
     for (const node of changed) {
       const known = nodes.value.get(keyOf(node));
       if (known !== undefined) known.value = node;
-      appendHistory(node, { at: atIso, state: node.state, overlay: node.overlay, cutIndex: node.cutIndex });
     }
     if (added.length > 0)
       nodes.value = new Map([...nodes.value, ...added.map((node) => [keyOf(node), signal(node)] as const)]);
   });
-}
-
-/** Bounds each node's history, so that a tab that stays open does not leak memory. */
-const CHANGES_MAX = 500;
-
-function appendHistory(node: NodeJson, latest: NodeChange): void {
-  const known = histories.value.get(keyOf(node));
-  const { cluster, addr } = node;
-  if (known === undefined) {
-    const history = signal<History>({ cluster, addr, changes: [latest] });
-    histories.value = new Map([...histories.value, [keyOf(node), history]]);
-    return;
-  }
-  const last = known.value.changes.at(-1);
-  if (last?.state === latest.state && last.overlay === latest.overlay) return;
-  known.value = { cluster, addr, changes: [...known.value.changes, latest].slice(-CHANGES_MAX) };
 }
 
 function without<Value>(

@@ -1,8 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
-import { currentState } from "../timeline/lane.js";
-import { labelAge, laneNote, nodeLabel } from "./node-label.js";
+import { labelAge, nodeLabel, nodeTone } from "./node-label.js";
 
 const NOW_MS = Date.parse("2026-03-05T03:10:00");
 const before = (minutes: number): string => new Date(NOW_MS - minutes * 60_000).toISOString();
@@ -12,25 +11,24 @@ const HEALTHY = {
   since: before(1),
   rotationRule: "state",
   rotationSince: before(9),
-  rotationUntil: null,
 };
+const describe = (node: typeof HEALTHY): readonly string[] => [
+  nodeLabel(node),
+  labelAge(node, NOW_MS),
+  nodeTone(node),
+];
 
-test("a healthy node under flap damping is labelled as flapping, with the end time", () => {
-  const damped = { ...HEALTHY, rotationRule: "damping", rotationUntil: before(-3) };
-
-  assert.deepEqual(
-    [nodeLabel(damped), labelAge(damped, NOW_MS), currentState(damped)],
-    ["flapping", "9 min", "degraded"],
-  );
-  assert.equal(laneNote(damped, NOW_MS), "flapping, out until 03:13:00");
-  assert.equal(laneNote({ ...damped, rotationUntil: null }, NOW_MS), "flapping for 9 min");
+test("a healthy node under flap damping is labelled as flapping", () => {
+  assert.deepEqual(describe({ ...HEALTHY, rotationRule: "damping" }), ["flapping", "9 min", "degraded"]);
 });
 
 test("other nodes are labelled with their override or their state", () => {
-  assert.deepEqual(
-    [nodeLabel(HEALTHY), laneNote(HEALTHY, NOW_MS), currentState(HEALTHY)],
-    ["healthy", "healthy for 1 min", "healthy"],
-  );
-  assert.equal(laneNote({ ...HEALTHY, overlay: "drain" }, NOW_MS), "drain for 9 min");
-  assert.equal(laneNote({ ...HEALTHY, state: "down", rotationRule: "damping" }, NOW_MS), "down for 1 min");
+  assert.deepEqual(describe(HEALTHY), ["healthy", "1 min", "healthy"]);
+  assert.deepEqual(describe({ ...HEALTHY, overlay: "drain" }), ["drain", "9 min", "maintenance"]);
+  assert.deepEqual(describe({ ...HEALTHY, overlay: "spare" }), ["spare", "9 min", "healthy"]);
+  assert.deepEqual(describe({ ...HEALTHY, state: "down", rotationRule: "damping" }), [
+    "down",
+    "1 min",
+    "down",
+  ]);
 });

@@ -1,16 +1,23 @@
 import type { Tone } from "../components/badge.js";
 import type { NodeJson } from "../live/model.js";
-import { isFlapping } from "../timeline/lane.js";
-import { clockTime, timeSpan } from "./time.js";
+import { timeSpan } from "./time.js";
 
-type LabelFields = Pick<
-  NodeJson,
-  "state" | "overlay" | "since" | "rotationRule" | "rotationSince" | "rotationUntil"
->;
+type LabelFields = Pick<NodeJson, "state" | "overlay" | "since" | "rotationRule" | "rotationSince">;
 
 /** The colour of a node state. */
 export function stateTone(state: string): Tone {
   return state === "healthy" || state === "degraded" || state === "down" ? state : "unknown";
+}
+
+/** The colour of a node's label. A spare has the colour of its state. */
+export function nodeTone(node: LabelFields): Tone {
+  if (node.overlay !== "" && node.overlay !== "spare") return "maintenance";
+  return isFlapping(node) ? "degraded" : stateTone(node.state);
+}
+
+/** Whether flap damping keeps a healthy node out of rotation. */
+export function isFlapping({ state, overlay, rotationRule }: LabelFields): boolean {
+  return overlay === "" && state === "healthy" && rotationRule === "damping";
 }
 
 /** A node's label: its override, else "flapping" under flap damping, else its state. */
@@ -22,13 +29,4 @@ export function nodeLabel(node: LabelFields): string {
 export function labelAge(node: LabelFields, nowMs: number): string {
   const atIso = node.overlay !== "" || isFlapping(node) ? node.rotationSince : node.since;
   return atIso === null ? "" : timeSpan(nowMs - Date.parse(atIso));
-}
-
-/** The short note beside a node's timeline lane. */
-export function laneNote(node: LabelFields, nowMs: number): string {
-  if (isFlapping(node) && node.rotationUntil !== null)
-    return `flapping, out until ${clockTime(node.rotationUntil, nowMs)}`;
-  const label = nodeLabel(node);
-  const age = labelAge(node, nowMs);
-  return age === "" ? label : `${label} for ${age}`;
 }

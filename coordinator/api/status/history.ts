@@ -5,7 +5,7 @@ import type { EventRecord, NodeRecord, StateView } from "../../state/model.js";
 import { countUpTo } from "../events/event-cursor.js";
 import { nodesInOrder } from "../rpc/lookup.js";
 
-/** One node's state history, for the timeline of the web UI. Times are in ISO 8601. */
+/** One node's state history, for `GET /api/v1/history`. Times are in ISO 8601. */
 export type NodeTimeline = {
   readonly cluster: string;
   readonly addr: string;

@@ -1,11 +1,13 @@
 /** The order, the filters and the texts of the node table. Pure. */
+import type { Tone } from "../../components/badge.js";
 import type { NodeJson } from "../../live/model.js";
-import { nodeLabel } from "../../text/node-label.js";
-import { currentState, DISPLAY_STATES, isFlapping } from "../../timeline/lane.js";
+import { isFlapping, nodeLabel, nodeTone } from "../../text/node-label.js";
+
+const WORST_FIRST: readonly Tone[] = ["down", "degraded", "unknown", "maintenance", "healthy"];
 
 /** Lowest for the worst state. */
 export function severityRank(node: NodeJson): number {
-  return -DISPLAY_STATES.indexOf(currentState(node));
+  return WORST_FIRST.indexOf(nodeTone(node));
 }
 
 export function isUnhealthy(node: NodeJson): boolean {

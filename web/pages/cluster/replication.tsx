@@ -1,11 +1,12 @@
 import { lagText } from "../../charts/measurement-cards.js";
 import { Card } from "../../components/card.js";
-import { NodeBadge, nodeTone } from "../../components/node-badge.js";
+import { NodeBadge } from "../../components/node-badge.js";
 import { naturalOrder } from "../../components/table.js";
 import { ClockTime } from "../../components/time.js";
 import type { ClusterJson, FailoverJson, NodeJson } from "../../live/model.js";
 import { nodesOf, status } from "../../live/store.js";
 import { pathTo } from "../../route.js";
+import { nodeTone } from "../../text/node-label.js";
 import { REPLICATION_NODES_MAX } from "./replication-facts.js";
 import type { ReplicationFacts } from "./replication-facts.js";
 import { isFenced, topologyOf } from "./topology.js";

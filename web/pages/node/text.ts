@@ -1,8 +1,8 @@
 /** The sentences that describe a node's current state. */
 import { STANDBY_REPLICA, roleRoutingText } from "../../../common/display/role-text.js";
 import type { NodeJson } from "../../live/model.js";
+import { isFlapping } from "../../text/node-label.js";
 import { clockTime } from "../../text/time.js";
-import { isFlapping } from "../../timeline/lane.js";
 
 /** Which requests the node gets. */
 export function trafficText(
