@@ -105,7 +105,7 @@ async function promote(page: Page, replica: string, oldPrimary: string): Promise
   const refusal = dialog.getByRole("alert");
   const isRefusedBefore = async (success: Locator): Promise<boolean> => {
     await success.or(refusal).first().waitFor();
-    if (!(await refusal.isVisible())) return false;
+    if (await success.isVisible()) return false;
     await button(dialog, "Cancel").click();
     return true;
   };

@@ -50,7 +50,12 @@ export function RemoveDialog({ node }: { readonly node: NodeJson }) {
       isDangerous
     >
       <p>The node is no longer checked and leaves all load balancers. The service itself keeps running.</p>
-      <RemainingCapacity node={node} />
+      {plan === undefined && <RemainingCapacity node={node} />}
+      {plan === undefined && clusterOf(cluster)?.primary === addr && (
+        <p>
+          This node is the primary. If a replica can take over, you confirm the switchover in the next step.
+        </p>
+      )}
       {plan !== undefined && (
         <div class="banner degraded" role="status">
           <p>

@@ -58,7 +58,8 @@ export function TimeChart(props: TimeChartProps) {
       hideTooltip();
     };
   }, [series.length, isDark.value]);
-  useEffect(() => plot.current?.setData(dataOf(props)), [grid, series, props.markers]);
+  // Callers build new arrays on every render. Comparing their content is much cheaper than drawing.
+  useEffect(() => plot.current?.setData(dataOf(props)), [JSON.stringify([grid, series, props.markers])]);
   return (
     <figure class="chart">
       <div ref={container} role="img" aria-label={label} />

@@ -75,9 +75,14 @@ type Context = Pick<ReplicationFacts, "lagBytesOf"> & { readonly primarySince: s
 
 function Branches({ branches, ...context }: Context & { readonly branches: readonly Branch<NodeJson>[] }) {
   if (branches.length === 0) return null;
+  const isGroup = branches.length > FAN_MAX;
+  // A long list begins with the nodes that need attention.
+  const ordered = isGroup
+    ? branches.toSorted((left, right) => Number(left.isLinked) - Number(right.isLinked))
+    : branches;
   return (
-    <ul class={branches.length > FAN_MAX ? "group" : "fan"}>
-      {branches.map((branch) => (
+    <ul class={isGroup ? "group" : "fan"}>
+      {ordered.map((branch) => (
         <BranchItem key={branch.node.addr} branch={branch} {...context} />
       ))}
     </ul>
@@ -87,7 +92,9 @@ function Branches({ branches, ...context }: Context & { readonly branches: reado
 function BranchItem({ branch, ...context }: Context & { readonly branch: Branch<NodeJson> }) {
   const { node, position, isLinked, children } = branch;
   const isWorking = node.state !== "down" && (isLinked || position === "primary");
-  const tone = position === "second primary" ? "down" : nodeTone(node);
+  const ownTone = nodeTone(node);
+  const tone =
+    position === "second primary" ? "down" : ownTone === "healthy" && !isWorking ? "degraded" : ownTone;
   const details = [...placeOf(node), ...linkDetails(branch, context)];
   return (
     <li class={isLinked ? "linked" : undefined}>
@@ -96,7 +103,7 @@ function BranchItem({ branch, ...context }: Context & { readonly branch: Branch<
           <a href={pathTo(node)}>{node.addr}</a> <b>{position}</b>
         </p>
         <p class="quiet">
-          {nodeTone(node) !== "healthy" && <NodeBadge node={node} />} {details.join(", ")}
+          {ownTone !== "healthy" && <NodeBadge node={node} />} {details.join(", ")}
           {position === "primary" && context.primarySince !== null && (
             <>
               {details.length > 0 && ", "}since <ClockTime at={context.primarySince} />
@@ -119,6 +126,7 @@ function linkDetails(
   { lagBytesOf }: Context,
 ): readonly string[] {
   if (position === "primary") return isFenced(node) ? ["fenced"] : [];
+  if (position === "not joined" && node.roleNote !== "") return [node.roleNote];
   if (position !== "replica") return [];
   if (!isLinked) return [(node.state !== "down" && node.roleNote) || "not replicating"];
   const bytes = lagBytesOf(node.addr);

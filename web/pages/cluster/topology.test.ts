@@ -61,6 +61,10 @@ test("a running node that keeps the primary role is a second primary", () => {
   assert.equal(draw([primary("a", { cutIndex: 11 }), ...others], "b", change("switchover")), expected);
 });
 
+test("a new node with its own data has not joined", () => {
+  assert.equal(draw([primary("a"), primary("b", { role: "" })], "a", []), "a primary (b not joined)");
+});
+
 test("fenced, detached, disconnected and foreign replicas have no link", () => {
   const nodes = [
     replica("a", "127.0.0.1:0"),

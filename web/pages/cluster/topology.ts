@@ -4,7 +4,10 @@ import type { FailoverJson, NodeJson } from "../../live/model.js";
 type Server = Pick<NodeJson, "addr" | "state" | "role" | "facts" | "cutIndex">;
 type Change = Pick<FailoverJson, "id" | "kind" | "from" | "to" | "outcome">;
 
-/** A "second primary" is running and reports the primary role, although another node is the cluster's primary. */
+/**
+ * A "second primary" is running and reports the primary role, although another node is the cluster's primary. A node
+ * that has "not joined" does so too, but has never replicated from the cluster and gets no traffic.
+ */
 export type Position =
   | "primary"
   | "second primary"
@@ -12,6 +15,7 @@ export type Position =
   | "replica"
   | "fenced"
   | "detached"
+  | "not joined"
   | "role unknown";
 
 export type Branch<Node> = {
@@ -79,6 +83,7 @@ function positionOf(node: Server, primary: Server | undefined, lastChange: Chang
   if (state === "down" && (role === "primary" || (wasReplaced && lastChange.kind === "failover")))
     return isFenced(node) ? "fenced" : "former primary";
   if (isFenced(node)) return wasReplaced || role === "primary" ? "fenced" : "detached";
+  if (role === "" && state !== "down" && facts["role"] === "primary") return "not joined";
   if (role !== "primary") return role === "replica" ? "replica" : "role unknown";
   if (facts["role"] === "replica") return "replica";
   // A switchover has demoted the old primary for certain. A failover's ID is its log index.
