@@ -1,14 +1,16 @@
-import { timestampDate } from "@bufbuild/protobuf/wkt";
+import { timestampDate, timestampMs } from "@bufbuild/protobuf/wkt";
 import type { Timestamp } from "@bufbuild/protobuf/wkt";
 import type { Command } from "commander";
 
 import { formatPercent } from "../../common/display/percent.js";
 import { ClusterduckError } from "../../common/errors.js";
 import { isUnimplemented } from "../../common/grpc/status.js";
-import { formatAge, formatDuration } from "../../common/text/duration.js";
+import { nodeKey } from "../../common/model/node.js";
+import { DAY_MS, formatAge, formatDuration } from "../../common/text/duration.js";
+import { formatBytes } from "../../common/text/format-bytes.js";
 import { toPlain } from "../../common/wire/plain.js";
 import { GetUptimeResponseSchema, UptimeSchema } from "../../proto/gen/clusterduck/v1/history_pb.js";
-import type { GetUptimeResponse, Uptime } from "../../proto/gen/clusterduck/v1/history_pb.js";
+import type { GetUptimeResponse, Measurements, Uptime } from "../../proto/gen/clusterduck/v1/history_pb.js";
 import type { CliSession } from "../client/session.js";
 import { formatCsv } from "../output/csv.js";
 import type { CsvCell } from "../output/csv.js";
@@ -19,6 +21,8 @@ import { inSession } from "./command.js";
 import type { CommandContext } from "./command.js";
 
 type UptimeOptions = { readonly since: string; readonly until?: string; readonly output: string };
+/** Finds the latency and lag of a row. Null if they are not available for the period. */
+type MeasurementsOf = ((row: Uptime) => Measurements | undefined) | null;
 
 /** `duckctl uptime`: shows the availability of all clusters, or of one cluster and its nodes. */
 export function defineUptime(uptime: Command, context: CommandContext): void {
@@ -32,15 +36,39 @@ export function defineUptime(uptime: Command, context: CommandContext): void {
         const response = await session.control
           .getUptime({ cluster: cluster ?? "", withNodes, since, until }, session.call)
           .catch(explainOldCoordinator);
-        if (output === CSV_FORMAT) session.io.out(uptimeCsv(response));
-        else printUptime(session, response, withNodes);
+        // Latency and lag are available only for a period that ends now.
+        const measured = until === "" ? await readMeasurements(session, cluster ?? "", response) : null;
+        if (output === CSV_FORMAT) session.io.out(uptimeCsv(response, measured));
+        else printUptime(session, response, withNodes, measured);
       }),
     );
 }
 
-function explainOldCoordinator(thrown: unknown): never {
+async function readMeasurements(
+  { control, call }: CliSession,
+  cluster: string,
+  { from, until }: GetUptimeResponse,
+): Promise<MeasurementsOf> {
+  if (from === undefined || until === undefined) return null;
+  const lengthMs = Math.min(Math.max(timestampMs(until) - timestampMs(from), 1_000), 90 * DAY_MS);
+  const request = { cluster, since: `${lengthMs}ms`, withNodes: cluster !== "", withoutPoints: true };
+  try {
+    const { clusters, nodes } = await control.getMeasurements(request, call);
+    const byKey = new Map([...clusters, ...nodes].map((each) => [nodeKey(each), each]));
+    return (row) => byKey.get(nodeKey(row));
+  } catch (thrown) {
+    if (isUnknownMethod(thrown)) return null;
+    throw thrown;
+  }
+}
+
+function isUnknownMethod(thrown: unknown): boolean {
   const cause = thrown instanceof ClusterduckError ? thrown.cause : null;
-  if (!(cause instanceof ClusterduckError && isUnimplemented(cause))) throw thrown;
+  return cause instanceof ClusterduckError && isUnimplemented(cause);
+}
+
+function explainOldCoordinator(thrown: unknown): never {
+  if (!isUnknownMethod(thrown)) throw thrown;
   throw new ClusterduckError(
     "VERSION_UNSUPPORTED",
     "Cannot show availability: the coordinator runs an older version, or this is not its gRPC port",
@@ -48,18 +76,31 @@ function explainOldCoordinator(thrown: unknown): never {
   );
 }
 
-function printUptime({ io, format }: CliSession, response: GetUptimeResponse, withNodes: boolean): void {
+function printUptime(
+  { io, format }: CliSession,
+  response: GetUptimeResponse,
+  withNodes: boolean,
+  measured: MeasurementsOf,
+): void {
   if (format === "json" || format === "yaml") {
-    printData(io, format, toPlain(GetUptimeResponseSchema, response));
+    const plainRow = (row: Uptime) => {
+      const { latencyP50Ms = null, latencyP99Ms = null, lagBytes = null } = measured?.(row) ?? {};
+      return { ...toPlain(UptimeSchema, row), latencyP50Ms, latencyP99Ms, lagBytes };
+    };
+    printData(io, format, {
+      ...toPlain(GetUptimeResponseSchema, { ...response, clusters: [], nodes: [] }),
+      clusters: response.clusters.map(plainRow),
+      nodes: response.nodes.map(plainRow),
+    });
     return;
   }
   const rows = [...response.clusters, ...response.nodes];
   if (format !== "name" && rows.length > 0)
     io.err(`Availability from ${toSecond(response.from)} to ${toSecond(response.until)}\n`);
-  printList(io, format, uptimeListing(withNodes), rows);
+  printList(io, format, uptimeListing(withNodes, measured), rows);
 }
 
-function uptimeListing(withNodes: boolean): Listing<typeof UptimeSchema> {
+function uptimeListing(withNodes: boolean, measured: MeasurementsOf): Listing<typeof UptimeSchema> {
   const node: Column<Uptime> = { header: "NODE", value: ({ addr }) => addr || "(cluster)" };
   return {
     schema: UptimeSchema,
@@ -74,10 +115,22 @@ function uptimeListing(withNodes: boolean): Listing<typeof UptimeSchema> {
       { header: "DEGRADED", value: ({ time }) => formatTime(time?.degradedMs) },
       { header: "MAINTENANCE", value: ({ time }) => formatTime(time?.maintenanceMs) },
       { header: "NO-DATA", value: ({ time }) => formatTime(time?.noDataMs) },
+      ...(measured === null ? [] : measurementColumns(measured)),
     ],
     name: ({ cluster, addr }) => (addr === "" ? cluster : `${cluster}/${addr}`),
     none: "No clusters",
   };
+}
+
+function measurementColumns(measured: NonNullable<MeasurementsOf>): readonly Column<Uptime>[] {
+  const latency = (ms: number | undefined): string =>
+    ms === undefined ? "-" : `${Number(ms.toPrecision(2))}ms`;
+  const lag = (bytes: number | undefined): string => (bytes === undefined ? "-" : formatBytes(bytes));
+  return [
+    { header: "P50", value: (row) => latency(measured(row)?.latencyP50Ms) },
+    { header: "P99", value: (row) => latency(measured(row)?.latencyP99Ms) },
+    { header: "LAG", value: (row) => lag(measured(row)?.lagBytes) },
+  ];
 }
 
 /** A switchover takes milliseconds, which must not look like no downtime. */
@@ -94,7 +147,7 @@ function isoTime(time: Timestamp | undefined): string {
   return time === undefined ? "" : timestampDate(time).toISOString();
 }
 
-function uptimeCsv({ from, until, clusters, nodes }: GetUptimeResponse): string {
+function uptimeCsv({ from, until, clusters, nodes }: GetUptimeResponse, measured: MeasurementsOf): string {
   const seconds = (durationMs: number | undefined): CsvCell =>
     durationMs === undefined ? null : durationMs / 1_000;
   const columns: Readonly<Record<string, (row: Uptime) => CsvCell>> = {
@@ -110,6 +163,9 @@ function uptimeCsv({ from, until, clusters, nodes }: GetUptimeResponse): string 
     no_data_seconds: ({ time }) => seconds(time?.noDataMs),
     outages: ({ incidents }) => incidents,
     mttr_seconds: ({ mttrMs }) => seconds(mttrMs),
+    latency_p50_ms: (row) => measured?.(row)?.latencyP50Ms ?? null,
+    latency_p99_ms: (row) => measured?.(row)?.latencyP99Ms ?? null,
+    lag_bytes: (row) => measured?.(row)?.lagBytes ?? null,
   };
   const rows = [...clusters, ...nodes].map((row) => Object.values(columns).map((cell) => cell(row)));
   return formatCsv([Object.keys(columns), ...rows]);

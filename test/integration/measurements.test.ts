@@ -18,7 +18,7 @@ type Measured = {
 const WRITTEN_BYTES = 100_000;
 
 test("a paused replica lags, a disconnected one has no lag figure, and the chart survives a restart", async (t) => {
-  const primary = await startRedis({ config: { "repl-diskless-sync-delay": "0" } });
+  const primary = await startRedis({ config: { "repl-diskless-sync-delay": "0", "repl-timeout": "600" } });
   atEnd(t, () => primary.stop());
   const replica = await startRedis({ config: { replicaof: `127.0.0.1 ${primary.port}` } });
   atEnd(t, () => replica.stop());
@@ -63,6 +63,18 @@ clusters:
       ),
     "the lag is in the metrics",
   );
+
+  const uptime = async (...args: readonly string[]): Promise<string> =>
+    (await tier.ask(follower.id, "uptime", "cache", ...args)).out;
+  for (const [format, row] of Object.entries({
+    table: /P50 +P99 +LAG\n.* [\d.]+ms +[\d.]+ms +100\.\d kB\n/,
+    csv: /,latency_p50_ms,latency_p99_ms,lag_bytes\r\n.*,[\d.]+,[\d.]+,100\d{3}\r\n/,
+    json: /"latencyP50Ms": [\d.]+,\s+"latencyP99Ms": [\d.]+,\s+"lagBytes": 100\d{3}/,
+  }))
+    await until(
+      async () => row.test(await uptime("-o", format)),
+      `duckctl uptime -o ${format} has the figures`,
+    );
 
   await replica.kill("SIGKILL");
   await replicaWhen("its lag is unknown", ({ lagBytes }) => lagBytes === null);

@@ -23,6 +23,11 @@ type Report = {
   readonly nodes: Row[];
 };
 
+/** A row without the latency and lag that duckctl adds for a period that ends now. */
+function unmeasured(row: Row) {
+  return { ...row, latencyP50Ms: null, latencyP99Ms: null, lagBytes: null };
+}
+
 test("a node's outage survives a restart of the coordinator, whose own downtime has no data", async (t) => {
   const [kept, killed] = await Promise.all([startWebServer(), startWebServer()]);
   atEnd(t, () => Promise.all([kept.stop(), killed.stop()]).then(() => undefined));
@@ -64,11 +69,15 @@ test("a node's outage survives a restart of the coordinator, whose own downtime 
     [100, 1, 100],
   );
   const earlier = await report("--since", before.from, "--until", before.until);
-  assert.deepEqual(earlier, before);
+  assert.deepEqual(earlier, {
+    ...before,
+    clusters: before.clusters.map(unmeasured),
+    nodes: before.nodes.map(unmeasured),
+  });
 
   const query = `cluster=web&addrs=${kept.addr}&addrs=${killed.addr}&since=${before.from}&until=${before.until}`;
   const rest = (await (await fetch(`http://${coordinator.http}/api/v1/uptime?${query}`)).json()) as Report;
-  assert.deepEqual(rest.nodes, [rowOf(before, kept), rowOf(before, killed)]);
+  assert.deepEqual(rest.nodes.map(unmeasured), [rowOf(earlier, kept), rowOf(earlier, killed)]);
   assert.match(await uptime(), /^CLUSTER +UPTIME +DOWN +OUTAGES .*\nweb +100% +0s +0 +- /);
   assert.match(await uptime("web"), new RegExp(`\nweb +${killed.addr} +\\d\\d?(\\.\\d+)?% `));
   const [header, ...lines] = (await uptime("web", "-o", "csv")).split("\r\n");
