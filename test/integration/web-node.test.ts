@@ -21,6 +21,7 @@ longTest("an operator follows an outage through the Incidents, Events and Node p
   const stopServer = (): void => server.close().closeAllConnections();
   atEnd(t, stopServer);
   const tier = await startTestTier({
+    withAgent: true,
     yaml: `
 clusters:
   other: {type: tcp}
@@ -55,11 +56,11 @@ clusters:
 
   await t.test("the node page explains a failure as it happens", async () => {
     body = markup("error");
-    await rows("Latest check results").getByText(markup("error")).waitFor();
+    await rows("Latest check results").getByText(markup("error")).first().waitFor();
     await rows("Recent checks").getByText("bad body").first().waitFor();
     await assertNoMarkup();
 
-    // A new leader waits for three check timeouts before it acts on a failure, unless the failure is conclusive.
+    // A new leader waits for three check timeouts before it acts on a failure, unless a local agent proves it.
     stopServer();
 
     const decision = page.getByRole("article");
