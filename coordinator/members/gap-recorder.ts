@@ -11,7 +11,7 @@ import { OUTAGE_MIN_MS } from "../state/tier/leaders.js";
 import type { ContactStore, LeaderContact } from "./contact-file.js";
 import type { TierWatch } from "./tier-watch.js";
 
-export type GapRecorderOptions = {
+type GapRecorderOptions = {
   readonly id: string;
   readonly log: Pick<ReplicatedLog, "leadership" | "onLeadership">;
   readonly replica: Replica;

@@ -74,7 +74,7 @@ export function withStatus(
 }
 
 /** The exact part of a history, oldest first. The last span never ends. */
-export function spansOf(
+export function statusSpansOf(
   { changes, outageMs: carriedMs }: AvailabilityRecord,
   gaps: readonly DataGap[],
 ): StatusSpan[] {
@@ -124,7 +124,7 @@ export function withoutExpired(
   const { totals, changes } = record;
   const expired = changes.findIndex((change) => timeOf(change) >= sinceMs) - 1;
   if (expired > 0) {
-    const outageMs = spansOf(record, gaps)[expired - 1]?.outageMs ?? null;
+    const outageMs = statusSpansOf(record, gaps)[expired - 1]?.outageMs ?? null;
     return { totals: NO_HISTORY.totals, changes: changes.slice(expired), outageMs };
   }
   if ((totals[0] ?? Infinity) >= sinceMs) return record;
@@ -142,7 +142,7 @@ export function compactHistory(
   gaps: readonly DataGap[],
   nowMs: number,
 ): AvailabilityRecord {
-  const spans = spansOf(record, gaps).slice(0, -Math.floor(size * CHANGES_SHARE));
+  const spans = statusSpansOf(record, gaps).slice(0, -Math.floor(size * CHANGES_SHARE));
   const periods = spans.map(({ fromMs, untilMs, status, recoveryMs }) => {
     const period = emptyPeriod(fromMs, untilMs);
     if (status !== "noData") period[status] = observedMs(gaps, fromMs, untilMs);

@@ -1,10 +1,10 @@
 /** Calculates the availability of one node or cluster during a period. */
 import type { AvailabilityRecord, DataGap } from "../model.js";
-import { NO_HISTORY, observedMs, periodsOf, retainedSinceMs, spansOf } from "./history.js";
+import { NO_HISTORY, observedMs, periodsOf, retainedSinceMs, statusSpansOf } from "./history.js";
 import type { PeriodTotals, StatusSpan } from "./history.js";
 import type { AvailabilityStatus } from "./status.js";
 
-export type AvailabilityQuery = {
+type AvailabilityQuery = {
   readonly fromMs: number;
   readonly untilMs: number;
   readonly nowMs: number;
@@ -37,7 +37,7 @@ export function availabilityReport(
   query: AvailabilityQuery,
 ): AvailabilityReport {
   const record = stored ?? NO_HISTORY;
-  const history = { periods: periodsOf(record), spans: spansOf(record, query.gaps) };
+  const history = { periods: periodsOf(record), spans: statusSpansOf(record, query.gaps) };
   const [time = noData(0)] = timeByBucket(history, { ...query, buckets: 1 });
   const availableMs = time.healthy + time.degraded;
   const { count, mttrMs } = outagesOf(history, query);
