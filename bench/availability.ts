@@ -27,7 +27,8 @@ for (let change = 0; change < numbers.changes; change++)
 const queriedAt = process.cpuUsage();
 for (const key of keys) reportOf(state, key, [0, numbers.changes * FLAP_MS]);
 const queryMs = process.cpuUsage(queriedAt).user / 1_000;
-const snapshotBytes = JSON.stringify([...state.nodeAvailability, ...state.clusterAvailability]).length;
+let snapshotBytes = 0;
+for (const record of state.nodeAvailability) snapshotBytes += JSON.stringify(record).length;
 const heapWithHistory = heapBytes();
 Object.assign(state, { nodeAvailability: new Map(), clusterAvailability: new Map() });
 const row = {
@@ -43,6 +44,7 @@ console.log(
 
 function heapBytes(): number {
   assert(globalThis.gc !== undefined, "Start Node.js with --expose-gc");
-  globalThis.gc();
+  // One collection leaves objects that only weak references keep alive.
+  for (let round = 0; round < 3; round++) globalThis.gc();
   return process.memoryUsage().heapUsed;
 }
