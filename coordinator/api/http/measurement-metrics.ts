@@ -13,12 +13,16 @@ export function addMeasurementMetrics(
 ): void {
   const clusters = (): readonly string[] => Object.keys(replica.state.config.value.clusters);
   // Not a `Histogram`, whose counts cannot be set, and whose `observe()` would hash the labels of every observation.
-  const latency = {
+  const description = {
     name: LATENCY,
+    help: "Latency of passed and degraded health checks in seconds",
+    type: "histogram",
+    labelNames: ["cluster"],
+  };
+  const latency = {
+    ...description,
     get: async () => ({
-      name: LATENCY,
-      help: "Latency of passed and degraded health checks in seconds",
-      type: "histogram",
+      ...description,
       values: clusters().flatMap((cluster) => latencyValues(cluster, measurements)),
     }),
   };
