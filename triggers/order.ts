@@ -42,6 +42,8 @@ const ALLOWED_VARIABLES = [
   "RUN_ID",
   "TRIGGER",
   "NODE",
+  "NODE_HOST",
+  "NODE_PORT",
   "NODE_FROM",
   "NODE_STATE",
   "NODE_CAUSE",
@@ -55,8 +57,14 @@ const ALLOWED_VARIABLES = [
   "nodes_count",
 ] as const;
 
+/** A rolling restart passes the node's attributes under this prefix. */
+export const ATTRIBUTE_PREFIX = "NODE_ATTR_";
+
 export function allowedVariablesOf(env: Readonly<Record<string, string>>): Record<string, string> {
-  return pickVariables(env, ALLOWED_VARIABLES);
+  const attributes = Object.keys(env).filter(
+    (name) => name.startsWith(ATTRIBUTE_PREFIX) && /^\w+$/.test(name),
+  );
+  return pickVariables(env, [...ALLOWED_VARIABLES, ...attributes]);
 }
 
 /** Negative if `one` started first. Time takes precedence, because indexes restart after the log is lost. */

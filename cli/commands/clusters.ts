@@ -4,6 +4,7 @@ import { CLUSTER_LIST } from "../output/listings.js";
 import { printList } from "../output/print.js";
 import { inSession } from "./command.js";
 import { printNamed } from "./print-named.js";
+import { addClusterRestartCommand } from "./restarts.js";
 import type { CommandContext } from "./command.js";
 
 export function addClusterCommands(clusters: Command, context: CommandContext): void {
@@ -28,4 +29,6 @@ export function addClusterCommands(clusters: Command, context: CommandContext): 
         printNamed(session, CLUSTER_LIST, response.clusters, { kind: "cluster", name });
       }),
     );
+
+  addClusterRestartCommand(clusters, context);
 }

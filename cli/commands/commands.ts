@@ -70,7 +70,7 @@ const GROUPS: Readonly<Record<string, readonly CommandStub[]>> = {
     {
       usage: "clusters",
       alias: "cluster",
-      description: "list clusters (named groups of nodes)",
+      description: "list and restart clusters (named groups of nodes)",
       load: async () => (await import("./online-commands.js")).addClusterCommands,
     },
     {
@@ -78,6 +78,11 @@ const GROUPS: Readonly<Record<string, readonly CommandStub[]>> = {
       alias: "node",
       description: "list, add, drain, promote and remove nodes",
       load: async () => (await import("./online-commands.js")).addNodeCommands,
+    },
+    {
+      usage: "restarts",
+      description: "show, pause, resume and cancel rolling restarts",
+      load: async () => (await import("./online-commands.js")).addRestartCommands,
     },
     {
       usage: "balancers",

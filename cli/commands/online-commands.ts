@@ -10,6 +10,7 @@ export * from "./explain.js";
 export * from "./balancers.js";
 export * from "./clusters.js";
 export * from "./nodes.js";
+export * from "./restarts.js";
 export * from "./legacy-commands.js";
 export * from "./status.js";
 export * from "./tokens.js";

@@ -204,6 +204,23 @@ export const EVENTS = {
       by: "who made the change",
     },
   },
+  restart: {
+    when: "A rolling restart started or changed its status",
+    data: {
+      id: "the restart's ID",
+      status: "`running`, `paused`, `stopped`, `cancelling`, `cancelled` or `completed`",
+      command: "the name of the agents' command",
+      problem: "why it stopped",
+      by: "who made the change",
+    },
+  },
+  "restart.node": {
+    when: "A node in a rolling restart changed its phase",
+    data: {
+      id: "the restart's ID",
+      phase: "`pending`, `draining`, `restarting`, `recovering`, `done`, `failed` or `skipped`",
+    },
+  },
   "run.finished": {
     when: "A trigger run succeeded, or its last attempt failed",
     data: {

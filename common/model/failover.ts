@@ -4,6 +4,9 @@ export const BY_INITIAL_PRIMARY = "first choice";
 /** The `by` of a record that automatic failover created. */
 export const BY_AUTO_FAILOVER = "failover: auto";
 
+/** The `by` of the switchover in a rolling restart. */
+export const BY_ROLLING_RESTART = "rolling restart";
+
 /** The `by` of a record that accepts the running primary as it is, after a restore or a manual change. */
 export const BY_ADOPTION = "adopted";
 

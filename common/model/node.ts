@@ -11,6 +11,8 @@ export type Overlay = {
   readonly untilMs: number | null;
   /** The agent id, if the override comes from draining a host. It ends when that drain ends. */
   readonly host?: string;
+  /** The ID of the rolling restart that set the override, and removes it. */
+  readonly restart?: string;
 };
 
 /** The replication role that a node reports. */

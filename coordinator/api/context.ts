@@ -22,6 +22,7 @@ import type { MeasurementStore } from "../measurements/measurement-store.js";
 import type { TierWatch } from "../members/tier-watch.js";
 import type { Replica } from "../replica/replica.js";
 import type { Readiness } from "../readiness/readiness.js";
+import type { RestartLoop } from "../restart/restart-loop.js";
 import type { JoinTokenRecord } from "../state/model.js";
 import type { AlertResender } from "../triggers/alert-resender.js";
 import type { Sessions } from "./access/sessions.js";
@@ -53,6 +54,7 @@ export type ControlContext = {
     "seriesOf" | "lagBytesOf" | "recentChecksOf" | "latencyTotalsOf"
   >;
   readonly failovers: Pick<FailoverManager, "promote" | "preview" | "resync" | "assess" | "problemsOf">;
+  readonly restarts: Pick<RestartLoop, "prepare" | "waitingOf">;
   readonly readiness: Pick<Readiness, "check" | "problemsOf">;
   /** Failures to resend alerts to Alertmanager. Absent if no resender is running. */
   readonly alerts?: Pick<AlertResender, "failures">;

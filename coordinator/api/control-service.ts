@@ -31,6 +31,7 @@ import { incidentMethods } from "./methods/incident-methods.js";
 import { listEventsMethod } from "./methods/list-events-method.js";
 import { measurementsMethod } from "./methods/measurements-method.js";
 import { renderedConfigMethod } from "./methods/rendered-config-method.js";
+import { restartMethods } from "./methods/restart-methods.js";
 import { rollBackMethod } from "./methods/roll-back-method.js";
 import { runCheckMethod } from "./methods/run-check-method.js";
 import { runTriggerMethod } from "./methods/run-trigger-method.js";
@@ -144,6 +145,7 @@ export function controlService(context: ControlContext): BoundService {
 
     ...failoverMethods(context),
     ...hostDrainMethods(context),
+    ...restartMethods(context),
     ...incidentMethods(context),
     ...listEventsMethod(context),
 

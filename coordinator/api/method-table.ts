@@ -114,6 +114,9 @@ export const METHOD_TABLE: MethodTable = {
   listFailovers: local({ role: "guest", scope: namedCluster, audit: "none" }, [
     get("/failovers", "List failovers and switchovers, newest first", { unwrap: "failovers" }),
   ]),
+  listRestarts: leaderQuery({ role: "guest", scope: namedCluster, audit: "none" }, [
+    get("/restarts", "List rolling restarts, newest first", { unwrap: "restarts" }),
+  ]),
   listIncidents: local({ role: "guest", scope: namedCluster, audit: "none" }, [
     get("/incidents", "List incidents, newest first", { unwrap: "incidents" }),
   ]),
@@ -190,6 +193,17 @@ export const METHOD_TABLE: MethodTable = {
     intentRoute("maintenance", "Take a node out of rotation for planned work"),
     intentRoute("end-maintenance", "End a node's maintenance"),
     intentRoute("spare", "Keep a node in reserve as a spare"),
+  ]),
+  startRestart: change({ role: "operator", scope: namedCluster, audit: "startRestart" }, [
+    post("/clusters/{cluster}/restart", "Start a rolling restart, or preview it", {
+      required: ["command"],
+      unwrap: "restart",
+    }),
+  ]),
+  controlRestart: change({ role: "operator", scope: namedCluster, audit: "controlRestart" }, [
+    restartRoute("pause", "Pause a rolling restart after the nodes in progress"),
+    restartRoute("resume", "Resume a paused or stopped rolling restart"),
+    restartRoute("cancel", "Cancel a rolling restart"),
   ]),
   acknowledgeIncident: change({ role: "operator", scope: "tier", audit: "acknowledgeIncident" }, [
     post("/incidents/{id}/ack", "Acknowledge an incident", { unwrap: "incident" }),
@@ -280,4 +294,8 @@ function nodeActionRoute(name: string, summary: string, options: RouteOptions = 
 
 function intentRoute(name: string, summary: string): RestRoute {
   return nodeActionRoute(name, summary, { fixed: { intent: name } });
+}
+
+function restartRoute(action: string, summary: string): RestRoute {
+  return post(`/clusters/{cluster}/restart/${action}`, summary, { fixed: { action }, unwrap: "restart" });
 }

@@ -19,6 +19,8 @@ import { COMMAND_TIMEOUT_MS } from "./observer.js";
 import { planRequest } from "./plan-request.js";
 import { Reconciler, refusal } from "./reconciler.js";
 import type { ReconcilerOptions } from "./reconciler.js";
+import { summarizeReplication } from "./replication-summary.js";
+import type { ReplicationSummary } from "./replication-summary.js";
 import { serverAt } from "./view.js";
 import type { FailoverAction, ClusterView, FailoverProblem, OperatorRequest } from "./view.js";
 
@@ -125,6 +127,12 @@ export class FailoverManager {
     const view = await this.#reconcilerOf(cluster).inspect();
     const addr = currentPrimary(this.#options.replica.state, cluster)?.node.addr;
     return assess(view, addr);
+  }
+
+  /** The current primary and the replicas that are in sync with it. Works in every mode, and changes nothing. */
+  async replicationOf(cluster: string): Promise<ReplicationSummary> {
+    const view = await this.#reconcilerOf(cluster).inspect();
+    return summarizeReplication(view, currentPrimary(this.#options.replica.state, cluster)?.node.addr);
   }
 
   /** Why a cluster needs the operator. Known only to the leader. */

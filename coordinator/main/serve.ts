@@ -19,6 +19,8 @@ import { Sessions } from "../api/access/sessions.js";
 import { CredentialWatcher } from "../api/access/credential-watcher.js";
 import type { ControlContext } from "../api/context.js";
 import { controlService } from "../api/control-service.js";
+import { drainStatusOf } from "../api/views/host-drain.js";
+import { RestartLoop } from "../restart/restart-loop.js";
 import { sentinelOperations } from "../sentinel/operations.js";
 import { sentinelTierOf } from "../sentinel/sentinel-peers.js";
 import type { Closers } from "./closers.js";
@@ -101,7 +103,17 @@ export async function startServers(parts: ServerOptions, closers: Closers): Prom
     const viewer = { isLeader, coordinatorId: config.id, nowMs: clock.wallMs() };
     return withCommittedRecords(loops.delivery.balancers(), replica.state, viewer);
   };
-  const context = controlContext(parts, sessions, syncStatuses);
+  const restarts: RestartLoop = new RestartLoop({
+    replica,
+    log,
+    fleet: loops.fleet,
+    failovers: loops.failovers,
+    drainOf: (node) => drainStatusOf(node, context),
+    clock: options.clock,
+    logger: logger.child("restart"),
+  });
+  closers.add(() => restarts.close());
+  const context = controlContext(parts, { sessions, restarts }, syncStatuses);
   const control = reloadEverywhere(controlService(context), { id: config.id, log, clients });
   const forwarding = forwardToLeader(control, {
     log,
@@ -243,7 +255,7 @@ async function serveSentinel(
 
 function controlContext(
   { options, opened, loops, identity, fileTroubles, localProxies }: ServerOptions,
-  sessions: Sessions,
+  { sessions, restarts }: Pick<ControlContext, "sessions" | "restarts">,
   syncStatuses: () => readonly BalancerSyncStatus[],
 ): ControlContext {
   const { id } = options.file.config.coordinator;
@@ -272,6 +284,7 @@ function controlContext(
     unconfirmedSinceMs: () => opened.gaps.unconfirmedSinceMs(),
     measurements: loops.measurements,
     failovers,
+    restarts,
     readiness: loops.readiness,
     alerts: loops.alerts,
     balancers: {

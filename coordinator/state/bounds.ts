@@ -13,6 +13,11 @@ export const MAX_DECISIONS_PER_NODE = 10;
 export const MAX_FINISHED_FAILOVERS = 200;
 /** Per failover. Later steps are dropped. */
 export const MAX_FAILOVER_STEPS = 40;
+export const MAX_FINISHED_RESTARTS = 50;
+/** The nodes that all finished rolling restarts may list together. The newest restart is kept whatever its size. */
+export const MAX_FINISHED_RESTART_NODES = 10_000;
+/** How many characters are kept from the end of a restart command's output. */
+export const MAX_RESTART_OUTPUT_TAIL = 2_048;
 export const MAX_CLOSED_INCIDENTS = 200;
 export const MAX_INCIDENT_NOTIFICATIONS = 40;
 /** A run is one execution of a trigger. Pending and started runs do not count, and are always kept. */

@@ -28,6 +28,8 @@ import { addNode, declareNodes, removeNode, setOverlay } from "./nodes/nodes.js"
 import { endServer, missServer, noteServer, startPoolServer, stopPoolServer } from "./nodes/pool-servers.js";
 import { applyFeatureLevel } from "./raise-level.js";
 import { moveRollout } from "./proxies/rollouts.js";
+import { controlRestart, startRestart } from "./restarts/restarts.js";
+import { stepRestart } from "./restarts/steps.js";
 import { finishRun, startRun } from "./triggers/runs.js";
 import { runTrigger } from "./triggers/create-runs.js";
 
@@ -153,6 +155,27 @@ const COMMANDS = {
     audit: ({ agentId }) => ({ what: `undrain the host of agent ${agentId}` }),
     touches: NONE,
     updates: { observers: true, decider: true, runHosts: false, pools: false, agents: true },
+  }),
+  startRestart: define({
+    apply: startRestart,
+    audit: ({ settings: { cluster, command, reason } }) => ({
+      what: `restart cluster ${cluster} with command ${command}`,
+      why: reason,
+    }),
+    touches: NONE,
+    updates: { observers: false, decider: true, runHosts: false, pools: false, agents: false },
+  }),
+  controlRestart: define({
+    apply: controlRestart,
+    audit: ({ action, cluster }) => ({ what: `${action} the restart of cluster ${cluster}` }),
+    touches: NONE,
+    updates: { observers: false, decider: true, runHosts: false, pools: false, agents: false },
+  }),
+  stepRestart: define({
+    apply: stepRestart,
+    audit: null,
+    touches: NONE,
+    updates: { observers: false, decider: true, runHosts: false, pools: false, agents: false },
   }),
   runTrigger: define({
     apply: runTrigger,

@@ -111,6 +111,8 @@ export const SINCE = {
   nodeCertificates: 17,
   /** The state holds the availability history of nodes and clusters, and the gaps in it. */
   availability: 18,
+  /** Clusters can be restarted node by node. */
+  restarts: 18,
 } as const;
 
 export type Feature = keyof typeof SINCE;

@@ -12,6 +12,7 @@ import type { CommandResult, EventRecord, StateView } from "./model.js";
 import { NodeRecords } from "./nodes/node-records.js";
 import { resultOfDuplicate, rememberRequest } from "./requests.js";
 import { RunRecords } from "./triggers/run-records.js";
+import { reconcileRestarts } from "./restarts/reconcile.js";
 import { pruneRunsOfRemovedClusters } from "./triggers/runs.js";
 import { applyDerivedChanges } from "./derived-changes.js";
 import { copyOf, encodeState, StateDecoder } from "./snapshot.js";
@@ -84,6 +85,7 @@ export class StateMachine {
     const newClusters = Object.keys(state.config.value.clusters).filter(
       (name) => !Object.hasOwn(configured, name),
     );
+    reconcileRestarts(context);
     applyDerivedChanges(context, new Set(newClusters));
     trackAvailability(context, command);
     if (placements !== null) reconcileHostRuns(context, placements, agentId);

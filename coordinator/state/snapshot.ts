@@ -37,6 +37,7 @@ const MAPS = [
   "conditions",
   "nodeAvailability",
   "clusterAvailability",
+  "restarts",
 ] as const;
 const LISTS = ["formerConfigs", "events", "cuts", "audit", "refusals", "dataGaps"] as const;
 

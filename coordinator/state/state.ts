@@ -38,6 +38,7 @@ export function emptyState(): State {
     rollouts: new Map(),
     failovers: new Map(),
     incidents: new Map(),
+    restarts: new Map(),
     poolServers: new Map(),
     members: new Map(),
     joinSecret: "",

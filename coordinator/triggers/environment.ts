@@ -54,14 +54,16 @@ export function eventVariables(run: RunRecord, headline = ""): Record<string, st
         }),
     ...(event.failover === undefined ? {} : { FAILOVER_TEXT: failoverText(event.failover, event.atMs) }),
   };
-  return Object.fromEntries(Object.entries(variables).map(([name, value]) => [name, sanitize(value)]));
+  return Object.fromEntries(
+    Object.entries(variables).map(([name, value]) => [name, sanitizeVariable(value)]),
+  );
 }
 
 /**
  * Replaces control characters, because a value may quote a node's response with a NUL in it. An oversized value becomes
  * a notice that is not valid JSON: a truncated or empty list could be mistaken for the full one.
  */
-function sanitize(value: string): string {
+export function sanitizeVariable(value: string): string {
   const bytes = Buffer.byteLength(value);
   if (bytes > MAX_VARIABLE_BYTES) return `(${bytes} bytes are too long for a variable: read standard input)`;
   return value.replaceAll(/[\u0000-\u001f\u007f]/g, " ");

@@ -55,6 +55,7 @@ export function fakeReplica(balancers: readonly BalancerConfig[], nodes: readonl
     rollouts: new Map(),
     failovers: new Map(),
     incidents: new Map(),
+    restarts: new Map(),
     poolServers: new Map(),
     members: new Map(),
     joinSecret: "",

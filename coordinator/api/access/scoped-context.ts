@@ -31,6 +31,7 @@ export function scopedContext(
         config: { ...config, value },
         nodes: NodeRecords.from([...nodes].filter(([, node]) => isInScope(node))),
         runs: new Map([...runs].filter(([, run]) => isInScope(run))),
+        restarts: new Map([...state.restarts].filter(([, restart]) => isInScope(restart))),
         events: events.filter((event) => isEventVisible({ clusters }, event, state)),
         rollouts: new Map(
           [...rollouts].filter(([, { balancer }]) => Object.hasOwn(visibleBalancers, balancer)),

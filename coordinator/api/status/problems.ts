@@ -36,6 +36,7 @@ export function statusProblemsOf(context: ControlContext): Problem[] {
     ...agentProblems(context),
     ...movedHostProblems(context),
     ...drainProblems(context),
+    ...restartProblems(context),
     ...pendingNodeProblems(context),
     ...poolProblems(context),
     ...runProblems(context),
@@ -291,6 +292,18 @@ function drainProblems({ replica }: ControlContext): Problem[] {
           },
     ),
   );
+}
+
+function restartProblems({ replica }: ControlContext): Problem[] {
+  return [...replica.state.restarts.values()]
+    .filter(({ status }) => status === "stopped")
+    .map(({ cluster, problem }) => ({
+      severity: "warning",
+      subject: `cluster ${cluster}`,
+      message: `The rolling restart stopped: ${problem}`,
+      hint: `Fix the cause and run duckctl restarts resume ${cluster}, or run duckctl restarts cancel ${cluster}`,
+      consequence: "The remaining nodes are not restarted",
+    }));
 }
 
 /** Nodes that an agent declares but that cannot be added. */

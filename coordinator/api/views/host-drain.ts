@@ -7,6 +7,7 @@ import { andList } from "../../../common/text/name-list.js";
 import { toUint64 } from "../../../common/wire/values.js";
 import type { DrainedNodeSchema, HostDrainSchema } from "../../../proto/gen/clusterduck/v1/control_pb.js";
 import { serverName } from "../../render/haproxy/server-line.js";
+import type { DrainStatus } from "../../restart/view.js";
 import type { HostDrain, NodeRecord } from "../../state/model.js";
 import { laggingProxyNames } from "../status/consequences.js";
 import type { ControlContext } from "../context.js";
@@ -37,13 +38,39 @@ export function hostDrainView(
   };
 }
 
-function drainProgressView(node: NodeRecord, context: ControlContext): DrainedNode {
+type DrainContext = Pick<ControlContext, "replica" | "balancers" | "clock">;
+
+/** The progress of a drain for a rolling restart, which must also know about proxies that report nothing. */
+export function drainStatusOf(node: NodeRecord, context: DrainContext): DrainStatus {
+  const configs = context.replica.state.config.value.balancers;
+  const balancers = context.balancers
+    .balancers()
+    .filter(({ name }) => configs[name]?.clusters.includes(node.cluster) === true);
+  const { lagging, connections, isKnown } = drainProgress(node, context);
+  // The proxies of a load balancer that cannot be rendered keep their configuration, and so count as in sync.
+  const stuck = balancers.filter(({ refusals }) => refusals.length > 0).map(({ name }) => name);
+  return {
+    unconfirmed: [...lagging, ...stuck],
+    isSettled: context.clock.wallMs() - node.rotation.sinceMs >= SETTLED_MS,
+    connections,
+    isCounted:
+      isKnown &&
+      balancers.every(({ proxies }) => proxies.every(({ health }) => health?.leaving !== undefined)),
+  };
+}
+
+function drainProgress(node: NodeRecord, context: DrainContext) {
   const lagging = laggingProxyNames([node], context);
   const { clock } = context;
   const settledMs = clock.monotonicMs() - (clock.wallMs() - node.rotation.sinceMs) + SETTLED_MS;
   const reports = connectionReports(node, context);
   const connections = reports.reduce((sum, { count }) => sum + count, 0);
   const isKnown = clock.monotonicMs() >= settledMs && reports.every(({ askedMs }) => askedMs >= settledMs);
+  return { lagging, reports, connections, isKnown };
+}
+
+function drainProgressView(node: NodeRecord, context: DrainContext): DrainedNode {
+  const { lagging, reports, connections, isKnown } = drainProgress(node, context);
   return {
     ...drainedNodeView(
       node,

@@ -29,7 +29,9 @@ export type DrainPlan = {
 /** Computes the effect of draining an agent's host. `nodes` are the nodes on that host. */
 export function planDrain(state: DrainState, agentId: string, nodes: readonly NodeRef[]): DrainPlan {
   const present = nodes.flatMap((node) => state.nodes.get(nodeKey(node)) ?? []);
-  const hasOtherOverlay = ({ overlay }: NodeRecord): boolean => overlay !== null && overlay.host !== agentId;
+  // The drain replaces the override of a rolling restart, which would end while the host is still drained.
+  const hasOtherOverlay = ({ overlay }: NodeRecord): boolean =>
+    overlay !== null && overlay.host !== agentId && overlay.restart === undefined;
   const drainingKeys = new Set([...present.map(nodeKey), ...pendingSwitchovers(state)]);
   const drained: NodeRecord[] = [];
   const primaries: NodeRecord[] = [];

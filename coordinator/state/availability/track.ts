@@ -1,4 +1,5 @@
 /** Appends the status changes that a log entry caused to the availability histories. */
+import { BY_ROLLING_RESTART } from "../../../common/model/failover.js";
 import { nodeKey } from "../../../common/model/node.js";
 import { MAX_AVAILABILITY_SIZE, OWN_AVAILABILITY_SIZE, SHARED_AVAILABILITY_SIZE } from "../bounds.js";
 import type { Command } from "../commands.js";
@@ -62,7 +63,8 @@ function trackWritePause(context: ApplyContext, id: string): void {
   if (failover?.end?.index !== index || failover.from === null || failover.end.pauseMs === null) return;
   const { cluster, end } = failover;
   if (!isAvailable(latestStatus(state.clusterAvailability.get(cluster) ?? NO_HISTORY))) return;
-  append(context, state.clusterAvailability, cluster, "down", atMs - Math.ceil(end.pauseMs ?? 0));
+  const status = failover.by === BY_ROLLING_RESTART ? "maintenance" : "down";
+  append(context, state.clusterAvailability, cluster, status, atMs - Math.ceil(end.pauseMs ?? 0));
 }
 
 function append(

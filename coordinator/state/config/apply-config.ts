@@ -191,7 +191,10 @@ function applyConfiguredOverlay(
   const before = former === undefined ? null : configuredOverlay(former);
   const after = configuredOverlay(wanted);
   if (before?.kind === after?.kind) return;
-  const isFromConfig = existing.overlay === null || existing.overlay.kind === before?.kind;
+  const isFromConfig =
+    existing.overlay === null ||
+    existing.overlay.restart !== undefined ||
+    existing.overlay.kind === before?.kind;
   const node = context.state.nodes.get(nodeKey(existing));
   if (!isFromConfig || node === undefined) return;
   setNodeOverlay(context, node, after, after?.reason ?? "changed in the configuration");

@@ -80,6 +80,8 @@ function applyTransition(context: ApplyContext, node: NodeRecord, transition: Tr
   const { from, to, cause, isConclusive } = transition;
   const { role = node.role, standby = node.standby, zone = node.zone, ip = node.ip } = transition;
   const hasChanged = from !== to;
+  // A rolling restart causes this downtime, so it is no flap and fires no trigger.
+  const isUnplanned = hasChanged && node.overlay?.restart === undefined;
   context.replaceNode({
     ...node,
     state: to,
@@ -93,11 +95,11 @@ function applyTransition(context: ApplyContext, node: NodeRecord, transition: Tr
     standby,
     zone,
     ...(ip === undefined ? {} : { ip }),
-    damping: hasChanged ? dampingAfter(node.damping, heldStateOf(node), to, context.atMs) : node.damping,
+    damping: isUnplanned ? dampingAfter(node.damping, heldStateOf(node), to, context.atMs) : node.damping,
   });
   const { cluster, addr } = node;
   // A return from `unknown` to the last known state fires no trigger.
-  const firesTriggers = hasChanged && heldStateOf(node) !== to;
+  const firesTriggers = isUnplanned && heldStateOf(node) !== to;
   if (firesTriggers) context.transitions.push({ cluster, addr, from, to, cause });
   context.emit({
     type: "state",

@@ -1422,6 +1422,322 @@ export declare type ResyncNodeResponse = Message<"clusterduck.v1.ResyncNodeRespo
 export declare const ResyncNodeResponseSchema: GenMessage<ResyncNodeResponse>;
 
 /**
+ * @generated from message clusterduck.v1.StartRestartRequest
+ */
+export declare type StartRestartRequest = Message<"clusterduck.v1.StartRestartRequest"> & {
+  /**
+   * @generated from field: string cluster = 1;
+   */
+  cluster: string;
+
+  /**
+   * The name of an entry in `agent.commands` of each node's local agent.
+   *
+   * @generated from field: string command = 2;
+   */
+  command: string;
+
+  /**
+   * How many nodes restart concurrently. If 0, one.
+   *
+   * @generated from field: uint32 parallel = 3;
+   */
+  parallel: number;
+
+  /**
+   * How long a node may take to become healthy after its command. If unset, 5 minutes.
+   *
+   * @generated from field: optional double health_timeout_ms = 4;
+   */
+  healthTimeoutMs?: number | undefined;
+
+  /**
+   * How long open connections may take to finish before the command runs. If unset, 30 seconds.
+   *
+   * @generated from field: optional double drain_timeout_ms = 5;
+   */
+  drainTimeoutMs?: number | undefined;
+
+  /**
+   * @generated from field: string reason = 6;
+   */
+  reason: string;
+
+  /**
+   * Return the plan without starting it.
+   *
+   * @generated from field: bool is_dry_run = 7;
+   */
+  isDryRun: boolean;
+
+  /**
+   * As in AddNodeRequest.
+   *
+   * @generated from field: string request_id = 8;
+   */
+  requestId: string;
+};
+
+/**
+ * Describes the message clusterduck.v1.StartRestartRequest.
+ * Use `create(StartRestartRequestSchema)` to create a new message.
+ */
+export declare const StartRestartRequestSchema: GenMessage<StartRestartRequest>;
+
+/**
+ * @generated from message clusterduck.v1.StartRestartResponse
+ */
+export declare type StartRestartResponse = Message<"clusterduck.v1.StartRestartResponse"> & {
+  /**
+   * @generated from field: clusterduck.v1.Restart restart = 1;
+   */
+  restart?: Restart | undefined;
+};
+
+/**
+ * Describes the message clusterduck.v1.StartRestartResponse.
+ * Use `create(StartRestartResponseSchema)` to create a new message.
+ */
+export declare const StartRestartResponseSchema: GenMessage<StartRestartResponse>;
+
+/**
+ * @generated from message clusterduck.v1.ControlRestartRequest
+ */
+export declare type ControlRestartRequest = Message<"clusterduck.v1.ControlRestartRequest"> & {
+  /**
+   * @generated from field: string cluster = 1;
+   */
+  cluster: string;
+
+  /**
+   * "pause", "resume" or "cancel".
+   *
+   * @generated from field: string action = 2;
+   */
+  action: string;
+
+  /**
+   * As in AddNodeRequest.
+   *
+   * @generated from field: string request_id = 3;
+   */
+  requestId: string;
+};
+
+/**
+ * Describes the message clusterduck.v1.ControlRestartRequest.
+ * Use `create(ControlRestartRequestSchema)` to create a new message.
+ */
+export declare const ControlRestartRequestSchema: GenMessage<ControlRestartRequest>;
+
+/**
+ * @generated from message clusterduck.v1.ControlRestartResponse
+ */
+export declare type ControlRestartResponse = Message<"clusterduck.v1.ControlRestartResponse"> & {
+  /**
+   * @generated from field: clusterduck.v1.Restart restart = 1;
+   */
+  restart?: Restart | undefined;
+};
+
+/**
+ * Describes the message clusterduck.v1.ControlRestartResponse.
+ * Use `create(ControlRestartResponseSchema)` to create a new message.
+ */
+export declare const ControlRestartResponseSchema: GenMessage<ControlRestartResponse>;
+
+/**
+ * @generated from message clusterduck.v1.ListRestartsRequest
+ */
+export declare type ListRestartsRequest = Message<"clusterduck.v1.ListRestartsRequest"> & {
+  /**
+   * If empty, all clusters.
+   *
+   * @generated from field: string cluster = 1;
+   */
+  cluster: string;
+
+  /**
+   * Read from this coordinator's local state without contacting the leader. The result may be stale.
+   *
+   * @generated from field: bool is_stale = 2;
+   */
+  isStale: boolean;
+};
+
+/**
+ * Describes the message clusterduck.v1.ListRestartsRequest.
+ * Use `create(ListRestartsRequestSchema)` to create a new message.
+ */
+export declare const ListRestartsRequestSchema: GenMessage<ListRestartsRequest>;
+
+/**
+ * @generated from message clusterduck.v1.ListRestartsResponse
+ */
+export declare type ListRestartsResponse = Message<"clusterduck.v1.ListRestartsResponse"> & {
+  /**
+   * Newest first. Only the newest of a cluster can be unfinished.
+   *
+   * @generated from field: repeated clusterduck.v1.Restart restarts = 1;
+   */
+  restarts: Restart[];
+};
+
+/**
+ * Describes the message clusterduck.v1.ListRestartsResponse.
+ * Use `create(ListRestartsResponseSchema)` to create a new message.
+ */
+export declare const ListRestartsResponseSchema: GenMessage<ListRestartsResponse>;
+
+/**
+ * A rolling restart of one cluster.
+ *
+ * @generated from message clusterduck.v1.Restart
+ */
+export declare type Restart = Message<"clusterduck.v1.Restart"> & {
+  /**
+   * Empty in a dry run.
+   *
+   * @generated from field: string id = 1;
+   */
+  id: string;
+
+  /**
+   * @generated from field: string cluster = 2;
+   */
+  cluster: string;
+
+  /**
+   * @generated from field: string command = 3;
+   */
+  command: string;
+
+  /**
+   * "running", "paused", "stopped" (needs an operator), "cancelling", "cancelled" or "completed". "planned" in a dry run.
+   *
+   * @generated from field: string status = 4;
+   */
+  status: string;
+
+  /**
+   * Why the restart stopped. Empty otherwise.
+   *
+   * @generated from field: string problem = 5;
+   */
+  problem: string;
+
+  /**
+   * In the planned order. Nodes that are down go first, and a Redis primary goes last.
+   *
+   * @generated from field: repeated clusterduck.v1.RestartedNode nodes = 6;
+   */
+  nodes: RestartedNode[];
+
+  /**
+   * @generated from field: uint32 parallel = 7;
+   */
+  parallel: number;
+
+  /**
+   * @generated from field: double health_timeout_ms = 8;
+   */
+  healthTimeoutMs: number;
+
+  /**
+   * @generated from field: double drain_timeout_ms = 9;
+   */
+  drainTimeoutMs: number;
+
+  /**
+   * @generated from field: string by = 10;
+   */
+  by: string;
+
+  /**
+   * @generated from field: string reason = 11;
+   */
+  reason: string;
+
+  /**
+   * @generated from field: google.protobuf.Timestamp started_at = 12;
+   */
+  startedAt?: Timestamp | undefined;
+
+  /**
+   * Unset until the restart is completed or cancelled.
+   *
+   * @generated from field: google.protobuf.Timestamp ended_at = 13;
+   */
+  endedAt?: Timestamp | undefined;
+};
+
+/**
+ * Describes the message clusterduck.v1.Restart.
+ * Use `create(RestartSchema)` to create a new message.
+ */
+export declare const RestartSchema: GenMessage<Restart>;
+
+/**
+ * @generated from message clusterduck.v1.RestartedNode
+ */
+export declare type RestartedNode = Message<"clusterduck.v1.RestartedNode"> & {
+  /**
+   * The node's current address.
+   *
+   * @generated from field: string addr = 1;
+   */
+  addr: string;
+
+  /**
+   * The node's address when the restart began, if it has changed since.
+   *
+   * @generated from field: string former_addr = 2;
+   */
+  formerAddr: string;
+
+  /**
+   * The agent that runs the command.
+   *
+   * @generated from field: string agent = 3;
+   */
+  agent: string;
+
+  /**
+   * "pending", "draining", "restarting" (the command runs), "recovering" (not healthy yet), "done", "failed" or "skipped".
+   *
+   * @generated from field: string phase = 4;
+   */
+  phase: string;
+
+  /**
+   * When the node entered its phase.
+   *
+   * @generated from field: google.protobuf.Timestamp since = 5;
+   */
+  since?: Timestamp | undefined;
+
+  /**
+   * What the node is waiting for, or why it failed or was skipped. May be empty.
+   *
+   * @generated from field: string detail = 6;
+   */
+  detail: string;
+
+  /**
+   * The end of the command's output, for a node that failed.
+   *
+   * @generated from field: string output_tail = 7;
+   */
+  outputTail: string;
+};
+
+/**
+ * Describes the message clusterduck.v1.RestartedNode.
+ * Use `create(RestartedNodeSchema)` to create a new message.
+ */
+export declare const RestartedNodeSchema: GenMessage<RestartedNode>;
+
+/**
  * @generated from message clusterduck.v1.ListFailoversRequest
  */
 export declare type ListFailoversRequest = Message<"clusterduck.v1.ListFailoversRequest"> & {
@@ -4559,6 +4875,34 @@ export declare const ControlService: GenService<{
     methodKind: "unary";
     input: typeof CheckFailoverRequestSchema;
     output: typeof CheckFailoverResponseSchema;
+  },
+  /**
+   * Starts a rolling restart of a cluster, or returns its plan. Fails with CONFLICT if a node could not be restarted.
+   *
+   * @generated from rpc clusterduck.v1.ControlService.StartRestart
+   */
+  startRestart: {
+    methodKind: "unary";
+    input: typeof StartRestartRequestSchema;
+    output: typeof StartRestartResponseSchema;
+  },
+  /**
+   * Pauses, resumes or cancels the unfinished rolling restart of a cluster.
+   *
+   * @generated from rpc clusterduck.v1.ControlService.ControlRestart
+   */
+  controlRestart: {
+    methodKind: "unary";
+    input: typeof ControlRestartRequestSchema;
+    output: typeof ControlRestartResponseSchema;
+  },
+  /**
+   * @generated from rpc clusterduck.v1.ControlService.ListRestarts
+   */
+  listRestarts: {
+    methodKind: "unary";
+    input: typeof ListRestartsRequestSchema;
+    output: typeof ListRestartsResponseSchema;
   },
   /**
    * @generated from rpc clusterduck.v1.ControlService.ListIncidents

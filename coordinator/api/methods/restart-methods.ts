@@ -1,0 +1,96 @@
+import { ClusterduckError } from "../../../common/errors.js";
+import { DAY_MS } from "../../../common/text/duration.js";
+import type { StartRestartRequest } from "../../../proto/gen/clusterduck/v1/control_pb.js";
+import type { RestartRecord, RestartSettings } from "../../state/model.js";
+import { newRestart, RESTART_ACTIONS } from "../../state/restarts/restarts.js";
+import type { ControlContext, ControlHandlers } from "../context.js";
+import { requireFeature } from "../rpc/feature-gate.js";
+import { clusterFilter, requireCluster } from "../rpc/lookup.js";
+import { oncePerRequest, proposeFor, proposeOnce, requesterOf } from "../rpc/propose.js";
+import { syncUnlessStale } from "../rpc/read-barrier.js";
+import { readReason } from "../rpc/reason-and-expiry.js";
+import { restartView } from "../views/restart.js";
+
+const DEFAULT_HEALTH_TIMEOUT_MS = 300_000;
+const DEFAULT_DRAIN_TIMEOUT_MS = 30_000;
+const PARALLEL_MAX = 100;
+
+/** The control methods that start, pause, resume, cancel and list rolling restarts. */
+export function restartMethods(
+  context: ControlContext,
+): ControlHandlers<"startRestart" | "controlRestart" | "listRestarts"> {
+  const { replica, restarts, clock } = context;
+  const viewOf = (record: RestartRecord) => restartView(record, restarts.waitingOf(record.id));
+  const respond = (record: RestartRecord | undefined) =>
+    record === undefined ? {} : { restart: viewOf(record) };
+  return {
+    startRestart: async (request, call) => {
+      const requester = requesterOf(request, call);
+      const settings = readSettings(request);
+      await replica.readBarrier();
+      return oncePerRequest(
+        replica,
+        { ...requester, type: "startRestart" },
+        async () => {
+          requireCluster(replica.state, settings.cluster);
+          await requireFeature(context, "restarts", "rolling restarts");
+          const { command, remarks } = await restarts.prepare(settings);
+          if (!request.isDryRun)
+            return respond(replica.state.restarts.get(String(await proposeFor(context, requester, command))));
+          const plan = newRestart(command, { index: 0, atMs: clock.wallMs(), by: requester.by });
+          return { restart: { ...restartView(plan, remarks), id: "", status: "planned" } };
+        },
+        ({ index }) => respond(replica.state.restarts.get(String(index))),
+      );
+    },
+
+    controlRestart: async (request, call) => {
+      const requester = requesterOf(request, call);
+      const { cluster } = request;
+      const action = RESTART_ACTIONS.find((each) => each === request.action);
+      if (action === undefined)
+        throw invalid(`action ${JSON.stringify(request.action)}`, `one of ${RESTART_ACTIONS.join(", ")}`);
+      await replica.readBarrier();
+      requireCluster(replica.state, cluster);
+      await requireFeature(context, "restarts", "rolling restarts");
+      return proposeOnce(context, requester, { type: "controlRestart", cluster, action }, () =>
+        respond([...replica.state.restarts.values()].findLast((each) => each.cluster === cluster)),
+      );
+    },
+
+    listRestarts: async (request) => {
+      await syncUnlessStale(replica, request);
+      const matchesCluster = clusterFilter(replica.state, request.cluster);
+      const matching = [...replica.state.restarts.values()].filter(({ cluster }) => matchesCluster(cluster));
+      return { restarts: matching.reverse().map(viewOf) };
+    },
+  };
+}
+
+/** @throws ClusterduckError INVALID_ARGUMENT */
+function readSettings(request: StartRestartRequest): RestartSettings {
+  const { cluster, command, parallel } = request;
+  if (!/^[^\s\p{Cc}]{1,200}$/u.test(command))
+    throw invalid(
+      `command ${JSON.stringify(command.slice(0, 200))}`,
+      "the name of an entry in agent.commands",
+    );
+  if (parallel > PARALLEL_MAX) throw invalid(`parallel ${parallel}`, `1 to ${PARALLEL_MAX}`);
+  return {
+    cluster,
+    command,
+    parallel: Math.max(1, parallel),
+    healthTimeoutMs: readTimeout("health timeout", request.healthTimeoutMs ?? DEFAULT_HEALTH_TIMEOUT_MS, 1),
+    drainTimeoutMs: readTimeout("drain timeout", request.drainTimeoutMs ?? DEFAULT_DRAIN_TIMEOUT_MS, 0),
+    reason: readReason(request),
+  };
+}
+
+function readTimeout(name: string, timeoutMs: number, minSeconds: number): number {
+  if (timeoutMs >= minSeconds * 1_000 && timeoutMs <= DAY_MS) return Math.round(timeoutMs);
+  throw invalid(`${name} ${timeoutMs} ms`, `${minSeconds}s to 24h`);
+}
+
+function invalid(what: string, expected: string): ClusterduckError {
+  return new ClusterduckError("INVALID_ARGUMENT", `Invalid ${what}: expected ${expected}`);
+}

@@ -1,0 +1,79 @@
+/** The rules of a rolling restart that the state machine enforces and the leader's plan follows. */
+import { nodeKey } from "../../../common/model/node.js";
+import { counted } from "../../../common/text/plural.js";
+import { failoverInProgress } from "../failover/failovers.js";
+import { currentPrimary } from "../failover/primary.js";
+import type { NodeRecord, RestartNode, RestartRecord, StateView } from "../model.js";
+import { clusterConfig, clusterNodes, isActive } from "../state.js";
+
+export function unfinishedRestart(
+  { restarts }: Pick<StateView, "restarts">,
+  cluster: string,
+): RestartRecord | undefined {
+  return [...restarts.values()].find((each) => each.cluster === cluster && each.endedAtMs === null);
+}
+
+export function isBeingRestarted({ phase }: RestartNode): boolean {
+  return phase === "draining" || phase === "restarting" || phase === "recovering";
+}
+
+/** The `instance` attribute of a declared node. It stays the same when a container is recreated. */
+export function instanceOf({ source, attributes }: NodeRecord): string | undefined {
+  const instance = attributes["instance"];
+  return source === "agent" && instance !== undefined ? String(instance) : undefined;
+}
+
+/** The node that an entry stands for. Undefined if it is gone, or if another instance has taken its address. */
+export function restartedNode(
+  { nodes }: Pick<StateView, "nodes">,
+  { cluster }: Pick<RestartRecord, "cluster">,
+  { addr, instance }: Pick<RestartNode, "addr" | "instance">,
+): NodeRecord | undefined {
+  const node = nodes.get(nodeKey({ cluster, addr }));
+  return node === undefined || (instance !== undefined && instanceOf(node) !== instance) ? undefined : node;
+}
+
+/** Why a node is left alone: an operator has taken it out of service. Null if it is restarted, as a spare is. */
+export function skipReason(
+  { agents }: Pick<StateView, "agents">,
+  { overlay }: NodeRecord,
+  agent: string,
+): string | null {
+  if (agents.get(agent)?.drain !== undefined) return "its host is drained";
+  if (overlay === null || overlay.restart !== undefined || overlay.kind === "spare") return null;
+  return `it has an override (${overlay.kind})`;
+}
+
+/** Why the cluster cannot do without the node now. Null if it can. */
+export function unavailabilityRisk(
+  state: StateView,
+  { isReplicated }: Pick<RestartRecord, "isReplicated">,
+  node: NodeRecord,
+  isSpare: boolean,
+): string | null {
+  const { cluster, addr } = node;
+  if (isReplicated && failoverInProgress(state, cluster) !== undefined) return "a failover is in progress";
+  if (isReplicated && currentPrimary(state, cluster)?.node.addr === addr) return "it is the primary";
+  const isServing = node.state === "healthy" || (node.state !== "down" && isActive(node));
+  if (isSpare || !isServing) return null;
+  const others = otherHealthyNodes(state, node);
+  if (!others.some(isActive)) return "no other healthy node is in rotation";
+  return minActiveShortfall(state, cluster, others.length);
+}
+
+/** The nodes that count towards `min_active_nodes`, apart from this one. */
+export function otherHealthyNodes(state: StateView, { cluster, addr }: NodeRecord): readonly NodeRecord[] {
+  return clusterNodes(state, cluster).filter(
+    (each) =>
+      each.addr !== addr &&
+      each.overlay === null &&
+      each.state === "healthy" &&
+      each.rotation.rule !== "damping",
+  );
+}
+
+export function minActiveShortfall(state: StateView, cluster: string, remaining: number): string | null {
+  const minActive = clusterConfig(state, cluster)?.minActiveNodes ?? 0;
+  if (remaining >= minActive) return null;
+  return `${counted(remaining, "healthy node")} would remain, but min_active_nodes is ${minActive}`;
+}
