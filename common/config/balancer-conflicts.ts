@@ -107,6 +107,18 @@ function findClash(balancer: BalancerConfig, first: BindListener, second: BindLi
   const isSame = first.host === second.host;
   if (!isSame && !wildcardCovers(balancer, first, second) && !wildcardCovers(balancer, second, first))
     return null;
+  const [a, b] = [first.frontend, second.frontend];
+  const hasRoutes = a !== null && b !== null && (a.routes ?? b.routes) !== undefined;
+  if (
+    hasRoutes &&
+    isSame &&
+    first.owner !== second.owner &&
+    !differIn(["interface", "namespace"], first, second)
+  )
+    return {
+      reason: "but a frontend with routes handles every request to its address",
+      hint: "Put all routes of an address into one frontend, or give each frontend its own address or port",
+    };
   switch (balancer.type) {
     case "haproxy":
       return haproxyClash(balancer, first, second);
@@ -144,7 +156,7 @@ function haproxyClash(
   if (isIdentical) return null;
   return {
     reason: "so HAProxy would give each connection to either one at random",
-    hint: 'Give each listener its own address or port, or keep one frontend and route by host name with "use_backend" in its options',
+    hint: 'Give each listener its own address or port, or keep one frontend and route by host name with "routes", or with "use_backend" in its options',
   };
 }
 

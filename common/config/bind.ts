@@ -31,7 +31,7 @@ const IGNORED_PARAMETERS: ReadonlyMap<string, number> = new Map([
   ["defer-accept", 0],
 ]);
 
-const CERTIFICATE_PATH = /^\/[A-Za-z0-9_.@+\-/]+$/;
+export const CERTIFICATE_PATH = /^\/[A-Za-z0-9_.@+\-/]+$/;
 
 /** Parses `:80`, `*:443 ssl crt /site.pem alpn h2,http/1.1`, `[::1]:80,10.0.0.1:80` or `unix@/run/x.sock`. */
 export function parseBind(text: string): BindParseResult {
@@ -42,7 +42,9 @@ export function parseBind(text: string): BindParseResult {
     else if (word === "v6only") options.isIpv6Only = true;
     else if (word === "accept-proxy") options.isBehindProxy = true;
     else if (word === "crt" && options.certificate !== "")
-      return invalid("has two certificates: use a separate bind for each, or one file with both");
+      return invalid(
+        "has two certificates: use a separate bind for each, or the frontend's routes and certificates keys",
+      );
     else if (word === "crt") options.certificate = words.shift() ?? "";
     else if (word === "alpn" || word === "proto")
       options.hasHttp2 = (words.shift() ?? "").split(",").includes("h2");

@@ -9,7 +9,8 @@ import { formatPath } from "./problem.js";
 import type { KeyPath } from "./problem.js";
 import { isLoopbackHost } from "../net/loopback.js";
 import { parseClusterType } from "./schema/cluster.js";
-import { duration, listen, secureListen } from "./schema/values.js";
+import { protocolOf } from "./protocol.js";
+import { duration, listen, name as nameSchema, secureListen } from "./schema/values.js";
 import { closestMatch } from "./suggest.js";
 import type { ReportProblem } from "./yaml-problems.js";
 
@@ -129,7 +130,13 @@ function checkBalancers(data: JsonObject, report: ReportProblem): void {
     if (!isObject(balancer)) continue;
     const served = typeof balancer["clusters"] === "string" ? [balancer["clusters"]] : balancer["clusters"];
     const names = served === undefined && parentCluster !== null ? [parentCluster] : listOf(served);
-    if (names.length === 0 && parentCluster === null) {
+    const frontends = Object.entries(objectOf(balancer["frontends"]));
+    const routed = frontends.filter(([, value]) => objectOf(value)["routes"] !== undefined);
+    const routedClusters = routed.flatMap(([frontend, value]) =>
+      checkRoutedFrontend(frontend, objectOf(value), { balancer, clusters, path }, report),
+    );
+    const all = [...new Set([...names, ...routedClusters])];
+    if (names.length === 0 && routed.length === 0 && parentCluster === null) {
       report([...path, "clusters"], "is missing: list the clusters that this load balancer routes to", {
         allowed: Object.keys(clusters).slice(0, 20),
       });
@@ -144,12 +151,13 @@ function checkBalancers(data: JsonObject, report: ReportProblem): void {
       if (names.indexOf(cluster) < index)
         report([...path, "clusters", index], "is listed twice", { value: cluster });
     }
-    for (const [frontend, value] of Object.entries(objectOf(balancer["frontends"]))) {
-      const { cluster: given, role } = objectOf(value);
+    for (const [frontend, value] of frontends) {
+      const { cluster: given, role, routes } = objectOf(value);
+      if (routes !== undefined) continue;
       const cluster = typeof given === "string" ? given : frontend;
       const location = [...path, "frontends", frontend];
-      if (!names.includes(cluster)) {
-        const candidates = names.filter((served) => typeof served === "string");
+      if (!all.includes(cluster)) {
+        const candidates = all.filter((served) => typeof served === "string");
         const hasClusterKey = cluster !== frontend;
         report(
           hasClusterKey ? [...location, "cluster"] : location,
@@ -162,7 +170,7 @@ function checkBalancers(data: JsonObject, report: ReportProblem): void {
         );
       } else if (role !== undefined && !capabilitiesOf(clusters[cluster])?.hasRoles) {
         report([...location, "role"], "applies only to clusters of type redis: remove it");
-      } else if (cluster !== frontend && names.includes(frontend)) {
+      } else if (cluster !== frontend && all.includes(frontend)) {
         report(location, `has the name of one cluster but routes to "${cluster}": rename the frontend`, {
           isAboutKey: true,
         });
@@ -181,6 +189,48 @@ function checkBalancers(data: JsonObject, report: ReportProblem): void {
       });
     }
   }
+}
+
+/** @returns The clusters that the frontend routes to. */
+function checkRoutedFrontend(
+  name: string,
+  frontend: JsonObject,
+  {
+    balancer,
+    clusters,
+    path,
+  }: { readonly balancer: JsonObject; readonly clusters: JsonObject; readonly path: KeyPath },
+  report: ReportProblem,
+): readonly string[] {
+  const location = [...path, "frontends", name];
+  const nameProblem = nameSchema.safeParse(name).error?.issues[0]?.message;
+  if (nameProblem !== undefined) report(location, nameProblem, { value: name, isAboutKey: true });
+  if (balancer["protocol"] === "tcp")
+    report(
+      [...location, "routes"],
+      "cannot be combined with protocol: tcp, because routes are for HTTP: remove protocol",
+      { isAboutKey: true },
+    );
+  const references: readonly (readonly [JsonValue | undefined, KeyPath])[] = [
+    ...listOf(frontend["routes"]).map(
+      (route, index) => [objectOf(route)["cluster"], ["routes", index]] as const,
+    ),
+    [frontend["cluster"], []],
+  ];
+  return references.flatMap(([cluster, owner]) => {
+    if (typeof cluster !== "string") return [];
+    const place = [...location, ...owner, "cluster"];
+    checkClusterExists(cluster, clusters, place, report);
+    const type = parseClusterType(objectOf(clusters[cluster])["type"]);
+    const protocol = balancer["protocol"] === "http" ? "http" : null;
+    if (type !== null && protocolOf({ protocol }, type) !== "http")
+      report(
+        place,
+        `"${cluster}" has type ${type}, but routes need a cluster of type http: give it a frontend of its own`,
+        { value: cluster },
+      );
+    return [cluster];
+  });
 }
 
 type BalancerDefinition = {

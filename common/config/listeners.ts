@@ -4,6 +4,7 @@ import { formatAddress } from "../model/address.js";
 import type { BalancerConfig, FrontendConfig, ReplicatedConfig } from "./model.js";
 import { serverNamesOf } from "./nginx-directives.js";
 import { protocolOf } from "./protocol.js";
+import { effectiveBindsOf } from "./route-table.js";
 
 /** One address, or range of ports, that a load balancer's proxies listen on. */
 export type BindListener = {
@@ -39,15 +40,16 @@ export function bindListenersOf(
     .map(([name, config]) => ({ name, config, cluster: config.cluster ?? name }))
     .sort((a, b) => balancer.clusters.indexOf(a.cluster) - balancer.clusters.indexOf(b.cluster))
     .flatMap(({ name, config, cluster }) => {
-      const { bind, options } = config;
+      const { options } = config;
       if (isHaproxy && options.some((line) => line.trim() === "disabled")) return [];
       const frontend = {
         ...config,
         cluster,
-        isTcp: protocolOf(balancer, clusters[cluster]?.type ?? "http") === "tcp",
+        isTcp:
+          config.routes === undefined && protocolOf(balancer, clusters[cluster]?.type ?? "http") === "tcp",
         serverNames: balancer.type === "nginx" ? serverNamesOf(options) : null,
       };
-      const binds = [...bind, ...(isHaproxy ? bindsIn(options) : [])];
+      const binds = [...effectiveBindsOf(config), ...(isHaproxy ? bindsIn(options) : [])];
       return binds.flatMap((text) => readBind(text, `frontend "${name}"`, frontend));
     });
   return [...frontends, ...managementListeners(balancer)];

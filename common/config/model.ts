@@ -93,11 +93,17 @@ export type NodeConfig = {
 export type FrontendConfig = {
   readonly bind: readonly string[];
   readonly options: readonly string[];
-  /** The cluster to route to. If absent, the one with the frontend's name. */
+  /** The cluster to route to. If absent, the one with the frontend's name. With `routes`: the default cluster. */
   readonly cluster?: string;
   /** Routes only to nodes with this role. If absent, to all nodes. */
   readonly role?: "primary" | "replica";
+  /** As the user wrote them. `route-table.ts` defines their meaning. */
+  readonly routes?: readonly RouteConfig[];
+  /** Only with `routes`. PEM files on the proxy's host, chosen by SNI. The first is the default. */
+  readonly certificates?: readonly { readonly file: string; readonly hosts?: readonly string[] }[];
 };
+
+export type RouteConfig = { readonly host?: string; readonly path?: string; readonly cluster: string };
 
 export type JsonValue =
   | null
@@ -275,7 +281,7 @@ export type BalancerConfig = {
   readonly agents?: Readonly<Record<string, string>>;
   /** The local proxy for `deliver: local`, otherwise null. Agents use their own `proxies` section. */
   readonly target: ProxyTargetConfig | null;
-  /** Only with `mode: file`. The key is the cluster's name, unless the frontend sets `cluster`. */
+  /** Only with `mode: file`. The key is the cluster's name, unless the frontend sets `cluster` or `routes`. */
   readonly frontends: Readonly<Record<string, FrontendConfig>>;
   /** In HAProxy's `balance` syntax, for every proxy type. */
   readonly algorithm: string;

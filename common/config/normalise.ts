@@ -19,6 +19,7 @@ import type {
 } from "./model.js";
 import { isLoopbackHost } from "../net/loopback.js";
 import { protocolOf } from "./protocol.js";
+import { routedClustersOf } from "./route-table.js";
 import type { KeyPath } from "./problem.js";
 import type { FileEntries } from "./schema.js";
 import { isOwnListener } from "./schema/dns.js";
@@ -152,7 +153,8 @@ function toBalancers(file: FileEntries, paths: PathResolver, report: ReportProbl
     })),
   );
   return definitions.map(({ entry, cluster, path }, index) => {
-    const served = entry.clusters ?? (cluster === null ? [] : [cluster]);
+    const listed = entry.clusters ?? (cluster === null ? [] : [cluster]);
+    const served = [...new Set([...listed, ...routedClustersOf(entry.config)])];
     const [only] = served;
     const { target: rawTarget, frontends, ...config } = entry.config;
     const target = rawTarget === null ? null : toTarget(rawTarget, (value) => paths.replicated(value, path));

@@ -1,5 +1,6 @@
 import { CLUSTER_TYPES } from "../../common/config/cluster-types.js";
 import type { BalancerConfig, ClusterConfig, ClusterType } from "../../common/config/model.js";
+import { routedClustersOf } from "../../common/config/route-table.js";
 import type { Address } from "../../common/model/address.js";
 import { isLoopbackHost } from "../../common/net/loopback.js";
 import type { NodeAttributes, NodeRole, Rotation } from "../../common/model/node.js";
@@ -45,11 +46,13 @@ export type NodeSlice = {
   readonly place: Rotation["place"];
 };
 
+/** The frontend that sends all its traffic to a cluster slice. A frontend with routes belongs to no slice. */
 export function frontendOf(
   { frontends }: BalancerConfig,
   cluster: string,
 ): BalancerConfig["frontends"][string] | undefined {
-  return Object.hasOwn(frontends, cluster) ? frontends[cluster] : undefined;
+  const frontend = Object.hasOwn(frontends, cluster) ? frontends[cluster] : undefined;
+  return frontend?.routes === undefined ? frontend : undefined;
 }
 
 export function balancerView(state: StateView, balancer: BalancerConfig): BalancerView {
@@ -100,9 +103,14 @@ function slicesPerFrontend(
   { checks }: ClusterConfig,
   state: StateView,
 ): readonly ClusterSlice[] {
-  const routing = Object.entries(frontends).filter(([name, { cluster = name }]) => cluster === slice.name);
+  const routing = Object.entries(frontends).filter(
+    ([name, { cluster = name, routes }]) => routes === undefined && cluster === slice.name,
+  );
   if (routing.every(([name, { role }]) => name === slice.name && role === undefined)) return [slice];
-  return routing.map(([name, { role }]) =>
+  // Routes refer to the slice with the cluster's own name.
+  const isNeededByRoutes =
+    routing.every(([name]) => name !== slice.name) && routedClustersOf({ frontends }).includes(slice.name);
+  const perFrontend = routing.map(([name, { role }]): ClusterSlice =>
     role === undefined
       ? { ...slice, name }
       : {
@@ -113,6 +121,7 @@ function slicesPerFrontend(
           nodes: placeNodesByRole(role, slice.nodes, state, slice.name),
         },
   );
+  return isNeededByRoutes ? [slice, ...perFrontend] : perFrontend;
 }
 
 const slices = new WeakMap<NodeRecord, NodeSlice>();

@@ -1,4 +1,3 @@
-import { frontendOf } from "./balancer-view.js";
 import type { BalancerView } from "./balancer-view.js";
 import { hasControlCharacter, isValidProxyName } from "./text.js";
 
@@ -33,7 +32,7 @@ export function renderErrorsOf(view: BalancerView): readonly string[] {
   return problems;
 }
 
-function userLinesWithSource({ balancer, clusters }: BalancerView): readonly (readonly [string, string])[] {
+function userLinesWithSource({ balancer }: BalancerView): readonly (readonly [string, string])[] {
   if (balancer.mode === "marker") return [];
   const lines: [string, string][] = [];
   const add = (source: string, values: readonly string[]): void => {
@@ -43,10 +42,9 @@ function userLinesWithSource({ balancer, clusters }: BalancerView): readonly (re
     add('"global" line', balancer.globalOptions);
     add('"defaults" line', balancer.defaultsOptions);
     add("stats_socket", balancer.target?.statsSocket == null ? [] : [balancer.target.statsSocket]);
-    for (const { name } of clusters) {
-      const frontend = frontendOf(balancer, name);
-      add(`bind of frontend "${name}"`, frontend?.bind ?? []);
-      add(`"options" line of frontend "${name}"`, frontend?.options ?? []);
+    for (const [name, { bind, options }] of Object.entries(balancer.frontends)) {
+      add(`bind of frontend "${name}"`, bind);
+      add(`"options" line of frontend "${name}"`, options);
     }
   }
   add("algorithm", [balancer.algorithm]);

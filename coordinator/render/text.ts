@@ -17,6 +17,11 @@ export function isPlainToken(text: string): boolean {
   return TOKEN.test(text);
 }
 
+/** A regular expression that matches the text, in POSIX extended and PCRE syntax. */
+export function regexLiteral(text: string): string {
+  return text.replaceAll(/[\\^$.*+?()[{|]/g, "\\$&");
+}
+
 export function hasControlCharacter(text: string): boolean {
   return CONTROL.test(text);
 }

@@ -113,6 +113,8 @@ export const SINCE = {
   availability: 18,
   /** Clusters can be restarted node by node. */
   restarts: 18,
+  /** Frontends have `routes` and `certificates`. */
+  frontendRoutes: 18,
 } as const;
 
 export type Feature = keyof typeof SINCE;

@@ -4,6 +4,8 @@ import { parseBind } from "../bind.js";
 import { CONFIG_DEFAULTS } from "../defaults.js";
 import type { EnvoyConfig, ProxyType, ProxyTargetConfig, ReloadConfig } from "../model.js";
 import { PROXY_RULES } from "../proxy-rules.js";
+import { effectiveBindsOf } from "../route-table.js";
+import { frontendBind, frontendSchema, toFrontend } from "./frontend.js";
 import {
   TIMER,
   duration,
@@ -127,25 +129,6 @@ export const proxyTarget = z
   })
   .transform((value) => ({ type: value.type, ...toTarget(value) }));
 
-const frontend = z.strictObject({
-  bind: oneOrMore(
-    z.union([line.min(1), z.int().min(1).max(65_535)], {
-      error: "expected a port, or an address in HAProxy bind syntax",
-    }),
-  )
-    .transform((binds) => binds.map((bind) => (typeof bind === "number" ? `:${bind}` : bind)))
-    .describe("Listen address of the proxy, such as :80 or 127.0.0.1:8080"),
-  options: lines.prefault([]).describe("Extra directives for the frontend"),
-  cluster: z
-    .string()
-    .optional()
-    .describe("The cluster to route to. Default: the cluster with the frontend's name"),
-  role: z
-    .enum(["primary", "replica"])
-    .optional()
-    .describe("Redis: route only to nodes that currently have this role"),
-});
-
 const ALGORITHM =
   /^(roundrobin|static-rr|leastconn|first|hash|source|uri|url_param|hdr|random|rdp-cookie|sticky)(\([^()\s]+\))?( [^\s].*)?$/;
 
@@ -176,13 +159,13 @@ const shape = {
     .describe("The file to write. With type template, also a mapping of names to paths"),
   reload: reload.optional().describe(`How to reload the proxy: ${RELOAD_METHODS}`),
   ...targetShape,
-  bind: frontend.shape.bind
+  bind: frontendBind
     .optional()
     .describe("Listen address if there is only one cluster. Shorthand for frontends"),
   frontends: z
-    .record(z.string(), frontend)
+    .record(z.string(), frontendSchema)
     .prefault({})
-    .describe("With mode file or ads: listen addresses, by cluster"),
+    .describe("With mode file or ads: listen addresses, each with a cluster or with routes"),
   algorithm: line
     .regex(
       ALGORITHM,
@@ -319,11 +302,24 @@ function checkBalancer(value: BalancerInput, context: z.RefinementCtx): void {
     if (isSet[key as keyof typeof isSet]) report(key, message);
   if (value.type !== "haproxy") {
     checkBinds(["bind"], value.bind ?? [], report);
-    for (const [cluster, { bind, options }] of Object.entries(value.frontends)) {
-      checkBinds(["frontends", cluster, "bind"], bind, report);
-      checkDirectives(["frontends", cluster, "options"], options);
+    for (const [key, frontend] of Object.entries(value.frontends)) {
+      checkBinds(["frontends", key, "bind"], effectiveBindsOf(frontend), report);
+      checkDirectives(["frontends", key, "options"], frontend.options);
+      const { certificates = [] } = frontend;
+      const unnamed = certificates.find(({ hosts = [] }) => hosts.length === 0);
+      if (value.type === "nginx" && certificates.length > 1 && unnamed !== undefined)
+        report(
+          ["frontends", key, "certificates"],
+          `needs hosts for each certificate, because nginx does not read the names from the files: use { file: ${unnamed.file}, hosts: [NAME] }`,
+        );
     }
   }
+  for (const [key, { certificates = [] }] of value.type === "haproxy" ? Object.entries(value.frontends) : [])
+    if (certificates.length > HAPROXY_CERTIFICATES_MAX)
+      report(
+        ["frontends", key, "certificates"],
+        `has ${certificates.length} entries, but an HAProxy bind line fits ${HAPROXY_CERTIFICATES_MAX}: put the others into a directory, and list that`,
+      );
   if (mode === "ads") {
     for (const key of [...hostKeysOf(value), ...DELIVERY_KEYS.filter((each) => value[each] !== undefined)])
       report(key, "cannot be used with mode: ads, which writes no file: remove it");
@@ -393,6 +389,9 @@ const MODULE_PROBLEM = "applies only to type: template: remove it";
 const MODULE_TEMPLATE = "{{ clusters | json }}";
 const CHECK_PROBLEM = "must be true or false: a validation command applies only to type: template";
 
+/** HAProxy reads at most 64 words of a line, and each certificate takes two. */
+const HAPROXY_CERTIFICATES_MAX = 25;
+
 const ENVOY_KEYS = ["admin", "connect_timeout", "op_timeout", "dns_type", "lb_policy"] as const;
 
 /** Keys that select which process writes the file. */
@@ -435,12 +434,7 @@ function toBalancer(value: BalancerInput) {
       ...(value.agents === undefined ? {} : { agents: value.agents }),
       target:
         deliver === "local" && value.path !== undefined ? toTarget({ ...value, path: value.path }) : null,
-      frontends: mapValues(value.frontends, ({ bind, options, cluster, role }) => ({
-        bind,
-        options,
-        ...(cluster === undefined ? {} : { cluster }),
-        ...(role === undefined ? {} : { role }),
-      })),
+      frontends: mapValues(value.frontends, toFrontend),
       algorithm: value.algorithm,
       protocol: value.protocol ?? null,
       globalOptions: value.global,

@@ -29,6 +29,7 @@ export async function requireConfigFeatures(
 function gatedSettings(config: ReplicatedConfig): readonly GatedSetting[] {
   const clusters = Object.values(config.clusters);
   const targets = Object.values(config.balancers).flatMap(({ target }) => target ?? []);
+  const frontends = Object.values(config.balancers).flatMap((balancer) => Object.values(balancer.frontends));
   const checks = clusters.flatMap((cluster) => cluster.checks);
   const triggers = clusters.flatMap((cluster) => cluster.triggers);
   const actions = triggers.flatMap((trigger) => trigger.actions);
@@ -55,6 +56,7 @@ function gatedSettings(config: ReplicatedConfig): readonly GatedSetting[] {
     ],
     ["receiverHeaders", receivers.some(hasRequestOptions), "headers, headers_file or tls in a receiver"],
     ["nodeCertificates", checks.some(hasExpiryDays), "certificate_expiry_days in a Redis or gRPC check"],
+    ["frontendRoutes", frontends.some(({ routes }) => routes !== undefined), "routes in a frontend"],
     ["triggerActions", triggerKeys.size > 0, `triggers with ${[...triggerKeys].join(", ")}`],
   ];
 }

@@ -9,9 +9,17 @@ import { downstreamSocket } from "./tls.js";
 
 const FILTERS = "envoy.extensions.filters";
 
+/** For a frontend with routes, `cluster` has the name of its listeners and its route configuration. */
+type ListenerPlan = ClusterPlan & {
+  /** Offered in addition to the certificate of each TLS bind. */
+  readonly moreCertificates?: readonly string[];
+  /** The host of an HTTP/1.0 request that has none. By default the cluster's name. */
+  readonly defaultHost?: string;
+};
+
 /** One listener per address, so that each changes independently. Adds the TLS files to `certificates`. */
 export function renderListeners(
-  plan: ClusterPlan,
+  plan: ListenerPlan,
   binds: readonly string[],
   envoy: EnvoyConfig,
   certificates: Set<string>,
@@ -21,12 +29,12 @@ export function renderListeners(
     // Configuration validation has already rejected invalid binds.
     if (parsed.kind === "refused") return [];
     const { bind } = parsed;
-    if (bind.tls !== null) certificates.add(bind.tls.certificate);
+    for (const file of certificatesOf(plan, bind)) certificates.add(file);
     return bind.endpoints.map((address) => listenerOf(plan, bind, address, envoy));
   });
 }
 
-function listenerOf(plan: ClusterPlan, bind: Bind, address: BindAddress, envoy: EnvoyConfig): JsonObject {
+function listenerOf(plan: ListenerPlan, bind: Bind, address: BindAddress, envoy: EnvoyConfig): JsonObject {
   const { name } = plan.cluster;
   const where = address.kind === "unix" ? address.path : `${address.host}:${address.port}`;
   const protocols = plan.protocol === "tcp" ? [] : bind.hasHttp2 || plan.protocol === "grpc" ? HTTP2 : HTTP1;
@@ -46,10 +54,16 @@ function listenerOf(plan: ClusterPlan, bind: Bind, address: BindAddress, envoy: 
     filter_chains: [
       {
         filters: [filterOf(plan, bind, envoy)],
-        ...(bind.tls === null ? {} : { transport_socket: downstreamSocket(bind.tls.certificate, protocols) }),
+        ...(bind.tls === null
+          ? {}
+          : { transport_socket: downstreamSocket(certificatesOf(plan, bind), protocols) }),
       },
     ],
   };
+}
+
+function certificatesOf({ moreCertificates = [] }: ListenerPlan, { tls }: Bind): readonly string[] {
+  return tls === null ? [] : [tls.certificate, ...moreCertificates];
 }
 
 const HTTP1 = ["http/1.1"];
@@ -67,7 +81,7 @@ function listenAddressOf(address: BindAddress): JsonObject {
   };
 }
 
-function filterOf(plan: ClusterPlan, bind: Bind, envoy: EnvoyConfig): JsonObject {
+function filterOf(plan: ListenerPlan, bind: Bind, envoy: EnvoyConfig): JsonObject {
   if (plan.isSharded) return redisProxy(plan, envoy);
   if (plan.protocol === "tcp") return tcpProxy(plan);
   if (!bind.isBehindProxy || plan.hasLegacySettings) return httpManager(plan, FORWARDING);
@@ -131,17 +145,17 @@ const FORWARDING = { use_remote_address: true, skip_xff_append: true, xff_num_tr
  */
 const NOT_WEBSOCKET = { safe_regex: { regex: "(?i)\\C{0,8}|\\C{10,}|\\C*[^websockt]\\C*" } };
 
-function http1Options({ cluster, protocol, hasLegacySettings }: ClusterPlan): JsonObject {
+function http1Options({ cluster, protocol, hasLegacySettings, defaultHost }: ListenerPlan): JsonObject {
   if (hasLegacySettings || protocol === "grpc") return { accept_http_10: true };
   return {
     accept_http_10: true,
-    default_host_for_http_10: cluster.name,
+    default_host_for_http_10: defaultHost ?? cluster.name,
     ignore_http_11_upgrade: [NOT_WEBSOCKET],
   };
 }
 
 function httpManager(
-  plan: ClusterPlan,
+  plan: ListenerPlan,
   forwarding: JsonObject,
   route: string = plan.cluster.name,
 ): JsonObject {

@@ -1,4 +1,5 @@
 import { protocolOf } from "../../../common/config/protocol.js";
+import { routedClustersOf, routedFrontendsOf } from "../../../common/config/route-table.js";
 import { generationOf } from "../../../common/model/generation.js";
 import { frontendOf } from "../balancer-view.js";
 import type { BalancerView } from "../balancer-view.js";
@@ -24,6 +25,7 @@ export function renderEnvoy(view: BalancerView): Rendering {
   const certificates = new Set<string>();
   const warnings: string[] = [];
   const names = envoyNamesOf(view);
+  const routedClusters = routedClustersOf(balancer);
   const parts = [...clusters]
     .sort((a, b) => (a.name < b.name ? -1 : 1))
     .map((slice) => {
@@ -39,7 +41,7 @@ export function renderEnvoy(view: BalancerView): Rendering {
       const hasApiListener = plan.protocol === "grpc" && balancer.deliver === "ads" && !endpoints.hasNames;
       const binds = frontendOf(balancer, slice.name)?.bind ?? [];
       const hasListeners = binds.length > 0 || hasApiListener;
-      if (!hasListeners)
+      if (!hasListeners && !routedClusters.includes(slice.name))
         warnings.push(
           `cluster "${slice.name}" has no bind, so only listeners in your own Envoy configuration can route to it`,
         );
@@ -53,6 +55,19 @@ export function renderEnvoy(view: BalancerView): Rendering {
         routes: hasListeners && plan.protocol !== "tcp" ? renderRoutes(plan, binds) : [],
       };
     });
+  const routed = routedFrontendsOf(balancer).map(({ name, bind, routes, certificates: files }) => {
+    // Cluster names cannot contain "@", and no route can have the host "_".
+    const plan = {
+      ...clusterPlanOf(view, { name: `${name}@routes`, type: "http", visibleRole: null, nodes: [] }, "http"),
+      moreCertificates: files.slice(1).map(({ file }) => file),
+      defaultHost: "_",
+    };
+    const table = routes.map((row) => ({ ...row, cluster: names.get(row.cluster) ?? row.cluster }));
+    return {
+      listeners: renderListeners(plan, bind, envoy, certificates),
+      routes: renderRoutes(plan, bind, table),
+    };
+  });
   const text = formatEnvoyJson({
     // With ADS, the bootstrap file configures the admin interface.
     ...(balancer.deliver === "ads" || envoy.admin === null
@@ -60,8 +75,8 @@ export function renderEnvoy(view: BalancerView): Rendering {
       : { admin: toEnvoyAddress({ kind: "tcp", ...envoy.admin }) }),
     clusters: parts.map(({ cluster }) => cluster),
     endpoints: parts.flatMap(({ endpoints }) => endpoints),
-    listeners: parts.flatMap(({ listeners }) => listeners),
-    routes: parts.flatMap(({ routes }) => routes),
+    listeners: [...parts, ...routed].flatMap(({ listeners }) => listeners),
+    routes: [...parts, ...routed].flatMap(({ routes }) => routes),
     secrets: [...certificates].sort().map((file) => renderSecret(file)),
   });
   const generation = generationOf(text);

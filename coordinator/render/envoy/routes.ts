@@ -1,5 +1,7 @@
 import { parseBind } from "../../../common/config/bind.js";
 import type { JsonObject } from "../../../common/config/model.js";
+import { coversHost } from "../../../common/config/route-table.js";
+import type { RouteRow } from "../../../common/config/route-table.js";
 import type { ClusterPlan } from "./clusters.js";
 
 /** The failures after which the node cannot have processed the request. */
@@ -7,9 +9,16 @@ const RETRY_IF_UNSENT = "connect-failure,refused-stream,reset-before-request";
 /** Each retry goes to another node. */
 const RETRIES = 3;
 
-/** A cluster's route configuration, and a second one if some of its listeners accept the PROXY protocol. */
-export function renderRoutes(plan: ClusterPlan, binds: readonly string[]): readonly JsonObject[] {
-  const direct = routeOf(plan);
+/**
+ * A frontend's route configuration, and a second one if some of its listeners accept the PROXY protocol.
+ * @param table With the clusters' names in Envoy. By default, every request goes to the plan's cluster.
+ */
+export function renderRoutes(
+  plan: ClusterPlan,
+  binds: readonly string[],
+  table: readonly RouteRow[] = [{ host: "", path: "", cluster: plan.cluster.name }],
+): readonly JsonObject[] {
+  const direct = routeConfigurationOf(plan, table);
   const isBehindProxy = binds
     .map(parseBind)
     .some((each) => each.kind === "parsed" && each.bind.isBehindProxy);
@@ -24,13 +33,34 @@ export function proxiedRouteName({ cluster }: ClusterPlan): string {
   return `${cluster.name}@accept-proxy`;
 }
 
-/** Routes every request to one cluster. A request that was already sent is retried only for GET and HEAD. */
-function routeOf({ cluster, balance }: ClusterPlan): JsonObject {
-  const { name } = cluster;
+/** Envoy selects one virtual host and never falls through to another, so each has all rows that cover its host. */
+function routeConfigurationOf(plan: ClusterPlan, table: readonly RouteRow[]): JsonObject {
+  const { name } = plan.cluster;
+  const hosts = [...new Set(table.map(({ host }) => host))];
+  return {
+    name,
+    request_headers_to_add: [
+      {
+        header: { key: "x-forwarded-for", value: "%DOWNSTREAM_DIRECT_REMOTE_ADDRESS_WITHOUT_PORT%" },
+        append_action: "APPEND_IF_EXISTS_OR_ADD",
+      },
+    ],
+    request_headers_to_remove: ["x-envoy-external-address"],
+    ...(hosts.some((host) => host !== "") ? { ignore_port_in_host_matching: true } : {}),
+    virtual_hosts: hosts.map((host) => ({
+      name: host === "" ? name : host,
+      domains: host === "" ? ["*"] : [host, `${host}.`],
+      routes: table.filter((row) => coversHost(row, host)).flatMap((row) => routesOf(row, plan)),
+    })),
+  };
+}
+
+/** A request that was already sent is retried only for GET and HEAD. */
+function routesOf({ path, cluster }: RouteRow, { balance }: ClusterPlan): readonly JsonObject[] {
   const route = (match: JsonObject, retryOn: string): JsonObject => ({
-    match: { prefix: "/", ...match },
+    match: { ...(path === "" ? { prefix: "/" } : { path_separated_prefix: path }), ...match },
     route: {
-      cluster: name,
+      cluster,
       // Disables the response timeout.
       timeout: "0s",
       retry_policy: {
@@ -43,23 +73,7 @@ function routeOf({ cluster, balance }: ClusterPlan): JsonObject {
     },
   });
   const isReadMethod = { name: ":method", string_match: { safe_regex: { regex: "GET|HEAD" } } };
-  return {
-    name,
-    request_headers_to_add: [
-      {
-        header: { key: "x-forwarded-for", value: "%DOWNSTREAM_DIRECT_REMOTE_ADDRESS_WITHOUT_PORT%" },
-        append_action: "APPEND_IF_EXISTS_OR_ADD",
-      },
-    ],
-    request_headers_to_remove: ["x-envoy-external-address"],
-    virtual_hosts: [
-      {
-        name,
-        domains: ["*"],
-        routes: [route({ headers: [isReadMethod] }, `${RETRY_IF_UNSENT},reset`), route({}, RETRY_IF_UNSENT)],
-      },
-    ],
-  };
+  return [route({ headers: [isReadMethod] }, `${RETRY_IF_UNSENT},reset`), route({}, RETRY_IF_UNSENT)];
 }
 
 const PREVIOUS_HOSTS =

@@ -59,14 +59,14 @@ function acceptedNames({ verifyHost, sni, host, name }: NodeTls): readonly strin
   return host === null ? [] : [...new Set([host, name ?? host])];
 }
 
-/** The transport socket of a TLS listener. The certificate needs an SDS secret. */
-export function downstreamSocket(certificate: string, protocols: readonly string[]): JsonObject {
+/** The transport socket of a TLS listener. Each certificate needs an SDS secret. Envoy chooses among them by SNI. */
+export function downstreamSocket(certificates: readonly string[], protocols: readonly string[]): JsonObject {
   return {
     name: "tls",
     typed_config: packAny(`${TLS}.DownstreamTlsContext`, {
       common_tls_context: {
         ...(protocols.length === 0 ? {} : { alpn_protocols: protocols }),
-        tls_certificate_sds_secret_configs: [secretNamed(certificate)],
+        tls_certificate_sds_secret_configs: certificates.map(secretNamed),
       },
     }),
   };

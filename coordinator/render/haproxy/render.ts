@@ -2,6 +2,7 @@ import { assertNever } from "../../../common/errors.js";
 import type { RenderedFile } from "../../../appliers/applier.js";
 import type { BalancerConfig } from "../../../common/config/model.js";
 import { protocolOf } from "../../../common/config/protocol.js";
+import { routedFrontendsOf } from "../../../common/config/route-table.js";
 import { generationOf, withMarker } from "../../../common/model/generation.js";
 import { frontendOf } from "../balancer-view.js";
 import type { BalancerView, ClusterSlice } from "../balancer-view.js";
@@ -9,7 +10,8 @@ import { renderNodes } from "../render-nodes.js";
 import type { RenderNotes } from "../render-nodes.js";
 import type { Rendering } from "../rendering.js";
 import { renderErrorsOf } from "../problems.js";
-import { frontendNamesOf } from "./frontend-names.js";
+import { frontendNamesOf, routedNamesOf } from "./frontend-names.js";
+import { routedSections } from "./routes.js";
 import {
   MARKER_SECTION,
   backendHeader,
@@ -86,6 +88,9 @@ function assemble(view: BalancerView, blocks: readonly Block[]): readonly [Rende
         ...globalSection(balancer),
         ...defaultsSection(balancer),
         ...blocks.flatMap((block) => frontend(view, block)),
+        ...routedFrontendsOf(balancer).flatMap((each) =>
+          routedSections(each, routedNamesOf(view, each.name), balancer),
+        ),
         ...blocks.flatMap((block) => backend(balancer, block)),
       ]);
     default:

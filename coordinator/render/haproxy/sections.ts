@@ -1,5 +1,6 @@
 import { CLUSTER_TYPES } from "../../../common/config/cluster-types.js";
 import type { BalancerConfig } from "../../../common/config/model.js";
+import { isTlsBind } from "../../../common/config/route-table.js";
 import { haproxyQuote } from "../../../common/text/haproxy-quote.js";
 import { GENERATION_VARIABLE } from "../../../common/model/generation.js";
 import type { ClusterSlice } from "../balancer-view.js";
@@ -78,7 +79,7 @@ export function withHeaderRules({ bind, options }: Frontend, balancer: BalancerC
   const { globalOptions, defaultsOptions, backendOptions } = balancer;
   const userText = [...globalOptions, ...defaultsOptions, ...backendOptions, ...options].join("\n");
   // An HAProxy built without TLS rejects `ssl_fc`, so use it only if the frontend has TLS.
-  const hasTls = [...bind, ...options].some((line) => /\sssl(\s|$)/.test(line));
+  const hasTls = [...bind, ...options].some(isTlsBind);
   const scheme = hasTls ? "%[ssl_fc,iif(https,http)]" : "http";
   const rules: string[] = [];
   if (!/x-forwarded-proto/i.test(userText))

@@ -28,10 +28,19 @@ export function arrangeBlocks(balancer: BalancerConfig, { upstreams, frontends }
       );
     }),
   );
+  const withRenamed = <Owner extends { readonly upstream: Upstream }>(owner: Owner): Owner => ({
+    ...owner,
+    upstream: renamed.get(owner.upstream) ?? owner.upstream,
+  });
   return {
     upstreams: upstreams.map((upstream) => renamed.get(upstream) ?? upstream),
     frontends: frontends
-      .map((frontend) => ({ ...frontend, upstream: renamed.get(frontend.upstream) ?? frontend.upstream }))
+      .map(withRenamed)
+      .map(({ routing, ...frontend }): Frontend =>
+        routing === undefined
+          ? frontend
+          : { ...frontend, routing: { ...routing, targets: routing.targets.map(withRenamed) } },
+      )
       .sort((a, b) => Number(isCatchAll(b.options)) - Number(isCatchAll(a.options))),
   };
 }
@@ -80,7 +89,10 @@ export function serverNameSettings(
   defaults: readonly string[],
 ): readonly string[] {
   if (mayContain(defaults, /\bserver_names_hash_bucket_size\s/)) return [];
-  const names = frontends.flatMap(({ options }) => [...(serverNamesOf(options) ?? [])]);
+  const names = frontends.flatMap(({ options, routing }) => [
+    ...(serverNamesOf(options) ?? []),
+    ...(routing?.certificates ?? []).flatMap(({ hosts = [] }) => hosts),
+  ]);
   const hasLongName = names.some((name) => !name.startsWith("~") && name.length > SERVER_NAME_LENGTH_MAX);
   return hasLongName ? ["server_names_hash_bucket_size 512;"] : [];
 }

@@ -2,6 +2,8 @@
 import { directivesOf } from "../../../common/config/nginx-directives.js";
 import { NO_RETRY_COMMENT, TUNNEL_COMMENT } from "./comments.js";
 import { unlessSet, isHeaderDirective, mayContain } from "./lines.js";
+import { routeLocations } from "./routes.js";
+import type { NginxRouting } from "./routes.js";
 import type { UpstreamTls } from "./tls.js";
 import type { Upstream } from "./upstream.js";
 
@@ -11,6 +13,8 @@ export type ProxyPass = {
   readonly options: readonly string[];
   readonly tls: UpstreamTls | null;
   readonly hasLegacySettings: boolean;
+  /** Set for a frontend with routes. `upstream` is then only one of its targets, and `tls` is null. */
+  readonly routing?: NginxRouting;
 };
 
 export const FORWARDING_MAPS: readonly string[] = [
@@ -42,18 +46,18 @@ const TUNING: Readonly<
 
 /** Renders the directives that pass traffic to the upstream. @param defaults The user's lines for the outer block. */
 export function proxyPassLines(frontend: ProxyPass, defaults: readonly string[]): readonly string[] {
-  const { upstream, options, tls, hasLegacySettings } = frontend;
+  const { upstream, options, tls, hasLegacySettings, routing } = frontend;
   const { name, protocol } = upstream;
   const userLines = [...defaults, ...options];
+  // A TLS directive inside the user's own `server` or `location` does not apply to our locations.
+  const ownLines = directivesOf(userLines, 0).map((words) => words.join(" "));
+  const tlsLinesOf = (each: UpstreamTls | null): readonly string[] =>
+    unlessSet(ownLines, each?.directives ?? []);
   const settings = [
     ...(hasLegacySettings ? [] : TUNING[protocol]).flatMap(({ lines, unless }) =>
       mayContain(userLines, unless) ? [] : lines,
     ),
-    // A TLS directive inside the user's own `server` or `location` does not apply to our locations.
-    ...unlessSet(
-      directivesOf(userLines, 0).map((words) => words.join(" ")),
-      tls?.directives ?? [],
-    ),
+    ...tlsLinesOf(tls),
   ];
   if (protocol === "tcp")
     return [...settings, ...options.filter((line) => !isHeaderDirective(line)), `proxy_pass ${name};`];
@@ -61,6 +65,7 @@ export function proxyPassLines(frontend: ProxyPass, defaults: readonly string[])
   // nginx ignores the headers of outer blocks if an inner block sets any, so all of them go here.
   const custom = [...defaults.filter(isHeaderDirective), ...options];
   const head = [...settings, ...unlessSet(custom, headersOf(frontend, custom)), ...custom];
+  if (routing !== undefined) return [...head, ...routeLocations(routing, tlsLinesOf)];
   const secure = tls === null ? "" : "s";
   if (protocol === "grpc") return [...head, `location / { grpc_pass grpc${secure}://${name}; }`];
   const pass = `proxy_pass http${secure}://${name};`;

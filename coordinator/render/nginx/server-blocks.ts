@@ -1,8 +1,10 @@
 import { parseBind } from "../../../common/config/bind.js";
 import type { Bind, BindAddress } from "../../../common/config/bind.js";
+import { routedFrontendsOf } from "../../../common/config/route-table.js";
 import { unlessSet, indented } from "./lines.js";
 import { FORWARDING_MAPS, proxyPassLines } from "./proxy-pass.js";
 import type { ProxyPass } from "./proxy-pass.js";
+import { VARIANT_MAP, routeMap, sniNamesLine } from "./routes.js";
 import { upstreamTlsOf } from "./tls.js";
 import type { Upstream } from "./upstream.js";
 import { frontendOf } from "../balancer-view.js";
@@ -12,7 +14,7 @@ import type { BalancerView } from "../balancer-view.js";
 
 export type Frontend = ProxyPass & { readonly binds: readonly Bind[] };
 
-/** Builds the frontend of each upstream, and returns an error for each `bind` that nginx does not support. */
+/** Builds the frontends, and returns an error for each `bind` that nginx does not support. */
 export function frontendsOf(
   view: BalancerView,
   upstreams: readonly Upstream[],
@@ -21,17 +23,38 @@ export function frontendsOf(
   const { balancer, hasLegacySettings = false } = view;
   const frontends: Frontend[] = [];
   const problems: string[] = [];
-  for (const upstream of upstreams) {
-    const tls = upstreamTlsOf(view, upstream, warnings);
-    const config = frontendOf(balancer, upstream.name);
-    if (config === undefined) continue;
-    const binds: Bind[] = [];
-    for (const text of config.bind) {
+  const bindsOf = (name: string, texts: readonly string[]): readonly Bind[] =>
+    texts.flatMap((text) => {
       const parsed = parseBind(text);
-      if (parsed.kind === "parsed") binds.push(parsed.bind);
-      else problems.push(`bind ${JSON.stringify(text)} of frontend "${upstream.name}" ${parsed.problem}`);
-    }
-    frontends.push({ upstream, binds, options: config.options, tls, hasLegacySettings });
+      if (parsed.kind === "parsed") return [parsed.bind];
+      problems.push(`bind ${JSON.stringify(text)} of frontend "${name}" ${parsed.problem}`);
+      return [];
+    });
+  const all = upstreams.map((upstream) => ({
+    cluster: upstream.name,
+    upstream,
+    tls: upstreamTlsOf(view, upstream, warnings),
+  }));
+  for (const { cluster, upstream, tls } of all) {
+    const config = frontendOf(balancer, cluster);
+    if (config !== undefined)
+      frontends.push({
+        upstream,
+        binds: bindsOf(cluster, config.bind),
+        options: config.options,
+        tls,
+        hasLegacySettings,
+      });
+  }
+  for (const [index, { name, bind, options, routes, certificates }] of routedFrontendsOf(
+    balancer,
+  ).entries()) {
+    const targets = all.filter(({ cluster }) => routes.some((row) => row.cluster === cluster));
+    const upstream = targets[0]?.upstream;
+    // Missing clusters are reported by `renderErrorsOf`.
+    if (upstream === undefined) continue;
+    const routing = { variable: `$duck_route_${index}`, routes, certificates, targets };
+    frontends.push({ upstream, binds: bindsOf(name, bind), options, tls: null, hasLegacySettings, routing });
   }
   return { frontends, problems };
 }
@@ -41,7 +64,17 @@ export function mapsOf(frontends: readonly Frontend[]): readonly string[] {
   const current = frontends.filter(
     ({ upstream, hasLegacySettings }) => upstream.protocol !== "tcp" && !hasLegacySettings,
   );
-  return current.length === 0 ? [] : [...FORWARDING_MAPS, ...current.flatMap(({ tls }) => tls?.map ?? [])];
+  if (current.length === 0) return [];
+  const routings = current.flatMap(({ routing }) => routing ?? []);
+  // A cluster in several frontends defines its variable once.
+  const upstreamTls = new Set(
+    [...current, ...routings.flatMap(({ targets }) => targets)].map(({ tls }) => tls),
+  );
+  return [
+    ...FORWARDING_MAPS,
+    ...[...upstreamTls].flatMap((tls) => tls?.map ?? []),
+    ...(routings.length === 0 ? [] : [VARIANT_MAP, ...routings.flatMap(routeMap)]),
+  ];
 }
 
 /** One `server` block per certificate, as nginx requires. Binds without TLS go into the first block. */
@@ -50,10 +83,7 @@ export function serverBlocks(
   all: readonly Frontend[],
   defaults: readonly string[],
 ): readonly string[] {
-  const certificates = [...new Set(frontend.binds.flatMap((bind) => bind.tls?.certificate ?? []))];
-  const [first] = certificates;
-  return (certificates.length === 0 ? [undefined] : certificates).flatMap((certificate) => {
-    const binds = frontend.binds.filter((bind) => (bind.tls?.certificate ?? first) === certificate);
+  return serversOf(frontend).flatMap(({ certificate, binds, names }) => {
     const tls =
       certificate === undefined
         ? []
@@ -64,12 +94,36 @@ export function serverBlocks(
       "server {",
       ...indented([
         ...listen,
+        ...names,
         ...unlessSet(options, [...tls, ...realIpLines(binds, upstream)]),
         ...proxyPassLines(frontend, defaults),
       ]),
       "}",
     ];
   });
+}
+
+type Server = {
+  readonly certificate: string | undefined;
+  readonly binds: readonly Bind[];
+  readonly names: readonly string[];
+};
+
+function serversOf({ binds, routing }: Frontend): readonly Server[] {
+  // Every block has all routes, so a request's Host may differ from its connection's SNI.
+  if (routing !== undefined && routing.certificates.length > 1)
+    return routing.certificates.map(({ file, hosts = [] }, index) => ({
+      certificate: file,
+      binds: binds.filter(({ tls }) => tls !== null || index === 0),
+      names: [sniNamesLine(hosts, index)],
+    }));
+  const certificates = [...new Set(binds.flatMap((bind) => bind.tls?.certificate ?? []))];
+  const [first] = certificates;
+  return (certificates.length === 0 ? [undefined] : certificates).map((certificate) => ({
+    certificate,
+    binds: binds.filter((bind) => (bind.tls?.certificate ?? first) === certificate),
+    names: [],
+  }));
 }
 
 function listenLines(bind: Bind, { protocol }: Upstream, all: readonly Frontend[]): readonly string[] {

@@ -1,5 +1,6 @@
 /** TLS from nginx to the nodes. nginx configures it per `proxy_pass`, so one set of settings applies to a whole cluster. */
 import { PROXY_RULES } from "../../../common/config/proxy-rules.js";
+import { routedFrontendsOf } from "../../../common/config/route-table.js";
 import { formatAddress, parseAddress } from "../../../common/model/address.js";
 import type { Address } from "../../../common/model/address.js";
 import { counted } from "../../../common/text/plural.js";
@@ -32,7 +33,10 @@ export function upstreamTlsOf(
   const cluster = view.clusters[index];
   if (cluster?.nodes.some(({ attributes }) => (attributes["ssl"] ?? false) !== false) !== true) return null;
   const warn = (problem: string): void => void warnings.push(`cluster "${name}": ${problem}`);
-  const options = frontendOf(view.balancer, name)?.options;
+  const routed = routedFrontendsOf(view.balancer).find(({ routes }) =>
+    routes.some((row) => row.cluster === name),
+  );
+  const options = (frontendOf(view.balancer, name) ?? routed)?.options;
   // In TCP mode, clients may speak TLS with the nodes themselves, and a second layer would break that.
   if (options === undefined || protocol === "tcp" || view.hasLegacySettings) {
     warn(`attribute "ssl" is ${PROXY_RULES.nginx.attributes["ssl"]?.warning}`);

@@ -1,6 +1,7 @@
 import { Liquid, LiquidError } from "liquidjs";
 import type { Template } from "liquidjs";
 
+import { routedFrontendsOf } from "../../../common/config/route-table.js";
 import { messageOf } from "../../../common/errors.js";
 import { parseAddress } from "../../../common/model/address.js";
 import { combinedText } from "../../../common/model/file-texts.js";
@@ -60,6 +61,7 @@ export function renderTemplate(view: BalancerView): Rendering {
     balancer: name,
     cluster: values[0],
     clusters: Object.fromEntries(values.map((each) => [each.name, each])),
+    frontends: routedFrontendsOf(balancer),
   };
   const { template } = balancer;
   const isSingleFile = typeof template === "string";

@@ -9,7 +9,7 @@ import { staticConfig } from "../../../appliers/envoy/validate.js";
 import { hostLines } from "../../../appliers/nginx/host-lines.js";
 import type { BalancerConfig } from "../../../common/config/model.js";
 import type { EnvoyResources } from "../../../common/model/envoy-resources.js";
-import type { ClusterSlice } from "../../../coordinator/render/balancer-view.js";
+import type { BalancerView, ClusterSlice } from "../../../coordinator/render/balancer-view.js";
 import { renderEnvoy } from "../../../coordinator/render/envoy/render.js";
 import { renderHaproxy } from "../../../coordinator/render/haproxy/render.js";
 import { renderNginx } from "../../../coordinator/render/nginx/render.js";
@@ -72,7 +72,6 @@ export async function startBalancer<Name extends string>(
   sites: Readonly<Record<Name, Site>>,
   { changes, edit }: { changes?: Partial<BalancerConfig>; edit?: (text: string) => string } = {},
 ): Promise<Readonly<Record<Name, number>>> {
-  const { config, render, start } = PROGRAMS[program];
   const ports = await freePorts(Object.keys(sites).length);
   const entries = Object.entries<Site>(sites).map(([name, site], at) => ({
     name,
@@ -91,14 +90,26 @@ export async function startBalancer<Name extends string>(
     ...site,
     name,
   }));
-  const rendering = render(viewOf(config({ clusters: Object.keys(sites), frontends, ...changes }), clusters));
+  const balancer = PROGRAMS[program].config({ clusters: Object.keys(sites), frontends, ...changes });
+  await startRendered(t, program, viewOf(balancer, clusters), { ports, ...(edit && { edit }) });
+  return Object.fromEntries(entries.map(({ name, port }) => [name, port])) as Record<Name, number>;
+}
+
+/** Runs the rendering of a view until the test ends. Returns once the proxy listens on all `ports`. */
+export async function startRendered(
+  t: TestContext,
+  program: ProxyProgram,
+  view: BalancerView,
+  { ports, edit }: { ports: readonly number[]; edit?: (text: string) => string },
+): Promise<void> {
+  const { render, start } = PROGRAMS[program];
+  const rendering = render(view);
   assert.ok(rendering.kind === "rendered", JSON.stringify(rendering));
   const text = rendering.files[0]?.text ?? "";
   const server = await start(join(await temporaryFolder(t), "config"), edit?.(text) ?? text);
   atEnd(t, () => server.stop());
   for (const port of ports)
     await until(() => accepts(port), `${program} listens`).catch(() => assert.fail(server.output()));
-  return Object.fromEntries(entries.map(({ name, port }) => [name, port])) as Record<Name, number>;
 }
 
 function accepts(port: number): Promise<boolean> {

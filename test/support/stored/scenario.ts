@@ -67,7 +67,7 @@ export function clustersYaml(level: number, algorithm: string): string {
       - { type: exec, command: probe }
 ${since(14, `    pool: { start: server${since(17, ", start_timeout: 2m")} }\n${LEVEL_14_CLUSTER}`)}${since(17, LEVEL_17_MAIL)}${since(17, LEVEL_17_HEADERS)}balancers:
   remote: { type: haproxy, clusters: [cache, other], deliver: agents, may_be_empty: true }
-${since(14, LEVEL_14_BALANCERS)}`;
+${since(14, LEVEL_14_BALANCERS)}${since(18, LEVEL_18_ROUTES)}`;
 }
 
 const LEVEL_16_NOTIFICATIONS =
@@ -100,6 +100,13 @@ const LEVEL_17_HEADERS = `      - name: authenticated
 const LEVEL_14_BALANCERS = `  front: { type: nginx, clusters: [other], agents: { rack: r9 }, canary: 1m, may_be_empty: true }
   mesh: { type: envoy, clusters: [cache], frontends: { writes: { bind: 6379, cluster: cache, role: primary } }, may_be_empty: true }
   hosts: { type: template, clusters: [other], template: "{{ clusters | json }}", may_be_empty: true }
+`;
+
+const LEVEL_18_ROUTES = `  sites:
+    type: envoy
+    may_be_empty: true
+    frontends:
+      edge: { bind: 443, cluster: app, routes: [{ host: "*.example.com", path: /api, cluster: app }], certificates: [{ file: /absent.pem, hosts: example.com }] }
 `;
 
 export type Ports = { readonly grpc: number; readonly raft: number };
