@@ -77,6 +77,12 @@ test("every configuration in the documentation loads", () => {
   }
 });
 
+test("the routing page runs the file in examples/routing", () => {
+  const [, ...lines] = read("examples/routing/clusterduck.yaml").split("\n");
+
+  assert.ok(read("docs/how-to/routing.md").includes(`clusterduck.yaml\n${lines.join("\n")}\`\`\``));
+});
+
 test("trigger commands quote their variables, because a shell expands a list in brackets as a glob", () => {
   const examples = readdirSync(join(ROOT, "examples"), { recursive: true, encoding: "utf8" })
     .filter((name) => name.endsWith(".yaml"))

@@ -1,4 +1,5 @@
 /** Defines what a frontend's routes mean. The renderers only translate the table that this module builds. */
+import { compareText } from "../text/compare-text.js";
 import type { BalancerConfig, FrontendConfig, RouteConfig } from "./model.js";
 
 /** A route in normal form. A request takes the first row that matches both its host and its path. */
@@ -101,8 +102,4 @@ export function effectiveBindsOf({
 
 export function isTlsBind(text: string): boolean {
   return /\sssl(\s|$)/.test(text);
-}
-
-function compareText(a: string, b: string): number {
-  return a < b ? -1 : Number(a > b);
 }

@@ -1,6 +1,7 @@
 /** Looks up the objects that requests name. A NOT_FOUND error lists or suggests the existing names. */
 import { closestMatch } from "../../../common/config/suggest.js";
 import type { ClusterConfig } from "../../../common/config/model.js";
+import { compareText } from "../../../common/text/compare-text.js";
 import { ClusterduckError } from "../../../common/errors.js";
 import { canonicalAddress, nodeAddress } from "../../../common/model/address.js";
 import { nodeKey } from "../../../common/model/node.js";
@@ -93,10 +94,6 @@ export function requireBalancer(state: StateView, name: string): void {
     `No load balancer ${JSON.stringify(name)}: ${alternatives(name, Object.keys(balancers), "load balancer")}`,
     { hint: "duckctl balancers list" },
   );
-}
-
-function compareText(left: string, right: string): number {
-  return left < right ? -1 : left > right ? 1 : 0;
 }
 
 function alternatives(wanted: string, names: readonly string[], noun: string): string {
