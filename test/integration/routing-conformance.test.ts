@@ -162,6 +162,11 @@ for (const program of PROXY_PROGRAMS) {
       assert.equal(await raw(strict, "GET /static HTTP/1.0"), "static");
       const absolute = "GET http://shop.example.com/api?x HTTP/1.1";
       assert.equal(await raw(strict, absolute, "Host: shop.example.com", "Connection: close"), "api");
+      // HAProxy refuses a Host header that contradicts the target. The others route by the target.
+      assert.equal(
+        await raw(strict, absolute, "Host: other.test", "Connection: close"),
+        program === "HAProxy" ? "400" : "api",
+      );
     });
 
     await t.test("does not route by SNI when a request has no host", async () => {

@@ -1,9 +1,9 @@
 /** Routes that a real coordinator delivers to each proxy, and changes to the routed clusters. */
 import assert from "node:assert/strict";
+import { once } from "node:events";
 import { writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { connect } from "node:tls";
-import { once } from "node:events";
 
 import { atEnd, temporaryFolder } from "../support/at-end.js";
 import { createAuthority } from "../support/certificates.js";
@@ -68,10 +68,13 @@ balancers:
       const responses = await Promise.all([1, 2, 3, 4].map((id) => get(`/api/${id}`).catch(() => null)));
       return responses.every((response) => response?.body === String(second.port));
     }, "only the other node gets requests");
-    if (kind === "haproxy") assert.match(await succeed(tier, "balancers", "list"), /runtime API/);
+    if (kind === "haproxy") assert.match(await succeed(tier, "balancers", "get", "edge"), /runtime API/);
 
     const shown = join(folder, "shown.yaml");
-    await writeFile(shown, await succeed(tier, "config", "show"));
-    assert.match(await succeed(tier, "config", "apply", shown, "--yes"), /no changes|unchanged|nothing/i);
+    const before = await succeed(tier, "config", "show");
+    await writeFile(shown, before);
+    await succeed(tier, "config", "apply", shown, "--yes");
+    assert.match(before, /path: \/api/);
+    assert.equal(await succeed(tier, "config", "show"), before);
   });
 }
