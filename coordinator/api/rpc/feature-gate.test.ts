@@ -67,6 +67,22 @@ test("mail settings that an older coordinator would ignore are refused until it 
   await check("to: root, tls: true");
 });
 
+test("routes are refused while a coordinator would ignore them", async () => {
+  const { clock, replica, reportLevel } = await setUp();
+  const text = `clusters: {web: {type: http}}
+balancers: {edge: {type: envoy, frontends: {edge: {bind: 80, routes: [{cluster: web}]}}}}`;
+  const { replicated } = parseConfigText(text, "a.yaml", {});
+  await reportLevel(17);
+
+  await assert.rejects(requireConfigFeatures({ clock, replica }, replicated), {
+    code: "VERSION_UNSUPPORTED",
+    message: /routes in a frontend/,
+  });
+
+  await reportLevel(FEATURE_LEVEL);
+  await requireConfigFeatures({ clock, replica }, replicated);
+});
+
 test("process timeouts are refused while a coordinator would ignore them", async () => {
   const { clock, replica, reportLevel } = await setUp();
   const balancer = (keys: string): string => `balancers: [{type: nginx, path: /a.conf, ${keys}}]`;
