@@ -1,4 +1,5 @@
 import { join } from "node:path";
+import { isDeepStrictEqual } from "node:util";
 import type { Schedule, ScheduledNode } from "../checks/schedule.js";
 import type { AgentConfig } from "../common/config/model.js";
 import { ClusterduckError } from "../common/errors.js";
@@ -22,6 +23,10 @@ import type { LocalVerdict } from "./proxies/local-verdict.js";
 import type { AgentDeps } from "./dependencies.js";
 import { HostServers } from "./servers/host-servers.js";
 import { PoolServers } from "./servers/pool-servers.js";
+import { buildDeclaration } from "./sources/declaration.js";
+import type { NodeDeclaration } from "./sources/declaration.js";
+import { NodeSources } from "./sources/node-sources.js";
+import { reportProcesses } from "./sources/process-reports.js";
 import { StateSaver } from "./state-saver.js";
 import type { AgentState, StateStore } from "./state-store.js";
 import type { AgentStatus } from "./status.js";
@@ -48,6 +53,8 @@ export class Agent {
   readonly #hostServers: HostServers;
   readonly #triggerRuns: TriggerRuns;
   readonly #pool: PoolServers;
+  readonly #sources: NodeSources;
+  #declaration: NodeDeclaration;
   #config: AgentConfig;
   #clusterId: string;
   #addresses: AddressHistory;
@@ -98,9 +105,17 @@ export class Agent {
       clock,
       logger: logger.child("servers"),
       stateDir: config.stateDir,
-      onChange: () => this.#coordinators.resendHello(),
+      onChange: () => this.#updateDeclaration(),
       onReports: (reports) => this.#onSupervisorReports(reports),
     });
+    this.#sources = new NodeSources(config.sources, {
+      clock,
+      logger: logger.child("sources"),
+      stateDir: config.stateDir,
+      coordinators: () => this.#config.coordinators,
+      onChange: () => this.#updateDeclaration(),
+    });
+    this.#declaration = this.#buildDeclaration();
     this.#triggerRuns = new TriggerRuns({
       clock,
       logger: logger.child("triggers"),
@@ -138,6 +153,7 @@ export class Agent {
       this.#schedule.assign(this.#nodes);
       this.#fencers.assign(this.#nodes);
       this.#pool.start();
+      this.#sources.configure(config.sources);
       await this.#proxies.dispatcher.observeAll();
       await this.#triggerRuns.load();
       logger.info("agent.started", {
@@ -159,11 +175,17 @@ export class Agent {
         this.#watchAddresses(signal),
         this.#fencers.run(signal),
         this.#hostServers.run(signal),
+        reportProcesses(
+          () => this.#declaration.nodes,
+          (reports) => this.#onSupervisorReports(reports),
+          this.#options,
+        ),
       ]);
     } finally {
       this.#schedule.close();
       this.#fencers.close();
       this.#triggerRuns.close();
+      await this.#sources.close();
       await this.#pool.close();
       await this.#saver.flush();
     }
@@ -187,6 +209,10 @@ export class Agent {
         const isRegistered = this.#findNode(nodeKey({ cluster, addr })) !== null;
         return { name, cluster, addr, phase, isRegistered };
       }),
+      sources: this.#sources.listings.map(({ name, nodes }) => ({ name, nodes: nodes?.length ?? 0 })),
+      sourceProblems: this.#declaration.problems.flatMap(({ message, hint, needsOtherHosts }) =>
+        needsOtherHosts === true ? [] : { message, hint },
+      ),
     };
   }
 
@@ -210,13 +236,15 @@ export class Agent {
   #streamHandlers(): StreamHandlers {
     const { dispatcher } = this.#proxies;
     return {
-      hello: () => {
-        const config = {
-          ...this.#config,
-          nodes: [...this.#config.nodes, ...this.#hostServers.nodes()],
-        };
-        return buildHello(this.#identity, config, dispatcher.states(), this.#clusterId, this.#addresses);
-      },
+      hello: () =>
+        buildHello(
+          this.#identity,
+          this.#config,
+          dispatcher.states(),
+          this.#clusterId,
+          this.#addresses,
+          this.#declaration,
+        ),
       heartbeat: () => {
         const { checks, latenessP99Ms } = this.#schedule.stats();
         return {
@@ -253,10 +281,23 @@ export class Agent {
     if (action === "restart") return false;
     this.#config = config;
     this.#coordinators.configure(config.coordinators);
+    this.#sources.configure(config.sources);
+    this.#updateDeclaration();
     // The hello includes the state of the proxies, so it is sent after they are configured.
     if (action === "resendHello")
       void this.#proxies.configure(config.proxies).then(() => this.#coordinators.resendHello());
     return true;
+  }
+
+  #buildDeclaration(): NodeDeclaration {
+    return buildDeclaration([...this.#config.nodes, ...this.#hostServers.nodes()], this.#sources.listings);
+  }
+
+  #updateDeclaration(): void {
+    const before = this.#declaration;
+    this.#declaration = this.#buildDeclaration();
+    if (isDeepStrictEqual(before, this.#declaration)) return;
+    for (const stream of this.#coordinators.streams()) stream.redeclare();
   }
 
   #findNode(key: string): ScheduledNode | null {

@@ -5,7 +5,7 @@ import type { AgentConfig } from "../common/config/model.js";
 const STARTUP_KEYS = ["id", "stateDir", "tls", "execChecks", "extensions"] as const;
 const LISTENER_KEYS = ["agentCheck", "sentinel", "dns", "http", "recursors", "dnsTrustedClients"] as const;
 /** The coordinators learn these from the agent's hello. */
-const HELLO_KEYS = ["zone", "labels", "nodes", "proxies", "commands"] as const;
+const HELLO_KEYS = ["zone", "labels", "proxies", "commands"] as const;
 
 /** What a running agent must do to apply a new configuration. */
 export function reloadActionFor(before: AgentConfig, after: AgentConfig): "restart" | "resendHello" | "none" {

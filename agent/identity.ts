@@ -7,6 +7,8 @@ import { networkIdentity } from "../common/net/host-identity.js";
 import type { HelloSchema } from "../proto/gen/clusterduck/v1/agent_pb.js";
 import type { AddressHistory } from "./address-history.js";
 import type { ProxyState } from "./proxies/bundle-dispatcher.js";
+import { buildDeclaration } from "./sources/declaration.js";
+import type { NodeDeclaration } from "./sources/declaration.js";
 
 /** Identifies the agent. Constant for the lifetime of the process. */
 export type AgentIdentity = {
@@ -33,6 +35,7 @@ export function buildHello(
   proxies: readonly ProxyState[],
   clusterId: string,
   addresses: AddressHistory,
+  declaration: NodeDeclaration = buildDeclaration(config.nodes, []),
 ): HelloFields {
   return {
     agentId: identity.id,
@@ -41,14 +44,12 @@ export function buildHello(
     zone: config.zone,
     labels: { ...config.labels },
     version: identity.version,
-    nodes: config.nodes.map(({ cluster, addr, attributes, isDisabled, isSpare }) => ({
+    nodes: declaration.nodes.map(({ cluster, addr, attributes }) => ({
       node: { cluster, addr },
-      attributes: {
-        ...attributes,
-        ...(isDisabled ? { disabled: true } : {}),
-        ...(isSpare ? { spare: true } : {}),
-      },
+      attributes,
     })),
+    hasPartialNodes: declaration.isPartial,
+    sourceProblems: [...declaration.problems],
     proxies: proxies.map((proxy) => {
       const target = config.proxies[proxy.balancer];
       return { ...proxy, updateTimeoutMs: target === undefined ? 0 : updateTimeoutOf(target) };

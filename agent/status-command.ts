@@ -5,6 +5,7 @@ import type { CommonFlags, DaemonCommands } from "../common/daemon/command-line.
 import { EXIT } from "../common/exit-code.js";
 import { ABSTAIN_LEVEL } from "../common/model/assignment.js";
 import { counted } from "../common/text/plural.js";
+import { sanitize } from "../common/text/sanitize.js";
 import { readStatus } from "./status.js";
 import type { AgentStatus } from "./status.js";
 
@@ -20,12 +21,13 @@ export function addAgentStatusCommand({ program, io, exit, withCommonFlags }: Da
     });
 }
 
-/** Whether all coordinators are connected, overload is below its highest level, and no proxy has an error. */
+/** Whether all coordinators are connected, overload is below its highest level, and no proxy or source has an error. */
 function isHealthy(status: AgentStatus): boolean {
   return (
     status.streams.every(({ state }) => state === "connected") &&
     status.selfDoubt.level < ABSTAIN_LEVEL &&
-    status.proxies.every(({ error }) => error === "")
+    status.proxies.every(({ error }) => error === "") &&
+    (status.sourceProblems ?? []).length === 0
   );
 }
 
@@ -45,6 +47,7 @@ function describeStatus(status: AgentStatus): string {
     streamsTable(status),
     ...(status.proxies.length === 0 ? [] : ["", proxiesTable(status)]),
     ...(status.servers.length === 0 ? [] : ["", serversTable(status)]),
+    ...sourceLines(status),
     "",
   ].join("\n");
 }
@@ -82,6 +85,15 @@ function serversTable(status: AgentStatus): string {
     isRegistered ? "yes" : "no",
   ]);
   return renderTable(["SERVER", "CLUSTER", "ADDR", "PHASE", "REGISTERED"], rows);
+}
+
+function sourceLines({ sources = [], sourceProblems = [] }: AgentStatus): readonly string[] {
+  if (sources.length === 0) return [];
+  const rows = sources.map(({ name, nodes }) => [name, String(nodes)]);
+  const problems = sourceProblems.map(({ message, hint }) =>
+    sanitize(`warning: ${message}\n  hint: ${hint}`, { hasColours: false }),
+  );
+  return ["", renderTable(["SOURCE", "NODES"], rows), ...problems];
 }
 
 /** Renders columns without borders, so that scripts can parse them. */

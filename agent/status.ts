@@ -27,6 +27,9 @@ export type AgentStatus = {
   readonly selfDoubt: ObserverOverload;
   readonly proxies: readonly ProxyState[];
   readonly servers: readonly ServerState[];
+  /** Absent from older agents, like `sourceProblems`. */
+  readonly sources?: readonly { readonly name: string; readonly nodes: number }[];
+  readonly sourceProblems?: readonly { readonly message: string; readonly hint: string }[];
 };
 
 /** A server that `duck-agent run` supervises on this host. */

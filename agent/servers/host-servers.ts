@@ -6,7 +6,8 @@ import { isRunning } from "../../common/process/processes.js";
 import { messageOf } from "../../common/errors.js";
 import type { Logger } from "../../common/logging/logger.js";
 import { PROCESS_CHECK } from "../../common/model/assignment.js";
-import type { Observation, ObservationReport } from "../../common/model/observation.js";
+import type { ObservationReport } from "../../common/model/observation.js";
+import { processReport } from "./process-report.js";
 import type { ServerNote } from "./server-notes.js";
 import { ServerNotes } from "./server-notes.js";
 
@@ -18,14 +19,6 @@ export type HostServersOptions = {
   readonly onChange: () => void;
   /** Called after each poll with the process state of each declared server. */
   readonly onReports: (reports: readonly ObservationReport[]) => void;
-};
-
-const RUNNING: Observation = { outcome: "passed", latencyMs: 0 };
-const EXITED: Observation = {
-  outcome: "failed",
-  reason: "closed",
-  detail: "its process has exited",
-  latencyMs: 0,
 };
 
 /** Watches the records (`ServerNote`) of this host's supervised servers, so the agent can declare them as nodes. */
@@ -89,17 +82,12 @@ export class HostServers {
 
   #buildReport({ name, cluster, addr, phase, server }: ServerNote): ObservationReport {
     const hasProcessExited = phase === "restarting" || server === null || !isRunning(server);
-    const before = this.#reports.get(name);
-    return {
-      node: { cluster, addr },
-      check: PROCESS_CHECK.id,
-      observation: hasProcessExited ? EXITED : RUNNING,
-      consecutive: before?.hasProcessExited === hasProcessExited ? before.consecutive + 1 : 1,
-      refusals: 0,
+    return processReport(
+      { cluster, addr },
       hasProcessExited,
-      isDoubt: false,
-      takenAtMs: this.#options.clock.monotonicMs(),
-    };
+      this.#reports.get(name),
+      this.#options.clock.monotonicMs(),
+    );
   }
 }
 

@@ -87,6 +87,11 @@ export class StreamSession {
   readonly #runEnds = this.#outbox.addKeyed((end: RunEnd) => ({
     message: { case: "runEnded", value: encodeRunEnd(end) },
   }));
+  readonly #declarations = this.#outbox.addKeyed(
+    ({ nodes = [], hasPartialNodes = false, sourceProblems = [] }: StreamSessionOptions["hello"]) => ({
+      message: { case: "declaration", value: { nodes, hasPartialNodes, sourceProblems } },
+    }),
+  );
   readonly #sendHeartbeat = this.#outbox.addFlag(() => this.#buildHeartbeat());
   readonly #sendObservations = this.#outbox.addLane(() => this.#takeObservations());
 
@@ -139,6 +144,11 @@ export class StreamSession {
   /** Sends a change in the heartbeat's content that cannot wait for the next interval. */
   sendHeartbeatNow(): void {
     if (this.isWelcomed) this.#sendHeartbeat();
+  }
+
+  /** Sends the nodes of a current hello. They replace any that are not sent yet. */
+  sendDeclaration(hello: StreamSessionOptions["hello"]): void {
+    this.#declarations.set("", hello);
   }
 
   sendApplyOutcome(outcome: ApplyOutcome): void {

@@ -138,6 +138,10 @@ export class CoordinatorStream {
   #isLeaderless = false;
   #error = "";
   #isRefused = false;
+  /** Whether the coordinator accepts changed nodes on an open stream. */
+  #acceptsDeclarations = false;
+  /** The agent's nodes have changed since the current session last sent them. */
+  #hasNewDeclaration = false;
   /** Outcomes that the superseded session did not send. */
   #unsentOutcomes: readonly ApplyOutcome[] = [];
   /** Aborted to reconnect immediately: it ends the backoff, or supersedes the current session. */
@@ -176,6 +180,14 @@ export class CoordinatorStream {
   /** Sends a new hello on a second stream that supersedes the first, so the agent is never reported as lost. */
   resendHello(): void {
     this.#reconnect.abort();
+  }
+
+  /** Sends the agent's changed nodes on the open stream. Only an older coordinator needs a new stream. */
+  redeclare(): void {
+    this.#hasNewDeclaration = !this.isConnected;
+    if (!this.isConnected) return;
+    if (this.#acceptsDeclarations) this.#session?.sendDeclaration(this.#options.handlers.hello());
+    else this.resendHello();
   }
 
   status(): StreamStatus {
@@ -221,6 +233,7 @@ export class CoordinatorStream {
   async #runOnce(signal: AbortSignal, reconnect: AbortSignal): Promise<SessionEnd | null> {
     const { handlers, clock } = this.#options;
     this.#buffer.rewind();
+    this.#hasNewDeclaration = false;
     const services = handlers.services();
     this.#services = services ?? NO_SERVICES;
     const session = new StreamSession({
@@ -282,7 +295,9 @@ export class CoordinatorStream {
         const intervalMs = fromDuration(message.value.heartbeatIntervalMs, "the heartbeat interval");
         this.#coordinatorId = message.value.coordinatorId;
         this.#error = "";
+        this.#acceptsDeclarations = message.value.acceptsDeclarations;
         session.onWelcome(intervalMs);
+        if (this.#hasNewDeclaration) this.redeclare();
         logger.info("stream.connected", { coordinator: address, id: message.value.coordinatorId });
         return;
       }

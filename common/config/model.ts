@@ -477,6 +477,8 @@ export type AgentConfig = {
   readonly labels: Readonly<Record<string, string>>;
   /** Local nodes that this agent registers in their clusters. */
   readonly nodes: readonly (NodeConfig & { readonly cluster: string })[];
+  /** Where this agent finds more nodes to register. */
+  readonly sources: readonly SourceConfig[];
   /** Local proxies that this agent configures, by load balancer name. */
   readonly proxies: Readonly<Record<string, AgentProxyConfig>>;
   /** Commands that `exec` checks may run on this host, by the name in the check's `command`. */
@@ -499,6 +501,22 @@ export type AgentConfig = {
   readonly stateDir: string;
   readonly logDir: string | null;
   readonly pidFile: string | null;
+};
+
+export type SourceConfig = DockerSourceConfig | FileSourceConfig;
+
+export type DockerSourceConfig = {
+  readonly type: "docker";
+  readonly socket: string;
+  /** This host's address for published ports. Null: the address used to reach the coordinators. */
+  readonly host: string | null;
+};
+
+export type FileSourceConfig = {
+  readonly type: "file";
+  readonly path: string;
+  /** The cluster of targets that name none. */
+  readonly cluster: string | null;
 };
 
 export type ExecCommandConfig = {

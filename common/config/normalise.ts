@@ -1,6 +1,7 @@
 import { isAbsolute, resolve } from "node:path";
 import { CONFIG_DEFAULTS } from "./defaults.js";
 import { expandHome } from "./home-path.js";
+import { sourceName } from "./source-name.js";
 import type {
   ActionConfig,
   AgentConfig,
@@ -349,6 +350,14 @@ function toAgent(
     ...command,
     cwd: paths.localOrNull(command.cwd ?? undefined),
   });
+  const sources = agent.sources.map((source) =>
+    source.type === "docker"
+      ? { type: source.type, socket: paths.local(source.socket), host: source.host ?? null }
+      : { type: source.type, path: paths.local(source.path), cluster: source.cluster ?? null },
+  );
+  const sourceNames = sources.map(sourceName);
+  for (const [at, name] of sourceNames.entries())
+    if (sourceNames.indexOf(name) < at) report(["agent", "sources", at], `repeats source ${name}: remove it`);
   const dns = toListen(agent.dns, CONFIG_DEFAULTS.agent.dns);
   for (const [at, recursor] of agent.recursors.entries())
     if (dns !== null && isOwnListener(recursor, dns))
@@ -363,6 +372,7 @@ function toAgent(
     zone: agent.zone,
     labels: agent.labels,
     nodes: agent.nodes,
+    sources,
     proxies,
     execChecks: mapValues(agent.exec_checks, resolveCwd),
     commands: mapValues(agent.commands, resolveCwd),

@@ -45,8 +45,8 @@ export type ControlContext = {
   /** This coordinator's copy of the replicated state, not a Redis replica. */
   readonly replica: Replica;
   readonly fleet: Fleet;
-  /** Nodes that agents have declared but that cannot be added yet. */
-  readonly declarations: Pick<Declarations, "waitingOf">;
+  /** Nodes that agents have declared but that cannot be added yet, and the problems of their sources. */
+  readonly declarations: Pick<Declarations, "waitingOf" | "sourceProblemsOf">;
   readonly schedule: Pick<Schedule, "runOnce" | "selfDoubt">;
   readonly knowledge: NodeKnowledge;
   readonly measurements: Pick<

@@ -4,42 +4,51 @@ import { canonicalAddress } from "../../common/model/address.js";
 import type { ApplyOutcome } from "../../common/model/delivery.js";
 import { nodeKey } from "../../common/model/node.js";
 import type { NodeAttributes, NodeRef } from "../../common/model/node.js";
+import { DECLARATION_LIMITS } from "../../common/model/source-problem.js";
+import type { SourceProblem } from "../../common/model/source-problem.js";
 import { ERROR_MAX_CHARS } from "../../common/wire/bundle.js";
 import { fromText, fromName, fromNodeRef, fromUint64, invalidMessage } from "../../common/wire/values.js";
-import type { Hello } from "../../proto/gen/clusterduck/v1/agent_pb.js";
+import type { Declaration, Hello } from "../../proto/gen/clusterduck/v1/agent_pb.js";
 import type { AgentDescription } from "../state/model.js";
 
 export type DeclaredNode = NodeRef & { readonly attributes: NodeAttributes };
 
-/** The validated first message of an agent's stream. */
-export type AgentHello = AgentDescription & {
+/** The nodes that an agent declares, in its hello or later. */
+export type AgentDeclaration = {
   readonly nodes: readonly DeclaredNode[];
-  /** The configuration generation that each of the agent's proxies currently has. */
-  readonly proxies: readonly ApplyOutcome[];
-  /** How long an update of each proxy may take. Key: balancer. Milliseconds. */
-  readonly updateTimeouts?: ReadonlyMap<string, number>;
-  readonly addresses: readonly string[];
-  /** Addresses that the agent's host had earlier and does not have now. */
-  readonly formerAddresses: readonly string[];
-  readonly networkIdentity: string;
-  readonly assignmentRevision: number;
-  readonly firstSequence: number;
-  /** The ID of the installation that the agent belongs to. Empty if it has not connected to one yet. */
-  readonly clusterId: string;
-  /** The agent serves the Sentinel protocol, so it needs the Redis primaries. */
-  readonly answersSentinel: boolean;
-  /** Names of the commands that triggers may run on the agent's host. */
-  readonly commands: readonly string[];
-  /** Names of the commands with which the agent may start pool servers. */
-  readonly serverCommands: readonly string[];
-  /** The agent serves service discovery, so it needs the service lists. */
-  readonly answersDiscovery: boolean;
-  /** Digest of the service lists that the agent already has. Empty if it has none. */
-  readonly servicesDigest: string;
+  /** A source of the agent has never responded, so `nodes` may lack nodes that the agent declared before it started. */
+  readonly isPartial?: boolean;
+  readonly sourceProblems?: readonly SourceProblem[];
 };
 
+/** The validated first message of an agent's stream. */
+export type AgentHello = AgentDescription &
+  AgentDeclaration & {
+    /** The configuration generation that each of the agent's proxies currently has. */
+    readonly proxies: readonly ApplyOutcome[];
+    /** How long an update of each proxy may take. Key: balancer. Milliseconds. */
+    readonly updateTimeouts?: ReadonlyMap<string, number>;
+    readonly addresses: readonly string[];
+    /** Addresses that the agent's host had earlier and does not have now. */
+    readonly formerAddresses: readonly string[];
+    readonly networkIdentity: string;
+    readonly assignmentRevision: number;
+    readonly firstSequence: number;
+    /** The ID of the installation that the agent belongs to. Empty if it has not connected to one yet. */
+    readonly clusterId: string;
+    /** The agent serves the Sentinel protocol, so it needs the Redis primaries. */
+    readonly answersSentinel: boolean;
+    /** Names of the commands that triggers may run on the agent's host. */
+    readonly commands: readonly string[];
+    /** Names of the commands with which the agent may start pool servers. */
+    readonly serverCommands: readonly string[];
+    /** The agent serves service discovery, so it needs the service lists. */
+    readonly answersDiscovery: boolean;
+    /** Digest of the service lists that the agent already has. Empty if it has none. */
+    readonly servicesDigest: string;
+  };
+
 const AGENT_ID = /^[A-Za-z0-9][A-Za-z0-9._:@-]{0,127}$/;
-const NODES_MAX = 10_000;
 const LIST_MAX = 1_000;
 const TEXT_MAX_CHARS = 512;
 
@@ -50,7 +59,6 @@ export function decodeHello(wire: Hello): AgentHello {
       `the agent's ID is ${JSON.stringify(wire.agentId.slice(0, 200))}, expected 1 to 128 letters, digits or any of . _ : @ -`,
     );
   }
-  assertAtMost(wire.nodes.length, NODES_MAX, "nodes");
   assertAtMost(wire.proxies.length, LIST_MAX, "proxies");
   assertAtMost(wire.addresses.length, LIST_MAX, "addresses");
   assertAtMost(wire.formerAddresses.length, LIST_MAX, "former addresses");
@@ -79,7 +87,7 @@ export function decodeHello(wire: Hello): AgentHello {
     zone: wire.zone,
     labels: { ...wire.labels },
     version: wire.version,
-    nodes: decodeNodes(wire),
+    ...decodeDeclaration(wire),
     proxies: wire.proxies.map((proxy) => ({
       balancer: fromName(proxy.balancer, "a proxy's balancer"),
       wantedGeneration: fromText(proxy.appliedGeneration),
@@ -106,7 +114,9 @@ export function decodeHello(wire: Hello): AgentHello {
   };
 }
 
-function decodeNodes(wire: Hello): readonly DeclaredNode[] {
+/** @throws ClusterduckError INVALID_ARGUMENT */
+export function decodeDeclaration(wire: Hello | Declaration): AgentDeclaration {
+  assertAtMost(wire.nodes.length, DECLARATION_LIMITS.nodes, "nodes");
   const nodes = wire.nodes.map((declared) => {
     const node = fromNodeRef(declared.node);
     return {
@@ -115,7 +125,16 @@ function decodeNodes(wire: Hello): readonly DeclaredNode[] {
       attributes: validateAttributes(node, declared.attributes ?? {}),
     };
   });
-  return [...new Map(nodes.map((node) => [nodeKey(node), node])).values()];
+  return {
+    nodes: [...new Map(nodes.map((node) => [nodeKey(node), node])).values()],
+    isPartial: wire.hasPartialNodes,
+    sourceProblems: wire.sourceProblems.slice(0, DECLARATION_LIMITS.problems).map((problem) => ({
+      cluster: fromText(problem.cluster),
+      message: fromText(problem.message),
+      hint: fromText(problem.hint),
+      needsOtherHosts: problem.needsOtherHosts,
+    })),
+  };
 }
 
 /** Declared attributes are validated by the same rules as those in the configuration file. */

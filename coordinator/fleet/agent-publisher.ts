@@ -77,7 +77,14 @@ export class AgentPublisher {
   welcome({ heartbeatIntervalMs }: FleetAgent): AgentResponse {
     const { coordinatorId, members, replica } = this.#options;
     const { clusterId, term } = replica.state;
-    const value = { clusterId, coordinatorId, members: members(), heartbeatIntervalMs, term: toUint64(term) };
+    const value = {
+      clusterId,
+      coordinatorId,
+      members: members(),
+      heartbeatIntervalMs,
+      term: toUint64(term),
+      acceptsDeclarations: true,
+    };
     return { message: { case: "welcome", value } };
   }
 

@@ -9,6 +9,9 @@ import { invalidMessage } from "../../common/wire/values.js";
 import type { ConnectRequest } from "../../proto/gen/clusterduck/v1/agent_pb.js";
 import { decodeRunEnd } from "../../triggers/order.js";
 import type { AgentConnection } from "./agent-connection.js";
+import { decodeDeclaration } from "./agent-hello.js";
+import type { AgentDeclaration } from "./agent-hello.js";
+import type { Declarer } from "./declaration-rules.js";
 import type { FleetAgent } from "./agent.js";
 import type { AssignmentPlan } from "./assignment.js";
 import type { FleetListener, FleetTuning } from "./fleet.js";
@@ -17,6 +20,7 @@ type ReaderOptions = {
   readonly plan: Pick<AssignmentPlan, "localAgentOf" | "isAssigned">;
   readonly listeners: ReadonlySet<FleetListener>;
   readonly tuning: Pick<FleetTuning, "acknowledgeEvery">;
+  readonly onDeclared: (agent: Declarer, declaration: AgentDeclaration) => void;
   readonly clock: Clock;
   readonly logger: Logger;
 };
@@ -81,6 +85,9 @@ function handleMessage(agent: FleetAgent, { message }: ConnectRequest, options: 
       for (const listener of listeners) listener.onRunEnded?.(id, end);
       return;
     }
+    case "declaration":
+      options.onDeclared(agent.toPlannedAgent(), decodeDeclaration(message.value));
+      return;
     case "hello":
       throw invalidMessage("a second hello on one stream");
     default:

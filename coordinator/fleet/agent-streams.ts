@@ -18,7 +18,7 @@ import type { AppliedEntry, Replica } from "../replica/replica.js";
 import { AgentAdmission, assertMayConnect } from "./agent-admission.js";
 import { AgentConnection } from "./agent-connection.js";
 import type { AgentResponse } from "./agent-connection.js";
-import type { AgentHello, DeclaredNode } from "./agent-hello.js";
+import type { AgentDeclaration, AgentHello } from "./agent-hello.js";
 import { verifyLocation } from "./agent-location.js";
 import type { VerifiedLocation } from "./agent-location.js";
 import { AgentPublisher } from "./agent-publisher.js";
@@ -42,8 +42,8 @@ export type FleetOptions = PublisherOptions & {
   /** This process's network identity (`common/net/host-identity.ts`). */
   readonly networkIdentity: string;
   readonly replica: Pick<Replica, "onApplied" | "onReplaced">;
-  /** Called at every hello. The leader proposes `declareNodes` if the nodes differ from the committed ones. */
-  readonly onDeclared: (agent: Declarer, nodes: readonly DeclaredNode[]) => void;
+  /** Called at every hello and declaration. The leader proposes `declareNodes` if the nodes differ from the committed ones. */
+  readonly onDeclared: (agent: Declarer, declaration: AgentDeclaration) => void;
   readonly tuning?: Partial<FleetTuning>;
 };
 
@@ -163,7 +163,7 @@ export class FleetServer implements Fleet {
   }
 
   async *#serve(...[requests, context, relayed]: Parameters<ServeAgent>): AsyncGenerator<AgentResponse> {
-    const { networkIdentity, clock, logger } = this.#options;
+    const { networkIdentity, clock, logger, onDeclared } = this.#options;
     const iterator = requests[Symbol.asyncIterator]();
     const hello = await this.#admission.admit(iterator, context);
     const ownHost = { host: hostname(), addresses: localAddresses(), networkIdentity };
@@ -176,7 +176,14 @@ export class FleetServer implements Fleet {
     if (context.signal.aborted) endConnection();
     try {
       yield this.#publisher.welcome(agent);
-      const options = { plan: this.#plan, listeners: this.#listeners, tuning: this.#tuning, clock, logger };
+      const options = {
+        plan: this.#plan,
+        listeners: this.#listeners,
+        tuning: this.#tuning,
+        clock,
+        logger,
+        onDeclared,
+      };
       // Reading runs concurrently with writing. A read error ends the connection, and with it the writing.
       void readAgentMessages(agent, connection, iterator, options);
       yield* connection.messages();
@@ -228,7 +235,7 @@ export class FleetServer implements Fleet {
       for (const listener of this.#listeners) listener.onApplied?.(hello.id, outcome);
     }
     for (const listener of this.#listeners) listener.onStream?.(hello.id);
-    this.#options.onDeclared(agent.toPlannedAgent(), hello.nodes);
+    this.#options.onDeclared(agent.toPlannedAgent(), hello);
   }
 
   #disconnect(agent: FleetAgent, connection: AgentConnection): void {

@@ -69,7 +69,7 @@ export function describeObstacle(
     case "noCluster":
       return {
         message: `${declares}, but there is no cluster ${quoteList(clusters)}; nodes without a cluster are not checked`,
-        hint: "Correct the cluster name in the agent's configuration file (see duckctl clusters list), or add the cluster",
+        hint: "Correct the cluster name in the agent's configuration file or the node's label (see duckctl clusters list), or add the cluster",
       };
     case "notAllowed":
       return {

@@ -33,7 +33,7 @@ async function setUp() {
 test("a declared node is added whenever its cluster is added", async () => {
   const { apply, declarations, addrs } = await setUp();
 
-  declarations.declare(A1, [NODE]);
+  declarations.declare(A1, { nodes: [NODE] });
   assert.deepEqual(await addrs(), []);
   assert.deepEqual(declarations.waitingOf("a1"), [{ ...NODE, obstacle: "noCluster" }]);
 
@@ -50,12 +50,30 @@ test("a declared node is added whenever its cluster is added", async () => {
 test("a declared node survives its removal from the file, but stays removed after an operator removes it", async () => {
   const { replica, apply, declarations, addrs } = await setUp();
   await apply("clusters: {web: {type: http, nodes: ['10.0.0.1:80']}}");
-  declarations.declare(A1, [NODE]);
+  declarations.declare(A1, { nodes: [NODE] });
 
   await apply("clusters: {web: {type: http}}");
   assert.deepEqual(await addrs(), ["web/10.0.0.1:80"]);
 
   await replica.propose({ type: "removeNode", node: NODE, reason: "" }, "api:test");
   await apply("clusters: {web: {type: http, min_active_nodes: 1}}");
+  assert.deepEqual(await addrs(), []);
+});
+
+test("a partial declaration keeps the nodes from before it, and withdraws only its own", async () => {
+  const { apply, declarations, addrs } = await setUp();
+  const other = { ...NODE, addr: "10.0.0.2:80" };
+  await apply("clusters: {web: {type: http}}");
+  declarations.declare(A1, { nodes: [NODE] });
+  await addrs();
+
+  declarations.declare(A1, { nodes: [other], isPartial: true });
+  assert.deepEqual(await addrs(), ["web/10.0.0.1:80", "web/10.0.0.2:80"]);
+
+  declarations.declare(A1, { nodes: [], isPartial: true });
+  declarations.declare(A1, { nodes: [], isPartial: true });
+  assert.deepEqual(await addrs(), ["web/10.0.0.1:80"]);
+
+  declarations.declare(A1, { nodes: [] });
   assert.deepEqual(await addrs(), []);
 });

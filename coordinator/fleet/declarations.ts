@@ -5,7 +5,8 @@ import { messageOf } from "../../common/errors.js";
 import { groupBy } from "../../common/group-by.js";
 import type { Logger } from "../../common/logging/logger.js";
 import { nodeKey } from "../../common/model/node.js";
-import type { DeclaredNode } from "./agent-hello.js";
+import type { SourceProblem } from "../../common/model/source-problem.js";
+import type { AgentDeclaration, DeclaredNode } from "./agent-hello.js";
 import type { ReplicatedLog } from "../log/replicated-log.js";
 import type { Replica } from "../replica/replica.js";
 import type { EventRecord, StateView } from "../state/model.js";
@@ -23,7 +24,11 @@ export type DeclarationsOptions = {
 
 const RETRY_MS = 2_000;
 
-type Declaration = { readonly agent: Declarer; readonly nodes: readonly DeclaredNode[] };
+type Declaration = AgentDeclaration & {
+  readonly agent: Declarer;
+  /** Keys of the nodes in this and earlier partial declarations. The agent knows these, so it may withdraw them. */
+  readonly known: ReadonlySet<string>;
+};
 
 /** A declared node that cannot be added yet, with the reason. */
 type WaitingNode = DeclaredNode & { readonly obstacle: DeclarationObstacle };
@@ -56,8 +61,19 @@ export class Declarations {
   }
 
   /** Replaces the agent's previous declaration. */
-  declare(agent: Declarer, nodes: readonly DeclaredNode[]): void {
-    this.#latest.set(agent.id, { agent, nodes });
+  declare(agent: Declarer, { nodes, isPartial = false, sourceProblems = [] }: AgentDeclaration): void {
+    const before = this.#latest.get(agent.id);
+    // A complete declaration may be from before the agent restarted, so it does not show what the agent knows.
+    const earlier = before?.isPartial === true ? before : undefined;
+    const known = new Set(
+      isPartial
+        ? [
+            ...[...nodes, ...(earlier?.nodes ?? [])].map(nodeKey),
+            ...[...(earlier?.known ?? [])].filter((key) => this.#options.replica.state.nodes.has(key)),
+          ]
+        : [],
+    );
+    this.#latest.set(agent.id, { agent, nodes, isPartial, sourceProblems, known });
     void this.#commit(agent.id);
   }
 
@@ -74,6 +90,10 @@ export class Declarations {
       const obstacle = obstacleTo(this.#options.replica.state, declaration.agent, node);
       return obstacle === null ? [] : [{ ...node, obstacle }];
     });
+  }
+
+  sourceProblemsOf(agentId: string): readonly SourceProblem[] {
+    return this.#latest.get(agentId)?.sourceProblems ?? [];
   }
 
   close(): void {
@@ -133,8 +153,12 @@ export class Declarations {
       await this.#commit(agentId);
   }
 
-  #acceptedNodes({ agent, nodes }: Declaration): readonly DeclaredNode[] {
-    return nodes.filter((node) => obstacleTo(this.#options.replica.state, agent, node) === null);
+  #acceptedNodes({ agent, nodes, isPartial, known }: Declaration): readonly DeclaredNode[] {
+    const { state } = this.#options.replica;
+    const kept = (isPartial === true ? declaredNodes(state, agent.id) : [])
+      .filter((node) => !known.has(nodeKey(node)))
+      .map(({ cluster, addr, attributes }) => ({ cluster, addr, attributes }));
+    return [...nodes, ...kept].filter((node) => obstacleTo(state, agent, node) === null);
   }
 
   /** On the leader, logs the agent's waiting nodes if they or their obstacles changed. Returns whether they did. */

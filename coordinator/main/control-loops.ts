@@ -233,7 +233,7 @@ function startFleet(
     primaries: primariesSource({ clusters, replica, log, identity, clock: options.clock }),
     services,
     hasLeader: () => log.leadership().leaderId !== null,
-    onDeclared: (agent, nodes) => declarations.declare(agent, nodes),
+    onDeclared: (agent, declaration) => declarations.declare(agent, declaration),
     clock: options.clock,
     logger: options.logger.child("agents"),
     tuning: heartbeatMs === null ? {} : { heartbeatMinMs: heartbeatMs, heartbeatMaxMs: heartbeatMs },

@@ -6,6 +6,7 @@ import { proxyTarget } from "./balancer.js";
 import { clientNetworks, recursors } from "./dns.js";
 import { nodeObject, toNode } from "./node.js";
 import { sentinel } from "./sentinel.js";
+import { nodeSource } from "./sources.js";
 import { store } from "./store.js";
 import { tls, tlsPattern, httpTls } from "./tls.js";
 import {
@@ -211,6 +212,10 @@ export const agent = z.strictObject({
     .describe("Failure domain, such as a rack or data center"),
   labels: labels.prefault({}).describe("Labels for selecting this agent in triggers and load balancers"),
   nodes: z.array(agentNode).prefault([]).describe("Local nodes that this agent registers in their clusters"),
+  sources: z
+    .array(nodeSource)
+    .prefault([])
+    .describe("Where this agent finds more nodes: containers, or a watched file"),
   proxies: z
     .record(name, proxyTarget)
     .prefault({})

@@ -31,6 +31,7 @@ test("load balancers and pending node declarations are filtered to the caller's 
     declarations.waitingOf("a1").map(({ cluster }) => cluster),
     ["web"],
   );
+  assert.deepEqual(declarations.sourceProblemsOf("a1"), [{ cluster: "web" }]);
 });
 
 /** `shop` has no healthy node, and `web` has one of two. */
@@ -52,6 +53,9 @@ function fakeContext(): ControlContext {
     log: { leadership: () => ({ leaderId: "c1", term: 1, isLeader: true }) },
     tier: { members: () => [], knownAtMs: () => null },
     balancers: { balancers: () => configs.map(({ name }) => ({ name, proxies: [] })) },
-    declarations: { waitingOf: () => ["web", "shop"].map((cluster) => ({ cluster, addr: "a:1" })) },
+    declarations: {
+      waitingOf: () => ["web", "shop"].map((cluster) => ({ cluster, addr: "a:1" })),
+      sourceProblemsOf: () => ["web", "shop", ""].map((cluster) => ({ cluster })),
+    },
   } as unknown as ControlContext;
 }

@@ -46,7 +46,10 @@ export function scopedContext(
       balancers: () => balancers.balancers().filter(({ name }) => Object.hasOwn(visibleBalancers, name)),
       reload: (name) => balancers.reload(name),
     },
-    declarations: { waitingOf: (agentId) => declarations.waitingOf(agentId).filter(isInScope) },
+    declarations: {
+      waitingOf: (agentId) => declarations.waitingOf(agentId).filter(isInScope),
+      sourceProblemsOf: (agentId) => declarations.sourceProblemsOf(agentId).filter(isInScope),
+    },
   };
 }
 

@@ -20,6 +20,7 @@ import { certificateProblems } from "./certificate-problems.js";
 import { movedHostProblems } from "./moved-hosts.js";
 import { nodeProblems } from "./node-problems.js";
 import { poolProblems } from "./pool-text.js";
+import { sourceProblems } from "./source-problems.js";
 import { unavailableCoordinatorsOf } from "./headline-input.js";
 
 /** Every problem that needs an operator's attention, errors first, each with a hint. */
@@ -38,6 +39,7 @@ export function statusProblemsOf(context: ControlContext): Problem[] {
     ...drainProblems(context),
     ...restartProblems(context),
     ...pendingNodeProblems(context),
+    ...sourceProblems(context),
     ...poolProblems(context),
     ...runProblems(context),
     ...resendProblems(context),

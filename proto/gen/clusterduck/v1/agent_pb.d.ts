@@ -182,6 +182,12 @@ export declare type ConnectRequest = Message<"clusterduck.v1.ConnectRequest"> & 
      */
     value: RunEnded;
     case: "runEnded";
+  } | {
+    /**
+     * @generated from field: clusterduck.v1.Declaration declaration = 7;
+     */
+    value: Declaration;
+    case: "declaration";
   } | { case: undefined; value?: undefined };
 };
 
@@ -406,6 +412,18 @@ export declare type Hello = Message<"clusterduck.v1.Hello"> & {
    * @generated from field: repeated string former_addresses = 20;
    */
   formerAddresses: string[];
+
+  /**
+   * As in Declaration.
+   *
+   * @generated from field: bool has_partial_nodes = 21;
+   */
+  hasPartialNodes: boolean;
+
+  /**
+   * @generated from field: repeated clusterduck.v1.SourceProblem source_problems = 22;
+   */
+  sourceProblems: SourceProblem[];
 };
 
 /**
@@ -413,6 +431,73 @@ export declare type Hello = Message<"clusterduck.v1.Hello"> & {
  * Use `create(HelloSchema)` to create a new message.
  */
 export declare const HelloSchema: GenMessage<Hello>;
+
+/**
+ * Replaces the fields of the Hello that have the same names. Sent only if the Welcome has `accepts_declarations`.
+ *
+ * @generated from message clusterduck.v1.Declaration
+ */
+export declare type Declaration = Message<"clusterduck.v1.Declaration"> & {
+  /**
+   * @generated from field: repeated clusterduck.v1.DeclaredNode nodes = 1;
+   */
+  nodes: DeclaredNode[];
+
+  /**
+   * A node source has never responded, so nodes that the agent declared before it started are kept.
+   *
+   * @generated from field: bool has_partial_nodes = 2;
+   */
+  hasPartialNodes: boolean;
+
+  /**
+   * @generated from field: repeated clusterduck.v1.SourceProblem source_problems = 3;
+   */
+  sourceProblems: SourceProblem[];
+};
+
+/**
+ * Describes the message clusterduck.v1.Declaration.
+ * Use `create(DeclarationSchema)` to create a new message.
+ */
+export declare const DeclarationSchema: GenMessage<Declaration>;
+
+/**
+ * A problem with one of the agent's node sources, or with one container.
+ *
+ * @generated from message clusterduck.v1.SourceProblem
+ */
+export declare type SourceProblem = Message<"clusterduck.v1.SourceProblem"> & {
+  /**
+   * The cluster that the container names. Empty if the problem concerns a whole source.
+   *
+   * @generated from field: string cluster = 1;
+   */
+  cluster: string;
+
+  /**
+   * @generated from field: string message = 2;
+   */
+  message: string;
+
+  /**
+   * @generated from field: string hint = 3;
+   */
+  hint: string;
+
+  /**
+   * It is a problem only if the installation has other hosts.
+   *
+   * @generated from field: bool needs_other_hosts = 4;
+   */
+  needsOtherHosts: boolean;
+};
+
+/**
+ * Describes the message clusterduck.v1.SourceProblem.
+ * Use `create(SourceProblemSchema)` to create a new message.
+ */
+export declare const SourceProblemSchema: GenMessage<SourceProblem>;
 
 /**
  * @generated from message clusterduck.v1.DeclaredNode
@@ -718,6 +803,13 @@ export declare type Welcome = Message<"clusterduck.v1.Welcome"> & {
    * @generated from field: uint64 term = 5;
    */
   term: bigint;
+
+  /**
+   * False from older coordinators, which learn of changed nodes only from the Hello of a new stream.
+   *
+   * @generated from field: bool accepts_declarations = 6;
+   */
+  acceptsDeclarations: boolean;
 };
 
 /**

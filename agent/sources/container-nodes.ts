@@ -1,0 +1,181 @@
+/** Decides which containers are nodes. Pure. */
+import * as z from "zod";
+import { line, name as clusterName } from "../../common/config/schema/values.js";
+import { reachableHost } from "../../common/config/schema/sources.js";
+import { ClusterduckError, messageOf } from "../../common/errors.js";
+import { nodeKey } from "../../common/model/node.js";
+import type { SourceProblem } from "../../common/model/source-problem.js";
+import { isLocalAddress } from "../../common/net/loopback.js";
+import { containerAddress } from "./container-address.js";
+import type { ContainerDetails } from "./docker-api.js";
+import { attributesFromLabels, labelsUnder, parseLabel } from "./labels.js";
+import type { LabelValues } from "./labels.js";
+import type { ListedNode, NodeListing } from "./source.js";
+
+export const CLUSTER_LABEL = "clusterduck.cluster";
+
+export type LabelledContainer = {
+  readonly name: string;
+  readonly labels: LabelValues;
+  /** An error if the daemon could not describe this container. */
+  readonly details: ContainerDetails | ClusterduckError;
+};
+
+/** This host's address. `isDetected`: it is not from the source's configuration. */
+export type OwnHost = { readonly address: string; readonly isDetected: boolean };
+
+/** In these states a container holds its address. */
+const LIVE_STATES: ReadonlySet<string> = new Set(["running", "paused", "stopping"]);
+
+const portLabel = z
+  .string()
+  .refine((text) => /^[1-9]\d{0,4}$/.test(text) && Number(text) <= 65_535, "is not a port from 1 to 65535")
+  .transform(Number);
+const textLabel = line.min(1, "is empty");
+
+/** `startedMs` is negative for a container that has never run. */
+type Candidate = { readonly node: ListedNode; readonly isLive: boolean; readonly startedMs: number };
+
+/** @param previous The last list. It has the addresses that stopped containers have lost. */
+export function containerNodes(
+  containers: readonly LabelledContainer[],
+  ownHost: OwnHost,
+  previous: readonly ListedNode[],
+): NodeListing {
+  const problems: SourceProblem[] = [];
+  const candidates = containers
+    // `compose run` copies the service's labels to a container that runs another command.
+    .filter(({ labels }) => labels["com.docker.compose.oneoff"]?.toLowerCase() !== "true")
+    .toSorted((left, right) => left.name.localeCompare(right.name))
+    .flatMap((container) => {
+      const cluster = container.labels[CLUSTER_LABEL] ?? "";
+      const subject = `Container ${JSON.stringify(container.name)}`;
+      const inCluster = previous.filter((node) => node.cluster === cluster);
+      const before =
+        inCluster.find(({ attributes }) => attributes["container"] === container.name) ??
+        inCluster.find(({ attributes }) => attributes["instance"] === instanceOf(container));
+      const { details } = container;
+      if (details instanceof ClusterduckError) {
+        const message = `${subject} cannot be inspected: ${details.message}`;
+        problems.push({ cluster, message, hint: "Check the daemon's log" });
+        if (before === undefined) return [];
+        const { isRunning: _, ...node } = before;
+        return [{ node, isLive: false, startedMs: 0 }];
+      }
+      try {
+        const candidate = candidateOf(container, details, ownHost.address, before);
+        if (candidate === null) return [];
+        const { addr } = candidate.node;
+        if (
+          ownHost.isDetected &&
+          isLocalAddress(addr) &&
+          container.labels["clusterduck.host"] === undefined
+        ) {
+          const message = `${subject} has the address ${addr}, which other hosts cannot reach`;
+          const hint = "Set host in agent.sources to this host's address, or add the label clusterduck.host";
+          problems.push({ cluster, message, hint, needsOtherHosts: true });
+        }
+        return [candidate];
+      } catch (thrown) {
+        const hint =
+          (thrown instanceof ClusterduckError && thrown.hint) ||
+          "Correct the label, and recreate the container";
+        problems.push({ cluster, message: `${subject} is not a node: ${messageOf(thrown)}`, hint });
+        return [];
+      }
+    });
+  const chosen = withoutReplaced(candidates);
+  return { nodes: chosen.nodes, problems: [...problems, ...chosen.problems] };
+}
+
+/** An identity that stays the same when the container is recreated. */
+function instanceOf({ name, labels }: LabelledContainer): string {
+  const compose = ["project", "service", "container-number"].map(
+    (key) => labels[`com.docker.compose.${key}`],
+  );
+  return labels["clusterduck.instance"] ?? (compose.includes(undefined) ? name : compose.join("/"));
+}
+
+/** @throws ClusterduckError INVALID_ARGUMENT */
+function candidateOf(
+  container: LabelledContainer,
+  details: ContainerDetails,
+  ownHost: string,
+  before: ListedNode | undefined,
+): Candidate | null {
+  const { Status: status, StartedAt: startedAt } = details.State;
+  const isLive = LIVE_STATES.has(status);
+  const startedMs = Date.parse(startedAt);
+  // Compose removes the old container before it starts the new one. Meanwhile the node stays, and with it its drain.
+  if (!isLive && !(startedMs > 0))
+    return before === undefined ? null : { node: { ...before, isRunning: false }, isLive, startedMs: -1 };
+
+  const {
+    cluster = "",
+    port,
+    network,
+    host,
+    instance,
+    ...rest
+  } = labelsUnder("clusterduck.", container.labels);
+  parseLabel(CLUSTER_LABEL, cluster, clusterName);
+  if (instance !== undefined) parseLabel("clusterduck.instance", instance, textLabel);
+  const labels = {
+    port: port === undefined ? undefined : parseLabel("clusterduck.port", port, portLabel),
+    network: network === undefined ? undefined : parseLabel("clusterduck.network", network, textLabel),
+    host: host === undefined ? undefined : parseLabel("clusterduck.host", host, reachableHost),
+  };
+  const attributes = attributesFromLabels(rest, {
+    container: container.name,
+    instance: instanceOf(container),
+  });
+  let addr: string;
+  try {
+    addr = containerAddress(details, labels, ownHost);
+  } catch (thrown) {
+    if (isLive) throw thrown;
+    if (before === undefined) {
+      const hint = "Start the container, or remove it";
+      throw new ClusterduckError("INVALID_ARGUMENT", "it is not running, and its address is unknown", {
+        hint,
+      });
+    }
+    addr = before.addr;
+  }
+  return { node: { cluster, addr, attributes, isRunning: isLive && status !== "paused" }, isLive, startedMs };
+}
+
+/**
+ * A stopped container is replaced by a live or newer one with its instance or address. That includes a live container
+ * of another cluster, which would otherwise pass the stopped one's health checks and get its traffic.
+ */
+function withoutReplaced(candidates: readonly Candidate[]): NodeListing {
+  const liveAddrs = new Set(candidates.flatMap(({ node, isLive }) => (isLive ? node.addr : [])));
+  const byKey = new Map<string, ListedNode>();
+  const byInstance = new Map<string, ListedNode>();
+  const problems: SourceProblem[] = [];
+  const ranked = candidates.toSorted(
+    (left, right) =>
+      Number(right.isLive) - Number(left.isLive) || (left.isLive ? 0 : right.startedMs - left.startedMs),
+  );
+  for (const { node, isLive } of ranked) {
+    const { cluster, addr, attributes } = node;
+    const instance = `${cluster}/${attributes["instance"]}`;
+    const sameAddress = byKey.get(nodeKey(node));
+    const rival = sameAddress ?? byInstance.get(instance);
+    if (!isLive && (rival !== undefined || liveAddrs.has(addr))) continue;
+    if (rival !== undefined) {
+      const names = [rival, node].map((each) => JSON.stringify(each.attributes["container"])).join(" and ");
+      const [shared, label] =
+        sameAddress === undefined
+          ? [`instance ${JSON.stringify(attributes["instance"])}`, "instance"]
+          : [`address ${addr}`, "port"];
+      const hint = `Give each container its own clusterduck.${label} label`;
+      problems.push({ cluster, message: `Containers ${names} have the same ${shared}`, hint });
+    }
+    if (sameAddress !== undefined) continue;
+    byKey.set(nodeKey(node), node);
+    byInstance.set(instance, node);
+  }
+  return { nodes: [...byKey.values()], problems };
+}

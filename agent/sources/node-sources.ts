@@ -1,0 +1,178 @@
+import { isDeepStrictEqual } from "node:util";
+import { backoffMs } from "../../common/async/backoff.js";
+import { withAnySignal } from "../../common/async/any-signal.js";
+import type { Clock } from "../../common/async/clock.js";
+import type { SourceConfig } from "../../common/config/model.js";
+import { sourceName } from "../../common/config/source-name.js";
+import { ClusterduckError, messageOf } from "../../common/errors.js";
+import type { Logger } from "../../common/logging/logger.js";
+import type { SourceProblem } from "../../common/model/source-problem.js";
+import { formatDuration } from "../../common/text/duration.js";
+import { counted } from "../../common/text/plural.js";
+import type { SourceListing } from "./declaration.js";
+import { watchContainers } from "./docker.js";
+import { watchTargetFile } from "./file.js";
+import { readSavedLists, writeSavedLists } from "./saved-lists.js";
+import type { SavedLists } from "./saved-lists.js";
+import type { ListedNode, SourceContext, WatchSource } from "./source.js";
+
+export type NodeSourcesOptions = Pick<SourceContext, "coordinators"> & {
+  readonly stateDir: string;
+  readonly clock: Clock;
+  readonly logger: Logger;
+  /** Called when `listings` has changed. */
+  readonly onChange: () => void;
+};
+
+const RETRY_BACKOFF = { firstMs: 250, maxMs: 5_000 };
+/** How long a starting source may hold back the changes of the others. */
+const START_WAIT_MS = 15_000;
+
+type RunningSource = {
+  readonly config: SourceConfig;
+  readonly stop: AbortController;
+  listing: SourceListing;
+  /** It has neither responded nor failed yet. */
+  isStarting: boolean;
+};
+
+/** Runs the configured sources, restarts those that fail, and keeps their last lists, also on disk. */
+export class NodeSources {
+  readonly #options: NodeSourcesOptions;
+  #sources: readonly RunningSource[] = [];
+  #listings: readonly SourceListing[];
+  #saved: SavedLists;
+  #lastWrite: Promise<void> = Promise.resolve();
+
+  constructor(configs: readonly SourceConfig[], options: NodeSourcesOptions) {
+    this.#options = options;
+    this.#saved = readSavedLists(options.stateDir);
+    this.#listings = configs.map((config) => this.#savedListing(config));
+  }
+
+  get listings(): readonly SourceListing[] {
+    return this.#listings;
+  }
+
+  /** Starts the sources that are new or changed, and stops those that are not in `configs`. */
+  configure(configs: readonly SourceConfig[]): void {
+    const before = this.#sources;
+    this.#sources = configs.map(
+      (config) => before.find((source) => isDeepStrictEqual(source.config, config)) ?? this.#start(config),
+    );
+    for (const source of before) if (!this.#sources.includes(source)) source.stop.abort();
+    this.#publish();
+  }
+
+  async close(): Promise<void> {
+    for (const source of this.#sources) source.stop.abort();
+    await this.#lastWrite;
+  }
+
+  #savedListing(config: SourceConfig): SourceListing {
+    const name = sourceName(config);
+    return { name, nodes: this.#saved[name] ?? null, problems: [] };
+  }
+
+  #start(config: SourceConfig): RunningSource {
+    const source = {
+      config,
+      stop: new AbortController(),
+      listing: this.#savedListing(config),
+      isStarting: true,
+    };
+    void this.#run(source);
+    void this.#options.clock.sleep(START_WAIT_MS, source.stop.signal).then(() => {
+      if (source.isStarting) this.#fail(source, new Error(`no list within ${formatDuration(START_WAIT_MS)}`));
+    });
+    return source;
+  }
+
+  async #run(source: RunningSource): Promise<void> {
+    const { clock, coordinators } = this.#options;
+    const { name } = source.listing;
+    const stopped = source.stop.signal;
+    const previous = (): readonly ListedNode[] => source.listing.nodes ?? [];
+    let failures = 0;
+    while (!stopped.aborted) {
+      const attempt = new AbortController();
+      await withAnySignal([stopped, attempt.signal], async (signal) => {
+        try {
+          for await (const listing of watcherOf(source.config)({ clock, signal, previous, coordinators })) {
+            failures = 0;
+            this.#update(source, { name, ...listing });
+          }
+        } catch (thrown) {
+          this.#fail(source, thrown);
+        } finally {
+          // Closes the connections that the source has left open.
+          attempt.abort();
+        }
+      });
+      await clock.sleep(backoffMs(RETRY_BACKOFF, ++failures), stopped);
+    }
+  }
+
+  #fail(source: RunningSource, thrown: unknown): void {
+    const { listing } = source;
+    const nodes = listing.nodes?.map(withoutProcessState) ?? null;
+    this.#update(source, { ...listing, nodes, problems: [failureOf(listing, thrown)] });
+  }
+
+  #update(source: RunningSource, listing: SourceListing): void {
+    if (source.stop.signal.aborted) return;
+    const logged = new Set(source.listing.problems.map(({ message }) => message));
+    for (const { message, hint, needsOtherHosts } of listing.problems)
+      if (!logged.has(message) && needsOtherHosts !== true)
+        this.#options.logger.warn("source.problem", { source: listing.name, message, hint });
+    source.listing = listing;
+    source.isStarting = false;
+    this.#publish();
+  }
+
+  /** Waits for sources that are starting, so that a node does not leave while it moves from one source to another. */
+  #publish(): void {
+    if (this.#sources.some(({ isStarting }) => isStarting)) return;
+    const listings = this.#sources.map(({ listing }) => listing);
+    this.#save(listings);
+    if (isDeepStrictEqual(listings, this.#listings)) return;
+    this.#listings = listings;
+    this.#options.onChange();
+  }
+
+  #save(listings: readonly SourceListing[]): void {
+    const { stateDir, logger } = this.#options;
+    const lists = Object.fromEntries(
+      listings.flatMap(({ name, nodes }) => (nodes === null ? [] : [[name, nodes.map(withoutProcessState)]])),
+    );
+    if (isDeepStrictEqual(lists, this.#saved)) return;
+    this.#saved = lists;
+    this.#lastWrite = writeSavedLists(stateDir, lists).catch((error: unknown) =>
+      logger.warn("source.not_saved", { error }),
+    );
+  }
+}
+
+function watcherOf(config: SourceConfig): WatchSource {
+  return (context) =>
+    config.type === "docker" ? watchContainers(config, context) : watchTargetFile(config, context);
+}
+
+/** Whether a process runs is known only while its source responds. */
+function withoutProcessState({ cluster, addr, attributes }: ListedNode): ListedNode {
+  return { cluster, addr, attributes };
+}
+
+function failureOf({ name, nodes }: SourceListing, thrown: unknown): SourceProblem {
+  const kept =
+    nodes === null
+      ? "Nodes that it listed earlier are kept"
+      : `Its last list is kept (${counted(nodes.length, "node")})`;
+  return {
+    cluster: "",
+    message: `Cannot read source ${name}: ${messageOf(thrown)}. ${kept}`,
+    hint:
+      (thrown instanceof ClusterduckError && thrown.hint) ||
+      "Check that the agent's user can read the source's path",
+  };
+}
