@@ -4,7 +4,7 @@ import { apiSend } from "../live/api.js";
 import { hasRole } from "../live/permissions.js";
 import { Confirm } from "./confirm.js";
 import { openDialog } from "./dialogs.js";
-import { nodeCommand } from "./node-request.js";
+import { nodeCommandLine } from "./node-request.js";
 
 /** Renders nothing if the user may not add a node to this cluster. */
 export function AddNodeButton({ cluster }: { readonly cluster: string }) {
@@ -26,7 +26,7 @@ function AddNodeDialog({ cluster }: { readonly cluster: string }) {
     <Confirm
       title={`Add a node to ${cluster}`}
       verb="Add node"
-      command={nodeCommand({ cluster, addr: addr || "ADDR" }, "nodes add")}
+      command={nodeCommandLine({ cluster, addr: addr || "ADDR" }, "nodes add")}
       run={run}
     >
       <p>The node enters rotation after it passes its health checks.</p>

@@ -4,7 +4,7 @@ import { Badge } from "../components/badge.js";
 import type { NodeJson, ObservationJson } from "../live/model.js";
 import { latencyText } from "../text/time.js";
 import { Confirm } from "./confirm.js";
-import { nodeCommand, sendNodeAction } from "./node-request.js";
+import { nodeCommandLine, sendNodeAction } from "./node-request.js";
 
 /** Runs a node's health checks. The dialog stays open and shows the results. */
 export function CheckDialog({ node }: { readonly node: NodeJson }) {
@@ -18,7 +18,7 @@ export function CheckDialog({ node }: { readonly node: NodeJson }) {
     <Confirm
       title={`Check ${node.addr} now`}
       verb="Run checks"
-      command={nodeCommand(node, "checks run")}
+      command={nodeCommandLine(node, "checks run")}
       run={run}
     >
       <p>The coordinator runs the node's health checks once. The results do not change the node's state.</p>

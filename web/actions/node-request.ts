@@ -14,7 +14,7 @@ export function sendNodeAction<Body>(node: NodeRef, verb: string, body: object =
 }
 
 /** `subcommand` is such as "nodes drain". */
-export function nodeCommand(
+export function nodeCommandLine(
   { cluster, addr }: NodeRef,
   subcommand: string,
   flags: readonly string[] = [],

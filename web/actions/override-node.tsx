@@ -6,7 +6,7 @@ import { clusterOf } from "../live/store.js";
 import { Confirm, DurationField, ReasonField } from "./confirm.js";
 import type { DurationChoice } from "./confirm.js";
 import { RemainingCapacity } from "./node-fields.js";
-import { nodeCommand, sendNodeAction } from "./node-request.js";
+import { nodeCommandLine, sendNodeAction } from "./node-request.js";
 
 /** Keyed by the `duckctl nodes` subcommand. */
 const OVERRIDES = {
@@ -50,7 +50,7 @@ export function OverrideDialog({
     <Confirm
       title={`${verb}: ${node.addr}`}
       verb={verb}
-      command={nodeCommand(node, `nodes ${intent}`, flags)}
+      command={nodeCommandLine(node, `nodes ${intent}`, flags)}
       run={run}
     >
       <p>{effect}</p>
@@ -76,7 +76,7 @@ export function EnableDialog({ node }: { readonly node: NodeJson }) {
     return `${addr} is enabled.`;
   };
   return (
-    <Confirm title={`Enable ${addr}`} verb="Enable" command={nodeCommand(node, "nodes enable")} run={run}>
+    <Confirm title={`Enable ${addr}`} verb="Enable" command={nodeCommandLine(node, "nodes enable")} run={run}>
       <p>
         This clears the override <b>{overlay}</b>
         {overlayReason !== "" && ` (${overlayReason})`}. Health checks then decide whether the node gets

@@ -11,7 +11,7 @@ import { Confirm } from "./confirm.js";
 import { PendingOrRefused, useDryRun } from "./dry-run.js";
 import type { DryRun } from "./dry-run.js";
 import { ClusterNameField, ForceField } from "./node-fields.js";
-import { nodeActionPath, nodeCommand, sendNodeAction } from "./node-request.js";
+import { nodeActionPath, nodeCommandLine, sendNodeAction } from "./node-request.js";
 
 /** Runs again if the primary changes while the dialog is open. */
 function useNodeDryRun<Plan>(node: NodeJson, verb: string, body: object | null): DryRun<Plan> {
@@ -41,7 +41,7 @@ export function PromoteDialog({ node }: { readonly node: NodeJson }) {
     <Confirm
       title={`Promote ${addr}`}
       verb={isForced ? "Force promotion" : "Promote"}
-      command={nodeCommand(node, "nodes promote", isForced ? ["--force"] : [])}
+      command={nodeCommandLine(node, "nodes promote", isForced ? ["--force"] : [])}
       run={run}
       isDangerous={isForced || plan?.from === ""}
       isBlocked={plan == null && !isForced}
@@ -89,7 +89,7 @@ export function ResyncDialog({ node }: { readonly node: NodeJson }) {
     <Confirm
       title={`Resync ${addr}`}
       verb="Discard data and resync"
-      command={nodeCommand(node, "nodes resync")}
+      command={nodeCommandLine(node, "nodes resync")}
       run={run}
       isDangerous
       isBlocked={plan?.isUnchanged !== false}

@@ -9,7 +9,7 @@ import { pathTo } from "../route.js";
 import { navigate, route } from "../router.js";
 import { Confirm } from "./confirm.js";
 import { ForceField, RemainingCapacity } from "./node-fields.js";
-import { nodeCommand, sendNodeAction } from "./node-request.js";
+import { nodeCommandLine, sendNodeAction } from "./node-request.js";
 
 type Removal = Json<RemoveNodeResponse>;
 
@@ -45,7 +45,7 @@ export function RemoveDialog({ node }: { readonly node: NodeJson }) {
     <Confirm
       title={`Remove ${addr}`}
       verb={plan === undefined ? "Remove" : "Switch over and remove"}
-      command={nodeCommand(node, "nodes remove", isForced ? ["--force"] : [])}
+      command={nodeCommandLine(node, "nodes remove", isForced ? ["--force"] : [])}
       run={run}
       isDangerous
     >

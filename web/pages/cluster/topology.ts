@@ -8,7 +8,7 @@ type Change = Pick<FailoverJson, "id" | "kind" | "from" | "to" | "outcome">;
  * A "second primary" is running and reports the primary role, although another node is the cluster's primary. A node
  * that has "not joined" does so too, but has never replicated from the cluster and gets no traffic.
  */
-export type Position =
+export type TopologyPosition =
   | "primary"
   | "second primary"
   | "former primary"
@@ -20,7 +20,7 @@ export type Position =
 
 export type Branch<Node> = {
   readonly node: Node;
-  readonly position: Position;
+  readonly position: TopologyPosition;
   /** Whether the node receives data from its parent. */
   readonly isLinked: boolean;
   readonly children: readonly Branch<Node>[];
@@ -76,7 +76,11 @@ export function topologyOf<Node extends Server>(
   };
 }
 
-function positionOf(node: Server, primary: Server | undefined, lastChange: Change | undefined): Position {
+function positionOf(
+  node: Server,
+  primary: Server | undefined,
+  lastChange: Change | undefined,
+): TopologyPosition {
   const { addr, state, role, facts, cutIndex } = node;
   if (node === primary) return "primary";
   const wasReplaced = lastChange?.from === addr;
