@@ -2,7 +2,7 @@ import { Fragment } from "preact";
 import type { ComponentChildren } from "preact";
 
 /** Names and their values. A name whose value is the empty string is left out. */
-export function Facts({ facts }: { readonly facts: readonly (readonly [string, ComponentChildren])[] }) {
+export function FactList({ facts }: { readonly facts: readonly (readonly [string, ComponentChildren])[] }) {
   return (
     <dl class="facts">
       {facts
@@ -20,7 +20,7 @@ export function Facts({ facts }: { readonly facts: readonly (readonly [string, C
 /** Names and their raw values. A value that is not a string is shown as JSON. */
 export function ValueList({ entries }: { readonly entries: readonly (readonly [string, unknown])[] }) {
   return (
-    <Facts
+    <FactList
       facts={entries.map(([name, value]) => [
         name,
         <code key={name}>{typeof value === "string" ? value : JSON.stringify(value)}</code>,

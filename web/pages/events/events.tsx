@@ -1,7 +1,7 @@
 import { Page } from "../../layout/page.js";
 import { pagePath, queryParameter } from "../../router.js";
 import { AuditLog } from "./audit.js";
-import { EventFeed } from "./feed.js";
+import { EventLogCard } from "./feed.js";
 
 /** What happened (the events), and who requested it (the audit log). The parameter `tab` selects one. */
 export function EventsPage() {
@@ -16,7 +16,7 @@ export function EventsPage() {
           Audit log
         </a>
       </nav>
-      {isAudit ? <AuditLog /> : <EventFeed />}
+      {isAudit ? <AuditLog /> : <EventLogCard />}
     </Page>
   );
 }

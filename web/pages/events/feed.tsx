@@ -22,7 +22,7 @@ const KINDS = Object.entries(EVENT_KINDS).sort(([, left], [, right]) => left.loc
 const SEARCH_REFRESH_MS = 3_000;
 
 /** The events, newest first. The parameter `before` fixes the list at a position, which also pauses it. */
-export function EventFeed() {
+export function EventLogCard() {
   const isPaused = queryParameter("before") !== "";
   const text = queryParameter("filter").trim();
   return (

@@ -14,7 +14,7 @@ export type IncidentSummary = {
 /** Summarizes the period from `fromMs` until now. */
 export function summarize(incidents: readonly Span[], fromMs: number): IncidentSummary {
   const overlapping = incidents.filter(({ ended }) => ended === null || Date.parse(ended) >= fromMs);
-  const durations = overlapping.flatMap((incident) => durationMs(incident) ?? []);
+  const durations = overlapping.flatMap((incident) => timeToResolveMs(incident) ?? []);
   const count = overlapping.length;
   if (durations.length === 0) return { count, meanMs: null, longestMs: null };
   const totalMs = durations.reduce((sum, ms) => sum + ms, 0);
@@ -22,7 +22,7 @@ export function summarize(incidents: readonly Span[], fromMs: number): IncidentS
 }
 
 /** Null while the failure persists. */
-export function durationMs({ began, ended }: Span): number | null {
+export function timeToResolveMs({ began, ended }: Span): number | null {
   return began === null || ended === null ? null : Date.parse(ended) - Date.parse(began);
 }
 

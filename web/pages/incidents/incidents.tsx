@@ -20,7 +20,7 @@ import { effectsIndex, nowMs } from "../../live/store.js";
 import { useApi } from "../../live/use-api.js";
 import { period, queryParameter } from "../../router.js";
 import { timeSpan } from "../../text/time.js";
-import { durationMs, isRelated, summarize } from "./analysis.js";
+import { timeToResolveMs, isRelated, summarize } from "./analysis.js";
 import { IncidentDetails } from "./details.js";
 import type { IncidentProps } from "./details.js";
 
@@ -141,7 +141,7 @@ function IncidentTable({
     {
       title: "Duration",
       kind: "number",
-      sortBy: (incident) => durationMs(incident) ?? nowMs.peek() - Date.parse(incident.began ?? ""),
+      sortBy: (incident) => timeToResolveMs(incident) ?? nowMs.peek() - Date.parse(incident.began ?? ""),
       cell: (incident) => <IncidentDuration incident={incident} />,
     },
   ];

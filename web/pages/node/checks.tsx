@@ -54,7 +54,7 @@ function failureText({ reason, detail }: Evidence): string {
   return [formatReason(reason), detail].filter((part) => part !== "").join(": ");
 }
 
-export function LatestChecks({ node: { cluster, addr, cutIndex } }: { readonly node: NodeJson }) {
+export function LatestChecksCard({ node: { cluster, addr, cutIndex } }: { readonly node: NodeJson }) {
   const { data, problem } = useApi<ExplainJson["checks"]>(apiPath("checks", { cluster, addr }), {
     on: [cutIndex],
     everyMs: CHECKS_REFRESH_MS,
@@ -81,7 +81,7 @@ export function LatestChecks({ node: { cluster, addr, cutIndex } }: { readonly n
   );
 }
 
-export function RecentChecks({
+export function RecentChecksCard({
   measurements: { data, problem },
 }: {
   readonly measurements: Loaded<MeasurementsResponseJson>;

@@ -5,7 +5,7 @@ import { formatCause, formatReason } from "../../../common/display/cause-text.js
 import { Badge } from "../../components/badge.js";
 import { Card } from "../../components/card.js";
 import { CliCommand, duckctlLine } from "../../components/cli-command.js";
-import { Facts } from "../../components/facts.js";
+import { FactList } from "../../components/facts.js";
 import { ClockTime } from "../../components/time.js";
 import type { BalancerJson, ExplainJson, NodeJson } from "../../live/model.js";
 import { effectsIndex } from "../../live/store.js";
@@ -145,7 +145,7 @@ function Column({
   return (
     <section>
       <h3>{title}</h3>
-      {lines.length === 0 ? <p class="quiet">{none}</p> : <Facts facts={lines} />}
+      {lines.length === 0 ? <p class="quiet">{none}</p> : <FactList facts={lines} />}
     </section>
   );
 }

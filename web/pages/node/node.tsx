@@ -14,7 +14,7 @@ import { useApi } from "../../live/use-api.js";
 import { pathTo } from "../../route.js";
 import { pagePath } from "../../router.js";
 import { Availability } from "./availability.js";
-import { CHECKS_REFRESH_MS, LatestChecks, RecentChecks } from "./checks.js";
+import { CHECKS_REFRESH_MS, LatestChecksCard, RecentChecksCard } from "./checks.js";
 import { DecisionHistory } from "./decision-history.js";
 import { DecisionCard } from "./decision.js";
 import { Properties, Status } from "./status.js";
@@ -99,9 +99,9 @@ function NodeCards({ node, wantedIndex }: { readonly node: NodeJson; readonly wa
         <LatencyCard {...charts} />
         {hasLag && <LagCard {...charts} />}
       </div>
-      <LatestChecks node={node} />
+      <LatestChecksCard node={node} />
       <div class="columns">
-        <RecentChecks measurements={measurements} />
+        <RecentChecksCard measurements={measurements} />
         {explanation !== null && (
           <DecisionHistory node={node} explanation={explanation} shownIndex={decision?.index ?? null} />
         )}

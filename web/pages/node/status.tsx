@@ -2,11 +2,11 @@
 import { formatRole } from "../../../common/display/role-text.js";
 import { Badge } from "../../components/badge.js";
 import { Card } from "../../components/card.js";
-import { Facts, ValueList } from "../../components/facts.js";
+import { FactList, ValueList } from "../../components/facts.js";
 import type { ExplainJson, NodeJson } from "../../live/model.js";
 import { session } from "../../live/store.js";
 import { pagePath } from "../../router.js";
-import { trafficText } from "./text.js";
+import { nodeTrafficText } from "./text.js";
 
 const SOURCES: Readonly<Record<string, string>> = {
   file: "Configuration",
@@ -24,14 +24,14 @@ export function Status({
   const { cluster, addr, rotationReason, overlayReason, agent, source } = node;
   const { warnings } = explanation?.node ?? node;
   const { lateProxies = [], hold = "" } = explanation ?? {};
-  const traffic = trafficText(node, lateProxies);
+  const traffic = nodeTrafficText(node, lateProxies);
   const hasReason = rotationReason !== "" && node.routedRole !== "replica";
   return (
     <Card
       title="Status"
       aside={<a href={pagePath("events", { cluster, filter: addr })}>Events of this node</a>}
     >
-      <Facts
+      <FactList
         facts={[
           ["Traffic", hasReason ? `${traffic}: ${rotationReason}` : traffic],
           ["Standby reason", hasReason ? "" : rotationReason],

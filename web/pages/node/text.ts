@@ -5,7 +5,7 @@ import { isFlapping } from "../../text/node-label.js";
 import { clockTime } from "../../text/time.js";
 
 /** Which requests the node gets. */
-export function trafficText(
+export function nodeTrafficText(
   { rotation, routedRole }: Pick<NodeJson, "rotation" | "routedRole">,
   lateProxies: readonly string[],
 ): string {
