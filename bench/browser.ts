@@ -1,15 +1,16 @@
 /**
- * Measures in Chromium how soon the web UI shows a killed server, a frozen proxy and a stopped coordinator, how fast it
- * renders a long node list and a change, and the tab's heap size after many changes.
+ * Measures in Chromium how soon the web UI shows a killed server, a frozen proxy and a stopped coordinator, how soon its
+ * pages are usable with many nodes, the size of its script, axe's findings, and the tab's heap size after many changes.
  * Run `npm run build`, then: node --import tsx bench/browser.ts [--nodes 1000] [--kills 5] [--changes 5000] [--json]
  */
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
+import { setTimeout as sleep } from "node:timers/promises";
 import type { Page } from "playwright-core";
 
 import { createGrpcClient } from "../common/grpc/client.js";
 import { ControlService } from "../proto/gen/clusterduck/v1/control_pb.js";
-import { openPage, startBrowser } from "../test/support/browser.js";
+import { axeViolations, openPage, startBrowser, webUiPages } from "../test/support/browser.js";
 import { runDuckctl } from "../test/support/duckctl.js";
 import { freePort } from "../test/support/free-port.js";
 import { startHaproxy } from "../test/support/haproxy.js";
@@ -22,6 +23,7 @@ const { numbers, isJson } = readOptions(process.argv.slice(2), { nodes: 1_000, k
 
 const PAGE_LOADS = 9;
 const PAINT_SAMPLES = 20;
+const IS_DRAINED = `document.querySelector("td .badge.maintenance") !== null`;
 
 const cleanups: (() => unknown)[] = [];
 const t = { after: (cleanup: () => unknown) => void cleanups.unshift(cleanup) };
@@ -51,7 +53,7 @@ try {
   const address = `http://${tier.httpAddress}`;
 
   const page = await openPage(browser, address);
-  const headline = page.getByRole("heading", { level: 1 });
+  const headline = page.locator(".summary");
   const [victim] = services;
   const detectionsMs: number[] = [];
   for (let kill = 0; kill < numbers.kills; kill++) {
@@ -71,20 +73,36 @@ try {
   figures["frozen HAProxy, ms"] = performance.now() - frozenMs;
   for (const pid of frozen) process.kill(pid, "SIGCONT");
 
-  const openList = async (): Promise<{ readonly list: Page; readonly afterMs: number }> => {
-    const list = await openPage(browser, `${address}/idle`);
-    await list.locator("ul.rows li").first().waitFor();
-    // Measured from the start of navigation, which excludes Chromium's time to open the tab.
-    return { list, afterMs: await list.evaluate(() => performance.now()) };
-  };
-  const loadTimesMs: number[] = [];
-  for (let opening = 0; opening < PAGE_LOADS; opening++) {
-    const { list, afterMs } = await openList();
-    loadTimesMs.push(afterMs);
-    await list.close();
+  const pages = webUiPages({ cluster: "web", addr: `127.0.0.1:${victim.port}` });
+  let violations = 0;
+  for (const [path, loaded] of Object.entries(pages)) {
+    await page.goto(`${address}${path}`);
+    await page.locator(loaded).first().waitFor();
+    violations += (await axeViolations(page)).length;
   }
-  figures[`${numbers.nodes} nodes, ms`] = median(loadTimesMs);
-  const { list } = await openList();
+  figures[`axe violations on ${Object.keys(pages).length} pages`] = violations;
+  figures["compressed script, kB"] = await page.evaluate(
+    `performance.getEntriesByType("resource").filter(({ name }) => name.endsWith(".js"))
+      .reduce((sum, { encodedBodySize }) => sum + encodedBodySize / 1000, 0)`,
+  );
+  await page.goto(address);
+
+  for (const [name, path] of Object.entries({ overview: "/", "cluster page": "/idle" })) {
+    const loadTimesMs: number[] = [];
+    for (let opening = 0; opening < PAGE_LOADS; opening++) {
+      const opened = await openPage(browser, `${address}${path}`);
+      // The page is usable when its table shows status bars, which are loaded last.
+      await paintedAt(opened, `document.querySelector("td .bars i") !== null`);
+      // Measured from the start of navigation, with an empty cache. This excludes Chromium's time to open the tab.
+      loadTimesMs.push(await opened.evaluate(() => performance.now()));
+      await opened.close();
+      // Guests share one rate limit.
+      await sleep(numbers.nodes / 5);
+    }
+    figures[`${name} usable with ${numbers.nodes} nodes, ms`] = median(loadTimesMs);
+  }
+  const list = await openPage(browser, `${address}/idle`);
+  await list.locator("td .bars i").first().waitFor();
 
   const before = await heapMbOf(list);
   const client = createGrpcClient(ControlService, tier.address);
@@ -93,13 +111,13 @@ try {
   const setIntent = (intent: string) => client.call.setNodeIntent({ node, intent }, { timeoutMs: 10_000 });
   const painted: number[] = [];
   for (let change = 0; change < PAINT_SAMPLES; change++) {
-    const seenAtMs = paintedAt(list, "drain");
+    const seenAtMs = paintedAt(list, IS_DRAINED);
     const startedMs = Date.now();
     await setIntent("drain");
     painted.push((await seenAtMs) - startedMs);
 
     await setIntent("undrain");
-    await list.getByText("drain", { exact: true }).waitFor({ state: "detached" });
+    await paintedAt(list, `!(${IS_DRAINED})`);
   }
   figures["change painted, ms"] = median(painted);
   for (let change = 0; change < numbers.changes; change += 2) {
@@ -126,16 +144,13 @@ else
   );
 
 /**
- * Unix time in milliseconds of the first frame that shows `text`. Checks every frame inside the page, because waiting
- * from outside polls only every 100 ms.
+ * Unix time in milliseconds of the first frame in which the JavaScript `condition` holds. Checks every frame inside the
+ * page, because waiting from outside polls only every 100 ms.
  */
-function paintedAt(page: Page, text: string): Promise<number> {
+function paintedAt(page: Page, condition: string): Promise<number> {
   return page.evaluate(
     `new Promise((resolve) => {
-      const look = () => {
-        const isThere = document.querySelector("ul.rows").textContent.includes(${JSON.stringify(text)});
-        requestAnimationFrame(isThere ? () => resolve(Date.now()) : look);
-      };
+      const look = () => requestAnimationFrame(${condition} ? () => resolve(Date.now()) : look);
       look();
     })`,
   );

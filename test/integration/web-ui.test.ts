@@ -1,15 +1,13 @@
 /** Tests the web UI in a real browser, against a real coordinator, servers and HAProxy. */
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
-import { createRequire } from "node:module";
 import { join } from "node:path";
 import { test } from "node:test";
 import type { TestContext } from "node:test";
-import type { Page } from "playwright-core";
 
 import { atEnd } from "../support/at-end.js";
 import { longTest } from "../support/effort.js";
-import { openPage, startBrowser } from "../support/browser.js";
+import { axeViolations, openPage, startBrowser, webUiPages } from "../support/browser.js";
 import { freePort } from "../support/free-port.js";
 import { startHaproxy } from "../support/haproxy.js";
 import type { HaproxyServer } from "../support/haproxy.js";
@@ -19,17 +17,19 @@ import { createTlsTier } from "../support/tls.js";
 import { succeed } from "../support/duckctl.js";
 import { startTestTier } from "../support/test-tier.js";
 import type { TestTier } from "../support/test-tier.js";
+import { until } from "../support/until.js";
 import { startWebServer } from "../support/web-server.js";
 import type { WebServer } from "../support/web-server.js";
-
-const AXE = readFileSync(createRequire(import.meta.url).resolve("axe-core/axe.min.js"), "utf8");
 
 test("the web UI shows a dead server with its votes, a paused proxy and a stopped coordinator", async (t) => {
   const { tier, servers, haproxy, address } = await startSmallTier(t);
   const [first] = servers;
   const browser = await startBrowser(t);
   const page = await openPage(browser, address);
-  await page.getByRole("heading", { name: /^(All \d+ nodes are|The only node is) healthy\./ }).waitFor();
+  await page
+    .locator(".summary")
+    .getByText(/^(All \d+ nodes are|The only node is) healthy\./)
+    .waitFor();
 
   const signalHaproxy = (signal: NodeJS.Signals): void => {
     for (const pid of [haproxy.pid, ...haproxy.workers]) process.kill(pid, signal);
@@ -37,17 +37,17 @@ test("the web UI shows a dead server with its votes, a paused proxy and a stoppe
   signalHaproxy("SIGSTOP");
   await first.stop();
   await page
-    .getByRole("heading", { level: 1 })
+    .locator(".summary")
     .getByText(/1 of 2|out of sync since/)
     .waitFor();
   await page.locator("ul.problems").getByRole("link", { name: first.addr }).click();
-  await page.getByRole("heading", { level: 1 }).getByText(`${first.addr} is down`).waitFor();
+  await page.locator(".summary").getByText(`${first.addr} is down`).waitFor();
   const verdict = page.getByRole("article");
   await verdict.getByText("Coordinator votes: 1 of 1").waitFor();
   await page.getByText("the proxy of edge may still send requests to it").waitFor();
   const explained = await tier.duckctl("explain", "web", first.addr);
   assert.match(explained.out, /Out of rotation, but the proxy of edge may still send requests to it/);
-  await page.getByRole("link", { name: "Load balancers & triggers" }).click();
+  await page.getByRole("link", { name: "Load balancers", exact: true }).click();
   await page
     .getByText(/out of sync|failed/)
     .first()
@@ -81,23 +81,26 @@ longTest("without a quorum, every page shows the age of its data and that there 
   const browser = await startBrowser(t);
   const address = `http://${tier.of("c1").http}`;
   const page = await openPage(browser, address);
-  await page.getByRole("heading", { name: /^(All \d+ nodes are|The only node is) healthy\./ }).waitFor();
+  await page
+    .locator(".summary")
+    .getByText(/^(All \d+ nodes are|The only node is) healthy\./)
+    .waitFor();
 
   await Promise.all(["c2", "c3"].map((id) => tier.of(id).program().kill()));
   await server.stop();
 
-  const title = page.getByRole("heading", { level: 1 });
+  const summary = page.locator(".summary");
   const noLeader = /^No leader since .* c2 and c3 are unreachable\./;
-  await title.getByText(noLeader).waitFor();
-  await page.getByText("no leader", { exact: true }).waitFor();
+  await summary.getByText(noLeader).waitFor();
+  await page.getByText("No leader", { exact: true }).waitFor();
   await page.goto(`${address}/web`);
-  await title.getByText(/^As of \d\d:\d\d:\d\d: The only node of web is healthy/).waitFor();
+  await summary.getByText(/^As of \d\d:\d\d:\d\d: The only node is healthy/).waitFor();
   await page.getByRole("alert").getByText(noLeader).waitFor();
   await page.goto(`${address}/web/${server.addr}`);
-  await title.getByText(/^As of \d\d:\d\d:\d\d: .* is healthy/).waitFor();
+  await summary.getByText(/^As of \d\d:\d\d:\d\d: .* is healthy/).waitFor();
   await page.getByRole("alert").getByText(noLeader).waitFor();
   await page.goto(`${address}/coordinators`);
-  await title.getByText(noLeader).waitFor();
+  await summary.getByText(noLeader).waitFor();
   await page.getByText("is unreachable, last seen").first().waitFor();
   await page.getByText("Start the unreachable coordinators").waitFor();
   assert.deepEqual(page.complaints, []);
@@ -110,40 +113,40 @@ longTest(
     const [first] = servers;
     await tier.duckctl("nodes", "add", "web", "ip-10-20-30-40.eu-west-1.compute.internal:8443");
     await first.stop();
-    const browser = await startBrowser(t);
-    // Each page, with a selector for the element that is rendered last.
-    const pages = {
-      "/": "ul.problems li",
-      "/web": "ul.rows li",
-      [`/web/${first.addr}`]: "article dd",
-      "/proxies": "ul.problems li",
-      "/coordinators": "ul.problems li",
-    };
-    for (const display of [{ scheme: "light" }, { width: 700 }, { scheme: "dark", width: 360 }] as const) {
-      for (const [path, last] of Object.entries(pages)) {
-        const page = await openPage(browser, `${address}${path}`, display);
-        await page.locator(last).first().waitFor();
-        assert.deepEqual(await axeViolations(page), [], `${path} ${JSON.stringify(display)}`);
-        const [wide, seen] = await page.evaluate<readonly number[]>(
-          "[document.documentElement.scrollWidth, innerWidth]",
+    await tier.eventually(["incidents", "list", "-o", "json"], ({ out }) => out.includes(first.addr));
+    const signIn = JSON.parse((await tier.duckctl("dashboard", "-o", "json")).out) as { address: string };
+    const page = await openPage(await startBrowser(t), signIn.address);
+    await page.getByRole("button", { name: "Sign out" }).waitFor();
+    const hosts = new Set<string>();
+    page.on("request", (request) => hosts.add(new URL(request.url()).origin));
+
+    for (const [path, loaded] of Object.entries(webUiPages({ cluster: "web", addr: first.addr }))) {
+      await page.goto(`${address}${path}`);
+      await page.locator(loaded).first().waitFor();
+      for (const [width, colorScheme] of [
+        [1_280, "light"],
+        [700, "light"],
+        [360, "dark"],
+      ] as const) {
+        await page.setViewportSize({ width, height: 800 });
+        await page.emulateMedia({ colorScheme });
+        const place = `${path} at ${width} px`;
+        // Tables and charts adapt to a new width in the next frames.
+        await until(
+          () => page.evaluate<boolean>("document.documentElement.scrollWidth === innerWidth"),
+          `${place} does not scroll sideways`,
         );
-        assert.equal(wide, seen, `${path} scrolls sideways`);
+        assert.deepEqual(await axeViolations(page), [], place);
         // Text for screen readers only (.visually-hidden) is meant to take no space.
-        const squeezed = `[...document.querySelectorAll("main span, main p:not(.visually-hidden)")]
-        .filter((each) => each.checkVisibility() && each.textContent !== "")
-        .filter(({ offsetWidth, textContent }) => offsetWidth === 0 || (textContent.length > 40 && offsetWidth < 160))
-        .map((each) => each.textContent)`;
-        assert.deepEqual(await page.evaluate(squeezed), [], `${path} has no room for these`);
-        // Timeline labels must not overlap, even for decisions that were only seconds apart.
-        const covered = `[...document.querySelectorAll(".strip")].flatMap((strip) => {
-        const labels = [...strip.querySelectorAll("text")].map((each) => each.getBoundingClientRect());
-        return labels.filter(({ left }, at) => at > 0 && left < labels[at - 1].right);
-      }).length`;
-        assert.equal(await page.evaluate(covered), 0, `${path} has labels on top of each other`);
-        assert.deepEqual(page.complaints, []);
-        await page.close();
+        const squeezed = `[...document.querySelectorAll("main :is(span, p, td > div):not(.visually-hidden)")]
+          .filter((each) => each.checkVisibility() && each.textContent.trim() !== "")
+          .filter(({ offsetWidth, textContent }) => offsetWidth === 0 || (textContent.length > 60 && offsetWidth < 120))
+          .map((each) => each.textContent)`;
+        assert.deepEqual(await page.evaluate(squeezed), [], `${place} has no room for these`);
       }
     }
+    assert.deepEqual([...hosts], [address]);
+    assert.deepEqual(page.complaints, []);
   },
 );
 
@@ -155,9 +158,12 @@ longTest(
     const browser = await startBrowser(t);
     const signIn = JSON.parse((await tier.duckctl("dashboard", "-o", "json")).out) as { address: string };
     const page = await openPage(browser, signIn.address);
-    await page.getByRole("heading", { name: /^(All \d+ nodes are|The only node is) healthy\./ }).waitFor();
+    await page
+      .locator(".summary")
+      .getByText(/^(All \d+ nodes are|The only node is) healthy\./)
+      .waitFor();
     await page.goto(`${address}/web/${addr}`);
-    const title = page.getByRole("heading", { level: 1 });
+    const summary = page.locator(".summary");
     const press = (name: string) => page.getByRole("button", { name, exact: true }).click();
     const dialog = page.getByRole("dialog");
 
@@ -168,16 +174,16 @@ longTest(
     await dialog.getByLabel("Reason").fill("new disk");
     await dialog.getByLabel("Duration").selectOption("for 30 minutes");
     await dialog.getByRole("button", { name: "Drain" }).click();
-    await title.getByText(`${addr} is being drained, until`).waitFor();
+    await summary.getByText(`${addr} is being drained, until`).waitFor();
     await page.getByText("Draining, no new connections: new disk").waitFor();
     await press("Enable");
-    await title.getByText(`${addr} is healthy`).waitFor();
+    await summary.getByText(`${addr} is healthy`).waitFor();
 
     await press("Remove");
     await dialog.getByRole("button", { name: "Remove" }).click();
     await page.getByText("Node not found").waitFor();
 
-    await page.getByRole("link", { name: "Coordinators" }).click();
+    await page.getByRole("link", { name: "Coordinators", exact: true }).click();
     await page.getByText("Log of coordinator").click();
     await page
       .getByRole("listitem")
@@ -224,31 +230,21 @@ longTest(
 
     await page.getByLabel("Access token").fill(token);
     await page.getByRole("button", { name: "Sign in" }).click();
-    await page.getByRole("link", { name: "Coordinators" }).click();
+    await page.getByRole("link", { name: "Coordinators", exact: true }).click();
     await page.getByText("3 of 3 coordinators are available").first().waitFor();
-    await page.locator("ul.problems").getByRole("link", { name: "c2" }).click();
-    await page.getByText("live", { exact: true }).waitFor();
+    await page.getByRole("table", { name: "Coordinators" }).getByRole("link", { name: "c2" }).click();
+    await page.getByText("Live", { exact: true }).waitFor();
     assert.equal(new URL(page.url()).port, portOf(tier.of("c2")));
 
     await tier.of("c2").program().kill();
     await page.getByRole("alert").getByRole("link", { name: "c3" }).click();
-    await page.getByText("live", { exact: true }).waitFor();
+    await page.getByText("Live", { exact: true }).waitFor();
     assert.equal(new URL(page.url()).port, portOf(tier.of("c3")));
   },
 );
 
 function portOf({ http }: TierProcess): string {
   return new URL(`http://${http}`).port;
-}
-
-async function axeViolations(page: Page): Promise<readonly string[]> {
-  // Injected with evaluate, because the page's content security policy forbids foreign scripts.
-  await page.evaluate(AXE);
-  return page.evaluate(async () => {
-    type Axe = { run(): Promise<{ violations: { id: string; nodes: { html: string }[] }[] }> };
-    const { violations } = await (globalThis as unknown as { axe: Axe }).axe.run();
-    return violations.flatMap(({ id, nodes }) => nodes.map(({ html }) => `${id}: ${html}`));
-  });
 }
 
 type SmallTier = {

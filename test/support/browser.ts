@@ -1,4 +1,6 @@
 /** Opens the web UI in headless Chromium. */
+import { readFileSync } from "node:fs";
+import { createRequire } from "node:module";
 import { chromium } from "playwright-core";
 import type { Browser, Page } from "playwright-core";
 import type { TestContext } from "node:test";
@@ -39,4 +41,37 @@ export async function openPage(
   });
   await page.goto(address);
   return Object.assign(page, { complaints });
+}
+
+/** The path of every page, with a selector that matches once the page has loaded its data. */
+export function webUiPages(node: {
+  readonly cluster: string;
+  readonly addr: string;
+}): Record<string, string> {
+  return {
+    "/": "main:has(.feed li):has(td .bars i) .sparkline",
+    "/clusters": "main:has(td .bars i) .sparkline",
+    [`/${node.cluster}`]: "main:has(canvas) td .bars i",
+    [`/${node.cluster}/${node.addr}`]: "main:has(canvas):has(.bars.large i) article dd",
+    "/incidents": "main td",
+    "/events": "main td",
+    "/balancers": "main td",
+    "/triggers": "main :is(td, .empty)",
+    "/agents": "main :is(td, .empty)",
+    "/coordinators": "main td",
+    "/configuration": "main :is(td, .empty)",
+    "/no-such-page": "main .card",
+  };
+}
+
+/** The accessibility problems that axe finds on the page. */
+export async function axeViolations(page: Page): Promise<readonly string[]> {
+  // Injected with evaluate, because the page's content security policy forbids foreign scripts.
+  if (await page.evaluate<boolean>('typeof axe === "undefined"'))
+    await page.evaluate(readFileSync(createRequire(import.meta.url).resolve("axe-core/axe.min.js"), "utf8"));
+  return page.evaluate(async () => {
+    type Axe = { run(): Promise<{ violations: { id: string; nodes: { html: string }[] }[] }> };
+    const { violations } = await (globalThis as unknown as { axe: Axe }).axe.run();
+    return violations.flatMap(({ id, nodes }) => nodes.map(({ html }) => `${id}: ${html}`));
+  });
 }
