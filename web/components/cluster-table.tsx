@@ -10,7 +10,7 @@ import { latencyText, timeSpan } from "../text/time.js";
 import { Badge } from "./badge.js";
 import type { Tone } from "./badge.js";
 import { DataTable, naturalOrder } from "./table.js";
-import type { Column } from "./table.js";
+import type { TableColumn } from "./table.js";
 
 /** Worst first. */
 const CLUSTER_STATUSES: readonly { readonly tone: Tone; readonly label: string }[] = [
@@ -53,7 +53,7 @@ export function ClusterTable({ clusters, hasOutages = false, empty }: ClusterTab
   const { data: measurements, problem: latencyProblem } = useMeasurements({});
   const uptimes = new Map(uptime?.clusters.map((each) => [each.cluster, each]));
   const latencies = new Map(measurements?.clusters.map((each) => [each.cluster, each]));
-  const outageColumns: Column<ClusterJson>[] = [
+  const outageColumns: TableColumn<ClusterJson>[] = [
     {
       title: "Outages",
       kind: "number",
@@ -70,10 +70,10 @@ export function ClusterTable({ clusters, hasOutages = false, empty }: ClusterTab
       },
     },
   ];
-  const primaryColumns: Column<ClusterJson>[] = clusters.some(({ primary }) => primary !== "")
+  const primaryColumns: TableColumn<ClusterJson>[] = clusters.some(({ primary }) => primary !== "")
     ? [{ title: "Primary", cell: ({ primary }) => primary || null }]
     : [];
-  const columns: Column<ClusterJson>[] = [
+  const columns: TableColumn<ClusterJson>[] = [
     {
       title: "Name",
       sortBy: ({ name }) => name,

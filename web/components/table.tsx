@@ -1,7 +1,7 @@
 import type { ComponentChildren } from "preact";
 import { useLayoutEffect, useMemo, useRef, useState } from "preact/hooks";
 
-export type Column<Row> = {
+export type TableColumn<Row> = {
   readonly title: string;
   readonly cell: (row: Row) => ComponentChildren;
   /** Makes the column sortable. Rows without a value come last. */
@@ -37,7 +37,7 @@ export const naturalOrder = new Intl.Collator("en", { numeric: true });
  */
 export function useTableView<Row>(
   rows: readonly Row[],
-  columns: readonly Pick<Column<Row>, "title" | "sortBy">[],
+  columns: readonly Pick<TableColumn<Row>, "title" | "sortBy">[],
   pageSize = 25,
 ): TableView<Row> {
   const [sorting, setSorting] = useState<Sorting | null>(null);
@@ -84,7 +84,7 @@ function sortRows<Row>(
 type TableProps<Row> = {
   /** The table's name for screen readers. */
   readonly label: string;
-  readonly columns: readonly Column<Row>[];
+  readonly columns: readonly TableColumn<Row>[];
   readonly keyOf: (row: Row) => string;
   /** Shown if there are no rows. */
   readonly empty: ComponentChildren;
@@ -153,7 +153,13 @@ function useStacking() {
   return container;
 }
 
-function Heading<Row>({ column, view }: { readonly column: Column<Row>; readonly view: TableView<Row> }) {
+function Heading<Row>({
+  column,
+  view,
+}: {
+  readonly column: TableColumn<Row>;
+  readonly view: TableView<Row>;
+}) {
   const { title, kind, sortBy } = column;
   const direction = view.sorting?.isDescending === true ? "descending" : "ascending";
   return (

@@ -1,7 +1,7 @@
 import { useEffect, useRef } from "preact/hooks";
 
 import { SessionButton } from "../components/sign-in.js";
-import { openIncidents } from "../live/incidents.js";
+import { currentIncidents } from "../live/incidents.js";
 import type { FixedPage } from "../route.js";
 import { pagePath, route } from "../router.js";
 
@@ -25,7 +25,7 @@ export function Sidebar() {
   useEffect(() => {
     menu.current?.querySelector("[aria-current]")?.scrollIntoView({ block: "nearest", inline: "center" });
   }, [current]);
-  const open = openIncidents.value.length;
+  const open = currentIncidents.value.length;
   return (
     <header class="sidebar">
       <a href="/" class="brand">

@@ -8,7 +8,7 @@ import type { Loaded } from "./use-api.js";
 
 /** Newest first. */
 export const incidents = signal<Loaded<readonly IncidentJson[]>>({ data: null, problem: "" });
-export const openIncidents = computed(() =>
+export const currentIncidents = computed(() =>
   (incidents.value.data ?? []).filter(({ state }) => state === "open"),
 );
 

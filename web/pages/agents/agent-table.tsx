@@ -5,7 +5,7 @@ import { DrainButton, UndrainButton } from "../../actions/drain-agent.js";
 import { RemoveAgentButton } from "../../actions/remove-agent.js";
 import { Badge } from "../../components/badge.js";
 import { DataTable } from "../../components/table.js";
-import type { Column } from "../../components/table.js";
+import type { TableColumn } from "../../components/table.js";
 import { Age } from "../../components/time.js";
 import type { AgentJson } from "../../live/model.js";
 import { hasRole } from "../../live/permissions.js";
@@ -16,7 +16,7 @@ import { DrainBadge } from "./drains.js";
 const NAMES_MAX = 3;
 
 /** A column with `isUsedBy` is left out unless an agent has a value for it. */
-type AgentColumn = Column<AgentJson> & { readonly isUsedBy?: (agent: AgentJson) => boolean };
+type AgentColumn = TableColumn<AgentJson> & { readonly isUsedBy?: (agent: AgentJson) => boolean };
 
 const COLUMNS: readonly AgentColumn[] = [
   { title: "ID", sortBy: ({ id }) => id, cell: ({ id }) => <b>{id}</b> },
@@ -82,7 +82,7 @@ const COLUMNS: readonly AgentColumn[] = [
   },
 ];
 
-const ACTIONS: Column<AgentJson> = {
+const ACTIONS: TableColumn<AgentJson> = {
   title: "Actions",
   kind: "actions",
   cell: (agent) => (

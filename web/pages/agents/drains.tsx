@@ -3,7 +3,7 @@ import { counted } from "../../../common/text/plural.js";
 import { Badge } from "../../components/badge.js";
 import { Card } from "../../components/card.js";
 import { DataTable } from "../../components/table.js";
-import type { Column } from "../../components/table.js";
+import type { TableColumn } from "../../components/table.js";
 import { ClockTime } from "../../components/time.js";
 import { keyOf } from "../../live/model.js";
 import type { AgentJson } from "../../live/model.js";
@@ -15,7 +15,7 @@ type DrainedNode = Drain["nodes"][number];
 /** More drains than this would push the agents off the screen. The agent filter selects among them. */
 const SHOWN_MAX = 5;
 
-const COLUMNS: readonly Column<DrainedNode>[] = [
+const COLUMNS: readonly TableColumn<DrainedNode>[] = [
   { title: "Node", cell: (node) => <a href={pathTo(node)}>{keyOf(node)}</a> },
   {
     title: "Progress",

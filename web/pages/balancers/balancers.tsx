@@ -4,7 +4,7 @@ import { useState } from "preact/hooks";
 import { Badge } from "../../components/badge.js";
 import { Card } from "../../components/card.js";
 import { DataTable } from "../../components/table.js";
-import type { Column } from "../../components/table.js";
+import type { TableColumn } from "../../components/table.js";
 import { Page } from "../../layout/page.js";
 import type { BalancerJson } from "../../live/model.js";
 import { status } from "../../live/store.js";
@@ -58,7 +58,7 @@ function summaryOf(balancers: readonly BalancerJson[]): string {
   return `Proxies in sync: ${proxies.filter(isInSync).length} of ${proxies.length}.`;
 }
 
-function columnsFor(selected: BalancerJson | undefined): readonly Column<BalancerJson>[] {
+function columnsFor(selected: BalancerJson | undefined): readonly TableColumn<BalancerJson>[] {
   return [
     {
       title: "Name",

@@ -8,7 +8,7 @@ import { Card } from "../../components/card.js";
 import { CliCommand, duckctlLine } from "../../components/cli-command.js";
 import { TextFilter } from "../../components/filters.js";
 import { DataTable } from "../../components/table.js";
-import type { Column } from "../../components/table.js";
+import type { TableColumn } from "../../components/table.js";
 import { Age } from "../../components/time.js";
 import type { BalancerJson } from "../../live/model.js";
 import { status } from "../../live/store.js";
@@ -85,7 +85,7 @@ function useProxies({ name, proxies }: BalancerJson) {
   return { proxies: merged, problem };
 }
 
-function columnsFor(name: string): readonly Column<ProxyJson>[] {
+function columnsFor(name: string): readonly TableColumn<ProxyJson>[] {
   return [
     { title: "Proxy", sortBy: ({ target }) => target, cell: ({ target }) => <b>{target}</b> },
     { title: "State", sortBy: urgencyOf, cell: (proxy) => <StateBadge proxy={proxy} /> },
@@ -98,7 +98,10 @@ function columnsFor(name: string): readonly Column<ProxyJson>[] {
   ];
 }
 
-function counter(title: string, valueOf: (proxy: ProxyJson) => number | null | undefined): Column<ProxyJson> {
+function counter(
+  title: string,
+  valueOf: (proxy: ProxyJson) => number | null | undefined,
+): TableColumn<ProxyJson> {
   return {
     title,
     kind: "number",

@@ -12,7 +12,7 @@ import { CliCommand, duckctlLine } from "../../components/cli-command.js";
 import { SelectFilter, TextFilter } from "../../components/filters.js";
 import { NodeBadge } from "../../components/node-badge.js";
 import { naturalOrder, Table, useTableView } from "../../components/table.js";
-import type { Column } from "../../components/table.js";
+import type { TableColumn } from "../../components/table.js";
 import { useUptime } from "../../live/history.js";
 import type { MeasurementsResponseJson, NodeJson, UptimeResponseJson } from "../../live/model.js";
 import { clusterOf, nodesOf, status } from "../../live/store.js";
@@ -89,7 +89,7 @@ function useSortKeys(cluster: string, sortTitle: string) {
     { everyMs: ALL_REFRESH_MS },
   );
   const primary = clusterOf(cluster)?.primary ?? "";
-  const sortKeys = useMemo((): readonly Pick<Column<NodeJson>, "title" | "sortBy">[] => {
+  const sortKeys = useMemo((): readonly Pick<TableColumn<NodeJson>, "title" | "sortBy">[] => {
     const percents = new Map(uptime.data?.nodes.map(({ addr, percent }) => [addr, percent]));
     const latencies = new Map(latency.data?.nodes.map(({ addr, latencyP50Ms }) => [addr, latencyP50Ms]));
     return [
@@ -123,9 +123,9 @@ function useColumns({ cluster, replication, visible }: ColumnInput) {
   const uptimes = new Map(uptime.data?.nodes.map((each) => [each.addr, each]));
   const latencies = new Map(latency.data?.nodes.map((each) => [each.addr, each.latencyP50Ms]));
   const primary = clusterOf(cluster)?.primary ?? "";
-  const ifAny = (title: string, cell: (node: NodeJson) => string): Column<NodeJson>[] =>
+  const ifAny = (title: string, cell: (node: NodeJson) => string): TableColumn<NodeJson>[] =>
     visible.some((node) => cell(node) !== "") ? [{ title, cell: (node) => cell(node) || null }] : [];
-  const columns: readonly Column<NodeJson>[] = [
+  const columns: readonly TableColumn<NodeJson>[] = [
     { title: "Address", cell: (node) => <a href={pathTo(node)}>{node.addr}</a> },
     { title: "State", cell: (node) => <StateCell node={node} /> },
     ...ifAny("Role", (node) => roleText(node, primary, replication?.lagBytesOf(node.addr) ?? null)),

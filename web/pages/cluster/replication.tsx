@@ -10,7 +10,7 @@ import { nodeTone } from "../../text/node-label.js";
 import { REPLICATION_NODES_MAX } from "./replication-facts.js";
 import type { ReplicationFacts } from "./replication-facts.js";
 import { isFenced, topologyOf } from "./topology.js";
-import type { Branch, Topology } from "./topology.js";
+import type { Branch, ReplicationTree } from "./topology.js";
 
 /** More replicas of one node are drawn as a grid, with one line to the whole group. */
 const FAN_MAX = 4;
@@ -60,7 +60,7 @@ export function ReplicationCard({ cluster, replication, failovers }: Replication
   );
 }
 
-function warningOf({ primary, secondPrimaries }: Topology<NodeJson>): string {
+function warningOf({ primary, secondPrimaries }: ReplicationTree<NodeJson>): string {
   const running = [
     ...(primary === null || primary.node.state === "down" ? [] : [primary]),
     ...secondPrimaries,

@@ -26,7 +26,7 @@ export type Branch<Node> = {
   readonly children: readonly Branch<Node>[];
 };
 
-export type Topology<Node> = {
+export type ReplicationTree<Node> = {
   /** Null if the cluster has no primary. */
   readonly primary: Branch<Node> | null;
   readonly secondPrimaries: readonly Branch<Node>[];
@@ -43,7 +43,7 @@ export function topologyOf<Node extends Server>(
   nodes: readonly Node[],
   primaryAddr: string,
   changes: readonly Change[],
-): Topology<Node> {
+): ReplicationTree<Node> {
   const primary = nodes.find(({ addr }) => addr === primaryAddr);
   const lastChange = changes.find(({ outcome, to }) => outcome === "done" && to === primaryAddr);
   const positions = new Map(nodes.map((node) => [node, positionOf(node, primary, lastChange)]));

@@ -4,7 +4,7 @@ import { Card } from "../../components/card.js";
 import { CliCommand } from "../../components/cli-command.js";
 import { NeedsRole } from "../../components/sign-in.js";
 import { DataTable } from "../../components/table.js";
-import type { Column } from "../../components/table.js";
+import type { TableColumn } from "../../components/table.js";
 import { ClockTime } from "../../components/time.js";
 import { Page } from "../../layout/page.js";
 import type { ConfigRevisionJson } from "../../live/model.js";
@@ -58,7 +58,7 @@ export function ConfigurationPage() {
 function columnsFor(
   current: number | undefined,
   selected: number | undefined,
-): readonly Column<ConfigRevisionJson>[] {
+): readonly TableColumn<ConfigRevisionJson>[] {
   return [
     {
       title: "Revision",

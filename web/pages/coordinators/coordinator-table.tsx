@@ -2,7 +2,7 @@ import { TransferLeadershipButton } from "../../actions/transfer-leadership.js";
 import { Badge } from "../../components/badge.js";
 import type { Tone } from "../../components/badge.js";
 import { DataTable } from "../../components/table.js";
-import type { Column } from "../../components/table.js";
+import type { TableColumn } from "../../components/table.js";
 import { ClockTime } from "../../components/time.js";
 import { webUiUrl } from "../../layout/page.js";
 import type { CoordinatorJson, StatusJson } from "../../live/model.js";
@@ -34,7 +34,7 @@ export function CoordinatorTable({ current, progress }: CoordinatorTableProps) {
     // A new leader assumes 0 until the coordinator responds.
     return last === 0 || stored === 0 ? null : Math.max(0, last - stored);
   };
-  const columns: Column<CoordinatorJson>[] = [
+  const columns: TableColumn<CoordinatorJson>[] = [
     {
       title: "ID",
       cell: ({ id, httpAddress }) =>

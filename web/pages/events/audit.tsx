@@ -8,7 +8,7 @@ import { CliCommand, duckctlLine } from "../../components/cli-command.js";
 import { SelectFilter, TextFilter } from "../../components/filters.js";
 import { NeedsRole } from "../../components/sign-in.js";
 import { DataTable } from "../../components/table.js";
-import type { Column } from "../../components/table.js";
+import type { TableColumn } from "../../components/table.js";
 import { ClockTime } from "../../components/time.js";
 import type { Json } from "../../live/json.js";
 import { hasRole } from "../../live/permissions.js";
@@ -30,7 +30,7 @@ const RESULTS = [
   ["refused", "Refused"],
 ] as const;
 
-const COLUMNS: readonly Column<Entry>[] = [
+const COLUMNS: readonly TableColumn<Entry>[] = [
   { title: "Time", cell: ({ at }) => <ClockTime at={at} /> },
   {
     title: "Result",

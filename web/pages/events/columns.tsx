@@ -2,7 +2,7 @@
 import { Badge } from "../../components/badge.js";
 import { Disclosure } from "../../components/disclosure.js";
 import { ValueList } from "../../components/facts.js";
-import type { Column } from "../../components/table.js";
+import type { TableColumn } from "../../components/table.js";
 import { ClockTime } from "../../components/time.js";
 import type { Event } from "../../live/model.js";
 import { clusterNames } from "../../live/store.js";
@@ -10,7 +10,7 @@ import { pathTo } from "../../route.js";
 import { pagePath } from "../../router.js";
 import { eventLabel, eventTone } from "../../text/event-label.js";
 
-export const EVENT_COLUMNS: readonly Column<Event>[] = [
+export const EVENT_COLUMNS: readonly TableColumn<Event>[] = [
   { title: "Time", cell: ({ time }) => <ClockTime at={time} /> },
   { title: "Kind", cell: (event) => <Badge tone={eventTone(event)}>{eventLabel(event)}</Badge> },
   { title: "Subject", cell: (event) => <Subject event={event} /> },

@@ -11,10 +11,10 @@ import { Disclosure } from "../../components/disclosure.js";
 import { SelectFilter, TextFilter } from "../../components/filters.js";
 import { IncidentBadge, IncidentDuration } from "../../components/incident.js";
 import { DataTable } from "../../components/table.js";
-import type { Column } from "../../components/table.js";
+import type { TableColumn } from "../../components/table.js";
 import { ClockTime } from "../../components/time.js";
 import { Page } from "../../layout/page.js";
-import { incidents, openIncidents } from "../../live/incidents.js";
+import { incidents, currentIncidents } from "../../live/incidents.js";
 import type { FailoverJson, IncidentJson } from "../../live/model.js";
 import { effectsIndex, nowMs } from "../../live/store.js";
 import { useApi } from "../../live/use-api.js";
@@ -36,7 +36,7 @@ export function IncidentsPage() {
   const { data, problem } = incidents.value;
   const loaded = useApi<readonly FailoverJson[]>("failovers", { on: [effectsIndex.value] });
   const failovers = loaded.data ?? [];
-  const open = openIncidents.value;
+  const open = currentIncidents.value;
   const summary = open.length === 0 ? "No open incidents." : `${counted(open.length, "open incident")}.`;
   return (
     <Page title="Incidents" summary={data === null ? "" : summary} hasPeriod>
@@ -90,7 +90,7 @@ function OpenIncident({ incident, failovers }: IncidentProps) {
 function Figures({ all }: { readonly all: readonly IncidentJson[] }) {
   const minute = useComputed(() => Math.floor(nowMs.value / 60_000)).value;
   const { count, meanMs, longestMs } = summarize(all, minute * 60_000 - parseDuration(period.value));
-  const open = openIncidents.value;
+  const open = currentIncidents.value;
   const unacknowledged = open.filter(({ acknowledgedBy }) => acknowledgedBy === "").length;
   const during = periodTitle().toLowerCase();
   const duration = (ms: number | null) =>
@@ -117,7 +117,7 @@ function IncidentTable({
       (state === "" || each.state === state) &&
       [each.id, each.title, each.text, each.acknowledgedBy].join(" ").toLowerCase().includes(filter),
   );
-  const columns: Column<IncidentJson>[] = [
+  const columns: TableColumn<IncidentJson>[] = [
     { title: "Started", sortBy: ({ began }) => began, cell: ({ began }) => <ClockTime at={began} /> },
     { title: "State", cell: (incident) => <IncidentBadge incident={incident} /> },
     {

@@ -4,7 +4,7 @@ import { Badge } from "../../components/badge.js";
 import type { Tone } from "../../components/badge.js";
 import { Card } from "../../components/card.js";
 import { DataTable } from "../../components/table.js";
-import type { Column } from "../../components/table.js";
+import type { TableColumn } from "../../components/table.js";
 import { ClockTime } from "../../components/time.js";
 import type { ExplainJson, MeasurementsResponseJson, NodeJson } from "../../live/model.js";
 import { apiPath, useApi } from "../../live/use-api.js";
@@ -23,7 +23,7 @@ const OUTCOMES: Readonly<Record<string, { readonly tone: Tone; readonly label: s
   inconclusive: { tone: "unknown", label: "Inconclusive" },
 };
 
-const SHARED_COLUMNS: readonly Column<Evidence | RecentCheck>[] = [
+const SHARED_COLUMNS: readonly TableColumn<Evidence | RecentCheck>[] = [
   { title: "Check", cell: ({ check }) => check },
   { title: "Observer", cell: ({ observer }) => observer },
   {
@@ -36,14 +36,14 @@ const SHARED_COLUMNS: readonly Column<Evidence | RecentCheck>[] = [
   { title: "Latency", kind: "number", cell: ({ latencyMs }) => latencyText(latencyMs) },
 ];
 
-const LATEST_COLUMNS: readonly Column<Evidence>[] = [
+const LATEST_COLUMNS: readonly TableColumn<Evidence>[] = [
   ...SHARED_COLUMNS,
   { title: "In a row", kind: "number", cell: ({ consecutive }) => consecutive },
   { title: "Age", kind: "number", cell: ({ ageMs }) => timeSpan(ageMs) },
   { title: "Error", kind: "text", cell: (evidence) => failureText(evidence) || null },
 ];
 
-const RECENT_COLUMNS: readonly Column<RecentCheck>[] = [
+const RECENT_COLUMNS: readonly TableColumn<RecentCheck>[] = [
   { title: "Time", cell: ({ at }) => <ClockTime at={at} /> },
   ...SHARED_COLUMNS,
   { title: "Reason", cell: ({ reason }) => formatReason(reason) || null },

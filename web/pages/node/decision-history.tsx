@@ -2,7 +2,7 @@ import { formatCause } from "../../../common/display/cause-text.js";
 import { transitionPrefix } from "../../../common/display/transition-text.js";
 import { Card } from "../../components/card.js";
 import { DataTable } from "../../components/table.js";
-import type { Column } from "../../components/table.js";
+import type { TableColumn } from "../../components/table.js";
 import { ClockTime } from "../../components/time.js";
 import type { ExplainJson, NodeJson } from "../../live/model.js";
 import { pathTo } from "../../route.js";
@@ -17,7 +17,7 @@ type DecisionHistoryProps = {
 
 /** The recent decisions about a node, each with a link to its explanation, and the rules that they follow. */
 export function DecisionHistory({ node, explanation: { cuts, rules }, shownIndex }: DecisionHistoryProps) {
-  const columns: Column<Decision>[] = [
+  const columns: TableColumn<Decision>[] = [
     {
       title: "Decision",
       cell: ({ index }) => (

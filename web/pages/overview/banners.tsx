@@ -2,7 +2,7 @@ import { useComputed } from "@preact/signals";
 
 import { AcknowledgeButton } from "../../actions/acknowledge.js";
 import { Badge } from "../../components/badge.js";
-import { openIncidents } from "../../live/incidents.js";
+import { currentIncidents } from "../../live/incidents.js";
 import type { FailoverJson, IncidentJson } from "../../live/model.js";
 import { nowMs, status } from "../../live/store.js";
 import { pathTo } from "../../route.js";
@@ -19,7 +19,7 @@ export function Banners() {
   const failovers = (status.value?.recentFailovers ?? []).filter(
     ({ cluster }, at, all) => all.findIndex((each) => each.cluster === cluster) === at,
   );
-  const open = openIncidents.value.slice(0, BANNERS_MAX).map((incident) => ({
+  const open = currentIncidents.value.slice(0, BANNERS_MAX).map((incident) => ({
     incident,
     failover: failovers.find(
       ({ cluster, ended }) => incident.clusters.includes(cluster) && (ended ?? "") >= (incident.began ?? ""),
@@ -30,13 +30,13 @@ export function Banners() {
       Date.parse(failover.ended ?? "") > sinceMinute * 60_000 &&
       !open.some((each) => each.failover === failover),
   );
-  const hidden = openIncidents.value.length - open.length;
+  const hidden = currentIncidents.value.length - open.length;
   return (
     <>
       {open.map((each) => (
         <IncidentBanner key={each.incident.id} {...each} />
       ))}
-      {hidden > 0 && <a href={pagePath("incidents")}>All {openIncidents.value.length} open incidents</a>}
+      {hidden > 0 && <a href={pagePath("incidents")}>All {currentIncidents.value.length} open incidents</a>}
       {others.slice(0, BANNERS_MAX).map(({ id, cluster, summary, text, lostBytes }) => (
         <section
           key={id}

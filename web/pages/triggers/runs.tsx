@@ -5,7 +5,7 @@ import { CliCommand, duckctlCommand } from "../../components/cli-command.js";
 import { SelectFilter, TextFilter } from "../../components/filters.js";
 import { OUTCOMES, OutcomeBadge } from "../../components/outcome.js";
 import { DataTable } from "../../components/table.js";
-import type { Column } from "../../components/table.js";
+import type { TableColumn } from "../../components/table.js";
 import { Age, ClockTime } from "../../components/time.js";
 import type { RunJson, TriggerJson } from "../../live/model.js";
 import { session } from "../../live/store.js";
@@ -17,7 +17,7 @@ import { useRunData } from "./use-run-data.js";
 const BATCH = 100;
 
 /** The values of a run, for the table and for the selected run. */
-const FACTS: readonly Column<RunJson>[] = [
+const FACTS: readonly TableColumn<RunJson>[] = [
   { title: "Trigger", sortBy: triggerOf, cell: (run) => <b>{triggerOf(run)}</b> },
   {
     title: "Outcome",
@@ -51,7 +51,7 @@ const FACTS: readonly Column<RunJson>[] = [
   { title: "Exit code", kind: "number", cell: ({ exitCode, signal }) => signal || exitCode },
 ];
 
-const COLUMNS: readonly Column<RunJson>[] = [
+const COLUMNS: readonly TableColumn<RunJson>[] = [
   ...FACTS,
   {
     title: "Result",

@@ -6,7 +6,7 @@ import { Card } from "../../components/card.js";
 import { CliCommand } from "../../components/cli-command.js";
 import { OUTCOMES, OutcomeBadge } from "../../components/outcome.js";
 import { DataTable } from "../../components/table.js";
-import type { Column } from "../../components/table.js";
+import type { TableColumn } from "../../components/table.js";
 import { ClockTime } from "../../components/time.js";
 import { Page } from "../../layout/page.js";
 import type { TriggerJson } from "../../live/model.js";
@@ -56,9 +56,9 @@ function summaryOf(triggers: readonly TriggerJson[]): string {
 function columnsOf(
   triggers: readonly TriggerJson[],
   onStarted: (run: string) => void,
-): Column<TriggerJson>[] {
+): TableColumn<TriggerJson>[] {
   const isGuest = session.value.role === "guest";
-  const columns: Column<TriggerJson>[] = [
+  const columns: TableColumn<TriggerJson>[] = [
     {
       title: "Name",
       sortBy: ({ id }) => id,
