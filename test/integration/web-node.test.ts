@@ -64,7 +64,7 @@ clusters:
     stopServer();
 
     const decision = page.getByRole("article");
-    await decision.getByText("down", { exact: true }).first().waitFor();
+    await decision.getByText("Down", { exact: true }).first().waitFor();
     await decision.getByText("Coordinator votes: 1 of 1").waitFor();
     await card("Availability")
       .getByRole("img", { name: /unavailable for/ })
@@ -72,7 +72,7 @@ clusters:
     await card("Check latency").getByText("p99").waitFor();
 
     await rows("Decision history").last().getByRole("link").click();
-    await card("Earlier decision").getByText("healthy", { exact: true }).first().waitFor();
+    await card("Earlier decision").getByText("Healthy", { exact: true }).first().waitFor();
     assert.match(page.url(), /\?cut=\d+$/);
     await page.goto(`${origin}/events/${addr}?cut=999999`);
     await card("Latest decision").getByText("Decision 999999 is not in this node's history").waitFor();

@@ -49,7 +49,7 @@ test("the web UI shows a dead server with its votes, a paused proxy and a stoppe
   assert.match(explained.out, /Out of rotation, but the proxy of edge may still send requests to it/);
   await page.getByRole("link", { name: "Load balancers", exact: true }).click();
   await page
-    .getByText(/out of sync|failed/)
+    .getByText(/^(Out of sync|Failed)$/)
     .first()
     .waitFor();
 
@@ -58,7 +58,7 @@ test("the web UI shows a dead server with its votes, a paused proxy and a stoppe
   await verdict.getByText("edge on local failed to apply the change").waitFor();
   signalHaproxy("SIGCONT");
   await verdict.getByText("edge on local applied the change").waitFor();
-  await page.getByText(/^Out of rotation[:.]/).waitFor();
+  await page.getByText(/^Out of rotation(:|$)/).waitFor();
 
   await tier.coordinator.stop();
   await page
@@ -168,20 +168,23 @@ longTest(
     const dialog = page.getByRole("dialog");
 
     await press("Check now");
-    await page.getByRole("status").getByText("passed in").waitFor();
+    await press("Run checks");
+    await dialog.getByRole("listitem").getByText("passed", { exact: true }).waitFor();
+    await page.keyboard.press("Escape");
 
     await press("Drain");
     await dialog.getByLabel("Reason").fill("new disk");
     await dialog.getByLabel("Duration").selectOption("for 30 minutes");
-    await dialog.getByRole("button", { name: "Drain" }).click();
+    await dialog.getByRole("button", { name: "Drain", exact: true }).click();
     await summary.getByText(`${addr} is being drained, until`).waitFor();
     await page.getByText("Draining, no new connections: new disk").waitFor();
     await press("Enable");
+    await dialog.getByRole("button", { name: "Enable", exact: true }).click();
     await summary.getByText(`${addr} is healthy`).waitFor();
 
     await press("Remove");
-    await dialog.getByRole("button", { name: "Remove" }).click();
-    await page.getByText("Node not found").waitFor();
+    await dialog.getByRole("button", { name: "Remove", exact: true }).click();
+    await page.getByText("Node not found").first().waitFor();
 
     await page.getByRole("link", { name: "Coordinators", exact: true }).click();
     await page.getByText("Log of coordinator").click();

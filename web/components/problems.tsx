@@ -35,7 +35,8 @@ function ProblemList({ problems }: { readonly problems: readonly ProblemJson[] }
             <p>
               <a href={subjectPath(subject)}>
                 <b>{subject}</b>
-              </a>{" "}
+              </a>
+              {": "}
               {message}
               {since !== null && (
                 <span class="quiet"> (for {timeSpan(liveClockMs.value - Date.parse(since))})</span>

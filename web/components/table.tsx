@@ -134,17 +134,17 @@ export function Table<Row>({
   );
 }
 
-/** Adds the class `stacked` while the table is too wide for its container. Each row then becomes a block. */
+/** Fits a table into its container: first its cells wrap (class `tight`), then each row becomes a block (`stacked`). */
 function useStacking() {
   const container = useRef<HTMLDivElement>(null);
   useLayoutEffect(() => {
     const fit = (): void => {
       const element = container.current;
-      element?.classList.remove("stacked");
-      element?.classList.toggle(
-        "stacked",
-        innerWidth <= PHONE_PX || element.scrollWidth > element.clientWidth,
-      );
+      if (element === null) return;
+      const isTooWide = (): boolean => innerWidth <= PHONE_PX || element.scrollWidth > element.clientWidth;
+      element.classList.remove("tight", "stacked");
+      element.classList.toggle("tight", isTooWide());
+      if (isTooWide()) element.classList.replace("tight", "stacked");
     };
     fit();
     addEventListener("resize", fit);

@@ -23,6 +23,8 @@ export function rotationReasonText(
     case "overlay":
       return node.overlay?.reason ?? "";
     case "standby":
+      // A node that is down reports no role, so the reason for its standby is outdated.
+      if (node.state === "down") return "";
       return (
         node.standby ||
         "it reports the primary role but is not the cluster's primary, so writes to it would be lost"

@@ -37,6 +37,7 @@ const COLUMNS: readonly AgentColumn[] = [
   },
   {
     title: "Host",
+    isUsedBy: ({ id, host }) => host !== id,
     sortBy: ({ host }) => host,
     cell: ({ host, addresses }) => <span title={addresses.join(", ")}>{host}</span>,
   },
@@ -61,6 +62,7 @@ const COLUMNS: readonly AgentColumn[] = [
   },
   {
     title: "Overload",
+    isUsedBy: ({ selfDoubt }) => selfDoubt > 0,
     sortBy: ({ selfDoubt }) => -selfDoubt,
     cell: ({ state, selfDoubt, selfDoubtCause }) =>
       selfDoubt === 0 ? (

@@ -49,7 +49,7 @@ export function DecisionCard({
         <>
           {isLatest ? "Latest decision" : "Earlier decision"}{" "}
           <span class="quiet">
-            {index}, <ClockTime at={decidedAt} />
+            at <ClockTime at={decidedAt} /> (log index {index})
           </span>
         </>
       }
@@ -86,7 +86,7 @@ export function DecisionCard({
 }
 
 export function StateBadge({ state }: { readonly state: string }) {
-  return <Badge tone={stateTone(state)}>{state}</Badge>;
+  return <Badge tone={stateTone(state)}>{state.charAt(0).toUpperCase() + state.slice(1)}</Badge>;
 }
 
 /** A time or a name, and its text. */

@@ -1,15 +1,16 @@
+import { groupBy } from "../../../common/group-by.js";
 import { andList } from "../../../common/text/name-list.js";
 import { counted } from "../../../common/text/plural.js";
 import { Figure } from "../../components/card.js";
 import { nodes, status } from "../../live/store.js";
 import { pagePath } from "../../router.js";
 import { leaderNote } from "../../text/coordinator-status.js";
-import { countsOf } from "../../text/counts.js";
+import { nodeLabel } from "../../text/node-label.js";
 
 /** The headline numbers of the installation. */
 export function Figures() {
   if (status.value === null) return null;
-  const { balancers, agents, coordinators, clusters } = status.value;
+  const { balancers, agents, coordinators } = status.value;
   const proxies = balancers.flatMap(({ name, proxies: all }) => all.map(({ state }) => ({ name, state })));
   const behind = proxies.filter(({ state }) => state !== "converged").map(({ name }) => name);
   const lost = agents.filter(({ state }) => state === "lost").map(({ id }) => id);
@@ -18,7 +19,7 @@ export function Figures() {
     proxies.length === 0 ? "no proxies" : `${counted(proxies.length, "proxy", "proxies")} up to date`;
   return (
     <div class="figures">
-      <NodesFigure down={clusters.reduce((sum, { down }) => sum + down, 0)} />
+      <NodesFigure />
       <Figure
         label="Load balancers in sync"
         href={pagePath("balancers")}
@@ -41,18 +42,21 @@ export function Figures() {
   );
 }
 
-function NodesFigure({ down }: { readonly down: number }) {
-  const { healthy, nodes: total, setAside } = countsOf([...nodes.value.values()]);
-  const note = [
-    down === 0 ? "none down" : `${down} down`,
-    ...(setAside === 0 ? [] : [`${setAside} more set aside`]),
-  ];
+function NodesFigure() {
+  const all = [...nodes.value.values()];
+  const labels = all.map(({ value }) => nodeLabel(value)).filter((label) => label !== "healthy");
+  const notes = [...groupBy(labels, (label) => label)].map(
+    ([label, { length }]) => `${length} ${LABELS[label] ?? label}`,
+  );
   return (
     <Figure
       label="Nodes healthy"
       href={pagePath("clusters")}
-      value={`${healthy} / ${total}`}
-      note={note.join(", ")}
+      value={`${all.length - labels.length} / ${all.length}`}
+      note={notes.length === 0 ? "none down" : notes.join(", ")}
     />
   );
 }
+
+/** Overrides as they read after a number. */
+const LABELS: Readonly<Record<string, string>> = { maintenance: "in maintenance", drain: "drained" };

@@ -48,6 +48,11 @@ export function RecentIncidents() {
               <p class="grow">{incident.title}</p>
               <span class="quiet">
                 <IncidentDuration incident={incident} />
+                {incident.state === "over" && (
+                  <>
+                    , <ClockTime at={incident.began} />
+                  </>
+                )}
               </span>
             </li>
           ))}
