@@ -6,6 +6,8 @@ import { signInProblem } from "./live/store.js";
  * to a server, and is removed from the address bar first.
  */
 export async function signInFromUrl(): Promise<void> {
+  // A link that is pasted into an open tab changes only the fragment, which does not load the page.
+  addEventListener("hashchange", () => location.hash.startsWith("#code=") && location.reload());
   const code = /^#code=(.+)$/.exec(location.hash)?.[1];
   if (code === undefined) return;
   history.replaceState(null, "", location.pathname + location.search);

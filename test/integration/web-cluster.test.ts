@@ -150,7 +150,6 @@ async function drainAndEnable(page: Page): Promise<void> {
 
 async function signIn(browser: Browser, address: string, token: string) {
   const page = await openPage(browser, address);
-  page.setDefaultTimeout(60_000);
   await button(page.locator(".session"), "Sign in").click();
   await page.getByLabel("Access token").fill(token);
   await page.keyboard.press("Enter");

@@ -165,4 +165,16 @@ longTest("users compare, roll back and revert configurations, and no role sees a
     page.complaints.filter((line) => !/status of 409 .*\/revert$/.test(line)),
     [],
   );
+
+  // A tab follows when another one signs out or in.
+  await button(`Revert to revision ${first}`).click();
+  await dialog.waitFor();
+  const second = await page.context().newPage();
+  await second.goto(address);
+  await second.getByRole("button", { name: "Sign out" }).click();
+  for (const tab of [page, second]) await tab.getByText("Read-only").waitFor();
+  assert.equal(await dialog.count(), 0);
+  const link = JSON.parse(await succeed(tier, "dashboard", "-o", "json")) as { address: string };
+  await second.evaluate(`location.hash = ${JSON.stringify(new URL(link.address).hash)}`);
+  await page.getByRole("button", { name: "Sign out" }).waitFor();
 });

@@ -55,7 +55,6 @@ clusters:
   await useTriggers(page);
 
   const guest = await openPage(browser, page.url());
-  guest.setDefaultTimeout(60_000);
   await guest.getByText("Sign in to see the output and the error.").waitFor();
   await rowOf(guest, "Triggers", "chat").waitFor();
   assert.equal(await guest.getByRole("button", { name: /^(Run|Send test)$/ }).count(), 0);
@@ -180,10 +179,8 @@ async function useCoordinators(browser: Browser, tier: CoordinatorTier): Promise
 }
 
 /** Opens the link that `duckctl dashboard` has printed. */
-async function signIn(browser: Browser, { out }: CliResult): Promise<BrowserPage> {
-  const page = await openPage(browser, (JSON.parse(out) as { address: string }).address);
-  page.setDefaultTimeout(60_000);
-  return page;
+function signIn(browser: Browser, { out }: CliResult): Promise<BrowserPage> {
+  return openPage(browser, (JSON.parse(out) as { address: string }).address);
 }
 
 function open(page: BrowserPage, name: string): Promise<void> {

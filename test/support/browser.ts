@@ -9,6 +9,8 @@ import { atEnd } from "./at-end.js";
 
 /** Debian's Chromium. Playwright's own build would have to be downloaded. */
 const CHROMIUM = "/usr/bin/chromium";
+/** For every step. It allows for a very busy machine. */
+const TIMEOUT_MS = 120_000;
 
 /** A page that collects its script errors and console errors in `complaints`. */
 export type BrowserPage = Page & { readonly complaints: readonly string[] };
@@ -26,12 +28,14 @@ export async function openPage(
   display: { readonly width?: number; readonly scheme?: "light" | "dark" } = {},
 ): Promise<BrowserPage> {
   const { width = 1_280, scheme = "light" } = display;
-  const page = await browser.newPage({
+  const context = await browser.newContext({
     viewport: { width, height: 800 },
     colorScheme: scheme,
     // The browser does not trust the test CA.
     ignoreHTTPSErrors: true,
   });
+  context.setDefaultTimeout(TIMEOUT_MS);
+  const page = await context.newPage();
   const complaints: string[] = [];
   page.on("pageerror", ({ message }) => complaints.push(message));
   page.on("console", (line) => {

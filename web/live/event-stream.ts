@@ -9,22 +9,34 @@ import * as store from "./store.js";
 
 const LOCK = "clusterduck-stream";
 const KINDS = ["change", "status", "beat"] as const;
-/** An event of the stream. "beat" is a heartbeat; "reconnected" is generated locally when the stream reopens. */
-type Message = { readonly kind: (typeof KINDS)[number] | "reconnected"; readonly data: string };
+/**
+ * An event of the stream, or a request of another tab. "beat" is a heartbeat. "session" asks to check who is signed in,
+ * and "reset" to load the full state.
+ */
+type Message = { readonly kind: (typeof KINDS)[number] | "session" | "reset"; readonly data?: string };
 
 const RETRY_MS = 1_000;
 
 /** Keeps the store in sync with the coordinator for as long as the page is open. */
 export async function syncStore(): Promise<void> {
-  await loadFullState();
   const otherTabs = new BroadcastChannel(LOCK);
-  otherTabs.onmessage = ({ data }: MessageEvent<Message>) => handleMessage(data);
+  // A message that arrives during a load may be newer than its result, so it is applied afterwards.
+  let loading = loadFullState();
+  otherTabs.onmessage = ({ data: message }: MessageEvent<Message>) => {
+    if (message.kind === "reset") loading = loading.then(loadFullState);
+    else void loading.then(() => handleMessage(message));
+  };
+  await loading;
+  // This tab may have signed in or out. The stream must have the same permissions as the tabs that it feeds.
+  otherTabs.postMessage({ kind: "session" } satisfies Message);
   await navigator.locks.request(LOCK, async () => {
+    await loading;
     for (;;) {
       await streamEvents((message) => {
         handleMessage(message);
         otherTabs.postMessage(message);
       });
+      otherTabs.postMessage({ kind: "reset" } satisfies Message);
       await loadFullState();
     }
   });
@@ -60,7 +72,8 @@ function streamEvents(onMessage: (message: Message) => void): Promise<void> {
     source.addEventListener(kind, ({ data }: MessageEvent<string>) => onMessage({ kind, data }));
   let hasOpened = false;
   source.onopen = () => {
-    if (hasOpened) onMessage({ kind: "reconnected", data: "" });
+    // The stream may have closed because the session ended.
+    if (hasOpened) onMessage({ kind: "session" });
     hasOpened = true;
   };
   return new Promise((resolve) => {
@@ -72,7 +85,7 @@ function streamEvents(onMessage: (message: Message) => void): Promise<void> {
   });
 }
 
-function handleMessage({ kind, data }: Message): void {
+function handleMessage({ kind, data = "" }: Message): void {
   switch (kind) {
     case "change":
       store.applyUpdate(JSON.parse(data) as store.StoreUpdate);
@@ -80,13 +93,20 @@ function handleMessage({ kind, data }: Message): void {
     case "status":
       store.status.value = JSON.parse(data) as StatusJson;
       return;
-    case "reconnected":
-      // The stream may have closed because the session expired. Refresh it to hide forbidden actions.
-      void apiGet<UiSession>("session").then((session) => (store.session.value = session));
+    case "session":
+      void reloadIfSessionChanged();
+      return;
+    case "reset":
       return;
     case "beat":
       onHeartbeat(JSON.parse(data) as { readonly at: string; readonly index: number });
   }
+}
+
+/** Discards the previous user's data and dialogs. If the request fails, so does the stream, which starts a full load. */
+async function reloadIfSessionChanged(): Promise<void> {
+  const session = await apiGet<UiSession>("session").catch(() => store.session.value);
+  if (JSON.stringify(session) !== JSON.stringify(store.session.value)) location.reload();
 }
 
 /** A lagging coordinator catches up. One whose index stays below ours was restored from an older snapshot. */
