@@ -90,6 +90,7 @@ longTest(
     await row(page, killed).getByRole("link", { name: "Why?" }).waitFor();
 
     await page.goto(`${address}/web`);
+    await changePeriod(page);
     await drainAndEnable(page);
     // On a busy machine, the coordinator may refuse an attempt to promote.
     assert.deepEqual(
@@ -118,6 +119,20 @@ async function promote(page: Page, replica: string, oldPrimary: string): Promise
     return !(await isRefusedBefore(primaryLink(page).filter({ hasText: replica })));
   }, `the promotion of ${replica}`);
   await dialog.waitFor({ state: "hidden" });
+}
+
+/** The bars of the previous period must not appear under the title of the new one. */
+async function changePeriod(page: Page): Promise<void> {
+  const card = page.getByRole("region", { name: "Availability" });
+  await card.getByText("one bar is 30 min").waitFor();
+  let release = (): void => undefined;
+  const held = new Promise<void>((resolve) => (release = resolve));
+  await page.route(/\/uptime\?.*since=7d/, (route) => held.then(() => route.continue()));
+  await button(page, "7d").click();
+  await card.getByText("Last 7 days").waitFor();
+  assert.equal(await card.getByText("one bar is").count(), 0);
+  release();
+  await card.getByText("one bar is 3 h").waitFor();
 }
 
 /** Drains both nodes of the cluster "web". The second needs the cluster name, because no node would remain. */

@@ -18,6 +18,9 @@ export function hideTooltip(): void {
   tooltip.value = null;
 }
 
+// The keyboard and the back button can remove a chart from under the pointer, which sends no mouse event.
+for (const type of ["keydown", "popstate"]) addEventListener(type, hideTooltip);
+
 /** Event handlers for an element whose tooltip depends on the horizontal position, given as a share from 0 to 1. */
 export function tooltipHandlers(linesAt: (share: number) => readonly string[]) {
   const show = (event: MouseEvent & { readonly currentTarget: Element }): void => {

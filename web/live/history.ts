@@ -14,12 +14,15 @@ type Selection = { readonly cluster?: string; readonly addrs?: readonly string[]
 
 export function useUptime({ cluster = "", addrs = [] }: Selection): Loaded<UptimeResponseJson> {
   const path = apiPath("uptime", { cluster, addrs, since: period.value, buckets: BARS[period.value] });
-  return useApi(path, { on: [appliedIndex.value], everyMs: REFRESH_MS });
+  return useApi(path, { on: [appliedIndex.value], everyMs: REFRESH_MS, subject: period.value });
 }
 
 export function useMeasurements(
   { cluster = "", addrs = [] }: Selection,
   everyMs = REFRESH_MS,
 ): Loaded<MeasurementsResponseJson> {
-  return useApi(apiPath("measurements", { cluster, addrs, since: period.value }), { everyMs });
+  return useApi(apiPath("measurements", { cluster, addrs, since: period.value }), {
+    everyMs,
+    subject: period.value,
+  });
 }

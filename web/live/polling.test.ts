@@ -3,11 +3,12 @@ import { test } from "node:test";
 import type { TestContext } from "node:test";
 import { setImmediate as nextTurn } from "node:timers/promises";
 
+import { ApiError } from "./api.js";
 import { startPolling } from "./polling.js";
 
 function start(t: TestContext, everyMs?: number) {
   t.mock.timers.enable({ apis: ["setTimeout"] });
-  const requests: { resolve: (body: string) => void; reject: (error: string) => void }[] = [];
+  const requests: { resolve: (body: string) => void; reject: (error: unknown) => void }[] = [];
   const shown: unknown[] = [];
   const tab = { isHidden: false };
   const polling = startPolling<string>({
@@ -51,6 +52,17 @@ test("a failed request is retried, and a response after stop() is dropped", asyn
   await wait(10);
 
   assert.deepEqual([requests.length, shown], [2, ["refused"]]);
+});
+
+test("a refused request is repeated ever more rarely, even if it has an interval", async (t) => {
+  const { requests, wait } = start(t, 1_000);
+
+  for (let second = 0; second < 100; second++) {
+    requests.at(-1)?.reject(new ApiError(403, "denied", ""));
+    await wait(1);
+  }
+
+  assert.equal(requests.length, 6);
 });
 
 test("a hidden tab does not poll until it is shown again", async (t) => {

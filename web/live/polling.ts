@@ -1,6 +1,11 @@
+import { ApiError } from "./api.js";
+
 /** A burst of changes causes at most one request in this time. */
 const PAUSE_MS = 250;
 const RETRY_MS = 3_000;
+/** These rarely resolve by themselves, and the audit log records each 403, so the wait doubles with every attempt. */
+const REFUSALS = [400, 403, 404, 410];
+const REFUSAL_RETRY_MAX_MS = 3_600_000;
 
 export type Polling = { readonly refresh: () => void; readonly stop: () => void };
 
@@ -22,6 +27,7 @@ export function startPolling<Body>({
   everyMs,
 }: PollingOptions<Body>): Polling {
   let [isBusy, isOutdated, isStopped] = [false, false, false];
+  let retryMs = RETRY_MS;
   let timer: ReturnType<typeof setTimeout> | undefined;
   const run = async (): Promise<void> => {
     [isBusy, isOutdated] = [true, false];
@@ -29,10 +35,13 @@ export function startPolling<Body>({
     let nextMs = everyMs;
     try {
       const body = await load();
+      retryMs = RETRY_MS;
       if (!isStopped) onData(body);
     } catch (thrown) {
       if (!isStopped) onError(thrown);
-      nextMs = RETRY_MS;
+      const isRefused = thrown instanceof ApiError && REFUSALS.includes(thrown.status);
+      nextMs = isRefused ? retryMs : RETRY_MS;
+      if (isRefused) retryMs = Math.min(2 * retryMs, REFUSAL_RETRY_MAX_MS);
     }
     await new Promise((resolve) => setTimeout(resolve, PAUSE_MS));
     isBusy = false;

@@ -5,7 +5,7 @@ import { startPolling } from "./polling.js";
 import type { Polling } from "./polling.js";
 
 export type Loaded<Body> = {
-  /** Null until the first response. After a change of the path, the previous response stays until the next arrives. */
+  /** Null until the first response. After a change of the path, it stays until the next, unless the `subject` changes. */
   readonly data: Body | null;
   /** Why the last request failed, or empty. */
   readonly problem: string;
@@ -18,16 +18,27 @@ type Refresh = {
   readonly on?: readonly unknown[];
   /** Also loads again at this interval. */
   readonly everyMs?: number;
+  /** The part of the path that the page names, such as the period. A response for another subject is never returned. */
+  readonly subject?: string;
 };
 
+const NOT_LOADED: Loaded<never> = { data: null, problem: "" };
+
 /** Keeps the response of a REST path up to date. A null path loads nothing. */
-export function useApi<Body>(path: string | null, { on = [], everyMs }: Refresh = {}): Loaded<Body> {
-  const [loaded, setLoaded] = useState<Loaded<Body>>({ data: null, problem: "" });
+export function useApi<Body>(
+  path: string | null,
+  { on = [], everyMs, subject = "" }: Refresh = {},
+): Loaded<Body> {
+  const [latest, setLatest] = useState<{ subject: string; loaded: Loaded<Body> }>({
+    subject,
+    loaded: NOT_LOADED,
+  });
   const polling = useRef<Polling | null>(null);
   // This effect comes first, so that it finds no polling on the first render and requests nothing twice.
   useEffect(() => polling.current?.refresh(), on);
   useEffect(() => {
-    if (path === null) return setLoaded({ data: null, problem: "" });
+    const setLoaded = (loaded: Loaded<Body>): void => setLatest({ subject, loaded });
+    if (path === null) return setLoaded(NOT_LOADED);
     let data: Body | null = null;
     const started = startPolling({
       load: () => apiGet<Body>(path),
@@ -47,8 +58,8 @@ export function useApi<Body>(path: string | null, { on = [], everyMs }: Refresh 
       document.removeEventListener("visibilitychange", started.refresh);
       started.stop();
     };
-  }, [path, everyMs]);
-  return loaded;
+  }, [path, everyMs, subject]);
+  return latest.subject === subject ? latest.loaded : NOT_LOADED;
 }
 
 /** A REST path with a query string. Empty values are left out, and a list repeats its parameter. */

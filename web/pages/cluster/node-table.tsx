@@ -118,7 +118,7 @@ function useColumns({ cluster, replication, visible }: ColumnInput) {
   const uptime = useUptime({ cluster, addrs });
   const latency = useApi<MeasurementsResponseJson>(
     apiPath("measurements", { cluster, addrs, since: period.value, withoutPoints: true }),
-    { everyMs: VISIBLE_REFRESH_MS },
+    { everyMs: VISIBLE_REFRESH_MS, subject: period.value },
   );
   const uptimes = new Map(uptime.data?.nodes.map((each) => [each.addr, each]));
   const latencies = new Map(latency.data?.nodes.map((each) => [each.addr, each.latencyP50Ms]));

@@ -58,7 +58,10 @@ function EventList({ text }: { readonly text: string }) {
   const sampledIndex = useComputed(() => (void tick.value, appliedIndex.peek()));
   const { data, problem } = useApi<readonly Event[]>(
     apiPath("events/recent", { cluster, type, before, limit: requestSize(text) }),
-    { on: [before !== "" ? 0 : text === "" ? appliedIndex.value : sampledIndex.value] },
+    {
+      on: [before !== "" ? 0 : text === "" ? appliedIndex.value : sampledIndex.value],
+      subject: `${cluster} ${type}`,
+    },
   );
   const page = useMemo(() => (data === null ? null : pageOf(data, text)), [data, text]);
   const isFiltered = cluster !== "" || type !== "" || text !== "";

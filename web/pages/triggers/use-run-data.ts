@@ -14,5 +14,6 @@ export function useRunData<Body>(
   return useApi<Body>(apiPath(path, parameters), {
     on: [effectsIndex.value, status.value?.configRevision, manualRuns],
     everyMs: REFRESH_MS,
+    subject: `${parameters["cluster"]}/${parameters["trigger"]}`,
   });
 }
