@@ -1,6 +1,6 @@
 import { useState } from "preact/hooks";
 
-import { duckctlLine } from "../components/cli-command.js";
+import { duckctlCommand } from "../components/cli-command.js";
 import { apiSend } from "../live/api.js";
 import type { IncidentJson } from "../live/model.js";
 import { hasRole } from "../live/permissions.js";
@@ -32,12 +32,7 @@ function AcknowledgeDialog({ incident: { id, text } }: { readonly incident: Inci
     <Confirm
       title={`Acknowledge incident ${id}`}
       verb="Acknowledge"
-      command={duckctlLine(
-        "incidents",
-        "ack",
-        id,
-        ...(duration === null ? [] : ["--for", duration.argument]),
-      )}
+      command={duckctlCommand("incidents ack", [id], duration === null ? [] : ["--for", duration.argument])}
       run={run}
     >
       <p class="quiet">{text}</p>

@@ -1,5 +1,5 @@
 import { counted } from "../../common/text/plural.js";
-import { duckctlLine } from "../components/cli-command.js";
+import { duckctlCommand } from "../components/cli-command.js";
 import { apiSend } from "../live/api.js";
 import type { BalancerJson } from "../live/model.js";
 import { hasRole } from "../live/permissions.js";
@@ -47,7 +47,7 @@ function ReloadDialog(props: Props) {
     <Confirm
       title={`Reload ${name}`}
       verb="Reload"
-      command={duckctlLine("balancers", "reload", name)}
+      command={duckctlCommand("balancers reload", [name])}
       run={run}
     >
       <p>
@@ -72,7 +72,7 @@ function RollBackDialog(props: Props & { readonly revision: number; readonly isU
     <Confirm
       title={isUndone ? `Undo the rollback of ${name}` : `Roll back ${name}`}
       verb={isUndone ? "Undo rollback" : "Roll back"}
-      command={duckctlLine("balancers", "rollback", name, ...(isUndone ? ["--undo"] : []))}
+      command={duckctlCommand("balancers rollback", [name], isUndone ? ["--undo"] : [])}
       run={run}
       isDangerous
     >

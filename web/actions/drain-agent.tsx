@@ -32,7 +32,7 @@ function DrainDialog({ agent: { id, host } }: AgentProps) {
   const [failures, setFailures] = useState(0);
   // A refusal means that the plan has changed since the dry run.
   const dryRun = useDryRun<Plan>(path, {}, [failures]);
-  const plan = dryRun !== null && "plan" in dryRun ? dryRun.plan : null;
+  const { plan = null } = dryRun;
   const hasLosses = plan !== null && plan.losses.length > 0;
   const isForced = hasLosses && agreedPlan === plan;
   const run = async (): Promise<string> => {

@@ -21,15 +21,15 @@ function useNodeDryRun<Plan>(node: NodeJson, verb: string, body: object | null):
 export function PromoteDialog({ node }: { readonly node: NodeJson }) {
   const { cluster, addr } = node;
   const dryRun = useNodeDryRun<FailoverJson | null>(node, "promote", {});
-  const isRefused = dryRun !== null && "refusal" in dryRun;
+  const { plan, refusal } = dryRun;
+  const isRefused = refusal !== undefined;
   // Force is offered only if it would overcome the refusal.
   const forcedRun = useNodeDryRun<FailoverJson | null>(
     node,
     "promote",
     isRefused ? { isForced: true } : null,
   );
-  const plan = dryRun !== null && "plan" in dryRun ? dryRun.plan : undefined;
-  const forcedPlan = isRefused && forcedRun !== null && "plan" in forcedRun ? forcedRun.plan : null;
+  const forcedPlan = isRefused ? (forcedRun.plan ?? null) : null;
   // Consent holds only for the plan that the user saw.
   const [agreedPlan, setAgreedPlan] = useState<FailoverJson | null>(null);
   const isForced = forcedPlan !== null && agreedPlan === forcedPlan;
@@ -80,7 +80,7 @@ function lossText({ to, lostBytes }: FailoverJson): string {
 export function ResyncDialog({ node }: { readonly node: NodeJson }) {
   const { cluster, addr } = node;
   const dryRun = useNodeDryRun<Json<ResyncNodeResponse>>(node, "resync", {});
-  const plan = dryRun !== null && "plan" in dryRun ? dryRun.plan : null;
+  const { plan = null } = dryRun;
   const run = async (): Promise<string> => {
     const { primary } = await sendNodeAction<Json<ResyncNodeResponse>>(node, "resync");
     return `${addr} replicates from ${primary}.`;

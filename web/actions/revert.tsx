@@ -1,15 +1,16 @@
-import { useEffect, useMemo, useState } from "preact/hooks";
+import { useMemo, useState } from "preact/hooks";
 
 import { impactText } from "../../common/display/balancer-text.js";
 import { Badge } from "../components/badge.js";
-import { duckctlLine } from "../components/cli-command.js";
+import { duckctlCommand } from "../components/cli-command.js";
 import { Diff } from "../components/code.js";
-import { apiErrorText, apiSend } from "../live/api.js";
+import { apiSend } from "../live/api.js";
 import type { ConfigPlanJson } from "../live/model.js";
 import { hasRole } from "../live/permissions.js";
 import { changeLines } from "../text/diff-lines.js";
 import { Confirm, ReasonField } from "./confirm.js";
 import { openDialog } from "./dialogs.js";
+import { PendingOrRefused, useDryRun } from "./dry-run.js";
 
 type Props = { readonly revision: number };
 
@@ -29,14 +30,9 @@ export function RevertButton({ revision }: Props) {
 
 function RevertDialog({ revision }: Props) {
   const path = `config/history/${revision}/revert`;
-  const [plan, setPlan] = useState<ConfigPlanJson | null>(null);
-  const [problem, setProblem] = useState("");
+  const dryRun = useDryRun<ConfigPlanJson>(path, {});
+  const { plan = null } = dryRun;
   const [reason, setReason] = useState("");
-  useEffect(() => {
-    apiSend<ConfigPlanJson>(path, { isDryRun: true }).then(setPlan, (thrown) =>
-      setProblem(apiErrorText(thrown)),
-    );
-  }, [path]);
   // The plan is valid only for the revision from which it was computed.
   const ifRevision = plan?.revision;
   const run = async (): Promise<string> => {
@@ -51,17 +47,13 @@ function RevertDialog({ revision }: Props) {
     <Confirm
       title={`Revert to revision ${revision}`}
       verb="Revert"
-      command={duckctlLine("config", "revert", String(revision), ...options)}
+      command={duckctlCommand("config revert", [String(revision)], options)}
       run={run}
       isDangerous
       isBlocked={plan === null || plan.changes.length === 0}
     >
-      {problem !== "" && <p role="alert">{problem}</p>}
-      {plan === null ? (
-        problem === "" && <p class="quiet">Computing the changes …</p>
-      ) : (
-        <Consequences plan={plan} />
-      )}
+      <PendingOrRefused dryRun={dryRun} />
+      {plan !== null && <Consequences plan={plan} />}
       <ReasonField onChange={setReason} />
     </Confirm>
   );

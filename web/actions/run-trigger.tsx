@@ -38,7 +38,7 @@ function runPath({ cluster, id }: TriggerJson): string {
 function RunDialog({ trigger, onStarted }: RunProps) {
   const { cluster, id } = trigger;
   const dryRun = useDryRun<Result>(runPath(trigger), {});
-  const plan = dryRun !== null && "plan" in dryRun ? dryRun.plan : null;
+  const { plan = null } = dryRun;
   const run = async (): Promise<string> => {
     onStarted((await apiSend<Result>(runPath(trigger), {})).run);
     return `Trigger ${cluster}/${id} has started.`;

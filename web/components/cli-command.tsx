@@ -1,32 +1,34 @@
 import { shellArg } from "../../common/text/shell-quote.js";
 import { showNotice } from "../actions/dialogs.js";
 
-/** A duckctl command line that is safe to paste into a shell, whatever the arguments contain. */
-export function duckctlLine(...args: readonly string[]): string {
-  return ["duckctl", ...args.map(shellArg)].join(" ");
-}
-
-/** Like `duckctlLine`, for operands that may start with "-". `subcommand` is such as "nodes drain". */
+/** A command line that is safe to paste into a shell, whatever the operands contain. `subcommand` is such as "nodes drain". */
 export function duckctlCommand(
   subcommand: string,
   operands: readonly string[],
   flags: readonly string[] = [],
 ): string {
   const isLikeFlag = operands.some((operand) => operand.startsWith("-"));
-  return duckctlLine(
-    ...subcommand.split(" "),
-    ...(isLikeFlag ? [...flags, "--", ...operands] : [...operands, ...flags]),
+  const args = isLikeFlag ? [...flags, "--", ...operands] : [...operands, ...flags];
+  return ["duckctl", subcommand, ...args.map(shellArg)].join(" ");
+}
+
+/** Copies a text to the clipboard, and reports the result. `what` names the text in that notice. */
+export function copyText(text: string, what: string): Promise<void> {
+  return navigator.clipboard.writeText(text).then(
+    () => showNotice(`${what} copied.`),
+    () => showNotice("The browser does not allow this page to copy text."),
   );
 }
 
 /** Shows the equivalent duckctl command. A click copies it. */
 export function CliCommand({ text }: { readonly text: string }) {
-  const copy = async (): Promise<void> => {
-    await navigator.clipboard.writeText(text);
-    showNotice("Command copied.");
-  };
   return (
-    <button type="button" class="command" title="Copy this command" onClick={() => void copy()}>
+    <button
+      type="button"
+      class="command"
+      title="Copy this command"
+      onClick={() => void copyText(text, "Command")}
+    >
       {text}
     </button>
   );

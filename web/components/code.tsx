@@ -1,8 +1,8 @@
 /** Views of a text file and of a diff. Both show a part of a long text at a time. */
 import { useMemo, useState } from "preact/hooks";
 
-import { showNotice } from "../actions/dialogs.js";
 import type { DiffLine } from "../text/diff-lines.js";
+import { copyText } from "./cli-command.js";
 import { Pager } from "./table.js";
 
 const PAGE_LINES = 1_000;
@@ -25,13 +25,8 @@ export function Diff({ label, lines }: { readonly label: string; readonly lines:
 }
 
 export function CopyButton({ text }: { readonly text: string }) {
-  const copy = (): Promise<void> =>
-    navigator.clipboard.writeText(text).then(
-      () => showNotice("Text copied."),
-      () => showNotice("The browser does not allow this page to copy text."),
-    );
   return (
-    <button type="button" onClick={() => void copy()}>
+    <button type="button" onClick={() => void copyText(text, "Text")}>
       Copy
     </button>
   );

@@ -1,8 +1,10 @@
 import { Fragment } from "preact";
 import type { ComponentChildren } from "preact";
 
+export type Fact = readonly [name: string, value: ComponentChildren];
+
 /** Names and their values. A name whose value is the empty string is left out. */
-export function FactList({ facts }: { readonly facts: readonly (readonly [string, ComponentChildren])[] }) {
+export function FactList({ facts }: { readonly facts: readonly Fact[] }) {
   return (
     <dl class="facts">
       {facts

@@ -1,7 +1,7 @@
 import { counted } from "../../common/text/plural.js";
 import { StatusLegend } from "../charts/status-bars.js";
 import { Card } from "../components/card.js";
-import { CliCommand, duckctlLine } from "../components/cli-command.js";
+import { CliCommand } from "../components/cli-command.js";
 import { ClusterTable } from "../components/cluster-table.js";
 import { TextFilter } from "../components/filters.js";
 import { Page } from "../layout/page.js";
@@ -26,7 +26,7 @@ export function ClustersPage() {
         }
       >
         <ClusterTable clusters={matches} hasOutages empty="No matching clusters." />
-        <CliCommand text={duckctlLine("uptime", "--since", period.value)} />
+        <CliCommand text={`duckctl uptime --since ${period.value}`} />
       </Card>
     </Page>
   );

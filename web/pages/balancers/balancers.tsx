@@ -3,12 +3,12 @@ import { useState } from "preact/hooks";
 
 import { Badge } from "../../components/badge.js";
 import { Card } from "../../components/card.js";
+import { ClusterLink } from "../../components/cluster-link.js";
 import { DataTable } from "../../components/table.js";
 import type { TableColumn } from "../../components/table.js";
 import { Page } from "../../layout/page.js";
 import type { BalancerJson } from "../../live/model.js";
 import { status } from "../../live/store.js";
-import { pathTo } from "../../route.js";
 import { pagePath, queryParameter } from "../../router.js";
 import { ProxiesCard } from "./proxies.js";
 import { RenderedCards } from "./rendered.js";
@@ -87,7 +87,7 @@ function columnsFor(selected: BalancerJson | undefined): readonly TableColumn<Ba
         clusters.map((cluster, index) => (
           <Fragment key={cluster}>
             {index > 0 && ", "}
-            <a href={pathTo({ cluster })}>{cluster}</a>
+            <ClusterLink cluster={cluster} />
           </Fragment>
         )),
     },

@@ -5,7 +5,7 @@ import { APPLY_METHOD_TEXT } from "../../../common/text/apply-method.js";
 import { BalancerButtons } from "../../actions/balancer.js";
 import { Badge } from "../../components/badge.js";
 import { Card } from "../../components/card.js";
-import { CliCommand, duckctlLine } from "../../components/cli-command.js";
+import { CliCommand, duckctlCommand } from "../../components/cli-command.js";
 import { TextFilter } from "../../components/filters.js";
 import { DataTable } from "../../components/table.js";
 import type { TableColumn } from "../../components/table.js";
@@ -64,7 +64,7 @@ export function ProxiesCard({ balancer }: { readonly balancer: BalancerJson }) {
         keyOf={({ target }) => target}
         empty={proxies.length === 0 ? "No proxy uses this load balancer." : "No proxy matches the filter."}
       />
-      <CliCommand text={duckctlLine("balancers", "get", name)} />
+      <CliCommand text={duckctlCommand("balancers get", [name])} />
     </Card>
   );
 }

@@ -2,7 +2,7 @@ import { useEffect, useMemo, useState } from "preact/hooks";
 
 import { shortGeneration } from "../../../common/display/balancer-text.js";
 import { Card } from "../../components/card.js";
-import { CliCommand, duckctlLine } from "../../components/cli-command.js";
+import { CliCommand, duckctlCommand } from "../../components/cli-command.js";
 import { CopyButton, Diff, NumberedText } from "../../components/code.js";
 import { NeedsRole } from "../../components/sign-in.js";
 import type { BalancerJson, RenderedConfigJson } from "../../live/model.js";
@@ -74,7 +74,7 @@ function AllowedCards({ balancer }: Props) {
         }
       >
         <NumberedText label={`Rendered file of ${name}`} text={data.text} />
-        <CliCommand text={duckctlLine("balancers", "config", name)} />
+        <CliCommand text={duckctlCommand("balancers config", [name])} />
       </Card>
     </>
   );

@@ -2,6 +2,7 @@ import { useComputed } from "@preact/signals";
 import { useState } from "preact/hooks";
 
 import { describeCounts } from "../../../common/display/node-counts.js";
+import { AvailabilityCard } from "../../charts/availability-card.js";
 import { LagCard, LatencyCard } from "../../charts/measurement-cards.js";
 import { SERIES_MAX } from "../../charts/time-chart.js";
 import { ClusterBadge } from "../../components/cluster-table.js";
@@ -13,7 +14,6 @@ import type { ClusterJson } from "../../live/model.js";
 import { clusterOf, nodesOf, status } from "../../live/store.js";
 import { pagePath } from "../../router.js";
 import { countsOf } from "../../text/counts.js";
-import { AvailabilityCard } from "./availability.js";
 import { FailoverHistory } from "./failover-history.js";
 import { NodeTable } from "./node-table.js";
 import { ReadinessCard } from "./readiness.js";

@@ -5,7 +5,9 @@ import { formatOutage } from "../../../common/text/duration.js";
 import { tooltipHandlers } from "../../charts/tooltip.js";
 import { Badge } from "../../components/badge.js";
 import { Card } from "../../components/card.js";
-import { CliCommand, duckctlLine } from "../../components/cli-command.js";
+import { CliCommand, duckctlCommand } from "../../components/cli-command.js";
+import { FactList } from "../../components/facts.js";
+import type { Fact } from "../../components/facts.js";
 import { SelectFilter } from "../../components/filters.js";
 import { ClockTime } from "../../components/time.js";
 import type { FailoverJson } from "../../live/model.js";
@@ -63,14 +65,15 @@ function FailoverDetails({ failover }: { readonly failover: FailoverJson }) {
   const { id, kind, from, to, by, began, ended, outcome, reason, note, pauseMs, lostBytes, backups } =
     failover;
   const waterfall = waterfallOf(failover);
-  const facts = [
+  const facts: Fact[] = [
     ["Started by", INITIATORS[by] ?? callerName(by)],
     ["Reason", reason],
     ["Note", note === reason ? "" : note],
     ["Write outage", pauseMs === null ? "" : formatOutage(pauseMs)],
     ["Data loss", lostBytes !== null ? formatLoss(lostBytes) : kind === "failover" ? "not known" : ""],
-    ...backups.map((backup) => ["Backup", formatBackup(backup)]),
-  ].filter(([, value]) => value !== "");
+    ...backups.map((backup): Fact => ["Backup", formatBackup(backup)]),
+    ...(waterfall?.laterSteps ?? []).map(({ at, text }): Fact => [clockTime(at ?? "", Date.now()), text]),
+  ];
   return (
     <>
       <div class="tools">
@@ -82,24 +85,9 @@ function FailoverDetails({ failover }: { readonly failover: FailoverJson }) {
         <span class="quiet">
           <ClockTime at={ended ?? began} />
         </span>
-        <CliCommand text={duckctlLine("failovers", "show", id)} />
+        <CliCommand text={duckctlCommand("failovers show", [id])} />
       </div>
-      <dl class="facts">
-        {facts.map(([name, value]) => (
-          <>
-            <dt>{name}</dt>
-            <dd>{value}</dd>
-          </>
-        ))}
-        {waterfall?.laterSteps.map(({ at, text }) => (
-          <>
-            <dt>
-              <ClockTime at={at} />
-            </dt>
-            <dd>{text}</dd>
-          </>
-        ))}
-      </dl>
+      <FactList facts={facts} />
       {waterfall !== null && <WaterfallChart {...waterfall} />}
     </>
   );

@@ -8,7 +8,7 @@ import { NodeRowActions } from "../../actions/node-actions.js";
 import { lagText } from "../../charts/measurement-cards.js";
 import { availabilityText, periodTitle, StatusBars } from "../../charts/status-bars.js";
 import { Card } from "../../components/card.js";
-import { CliCommand, duckctlLine } from "../../components/cli-command.js";
+import { CliCommand, duckctlCommand } from "../../components/cli-command.js";
 import { SelectFilter, TextFilter } from "../../components/filters.js";
 import { NodeBadge } from "../../components/node-badge.js";
 import { naturalOrder, Table, useTableView } from "../../components/table.js";
@@ -73,7 +73,7 @@ export function NodeTable({ cluster, replication }: NodeTableProps) {
           empty={all.length === 0 ? "This cluster has no nodes." : "No matching nodes."}
         />
       </div>
-      <CliCommand text={duckctlLine("nodes", "list", ...(cluster.startsWith("-") ? ["--"] : []), cluster)} />
+      <CliCommand text={duckctlCommand("nodes list", [cluster])} />
     </Card>
   );
 }

@@ -2,7 +2,7 @@ import type { CheckFailoverResponse } from "../../../proto/gen/clusterduck/v1/co
 import { counted } from "../../../common/text/plural.js";
 import { Badge } from "../../components/badge.js";
 import { Card } from "../../components/card.js";
-import { CliCommand, duckctlLine } from "../../components/cli-command.js";
+import { CliCommand, duckctlCommand } from "../../components/cli-command.js";
 import { isCommand } from "../../components/problems.js";
 import { NeedsRole } from "../../components/sign-in.js";
 import type { Json } from "../../live/json.js";
@@ -23,7 +23,7 @@ export function ReadinessCard({ cluster }: { readonly cluster: ClusterJson }) {
     isAllowed ? `clusters/${encodeURIComponent(name)}/failover-readiness` : null,
     { on: [primary, failover, nodes, healthy, down, active], everyMs: REFRESH_MS },
   );
-  const command = duckctlLine("failovers", "check", ...(name.startsWith("-") ? ["--"] : []), name);
+  const command = duckctlCommand("failovers check", [name]);
   return (
     <Card title="Failover readiness" aside={<CliCommand text={command} />} problem={problem}>
       {!isAllowed && (

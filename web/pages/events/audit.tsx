@@ -4,7 +4,7 @@ import { counted } from "../../../common/text/plural.js";
 import type { AuditEntry } from "../../../proto/gen/clusterduck/v1/control_pb.js";
 import { Badge } from "../../components/badge.js";
 import { Card } from "../../components/card.js";
-import { CliCommand, duckctlLine } from "../../components/cli-command.js";
+import { CliCommand } from "../../components/cli-command.js";
 import { SelectFilter, TextFilter } from "../../components/filters.js";
 import { NeedsRole } from "../../components/sign-in.js";
 import { DataTable } from "../../components/table.js";
@@ -71,7 +71,7 @@ export function AuditLog() {
       }
     >
       <Entries key={isFull} isFull={isFull} onLoadAll={() => setFull(true)} />
-      <CliCommand text={duckctlLine("audit", "list")} />
+      <CliCommand text="duckctl audit list" />
     </Card>
   );
 }

@@ -1,9 +1,8 @@
 import { andList } from "../../../common/text/name-list.js";
-import { CliCommand, duckctlLine } from "../../components/cli-command.js";
+import { CliCommand, duckctlCommand } from "../../components/cli-command.js";
+import { ClusterLink } from "../../components/cluster-link.js";
 import { ClockTime } from "../../components/time.js";
 import type { FailoverJson, IncidentJson } from "../../live/model.js";
-import { clusterNames } from "../../live/store.js";
-import { pathTo } from "../../route.js";
 import { isRelated } from "./analysis.js";
 
 const PHASE_LABELS: Readonly<Record<string, string>> = {
@@ -53,17 +52,8 @@ export function IncidentDetails({ incident, failovers }: IncidentProps) {
           ))}
         </dd>
       </dl>
-      <CliCommand text={duckctlLine("incidents", "show", id)} />
+      <CliCommand text={duckctlCommand("incidents show", [id])} />
     </div>
-  );
-}
-
-/** A cluster that has been removed has no page. */
-function ClusterLink({ cluster }: { readonly cluster: string }) {
-  return clusterNames.value.has(cluster) ? (
-    <a href={pathTo({ cluster })}>{cluster}</a>
-  ) : (
-    <span>{cluster}</span>
   );
 }
 

@@ -4,7 +4,7 @@ import { useState } from "preact/hooks";
 import { formatCause, formatReason } from "../../../common/display/cause-text.js";
 import { Badge } from "../../components/badge.js";
 import { Card } from "../../components/card.js";
-import { CliCommand, duckctlLine } from "../../components/cli-command.js";
+import { CliCommand, duckctlCommand } from "../../components/cli-command.js";
 import { FactList } from "../../components/facts.js";
 import { ClockTime } from "../../components/time.js";
 import type { BalancerJson, ExplainJson, NodeJson } from "../../live/model.js";
@@ -56,7 +56,7 @@ export function DecisionCard({
       aside={
         <>
           {!isLatest && <a href={pathTo(node)}>Show the latest</a>}
-          <CliCommand text={duckctlLine("explain", node.cluster, node.addr)} />
+          <CliCommand text={duckctlCommand("explain", [node.cluster, node.addr])} />
         </>
       }
       problem={problem}

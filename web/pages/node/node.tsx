@@ -1,6 +1,7 @@
 import { useComputed } from "@preact/signals";
 
 import { NodeActions } from "../../actions/node-actions.js";
+import { AvailabilityCard } from "../../charts/availability-card.js";
 import { LagCard, LatencyCard } from "../../charts/measurement-cards.js";
 import { Card } from "../../components/card.js";
 import { NodeBadge } from "../../components/node-badge.js";
@@ -13,7 +14,6 @@ import { effectsIndex, nodes, nowMs, proxyStates } from "../../live/store.js";
 import { useApi } from "../../live/use-api.js";
 import { pathTo } from "../../route.js";
 import { pagePath } from "../../router.js";
-import { Availability } from "./availability.js";
 import { CHECKS_REFRESH_MS, LatestChecksCard, RecentChecksCard } from "./checks.js";
 import { DecisionHistory } from "./decision-history.js";
 import { DecisionCard } from "./decision.js";
@@ -77,7 +77,7 @@ function NodeCards({ node, wantedIndex }: { readonly node: NodeJson; readonly wa
     <>
       <div class="columns">
         <Status node={node} explanation={explanation} />
-        <Availability node={node} />
+        <AvailabilityCard cluster={cluster} addr={addr} />
       </div>
       {decision === undefined ? (
         <Card title="Latest decision" problem={problem}>

@@ -1,11 +1,12 @@
-import { availabilityText, periodTitle, StatusBars, StatusLegend } from "../../charts/status-bars.js";
-import { Card } from "../../components/card.js";
-import { useUptime } from "../../live/history.js";
-import { timeSpan } from "../../text/time.js";
+import { Card } from "../components/card.js";
+import { useUptime } from "../live/history.js";
+import { timeSpan } from "../text/time.js";
+import { availabilityText, periodTitle, StatusBars, StatusLegend } from "./status-bars.js";
 
-export function AvailabilityCard({ cluster }: { readonly cluster: string }) {
-  const { data, problem } = useUptime({ cluster });
-  const uptime = data?.clusters[0];
+/** The availability, outages and status bars of a cluster, or of its node `addr`, for the chosen period. */
+export function AvailabilityCard({ cluster, addr }: { readonly cluster: string; readonly addr?: string }) {
+  const { data, problem } = useUptime({ cluster, addrs: addr === undefined ? [] : [addr] });
+  const uptime = addr === undefined ? data?.clusters[0] : data?.nodes[0];
   const { percent, incidents, mttrMs = null, time = null } = uptime ?? {};
   const figures = {
     Available: availabilityText(percent),
@@ -15,7 +16,7 @@ export function AvailabilityCard({ cluster }: { readonly cluster: string }) {
   };
   return (
     <Card title="Availability" aside={<span class="quiet">{periodTitle()}</span>} problem={problem}>
-      <dl class="cluster-figures">
+      <dl class="availability-figures">
         {Object.entries(figures).map(([label, value]) => (
           <div key={label}>
             <dt class="quiet">{label}</dt>
