@@ -109,6 +109,23 @@ export function maskLine(line: string): string {
   return found === null ? line : `${line.slice(0, found.index + found[0].length)}(secret)`;
 }
 
+/** The words of a rendered file that may be secrets, longest first. A proxy quotes them one by one in its errors. */
+export function secretWordsOf(text: string): readonly string[] {
+  const words = text.split("\n").flatMap((line) => {
+    const found = EMBEDDED_SECRET.exec(line);
+    if (found === null) return [];
+    // The secret may follow a scheme such as `Bearer`, or a user name.
+    const rest = line.slice(found.index + found[0].length);
+    return rest.match(/[^\s"'\\:;@&]+/g)?.slice(0, 2) ?? [];
+  });
+  return [...new Set(words)]
+    .filter((word) => word.length >= SECRET_WORD_LENGTH_MIN && !/^(bearer|basic)$/i.test(word))
+    .sort((left, right) => right.length - left.length);
+}
+
+/** Masking a shorter word would garble the rest of a message. */
+const SECRET_WORD_LENGTH_MIN = 5;
+
 /** Looks only at the last two keys, because a cluster may be named "tokens". */
 function isSecretKey(path: KeyPath): boolean {
   const [name = "", parent = ""] = path.filter((segment) => typeof segment === "string").reverse();

@@ -53,6 +53,19 @@ test("a failed update is retried with exponential backoff of up to 30 s", () => 
   assert.equal(settled.at(-1)?.error, "disk full");
 });
 
+test("an error that quotes a secret of the files is masked", () => {
+  const { target, settled } = harness();
+  const text =
+    "frontend web\n  http-request set-header Authorization Bearer hunter-1\n  stats auth ops:hunter-2 x\n";
+  target.setBundle(bundle("A", { files: [{ role: "config", text }] }));
+
+  target.onOutcome(
+    outcome("A", { error: "frontend web: found 'hunter-1' after Bearer, and 'ops:hunter-2'" }),
+  );
+
+  assert.equal(settled.at(-1)?.error, "frontend web: found '(secret)' after Bearer, and 'ops:(secret)'");
+});
+
 test("the outcome of an older update neither confirms nor fails the newer one", () => {
   const { target, settled } = harness();
   target.setBundle(bundle("A"));

@@ -1,6 +1,7 @@
 import { jitteredBackoffMs } from "../../common/async/backoff.js";
 import type { Clock } from "../../common/async/clock.js";
 import type { Random } from "../../common/async/random.js";
+import { secretWordsOf } from "../../common/config/secrets.js";
 import type { ApplyOutcome, Bundle } from "../../appliers/applier.js";
 import { waitingState } from "./sync-status.js";
 import type { ProxySyncStatus } from "./sync-status.js";
@@ -124,7 +125,7 @@ export class ProxyDelivery {
     if (outcome.error === "" && this.#runsGeneration(this.#wanted.generation)) this.#markConverged();
     else
       this.#fail(
-        outcome.error ||
+        maskError(outcome.error, this.#wanted) ||
           `The update did not take effect (applied generation: ${outcome.appliedGeneration || "none"})`,
       );
   }
@@ -136,7 +137,9 @@ export class ProxyDelivery {
     this.#isDrifted = true;
     this.#hasConverged = false;
     this.#lagSinceMs = this.#options.clock.monotonicMs();
-    this.#error = observed.error || "The proxy's configuration differs from the one that was applied";
+    this.#error =
+      maskError(observed.error, this.#wanted) ||
+      "The proxy's configuration differs from the one that was applied";
     this.#notifySettled();
     this.#dispatch();
   }
@@ -231,6 +234,17 @@ export class ProxyDelivery {
   #notifySettled(): void {
     this.#options.onSettled(this.status());
   }
+}
+
+/** All proxies of a load balancer share their files, and often fail together. */
+const secretWords = new WeakMap<Bundle["files"], readonly string[]>();
+
+/** A proxy's error can quote a secret of its files, and guests see errors. */
+function maskError(error: string, { files }: Bundle): string {
+  if (error === "") return "";
+  const words = secretWords.get(files) ?? secretWordsOf(files.map(({ text }) => text).join("\n"));
+  secretWords.set(files, words);
+  return words.reduce((masked, word) => masked.replaceAll(word, "(secret)"), error);
 }
 
 /** Whether a report shows the generation on disk and, if the proxy can be queried, running. */
