@@ -9,6 +9,7 @@ import { isMajorityMissing } from "../../members/tier-health.js";
 import type { MemberHealth } from "../../members/tier-health.js";
 import type { ControlContext, Problem } from "../context.js";
 import type { UnavailableCoordinator, ClusterHealth, NodeLoss, HeadlineInput } from "./headline.js";
+import { isInSwitchoverGap } from "./switchover-gap.js";
 
 /** A node that is still unknown after this time counts as a problem, not as starting up. */
 const STARTUP_GRACE_MS = 60_000;
@@ -44,7 +45,9 @@ export function headlineInputOf(context: ControlContext, problems: readonly Prob
       missing.length > 0 && isMajorityMissing(members) && log.status().storeSilentMs !== undefined,
     clusters: Object.values(config.value.clusters).map((cluster) => {
       const nodes = clusterNodes(replica.state, cluster.name);
-      return { ...clusterHealthOf(cluster, nodes, nowMs), loss: lossOf(nodes, context) };
+      const health = clusterHealthOf(cluster, nodes, nowMs);
+      const lacksPrimary = health.lacksPrimary && !isInSwitchoverGap(replica.state, cluster.name, nowMs);
+      return { ...health, lacksPrimary, loss: lossOf(nodes, context) };
     }),
     lateProxies: balancers.balancers().flatMap(({ name, proxies }) =>
       proxies.filter(isProxyLagging).map((status) => ({

@@ -14,6 +14,7 @@ import type { ControlContext, Problem } from "../context.js";
 import { failoverProblems, replicaProblems } from "./role-problems.js";
 import { rotationReasonText } from "./rotation-text.js";
 import { routedRole } from "./routed-role.js";
+import { isInSwitchoverGap } from "./switchover-gap.js";
 import { currentCauseOf } from "../views/node.js";
 
 const LISTED_NODES_MAX = 3;
@@ -80,6 +81,7 @@ function outageProblems(
   context: ControlContext,
 ): Problem[] {
   if (nodes.some(isActive) || !nodes.some(isAssessed)) return [];
+  if (isInSwitchoverGap(context.replica.state, name, context.clock.wallMs())) return [];
   const isSetAside = nodes.every((node) => node.overlay !== null);
   const successor = successorOf(nodes);
   const primary = nodes.find((node) => routedRole(context.replica.state, node) === "primary");

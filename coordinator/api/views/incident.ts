@@ -5,6 +5,7 @@ import { callerName, incidentText } from "../../../common/display/incident-text.
 import type { IncidentSchema } from "../../../proto/gen/clusterduck/v1/control_pb.js";
 import { affectedClusters } from "../../state/triggers/incidents.js";
 import type { IncidentRecord, StateView } from "../../state/model.js";
+import { isInSwitchoverGap } from "../status/switchover-gap.js";
 
 /** An incident, limited to the caller's clusters; null if none is affected. The wire state "over" means closed. */
 export function incidentView(
@@ -20,7 +21,15 @@ export function incidentView(
   const { id, openedAtMs, wellSinceMs, closedAtMs, acknowledged, news } = record;
   const summary = { id, sinceMs: openedAtMs, untilMs: wellSinceMs, clusters, acknowledged };
   // The record holds the incident at its worst. While it is open (`wellSinceMs` is null), describe it as it is now.
-  const [affected, ...more] = wellSinceMs === null ? affectedClusters(state, record).filter(isVisible) : [];
+  const current = (wellSinceMs === null ? affectedClusters(state, record).filter(isVisible) : []).map(
+    (each) =>
+      each.lacksPrimary && isInSwitchoverGap(state, each.name, nowMs)
+        ? { ...each, lacksPrimary: false }
+        : each,
+  );
+  const [affected, ...more] = current.filter(({ lost, lacksPrimary }) => lost > 0 || lacksPrimary);
+  // A switchover alone has opened it. The state machine discards it at the next health check.
+  if (current.length > 0 && affected === undefined && news.length === 0) return null;
   const { title, text } = incidentText(
     affected === undefined
       ? { ...summary, phase: "over" }
