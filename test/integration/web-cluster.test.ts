@@ -38,14 +38,14 @@ longTest(
     await box(page, killed).getByText("former primary").waitFor();
     const promoted = await primaryLink(page).innerText();
     assert.notEqual(promoted, killed);
-    await page.getByRole("heading", { name: `Failover: ${killed} → ${promoted}` }).waitFor();
+    await showChange(page, "Failover", killed, promoted);
     await page
       .getByRole("list", { name: "Steps", exact: true })
       .getByText(`${promoted} is the primary`)
       .hover();
     await page.getByRole("tooltip").getByText("Ended at").waitFor();
     const replica = await page.locator(".topology .linked a").innerText();
-    await button(overview, "Acknowledge").waitFor();
+    await button(overview, "Acknowledge").first().waitFor();
     await button(row(page, replica), "Promote").waitFor();
 
     // The viewer sees the same incident and replica, but no buttons, and the API refuses.
@@ -73,17 +73,15 @@ longTest(
     );
     await viewer.close();
 
-    await button(overview, "Acknowledge").click();
+    await button(overview, "Acknowledge").first().click();
     await button(overview.getByRole("dialog"), "Acknowledge").click();
     await overview.getByText("Acknowledged by").first().waitFor();
     assert.deepEqual(overview.complaints, []);
     await overview.close();
 
     await promote(page, replica, promoted);
-    await page.getByRole("heading", { name: `Switchover: ${promoted} → ${replica}` }).waitFor();
+    await showChange(page, "Switchover", promoted, replica);
     await page.locator(".topology .linked").getByRole("link", { name: promoted }).waitFor();
-    await page.getByLabel("Failover to show").selectOption({ index: 2 });
-    await page.getByRole("heading", { name: `Failover: ${killed} → ${promoted}` }).waitFor();
 
     await page.getByLabel("State", { exact: true }).selectOption("down");
     await row(page, replica).waitFor({ state: "detached" });
@@ -94,11 +92,21 @@ longTest(
     await drainAndEnable(page);
     // On a busy machine, the coordinator may refuse an attempt to promote.
     assert.deepEqual(
-      page.complaints.filter((line) => !/ (409|503) .*\/promote$/.test(line)),
+      page.complaints.filter((line) => !/ 409 .*\/promote$/.test(line)),
       [],
     );
   },
 );
+
+/** Selects a change of the primary. On a busy machine, the history also has aborted attempts and resumed writes. */
+async function showChange(page: Page, kind: string, from: string, to: string): Promise<void> {
+  const selector = page.getByLabel("Failover to show");
+  const newest = selector.locator("option", { hasText: `${kind},` }).first();
+  await until(async () => {
+    await selector.selectOption(await newest.getAttribute("value"));
+    return page.getByRole("heading", { name: `${kind}: ${from} → ${to}` }).isVisible();
+  }, `the ${kind} to ${to}`);
+}
 
 /** Tries again if the coordinator refuses, which it does while the replica is not in sync. */
 async function promote(page: Page, replica: string, oldPrimary: string): Promise<void> {

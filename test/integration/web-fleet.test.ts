@@ -171,9 +171,9 @@ async function useCoordinators(browser: Browser, tier: CoordinatorTier): Promise
 
   await page.getByText("Log of coordinator c1").click();
   await page.getByRole("list", { name: "Log of c1" }).getByRole("listitem").first().waitFor();
-  // Requests to the leader can fail during the election.
+  // A transfer can be refused during an election.
   assert.deepEqual(
-    page.complaints.filter((line) => !/of (409|50[34]) .*\/coordinators/.test(line)),
+    page.complaints.filter((line) => !/of 409 .*\/coordinators/.test(line)),
     [],
   );
 }

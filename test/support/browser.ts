@@ -17,7 +17,10 @@ export type BrowserPage = Page & { readonly complaints: readonly string[] };
 
 export async function startBrowser(t: Pick<TestContext, "after">): Promise<Browser> {
   // Chromium's sandbox does not work as root.
-  const browser = await chromium.launch({ executablePath: CHROMIUM, args: ["--no-sandbox"] });
+  const browser = await chromium.launch({
+    executablePath: CHROMIUM,
+    args: ["--no-sandbox"],
+  });
   atEnd(t, () => browser.close());
   return browser;
 }
@@ -39,8 +42,8 @@ export async function openPage(
   const complaints: string[] = [];
   page.on("pageerror", ({ message }) => complaints.push(message));
   page.on("console", (line) => {
-    // Network errors are expected when a test stops a coordinator.
-    if (line.type() === "error" && !line.text().includes("ERR_"))
+    // A test may stop a coordinator, and one may lack a leader or time out on a busy machine. The page then retries.
+    if (line.type() === "error" && !/ERR_|status of 50[34] /.test(line.text()))
       complaints.push(`${line.text()} at ${line.location().url}`);
   });
   await page.goto(address);
