@@ -6,6 +6,7 @@ import { timeSpan } from "../text/time.js";
 import { Badge } from "./badge.js";
 import { Card } from "./card.js";
 import { CliCommand } from "./cli-command.js";
+import { Disclosure } from "./disclosure.js";
 
 const SHOWN_MAX = 5;
 
@@ -16,10 +17,9 @@ export function Problems({ problems }: { readonly problems: readonly ProblemJson
     <Card title="Problems">
       <ProblemList problems={problems.slice(0, SHOWN_MAX)} />
       {problems.length > SHOWN_MAX && (
-        <details>
-          <summary>{problems.length - SHOWN_MAX} more</summary>
+        <Disclosure summary={`${problems.length - SHOWN_MAX} more`}>
           <ProblemList problems={problems.slice(SHOWN_MAX)} />
-        </details>
+        </Disclosure>
       )}
     </Card>
   );
@@ -68,9 +68,9 @@ function subjectPath(subject: string): string {
     case "agent":
       return pagePath("agents", { filter: name });
     case "balancer":
-      return pagePath("balancers");
+      return pagePath("balancers", { name });
     case "trigger":
-      return pagePath("triggers");
+      return pagePath("triggers", { trigger: name });
     default:
       return pagePath("coordinators");
   }

@@ -42,7 +42,7 @@ function subjectPath({ id, type, data }: Event, subject: string): string | null 
     return `${pathTo({ cluster, addr })}${type === "state" ? `?cut=${Number.parseInt(id, 10)}` : ""}`;
   }
   if (data["agent"] === subject) return pagePath("agents", { filter: subject });
-  return pagePath(data["balancer"] === subject ? "balancers" : "coordinators");
+  return data["balancer"] === subject ? pagePath("balancers", { name: subject }) : pagePath("coordinators");
 }
 
 function EventFields({ event: { id, type, time, data } }: { readonly event: Event }) {
