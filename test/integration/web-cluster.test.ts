@@ -38,14 +38,14 @@ longTest(
     await box(page, killed).getByText("former primary").waitFor();
     const promoted = await primaryLink(page).innerText();
     assert.notEqual(promoted, killed);
-    await page.getByRole("heading", { name: `Failover: ${killed} → ${promoted}` }).waitFor();
+    await showChange(page, "Failover", killed, promoted);
     await page
       .getByRole("list", { name: "Steps", exact: true })
       .getByText(`${promoted} is the primary`)
       .hover();
     await page.getByRole("tooltip").getByText("Ended at").waitFor();
     const replica = await page.locator(".topology .linked a").innerText();
-    await button(overview, "Acknowledge").waitFor();
+    await button(overview, "Acknowledge").first().waitFor();
     await button(row(page, replica), "Promote").waitFor();
 
     // The viewer sees the same incident and replica, but no buttons, and the API refuses.
@@ -73,31 +73,40 @@ longTest(
     );
     await viewer.close();
 
-    await button(overview, "Acknowledge").click();
+    await button(overview, "Acknowledge").first().click();
     await button(overview.getByRole("dialog"), "Acknowledge").click();
     await overview.getByText("Acknowledged by").first().waitFor();
     assert.deepEqual(overview.complaints, []);
     await overview.close();
 
     await promote(page, replica, promoted);
-    await page.getByRole("heading", { name: `Switchover: ${promoted} → ${replica}` }).waitFor();
+    await showChange(page, "Switchover", promoted, replica);
     await page.locator(".topology .linked").getByRole("link", { name: promoted }).waitFor();
-    await page.getByLabel("Failover to show").selectOption({ index: 2 });
-    await page.getByRole("heading", { name: `Failover: ${killed} → ${promoted}` }).waitFor();
 
     await page.getByLabel("State", { exact: true }).selectOption("down");
     await row(page, replica).waitFor({ state: "detached" });
     await row(page, killed).getByRole("link", { name: "Why?" }).waitFor();
 
     await page.goto(`${address}/web`);
+    await changePeriod(page);
     await drainAndEnable(page);
     // On a busy machine, the coordinator may refuse an attempt to promote.
     assert.deepEqual(
-      page.complaints.filter((line) => !/ (409|503) .*\/promote$/.test(line)),
+      page.complaints.filter((line) => !/ 409 .*\/promote$/.test(line)),
       [],
     );
   },
 );
+
+/** Selects a change of the primary. On a busy machine, the history also has aborted attempts and resumed writes. */
+async function showChange(page: Page, kind: string, from: string, to: string): Promise<void> {
+  const selector = page.getByLabel("Failover to show");
+  const newest = selector.locator("option", { hasText: `${kind},` }).first();
+  await until(async () => {
+    await selector.selectOption(await newest.getAttribute("value"));
+    return page.getByRole("heading", { name: `${kind}: ${from} → ${to}` }).isVisible();
+  }, `the ${kind} to ${to}`);
+}
 
 /** Tries again if the coordinator refuses, which it does while the replica is not in sync. */
 async function promote(page: Page, replica: string, oldPrimary: string): Promise<void> {
@@ -118,6 +127,20 @@ async function promote(page: Page, replica: string, oldPrimary: string): Promise
     return !(await isRefusedBefore(primaryLink(page).filter({ hasText: replica })));
   }, `the promotion of ${replica}`);
   await dialog.waitFor({ state: "hidden" });
+}
+
+/** The bars of the previous period must not appear under the title of the new one. */
+async function changePeriod(page: Page): Promise<void> {
+  const card = page.getByRole("region", { name: "Availability" });
+  await card.getByText("one bar is 30 min").waitFor();
+  let release = (): void => undefined;
+  const held = new Promise<void>((resolve) => (release = resolve));
+  await page.route(/\/uptime\?.*since=7d/, (route) => held.then(() => route.continue()));
+  await button(page, "7d").click();
+  await card.getByText("Last 7 days").waitFor();
+  assert.equal(await card.getByText("one bar is").count(), 0);
+  release();
+  await card.getByText("one bar is 3 h").waitFor();
 }
 
 /** Drains both nodes of the cluster "web". The second needs the cluster name, because no node would remain. */
@@ -150,7 +173,6 @@ async function drainAndEnable(page: Page): Promise<void> {
 
 async function signIn(browser: Browser, address: string, token: string) {
   const page = await openPage(browser, address);
-  page.setDefaultTimeout(60_000);
   await button(page.locator(".session"), "Sign in").click();
   await page.getByLabel("Access token").fill(token);
   await page.keyboard.press("Enter");

@@ -1,4 +1,6 @@
 /** Opens the web UI in headless Chromium. */
+import { readFileSync } from "node:fs";
+import { createRequire } from "node:module";
 import { chromium } from "playwright-core";
 import type { Browser, Page } from "playwright-core";
 import type { TestContext } from "node:test";
@@ -7,13 +9,18 @@ import { atEnd } from "./at-end.js";
 
 /** Debian's Chromium. Playwright's own build would have to be downloaded. */
 const CHROMIUM = "/usr/bin/chromium";
+/** For every step. It allows for a very busy machine. */
+const TIMEOUT_MS = 120_000;
 
 /** A page that collects its script errors and console errors in `complaints`. */
 export type BrowserPage = Page & { readonly complaints: readonly string[] };
 
 export async function startBrowser(t: Pick<TestContext, "after">): Promise<Browser> {
   // Chromium's sandbox does not work as root.
-  const browser = await chromium.launch({ executablePath: CHROMIUM, args: ["--no-sandbox"] });
+  const browser = await chromium.launch({
+    executablePath: CHROMIUM,
+    args: ["--no-sandbox"],
+  });
   atEnd(t, () => browser.close());
   return browser;
 }
@@ -24,19 +31,54 @@ export async function openPage(
   display: { readonly width?: number; readonly scheme?: "light" | "dark" } = {},
 ): Promise<BrowserPage> {
   const { width = 1_280, scheme = "light" } = display;
-  const page = await browser.newPage({
+  const context = await browser.newContext({
     viewport: { width, height: 800 },
     colorScheme: scheme,
     // The browser does not trust the test CA.
     ignoreHTTPSErrors: true,
   });
+  context.setDefaultTimeout(TIMEOUT_MS);
+  const page = await context.newPage();
   const complaints: string[] = [];
   page.on("pageerror", ({ message }) => complaints.push(message));
   page.on("console", (line) => {
-    // Network errors are expected when a test stops a coordinator.
-    if (line.type() === "error" && !line.text().includes("ERR_"))
+    // A test may stop a coordinator, and one may lack a leader or time out on a busy machine. The page then retries.
+    if (line.type() === "error" && !/ERR_|status of 50[34] /.test(line.text()))
       complaints.push(`${line.text()} at ${line.location().url}`);
   });
   await page.goto(address);
   return Object.assign(page, { complaints });
+}
+
+/** The path of every page, with a selector that matches once the page has loaded its data. */
+export function webUiPages(node: {
+  readonly cluster: string;
+  readonly addr: string;
+}): Record<string, string> {
+  return {
+    "/": "main:has(.feed li):has(td .bars i) .sparkline",
+    "/clusters": "main:has(td .bars i) .sparkline",
+    [`/${node.cluster}`]: "main:has(canvas) td .bars i",
+    [`/${node.cluster}/${node.addr}`]: "main:has(canvas):has(.bars.large i) article dd",
+    "/incidents": "main td",
+    "/events": "main td",
+    "/balancers": "main td",
+    "/triggers": "main :is(td, .empty)",
+    "/agents": "main :is(td, .empty)",
+    "/coordinators": "main td",
+    "/configuration": "main :is(td, .empty)",
+    "/no-such-page": "main .card",
+  };
+}
+
+/** The accessibility problems that axe finds on the page. */
+export async function axeViolations(page: Page): Promise<readonly string[]> {
+  // Injected with evaluate, because the page's content security policy forbids foreign scripts.
+  if (await page.evaluate<boolean>('typeof axe === "undefined"'))
+    await page.evaluate(readFileSync(createRequire(import.meta.url).resolve("axe-core/axe.min.js"), "utf8"));
+  return page.evaluate(async () => {
+    type Axe = { run(): Promise<{ violations: { id: string; nodes: { html: string }[] }[] }> };
+    const { violations } = await (globalThis as unknown as { axe: Axe }).axe.run();
+    return violations.flatMap(({ id, nodes }) => nodes.map(({ html }) => `${id}: ${html}`));
+  });
 }

@@ -11,7 +11,7 @@ import { Confirm } from "./confirm.js";
 import { PendingOrRefused, useDryRun } from "./dry-run.js";
 import type { DryRun } from "./dry-run.js";
 import { ClusterNameField, ForceField } from "./node-fields.js";
-import { nodeActionPath, nodeCommand, sendNodeAction } from "./node-request.js";
+import { nodeActionPath, nodeCommandLine, sendNodeAction } from "./node-request.js";
 
 /** Runs again if the primary changes while the dialog is open. */
 function useNodeDryRun<Plan>(node: NodeJson, verb: string, body: object | null): DryRun<Plan> {
@@ -21,15 +21,15 @@ function useNodeDryRun<Plan>(node: NodeJson, verb: string, body: object | null):
 export function PromoteDialog({ node }: { readonly node: NodeJson }) {
   const { cluster, addr } = node;
   const dryRun = useNodeDryRun<FailoverJson | null>(node, "promote", {});
-  const isRefused = dryRun !== null && "refusal" in dryRun;
+  const { plan, refusal } = dryRun;
+  const isRefused = refusal !== undefined;
   // Force is offered only if it would overcome the refusal.
   const forcedRun = useNodeDryRun<FailoverJson | null>(
     node,
     "promote",
     isRefused ? { isForced: true } : null,
   );
-  const plan = dryRun !== null && "plan" in dryRun ? dryRun.plan : undefined;
-  const forcedPlan = isRefused && forcedRun !== null && "plan" in forcedRun ? forcedRun.plan : null;
+  const forcedPlan = isRefused ? (forcedRun.plan ?? null) : null;
   // Consent holds only for the plan that the user saw.
   const [agreedPlan, setAgreedPlan] = useState<FailoverJson | null>(null);
   const isForced = forcedPlan !== null && agreedPlan === forcedPlan;
@@ -41,7 +41,7 @@ export function PromoteDialog({ node }: { readonly node: NodeJson }) {
     <Confirm
       title={`Promote ${addr}`}
       verb={isForced ? "Force promotion" : "Promote"}
-      command={nodeCommand(node, "nodes promote", isForced ? ["--force"] : [])}
+      command={nodeCommandLine(node, "nodes promote", isForced ? ["--force"] : [])}
       run={run}
       isDangerous={isForced || plan?.from === ""}
       isBlocked={plan == null && !isForced}
@@ -80,7 +80,7 @@ function lossText({ to, lostBytes }: FailoverJson): string {
 export function ResyncDialog({ node }: { readonly node: NodeJson }) {
   const { cluster, addr } = node;
   const dryRun = useNodeDryRun<Json<ResyncNodeResponse>>(node, "resync", {});
-  const plan = dryRun !== null && "plan" in dryRun ? dryRun.plan : null;
+  const { plan = null } = dryRun;
   const run = async (): Promise<string> => {
     const { primary } = await sendNodeAction<Json<ResyncNodeResponse>>(node, "resync");
     return `${addr} replicates from ${primary}.`;
@@ -89,7 +89,7 @@ export function ResyncDialog({ node }: { readonly node: NodeJson }) {
     <Confirm
       title={`Resync ${addr}`}
       verb="Discard data and resync"
-      command={nodeCommand(node, "nodes resync")}
+      command={nodeCommandLine(node, "nodes resync")}
       run={run}
       isDangerous
       isBlocked={plan?.isUnchanged !== false}

@@ -8,11 +8,11 @@ import { NodeRowActions } from "../../actions/node-actions.js";
 import { lagText } from "../../charts/measurement-cards.js";
 import { availabilityText, periodTitle, StatusBars } from "../../charts/status-bars.js";
 import { Card } from "../../components/card.js";
-import { CliCommand, duckctlLine } from "../../components/cli-command.js";
+import { CliCommand, duckctlCommand } from "../../components/cli-command.js";
 import { SelectFilter, TextFilter } from "../../components/filters.js";
 import { NodeBadge } from "../../components/node-badge.js";
 import { naturalOrder, Table, useTableView } from "../../components/table.js";
-import type { Column } from "../../components/table.js";
+import type { TableColumn } from "../../components/table.js";
 import { useUptime } from "../../live/history.js";
 import type { MeasurementsResponseJson, NodeJson, UptimeResponseJson } from "../../live/model.js";
 import { clusterOf, nodesOf, status } from "../../live/store.js";
@@ -73,7 +73,7 @@ export function NodeTable({ cluster, replication }: NodeTableProps) {
           empty={all.length === 0 ? "This cluster has no nodes." : "No matching nodes."}
         />
       </div>
-      <CliCommand text={duckctlLine("nodes", "list", ...(cluster.startsWith("-") ? ["--"] : []), cluster)} />
+      <CliCommand text={duckctlCommand("nodes list", [cluster])} />
     </Card>
   );
 }
@@ -89,7 +89,7 @@ function useSortKeys(cluster: string, sortTitle: string) {
     { everyMs: ALL_REFRESH_MS },
   );
   const primary = clusterOf(cluster)?.primary ?? "";
-  const sortKeys = useMemo((): readonly Pick<Column<NodeJson>, "title" | "sortBy">[] => {
+  const sortKeys = useMemo((): readonly Pick<TableColumn<NodeJson>, "title" | "sortBy">[] => {
     const percents = new Map(uptime.data?.nodes.map(({ addr, percent }) => [addr, percent]));
     const latencies = new Map(latency.data?.nodes.map(({ addr, latencyP50Ms }) => [addr, latencyP50Ms]));
     return [
@@ -118,14 +118,14 @@ function useColumns({ cluster, replication, visible }: ColumnInput) {
   const uptime = useUptime({ cluster, addrs });
   const latency = useApi<MeasurementsResponseJson>(
     apiPath("measurements", { cluster, addrs, since: period.value, withoutPoints: true }),
-    { everyMs: VISIBLE_REFRESH_MS },
+    { everyMs: VISIBLE_REFRESH_MS, subject: period.value },
   );
   const uptimes = new Map(uptime.data?.nodes.map((each) => [each.addr, each]));
   const latencies = new Map(latency.data?.nodes.map((each) => [each.addr, each.latencyP50Ms]));
   const primary = clusterOf(cluster)?.primary ?? "";
-  const ifAny = (title: string, cell: (node: NodeJson) => string): Column<NodeJson>[] =>
+  const ifAny = (title: string, cell: (node: NodeJson) => string): TableColumn<NodeJson>[] =>
     visible.some((node) => cell(node) !== "") ? [{ title, cell: (node) => cell(node) || null }] : [];
-  const columns: readonly Column<NodeJson>[] = [
+  const columns: readonly TableColumn<NodeJson>[] = [
     { title: "Address", cell: (node) => <a href={pathTo(node)}>{node.addr}</a> },
     { title: "State", cell: (node) => <StateCell node={node} /> },
     ...ifAny("Role", (node) => roleText(node, primary, replication?.lagBytesOf(node.addr) ?? null)),

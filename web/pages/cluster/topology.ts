@@ -8,7 +8,7 @@ type Change = Pick<FailoverJson, "id" | "kind" | "from" | "to" | "outcome">;
  * A "second primary" is running and reports the primary role, although another node is the cluster's primary. A node
  * that has "not joined" does so too, but has never replicated from the cluster and gets no traffic.
  */
-export type Position =
+export type TopologyPosition =
   | "primary"
   | "second primary"
   | "former primary"
@@ -20,13 +20,13 @@ export type Position =
 
 export type Branch<Node> = {
   readonly node: Node;
-  readonly position: Position;
+  readonly position: TopologyPosition;
   /** Whether the node receives data from its parent. */
   readonly isLinked: boolean;
   readonly children: readonly Branch<Node>[];
 };
 
-export type Topology<Node> = {
+export type ReplicationTree<Node> = {
   /** Null if the cluster has no primary. */
   readonly primary: Branch<Node> | null;
   readonly secondPrimaries: readonly Branch<Node>[];
@@ -43,7 +43,7 @@ export function topologyOf<Node extends Server>(
   nodes: readonly Node[],
   primaryAddr: string,
   changes: readonly Change[],
-): Topology<Node> {
+): ReplicationTree<Node> {
   const primary = nodes.find(({ addr }) => addr === primaryAddr);
   const lastChange = changes.find(({ outcome, to }) => outcome === "done" && to === primaryAddr);
   const positions = new Map(nodes.map((node) => [node, positionOf(node, primary, lastChange)]));
@@ -76,7 +76,11 @@ export function topologyOf<Node extends Server>(
   };
 }
 
-function positionOf(node: Server, primary: Server | undefined, lastChange: Change | undefined): Position {
+function positionOf(
+  node: Server,
+  primary: Server | undefined,
+  lastChange: Change | undefined,
+): TopologyPosition {
   const { addr, state, role, facts, cutIndex } = node;
   if (node === primary) return "primary";
   const wasReplaced = lastChange?.from === addr;

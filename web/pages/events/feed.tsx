@@ -22,7 +22,7 @@ const KINDS = Object.entries(EVENT_KINDS).sort(([, left], [, right]) => left.loc
 const SEARCH_REFRESH_MS = 3_000;
 
 /** The events, newest first. The parameter `before` fixes the list at a position, which also pauses it. */
-export function EventFeed() {
+export function EventLogCard() {
   const isPaused = queryParameter("before") !== "";
   const text = queryParameter("filter").trim();
   return (
@@ -58,7 +58,10 @@ function EventList({ text }: { readonly text: string }) {
   const sampledIndex = useComputed(() => (void tick.value, appliedIndex.peek()));
   const { data, problem } = useApi<readonly Event[]>(
     apiPath("events/recent", { cluster, type, before, limit: requestSize(text) }),
-    { on: [before !== "" ? 0 : text === "" ? appliedIndex.value : sampledIndex.value] },
+    {
+      on: [before !== "" ? 0 : text === "" ? appliedIndex.value : sampledIndex.value],
+      subject: `${cluster} ${type}`,
+    },
   );
   const page = useMemo(() => (data === null ? null : pageOf(data, text)), [data, text]);
   const isFiltered = cluster !== "" || type !== "" || text !== "";

@@ -4,8 +4,8 @@ import { useState } from "preact/hooks";
 import { formatCause, formatReason } from "../../../common/display/cause-text.js";
 import { Badge } from "../../components/badge.js";
 import { Card } from "../../components/card.js";
-import { CliCommand, duckctlLine } from "../../components/cli-command.js";
-import { Facts } from "../../components/facts.js";
+import { CliCommand, duckctlCommand } from "../../components/cli-command.js";
+import { FactList } from "../../components/facts.js";
 import { ClockTime } from "../../components/time.js";
 import type { BalancerJson, ExplainJson, NodeJson } from "../../live/model.js";
 import { effectsIndex } from "../../live/store.js";
@@ -49,14 +49,14 @@ export function DecisionCard({
         <>
           {isLatest ? "Latest decision" : "Earlier decision"}{" "}
           <span class="quiet">
-            {index}, <ClockTime at={decidedAt} />
+            at <ClockTime at={decidedAt} /> (log index {index})
           </span>
         </>
       }
       aside={
         <>
           {!isLatest && <a href={pathTo(node)}>Show the latest</a>}
-          <CliCommand text={duckctlLine("explain", node.cluster, node.addr)} />
+          <CliCommand text={duckctlCommand("explain", [node.cluster, node.addr])} />
         </>
       }
       problem={problem}
@@ -86,7 +86,7 @@ export function DecisionCard({
 }
 
 export function StateBadge({ state }: { readonly state: string }) {
-  return <Badge tone={stateTone(state)}>{state}</Badge>;
+  return <Badge tone={stateTone(state)}>{state.charAt(0).toUpperCase() + state.slice(1)}</Badge>;
 }
 
 /** A time or a name, and its text. */
@@ -145,7 +145,7 @@ function Column({
   return (
     <section>
       <h3>{title}</h3>
-      {lines.length === 0 ? <p class="quiet">{none}</p> : <Facts facts={lines} />}
+      {lines.length === 0 ? <p class="quiet">{none}</p> : <FactList facts={lines} />}
     </section>
   );
 }
