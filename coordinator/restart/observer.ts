@@ -23,8 +23,9 @@ export type RestartObserverOptions = {
 type PhaseWatch = {
   readonly sinceMs: number;
   agentSeenMs: number;
-  /** When a proxy last had not confirmed the drain. */
-  unconfirmedMs: number;
+  /** When all proxies first confirmed the drain, and when they last did. */
+  firstConfirmedMs: number | null;
+  lastConfirmedMs: number;
   outcome: NodeObservation["outcome"];
   /** Consecutive passes that began after `sinceMs`. Key: `passKey()`. */
   readonly passes: Map<string, number>;
@@ -97,15 +98,14 @@ export class RestartObserver {
     const agent = entry.phase === "pending" && node !== undefined ? localAgentId(fleet, node) : entry.agent;
     const session = sessions.get(agent);
     if (session?.isConnected === true) watch.agentSeenMs = nowMs;
-    const drain = entry.phase === "draining" && node !== undefined ? drainOf(node) : null;
-    if (drain !== null && drain.unconfirmed.length > 0) watch.unconfirmedMs = nowMs;
     const checks = clusterConfig(replica.state, restart.cluster)?.checks ?? [];
     return {
       elapsedMs: nowMs - watch.sinceMs,
       agent,
       agentProblem: restartAgentProblem(agent, session, restart),
       agentAbsentMs: nowMs - watch.agentSeenMs,
-      drain: drain === null ? null : { ...drain, confirmedMs: nowMs - watch.unconfirmedMs },
+      drain:
+        entry.phase === "draining" && node !== undefined ? observeDrain(drainOf(node), watch, nowMs) : null,
       outcome: watch.outcome,
       hasFreshPasses:
         node !== undefined &&
@@ -118,13 +118,35 @@ export class RestartObserver {
     const watch = this.#watches.get(index) ?? {
       sinceMs: nowMs,
       agentSeenMs: nowMs,
-      unconfirmedMs: nowMs,
+      firstConfirmedMs: null,
+      lastConfirmedMs: nowMs,
       outcome: null,
       passes: new Map(),
     };
     this.#watches.set(index, watch);
     return watch;
   }
+}
+
+function observeDrain(
+  { countedAtMs, ...status }: DrainStatus,
+  watch: PhaseWatch,
+  nowMs: number,
+): NodeObservation["drain"] {
+  if (status.unconfirmed.length === 0) {
+    watch.firstConfirmedMs ??= nowMs;
+    watch.lastConfirmedMs = nowMs;
+  } else if (!status.isSettled) {
+    // Later, a proxy is unconfirmed during every unrelated update, which must not extend the drain.
+    watch.firstConfirmedMs = null;
+  }
+  const confirmedAtMs = watch.firstConfirmedMs ?? nowMs;
+  return {
+    ...status,
+    isCounted: countedAtMs >= confirmedAtMs,
+    confirmedMs: nowMs - confirmedAtMs,
+    unconfirmedMs: nowMs - watch.lastConfirmedMs,
+  };
 }
 
 /** The ID of the agent on the node's host. Empty if there is none. */

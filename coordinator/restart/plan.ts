@@ -116,7 +116,7 @@ function planNodeInProgress(view: RestartView, entry: RestartNode): Next {
 function planDraining(view: RestartView, entry: RestartNode): Next {
   const { state, restart } = view;
   const node = restartedNode(state, restart, entry);
-  const { drain, elapsedMs, agentProblem } = view.observe(entry);
+  const { drain, agentProblem } = view.observe(entry);
   if (node === undefined || drain === null) return REMOVED;
   const skip = skipReason(state, node, entry.agent);
   if (skip !== null) return { kind: "skip", note: skip };
@@ -124,7 +124,7 @@ function planDraining(view: RestartView, entry: RestartNode): Next {
     return { kind: "requeue" };
   if (drain.unconfirmed.length > 0) {
     const note = `${andList(drain.unconfirmed)} may still send requests to it`;
-    return elapsedMs >= restart.healthTimeoutMs ? { kind: "stop", note } : note;
+    return drain.unconfirmedMs >= restart.healthTimeoutMs ? { kind: "stop", note } : note;
   }
   if (drain.isSettled && drain.isCounted && drain.connections === 0) return { kind: "run", note: "" };
   const open = drain.connections === 0 ? "" : `${counted(drain.connections, "connection")} open`;

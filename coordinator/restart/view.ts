@@ -23,8 +23,8 @@ export type NodeObservation = {
   /** Why the agent cannot run the command. Null if it can. */
   readonly agentProblem: string | null;
   readonly agentAbsentMs: number;
-  /** In phase `draining`. `confirmedMs` is the time since all proxies confirmed the drain. */
-  readonly drain: (DrainStatus & { readonly confirmedMs: number }) | null;
+  /** In phase `draining`. */
+  readonly drain: DrainObservation | null;
   /** In phase `restarting`, the command's result once the agent has reported it. */
   readonly outcome: NonNullable<RestartNode["outcome"]> | null;
   /** In phase `recovering`: every health check has passed `rise` times since the command ended. */
@@ -37,8 +37,16 @@ export type DrainStatus = {
   /** The node left rotation long enough ago for the proxies' statuses to reflect it. */
   readonly isSettled: boolean;
   readonly connections: number;
-  /** Every proxy has reported its connections since the drain. nginx and Envoy never do. */
+  /** When the oldest count was taken, on the monotonic clock. -Infinity if a proxy has none, as nginx and Envoy. */
+  readonly countedAtMs: number;
+};
+
+type DrainObservation = Omit<DrainStatus, "countedAtMs"> & {
+  /** Every proxy has counted its connections since the last one confirmed the drain. */
   readonly isCounted: boolean;
+  /** The time since all proxies first confirmed the drain, and how long one has been unconfirmed without a break. */
+  readonly confirmedMs: number;
+  readonly unconfirmedMs: number;
 };
 
 /** `at` is the node's position in the restart. */

@@ -30,6 +30,7 @@ export const DUCKCTL_CALLS: readonly (string | readonly [line: string, depth: "a
   "agents drain a1 --dry-run",
   "coordinators list",
   "failovers list",
+  "restarts list",
   "uptime web",
   "wait nodes web",
   "wait balancers",

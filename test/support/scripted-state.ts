@@ -32,8 +32,8 @@ export class ScriptedState {
     return this;
   }
 
-  apply(command: Command): this {
-    const payload = encodeCommand({ atMs: SCRIPT_START_MS + this.#nowMs, by: "test", command });
+  apply(command: Command, by = "test"): this {
+    const payload = encodeCommand({ atMs: SCRIPT_START_MS + this.#nowMs, by, command });
     const entry = { index: this.state.index + 1, term: 1, payload };
     const { result } = this.machine.apply(entry);
     assert.ok(result.isAccepted, JSON.stringify(result));

@@ -166,7 +166,7 @@ const agentCommand = z
     argv,
     commandObject.extend({
       timeout: durationOr(CONFIG_DEFAULTS.action.timeoutMs, TIMER).describe(
-        "A trigger run is killed after this time",
+        "A trigger run or restart command is killed after this time",
       ),
       ports: portRange
         .optional()
@@ -227,7 +227,7 @@ export const agent = z.strictObject({
   commands: z
     .record(name, agentCommand)
     .prefault({})
-    .describe("Commands that triggers and pools may run on this host, by name"),
+    .describe("Commands that triggers, pools and rolling restarts may run on this host, by name"),
   extensions: z
     .record(name, path)
     .prefault({})

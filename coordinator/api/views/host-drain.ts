@@ -46,16 +46,17 @@ export function drainStatusOf(node: NodeRecord, context: DrainContext): DrainSta
   const balancers = context.balancers
     .balancers()
     .filter(({ name }) => configs[name]?.clusters.includes(node.cluster) === true);
-  const { lagging, connections, isKnown } = drainProgress(node, context);
+  const { lagging, reports, connections, isKnown } = drainProgress(node, context);
   // The proxies of a load balancer that cannot be rendered keep their configuration, and so count as in sync.
   const stuck = balancers.filter(({ refusals }) => refusals.length > 0).map(({ name }) => name);
+  const isReported = balancers.every(({ proxies }) =>
+    proxies.every(({ health }) => health?.leaving !== undefined),
+  );
   return {
     unconfirmed: [...lagging, ...stuck],
     isSettled: context.clock.wallMs() - node.rotation.sinceMs >= SETTLED_MS,
     connections,
-    isCounted:
-      isKnown &&
-      balancers.every(({ proxies }) => proxies.every(({ health }) => health?.leaving !== undefined)),
+    countedAtMs: isKnown && isReported ? Math.min(...reports.map(({ askedMs }) => askedMs)) : -Infinity,
   };
 }
 

@@ -2,13 +2,14 @@
 import { failoverInProgress } from "../failover/failovers.js";
 import { currentPrimary, primaryRecord } from "../failover/primary.js";
 import type { NodeRecord, StateView } from "../model.js";
+import { isRestartSwitchingOver } from "../restarts/switchover.js";
 import { clusterNodes, isActive } from "../state.js";
 
 /** A status is stored as its position in this list, so the order must not change. */
 export const AVAILABILITY_STATUSES = ["healthy", "degraded", "down", "maintenance", "noData"] as const;
 export type AvailabilityStatus = (typeof AVAILABILITY_STATUSES)[number];
 
-type ClusterState = Pick<StateView, "config" | "nodes" | "failovers">;
+type ClusterState = Pick<StateView, "config" | "nodes" | "failovers" | "restarts">;
 
 export function isAvailable(status: AvailabilityStatus): boolean {
   return status === "healthy" || status === "degraded";
@@ -38,6 +39,7 @@ function writeAvailability(
   const primary = currentPrimary(state, cluster);
   if (primary === null) return notServingStatus(nodes);
   if (!primary.isServing) {
+    if (isRestartSwitchingOver(state, cluster)) return "maintenance";
     const isReplicated =
       nodes.some(({ role }) => role === "replica") || primaryRecord(state, cluster) !== undefined;
     return notServingStatus(isReplicated ? [primary.node] : nodes);

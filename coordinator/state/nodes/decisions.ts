@@ -8,6 +8,7 @@ import type { ApplyContext } from "../context.js";
 import { dampingAfter } from "./damping.js";
 import { allows } from "../features.js";
 import type { CommandResult, NodeRecord } from "../model.js";
+import { isRestartSwitchingOver } from "../restarts/switchover.js";
 import { heldStateOf } from "../state.js";
 
 /** Commits a decision: the node state changes that the coordinators voted for. "cut" is its stored name. */
@@ -81,7 +82,10 @@ function applyTransition(context: ApplyContext, node: NodeRecord, transition: Tr
   const { role = node.role, standby = node.standby, zone = node.zone, ip = node.ip } = transition;
   const hasChanged = from !== to;
   // A rolling restart causes this downtime, so it is no flap and fires no trigger.
-  const isUnplanned = hasChanged && node.overlay?.restart === undefined;
+  const isUnplanned =
+    hasChanged &&
+    node.overlay?.restart === undefined &&
+    (to === "down" || !isRestartSwitchingOver(context.state, node.cluster));
   context.replaceNode({
     ...node,
     state: to,

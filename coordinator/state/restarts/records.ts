@@ -85,6 +85,8 @@ export function setRestartStatus(
       }
     }
   state.restarts.set(id, restart);
+  // Incidents that a switchover held back are evaluated again.
+  context.touch(cluster);
   const done = restart.nodes.filter(({ phase }) => phase === "done").length;
   const progress = `${done} of ${counted(restart.nodes.length, "node")} restarted`;
   context.emit({

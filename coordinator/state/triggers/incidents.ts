@@ -11,6 +11,7 @@ import { ACCEPTED, refused } from "../context.js";
 import type { ApplyContext } from "../context.js";
 import { allows } from "../features.js";
 import type { CommandResult, IncidentRecord, NodeRecord, StateView } from "../model.js";
+import { isRestartSwitchingOver } from "../restarts/switchover.js";
 import { clusterConfig, heldStateOf, clusterNodes, nodeCounts, stableJson } from "../state.js";
 import { createIncidentRuns } from "./create-runs.js";
 
@@ -41,7 +42,9 @@ export function updateIncidents(context: ApplyContext): void {
     advance(context, incident);
     for (const { name } of incident.clusters) touched.delete(name);
   }
-  for (const name of touched) if (isAffected(clusterHealth(state, name))) openOrJoin(context, name);
+  for (const name of touched)
+    if (isAffected(clusterHealth(state, name)) && !isRestartSwitchingOver(state, name))
+      openOrJoin(context, name);
 }
 
 /** The first cluster of each incident that is due for a notification or for closing. */
