@@ -4,7 +4,7 @@ import { formatCause } from "../../common/display/cause-text.js";
 import { formatDuration } from "../../common/text/duration.js";
 import { andList } from "../../common/text/name-list.js";
 import { counted } from "../../common/text/plural.js";
-import type { NodeRecord, RestartNode } from "../state/model.js";
+import type { NodeRecord, RestartNode, RestartRecord } from "../state/model.js";
 import {
   isBeingRestarted,
   minActiveShortfall,
@@ -20,6 +20,8 @@ import type { RestartAction, RestartView } from "./view.js";
 /** A step, or what the node waits for. */
 type Next = RestartStep | string;
 
+/** However short the health timeout is, agents and proxies need time to reconnect after a leader change. */
+const BLOCKED_MIN_MS = 30_000;
 const REMOVED: RestartStep = { kind: "skip", note: "it was removed from the cluster" };
 
 export function planRestart(view: RestartView): RestartAction {
@@ -43,9 +45,13 @@ export function planRestart(view: RestartView): RestartAction {
   if (next === null) return { kind: "switchOver", at };
   if (typeof next !== "string") return { kind: "step", at, step: next };
   // 3. Stop if the next node is blocked for too long.
-  if (reasons.size === 0 && view.idleMs >= restart.healthTimeoutMs)
+  if (reasons.size === 0 && view.idleMs >= blockedLimitMs(restart))
     return { kind: "step", at, step: { kind: "stop", note: next } };
   return { kind: "wait", reasons: reasons.set(at, next) };
+}
+
+function blockedLimitMs({ healthTimeoutMs }: RestartRecord): number {
+  return Math.max(healthTimeoutMs, BLOCKED_MIN_MS);
 }
 
 /** Lower goes first. Nodes that are skipped go late, because their override may be removed in the meantime. */
@@ -124,7 +130,7 @@ function planDraining(view: RestartView, entry: RestartNode): Next {
     return { kind: "requeue" };
   if (drain.unconfirmed.length > 0) {
     const note = `${andList(drain.unconfirmed)} may still send requests to it`;
-    return drain.unconfirmedMs >= restart.healthTimeoutMs ? { kind: "stop", note } : note;
+    return drain.unconfirmedMs >= blockedLimitMs(restart) ? { kind: "stop", note } : note;
   }
   if (drain.isSettled && drain.isCounted && drain.connections === 0) return { kind: "run", note: "" };
   const open = drain.connections === 0 ? "" : `${counted(drain.connections, "connection")} open`;
@@ -138,7 +144,7 @@ function planRestarting({ restart, observe }: RestartView, entry: RestartNode): 
   if (outcome !== null) return { kind: "ran", ...outcome };
   if (agentAbsentMs === 0) return entry.note;
   const absence = `agent "${entry.agent}" is disconnected`;
-  if (agentAbsentMs < restart.healthTimeoutMs) return absence;
+  if (agentAbsentMs < blockedLimitMs(restart)) return absence;
   return { kind: "fail", note: `${absence}, so the result of the command is unknown` };
 }
 

@@ -53,11 +53,6 @@ longTest(
       await Promise.all([restartIn("web"), restartIn("cache")]);
     };
     const [first] = await json<readonly { to: string }[]>("failovers", "list");
-    // The first sync of the replicas may have opened an incident.
-    const incidentIds = async (): Promise<readonly string[]> =>
-      (await json<readonly { id: string }[]>("incidents", "list")).map(({ id }) => id);
-    const earlier = await incidentIds();
-    const newIncidents = async () => (await incidentIds()).filter((id) => !earlier.includes(id));
     const load = startSteadyLoad(webPort, { pauseMs: 20 });
     atEnd(t, () => load.stop());
     const writer = startWriter(t, redisPort);
@@ -82,19 +77,9 @@ longTest(
     assert.deepEqual(ranIn("cache").toSorted(), redisPorts.toSorted());
     assert.equal(`127.0.0.1:${ranIn("cache")[2]}`, first?.to);
     assert.deepEqual(await writer.lostWrites(), []);
-    assert.deepEqual(await newIncidents(), []);
+    assert.deepEqual(await json("incidents", "list", "web"), []);
 
-    const bad = tier.duckctl(
-      "clusters",
-      "restart",
-      "web",
-      "--command",
-      "deploy",
-      "--health-timeout",
-      "3s",
-      "--drain-timeout",
-      "0s",
-    );
+    const bad = tier.duckctl("clusters", "restart", "web", "--command", "deploy", "--health-timeout", "3s");
     const broken = await commandNumber("web", 3);
     await servers.get(broken)?.stop();
     await eventually("the node is down", async () =>
@@ -171,6 +156,13 @@ balancers:
   await eventually(
     "six healthy nodes",
     async () => (await tier.duckctl("nodes", "list")).out.match(/ healthy /g)?.length === 6,
+  );
+  await eventually(
+    "two replicas",
+    async () => (await tier.duckctl("nodes", "list")).out.match(/ healthy .* replica/g)?.length === 2,
+  );
+  await eventually("a replica in sync", async () =>
+    (await tier.duckctl("failovers", "check", "cache")).out.includes("Would promote: 127"),
   );
   await succeed(tier, "wait", "balancers", "--timeout", "1m");
   return tier;

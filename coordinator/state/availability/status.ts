@@ -37,9 +37,9 @@ function writeAvailability(
   nodes: readonly NodeRecord[],
 ): AvailabilityStatus {
   const primary = currentPrimary(state, cluster);
+  if (primary?.isServing !== true && isRestartSwitchingOver(state, cluster)) return "maintenance";
   if (primary === null) return notServingStatus(nodes);
   if (!primary.isServing) {
-    if (isRestartSwitchingOver(state, cluster)) return "maintenance";
     const isReplicated =
       nodes.some(({ role }) => role === "replica") || primaryRecord(state, cluster) !== undefined;
     return notServingStatus(isReplicated ? [primary.node] : nodes);
