@@ -1,6 +1,6 @@
 import { assertNever } from "../../common/errors.js";
 import { nodeKey } from "../../common/model/node.js";
-import type { NodeRef } from "../../common/model/node.js";
+import type { NodeAttributes, NodeRef } from "../../common/model/node.js";
 import { matchesName } from "../state/name-pattern.js";
 import type { StateView } from "../state/model.js";
 import { clusterConfig, clusterNodes, quoteList } from "../state/state.js";
@@ -61,9 +61,11 @@ function clusterAcceptsAgent(
 export function describeObstacle(
   obstacle: DeclarationObstacle,
   agentId: string,
-  nodes: readonly NodeRef[],
+  nodes: readonly (NodeRef & { readonly attributes?: NodeAttributes })[],
 ): { readonly message: string; readonly hint: string } {
-  const declares = `The agent declares ${quoteList(nodes.map(nodeKey))}`;
+  const containers = nodes.flatMap(({ attributes }) => attributes?.["container"]?.toString() ?? []);
+  const origin = containers.length === 0 ? "" : ` (container ${quoteList(containers)})`;
+  const declares = `The agent declares ${quoteList(nodes.map(nodeKey))}${origin}`;
   const clusters = [...new Set(nodes.map(({ cluster }) => cluster))].sort();
   switch (obstacle) {
     case "noCluster":

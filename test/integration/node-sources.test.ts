@@ -32,7 +32,7 @@ test("a crashed container is down, and no restart of the daemon or the agent rem
   let stop = startTestAgent(t, tier, config);
   await nodesAre("127.0.0.1:32768 healthy");
   await statusHas(/Container "b" is not a node: it publishes several ports[^]*clusterduck\.port=80/);
-  await statusHas(/there is no cluster "wbe"/);
+  await statusHas(/\(container "c"\), but there is no cluster "wbe"/);
   assert.doesNotMatch((await tier.duckctl("status")).out, /other hosts/);
 
   daemon.set(recordedContainer("killed-random", "a"));
