@@ -36,6 +36,8 @@ type TierOptions = {
   /** The `clusters:` section. `FOLDER` is replaced by the tier's folder. */
   readonly yaml: string;
   readonly withAgent?: boolean;
+  /** Further keys of the `agent:` section, in YAML flow style. */
+  readonly agent?: string;
   readonly env?: Readonly<Record<string, string | undefined>>;
 };
 
@@ -86,7 +88,7 @@ function start(
 ): Promise<RunningCoordinator> {
   const text = `${yaml.replaceAll("FOLDER", folder)}
 coordinator: {id: c1, data_dir: ${folder}/coordinator, listen: "${listen}", http: "127.0.0.1:0"}
-agent: {id: a1, state_dir: ${folder}/agent}
+agent: {id: a1, state_dir: ${folder}/agent, ${(options.agent ?? "").replaceAll("FOLDER", folder)}}
 `;
   const env = options.env ?? { PATH: process.env["PATH"] };
   const coordinatorOptions: CoordinatorOptions = {

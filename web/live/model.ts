@@ -9,6 +9,7 @@ import type {
   GetStatusResponse,
   Incident as WireIncident,
   Node as WireNode,
+  Restart as WireRestart,
   Run as WireRun,
   Trigger as WireTrigger,
 } from "../../proto/gen/clusterduck/v1/control_pb.js";
@@ -35,6 +36,7 @@ export type AgentJson = StatusJson["agents"][number];
 export type NodeJson = Json<WireNode>;
 export type ObservationJson = Json<WireObservation>;
 export type TriggerJson = Json<WireTrigger>;
+export type RestartJson = Json<WireRestart>;
 export type RunJson = Json<WireRun>;
 export type FailoverJson = Json<WireFailover>;
 export type IncidentJson = Json<WireIncident>;

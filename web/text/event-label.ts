@@ -17,6 +17,7 @@ export const EVENT_KINDS: Readonly<Record<string, string>> = {
   delivery: "Load balancer",
   run: "Trigger",
   agent: "Agent",
+  restart: "Rolling restart",
   rollout: "Rollout",
   leader: "Leader",
   majority: "Quorum",

@@ -7,10 +7,12 @@ import { LagCard, LatencyCard } from "../../charts/measurement-cards.js";
 import { SERIES_MAX } from "../../charts/time-chart.js";
 import { ClusterBadge } from "../../components/cluster-table.js";
 import { Problems } from "../../components/problems.js";
+import { RestartCard } from "../../components/restart.js";
 import { Page } from "../../layout/page.js";
 import { useFailovers } from "../../live/failovers.js";
 import { useMeasurements } from "../../live/history.js";
 import type { ClusterJson } from "../../live/model.js";
+import { isUnfinishedRestart, useRestarts } from "../../live/restarts.js";
 import { clusterOf, nodesOf, status } from "../../live/store.js";
 import { pagePath } from "../../router.js";
 import { countsOf } from "../../text/counts.js";
@@ -30,7 +32,10 @@ const FAILOVER_MODES: Readonly<Record<string, string>> = {
 export function ClusterPage({ cluster: name }: { readonly cluster: string }) {
   const cluster = clusterOf(name);
   const counts = useComputed(() => describeCounts(countsOf(nodesOf(name)))).value;
+  const [restart] = useRestarts(name);
   if (cluster === undefined) return null;
+  const restartCard = restart !== undefined && <RestartCard restart={restart} />;
+  const isRestarting = restart !== undefined && isUnfinishedRestart(restart);
   const problems = (status.value?.problems ?? []).filter(
     ({ subject }) => subject === `cluster ${name}` || subject.startsWith(`node ${name}/`),
   );
@@ -53,7 +58,9 @@ export function ClusterPage({ cluster: name }: { readonly cluster: string }) {
       hasPeriod
     >
       <Problems problems={problems} />
+      {isRestarting && restartCard}
       {cluster.failover === "" ? <PlainCluster name={name} /> : <RedisCluster cluster={cluster} />}
+      {!isRestarting && restartCard}
     </Page>
   );
 }

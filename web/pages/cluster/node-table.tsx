@@ -5,6 +5,7 @@ import { formatCause } from "../../../common/display/cause-text.js";
 import { formatRole } from "../../../common/display/role-text.js";
 import { AddNodeButton } from "../../actions/add-node.js";
 import { NodeRowActions } from "../../actions/node-actions.js";
+import { StartRestartButton } from "../../actions/restart.js";
 import { lagText } from "../../charts/measurement-cards.js";
 import { availabilityText, periodTitle, StatusBars } from "../../charts/status-bars.js";
 import { Card } from "../../components/card.js";
@@ -57,6 +58,7 @@ export function NodeTable({ cluster, replication }: NodeTableProps) {
       <TextFilter parameter="filter" label="Filter nodes" />
       <SelectFilter parameter="state" label="State" options={stateOptions} />
       <AddNodeButton cluster={cluster} />
+      <StartRestartButton cluster={cluster} />
     </>
   );
   return (
