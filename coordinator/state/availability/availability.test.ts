@@ -15,6 +15,7 @@ import {
 import { SINCE } from "../features.js";
 import { previewCommand, StateMachine } from "../machine.js";
 import { compactHistory, historySize, latestStatus, NO_HISTORY, withStatus } from "./history.js";
+import type { StoredStatus } from "./history.js";
 import type { AvailabilityStatus } from "./status.js";
 
 const [SECOND, MINUTE, HOUR] = [1_000, 60_000, 3_600_000];
@@ -110,8 +111,8 @@ test("a month of outages, failovers, maintenance and gaps gives the expected fig
         down: 3_040,
         maintenance: 0,
         noData: 30 * HOUR,
-        outages: 2,
-        mttrMs: 1_520,
+        outages: 1,
+        mttrMs: 3_000,
       },
     );
     const daily = reportOf(view, A, MONTH, 30).buckets.flatMap(({ down }, at) =>
@@ -219,7 +220,7 @@ for (const [title, status, change] of CLUSTER_CASES)
 for (const failover of ["auto", "manual", "off"])
   test(`a Redis cluster with failover: ${failover} is available only while its primary is`, () => {
     const script = new ScriptedState(`{${redis(failover)}}`);
-    const statuses: AvailabilityStatus[] = [];
+    const statuses: StoredStatus[] = [];
     const note = (changed: ScriptedState): unknown => statuses.push(statusOf(changed, "cache"));
 
     note(script.decide(R, "healthy", REPLICA));
@@ -253,6 +254,22 @@ test("a failover counts as downtime until it ends, even if the old primary passe
   script.at(15_000).endFailover();
 
   assert.equal(reportOf(script.state, "cache", [0, MINUTE]).time.down, 5_000);
+});
+
+test("a switchover's write pause is downtime but no outage, also if a check sees the demotion before the end", () => {
+  for (const isDemotionSeen of [false, true]) {
+    const script = new ScriptedState(`{${redis("auto")}}`)
+      .decide(P, "healthy", PRIMARY)
+      .decide(R, "healthy", REPLICA);
+    script.beginFailover("cache", null, "p:1").endFailover();
+
+    script.at(10_000).beginFailover("cache", "p:1", "r:1");
+    if (isDemotionSeen) script.at(10_060).decide(P, "healthy", REPLICA);
+    script.at(10_100).endFailover(40);
+
+    const { time, outages, mttrMs } = reportOf(script.state, "cache", [0, MINUTE]);
+    assert.deepEqual([time.down, outages, mttrMs], [40, 0, null]);
+  }
 });
 
 test("Redis servers without replication are available while one of them is", () => {
@@ -371,6 +388,6 @@ test("too many gaps are merged, so that none of them becomes healthy time", () =
   assert.equal(reportOf(script.state, A, MONTH).time.noData, ((MAX_DATA_GAPS + 10) * 20 + 10 * 40) * SECOND);
 });
 
-function statusOf({ state }: ScriptedState, cluster: string): AvailabilityStatus {
+function statusOf({ state }: ScriptedState, cluster: string): StoredStatus {
   return latestStatus(state.clusterAvailability.get(cluster) ?? NO_HISTORY);
 }

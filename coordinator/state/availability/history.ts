@@ -5,7 +5,6 @@
 import { DAY_MS } from "../../../common/text/duration.js";
 import { AVAILABILITY_RETENTION_MS } from "../bounds.js";
 import type { AvailabilityRecord, DataGap } from "../model.js";
-import { AVAILABILITY_STATUSES } from "./status.js";
 import type { AvailabilityStatus } from "./status.js";
 
 /** How a period was spent. The rest of its length is time without data. */
@@ -27,6 +26,9 @@ const SUMS = ["healthy", "degraded", "down", "maintenance", "recoveries", "recov
 const PERIOD_SIZE = 1 + SUMS.length;
 /** A stored change is `atMs * STATUS_SLOTS + status`. */
 const STATUS_SLOTS = 8;
+/** The order is stored and must not change. `paused` is the write pause of a switchover: downtime, but no outage. */
+const STORED_STATUSES = ["healthy", "degraded", "down", "maintenance", "noData", "paused"] as const;
+export type StoredStatus = (typeof STORED_STATUSES)[number];
 
 export const NO_HISTORY: AvailabilityRecord = { totals: [], changes: [], outageMs: null };
 
@@ -51,7 +53,7 @@ export function historySize({ totals, changes }: AvailabilityRecord): number {
   return totals.length + changes.length;
 }
 
-export function latestStatus({ changes }: AvailabilityRecord): AvailabilityStatus {
+export function latestStatus({ changes }: AvailabilityRecord): StoredStatus {
   const last = changes.at(-1);
   return last === undefined ? "noData" : statusOf(last);
 }
@@ -59,7 +61,7 @@ export function latestStatus({ changes }: AvailabilityRecord): AvailabilityStatu
 /** Appends a change, not earlier than the last one. A status that lasted no time is dropped. */
 export function withStatus(
   record: AvailabilityRecord,
-  status: AvailabilityStatus,
+  status: StoredStatus,
   atMs: number,
 ): AvailabilityRecord {
   const last = record.changes.at(-1);
@@ -69,7 +71,7 @@ export function withStatus(
   const previous = earlier.at(-1);
   const isRepeated = previous !== undefined && statusOf(previous) === status;
   // Unlike a spread, `concat` allocates no spare capacity.
-  const change = sinceMs * STATUS_SLOTS + AVAILABILITY_STATUSES.indexOf(status);
+  const change = sinceMs * STATUS_SLOTS + STORED_STATUSES.indexOf(status);
   return { ...record, changes: isRepeated ? earlier : earlier.concat(change) };
 }
 
@@ -86,7 +88,7 @@ export function statusSpansOf(
     const recoveryMs = status === "down" || status === "noData" ? null : outageMs;
     if (status === "down") outageMs = (outageMs ?? 0) + observedMs(gaps, fromMs, untilMs);
     else if (status !== "noData") outageMs = null;
-    return { fromMs, untilMs, status, recoveryMs, outageMs };
+    return { fromMs, untilMs, status: status === "paused" ? "down" : status, recoveryMs, outageMs };
   });
 }
 
@@ -195,6 +197,6 @@ function timeOf(change: number): number {
   return Math.floor(change / STATUS_SLOTS);
 }
 
-function statusOf(change: number): AvailabilityStatus {
-  return AVAILABILITY_STATUSES[change % STATUS_SLOTS] ?? "noData";
+function statusOf(change: number): StoredStatus {
+  return STORED_STATUSES[change % STATUS_SLOTS] ?? "noData";
 }

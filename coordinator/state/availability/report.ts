@@ -44,8 +44,7 @@ export function availabilityReport(
   return {
     time,
     percent: availableMs + time.down === 0 ? null : 100 * (availableMs / (availableMs + time.down)),
-    // Inside a compacted period the count is an estimate, which must not contradict the downtime.
-    outages: time.down > 0 ? Math.max(1, count) : count,
+    outages: count,
     mttrMs,
     buckets: timeByBucket(history, query),
   };
@@ -101,11 +100,12 @@ function shareOf(period: PeriodTotals, fromMs: number, untilMs: number, gaps: re
 /** Every outage that overlaps the period has either ended in it, or is still open at its end. */
 function outagesOf({ periods, spans }: History, { untilMs, gaps, ...query }: AvailabilityQuery) {
   const fromMs = Math.max(query.fromMs, retainedSinceMs(query.nowMs));
-  let [recoveries, recoveryMs, isOpen] = [0, 0, false];
+  let [recoveries, recoveryMs, compactedDownMs, isOpen] = [0, 0, 0, false];
   for (const period of periods) {
     const share = shareOf(period, fromMs, untilMs, gaps);
     recoveries += period.recoveries * share;
     recoveryMs += period.recoveryMs * share;
+    compactedDownMs += period.down * share;
   }
   for (const span of spans) {
     if (span.fromMs > untilMs) break;
@@ -117,7 +117,8 @@ function outagesOf({ periods, spans }: History, { untilMs, gaps, ...query }: Ava
   }
   const ended = Math.round(recoveries);
   return {
-    count: ended + (isOpen ? 1 : 0),
+    // Inside a compacted period the count is an estimate, which must not contradict the downtime.
+    count: Math.max(ended + (isOpen ? 1 : 0), compactedDownMs > 0 ? 1 : 0),
     mttrMs: ended === 0 ? null : Math.round(recoveryMs / recoveries),
   };
 }

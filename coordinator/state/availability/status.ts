@@ -4,13 +4,11 @@ import { currentPrimary, primaryRecord } from "../failover/primary.js";
 import type { NodeRecord, StateView } from "../model.js";
 import { clusterNodes, isActive } from "../state.js";
 
-/** A status is stored as its position in this list, so the order must not change. */
-export const AVAILABILITY_STATUSES = ["healthy", "degraded", "down", "maintenance", "noData"] as const;
-export type AvailabilityStatus = (typeof AVAILABILITY_STATUSES)[number];
+export type AvailabilityStatus = "healthy" | "degraded" | "down" | "maintenance" | "noData";
 
 type ClusterState = Pick<StateView, "config" | "nodes" | "failovers">;
 
-export function isAvailable(status: AvailabilityStatus): boolean {
+export function isAvailable(status: AvailabilityStatus | "paused"): boolean {
   return status === "healthy" || status === "degraded";
 }
 

@@ -3,8 +3,9 @@ import { nodeKey } from "../../../common/model/node.js";
 import { MAX_AVAILABILITY_SIZE, OWN_AVAILABILITY_SIZE, SHARED_AVAILABILITY_SIZE } from "../bounds.js";
 import type { Command } from "../commands.js";
 import type { ApplyContext } from "../context.js";
+import { failoverInProgress } from "../failover/failovers.js";
 import { allows } from "../features.js";
-import type { AvailabilityRecord } from "../model.js";
+import type { AvailabilityRecord, StateView } from "../model.js";
 import { allAddrs, clusterConfig } from "../state.js";
 import {
   compactHistory,
@@ -14,8 +15,8 @@ import {
   withoutExpired,
   withStatus,
 } from "./history.js";
+import type { StoredStatus } from "./history.js";
 import { clusterAvailability, isAvailable, nodeAvailability } from "./status.js";
-import type { AvailabilityStatus } from "./status.js";
 
 type Histories = Map<string, AvailabilityRecord>;
 
@@ -43,8 +44,16 @@ export function trackAvailability(context: ApplyContext, command: Command): void
     }
   for (const cluster of new Set([...touched.keys(), ...untouchedClustersOf(context, command)])) {
     if (clusterConfig(state, cluster) === undefined) store(state.clusterAvailability, cluster, null);
-    else append(context, state.clusterAvailability, cluster, clusterAvailability(state, cluster));
+    else append(context, state.clusterAvailability, cluster, clusterStatus(state, cluster));
   }
+}
+
+/** A check can see that a switchover has demoted the primary before the switchover ends. That is not an outage. */
+function clusterStatus(state: StateView, cluster: string): StoredStatus {
+  const status = clusterAvailability(state, cluster);
+  const from = status === "down" ? (failoverInProgress(state, cluster)?.from ?? null) : null;
+  const demoted = from === null ? undefined : state.nodes.get(nodeKey({ cluster, addr: from }));
+  return demoted?.role === "replica" ? "paused" : status;
 }
 
 /** The clusters whose status a command can change without changing a node. */
@@ -62,14 +71,14 @@ function trackWritePause(context: ApplyContext, id: string): void {
   if (failover?.end?.index !== index || failover.from === null || failover.end.pauseMs === null) return;
   const { cluster, end } = failover;
   if (!isAvailable(latestStatus(state.clusterAvailability.get(cluster) ?? NO_HISTORY))) return;
-  append(context, state.clusterAvailability, cluster, "down", atMs - Math.ceil(end.pauseMs ?? 0));
+  append(context, state.clusterAvailability, cluster, "paused", atMs - Math.ceil(end.pauseMs ?? 0));
 }
 
 function append(
   { state, atMs }: ApplyContext,
   histories: Histories,
   key: string,
-  status: AvailabilityStatus,
+  status: StoredStatus,
   sinceMs = atMs,
 ): void {
   const before = histories.get(key) ?? NO_HISTORY;
