@@ -1,7 +1,7 @@
 /**
  * Measures the latency and lag history in one process: memory with all resolutions full, the cost per observation, a
  * query for all nodes, and the saved file. All nodes are Redis servers with two observers, which costs the most.
- * Run: node --import tsx bench/measurements.ts [--nodes 10000] [--clusters 1000] [--json]
+ * Run: node --import tsx bench/measurements.ts [--nodes 10000] [--clusters 3333] [--json]
  */
 import { mkdtemp, rm, stat } from "node:fs/promises";
 import { tmpdir } from "node:os";
@@ -19,8 +19,8 @@ import { RESOLUTIONS, SERIES_MINUTE_MS } from "../coordinator/measurements/serie
 import { aCluster, aRecord, aReport, aState } from "../test/support/decision-fixtures.js";
 import { readOptions, rounded, textTable } from "./support/figures.js";
 
-const { numbers, isJson } = readOptions(process.argv.slice(2), { nodes: 10_000, clusters: 1_000 });
-const MB = 1_024 * 1_024;
+const { numbers, isJson } = readOptions(process.argv.slice(2), { nodes: 10_000, clusters: 3_333 });
+const MB = 1_000_000;
 const ROUNDS = 60;
 setFlagsFromString("--expose-gc");
 const collectGarbage = runInNewContext("gc") as () => void;

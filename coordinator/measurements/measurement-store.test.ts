@@ -31,7 +31,7 @@ test("every point of every period is within 5% of the exact percentiles of its s
     clock.stepWall(1_000);
   }
 
-  for (const [since, count] of Object.entries({ "5m": 5, "1h": 60, "24h": 72, "7d": 13, "90d": 3 })) {
+  for (const [since, count] of Object.entries({ "5m": 5, "1h": 60, "24h": 48, "7d": 9, "90d": 3 })) {
     const { nodes, clusters, stepMs, from } = await get({ ...ONE_NODE, since });
     assert.deepEqual(clusters[0]?.points, nodes[0]?.points);
     assert.equal(nodes[0]?.points.length, count, since);
@@ -82,7 +82,7 @@ test("a cluster's percentiles cover the checks of all its nodes, even more than 
   }
 });
 
-test("after 100 days, each period has 60 to 180 completed steps and the step in progress", async () => {
+test("after 100 days, each period has 48 to 180 completed steps and the step in progress", async () => {
   const { clock, pass, get } = await measuredClusters();
   for (let leftMs = 100 * DAY_MS; leftMs > 0;) {
     const stepMs = leftMs > DAY_MS ? 120 * MINUTE_MS : MINUTE_MS;
@@ -95,7 +95,7 @@ test("after 100 days, each period has 60 to 180 completed steps and the step in 
   for (const since of ["1h", "24h", "7d", "30d", "90d"])
     counts.push((await get({ ...ONE_NODE, since })).nodes[0]?.points.length);
 
-  assert.deepEqual(counts, [61, 73, 85, 61, 181]);
+  assert.deepEqual(counts, [61, 49, 57, 61, 181]);
 });
 
 test("minutes without a passed or degraded check stay gaps, also where the ring held older points", async () => {

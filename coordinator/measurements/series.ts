@@ -35,8 +35,8 @@ const HISTOGRAM_BYTES = 2 * LATENCY_BUCKETS;
 /** Finest first: 1 hour, 24 hours, 7 days and 90 days. */
 export const RESOLUTIONS = layOut([
   { minutes: 1, steps: 60 },
-  { minutes: 20, steps: 72 },
-  { minutes: 120, steps: 84 },
+  { minutes: 30, steps: 48 },
+  { minutes: 180, steps: 56 },
   { minutes: 720, steps: 180 },
 ]);
 const FINEST = RESOLUTIONS[0] as Resolution;

@@ -35,7 +35,7 @@ test("a restart keeps all points and the steps in progress", async (t) => {
     const request = { cluster: "web", withNodes: true, since };
     assert.deepEqual(await after.get(request), await before.get(request));
   }
-  assert.equal((await after.get({ cluster: "web" })).clusters[0]?.points.length, 7);
+  assert.equal((await after.get({ cluster: "web" })).clusters[0]?.points.length, 5);
   assert.deepEqual([...before.warnings, ...after.warnings], []);
 });
 

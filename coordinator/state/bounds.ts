@@ -38,11 +38,11 @@ export const MAX_REFUSALS = 2_000;
 
 export const AVAILABILITY_RETENTION_MS = 90 * 86_400_000;
 /** The size up to which an availability history is never compacted, in numbers of 8 bytes. A status change is one. */
-export const OWN_AVAILABILITY_SIZE = 128;
+export const OWN_AVAILABILITY_SIZE = 48;
 /** One history may grow to this size while there is shared space left. */
 export const MAX_AVAILABILITY_SIZE = 4_096;
 /** The space that all nodes share beyond their own. All clusters share the same amount. */
-export const SHARED_AVAILABILITY_SIZE = 200_000;
+export const SHARED_AVAILABILITY_SIZE = 100_000;
 export const MAX_DATA_GAPS = 1_000;
 
 /** In characters of JSON. A count alone is not enough, because one record can describe a thousand nodes. */
