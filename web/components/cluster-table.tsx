@@ -1,7 +1,7 @@
 import { availabilityText, periodTitle, StatusBars } from "../charts/status-bars.js";
 import { gridOf, valuesOf } from "../charts/series.js";
 import { Sparkline } from "../charts/sparkline.js";
-import { useMeasurements, useUptime } from "../live/history.js";
+import { useClusterCharts, useClusterSummaries } from "../live/history.js";
 import type { ClusterJson } from "../live/model.js";
 import { nodesOf } from "../live/store.js";
 import { pathTo } from "../route.js";
@@ -9,7 +9,7 @@ import { countsOf } from "../text/counts.js";
 import { latencyText, timeSpan } from "../text/time.js";
 import { Badge } from "./badge.js";
 import type { Tone } from "./badge.js";
-import { DataTable, naturalOrder } from "./table.js";
+import { naturalOrder, Table, useTableView } from "./table.js";
 import type { TableColumn } from "./table.js";
 
 /** Worst first. */
@@ -49,10 +49,10 @@ type ClusterTableProps = {
 
 /** Clusters with their status, availability and latency, worst first. */
 export function ClusterTable({ clusters, hasOutages = false, empty }: ClusterTableProps) {
-  const { data: uptime, problem: uptimeProblem } = useUptime({});
-  const { data: measurements, problem: latencyProblem } = useMeasurements({});
+  const summaries = useClusterSummaries();
+  const uptime = summaries.uptime.data;
   const uptimes = new Map(uptime?.clusters.map((each) => [each.cluster, each]));
-  const latencies = new Map(measurements?.clusters.map((each) => [each.cluster, each]));
+  const latencies = new Map(summaries.measurements.data?.clusters.map((each) => [each.cluster, each]));
   const outageColumns: TableColumn<ClusterJson>[] = [
     {
       title: "Outages",
@@ -86,7 +86,10 @@ export function ClusterTable({ clusters, hasOutages = false, empty }: ClusterTab
     {
       title: periodTitle(),
       kind: "chart",
-      cell: ({ name }) => <StatusBars uptime={uptimes.get(name)} range={uptime} />,
+      cell: ({ name }) => {
+        const range = charts.uptime.data;
+        return <StatusBars uptime={range?.clusters.find(({ cluster }) => cluster === name)} range={range} />;
+      },
     },
     {
       title: "Availability",
@@ -99,8 +102,10 @@ export function ClusterTable({ clusters, hasOutages = false, empty }: ClusterTab
       title: "Check latency p50",
       sortBy: ({ name }) => latencies.get(name)?.latencyP50Ms ?? null,
       cell: ({ name }) => {
-        const { points = [], latencyP50Ms = null } = latencies.get(name) ?? {};
+        const measurements = charts.measurements.data;
         if (measurements === null) return null;
+        const { points = [] } = measurements.clusters.find(({ cluster }) => cluster === name) ?? {};
+        const latencyP50Ms = latencies.get(name)?.latencyP50Ms ?? null;
         const grid = gridOf(measurements);
         return (
           <span class="with-sparkline">
@@ -119,11 +124,17 @@ export function ClusterTable({ clusters, hasOutages = false, empty }: ClusterTab
   const rows = clusters.toSorted(
     (left, right) => severityRank(left) - severityRank(right) || naturalOrder.compare(left.name, right.name),
   );
-  const problem = uptimeProblem || latencyProblem;
+  const view = useTableView(rows, columns);
+  const charts = useClusterCharts(view.rows.map(({ name }) => name));
+  const problem =
+    summaries.uptime.problem ||
+    summaries.measurements.problem ||
+    charts.uptime.problem ||
+    charts.measurements.problem;
   return (
     <>
       {problem !== "" && <p class="load-problem">{problem}</p>}
-      <DataTable label="Clusters" rows={rows} columns={columns} keyOf={({ name }) => name} empty={empty} />
+      <Table label="Clusters" view={view} columns={columns} keyOf={({ name }) => name} empty={empty} />
     </>
   );
 }

@@ -17,6 +17,34 @@ export function useUptime({ cluster = "", addrs = [] }: Selection): Loaded<Uptim
   return useApi(path, { on: [appliedIndex.value], everyMs: REFRESH_MS, subject: period.value });
 }
 
+/** The figures of all clusters, without bars and points. */
+export function useClusterSummaries() {
+  const since = period.value;
+  return {
+    uptime: useApi<UptimeResponseJson>(apiPath("uptime", { since }), {
+      on: [appliedIndex.value],
+      everyMs: REFRESH_MS,
+    }),
+    measurements: useApi<MeasurementsResponseJson>(apiPath("measurements", { since, withoutPoints: true }), {
+      everyMs: REFRESH_MS,
+    }),
+  };
+}
+
+/** The bars and points of a table's visible clusters. The API does not return them for thousands of clusters. */
+export function useClusterCharts(names: readonly string[]) {
+  const query = { clusters: names.toSorted(), since: period.value };
+  const path = (name: string, more = {}): string | null =>
+    names.length === 0 ? null : apiPath(name, { ...query, ...more });
+  return {
+    uptime: useApi<UptimeResponseJson>(path("uptime", { buckets: BARS[period.value] }), {
+      on: [appliedIndex.value],
+      everyMs: REFRESH_MS,
+    }),
+    measurements: useApi<MeasurementsResponseJson>(path("measurements"), { everyMs: REFRESH_MS }),
+  };
+}
+
 export function useMeasurements(
   { cluster = "", addrs = [] }: Selection,
   everyMs = REFRESH_MS,

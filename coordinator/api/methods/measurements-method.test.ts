@@ -46,6 +46,19 @@ test("more than 100 clusters are returned without points", async () => {
   assert.equal(all.clusters[0]?.latencyP50Ms, one.clusters[0]?.points[0]?.latencyP50Ms ?? NaN);
 });
 
+test("listed clusters have points however many exist, and a limited caller gets only its own", async () => {
+  const { configure, pass, get } = await measuredClusters();
+  await configure(Object.fromEntries(Array.from({ length: 101 }, (_, index) => [`c${index}`, 1])));
+  pass(measuredNode("c0", 1), 1);
+
+  const { clusters } = await get({ clusters: ["c0", "c1", "absent"] }, ["c0", "c2"]);
+
+  assert.deepEqual(
+    clusters.map(({ cluster, points }) => [cluster, points.length]),
+    [["c0", 1]],
+  );
+});
+
 test("an invalid request is refused with the field, its value and what would work", async () => {
   const { get } = await measuredClusters();
   const addrs = Array.from({ length: 101 }, () => FIRST.addr);

@@ -22,7 +22,7 @@ import {
 import type { StateView } from "../../state/model.js";
 import { allAddrs } from "../../state/state.js";
 import type { ControlContext, ControlHandlers } from "../context.js";
-import { clusterFilter } from "../rpc/lookup.js";
+import { selectedClusters } from "../rpc/lookup.js";
 
 type Context = Pick<ControlContext, "measurements" | "clock"> & {
   readonly replica: { readonly state: StateView };
@@ -38,10 +38,7 @@ export function measurementsMethod(context: Context): ControlHandlers["getMeasur
   return async (request, { who }) => {
     const { state } = context.replica;
     const lengthMs = parseSince(request.since);
-    const names = Object.keys(state.config.value.clusters)
-      .filter(clusterFilter(state, request.cluster))
-      .filter((name) => who.clusters?.includes(name) ?? true)
-      .sort();
+    const names = selectedClusters(state, request, who.clusters);
     const named = namedAddrs(state, request);
     const nodes = names.flatMap((cluster) =>
       (request.withNodes ? allAddrs(state, cluster) : [...named]).map((addr) => ({ cluster, addr })),

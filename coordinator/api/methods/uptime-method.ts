@@ -16,7 +16,7 @@ import type { StateView } from "../../state/model.js";
 import { allAddrs } from "../../state/state.js";
 import type { ControlContext, ControlHandlers } from "../context.js";
 import { requireFeature } from "../rpc/feature-gate.js";
-import { clusterFilter } from "../rpc/lookup.js";
+import { selectedClusters } from "../rpc/lookup.js";
 import { syncUnlessStale } from "../rpc/read-barrier.js";
 
 const MAX_UPTIME_BUCKETS = 200;
@@ -31,10 +31,7 @@ export function uptimeMethod(context: ControlContext): ControlHandlers["getUptim
     const { state } = replica;
     const nowMs = Math.round(clock.wallMs());
     const period = parsePeriod({ since: request.since || "24h", until: request.until }, nowMs);
-    const matchesCluster = clusterFilter(state, request.cluster);
-    const clusters = Object.keys(state.config.value.clusters)
-      .filter((name) => matchesCluster(name) && (who.clusters?.includes(name) ?? true))
-      .sort();
+    const clusters = selectedClusters(state, request, who.clusters);
     const nodes = selectedNodes(state, clusters, request);
     assertResponseSize(clusters.length + nodes.length, request.buckets);
     const unconfirmed = { fromMs: context.unconfirmedSinceMs?.() ?? nowMs, untilMs: nowMs, term: state.term };
@@ -74,7 +71,7 @@ function assertResponseSize(rows: number, buckets: number): void {
     "INVALID_ARGUMENT",
     `Cannot return ${counted(buckets, "bucket")} for each of ${rows} clusters and nodes: the limit is ${MAX_RESPONSE_BUCKETS} buckets in total`,
     {
-      hint: `Request at most ${counted(Math.floor(MAX_RESPONSE_BUCKETS / rows), "bucket")}, or fewer nodes with cluster and addrs`,
+      hint: `Request at most ${counted(Math.floor(MAX_RESPONSE_BUCKETS / rows), "bucket")}, or fewer rows with clusters or addrs`,
     },
   );
 }

@@ -27,6 +27,19 @@ export function clusterFilter(state: StateView, name: string): (cluster: string)
   return (cluster) => name === "" || cluster === name;
 }
 
+/** The sorted names of the clusters that a request selects and the caller may see. @throws ClusterduckError NOT_FOUND */
+export function selectedClusters(
+  state: StateView,
+  { cluster, clusters }: { readonly cluster: string; readonly clusters: readonly string[] },
+  visible: readonly string[] | null | undefined,
+): string[] {
+  const listed = new Set(clusters);
+  return Object.keys(state.config.value.clusters)
+    .filter(clusterFilter(state, cluster))
+    .filter((name) => (listed.size === 0 || listed.has(name)) && (visible?.includes(name) ?? true))
+    .sort();
+}
+
 /** Validates a node reference and normalizes its address. @throws ClusterduckError INVALID_ARGUMENT */
 export function readNodeRef(node: NodeRef | undefined): NodeRef {
   if (node === undefined || node.cluster === "" || node.addr === "") {

@@ -66,6 +66,13 @@ export declare type GetUptimeRequest = Message<"clusterduck.v1.GetUptimeRequest"
    * @generated from field: bool is_stale = 7;
    */
   isStale: boolean;
+
+  /**
+   * If not empty, only these clusters. Unknown names are omitted.
+   *
+   * @generated from field: repeated string clusters = 8;
+   */
+  clusters: string[];
 };
 
 /**
@@ -243,6 +250,13 @@ export declare type GetMeasurementsRequest = Message<"clusterduck.v1.GetMeasurem
    * @generated from field: bool without_points = 5;
    */
   withoutPoints: boolean;
+
+  /**
+   * If not empty, only these clusters. Unknown names are omitted.
+   *
+   * @generated from field: repeated string clusters = 6;
+   */
+  clusters: string[];
 };
 
 /**
