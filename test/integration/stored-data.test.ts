@@ -22,10 +22,12 @@ import { loadEtcd } from "../support/stored/etcd-dump.js";
 import type { EtcdDump } from "../support/stored/etcd-dump.js";
 import { FIXTURE_LEVELS, extendCertificates, shownAt, unpack } from "../support/stored/fixture.js";
 import {
+  HISTORY_LEVEL,
   LIVE_NODES,
   RECORDED_PORTS,
   connectionFlags,
   hostYaml,
+  nodeAddr,
   serveNode,
   serverLines,
 } from "../support/stored/scenario.js";
@@ -56,8 +58,21 @@ for (const level of FIXTURE_LEVELS) {
   longTest(`a data directory with a snapshot opens (level ${level})`, async (t) => {
     const host = await prepareHost(t, await unpack(t, level, "raft"), raft);
     assert.equal(host.useData("data-stopped").hasSnapshot, true);
+    for (const file of level >= HISTORY_LEVEL ? ["last-contact.json", "measurements.bin"] : [])
+      assert.ok(existsSync(join(host.folder, "data", file)), file);
 
     await assertOpens(host, raft);
+
+    if (level < HISTORY_LEVEL) return;
+    // The node does not respond in this test, so its latency can only come from the file.
+    const rows = async () =>
+      (JSON.parse(await succeed(host, "uptime", "web", "-o", "json")) as { nodes: Record<string, unknown>[] })
+        .nodes;
+    await until(
+      async () =>
+        (await rows()).some(({ addr, latencyP50Ms }) => addr === nodeAddr("dead") && latencyP50Ms !== null),
+      "the saved check latency is loaded",
+    );
   });
 
   longTest(`a backup file is restored (level ${level})`, async (t) => {

@@ -4,6 +4,7 @@ import { setTimeout as delay } from "node:timers/promises";
 import { until } from "../until.js";
 import type { Recorder } from "./recorder.js";
 import {
+  HISTORY_LEVEL,
   LIVE_NODES,
   QUERIES,
   RECORDED_PORTS,
@@ -51,11 +52,14 @@ export async function recordTier(recorder: Recorder, level: number, etcd: string
   dead.close().closeAllConnections();
   await until(async () => (await count("down")) === 1, "a node is down");
   await duckctl(`nodes maintenance web ${nodeAddr("heavy")} --for 2h --yes --reason`, "new kernel");
+  // A restore has no data after the snapshot's last entry, so the compared period ends before the next command.
+  const uptimeQuery = `uptime web --since 1h --until ${new Date().toISOString()}`;
   await duckctl(`nodes disable web ${nodeAddr("broken")} --yes --reason broken`);
   await delay(QUIET_MS);
 
   const answers: Record<string, unknown> = {};
   for (const [query, since] of Object.entries(QUERIES)) if (since <= level) answers[query] = await ask(query);
+  if (level >= HISTORY_LEVEL) answers[uptimeQuery] = await ask(uptimeQuery);
   const { clusterId, nodes } = JSON.parse(
     await recorder.run("duck-agent", "status", "--json", "-c", "clusterduck.yaml"),
   ) as Shown["agent"];

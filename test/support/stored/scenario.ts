@@ -31,6 +31,9 @@ export const QUERIES: Readonly<Record<string, number>> = {
   "audit list": 14,
 };
 
+/** The first fixture level with availability, latency and lag history. */
+export const HISTORY_LEVEL = 18;
+
 /**
  * The replicated configuration. It uses every section that a level knows, so add new sections and types here. The
  * clusters without nodes are only stored: their checks and triggers never run.
@@ -133,7 +136,7 @@ export function connectionFlags(folder: string, { grpc }: Ports): readonly strin
 export type Shown = {
   /** Unix milliseconds. */
   readonly atMs: number;
-  /** The JSON output of each query in `QUERIES`. */
+  /** The JSON output of each query in `QUERIES`, and of `uptime` for a fixed period. */
   readonly answers: Readonly<Record<string, unknown>>;
   /** The `server` lines of the rendered HAProxy configuration. */
   readonly servers: readonly string[];
