@@ -1,3 +1,5 @@
+import { useState } from "preact/hooks";
+
 import type { RunTriggerResponse } from "../../proto/gen/clusterduck/v1/control_pb.js";
 import { duckctlCommand } from "../components/cli-command.js";
 import { OutcomeBadge } from "../components/outcome.js";
@@ -85,9 +87,10 @@ function Plan({ actions, event }: Result) {
 
 function TestDialog({ trigger }: TriggerProps) {
   const name = `${trigger.cluster}/${trigger.id}`;
+  const [result, setResult] = useState<Result | null>(null);
+  if (result !== null) return <TestResult name={name} actions={result.actions} />;
   const run = async (): Promise<null> => {
-    const { actions } = await apiSend<Result>(runPath(trigger), { isTest: true });
-    openDialog(<TestResult name={name} actions={actions} />);
+    setResult(await apiSend<Result>(runPath(trigger), { isTest: true }));
     return null;
   };
   return (
