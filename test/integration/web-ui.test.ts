@@ -184,7 +184,7 @@ longTest(
 
     await press("Remove");
     await dialog.getByRole("button", { name: "Remove", exact: true }).click();
-    await page.getByText("Node not found").first().waitFor();
+    await page.getByRole("heading", { level: 1, name: "web", exact: true }).waitFor();
 
     await page.getByRole("link", { name: "Coordinators", exact: true }).click();
     await page.getByText("Log of coordinator").click();
