@@ -24,7 +24,7 @@ export function createEnvoyApplier(options: ApplierOptions): Applier {
       asRendered: (text) => text,
       withServers: withEndpoints,
       validate: createEnvoyValidator(target.program, validateTimeoutOf(target)),
-      endpoints: endpointsOf,
+      endpoints: listenerEndpointsOf,
       // Envoy's counters are not reset by an update, so they cannot show the effect of one.
       traffic: null,
     },
@@ -43,9 +43,9 @@ export function createEnvoyApplier(options: ApplierOptions): Applier {
   };
 }
 
-/** Extracts the listen addresses from the listener names, which have the form CLUSTER@HOST:PORT. */
-function endpointsOf(text: string): readonly Endpoint[] {
-  return [...text.matchAll(/"name": "[^"@]+@([^"/]+):(\d+)"/g)].map(([, host = "", port]) => ({
+/** Extracts the listen addresses from the listener names: CLUSTER@HOST:PORT or FRONTEND@routes@HOST:PORT. */
+export function listenerEndpointsOf(text: string): readonly Endpoint[] {
+  return [...text.matchAll(/"name": "[^"/]+@([^"/@]+):(\d+)"/g)].map(([, host = "", port]) => ({
     host,
     port: Number(port),
   }));

@@ -41,8 +41,9 @@ export function createFileXds(options: {
   } | null> {
     const text = await readOrNull(rendered);
     if (text === null) return null;
+    const currentClusters = await readOrNull(join(xdsFolderOf(path), "clusters.json"));
     try {
-      return { text, steps: toXdsFiles(text, options), admin: adminAddressOf(text) };
+      return { text, steps: toXdsFiles(text, options, currentClusters), admin: adminAddressOf(text) };
     } catch {
       return null;
     }

@@ -4,6 +4,7 @@ import { test } from "node:test";
 import { envoyConfig } from "../../test/support/envoy-golden.js";
 import { clusterSlice, nodeSlice, viewOf } from "../../test/support/haproxy-views.js";
 import { renderEnvoy } from "../../coordinator/render/envoy/render.js";
+import { listenerEndpointsOf } from "./applier.js";
 import { toXdsFiles, withEndpoints } from "./xds-files.js";
 
 const place = { path: "/etc/envoy/envoy.yaml", balancer: "edge" };
@@ -35,6 +36,39 @@ test("withEndpoints replaces the endpoints of an earlier rendering and keeps the
 
   assert.equal(text, renderWith("out"));
 });
+
+test("routes are written after a new cluster, and before a cluster is removed", () => {
+  const orderOf = (from: readonly string[], to: readonly string[]): readonly string[] => {
+    const current = toXdsFiles(renderRoutesTo(from), place)
+      .flat()
+      .find(({ path }) => path.endsWith("/clusters.json"));
+    return toXdsFiles(renderRoutesTo(to), place, current?.text)
+      .map((step) =>
+        step.flatMap(({ path }) => /\/(routes|clusters|listeners)\b/.exec(path)?.[1] ?? []).join(),
+      )
+      .filter((step) => step !== "");
+  };
+
+  assert.deepEqual(orderOf(["shop"], ["shop", "api"]), ["clusters", "routes", "listeners"]);
+  assert.deepEqual(orderOf(["shop", "api"], ["shop"]), ["routes", "clusters", "listeners"]);
+});
+
+test("the address of a listener is found, with and without routes", () => {
+  assert.deepEqual(listenerEndpointsOf(renderWith("in")), [{ host: "0.0.0.0", port: 443 }]);
+  assert.deepEqual(listenerEndpointsOf(renderRoutesTo(["shop"])), [
+    { host: "127.0.0.1", port: 80 },
+    { host: "::1", port: 81 },
+  ]);
+});
+
+function renderRoutesTo(clusters: readonly string[]): string {
+  const routes = clusters.map((cluster) => ({ path: `/${cluster}`, cluster }));
+  const frontends = { edge: { bind: ["127.0.0.1:80", "[::1]:81"], options: [], routes } };
+  const slices = clusters.map((name) => clusterSlice([nodeSlice("10.0.0.1:80")], { name }));
+  const rendering = renderEnvoy(viewOf(envoyConfig({ deliver: "local", clusters, frontends }), slices));
+  assert.equal(rendering.kind, "rendered");
+  return rendering.files[0]?.text ?? "";
+}
 
 function renderWith(place: "in" | "out", changes: Parameters<typeof envoyConfig>[0] = {}): string {
   const rendering = renderEnvoy(

@@ -20,11 +20,13 @@ export function xdsFolderOf(path: string): string {
  * Splits a rendering into the files of file-based xDS. The bootstrap file `path` references the CDS and LDS files,
  * which reference the rest. Each cluster has its own EDS file, so a node change replaces one small file and Envoy keeps
  * the cluster's connections. Pure.
+ * @param currentClusters The text of the CDS file that Envoy has, if any.
  * @returns Groups in write order: a file must exist before it is referenced.
  */
 export function toXdsFiles(
   text: string,
   { path, balancer }: { path: string; balancer: string },
+  currentClusters: string | null = null,
 ): readonly (readonly XdsFile[])[] {
   const pathOf = (file: string): string => `${xdsFolderOf(path)}/${file}.json`;
   const sourceOf = (file: string): JsonObject => ({
@@ -56,13 +58,18 @@ export function toXdsFiles(
     ...(admin === undefined ? {} : { admin: { address: admin } }),
     dynamic_resources: { cds_config: sourceOf("clusters"), lds_config: sourceOf("listeners") },
   };
+  // A route to a missing cluster returns 503. So routes follow a new cluster, but precede the removal of one.
+  const routeFiles = routes.map((each) => toFile("routes", fileNameOf("routes", each["name"]), [each]));
+  const clusterFiles = [toFile("clusters", "clusters", clusters)];
+  const isAddingCluster = clusters.some(
+    ({ name }) => currentClusters?.includes(`"name": ${JSON.stringify(name)}`) !== true,
+  );
   return [
     [
       ...endpoints.map((each) => toFile("endpoints", fileNameOf("endpoints", each["cluster_name"]), [each])),
-      ...routes.map((each) => toFile("routes", fileNameOf("routes", each["name"]), [each])),
       ...secrets.map((each) => toFile("secrets", fileNameOf("secrets", each["name"]), [each])),
     ],
-    [toFile("clusters", "clusters", clusters)],
+    ...(isAddingCluster ? [clusterFiles, routeFiles] : [routeFiles, clusterFiles]),
     [toFile("listeners", "listeners", listeners)],
     [{ path, text: formatEnvoyJson(bootstrap), version: "" }],
   ];
