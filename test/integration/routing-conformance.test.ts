@@ -169,6 +169,17 @@ for (const program of PROXY_PROGRAMS) {
       );
     });
 
+    await t.test("never lets a fragment hide a path from its route", async () => {
+      const response = await sendRaw(
+        strict,
+        "GET /api#x HTTP/1.1",
+        "Host: shop.example.com",
+        "Connection: close",
+      );
+
+      assert.equal(responderOf(response), program === "nginx" ? "api" : "400");
+    });
+
     await t.test("does not route by SNI when a request has no host", async () => {
       const socket = connectTls({
         host: "127.0.0.1",

@@ -33,7 +33,7 @@ export function routeMap({ variable, routes, targets }: NginxRouting): readonly 
 
 function patternOf({ host, path }: RouteRow): string {
   const name = host.startsWith("*") ? `[^ ]+${regexLiteral(host.slice(1))}` : regexLiteral(host);
-  return `^${host === "" ? "[^ ]*" : name} ${path === "" ? "" : `${regexLiteral(path)}(?:[/?]|$)`}`;
+  return `^${host === "" ? "[^ ]*" : name} ${path === "" ? "" : `${regexLiteral(path)}(?:[/?#]|$)`}`;
 }
 
 function locationName(index: number): string {
