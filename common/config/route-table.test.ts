@@ -96,7 +96,10 @@ test("bad hosts and paths are refused with their place and what would work", () 
 });
 
 test("conflicting routes, unsuitable clusters and contradictory settings are refused", () => {
-  const many = Array.from({ length: 26 }, (_, index) => `/${index}.pem`).join();
+  const many = Array.from(
+    { length: 26 },
+    (_, index) => `{file: /${index}.pem, hosts: h${index}.test}`,
+  ).join();
   const refusals: readonly (readonly [string, RegExp, string?])[] = [
     [
       withRoutes(`${SHOP}, {host: A.test., path: /, cluster: api}`),
@@ -123,11 +126,6 @@ test("conflicting routes, unsuitable clusters and contradictory settings are ref
       withRoutes(SHOP, "certificates: [{file: /a, hosts: a.test}, {file: /b, hosts: A.test}]"),
       /lists a.test again/,
     ],
-    [
-      withRoutes(SHOP, "certificates: [/a.pem, /b.pem]"),
-      /needs hosts for each certificate/,
-      "type: nginx, mode: file",
-    ],
     [withRoutes(SHOP, `certificates: [${many}]`), /has 26 entries/],
     [
       `edge: {bind: ":443 ssl crt /a", routes: [${SHOP}], certificates: [/b]}`,
@@ -141,6 +139,16 @@ test("conflicting routes, unsuitable clusters and contradictory settings are ref
   ];
   for (const [frontends, expected, settings] of refusals)
     assert.throws(() => parse(frontends, settings), expected, frontends);
+});
+
+test("several certificates need hosts, whatever the proxy", () => {
+  const frontend = withRoutes(SHOP, "certificates: [{file: /a.pem, hosts: a.test}, /b.pem]");
+  for (const type of ["haproxy", "nginx", "envoy"])
+    assert.throws(
+      () => parse(frontend, `type: ${type}, mode: file`),
+      /certificates\[1\]: needs hosts, .* use \{ file: \/b.pem, hosts: \[NAME\] \}/,
+      type,
+    );
 });
 
 test("a frontend with routes shares its address with no other frontend", () => {

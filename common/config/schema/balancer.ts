@@ -305,20 +305,13 @@ function checkBalancer(value: BalancerInput, context: z.RefinementCtx): void {
     for (const [key, frontend] of Object.entries(value.frontends)) {
       checkBinds(["frontends", key, "bind"], effectiveBindsOf(frontend), report);
       checkDirectives(["frontends", key, "options"], frontend.options);
-      const { certificates = [] } = frontend;
-      const unnamed = certificates.find(({ hosts = [] }) => hosts.length === 0);
-      if (value.type === "nginx" && certificates.length > 1 && unnamed !== undefined)
-        report(
-          ["frontends", key, "certificates"],
-          `needs hosts for each certificate, because nginx does not read the names from the files: use { file: ${unnamed.file}, hosts: [NAME] }`,
-        );
     }
   }
   for (const [key, { certificates = [] }] of value.type === "haproxy" ? Object.entries(value.frontends) : [])
     if (certificates.length > HAPROXY_CERTIFICATES_MAX)
       report(
         ["frontends", key, "certificates"],
-        `has ${certificates.length} entries, but an HAProxy bind line fits ${HAPROXY_CERTIFICATES_MAX}: put the others into a directory, and list that`,
+        `has ${certificates.length} entries, but an HAProxy bind line fits ${HAPROXY_CERTIFICATES_MAX}: use certificates with several names, or list a directory of certificates as one entry`,
       );
   if (mode === "ads") {
     for (const key of [...hostKeysOf(value), ...DELIVERY_KEYS.filter((each) => value[each] !== undefined)])

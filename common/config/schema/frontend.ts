@@ -66,7 +66,9 @@ const certificate = z.union(
     certificateFile.transform((file) => ({ file, hosts: undefined })),
     z.strictObject({
       file: certificateFile,
-      hosts: oneOrMore(host).optional().describe("The names in the certificate. Only nginx needs them"),
+      hosts: oneOrMore(host)
+        .optional()
+        .describe("The names in the certificate. Required if there are several certificates"),
     }),
   ],
   { error: "expected the path of a PEM file, or a mapping with file and hosts" },
@@ -146,6 +148,12 @@ export const frontendSchema = frontendShape.superRefine((value, context) => {
   for (const [index, { file, hosts = [] }] of certificates.entries()) {
     if (files.has(file)) report(["certificates", index], `lists ${file} again: remove it`);
     files.add(file);
+    // nginx cannot read the names from the files. Requiring them everywhere keeps a frontend valid for every proxy.
+    if (certificates.length > 1 && hosts.length === 0)
+      report(
+        ["certificates", index],
+        `needs hosts, because there are several certificates: use { file: ${file}, hosts: [NAME] } with the names in that certificate`,
+      );
     for (const name of hosts.map(normalHost)) {
       if (names.has(name))
         report(["certificates", index, "hosts"], `lists ${name} again: give each host one certificate`);
