@@ -38,6 +38,7 @@ const COORDINATOR_LAYERS = [
   "coordinator/deliver",
   "coordinator/triggers",
   "coordinator/failover",
+  "coordinator/restart",
   "coordinator/readiness",
   "coordinator/measurements",
   "coordinator/sentinel",
