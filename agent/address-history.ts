@@ -1,8 +1,12 @@
+import { networkInterfaces } from "node:os";
 import { isDeepStrictEqual } from "node:util";
+import { tryOr } from "../common/errors.js";
 import { localAddresses } from "../common/net/host-identity.js";
 
 /** Temporary IPv6 addresses change daily, so only the newest former addresses are kept. */
 const FORMER_MAX = 64;
+/** The names that Docker and Podman give to the interfaces of their bridge networks. */
+const CONTAINER_BRIDGE = /^(docker0|br-[0-9a-f]{12}|(cni-)?podman\d+)$/;
 
 /** The host's IP addresses. They are stored, because a host often gets a new address while the agent is stopped. */
 export type AddressHistory = {
@@ -26,4 +30,11 @@ export function withLocalAddresses(history: AddressHistory): AddressHistory {
     // Reading them needs a free file descriptor. The next poll tries again.
     return history;
   }
+}
+
+/** The host's addresses on the bridge networks of containers. Empty if they cannot be read. */
+export function containerBridgeAddresses(): readonly string[] {
+  return Object.entries(tryOr(networkInterfaces, {})).flatMap(([name, entries = []]) =>
+    CONTAINER_BRIDGE.test(name) ? entries.map(({ address }) => address) : [],
+  );
 }

@@ -1,5 +1,4 @@
 import { join } from "node:path";
-import { isDeepStrictEqual } from "node:util";
 import type { Schedule, ScheduledNode } from "../checks/schedule.js";
 import type { AgentConfig } from "../common/config/model.js";
 import { ClusterduckError } from "../common/errors.js";
@@ -8,7 +7,7 @@ import type { ObservationReport } from "../common/model/observation.js";
 import { COMMIT, VERSION } from "../common/version.js";
 import type { Welcome } from "../proto/gen/clusterduck/v1/agent_pb.js";
 import type { SentinelTier } from "../sentinel/records.js";
-import { withLocalAddresses } from "./address-history.js";
+import { containerBridgeAddresses, withLocalAddresses } from "./address-history.js";
 import type { AddressHistory } from "./address-history.js";
 import { isSameAssignment, mergeAssignments } from "./stream/assignments.js";
 import { reloadActionFor } from "./config-change.js";
@@ -23,7 +22,7 @@ import type { LocalVerdict } from "./proxies/local-verdict.js";
 import type { AgentDeps } from "./dependencies.js";
 import { HostServers } from "./servers/host-servers.js";
 import { PoolServers } from "./servers/pool-servers.js";
-import { buildDeclaration } from "./sources/declaration.js";
+import { buildDeclaration, isSameDeclaration } from "./sources/declaration.js";
 import type { NodeDeclaration } from "./sources/declaration.js";
 import { NodeSources } from "./sources/node-sources.js";
 import { reportProcesses } from "./sources/process-reports.js";
@@ -296,7 +295,7 @@ export class Agent {
   #updateDeclaration(): void {
     const before = this.#declaration;
     this.#declaration = this.#buildDeclaration();
-    if (isDeepStrictEqual(before, this.#declaration)) return;
+    if (isSameDeclaration(before, this.#declaration)) return;
     for (const stream of this.#coordinators.streams()) stream.redeclare();
   }
 
@@ -304,11 +303,23 @@ export class Agent {
     return this.#nodes.find(({ node }) => nodeKey(node) === key) ?? null;
   }
 
-  /** Polls the addresses, because a stream over another interface or a local socket survives their change. */
+  /**
+   * Polls the addresses, because a stream over another interface or a local socket survives their change. Bridges come
+   * and go whenever containers are deployed, so with a `docker` source their addresses wait for the next hello.
+   */
   async #watchAddresses(signal: AbortSignal): Promise<void> {
+    let bridges = containerBridgeAddresses();
     while (!signal.aborted) {
       await this.#options.clock.sleep(ADDRESS_POLL_MS, signal);
-      if (!signal.aborted && this.#updateAddresses()) this.#coordinators.resendHello();
+      const before = this.#addresses.current;
+      if (signal.aborted || !this.#updateAddresses()) continue;
+      const earlierBridges = bridges;
+      bridges = containerBridgeAddresses();
+      const hasContainers = this.#config.sources.some(({ type }) => type === "docker");
+      const ignored = new Set(hasContainers ? [...earlierBridges, ...bridges] : []);
+      const relevant = (addresses: readonly string[]): string =>
+        addresses.filter((address) => !ignored.has(address)).join();
+      if (relevant(before) !== relevant(this.#addresses.current)) this.#coordinators.resendHello();
     }
   }
 

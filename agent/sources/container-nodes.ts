@@ -10,6 +10,7 @@ import { containerAddress } from "./container-address.js";
 import type { ContainerDetails } from "./docker-api.js";
 import { attributesFromLabels, labelsUnder, parseLabel } from "./labels.js";
 import type { LabelValues } from "./labels.js";
+import { withoutProcessState } from "./source.js";
 import type { ListedNode, NodeListing } from "./source.js";
 
 export const CLUSTER_LABEL = "clusterduck.cluster";
@@ -58,9 +59,9 @@ export function containerNodes(
       if (details instanceof ClusterduckError) {
         const message = `${subject} cannot be inspected: ${details.message}`;
         problems.push({ cluster, message, hint: "Check the daemon's log" });
-        if (before === undefined) return [];
-        const { isRunning: _, ...node } = before;
-        return [{ node, isLive: false, startedMs: 0 }];
+        return before === undefined
+          ? []
+          : [{ node: withoutProcessState(before), isLive: false, startedMs: 0 }];
       }
       try {
         const candidate = candidateOf(container, details, ownHost.address, before);

@@ -1,10 +1,12 @@
 /** Combines the nodes of the agent's file, its supervised servers and its sources into one declaration. Pure. */
+import { isDeepStrictEqual } from "node:util";
 import type { AgentConfig } from "../../common/config/model.js";
 import { nodeKey } from "../../common/model/node.js";
 import { DECLARATION_LIMITS } from "../../common/model/source-problem.js";
 import type { SourceProblem } from "../../common/model/source-problem.js";
 import { counted } from "../../common/text/plural.js";
 import { truncate } from "../../common/text/truncate.js";
+import { withoutProcessState } from "./source.js";
 import type { ListedNode, NodeListing } from "./source.js";
 
 /** What a source contributes. `nodes` is null if it has never responded. */
@@ -64,6 +66,15 @@ export function buildDeclaration(
     problems: limited(problems),
     isPartial: sources.some((source) => source.nodes === null),
   };
+}
+
+/** Ignores whether processes run. Coordinators learn that from reports, so a crash needs no new declaration. */
+export function isSameDeclaration(left: NodeDeclaration, right: NodeDeclaration): boolean {
+  const sent = (each: NodeDeclaration): NodeDeclaration => ({
+    ...each,
+    nodes: each.nodes.map(withoutProcessState),
+  });
+  return isDeepStrictEqual(sent(left), sent(right));
 }
 
 /** Problems of whole sources come first, and those that may not apply come last. */

@@ -14,6 +14,7 @@ import { watchContainers } from "./docker.js";
 import { watchTargetFile } from "./file.js";
 import { readSavedLists, writeSavedLists } from "./saved-lists.js";
 import type { SavedLists } from "./saved-lists.js";
+import { withoutProcessState } from "./source.js";
 import type { ListedNode, SourceContext, WatchSource } from "./source.js";
 
 export type NodeSourcesOptions = Pick<SourceContext, "coordinators"> & {
@@ -115,6 +116,7 @@ export class NodeSources {
 
   #fail(source: RunningSource, thrown: unknown): void {
     const { listing } = source;
+    // Whether a process runs is known only while its source responds.
     const nodes = listing.nodes?.map(withoutProcessState) ?? null;
     this.#update(source, { ...listing, nodes, problems: [failureOf(listing, thrown)] });
   }
@@ -156,11 +158,6 @@ export class NodeSources {
 function watcherOf(config: SourceConfig): WatchSource {
   return (context) =>
     config.type === "docker" ? watchContainers(config, context) : watchTargetFile(config, context);
-}
-
-/** Whether a process runs is known only while its source responds. */
-function withoutProcessState({ cluster, addr, attributes }: ListedNode): ListedNode {
-  return { cluster, addr, attributes };
 }
 
 function failureOf({ name, nodes }: SourceListing, thrown: unknown): SourceProblem {

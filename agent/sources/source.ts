@@ -9,6 +9,10 @@ export type ListedNode = NodeRef & {
   readonly isRunning?: boolean;
 };
 
+export function withoutProcessState({ cluster, addr, attributes }: ListedNode): ListedNode {
+  return { cluster, addr, attributes };
+}
+
 /** A source's complete list of nodes, and the problems of the entries that it left out. */
 export type NodeListing = {
   readonly nodes: readonly ListedNode[];
@@ -26,7 +30,7 @@ export type SourceContext = {
 };
 
 /**
- * The interface of a node source. Yields a listing at the start and whenever it may have changed, until the signal aborts. A source throws if it cannot
- * get the complete list. Its last list then stays in effect, and it is started again.
+ * A node source. It yields a listing at the start and whenever the listing may have changed, until the signal aborts.
+ * It throws if it cannot get the complete list. Its last list then stays in effect, and it is started again.
  */
 export type WatchSource = (context: SourceContext) => AsyncIterable<NodeListing>;
