@@ -32,8 +32,8 @@ type AgentAdmissionOptions = {
 
 /** When this many refused agents are remembered, the list is cleared and their refusals are logged again. */
 const FOREIGN_AGENTS_MAX = 1_000;
-/** An agent reconnects whenever its servers change. This limit keeps one agent from using up the fleet's rate limit. */
-const PER_AGENT_RATE = { perSecond: 10, burst: 50 };
+/** Limits an agent's hellos, and separately its declarations, so that one agent cannot flood the fleet or the log. */
+export const PER_AGENT_RATE = { perSecond: 10, burst: 50 };
 const PER_AGENT_WAIT_MAX_MS = 1_000;
 
 /** Admits new agent streams: validates the hello message and rate-limits connections. */

@@ -1,4 +1,5 @@
 /** The inbound half of an agent's stream: decodes its messages and passes them to the fleet's listeners. */
+import { TokenBucket } from "../../common/async/rate-limit.js";
 import type { Clock } from "../../common/async/clock.js";
 import { ClusterduckError, messageOf } from "../../common/errors.js";
 import type { Logger } from "../../common/logging/logger.js";
@@ -8,6 +9,7 @@ import { decodeLeaseRequest } from "../../common/wire/lease.js";
 import { invalidMessage } from "../../common/wire/values.js";
 import type { ConnectRequest } from "../../proto/gen/clusterduck/v1/agent_pb.js";
 import { decodeRunEnd } from "../../triggers/order.js";
+import { PER_AGENT_RATE } from "./agent-admission.js";
 import type { AgentConnection } from "./agent-connection.js";
 import { decodeDeclaration } from "./agent-hello.js";
 import type { AgentDeclaration } from "./agent-hello.js";
@@ -32,9 +34,15 @@ export async function readAgentMessages(
   requests: AsyncIterator<ConnectRequest>,
   options: ReaderOptions,
 ): Promise<void> {
+  const { clock } = options;
+  const declarations = new TokenBucket(PER_AGENT_RATE);
   try {
     for (;;) {
       const next = await requests.next();
+      if (next.done !== true && next.value.message.case === "declaration") {
+        const waitMs = declarations.reserve(clock.monotonicMs(), Infinity) ?? 0;
+        if (waitMs > 0) await clock.sleep(waitMs, connection.ended);
+      }
       if (connection.ended.aborted) return;
       if (next.done === true) throw new ClusterduckError("STOPPING", "the agent stopped");
       handleMessage(agent, next.value, options);

@@ -77,3 +77,18 @@ test("a partial declaration keeps the nodes from before it, and withdraws only i
   declarations.declare(A1, { nodes: [] });
   assert.deepEqual(await addrs(), []);
 });
+
+test("a new leader does not commit the outdated declaration of an agent that is not connected to it", async () => {
+  const { replica, apply, declarations, addrs } = await setUp();
+  await apply("clusters: {web: {type: http}}");
+  declarations.declare(A1, { nodes: [NODE] });
+  await addrs();
+  const replacement = { ...NODE, addr: "10.0.0.2:80" };
+  await replica.propose({ type: "declareNodes", agentId: "a1", nodes: [replacement] }, "agent:a1");
+
+  declarations.commitConnected([{ id: "a1", isConnected: false }]);
+  assert.deepEqual(await addrs(), ["web/10.0.0.2:80"]);
+
+  declarations.commitConnected([{ id: "a1", isConnected: true }]);
+  assert.deepEqual(await addrs(), ["web/10.0.0.1:80"]);
+});

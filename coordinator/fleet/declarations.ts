@@ -77,9 +77,12 @@ export class Declarations {
     void this.#commit(agent.id);
   }
 
-  /** Commits every agent's latest declaration. Call this when the coordinator becomes the leader. */
-  commitAll(): void {
-    for (const agentId of this.#latest.keys()) void this.#commit(agentId);
+  /**
+   * Commits the declarations of the connected agents. Call this when the coordinator becomes the leader. An agent that
+   * is not connected here may have declared other nodes to the previous leader.
+   */
+  commitConnected(sessions: readonly { readonly id: string; readonly isConnected: boolean }[]): void {
+    for (const { id, isConnected } of sessions) if (isConnected) void this.#commit(id);
   }
 
   /** The agent's declared nodes that are not accepted yet. Each is added as soon as its obstacle is gone. */

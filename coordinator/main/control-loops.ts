@@ -176,7 +176,7 @@ export function startControlLoops(parts: ControlLoopOptions, closers: Closers): 
       triggers.wake();
       agentRuns.wake();
       void alerts.resend();
-      declarations.commitAll();
+      declarations.commitConnected(fleet.sessions());
     }),
   );
   return {
