@@ -25,6 +25,7 @@ import {
   HISTORY_LEVEL,
   LIVE_NODES,
   RECORDED_PORTS,
+  SOURCE_LEVEL,
   connectionFlags,
   hostYaml,
   nodeAddr,
@@ -38,13 +39,17 @@ for (const level of FIXTURE_LEVELS) {
   const { raft, etcd } = shownAt(level);
 
   test(`an agent's state, TLS files and a data directory with only a log open (level ${level})`, async (t) => {
-    const host = await prepareHost(t, await unpack(t, level, "raft"), raft);
+    const host = await prepareHost(t, level, await unpack(t, level, "raft"), raft);
     assert.equal(host.useData("data-log").hasSnapshot, false);
     const status = () => readStatus(join(host.folder, "agent"));
 
     await host.run("duck-agent").event(({ event }) => event === "agent.started");
-    const { clusterId, nodes } = await status();
+    const { clusterId, nodes, sources = [] } = await status();
     assert.deepEqual({ clusterId, nodes }, raft.agent);
+    assert.deepEqual(
+      sources.map((source) => source.nodes),
+      level >= SOURCE_LEVEL ? [1] : [],
+    );
 
     const { events } = await assertOpens(host, raft);
     const raised = events.filter(({ event }) => event === "tier.feature_level");
@@ -56,7 +61,7 @@ for (const level of FIXTURE_LEVELS) {
   });
 
   longTest(`a data directory with a snapshot opens (level ${level})`, async (t) => {
-    const host = await prepareHost(t, await unpack(t, level, "raft"), raft);
+    const host = await prepareHost(t, level, await unpack(t, level, "raft"), raft);
     assert.equal(host.useData("data-stopped").hasSnapshot, true);
     for (const file of level >= HISTORY_LEVEL ? ["last-contact.json", "measurements.bin"] : [])
       assert.ok(existsSync(join(host.folder, "data", file)), file);
@@ -76,7 +81,7 @@ for (const level of FIXTURE_LEVELS) {
   });
 
   longTest(`a backup file is restored (level ${level})`, async (t) => {
-    const host = await prepareHost(t, await unpack(t, level, "raft"), raft);
+    const host = await prepareHost(t, level, await unpack(t, level, "raft"), raft);
 
     const restore = host.run("duck-coordinator", "snapshot", "restore", "backup.snap");
     assert.equal(await restore.ended, 0, restore.text());
@@ -91,7 +96,7 @@ for (const level of FIXTURE_LEVELS) {
     const store = await EtcdTier.start({ size: 1 });
     atEnd(t, () => store.close());
     const [endpoint = ""] = store.endpoints;
-    const host = await prepareHost(t, await unpack(t, level, "etcd"), etcd, endpoint);
+    const host = await prepareHost(t, level, await unpack(t, level, "etcd"), etcd, endpoint);
     host.useData("data-stopped");
 
     await loadEtcd(endpoint, JSON.parse(readFileSync(join(host.folder, "keys.json"), "utf8")) as EtcdDump);
@@ -138,6 +143,7 @@ async function assertOpens(host: Host, shown: Shown): Promise<RunningProgram> {
 /** Recreates the recorded host: its services respond, and its clock continues from the end of the recording. */
 async function prepareHost(
   t: TestContext,
+  level: number,
   folder: string,
   shown: Shown,
   etcd: string | null = null,
@@ -145,7 +151,7 @@ async function prepareHost(
   const [grpc = 0, raft = 0] = await freePorts(2);
   const ports = { grpc, raft };
   const clusters = readFileSync(join(folder, "clusters.yaml"), "utf8");
-  writeFileSync(join(folder, "clusterduck.yaml"), clusters + hostYaml(ports, etcd));
+  writeFileSync(join(folder, "clusterduck.yaml"), clusters + hostYaml(level, ports, etcd));
   // The agent remembers its coordinator's port, which another program on this machine may have.
   const assignment = join(folder, "agent", "assignment.json");
   writeFileSync(

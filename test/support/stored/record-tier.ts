@@ -37,7 +37,14 @@ export async function recordTier(recorder: Recorder, level: number, etcd: string
   await recorder.run("duckctl", ..."tls init --dir tls --cluster prod --name c1 --host 127.0.0.1".split(" "));
   recorder.write("clusters.yaml", clustersYaml(level, "roundrobin"));
   recorder.write("applied.yaml", clustersYaml(level, "leastconn"));
-  recorder.write("clusterduck.yaml", clustersYaml(level, "roundrobin") + hostYaml(RECORDED_PORTS, etcd));
+  recorder.write(
+    "clusterduck.yaml",
+    clustersYaml(level, "roundrobin") + hostYaml(level, RECORDED_PORTS, etcd),
+  );
+  recorder.write(
+    "targets.json",
+    JSON.stringify([{ targets: [nodeAddr("declared")], labels: { clusterduck_rack: "r1" } }]),
+  );
   await recorder.start("duck-coordinator");
   await until(async () => (await duckctl("clusters list")).includes("web"), "the configuration is loaded");
   await recorder.start("duck-agent");

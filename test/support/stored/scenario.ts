@@ -117,8 +117,15 @@ export type Ports = { readonly grpc: number; readonly raft: number };
 /** The ports in a fixture. Fixtures are recorded in a private network namespace. */
 export const RECORDED_PORTS: Ports = { grpc: 7400, raft: 9910 };
 
+/** The first level whose agent reads its node from `targets.json`. A fixture has only the agent's saved list. */
+export const SOURCE_LEVEL = 18;
+
 /** The sections of the configuration that belong to one host. @param etcd An endpoint, or null for the built-in log. */
-export function hostYaml({ grpc, raft }: Ports, etcd: string | null): string {
+export function hostYaml(level: number, { grpc, raft }: Ports, etcd: string | null): string {
+  const nodes =
+    level >= SOURCE_LEVEL
+      ? `sources: [{ type: file, path: ${HERE}/targets.json, cluster: app }]`
+      : `nodes: [{ cluster: app, addr: "${nodeAddr("declared")}", rack: r1 }]`;
   const tls = (role: string): string =>
     `{ ca: tls/ca.crt, cert: tls/${role}-c1.crt, key: tls/${role}-c1.key }`;
   const store = etcd === null ? "" : `, store: { etcd: { endpoints: ["${etcd}"] } }`;
@@ -129,7 +136,7 @@ agent:
   coordinators: ["127.0.0.1:${grpc}"]
   state_dir: agent
   tls: ${tls("agent")}
-  nodes: [{ cluster: app, addr: "${nodeAddr("declared")}", rack: r1 }]
+  ${nodes}
 `;
 }
 
