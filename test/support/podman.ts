@@ -1,25 +1,90 @@
 /** A real Podman with its own storage and API socket. Its containers use the host's network and need no image. */
-import { execFile, spawn } from "node:child_process";
+import { execFile, spawn, spawnSync } from "node:child_process";
 import { once } from "node:events";
-import { existsSync, mkdirSync, writeFileSync } from "node:fs";
+import { existsSync, mkdirSync, mkdtempSync, readFileSync, writeFileSync } from "node:fs";
+import { get } from "node:http";
+import type { RequestOptions } from "node:http";
+import { rm } from "node:fs/promises";
+import { tmpdir } from "node:os";
 import { delimiter, dirname, join } from "node:path";
 import type { TestContext } from "node:test";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
 import { messageOf } from "../../common/errors.js";
-import { atEnd, temporaryFolder } from "./at-end.js";
+import { atEnd } from "./at-end.js";
+import { freePort } from "./free-port.js";
+import { until } from "./until.js";
 
 /** The path where scripts/prepare.mjs installs Podman. */
 const CACHED = fileURLToPath(new URL("../../node_modules/.cache/podman/bin", import.meta.url));
 const SERVER = fileURLToPath(new URL("../../examples/first-run/web-server.mjs", import.meta.url));
 
-/** Returns the reason to skip the test if Podman cannot run a container here. */
-export async function startPodman(t: TestContext) {
-  if (process.getuid?.() !== 0) return "Podman needs root here";
+const TIMEOUT_MS = 45_000;
+
+/** Podman itself failed or hung. That depends on the machine's kernel and sandbox, and not on clusterduck. */
+class PodmanFailure extends Error {}
+
+type Podman = ReturnType<typeof createPodman>;
+
+/** Runs `body`, or skips the test with the reason if Podman does not work on this machine. */
+export async function withPodman(t: TestContext, body: (engine: Podman) => Promise<void>): Promise<void> {
+  if (process.getuid?.() !== 0) return t.skip("Podman needs root here");
   const PATH = `${CACHED}${delimiter}${process.env["PATH"]}`;
   const bin = PATH.split(delimiter).find((each) => existsSync(join(each, "podman")));
-  if (bin === undefined) return "Podman is not installed: put micromamba on the PATH and run npm test";
-  const folder = await temporaryFolder(t);
+  if (bin === undefined)
+    return t.skip("Podman is not installed: put micromamba on the PATH and run npm test");
+  const engine = createPodman(t, bin, PATH);
+  try {
+    await probe(engine).catch(failed);
+    await body(engine);
+  } catch (thrown) {
+    if (!(thrown instanceof PodmanFailure)) throw thrown;
+    t.skip(`Podman does not work here: ${thrown.message.replaceAll(/\s+/g, " ")}`);
+  }
+}
+
+function failed(cause: unknown): never {
+  throw new PodmanFailure(messageOf(cause), { cause });
+}
+
+/** Checks, without clusterduck, that a container's server responds and that the API service describes the container. */
+async function probe({ podman, runServer, serve, socket }: Podman): Promise<void> {
+  const port = await freePort();
+  await runServer("probe", port);
+  const stopService = serve();
+  const responds = (target: RequestOptions): Promise<boolean> =>
+    new Promise((resolve) => {
+      const options = { ...target, agent: false, signal: AbortSignal.timeout(5_000) };
+      get(options, (response) => resolve(response.resume().statusCode === 200)).on("error", () =>
+        resolve(false),
+      );
+    });
+  await until(
+    () => responds({ host: "127.0.0.1", port, path: "/health" }),
+    "a container responds",
+    TIMEOUT_MS,
+  );
+  for (const path of ["/containers/json", "/containers/probe/json"])
+    await until(() => responds({ socketPath: socket, path }), `the API serves ${path}`, TIMEOUT_MS);
+  await stopService();
+  await podman("rm", "--force", "--time=0", "probe");
+}
+
+/** A Podman that failed may have left mounts in its folder. */
+async function removeFolder(folder: string): Promise<void> {
+  const mounts = readFileSync("/proc/self/mounts", "utf8")
+    .split("\n")
+    .map((line) => line.split(" ")[1] ?? "");
+  for (const path of mounts.filter((each) => each.startsWith(`${folder}/`)).reverse())
+    spawnSync("umount", ["--lazy", path], { timeout: TIMEOUT_MS, killSignal: "SIGKILL" });
+  await rm(folder, { recursive: true, force: true, maxRetries: 3 });
+}
+
+function createPodman(t: TestContext, bin: string, PATH: string) {
+  const folder = mkdtempSync(join(tmpdir(), "duck-"));
+  const report = (thrown: unknown): void =>
+    t.diagnostic(`Cannot clean up after Podman: ${messageOf(thrown)}`);
+  atEnd(t, () => removeFolder(folder).catch(report));
   const at = (name: string): string => join(folder, name);
   mkdirSync(at("rootfs"));
   writeFileSync(
@@ -36,19 +101,19 @@ default_ulimits = []
   const env = { PATH, CONTAINERS_CONF: at("containers.conf"), PODMAN_IGNORE_CGROUPSV1_WARNING: "1" };
   const own = ["root", "runroot", "tmpdir", "network-config-dir"].map((flag) => `--${flag}=${at(flag)}`);
   const flags = [...own, "--storage-driver=vfs"];
-  const podman = (...args: readonly string[]) => promisify(execFile)("podman", [...flags, ...args], { env });
+  const podman = (...args: readonly string[]) =>
+    promisify(execFile)("podman", [...flags, ...args], {
+      env,
+      timeout: TIMEOUT_MS,
+      killSignal: "SIGKILL",
+    }).catch(failed);
   const volumes = [
     ...["/usr", "/lib", "/lib64"].filter(existsSync).map((path) => `${path}:${path}`),
     `${process.execPath}:/node`,
     `${SERVER}:/server.mjs`,
   ].map((volume) => `--volume=${volume}:ro`);
   const node = ["--network=host", ...volumes, "--rootfs", at("rootfs"), "/node"];
-  try {
-    await podman("run", "--rm", ...node, "--version");
-  } catch (thrown) {
-    return `Podman cannot run a container here: ${messageOf(thrown)}`;
-  }
-  atEnd(t, () => podman("rm", "--all", "--force", "--time=0"));
+  atEnd(t, () => podman("rm", "--all", "--force", "--time=0").catch(report));
   return {
     socket: at("api.sock"),
     podman,
@@ -61,7 +126,7 @@ default_ulimits = []
     serve: (): (() => Promise<void>) => {
       const args = [...flags, "system", "service", "--time=0", `unix://${at("api.sock")}`];
       const service = spawn("podman", args, { env, stdio: "ignore" });
-      const exited = once(service, "exit");
+      const exited = once(service, "exit").catch(report);
       const stop = async (): Promise<void> => {
         service.kill("SIGKILL");
         await exited;
