@@ -36,7 +36,7 @@ function ProblemList({ problems }: { readonly problems: readonly ProblemJson[] }
               <a href={subjectPath(subject)}>
                 <b>{subject}</b>
               </a>
-              {": "}
+              {" – "}
               {message}
               {since !== null && (
                 <span class="quiet"> (for {timeSpan(liveClockMs.value - Date.parse(since))})</span>
