@@ -194,7 +194,8 @@ export const METHOD_TABLE: MethodTable = {
     intentRoute("end-maintenance", "End a node's maintenance"),
     intentRoute("spare", "Keep a node in reserve as a spare"),
   ]),
-  startRestart: change({ role: "operator", scope: namedCluster, audit: "startRestart" }, [
+  // Only for admins: the caller names any entry of `agent.commands`, and can add a node to reach any agent.
+  startRestart: change({ role: "admin", scope: "tier", audit: "startRestart" }, [
     post("/clusters/{cluster}/restart", "Start a rolling restart, or preview it", {
       required: ["command"],
       unwrap: "restart",

@@ -45,9 +45,10 @@ longTest(
     const stopAgent = startTestAgent(t, tier, agent);
     await tier.eventually(["nodes", "list"], ({ out }) => out.match(/ healthy /g)?.length === 2);
     const token = await succeed(tier, "access", "create", "ci", "--role", "operator", "--cluster", "web");
-    const post = async (path: string, body: object) => {
+    const admin = await succeed(tier, "access", "create", "deploy", "--role", "admin");
+    const post = async (path: string, body: object, bearer = token) => {
       const url = `http://${tier.coordinator.httpAddress}/api/v1/clusters/web/${path}`;
-      const headers = { "content-type": "application/json", authorization: `Bearer ${token.trim()}` };
+      const headers = { "content-type": "application/json", authorization: `Bearer ${bearer.trim()}` };
       const response = await fetch(url, { method: "POST", headers, body: JSON.stringify(body) });
       return [response.status, ((await response.json()) as { status: unknown }).status];
     };
@@ -55,8 +56,9 @@ longTest(
     const unknown = await tier.duckctl("clusters", "restart", "web", "--command", "other", "--dry-run");
     assert.equal(unknown.code, 6);
     assert.match(unknown.err, /agent "a2" has no command "other"/);
-    assert.deepEqual(await post("restart", { command: "deploy", isDryRun: true }), [200, "planned"]);
-    assert.deepEqual(await post("restart", { command: "deploy", healthTimeoutMs: -1 }), [400, 400]);
+    assert.deepEqual(await post("restart", { command: "deploy" }), [403, 403]);
+    assert.deepEqual(await post("restart", { command: "deploy", isDryRun: true }, admin), [200, "planned"]);
+    assert.deepEqual(await post("restart", { command: "deploy", healthTimeoutMs: -1 }, admin), [400, 400]);
     assert.deepEqual(await post("restart/pause", {}), [409, 409]);
 
     await succeed(tier, "clusters", "restart", "web", "--command", "deploy", "--reason", "v2", "--no-wait");

@@ -17,7 +17,7 @@ function restartPath(cluster: string): string {
 }
 
 export function StartRestartButton({ cluster }: { readonly cluster: string }) {
-  if (!hasRole("operator", cluster)) return null;
+  if (!hasRole("admin")) return null;
   return (
     <button type="button" onClick={() => openDialog(<StartDialog cluster={cluster} />)}>
       Rolling restart

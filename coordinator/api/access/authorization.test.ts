@@ -24,6 +24,12 @@ test("guests can only read, and only admins can apply configurations, create tok
   }
 });
 
+test("only admins choose the command of a rolling restart, and the cluster's operators control it", () => {
+  assert.ok(!allowed(forAllClusters("operator")).includes("startRestart"));
+  assert.equal(requiredClusterOf("startRestart", { cluster: "web" }), "");
+  assert.equal(authorizationError({ role: "operator", clusters: ["web"] }, "controlRestart", "web"), null);
+});
+
 test("each role includes the permissions of the role below it", () => {
   const [guest, viewer, operator, admin] = (["guest", "viewer", "operator", "admin"] as const).map((role) =>
     allowed(forAllClusters(role)),
