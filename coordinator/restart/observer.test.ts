@@ -93,3 +93,25 @@ test("a drain is timed and counted from a late confirmation, and a later update 
   assert.deepEqual(drainAt(9_500, { unconfirmed: ["lb"] }), [false, 500, 500]);
   assert.deepEqual(drainAt(10_000, { countedAtMs: 9_900 }), [true, 1_000, 0]);
 });
+
+test("reports do not scan the restart's nodes each time", () => {
+  const script = new ScriptedRestart().start();
+  const { observer } = observerOf(script);
+  let scans = 0;
+  const restart = {
+    ...script.restart,
+    get nodes() {
+      scans++;
+      return script.restart.nodes;
+    },
+  };
+  const flags = { consecutive: 1, refusals: 0, hasProcessExited: false, isDoubt: false, takenAtMs: 0 };
+  const observation = { outcome: "passed", latencyMs: 1 } as const;
+
+  for (const addr of ["a:1", "b:1", "c:1"])
+    observer.onReports(restart, "a1", [
+      { node: { cluster: "web", addr }, check: "tcp", observation, ...flags },
+    ]);
+
+  assert.equal(scans, 1);
+});

@@ -35,6 +35,7 @@ export class RestartObserver {
   readonly #options: RestartObserverOptions;
   /** Key: the `index` of a node in progress. A step changes one node, so it is unique. */
   readonly #watches = new Map<number, PhaseWatch>();
+  readonly #recovering = new WeakMap<RestartRecord, ReadonlyMap<string, RestartNode>>();
   #progress = { key: "", sinceMs: 0 };
 
   constructor(options: RestartObserverOptions) {
@@ -54,7 +55,7 @@ export class RestartObserver {
   onReports(restart: RestartRecord, agentId: string, reports: readonly ObservationReport[]): void {
     for (const { node: ref, check, observation, takenAtMs, isDoubt, consecutive } of reports) {
       if (ref.cluster !== restart.cluster || isDoubt) continue;
-      const entry = restart.nodes.find(({ phase, addr }) => phase === "recovering" && addr === ref.addr);
+      const entry = this.#recoveringOf(restart).get(ref.addr);
       if (entry?.agent !== agentId) continue;
       const node = restartedNode(this.#options.replica.state, restart, entry);
       const { passes, sinceMs } = this.#watchOf(entry);
@@ -111,6 +112,15 @@ export class RestartObserver {
         node !== undefined &&
         checks.every(({ id, rise }) => (watch.passes.get(passKey(node, id)) ?? 0) >= rise),
     };
+  }
+
+  /** By address. Cached, because every report of every node in the cluster looks here. */
+  #recoveringOf(restart: RestartRecord): ReadonlyMap<string, RestartNode> {
+    const entries =
+      this.#recovering.get(restart) ??
+      new Map(restart.nodes.filter(({ phase }) => phase === "recovering").map((each) => [each.addr, each]));
+    this.#recovering.set(restart, entries);
+    return entries;
   }
 
   #watchOf({ index }: RestartNode): PhaseWatch {

@@ -178,3 +178,24 @@ test("with failover: off, the restart stops at the primary until another tool ha
   promote(script, "b:1", ["a:1", "c:1"]);
   assert.equal(script.control("resume").after(ALL_WELL), "completed: done done done");
 });
+
+test("a draining node whose state is unknown returns to rotation when the last other node fails", () => {
+  const script = new ScriptedRestart("type: http, nodes: [a:1, b:1]").start();
+  script.advance();
+
+  script.decide("web/a:1", "unknown").decide("web/b:1", "down");
+
+  assert.equal(script.after({ drain: DRAINED }), "running: pending restarting");
+  assert.equal(script.node("a:1").rotation.place, "in");
+});
+
+test("a primary is not restarted without a switchover if its replica was unknown at the start", () => {
+  const script = new ScriptedRestart("type: redis, nodes: [a:1, b:1]");
+  script.decide("web/a:1", "healthy", { role: "primary" }).decide("web/b:1", "down");
+  script.start().advance(RAN);
+
+  script.decide("web/b:1", "healthy", { role: "replica" });
+
+  assert.equal(script.after({ ...ALL_WELL, idleMs: RESTART_TIMEOUT_MS }), "stopped: done pending");
+  assert.match(script.restart.problem, /a replica has appeared/);
+});

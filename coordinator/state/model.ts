@@ -537,6 +537,8 @@ export type RestartNode = {
   readonly index: number;
   /** Why the node failed or was skipped, or a remark on its drain. May be empty. */
   readonly note: string;
+  /** While in progress: the node's state before the drain, which is the last one that `state` triggers reported. */
+  readonly stateBefore?: NodeState;
   /** The override of a spare, which it gets back afterwards. */
   readonly spare?: Overlay;
   /** In `restarting`. Concurrent commands have different slots, because an agent runs one command per slot. */

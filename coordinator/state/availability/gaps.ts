@@ -3,12 +3,14 @@ import { MAX_DATA_GAPS } from "../bounds.js";
 import { ACCEPTED, refused } from "../context.js";
 import type { ApplyContext } from "../context.js";
 import type { CommandResult, DataGap } from "../model.js";
+import { stopRestartsAfterGap } from "../restarts/reconcile.js";
 import { retainedSinceMs } from "./history.js";
 
 /** The leader of `term` reports that there are no data from `fromMs` until this entry. */
 type NoteGapCommand = { readonly type: "noteGap"; readonly term: number; readonly fromMs: number };
 
-export function noteGap({ state, term, atMs }: ApplyContext, command: NoteGapCommand): CommandResult {
+export function noteGap(context: ApplyContext, command: NoteGapCommand): CommandResult {
+  const { state, term, atMs } = context;
   if (command.term !== term)
     return refused(
       "CONFLICT",
@@ -17,6 +19,7 @@ export function noteGap({ state, term, atMs }: ApplyContext, command: NoteGapCom
   const retained = state.dataGaps.filter(({ untilMs }) => untilMs > retainedSinceMs(atMs));
   const gaps = withGap(retained, { fromMs: Math.round(command.fromMs), untilMs: Math.round(atMs), term });
   state.dataGaps = gaps.length > MAX_DATA_GAPS ? mergeClosest(gaps) : gaps;
+  stopRestartsAfterGap(context, atMs - command.fromMs);
   return ACCEPTED;
 }
 

@@ -1,11 +1,11 @@
 /** Changes the record of a rolling restart, together with the nodes' overrides and the events. */
-import type { Overlay } from "../../../common/model/node.js";
+import type { NodeState, Overlay } from "../../../common/model/node.js";
 import { counted } from "../../../common/text/plural.js";
 import { MAX_FINISHED_RESTART_NODES, MAX_FINISHED_RESTARTS } from "../bounds.js";
 import type { ApplyContext } from "../context.js";
 import type { NodeRecord, RestartNode, RestartRecord } from "../model.js";
 import { setNodeOverlay } from "../nodes/nodes.js";
-import { clusterNodes } from "../state.js";
+import { clusterNodes, heldStateOf } from "../state.js";
 import { isBeingRestarted, restartedNode } from "./rules.js";
 
 type PhaseChange = Pick<RestartNode, "phase"> &
@@ -21,11 +21,14 @@ export function setRestartPhase(
   const { state, atMs, index } = context;
   const before = restart.nodes[at];
   if (before === undefined) return restart;
-  const { run: _run, outcome: _outcome, spare, ...kept } = before;
+  const { run: _run, outcome: _outcome, spare, stateBefore: _stateBefore, ...kept } = before;
   const node = restartedNode(state, restart, before);
   const moved: RestartNode = { ...kept, ...change, sinceMs: atMs, index };
   const savedSpare = node?.overlay?.kind === "spare" ? node.overlay : spare;
-  const entry = isBeingRestarted(moved) && savedSpare !== undefined ? { ...moved, spare: savedSpare } : moved;
+  const stateBefore = before.stateBefore ?? (node === undefined ? "unknown" : heldStateOf(node));
+  const entry = isBeingRestarted(moved)
+    ? { ...moved, stateBefore, ...(savedSpare === undefined ? {} : { spare: savedSpare }) }
+    : moved;
   const changed = { ...restart, nodes: restart.nodes.with(at, entry) };
   state.restarts.set(restart.id, changed);
   const { addr, phase, note } = entry;
@@ -39,7 +42,7 @@ export function setRestartPhase(
   });
   if (node === undefined) return changed;
   if (isBeingRestarted(entry)) holdOutOfRotation(context, restart, entry, node);
-  else if (node.overlay?.restart === restart.id) release(context, node, spare ?? null, phase === "failed");
+  else if (node.overlay?.restart === restart.id) release(context, node, spare ?? null, stateBefore);
   return changed;
 }
 
@@ -57,12 +60,12 @@ export function holdOutOfRotation(
   setNodeOverlay(context, node, { kind, reason, untilMs: null, restart: id }, reason);
 }
 
-function release(context: ApplyContext, node: NodeRecord, overlay: Overlay | null, hasFailed: boolean): void {
+function release(context: ApplyContext, node: NodeRecord, overlay: Overlay | null, from: NodeState): void {
   setNodeOverlay(context, node, overlay, "");
-  const { cluster, addr, state: to, cause } = node;
-  // The `state` triggers were not fired while the downtime was planned.
-  if (hasFailed && (to === "down" || to === "degraded"))
-    context.transitions.push({ cluster, addr, from: "healthy", to, cause });
+  const { cluster, addr, cause } = node;
+  const to = heldStateOf(node);
+  // No `state` trigger fired while the downtime was planned, so a lasting failure or recovery is reported here.
+  if (to !== from) context.transitions.push({ cluster, addr, from, to, cause });
 }
 
 /** Changes the status. Unless the restart may go on, nodes that are only draining return to rotation. */

@@ -165,3 +165,62 @@ test("finished restarts are bounded, and a snapshot keeps the one in progress", 
   assert.equal(script.state.restarts.size, MAX_FINISHED_RESTARTS + 1);
   assert.deepEqual(restored.view.restarts, script.state.restarts);
 });
+
+test("`state` triggers report what has changed when the restart releases a node", () => {
+  const triggers = 'triggers: [{on: [state], do: [{type: shell, commands: ["true"]}]}]';
+  const script = new ScriptedRestart(`type: http, nodes: [a:1, b:1, c:1], ${triggers}`);
+  const firedBy = (act: () => unknown): number => {
+    const before = script.state.runs.size;
+    act();
+    return script.state.runs.size - before;
+  };
+  script.decide("web/a:1", "down").start().advance(RAN);
+
+  const stillDown = firedBy(() => script.advance({ elapsedMs: RESTART_TIMEOUT_MS }));
+  script.control("resume").advance(RAN);
+  const repaired = firedBy(() => script.decide("web/a:1", "healthy").advance({ hasFreshPasses: true }));
+  const crashedWhileDraining = firedBy(() => script.decide("web/b:1", "down").control("cancel"));
+
+  assert.deepEqual([stillDown, repaired, crashedWhileDraining], [0, 1, 1]);
+});
+
+function declareInstances(script: ScriptedRestart, instances: Readonly<Record<string, string>>): void {
+  const nodes = Object.entries(instances).map(([addr, instance]) => ({
+    cluster: "web",
+    addr,
+    attributes: { instance, spare: instance === "spare" },
+  }));
+  script.apply({ type: "declareNodes", agentId: "a1", nodes });
+}
+
+test("an instance that takes the address of a restarting node does not inherit its override", () => {
+  const script = new ScriptedRestart("type: http");
+  declareInstances(script, { "a:1": "one", "b:1": "two" });
+  script.decide(["web/a:1", "web/b:1"], "healthy").start().advance(RAN);
+
+  declareInstances(script, { "a:1": "two", "b:1": "one" });
+
+  assert.equal(script.node("a:1").overlay, null);
+  assert.equal(script.node("b:1").overlay?.kind, "maintenance");
+});
+
+test("a spare that returns at another address is not activated before it has recovered", () => {
+  const script = new ScriptedRestart("type: http, min_active_nodes: 1");
+  declareInstances(script, { "a:1": "spare", "b:1": "two", "c:1": "three" });
+  script.decide(["web/a:1", "web/b:1", "web/c:1"], "healthy").start().advance(RAN);
+
+  declareInstances(script, { "z:1": "spare", "b:1": "two", "c:1": "three" });
+  script.decide(["web/b:1", "web/c:1"], "down").decide("web/z:1", "healthy");
+
+  assert.equal(script.node("z:1").rotation.place, "out");
+});
+
+test("a restart continues after a short outage, and stops after a long one or a restored backup", () => {
+  const script = new ScriptedRestart().start();
+  script.advance({ drain: DRAINED });
+
+  assert.equal(script.at(60_000).gapSince(0).progress, "running: restarting pending pending");
+  assert.equal(script.at(3_660_000).gapSince(60_000).progress, "stopped: failed pending pending");
+  assert.match(script.restart.problem, /no leader for 1h/);
+  assert.equal(script.node("a:1").overlay, null);
+});

@@ -1,10 +1,11 @@
 /** The rules of a rolling restart that the state machine enforces and the leader's plan follows. */
+import { CLUSTER_TYPES } from "../../../common/config/cluster-types.js";
 import { nodeKey } from "../../../common/model/node.js";
 import { counted } from "../../../common/text/plural.js";
 import { failoverInProgress } from "../failover/failovers.js";
 import { currentPrimary } from "../failover/primary.js";
 import type { NodeRecord, RestartNode, RestartRecord, StateView } from "../model.js";
-import { clusterConfig, clusterNodes, isActive } from "../state.js";
+import { clusterConfig, clusterNodes, heldStateOf, isActive } from "../state.js";
 
 export function unfinishedRestart(
   { restarts }: Pick<StateView, "restarts">,
@@ -54,11 +55,19 @@ export function unavailabilityRisk(
   const { cluster, addr } = node;
   if (isReplicated && failoverInProgress(state, cluster) !== undefined) return "a failover is in progress";
   if (isReplicated && currentPrimary(state, cluster)?.node.addr === addr) return "it is the primary";
-  const isServing = node.state === "healthy" || (node.state !== "down" && isActive(node));
+  if (!isReplicated && node.role === "primary" && hasRedisReplica(state, cluster))
+    return "it is a primary, and a replica has appeared since the start; cancel the restart and start another";
+  const isServing = heldStateOf(node) === "healthy" || (node.state !== "down" && isActive(node));
   if (isSpare || !isServing) return null;
   const others = otherHealthyNodes(state, node);
   if (!others.some(isActive)) return "no other healthy node is in rotation";
   return minActiveShortfall(state, cluster, others.length);
+}
+
+function hasRedisReplica(state: StateView, cluster: string): boolean {
+  const config = clusterConfig(state, cluster);
+  if (config === undefined || !CLUSTER_TYPES[config.type].hasFailover) return false;
+  return clusterNodes(state, cluster).some(({ role }) => role === "replica");
 }
 
 /** The nodes that count towards `min_active_nodes`, apart from this one. */
