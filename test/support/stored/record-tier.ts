@@ -8,6 +8,7 @@ import {
   LIVE_NODES,
   QUERIES,
   RECORDED_PORTS,
+  RESTART_LEVEL,
   clustersYaml,
   connectionFlags,
   hostYaml,
@@ -56,6 +57,8 @@ export async function recordTier(recorder: Recorder, level: number, etcd: string
   if ((QUERIES["access list"] ?? 0) <= level)
     await duckctl("access create deploy --role operator --cluster web");
   await until(async () => (await count("healthy")) === LIVE_NODES.length + 1, "all nodes are healthy");
+  if (level >= RESTART_LEVEL)
+    await duckctl("clusters restart web --command deploy --drain-timeout 0s --reason v2");
   dead.close().closeAllConnections();
   await until(async () => (await count("down")) === 1, "a node is down");
   await duckctl(`nodes maintenance web ${nodeAddr("heavy")} --for 2h --yes --reason`, "new kernel");

@@ -18,6 +18,9 @@ export async function serveNode(folder: string, name: string): Promise<Server> {
   return server;
 }
 
+/** The first fixture level with a rolling restart. */
+export const RESTART_LEVEL = 18;
+
 /** The `duckctl` queries whose JSON output a fixture records, with the first fixture level that has each. */
 export const QUERIES: Readonly<Record<string, number>> = {
   "nodes list": 1,
@@ -29,6 +32,7 @@ export const QUERIES: Readonly<Record<string, number>> = {
   "config history": 14,
   "access list": 14,
   "audit list": 14,
+  "restarts list": RESTART_LEVEL,
 };
 
 /** The first fixture level with availability, latency and lag history. */
@@ -136,7 +140,7 @@ agent:
   coordinators: ["127.0.0.1:${grpc}"]
   state_dir: agent
   tls: ${tls("agent")}
-  ${nodes}
+  ${nodes}${level >= RESTART_LEVEL ? '\n  commands: { deploy: { command: ["true"] } }' : ""}
 `;
 }
 
