@@ -27,6 +27,17 @@ test("leaderClock follows the host's clock when it is set forward", () => {
   assert.equal(clock.wallMs(), host.wallMs());
 });
 
+test("leaderClock returns whole milliseconds while it is ahead of the host's clock", async () => {
+  const host = new VirtualClock();
+  const stampMs = host.wallMs() + 500;
+  const clock = leaderClock(host, () => stampMs);
+  clock.wallMs();
+
+  await host.advance(1.3);
+
+  assert.equal(clock.wallMs(), stampMs + 1);
+});
+
 test("leader time follows monotonic time and committed stamps, never the wall clock", () => {
   let [atMs, stampMs] = [500, 0];
   const timeMs = leaderTime({ wallMs: () => 1_000_000, monotonicMs: () => atMs }, () => stampMs);

@@ -37,7 +37,8 @@ export function steadyClock(clock: Clock, uptimeMs: () => number = () => uptime(
 export function leaderClock(clock: Clock, stampMs: () => number): Clock {
   const stampedMs = leaderTime(clock, stampMs);
   // If the host's clock is ahead, the next timestamp will be its time.
-  return withWallTime(clock, () => Math.max(clock.wallMs(), stampedMs()));
+  // Whole milliseconds, because a protobuf timestamp cannot encode a fraction of a nanosecond.
+  return withWallTime(clock, () => Math.max(clock.wallMs(), Math.floor(stampedMs())));
 }
 
 /** Starts at the wall time, advances monotonically, and jumps forward to any committed timestamp ahead of it. */
