@@ -2,6 +2,7 @@ import type { Command } from "commander";
 
 import { systemClock } from "../../common/async/clock.js";
 import { ClusterduckError } from "../../common/errors.js";
+import { RESTART_PARALLEL_MAX } from "../../common/model/restart.js";
 import { RestartSchema } from "../../proto/gen/clusterduck/v1/control_pb.js";
 import type { Restart } from "../../proto/gen/clusterduck/v1/control_pb.js";
 import { isTransientError } from "../client/reconnect.js";
@@ -21,7 +22,6 @@ import type { CommandContext } from "./command.js";
 const POLL_INTERVAL_MS = 500;
 /** How long the progress may be unavailable, as during a leader election, before duckctl gives up. */
 const UNAVAILABLE_MAX_MS = 300_000;
-const UINT32_MAX = 2 ** 32 - 1;
 const NO_WAIT = ["--no-wait", "return immediately, without showing the progress"] as const;
 
 type RestartOptions = {
@@ -41,7 +41,14 @@ export function addClusterRestartCommand(clusters: Command, context: CommandCont
     .argument("<cluster>")
     .description("rolling restart: drain each node, run a command on its host, and wait until it is healthy")
     .requiredOption("--command <name>", "an entry in agent.commands of the nodes' agents")
-    .addOption(countOption("--parallel <count>", "how many nodes restart concurrently (default: 1)", 1))
+    .addOption(
+      countOption(
+        "--parallel <count>",
+        "how many nodes restart concurrently (default: 1)",
+        1,
+        RESTART_PARALLEL_MAX,
+      ),
+    )
     .addOption(
       durationOption(
         "--health-timeout <duration>",
@@ -120,7 +127,7 @@ async function start(session: CliSession, cluster: string, options: RestartOptio
   const request = {
     cluster,
     command,
-    parallel: Math.min(parallel, UINT32_MAX),
+    parallel,
     reason,
     isDryRun,
     ...(healthTimeout === undefined ? {} : { healthTimeoutMs: healthTimeout }),

@@ -39,11 +39,12 @@ export function parseTlsName(text: string): string {
   throw new InvalidArgumentError("expected up to 128 letters, digits or any of _ . : @ -");
 }
 
-/** An option whose value is an integer of at least `min`. */
-export function countOption(flags: string, description: string, min: number): Option {
+/** An option whose value is an integer from `min` to `max`. */
+export function countOption(flags: string, description: string, min: number, max = Infinity): Option {
   return new Option(flags, description).argParser((text: string) => {
     const value = Number(text);
-    if (/^\d{1,15}$/.test(text) && value >= min) return value;
-    throw new InvalidArgumentError(`expected a whole number of at least ${min}`);
+    if (/^\d{1,15}$/.test(text) && value >= min && value <= max) return value;
+    const range = max === Infinity ? `of at least ${min}` : `from ${min} to ${max}`;
+    throw new InvalidArgumentError(`expected a whole number ${range}`);
   });
 }

@@ -1,5 +1,6 @@
 import { ClusterduckError } from "../../../common/errors.js";
-import { DAY_MS } from "../../../common/text/duration.js";
+import { RESTART_PARALLEL_MAX } from "../../../common/model/restart.js";
+import { DAY_MS, formatDuration } from "../../../common/text/duration.js";
 import type { StartRestartRequest } from "../../../proto/gen/clusterduck/v1/control_pb.js";
 import type { RestartRecord, RestartSettings } from "../../state/model.js";
 import { newRestart, RESTART_ACTIONS } from "../../state/restarts/restarts.js";
@@ -13,7 +14,6 @@ import { restartView } from "../views/restart.js";
 
 const DEFAULT_HEALTH_TIMEOUT_MS = 300_000;
 const DEFAULT_DRAIN_TIMEOUT_MS = 30_000;
-const PARALLEL_MAX = 100;
 
 /** The control methods that start, pause, resume, cancel and list rolling restarts. */
 export function restartMethods(
@@ -75,7 +75,7 @@ function readSettings(request: StartRestartRequest): RestartSettings {
       `command ${JSON.stringify(command.slice(0, 200))}`,
       "the name of an entry in agent.commands",
     );
-  if (parallel > PARALLEL_MAX) throw invalid(`parallel ${parallel}`, `1 to ${PARALLEL_MAX}`);
+  if (parallel > RESTART_PARALLEL_MAX) throw invalid(`parallel ${parallel}`, `1 to ${RESTART_PARALLEL_MAX}`);
   return {
     cluster,
     command,
@@ -88,7 +88,8 @@ function readSettings(request: StartRestartRequest): RestartSettings {
 
 function readTimeout(name: string, timeoutMs: number, minSeconds: number): number {
   if (timeoutMs >= minSeconds * 1_000 && timeoutMs <= DAY_MS) return Math.round(timeoutMs);
-  throw invalid(`${name} ${timeoutMs} ms`, `${minSeconds}s to 24h`);
+  const given = Number.isFinite(timeoutMs) ? formatDuration(timeoutMs) : timeoutMs;
+  throw invalid(`${name} ${given}`, `${minSeconds}s to 24h`);
 }
 
 function invalid(what: string, expected: string): ClusterduckError {
