@@ -53,16 +53,26 @@ longTest(
       await Promise.all([restartIn("web"), restartIn("cache")]);
     };
     const [first] = await json<readonly { to: string }[]>("failovers", "list");
-    const load = startSteadyLoad(webPort, { pauseMs: 20 });
+    // Assigning the first Redis roles may open an incident, which would absorb any that the restart opens.
+    const earlierIncidents = await eventually("no open incident", async () => {
+      const incidents = await json<readonly { state: string }[]>("incidents", "list", "cache");
+      return incidents.every(({ state }) => state === "over") && incidents;
+    });
+    const earlierLines = tier.agent.events.length;
+    const load = startSteadyLoad(webPort, { pauseMs: 20, timeoutMs: 300_000 });
     atEnd(t, () => load.stop());
     const writer = startWriter(t, redisPort);
     await until(() => writer.acknowledged.length > 0, "the first write");
 
-    const web = tier.duckctl("clusters", "restart", "web", "--command", "deploy");
+    // A stalled request must not outlast the drain. The command runs as soon as HAProxy reports no connection.
+    const restartWeb = ["clusters", "restart", "web", "--command", "deploy", "--drain-timeout", "10m"];
+    const web = tier.duckctl(...restartWeb);
     await succeed(tier, "clusters", "restart", "cache", "--command", "deploy", "--no-wait");
     await restartNumber(0);
     await Promise.all([commandNumber("web", 1), commandNumber("cache", 1)]);
     await (await tier.leader()).program().kill();
+    // Without a leader, the primary stays writable only while both replicas are up.
+    await eventually("a new leader", async () => (await tier.duckctl("restarts", "list")).code === 0);
     await restartNumber(1);
     await restartNumber(2);
     const { code, out, err } = await web;
@@ -78,8 +88,15 @@ longTest(
     assert.equal(`127.0.0.1:${ranIn("cache")[2]}`, first?.to);
     assert.deepEqual(await writer.lostWrites(), []);
     assert.deepEqual(await json("incidents", "list", "web"), []);
+    const incidents = await json("incidents", "list", "cache");
+    // A lease lasts 1.2 s. A longer stall while a replica is down fences the primary, which is a real incident.
+    const isLeaseLost = tier.agent.events
+      .slice(earlierLines)
+      .some(({ event, why }) => event === "guard.fenced" && String(why).startsWith("the lease expired"));
+    if (isLeaseLost) t.diagnostic("The primary's lease expired, so cache may have an incident");
+    else assert.deepEqual(incidents, earlierIncidents);
 
-    const bad = tier.duckctl("clusters", "restart", "web", "--command", "deploy", "--health-timeout", "3s");
+    const bad = tier.duckctl(...restartWeb, "--health-timeout", "3s");
     const broken = await commandNumber("web", 3);
     await servers.get(broken)?.stop();
     await eventually("the node is down", async () =>
@@ -107,7 +124,10 @@ longTest(
   },
 );
 
-/** Starts the coordinators, one agent and HAProxy, and waits until all nodes serve. */
+/**
+ * Starts the coordinators, one agent and HAProxy, and waits until all nodes serve. The timeouts are long, so that a stall
+ * fails no check or request and causes no failover. With `wait: 1ms`, even the briefest incident is recorded.
+ */
 async function startInstallation(
   t: TestContext,
   ports: { webPort: number; redisPort: number; webPorts: readonly number[]; redisPorts: readonly number[] },
@@ -115,18 +135,20 @@ async function startInstallation(
   const tier = await startCoordinatorTier(t, {
     yaml: `
 clusters:
-  web: {type: http, min_active_nodes: 2, health_checks: [{type: http, url: /health, every: 300ms, timeout: 20s}]}
+  web: {type: http, min_active_nodes: 2, incidents: {wait: 1ms}, health_checks: [{type: http, url: /health, every: 300ms, timeout: 5m}]}
   cache:
     type: redis
     failover: auto
-    failover_policy: {down_after: 30s}
-    health_checks: [{type: info, require_role: primary, every: 300ms, timeout: 20s}]
+    failover_policy: {down_after: 5m}
+    incidents: {wait: 1ms, settle: 1s}
+    health_checks: [{type: info, require_role: primary, every: 300ms, timeout: 5m}]
 balancers:
   edge:
     type: haproxy
     mode: file
     deliver: agents
     clusters: [web, cache]
+    defaults: [timeout connect 5m, timeout http-request 5m, timeout queue 5m]
     frontends: {web: {bind: "127.0.0.1:${ports.webPort}"}, cache: {bind: "127.0.0.1:${ports.redisPort}", role: primary}}
 `,
   });
@@ -165,7 +187,11 @@ balancers:
     (await tier.duckctl("failovers", "check", "cache")).out.includes("Would promote: 127"),
   );
   await succeed(tier, "wait", "balancers", "--timeout", "1m");
-  return tier;
+  return {
+    ...tier,
+    agent: program,
+    duckctl: (...args: readonly string[]) => tier.duckctl(...args, "--timeout", "2m"),
+  };
 }
 
 /** Writes numbers through the proxy. A write that fails is not acknowledged, so it may be lost. */

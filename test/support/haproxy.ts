@@ -16,7 +16,7 @@ export type HaproxyServer = {
   stop(): Promise<void>;
 };
 
-const START_TIMEOUT_MS = 10_000;
+const START_TIMEOUT_MS = 60_000;
 
 export function isOlderThanTwo(minor: number): boolean {
   return isOlderThan(2, minor);

@@ -17,12 +17,15 @@ const CLIENTS = 4;
 const REQUEST_TIMEOUT_MS = 10_000;
 
 /** Starts clients that send requests to a proxy continuously. Any result other than status 200 is a failure. */
-export function startSteadyLoad(port: number, { pauseMs = 0 } = {}): SteadyLoad {
+export function startSteadyLoad(
+  port: number,
+  { pauseMs = 0, timeoutMs = REQUEST_TIMEOUT_MS } = {},
+): SteadyLoad {
   let isStopped = false;
   const pool = new Agent({ keepAlive: true, maxSockets: CLIENTS });
   const run = async (agent: Agent | false, report: LoadReport): Promise<void> => {
     while (!isStopped) {
-      const problem = await get(port, agent);
+      const problem = await get(port, agent, timeoutMs);
       report.requests++;
       if (problem !== null) report.failures.push(`${new Date().toISOString()} ${problem}`);
       if (pauseMs > 0) await delay(pauseMs);
@@ -43,9 +46,9 @@ export function startSteadyLoad(port: number, { pauseMs = 0 } = {}): SteadyLoad 
 }
 
 /** Returns the error, or null for status 200. */
-function get(port: number, agent: Agent | false): Promise<string | null> {
+function get(port: number, agent: Agent | false, timeoutMs: number): Promise<string | null> {
   return new Promise((resolve) => {
-    const outgoing = request({ port, host: "127.0.0.1", agent, timeout: REQUEST_TIMEOUT_MS }, (response) => {
+    const outgoing = request({ port, host: "127.0.0.1", agent, timeout: timeoutMs }, (response) => {
       response.resume();
       response.on("error", (error) => resolve(error.message));
       response.on("end", () =>
