@@ -3,7 +3,7 @@ import { extname, join, relative } from "node:path";
 import { getAsset, isSea } from "node:sea";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
-import { brotliCompress, gzip } from "node:zlib";
+import { brotliCompress, constants, gzip } from "node:zlib";
 import type { FastifyInstance, FastifyReply, FastifyRequest } from "fastify";
 
 /** The built web UI is next to the bundled programs, or in dist/ when running from source. */
@@ -35,8 +35,13 @@ const HEADERS = {
   "cross-origin-resource-policy": "same-origin",
 };
 
+/** Brotli's default quality would delay the first visit after a start by more than half a second. */
+const BROTLI = { params: { [constants.BROTLI_PARAM_QUALITY]: 5 } };
 /** By `Accept-Encoding` name, in order of preference. */
-const COMPRESSORS = { br: promisify(brotliCompress), gzip: promisify(gzip) };
+const COMPRESSORS = {
+  br: (plain: Buffer) => promisify(brotliCompress)(plain, BROTLI),
+  gzip: (plain: Buffer) => promisify(gzip)(plain),
+};
 
 type StaticFile = {
   readonly type: string;
