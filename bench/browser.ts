@@ -21,7 +21,7 @@ import { startBenchTier } from "./support/tier.js";
 
 const { numbers, isJson } = readOptions(process.argv.slice(2), { nodes: 1_000, kills: 5, changes: 5_000 });
 
-const PAGE_LOADS = 9;
+const PAGE_LOADS = 7;
 const PAINT_SAMPLES = 20;
 const IS_DRAINED = `document.querySelector("td .badge.maintenance") !== null`;
 
@@ -90,14 +90,15 @@ try {
   for (const [name, path] of Object.entries({ overview: "/", "cluster page": "/idle" })) {
     const loadTimesMs: number[] = [];
     for (let opening = 0; opening < PAGE_LOADS; opening++) {
-      const opened = await openPage(browser, `${address}${path}`);
+      const opened = await openPage(browser, "about:blank");
+      // Lets Chromium finish starting the tab's processes, and refills the rate limit that all guests share.
+      await sleep(1_000 + numbers.nodes / 10);
+      await opened.goto(`${address}${path}`);
       // The page is usable when its table shows status bars, which are loaded last.
       await paintedAt(opened, `document.querySelector("td .bars i") !== null`);
-      // Measured from the start of navigation, with an empty cache. This excludes Chromium's time to open the tab.
+      // Measured from the start of navigation, with an empty cache.
       loadTimesMs.push(await opened.evaluate(() => performance.now()));
       await opened.close();
-      // Guests share one rate limit.
-      await sleep(numbers.nodes / 5);
     }
     figures[`${name} usable with ${numbers.nodes} nodes, ms`] = median(loadTimesMs);
   }
