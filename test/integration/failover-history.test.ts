@@ -82,7 +82,7 @@ clusters:
   const lossReport = new RegExp(`[1-9]\\d* bytes of writes never reached.*${next.addr} is back, with`, "s");
   await tier.eventually(["failovers", "show"], ({ out }) => lossReport.test(out));
   const page = await openPage(await startBrowser(t), `http://${tier.coordinator.httpAddress}/cache`);
-  await page.getByText(/Data loss: \d+ bytes/).click();
+  await page.getByText(/^[1-9]\d* bytes of writes never reached the new primary$/).waitFor();
   await page.getByText(`${next.addr} is back, with`).waitFor();
 
   // Every view shows the same summary, even after the cluster is healthy again.

@@ -41,7 +41,7 @@ longTest(
     await tier.eventually(["status"], ({ out }) =>
       /agent old: The agent on host \S+ is disconnected/.test(out),
     );
-    const page = await openPage(await startBrowser(t), `http://${tier.coordinator.httpAddress}/coordinators`);
-    await page.getByText(/^old on \S+ has been disconnected/).waitFor();
+    const page = await openPage(await startBrowser(t), `http://${tier.coordinator.httpAddress}/agents`);
+    await page.getByText(/^agent old – The agent on host \S+ is disconnected/).waitFor();
   },
 );
