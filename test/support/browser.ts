@@ -16,12 +16,24 @@ const TIMEOUT_MS = 120_000;
 export type BrowserPage = Page & { readonly complaints: readonly string[] };
 
 export async function startBrowser(t: Pick<TestContext, "after">): Promise<Browser> {
-  // Chromium's sandbox does not work as root.
   const browser = await chromium.launch({
     executablePath: CHROMIUM,
-    args: ["--no-sandbox"],
+    args: [
+      // Chromium's sandbox does not work as root.
+      "--no-sandbox",
+      // By default, a new renderer process exits if it is not connected within 15 s.
+      `--ipc-connection-timeout=${TIMEOUT_MS / 1_000}`,
+      // Chromium looks up its vendor's hosts in the background.
+      "--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE localhost, EXCLUDE 127.*",
+    ],
   });
   atEnd(t, () => browser.close());
+  // Playwright reports only "Page crashed", without the signal. The runner shows only the end of the output.
+  const session = await browser.newBrowserCDPSession();
+  session.on("Target.targetCrashed", ({ status, errorCode }) =>
+    process.once("exit", () => console.error(`A page's process ended: ${status}, code ${errorCode}`)),
+  );
+  await session.send("Target.setDiscoverTargets", { discover: true });
   return browser;
 }
 
