@@ -2,9 +2,11 @@
  * Runs the static checks and the tests.
  * Usage: node scripts/test.mjs [--all] [--record] [FILE or FOLDER ...]
  *
- * --all     adds test/long/, each `longTest`, and more seeds and rounds (test/support/effort.ts).
+ * --all     adds test/long/, each `longTest`, and more seeds and rounds (test/support/effort.ts). It installs
+ *           the larger programs that only these tests need.
  * --record  saves the durations in test/durations.json, from which later runs are scheduled.
  */
+import { execFileSync } from "node:child_process";
 import { readFileSync } from "node:fs";
 import { chmod, mkdir, mkdtemp, rm, statfs } from "node:fs/promises";
 import { join } from "node:path";
@@ -30,6 +32,8 @@ const mode = isAll ? "all" : "usual";
 const { files, skippedFiles, unknown } = await chooseFiles(named, isAll);
 if (unknown.length > 0)
   exitWithUsage(`no test is called ${unknown.join(" or ")}; name a *.test.ts, or a folder`);
+if (isAll)
+  execFileSync(process.execPath, [join(ROOT, "scripts/prepare.mjs"), "test-all"], { stdio: "inherit" });
 
 const cache = join(ROOT, "node_modules", ".cache");
 await mkdir(cache, { recursive: true });

@@ -32,7 +32,7 @@ export async function withPodman(t: TestContext, body: (engine: Podman) => Promi
   const PATH = `${CACHED}${delimiter}${process.env["PATH"]}`;
   const bin = PATH.split(delimiter).find((each) => existsSync(join(each, "podman")));
   if (bin === undefined)
-    return t.skip("Podman is not installed: put micromamba on the PATH and run npm test");
+    return t.skip("Podman is not installed: put micromamba on the PATH and run npm test -- --all");
   const engine = createPodman(t, bin, PATH);
   try {
     await probe(engine).catch(failed);
