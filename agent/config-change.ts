@@ -3,7 +3,15 @@ import type { AgentConfig } from "../common/config/model.js";
 
 /** The agent reads these only when it starts. */
 const STARTUP_KEYS = ["id", "stateDir", "tls", "execChecks", "extensions"] as const;
-const LISTENER_KEYS = ["agentCheck", "sentinel", "dns", "http", "recursors", "dnsTrustedClients"] as const;
+const LISTENER_KEYS = [
+  "agentCheck",
+  "sentinel",
+  "consulApi",
+  "dns",
+  "http",
+  "recursors",
+  "dnsTrustedClients",
+] as const;
 /** The coordinators learn these from the agent's hello. */
 const HELLO_KEYS = ["zone", "labels", "proxies", "commands"] as const;
 

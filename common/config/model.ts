@@ -494,6 +494,8 @@ export type AgentConfig = {
   readonly recursors: readonly ListenConfig[];
   /** Networks in CIDR notation whose DNS clients are treated like those on loopback. */
   readonly dnsTrustedClients: readonly string[];
+  /** Null if the Consul-compatible discovery API is disabled. */
+  readonly consulApi: ConsulApiConfig | null;
   /** Listen address for HAProxy's agent checks of local nodes. Null if disabled. */
   readonly agentCheck: ListenConfig | null;
   /** Null if the Sentinel endpoint is disabled. */
@@ -501,6 +503,13 @@ export type AgentConfig = {
   readonly stateDir: string;
   readonly logDir: string | null;
   readonly pidFile: string | null;
+};
+
+/** At most one of `token` and `tokenFile` is set. With neither, the listener is on loopback. */
+export type ConsulApiConfig = {
+  readonly listen: ListenConfig;
+  readonly token: string | null;
+  readonly tokenFile: string | null;
 };
 
 export type SourceConfig = DockerSourceConfig | FileSourceConfig;

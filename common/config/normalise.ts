@@ -7,6 +7,7 @@ import type {
   AgentConfig,
   BalancerConfig,
   ClusterConfig,
+  ConsulApiConfig,
   CoordinatorConfig,
   EtcdConfig,
   FileConfig,
@@ -26,6 +27,7 @@ import type { FileEntries } from "./schema.js";
 import { isOwnListener } from "./schema/dns.js";
 import type { BalancerEntry } from "./schema/balancer.js";
 import type { ClusterEntry } from "./schema/cluster.js";
+import type { ConsulApiEntry } from "./schema/consul-api.js";
 import type { SentinelEntry } from "./schema/sentinel.js";
 import type { StoreEntry } from "./schema/store.js";
 import { filesOfPattern, isPem } from "./schema/tls.js";
@@ -297,6 +299,23 @@ function toSentinel(entry: SentinelEntry | undefined, paths: PathResolver): Sent
   };
 }
 
+function toConsulApi(
+  entry: ConsulApiEntry | undefined,
+  paths: PathResolver,
+  report: ReportProblem,
+): ConsulApiConfig | null {
+  if (entry === undefined || entry === "off") return null;
+  const { listen, token = null, token_file: tokenFile } = entry;
+  if (token !== null && tokenFile !== undefined)
+    report(["agent", "consul_api", "token_file"], "cannot be combined with token: remove one of them");
+  if (token === null && tokenFile === undefined && !isLoopbackHost(listen.host))
+    report(
+      ["agent", "consul_api"],
+      `needs a token, because other hosts can reach ${listen.host}: use { listen: HOST:PORT, token_file: FILE }, or only a port to listen on loopback`,
+    );
+  return { listen, token, tokenFile: paths.localOrNull(tokenFile) };
+}
+
 /** The certificate of a listener that does not require client certificates. */
 function toServerTls(
   files: Pick<TlsConfig, "cert" | "key"> | undefined,
@@ -381,6 +400,7 @@ function toAgent(
     http: toListen(agent.http, CONFIG_DEFAULTS.agent.http),
     recursors: agent.recursors,
     dnsTrustedClients: agent.dns_trusted_clients,
+    consulApi: toConsulApi(agent.consul_api, paths, report),
     agentCheck: toListen(agent.agent_check, null),
     sentinel: toSentinel(agent.sentinel, paths),
     stateDir: paths.local(agent.state_dir ?? context.stateDirs.agent),

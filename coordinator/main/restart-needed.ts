@@ -23,7 +23,7 @@ export function processSettingsOf({ coordinator, agent }: FileConfig, hasAgent: 
 /** The settings that the embedded agent reads only at its start. All others can be reloaded. */
 export function agentStartSettings(config: AgentConfig): Partial<AgentConfig> {
   const { id, stateDir, execChecks, extensions, tls, dns, http, agentCheck, sentinel } = config;
-  const { recursors, dnsTrustedClients } = config;
+  const { recursors, dnsTrustedClients, consulApi } = config;
   return {
     id,
     stateDir,
@@ -34,6 +34,7 @@ export function agentStartSettings(config: AgentConfig): Partial<AgentConfig> {
     http,
     recursors,
     dnsTrustedClients,
+    consulApi,
     agentCheck,
     sentinel,
   };

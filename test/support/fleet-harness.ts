@@ -307,6 +307,7 @@ export async function startAgent(
     recursors: [],
     dnsTrustedClients: [],
     http: null,
+    consulApi: null,
     agentCheck: null,
     sentinel: null,
     logDir: null,

@@ -3,6 +3,7 @@ import { PASSPHRASE_LENGTH_MIN } from "../../tls/passphrase.js";
 import { CONFIG_DEFAULTS } from "../defaults.js";
 import type { ExecCommandConfig } from "../model.js";
 import { proxyTarget } from "./balancer.js";
+import { consulApi } from "./consul-api.js";
 import { clientNetworks, recursors } from "./dns.js";
 import { nodeObject, toNode } from "./node.js";
 import { sentinel } from "./sentinel.js";
@@ -250,6 +251,11 @@ export const agent = z.strictObject({
   dns_trusted_clients: clientNetworks
     .prefault([])
     .describe("Networks besides loopback that may use the recursors and get UDP responses of any size"),
+  consul_api: consulApi
+    .optional()
+    .describe(
+      "Consul-compatible discovery API: a port (usually 8500), host:port, or a mapping. Default: off",
+    ),
   agent_check: listenOrOff
     .optional()
     .describe("Listen address for HAProxy agent checks of local nodes: a port, or host:port. Default: off"),
