@@ -3,6 +3,8 @@ import type { FencingToken } from "../../common/model/delivery.js";
 import { NO_SERVICES } from "../../common/model/services.js";
 import type { ServiceNode, ServiceNodes, Services } from "../../common/model/services.js";
 import { isSameNodes } from "../../common/wire/services.js";
+import { KnownCatalog } from "./known-catalog.js";
+import type { StoredCatalog } from "./known-catalog.js";
 
 /** What the agent stores, so that it can serve discovery after a restart without a coordinator. */
 export type StoredServices = {
@@ -16,12 +18,15 @@ export type ServiceRole = "primary" | "replica";
 
 /** Caches the services that the coordinators last reported. The cache stays valid while none is reachable. */
 export class KnownServices {
+  /** All nodes, with tags and attributes. The coordinators send them only to an agent that serves the Consul API. */
+  readonly catalog: KnownCatalog;
   readonly #networkIdentity: string;
   readonly #listeners = new Set<() => void>();
   #stored: StoredServices | null;
 
   /** @param stored Null if the agent has never received any services. */
-  constructor(networkIdentity: string, stored: StoredServices | null) {
+  constructor(networkIdentity: string, stored: StoredServices | null, catalog: StoredCatalog | null = null) {
+    this.catalog = new KnownCatalog(networkIdentity, catalog);
     this.#networkIdentity = networkIdentity;
     this.#stored = stored;
   }

@@ -118,6 +118,7 @@ export const CONFIG_DEFAULTS = {
     coordinators: ["127.0.0.1:7400"],
     zone: "default",
     stateDir: "/var/lib/clusterduck/agent",
+    datacenter: "dc1",
     /** Adjacent ports that no common software uses, except Consul (8600). */
     dns: { host: "127.0.0.1", port: 8600 },
     http: { host: "127.0.0.1", port: 8601 },

@@ -490,6 +490,10 @@ export type AgentConfig = {
   /** Listen addresses for DNS and HTTP service discovery. Null if disabled. */
   readonly dns: ListenConfig | null;
   readonly http: ListenConfig | null;
+  /** The datacenter that Consul clients see, and that DNS names may contain. */
+  readonly datacenter: string;
+  /** Whether DNS also answers under the domain `consul`. */
+  readonly dnsConsulDomain: boolean;
   /** DNS servers to which queries outside `.duck` are forwarded. If empty, such queries are refused. */
   readonly recursors: readonly ListenConfig[];
   /** Networks in CIDR notation whose DNS clients are treated like those on loopback. */

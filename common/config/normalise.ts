@@ -398,6 +398,8 @@ function toAgent(
     extensions: mapValues(agent.extensions, (path) => paths.local(path)),
     dns,
     http: toListen(agent.http, CONFIG_DEFAULTS.agent.http),
+    datacenter: agent.datacenter,
+    dnsConsulDomain: agent.dns_consul_domain,
     recursors: agent.recursors,
     dnsTrustedClients: agent.dns_trusted_clients,
     consulApi: toConsulApi(agent.consul_api, paths, report),

@@ -32,6 +32,8 @@ export function agentStartSettings(config: AgentConfig): Partial<AgentConfig> {
     tls,
     dns,
     http,
+    datacenter,
+    dnsConsulDomain,
     recursors,
     dnsTrustedClients,
     consulApi,

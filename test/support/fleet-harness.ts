@@ -304,6 +304,8 @@ export async function startAgent(
     commands: {},
     extensions: {},
     dns: null,
+    datacenter: "dc1",
+    dnsConsulDomain: false,
     recursors: [],
     dnsTrustedClients: [],
     http: null,

@@ -245,6 +245,14 @@ export const agent = z.strictObject({
     .describe(
       "Listen address for HTTP service discovery: a port, host:port, or false. Default: 127.0.0.1:8601",
     ),
+  datacenter: z
+    .string()
+    .regex(/^[a-z0-9][a-z0-9_-]{0,62}$/, {
+      error: "is not a valid datacenter name: use up to 63 lower-case letters, digits, _ and -, such as dc1",
+    })
+    .default(CONFIG_DEFAULTS.agent.datacenter)
+    .describe("The datacenter that Consul clients see, and that DNS names may contain"),
+  dns_consul_domain: z.boolean().default(false).describe("Also answer DNS queries for names under .consul"),
   recursors: recursors
     .prefault([])
     .describe("DNS servers to which the agent forwards queries for names outside .duck: IP or IP:PORT"),

@@ -1,0 +1,37 @@
+/** The catalog lists every node with its tags and attributes. `Services` lists only the nodes that may get traffic. */
+import type { NodeRole } from "./node.js";
+
+export type CatalogNode = {
+  readonly addr: string;
+  /** What its host name resolves to. Empty if it has none, or if that is unknown. */
+  readonly ip: string;
+  /** The ID of the agent that declared the node. Empty for a node from the configuration or the API. */
+  readonly agent: string;
+  /** May be 0. Such a node is not in rotation. */
+  readonly weight: number;
+  /** Used only when no other node is available. */
+  readonly isBackup: boolean;
+  /** Queries by cluster return the node, and load balancers use it. In panic mode that includes unhealthy nodes. */
+  readonly isInRotation: boolean;
+  /** An operator has disabled or drained the node, or set it to maintenance. */
+  readonly isInMaintenance: boolean;
+  /** `primary` only for the one node that gets writes. A former primary and a rival claimant have no role. */
+  readonly role: NodeRole | null;
+  /** Queries for `role` return the node. This can hold out of rotation, such as for a replica on standby. */
+  readonly isServingRole: boolean;
+  /** The node's own tags. `effectiveTags` adds the cluster's tags and the role. */
+  readonly tags: readonly string[];
+  /** See `publicAttributes`. */
+  readonly attributes: Readonly<Record<string, string>>;
+  /** For a loopback or Unix address, the `networkIdentity` of the host on which it is valid. Otherwise empty. */
+  readonly networkIdentity: string;
+};
+
+export type CatalogCluster = {
+  readonly tags: readonly string[];
+  /** By address, in no particular order. A node that awaits its first verdict is listed, but not in rotation. */
+  readonly nodes: ReadonlyMap<string, CatalogNode>;
+};
+
+/** All clusters by name, including empty ones. Unchanged clusters and nodes keep their object identity. */
+export type Catalog = ReadonlyMap<string, CatalogCluster>;
