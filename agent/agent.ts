@@ -2,7 +2,9 @@ import { join } from "node:path";
 import type { Schedule, ScheduledNode } from "../checks/schedule.js";
 import type { AgentConfig } from "../common/config/model.js";
 import { ClusterduckError } from "../common/errors.js";
+import { formatAddress } from "../common/model/address.js";
 import { nodeKey } from "../common/model/node.js";
+import { refusedWritesWarning } from "../common/model/refused-writes.js";
 import type { ObservationReport } from "../common/model/observation.js";
 import { COMMIT, VERSION } from "../common/version.js";
 import type { Welcome } from "../proto/gen/clusterduck/v1/agent_pb.js";
@@ -11,6 +13,7 @@ import { containerBridgeAddresses, withLocalAddresses } from "./address-history.
 import type { AddressHistory } from "./address-history.js";
 import { isSameAssignment, mergeAssignments } from "./stream/assignments.js";
 import { reloadActionFor } from "./config-change.js";
+import { RefusedWriteLog } from "./consul/refused-writes.js";
 import { CoordinatorStreams } from "./stream/coordinators.js";
 import { KnownServices } from "./discovery/known-services.js";
 import type { StoredServices } from "./discovery/known-services.js";
@@ -28,7 +31,7 @@ import { NodeSources } from "./sources/node-sources.js";
 import { reportProcesses } from "./sources/process-reports.js";
 import { StateSaver } from "./state-saver.js";
 import type { AgentState, StateStore } from "./state-store.js";
-import type { AgentStatus } from "./status.js";
+import type { AgentStatus, ConsulApiStatus } from "./status.js";
 import type { StreamSession } from "./stream/stream-session.js";
 import { CoordinatorStream } from "./stream/stream.js";
 import type { StreamHandlers } from "./stream/stream.js";
@@ -40,6 +43,7 @@ const ADDRESS_POLL_MS = 5_000;
 /** Connects the agent's components to each other and to the coordinators' streams. `run-agent.ts` starts it. */
 export class Agent {
   readonly services: KnownServices;
+  readonly refusedWrites: RefusedWriteLog;
   readonly #options: AgentDeps;
   readonly #identity;
   readonly #startedMs: number;
@@ -74,6 +78,7 @@ export class Agent {
     this.#startedMs = clock.monotonicMs();
     this.#identity = agentIdentity(config, VERSION);
     this.services = new KnownServices(this.#identity.networkIdentity, services);
+    this.refusedWrites = new RefusedWriteLog(clock, logger);
     this.#saver = new StateSaver({
       store,
       clock,
@@ -193,6 +198,7 @@ export class Agent {
   status(): AgentStatus {
     const { id, bootId, version } = this.#identity;
     const checks = this.#schedule.stats();
+    const consulApi = this.#consulApiStatus();
     return {
       id,
       bootId,
@@ -212,7 +218,13 @@ export class Agent {
       sourceProblems: this.#declaration.problems.flatMap(({ message, hint, needsOtherHosts }) =>
         needsOtherHosts === true ? [] : { message, hint },
       ),
+      ...(consulApi === null ? {} : { consulApi }),
     };
+  }
+
+  /** Whether a connected coordinator knows a leader. */
+  get hasLeader(): boolean {
+    return this.#coordinators.streams().some((stream) => stream.hasLeader);
   }
 
   /** The response to HAProxy's agent check for a node. */
@@ -220,7 +232,7 @@ export class Agent {
     return localVerdictOf({
       node: this.#findNode(key),
       reports: this.#schedule.latest().filter(({ node }) => nodeKey(node) === key),
-      hasLeader: this.#coordinators.streams().some((stream) => stream.hasLeader),
+      hasLeader: this.hasLeader,
       selfDoubt: this.#schedule.selfDoubt(),
       nowMs: this.#options.clock.monotonicMs(),
     });
@@ -230,6 +242,17 @@ export class Agent {
   sentinelView(): { readonly clusters: PrimariesCache["clusters"]; readonly tier: () => SentinelTier } {
     const tier = (): SentinelTier => this.#primaries.tier(this.#identity, this.#coordinators.streams());
     return { clusters: this.#primaries.clusters, tier };
+  }
+
+  #consulApiStatus(): ConsulApiStatus | null {
+    if (this.#config.consulApi === null) return null;
+    const { current } = this.refusedWrites;
+    return {
+      address: formatAddress({ kind: "tcp", ...this.#config.consulApi.listen }),
+      services: this.services.catalog.current?.size ?? null,
+      refusedWrites: current?.count ?? 0,
+      warning: refusedWritesWarning(current, this.#options.clock.monotonicMs()),
+    };
   }
 
   #streamHandlers(): StreamHandlers {
@@ -251,6 +274,7 @@ export class Agent {
           latenessP99Ms,
           selfDoubt: this.#schedule.selfDoubt(),
           fileTrouble: this.#options.fileTrouble?.() ?? null,
+          refusedWrites: this.refusedWrites.current,
           proxies: this.#proxies.health,
           poolReports: this.#pool.reports(),
         };

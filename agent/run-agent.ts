@@ -30,6 +30,21 @@ export async function runAgentWith(dependencies: AgentDeps): Promise<void> {
       const view = agent.sentinelView();
       listeners.push(await startSentinel({ ...view, config: config.sentinel, operations: null, clock }));
     }
+    if (config.consulApi !== null) {
+      const { serveConsulApi } = await import("./consul/server.js");
+      listeners.push(
+        await serveConsulApi({
+          config: config.consulApi,
+          id: config.id,
+          datacenter: config.datacenter,
+          catalog: agent.services.catalog,
+          hasLeader: () => agent.hasLeader,
+          refusedWrites: agent.refusedWrites,
+          clock,
+          logger,
+        }),
+      );
+    }
     listeners.push(...(await serveDiscovery({ config, clock, random, logger, services: agent.services })));
     await agent.run();
   } finally {

@@ -43,6 +43,7 @@ function describeStatus(status: AgentStatus): string {
     `installation  ${status.clusterId === "" ? "not connected yet" : status.clusterId}`,
     `checks        ${counted(checks.checks, "check")} on ${counted(status.nodes, "node")}, p99 start delay ${checks.latenessP99Ms.toFixed(1)} ms`,
     `overload      ${overload}`,
+    ...consulApiLines(status),
     "",
     streamsTable(status),
     ...(status.proxies.length === 0 ? [] : ["", proxiesTable(status)]),
@@ -50,6 +51,15 @@ function describeStatus(status: AgentStatus): string {
     ...sourceLines(status),
     "",
   ].join("\n");
+}
+
+function consulApiLines({ consulApi }: AgentStatus): readonly string[] {
+  if (consulApi === undefined) return [];
+  const { address, services, warning } = consulApi;
+  return [
+    `consul api    ${address}, ${services === null ? "no catalog received yet" : counted(services, "service")}`,
+    ...(warning === null ? [] : [`warning: ${warning.message}\n  hint: ${warning.hint}`]),
+  ];
 }
 
 function streamsTable(status: AgentStatus): string {

@@ -30,6 +30,16 @@ export type AgentStatus = {
   /** Absent from older agents, like `sourceProblems`. */
   readonly sources?: readonly { readonly name: string; readonly nodes: number }[];
   readonly sourceProblems?: readonly { readonly message: string; readonly hint: string }[];
+  /** Absent if `consul_api` is off. */
+  readonly consulApi?: ConsulApiStatus;
+};
+
+export type ConsulApiStatus = {
+  readonly address: string;
+  /** Null until the agent has a catalog. */
+  readonly services: number | null;
+  readonly refusedWrites: number;
+  readonly warning: { readonly message: string; readonly hint: string } | null;
 };
 
 /** A server that `duck-agent run` supervises on this host. */

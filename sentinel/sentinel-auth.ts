@@ -1,5 +1,4 @@
-import { createHash, timingSafeEqual } from "node:crypto";
-
+import { isSameSecret } from "../common/auth/same-secret.js";
 import type { SentinelConfig } from "../common/config/model.js";
 import { readSecretFile } from "../common/system/secret-file.js";
 
@@ -42,10 +41,4 @@ export class SentinelAuth {
     const text = await readSecretFile(this.#file, "password_file");
     this.#passwords = text.split(/\r?\n/).filter((line) => line !== "");
   }
-}
-
-/** Compares in constant time, to prevent timing attacks. */
-function isSameSecret(left: string, right: string): boolean {
-  const hashOf = (text: string): Buffer => createHash("sha256").update(text).digest();
-  return timingSafeEqual(hashOf(left), hashOf(right));
 }

@@ -1,6 +1,8 @@
 import type { MessageInitShape } from "@bufbuild/protobuf";
 import { Outbox } from "../../common/async/outbox.js";
 import { RunningTime } from "../../common/async/deadline.js";
+import type { RefusedWrites } from "../../common/model/refused-writes.js";
+import { encodeRefusedWrites } from "../../common/wire/refused-writes.js";
 import { encodeFileTrouble } from "../../common/wire/file-trouble.js";
 import type { FileTrouble } from "../../common/config/file-trouble.js";
 import type {
@@ -46,6 +48,7 @@ export type StreamSessionOptions = {
     readonly checks: number;
     readonly latenessP99Ms: number;
     readonly fileTrouble: FileTrouble | null;
+    readonly refusedWrites?: RefusedWrites | null;
     readonly proxies: ReadonlyMap<string, ProxyHealth>;
     /** The state of each pool server. Null until a coordinator has sent pool orders. */
     readonly poolReports: ReadonlyMap<string, PoolServerReport> | null;
@@ -210,7 +213,8 @@ export class StreamSession {
   }
 
   #buildHeartbeat(): AgentRequest {
-    const { selfDoubt, checks, latenessP99Ms, fileTrouble, proxies, poolReports } = this.#options.heartbeat();
+    const { selfDoubt, checks, latenessP99Ms, fileTrouble, refusedWrites, proxies, poolReports } =
+      this.#options.heartbeat();
     const nowMs = this.#options.clock.monotonicMs();
     this.#heartbeatSequence += 1;
     return {
@@ -226,6 +230,7 @@ export class StreamSession {
           checkLatenessP99Ms: latenessP99Ms,
           proxies: [...proxies].map(([balancer, health]) => proxyHealthToWire(balancer, health, nowMs)),
           ...encodeFileTrouble(fileTrouble, nowMs),
+          ...encodeRefusedWrites(refusedWrites ?? null, nowMs),
           ...(poolReports === null ? {} : { poolWords: encodePoolReports(poolReports) }),
         },
       },

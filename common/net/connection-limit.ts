@@ -67,7 +67,7 @@ export function limitConnections(
   server.on("drop", onDrop);
 }
 
-function openFilesMax(): number {
+export function openFilesMax(): number {
   const limits = tryOr(() => readFileSync("/proc/self/limits", "utf8"), "");
   return Number(/^Max open files\s+(\d+)/m.exec(limits)?.[1] ?? DEFAULT_OPEN_FILES_MAX);
 }

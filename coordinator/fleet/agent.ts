@@ -1,3 +1,5 @@
+import type { RefusedWrites } from "../../common/model/refused-writes.js";
+import { decodeRefusedWrites } from "../../common/wire/refused-writes.js";
 import { decodeFileTrouble } from "../../common/wire/file-trouble.js";
 import type { FileTrouble } from "../../common/config/file-trouble.js";
 import type { ScheduledNode, ObserverOverload } from "../../checks/schedule.js";
@@ -32,6 +34,7 @@ export class FleetAgent {
   hasGoneSilent = false;
   selfDoubt: ObserverOverload = NOT_OVERLOADED;
   fileTrouble: FileTrouble | null = null;
+  refusedWrites: RefusedWrites | null = null;
   proxyHealth: ReadonlyMap<string, ProxyHealth> = new Map();
   /** The Redis servers that the agent can fence. Null until it has reported them. */
   guards: readonly NodeKey[] | null = null;
@@ -129,6 +132,7 @@ export class FleetAgent {
       cpuPressure: heartbeat.cpuPressure,
     };
     this.fileTrouble = decodeFileTrouble(heartbeat.fileTrouble, this.lastMessageAtMs);
+    this.refusedWrites = decodeRefusedWrites(heartbeat.refusedConsulWrites, this.lastMessageAtMs);
     this.proxyHealth = proxyHealthsFromWire(heartbeat.proxies, this.lastMessageAtMs);
     this.poolServers = decodePoolReports(heartbeat.poolWords);
     this.acknowledge();
@@ -203,6 +207,7 @@ export class FleetAgent {
       lastHeartbeatMs: this.lastMessageAtMs,
       selfDoubt: this.selfDoubt,
       fileTrouble: this.fileTrouble,
+      refusedWrites: this.refusedWrites,
       proxies: proxies.map(({ balancer }) => balancer),
       commands,
       proxyHealth: this.proxyHealth,

@@ -1,3 +1,4 @@
+import type { RefusedWrites } from "../../common/model/refused-writes.js";
 import type { FileTrouble } from "../../common/config/file-trouble.js";
 import type { ApplyOutcome, Bundle } from "../../appliers/applier.js";
 import type { ScheduledNode, ObserverOverload } from "../../checks/schedule.js";
@@ -36,6 +37,8 @@ export type AgentSession = {
   readonly selfDoubt: ObserverOverload;
   /** The problem that the agent reports with its configuration file, if any. */
   readonly fileTrouble?: FileTrouble | null;
+  /** The writes that the agent's Consul API has refused, if any. */
+  readonly refusedWrites?: RefusedWrites | null;
   /** The certificate of the agent's connection. Absent without TLS. */
   readonly certificate?: Pick<Certificate, "notBeforeMs" | "notAfterMs">;
   /** Whether the agent connected over TLS. `clusters`: those that its certificate covers, absent if all. */

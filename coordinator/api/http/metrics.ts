@@ -195,6 +195,17 @@ function addTierGauges(registry: Registry, context: ControlContext): void {
       self.set({ observer: `coordinator:${context.coordinatorId}` }, context.schedule.selfDoubt().level);
     },
   );
+  addGauge(
+    registry,
+    "consul_refused_writes",
+    "Writes that an agent's read-only Consul API has refused since the agent started",
+    ["agent"],
+    (self) => {
+      self.reset();
+      for (const { id, refusedWrites = null } of fleet.sessions())
+        if (refusedWrites !== null) self.set({ agent: id }, refusedWrites.count);
+    },
+  );
 }
 
 function addDeliveryGauges(registry: Registry, { balancers }: ControlContext): void {

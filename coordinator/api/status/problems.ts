@@ -20,6 +20,7 @@ import { certificateProblems } from "./certificate-problems.js";
 import { movedHostProblems } from "./moved-hosts.js";
 import { nodeProblems } from "./node-problems.js";
 import { poolProblems } from "./pool-text.js";
+import { consulProblems } from "./consul-problems.js";
 import { sourceProblems } from "./source-problems.js";
 import { unavailableCoordinatorsOf } from "./headline-input.js";
 
@@ -40,6 +41,7 @@ export function statusProblemsOf(context: ControlContext): Problem[] {
     ...restartProblems(context),
     ...pendingNodeProblems(context),
     ...sourceProblems(context),
+    ...consulProblems(context),
     ...poolProblems(context),
     ...runProblems(context),
     ...resendProblems(context),

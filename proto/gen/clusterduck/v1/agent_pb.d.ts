@@ -700,6 +700,13 @@ export declare type Heartbeat = Message<"clusterduck.v1.Heartbeat"> & {
    * @generated from field: clusterduck.v1.PoolWords pool_words = 10;
    */
   poolWords?: PoolWords | undefined;
+
+  /**
+   * Unset if the agent's Consul API has refused no write.
+   *
+   * @generated from field: clusterduck.v1.RefusedConsulWrites refused_consul_writes = 11;
+   */
+  refusedConsulWrites?: RefusedConsulWrites | undefined;
 };
 
 /**
@@ -707,6 +714,38 @@ export declare type Heartbeat = Message<"clusterduck.v1.Heartbeat"> & {
  * Use `create(HeartbeatSchema)` to create a new message.
  */
 export declare const HeartbeatSchema: GenMessage<Heartbeat>;
+
+/**
+ * The writes, such as registrations, that an agent's read-only Consul API has refused since the agent started.
+ *
+ * @generated from message clusterduck.v1.RefusedConsulWrites
+ */
+export declare type RefusedConsulWrites = Message<"clusterduck.v1.RefusedConsulWrites"> & {
+  /**
+   * @generated from field: uint32 count = 1;
+   */
+  count: number;
+
+  /**
+   * The method, the start of the path and the client's address. For display.
+   *
+   * @generated from field: string last_request = 2;
+   */
+  lastRequest: string;
+
+  /**
+   * The time since the last one.
+   *
+   * @generated from field: double age_ms = 3;
+   */
+  ageMs: number;
+};
+
+/**
+ * Describes the message clusterduck.v1.RefusedConsulWrites.
+ * Use `create(RefusedConsulWritesSchema)` to create a new message.
+ */
+export declare const RefusedConsulWritesSchema: GenMessage<RefusedConsulWrites>;
 
 /**
  * The result of an Apply, and the generation observed in the running proxy.

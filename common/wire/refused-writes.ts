@@ -1,0 +1,29 @@
+import type { MessageInitShape } from "@bufbuild/protobuf";
+import type {
+  RefusedConsulWrites,
+  RefusedConsulWritesSchema,
+} from "../../proto/gen/clusterduck/v1/agent_pb.js";
+import type { RefusedWrites } from "../model/refused-writes.js";
+import { fromDuration, fromText, toUint32 } from "./values.js";
+
+/** `nowMs` is monotonic time, here and below. */
+export function encodeRefusedWrites(
+  writes: RefusedWrites | null,
+  nowMs: number,
+): { refusedConsulWrites?: MessageInitShape<typeof RefusedConsulWritesSchema> } {
+  if (writes === null) return {};
+  const { count, lastRequest, lastAtMs } = writes;
+  return { refusedConsulWrites: { count: toUint32(count), lastRequest, ageMs: nowMs - lastAtMs } };
+}
+
+export function decodeRefusedWrites(
+  wire: RefusedConsulWrites | undefined,
+  nowMs: number,
+): RefusedWrites | null {
+  if (wire === undefined) return null;
+  return {
+    count: wire.count,
+    lastRequest: fromText(wire.lastRequest),
+    lastAtMs: nowMs - fromDuration(wire.ageMs, "the age of a refused write"),
+  };
+}
