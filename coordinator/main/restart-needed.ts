@@ -23,7 +23,7 @@ export function processSettingsOf({ coordinator, agent }: FileConfig, hasAgent: 
 /** The settings that the embedded agent reads only at its start. All others can be reloaded. */
 export function agentStartSettings(config: AgentConfig): Partial<AgentConfig> {
   const { id, stateDir, execChecks, extensions, tls, dns, http, agentCheck, sentinel } = config;
-  const { recursors, dnsTrustedClients, consulApi } = config;
+  const { recursors, dnsTrustedClients, consulApi, datacenter, dnsConsulDomain } = config;
   return {
     id,
     stateDir,
