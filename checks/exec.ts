@@ -10,6 +10,7 @@ import { withAnySignal } from "../common/async/any-signal.js";
 import type { HealthCheck, CheckContext } from "./check.js";
 import { inheritedEnvironment } from "../common/system/inherited-environment.js";
 import { parseOptions } from "./parse-options.js";
+import { withStatedRole } from "./reported-role.js";
 
 /** All of a command's output is read, but only this many trailing bytes are kept. */
 const OUTPUT_BYTES = 4 * 1024;
@@ -26,7 +27,7 @@ const ABORTED: CommandOutcome = { kind: "aborted", output: "", durationMs: 0 };
  * @throws ClusterduckError CONFIG_INVALID for invalid options.
  */
 export function createExecCheck(context: CheckContext, clock: Clock = systemClock): HealthCheck {
-  const { command: name } = parseOptions(execOptions, context.config);
+  const { command: name, roles } = parseOptions(execOptions, context.config);
   const command = Object.hasOwn(context.execChecks, name) ? context.execChecks[name] : undefined;
   const closing = new AbortController();
   return {
@@ -36,10 +37,18 @@ export function createExecCheck(context: CheckContext, clock: Clock = systemCloc
       const result = await withAnySignal([signal, closing.signal], (combined) =>
         execute(command, context, combined),
       );
-      return toObservation(result, clock.monotonicMs() - startedAtMs);
+      const observation = toObservation(result, clock.monotonicMs() - startedAtMs);
+      if (roles !== true || result instanceof Error || result.kind !== "exited") return observation;
+      return withStatedRole(observation, printedRole(result.output), "print role=primary or role=replica");
     },
     close: () => closing.abort(),
   };
+}
+
+/** The value in the last line of the form `role=VALUE`. */
+function printedRole(output: string): string | undefined {
+  const lines = output.split("\n").map((line) => line.trim());
+  return lines.findLast((line) => line.startsWith("role="))?.slice("role=".length);
 }
 
 /** Resolves when the command exits, or as soon as `signal` aborts. The command is then killed in the background. */

@@ -10,6 +10,7 @@ import { formatAddress } from "../common/model/address.js";
 import type { Observation } from "../common/model/observation.js";
 import type { HealthCheck, CheckContext } from "./check.js";
 import { parseOptions } from "./parse-options.js";
+import { withStatedRole } from "./reported-role.js";
 import { reasonOfError } from "./socket-errors.js";
 
 /** Module host processes by module path. All checks that use a module share one process. */
@@ -21,7 +22,7 @@ const hosts = new Map<string, { readonly host: ModuleHost; users: number }>();
  * @throws ClusterduckError CONFIG_INVALID for invalid options.
  */
 export function createModuleCheck(context: CheckContext, clock: Clock = systemClock): HealthCheck {
-  const { module: name, options } = parseOptions(moduleOptions, context.config);
+  const { module: name, options, roles } = parseOptions(moduleOptions, context.config);
   const { extensions, address, reach, node, config } = context;
   const path = Object.hasOwn(extensions, name) ? extensions[name] : undefined;
   if (path === undefined) return { run: async () => unknownModule(name), close: () => undefined };
@@ -45,7 +46,10 @@ export function createModuleCheck(context: CheckContext, clock: Clock = systemCl
         // Detect a hung module before the check times out, so that the hang does not count against the node.
         { signal, pingAfterMs: config.timeoutMs / 2 },
       );
-      return toObservation(response, name, clock.monotonicMs() - startedAtMs);
+      const observation = toObservation(response, name, clock.monotonicMs() - startedAtMs);
+      if (roles !== true || response.kind !== "done") return observation;
+      const { role } = (response.value ?? {}) as { readonly role?: unknown };
+      return withStatedRole(observation, role, 'return { role: "primary" } or { role: "replica" }');
     },
     close: () => {
       if (!isOpen) return;

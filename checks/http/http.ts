@@ -3,11 +3,12 @@ import type { HttpOptions } from "../../common/config/checks/http.js";
 import { systemClock } from "../../common/async/clock.js";
 import type { Clock } from "../../common/async/clock.js";
 import { nodeKey } from "../../common/model/node.js";
-import type { Facts, Observation } from "../../common/model/observation.js";
+import type { Facts, Observation, ReportedRole } from "../../common/model/observation.js";
 import { counted } from "../../common/text/plural.js";
 import type { HealthCheck, CheckContext } from "../check.js";
 import { CertificateMonitor } from "../certificate.js";
 import { parseOptions } from "../parse-options.js";
+import { withRole } from "../reported-role.js";
 import { createAuthorization } from "./authorization.js";
 import type { AuthorizationSource } from "./authorization.js";
 import type { HttpConnection, HttpRequest } from "./connection.js";
@@ -26,7 +27,8 @@ import {
   probeTimeoutMs,
   UNTESTED_CAPACITY,
 } from "./connection-capacity.js";
-import { connectAddressOf, redirectedTarget, httpTargetOf } from "./target.js";
+import { queryRole } from "./query-role.js";
+import { connectAddressOf, redirectedTarget, httpTargetOf, withPort } from "./target.js";
 import type { HttpTarget } from "./target.js";
 
 /**
@@ -36,6 +38,12 @@ import type { HttpTarget } from "./target.js";
 export function createHttpCheck(context: CheckContext, clock: Clock = systemClock): HealthCheck {
   return new HttpCheck(context, parseOptions(httpOptions, context.config), clock);
 }
+
+type RunDetails = {
+  readonly fresh: FreshProbeResult;
+  readonly role: ReportedRole | null;
+  readonly latencyMs: number;
+};
 
 class HttpCheck implements HealthCheck {
   readonly #options: HttpOptions;
@@ -58,8 +66,9 @@ class HttpCheck implements HealthCheck {
     this.#options = options;
     this.#clock = clock;
     this.#timeoutMs = config.timeoutMs;
-    const target = httpTargetOf(options.url, options.tls, address);
-    const connectAddress = connectAddressOf(options.url, context.reach);
+    const url = options.roles?.primary ?? options.url;
+    const target = httpTargetOf(url, options.tls, withPort(address, options.port));
+    const connectAddress = withPort(connectAddressOf(url, context.reach), options.port);
     this.#target = target;
     this.#expectation = compileExpectation(options);
     this.#authorization = createAuthorization(options, clock);
@@ -157,22 +166,36 @@ class HttpCheck implements HealthCheck {
       return observationOfHttpError(thrown, elapsedMs());
     }
     const connectsBefore = connection.connectCount;
-    let result = await this.#send(connection, request, signal);
-    if (isKeepAliveRace(result, connection)) result = await this.#send(connection, request, signal);
+    const { roles } = this.#options;
+    const { result, role } =
+      roles === undefined
+        ? { result: await this.#send(connection, request, signal), role: null }
+        : await queryRole(roles, this.#expectation, (path) =>
+            this.#send(connection, { ...request, path }, signal),
+          );
     if (result.kind === "aborted" && result.phase === "connecting") onConnectTimeout?.();
     // Earlier failed probes do not count against a run that made a new connection itself.
     const isNewConnection = connection.connectCount !== connectsBefore;
     const fresh = isNewConnection ? NO_PROBE_FAILURE : evaluateFreshProbe(this.#freshProbe);
-    const observation = this.#observe(result, connection, { fresh, latencyMs: elapsedMs() });
+    const observation = this.#observe(result, connection, { fresh, role, latencyMs: elapsedMs() });
     // A working new connection clears those failures.
     if (isNewConnection && this.#freshProbe.lastFailure !== null && observation.outcome !== "failed") {
       this.#freshProbe = finishFreshProbe(this.#freshProbe, observation);
     }
-    return observation;
+    return role === null ? observation : withRole(observation, role);
+  }
+
+  async #send(
+    connection: HttpConnection,
+    request: HttpRequest,
+    signal: AbortSignal,
+  ): Promise<ExchangeResult> {
+    const result = await this.#sendOnce(connection, request, signal);
+    return isKeepAliveRace(result, connection) ? this.#sendOnce(connection, request, signal) : result;
   }
 
   /** Sends the request and follows redirects on the same node. */
-  #send(connection: HttpConnection, request: HttpRequest, signal: AbortSignal): Promise<ExchangeResult> {
+  #sendOnce(connection: HttpConnection, request: HttpRequest, signal: AbortSignal): Promise<ExchangeResult> {
     if (this.#options.redirects === 0) return connection.exchange(request, this.#limits, signal);
     return this.#sendWithRedirects(connection, request, signal);
   }
@@ -184,7 +207,7 @@ class HttpCheck implements HealthCheck {
   ): Promise<ExchangeResult> {
     const { redirects } = this.#options;
     let request = first;
-    let target = this.#target;
+    let target = { ...this.#target, path: first.path };
     for (let followed = 0; ; followed++) {
       const exchange = await connection.exchange(request, this.#limits, signal);
       if (exchange.kind !== "answered" || followed >= redirects) return exchange;
@@ -209,7 +232,7 @@ class HttpCheck implements HealthCheck {
   #observe(
     result: ExchangeResult,
     connection: HttpConnection,
-    { fresh, latencyMs }: { readonly fresh: FreshProbeResult; readonly latencyMs: number },
+    { fresh, role, latencyMs }: RunDetails,
   ): Observation {
     if (result.kind === "aborted") {
       const detail = DETAIL_OF_PHASE[result.phase](result.bytesRead);
@@ -217,6 +240,16 @@ class HttpCheck implements HealthCheck {
     }
     if (result.kind === "broken") return observationOfHttpError(result.error, latencyMs);
     const evaluation = evaluateResponse(result, this.#expectation, this.#target.path);
+    if (role === "none" && evaluation.outcome === "failed") {
+      const detail = `neither primary nor replica: ${evaluation.detail}`;
+      return {
+        ...evaluation,
+        outcome: "failed",
+        detail,
+        latencyMs,
+        facts: this.#factsOf(result.head.status),
+      };
+    }
     const isFailedByProbe = evaluation.outcome !== "failed" && fresh.kind === "failed";
     const observation = toHttpObservation(isFailedByProbe ? { ...fresh, outcome: "failed" } : evaluation, {
       latencyMs,

@@ -47,6 +47,11 @@ export function connectAddressOf(url: string, node: Address): Address {
   return port === undefined || node.kind === "unix" ? node : { ...node, port: Number(port) };
 }
 
+/** Applies the option `port`. A Unix socket has none. */
+export function withPort(address: Address, port: number | undefined): Address {
+  return port === undefined || address.kind === "unix" ? address : { ...address, port };
+}
+
 /** The target of a redirect, or null for another host or scheme, whose health says nothing about this node. */
 export function redirectedTarget(target: HttpTarget, location: string): HttpTarget | null {
   const scheme = target.isTls ? "https" : "http";

@@ -1,10 +1,10 @@
 /** What each cluster type can do. Code tests a capability in this table, never the name of a type. */
-import type { ClusterConfig, ClusterType } from "./model.js";
+import type { CheckConfig, ClusterConfig, ClusterType } from "./model.js";
 
 export type ClusterCapabilities = {
   /** The protocol that a load balancer uses for the nodes, unless its `protocol` key overrides it. */
   readonly protocol: "http" | "grpc" | "tcp";
-  /** Nodes are primaries or replicas, and frontends and service discovery can select them by role. */
+  /** Nodes are always primaries or replicas. Other types get roles from a check: see `hasRoles()`. */
   readonly hasRoles: boolean;
   /** clusterduck can promote a replica, so `failover` and `failover_policy` apply. */
   readonly hasFailover: boolean;
@@ -22,4 +22,18 @@ export const CLUSTER_TYPES: Readonly<Record<ClusterType, ClusterCapabilities>> =
 /** Whether clusterduck may change the cluster's primary. `failover: off` leaves the roles to another tool. */
 export function managesRoles(cluster: ClusterConfig | undefined): boolean {
   return cluster !== undefined && CLUSTER_TYPES[cluster.type].hasFailover && cluster.failover !== "off";
+}
+
+export function isRoleCheck({ options }: Pick<CheckConfig, "options">): boolean {
+  return options["roles"] !== undefined && options["roles"] !== false;
+}
+
+/** Whether a check with `roles` reports the nodes' roles. Another tool assigns them, and clusterduck only follows. */
+export function hasRoleCheck(cluster: Pick<ClusterConfig, "checks"> | undefined): boolean {
+  return cluster?.checks.some(isRoleCheck) === true;
+}
+
+/** Whether frontends and service discovery can select the cluster's nodes by role. */
+export function hasRoles(cluster: Pick<ClusterConfig, "type" | "checks">): boolean {
+  return CLUSTER_TYPES[cluster.type].hasRoles || hasRoleCheck(cluster);
 }

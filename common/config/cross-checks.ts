@@ -1,7 +1,7 @@
 import { canonicalAddress } from "../model/address.js";
 import { formatDuration } from "../text/duration.js";
 import { isObject } from "./preprocess.js";
-import { CLUSTER_TYPES } from "./cluster-types.js";
+import { CLUSTER_TYPES, isRoleCheck } from "./cluster-types.js";
 import type { ClusterCapabilities } from "./cluster-types.js";
 import { CONFIG_DEFAULTS } from "./defaults.js";
 import type { JsonObject, JsonValue } from "./model.js";
@@ -27,6 +27,7 @@ export function crossCheck(data: JsonObject, report: ReportProblem): void {
     checkDuplicateNames(listOf(cluster["health_checks"]), [...path, "health_checks"], report);
     checkDuplicateNames(listOf(cluster["triggers"]), [...path, "triggers"], report);
     checkReceivers(cluster, Object.keys(objectOf(data["notifications"])), path, report);
+    checkRoleChecks(cluster, [...path, "health_checks"], report);
     if (cluster["failover"] === "auto") checkFailover(cluster, [...path, "failover"], report);
     if (cluster["failover_policy"] !== undefined && !capabilitiesOf(cluster)?.hasFailover)
       report([...path, "failover_policy"], "applies only to clusters of type redis: remove it");
@@ -46,6 +47,26 @@ export function crossCheck(data: JsonObject, report: ReportProblem): void {
 function capabilitiesOf(cluster: JsonValue | undefined): ClusterCapabilities | null {
   const type = parseClusterType(objectOf(cluster)["type"]);
   return type === null ? null : CLUSTER_TYPES[type];
+}
+
+/** The positions of an unvalidated cluster's checks that report roles. */
+function roleCheckIndexes(cluster: JsonValue | undefined): readonly number[] {
+  return listOf(objectOf(cluster)["health_checks"]).flatMap((check, index) =>
+    isRoleCheck({ options: objectOf(check) }) ? [index] : [],
+  );
+}
+
+function declaresRoles(cluster: JsonValue | undefined): boolean {
+  return capabilitiesOf(cluster)?.hasRoles === true || roleCheckIndexes(cluster).length > 0;
+}
+
+function checkRoleChecks(cluster: JsonObject, path: KeyPath, report: ReportProblem): void {
+  for (const [count, index] of roleCheckIndexes(cluster).entries()) {
+    if (capabilitiesOf(cluster)?.hasRoles)
+      report([...path, index, "roles"], "does not apply to Redis, whose info check reports roles: remove it");
+    else if (count > 0)
+      report([...path, index, "roles"], "is already set in another check of this cluster: keep only one");
+  }
 }
 
 function checkReceivers(
@@ -168,8 +189,11 @@ function checkBalancers(data: JsonObject, report: ReportProblem): void {
             isAboutKey: !hasClusterKey,
           },
         );
-      } else if (role !== undefined && !capabilitiesOf(clusters[cluster])?.hasRoles) {
-        report([...location, "role"], "applies only to clusters of type redis: remove it");
+      } else if (role !== undefined && !declaresRoles(clusters[cluster])) {
+        report(
+          [...location, "role"],
+          "applies only to clusters of type redis, or with a health check that has roles: add one, or remove it",
+        );
       } else if (cluster !== frontend && all.includes(frontend)) {
         report(location, `has the name of one cluster but routes to "${cluster}": rename the frontend`, {
           isAboutKey: true,

@@ -120,11 +120,17 @@ export interface Check<Options = GivenOptions> extends WithOptions<Options> {
    * similar programming error counts as a bug in the module and does not affect the node's state.
    * Checks run concurrently in one process, so they can reuse connections.
    */
-  run(node: Node, context: Context<Options>): Promise<void | Degraded> | void | Degraded;
+  run(
+    node: Node,
+    context: Context<Options>,
+  ): Promise<void | Degraded | WithRole> | void | Degraded | WithRole;
 }
 
 /** The node responds, but should not get traffic. The value is the reason. */
 export type Degraded = { readonly degraded: string };
+
+/** The result for a check with `roles: true`; other checks ignore the role. `none` fails the check. */
+export type WithRole = { readonly role: "primary" | "replica" | "none"; readonly degraded?: string };
 
 export type Node = {
   readonly cluster: string;

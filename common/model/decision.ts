@@ -39,8 +39,8 @@ export type Transition = {
   readonly cause: string;
   /** The failure is certain: the node is exempt from the removal budget and gets no traffic even in panic mode. */
   readonly isConclusive: boolean;
-  /** Absent if unknown. The previous role is then kept. */
-  readonly role?: NodeRole;
+  /** If absent, the previous role is kept. Null clears it, and occurs only with a check that has `roles`. */
+  readonly role?: NodeRole | null;
   /** Why the node gets no traffic although it is healthy, such as its Redis role. Empty if it is not on standby. */
   readonly standby?: string;
   /** The IP address that the node's host name resolves to. If absent, the previous value is kept. */

@@ -1,4 +1,4 @@
-import type { NodeRef } from "./node.js";
+import type { NodeRef, NodeRole } from "./node.js";
 
 /** A machine-readable reason why a check did not pass. */
 export type CheckReason =
@@ -28,10 +28,16 @@ export type CheckReason =
   | "internal";
 
 /**
- * Data that a check collects, such as a Redis version or lag. New facts replace all old ones. Three affect routing:
- * `role`, `standby` (why a healthy node gets no traffic) and `ip` (what its host name resolved to).
+ * Data that a check collects, such as a Redis version or lag. New facts replace all old ones. Four affect routing:
+ * `role`, `ROLE_FACT`, `standby` (why a healthy node gets no traffic) and `ip` (what its host name resolved to).
  */
 export type Facts = Readonly<Record<string, string>>;
+
+/** The fact of a check with `roles`. Unlike Redis's `role`, it counts only in the observation that carries it. */
+export const ROLE_FACT = "reported_role";
+
+/** `none`: the node responded, and is neither a primary nor a replica. */
+export type ReportedRole = NodeRole | "none";
 
 /** The result of running a health check once. */
 export type Observation =

@@ -22,7 +22,14 @@ import type { TrackedNode } from "./node-tracker.js";
 import { PROBE_MS, ProbePlanner, scheduledNode } from "./probe-planner.js";
 import { tally } from "./tally.js";
 import type { Tally } from "./tally.js";
-import { committedOf, desiredChange, desiredState, isConclusivelyDown, transitionOf } from "./transitions.js";
+import {
+  changeWhileHeld,
+  committedOf,
+  desiredChange,
+  desiredState,
+  isConclusivelyDown,
+  transitionOf,
+} from "./transitions.js";
 import { coordinatorObserverId } from "./context.js";
 import type { DeciderContext, MemberVote, DeciderTime } from "./context.js";
 
@@ -234,9 +241,12 @@ export class Decider {
     const counted = this.#tally(votes, cluster);
     this.#tracker.noteSilence(tracked, counted.kind === "silent", nowMs);
     const to = desiredState(record, counted, nowMs - tracked.informedAtMs);
-    const change = desiredChange(this.#context.state, record, to, votes, evaluated);
-    const isWanted =
-      !isSameChange(change, committedOf(record)) && this.#warmUpHold(record, cluster, change, nowMs) === null;
+    const desired = desiredChange(this.#context.state, record, to, votes, evaluated);
+    const committed = committedOf(record);
+    const isHeld =
+      !isSameChange(desired, committed) && this.#warmUpHold(record, cluster, desired, nowMs) !== null;
+    const change = isHeld ? changeWhileHeld(cluster, record, desired) : desired;
+    const isWanted = !isSameChange(change, committed);
     this.#queue.setChange(key, this.#isLeader && isWanted ? change : null, nowMs);
     this.#queue.setSuspect(key, verdict.isSuspect && to === record.state && to !== verdict.state, nowMs);
 

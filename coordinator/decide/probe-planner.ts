@@ -1,4 +1,5 @@
 /** Decides which nodes this coordinator probes itself: those that an observer suspects, and those without reports. */
+import { checksForNode } from "../../common/config/node-checks.js";
 import type { ClusterConfig } from "../../common/config/model.js";
 import type { ScheduledNode } from "../../common/model/assignment.js";
 import type { NodeKey } from "../../common/model/node.js";
@@ -56,6 +57,6 @@ export function scheduledNode(record: NodeRecord, cluster: ClusterConfig): Sched
     node: { cluster: record.cluster, addr: record.addr },
     epoch: record.epoch,
     clusterType: cluster.type,
-    checks: cluster.checks,
+    checks: checksForNode(cluster.checks, record.attributes),
   };
 }

@@ -1,4 +1,4 @@
-import { CLUSTER_TYPES } from "../../common/config/cluster-types.js";
+import { hasRoles } from "../../common/config/cluster-types.js";
 import type { ClusterConfig } from "../../common/config/model.js";
 import type { ServiceNode, ServiceNodes } from "../../common/model/services.js";
 import { NO_VERDICT_GRACE_MS } from "../deliver/first-round.js";
@@ -38,9 +38,8 @@ export function serviceNodesOf(
       place: isAssumedUp ? "in" : record.rotation.place,
     };
   });
-  const { hasRoles } = CLUSTER_TYPES[cluster.type];
   const addrsWithRole = (role: "primary" | "replica"): ReadonlySet<string> => {
-    const nodes = hasRoles ? placeNodesByRole(role, withRotation, context.state, cluster.name) : [];
+    const nodes = hasRoles(cluster) ? placeNodesByRole(role, withRotation, context.state, cluster.name) : [];
     return new Set(nodes.filter(({ place }) => place === "in").map(({ addr }) => addr));
   };
   const [primaries, replicas] = [addrsWithRole("primary"), addrsWithRole("replica")];

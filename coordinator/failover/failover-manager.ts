@@ -1,5 +1,5 @@
 /** Runs one reconciler per Redis cluster while this coordinator is the leader, and takes operators' requests. */
-import { CLUSTER_TYPES } from "../../common/config/cluster-types.js";
+import { CLUSTER_TYPES, hasRoleCheck } from "../../common/config/cluster-types.js";
 import { ClusterduckError } from "../../common/errors.js";
 import type { NodeRef } from "../../common/model/node.js";
 import { RedisDriver } from "../../redis/driver.js";
@@ -19,7 +19,7 @@ import { COMMAND_TIMEOUT_MS } from "./observer.js";
 import { planRequest } from "./plan-request.js";
 import { Reconciler, refusal } from "./reconciler.js";
 import type { ReconcilerOptions } from "./reconciler.js";
-import { summarizeReplication } from "./replication-summary.js";
+import { summarizeCheckedRoles, summarizeReplication } from "./replication-summary.js";
 import type { ReplicationSummary } from "./replication-summary.js";
 import { serverAt } from "./view.js";
 import type { FailoverAction, ClusterView, FailoverProblem, OperatorRequest } from "./view.js";
@@ -131,6 +131,8 @@ export class FailoverManager {
 
   /** The current primary and the replicas that are in sync with it. Works in every mode, and changes nothing. */
   async replicationOf(cluster: string): Promise<ReplicationSummary> {
+    const { state } = this.#options.replica;
+    if (hasRoleCheck(clusterConfig(state, cluster))) return summarizeCheckedRoles(state, cluster);
     const view = await this.#reconcilerOf(cluster).inspect();
     return summarizeReplication(view, currentPrimary(this.#options.replica.state, cluster)?.node.addr);
   }
@@ -192,6 +194,12 @@ export class FailoverManager {
 
   #reconcilerOf(cluster: string): Reconciler {
     const config = clusterConfig(this.#options.replica.state, cluster);
+    if (hasRoleCheck(config))
+      throw new ClusterduckError(
+        "CONFLICT",
+        `Cluster "${cluster}" gets its roles from a health check, so clusterduck does not change them`,
+        { hint: "Use the tool that manages the roles, such as patronictl switchover" },
+      );
     if (config === undefined || !CLUSTER_TYPES[config.type].hasFailover)
       throw new ClusterduckError(
         "CONFLICT",

@@ -1,4 +1,7 @@
-/** Which Redis server is the primary, and which replicas are in sync with it. Pure. */
+/** Which node is the primary, and which replicas are in sync with it. Pure. */
+import { currentPrimary } from "../state/failover/primary.js";
+import type { StateView } from "../state/model.js";
+import { clusterNodes } from "../state/state.js";
 import { isServing } from "./primary-health.js";
 import { isLive, serverAt } from "./view.js";
 import type { ClusterView, LiveServer } from "./view.js";
@@ -21,6 +24,15 @@ export function summarizeReplication(view: ClusterView, primaryAddr: string | un
     return { primary: null, inSync: [], hasReplicas };
   const inSync = live.filter((server) => isInSync(view, server, primary)).map(({ addr }) => addr);
   return { primary: primary.addr, inSync, hasReplicas };
+}
+
+/** For a cluster that has a check with `roles`. The check decides how far behind a replica may be. */
+export function summarizeCheckedRoles(state: StateView, cluster: string): ReplicationSummary {
+  const primary = currentPrimary(state, cluster);
+  const inSync = clusterNodes(state, cluster)
+    .filter((node) => node.role === "replica" && node.state === "healthy")
+    .map(({ addr }) => addr);
+  return { primary: primary?.isServing === true ? primary.node.addr : null, inSync, hasReplicas: true };
 }
 
 function isInSync(view: ClusterView, { addr, status }: LiveServer, primary: LiveServer): boolean {

@@ -1,4 +1,5 @@
 import { isDeepStrictEqual } from "node:util";
+import { checksForNode } from "../../common/config/node-checks.js";
 import type { ScheduledNode } from "../../checks/schedule.js";
 import { GroupedMap } from "../state/grouped-map.js";
 import { formatAddress, parseAddress } from "../../common/model/address.js";
@@ -283,7 +284,7 @@ function scheduledNode(state: PlanState, record: NodeRecord): ScheduledNode | nu
     node: { cluster: record.cluster, addr: record.addr },
     epoch: record.epoch,
     clusterType: cluster.type,
-    checks: cluster.checks,
+    checks: checksForNode(cluster.checks, record.attributes),
   };
 }
 

@@ -100,7 +100,7 @@ export function balancerView(state: StateView, balancer: BalancerConfig): Balanc
 function slicesPerFrontend(
   slice: ClusterSlice,
   { frontends }: BalancerConfig,
-  { checks }: ClusterConfig,
+  { type, checks }: ClusterConfig,
   state: StateView,
 ): readonly ClusterSlice[] {
   const routing = Object.entries(frontends).filter(
@@ -110,14 +110,17 @@ function slicesPerFrontend(
   // Routes refer to the slice with the cluster's own name.
   const isNeededByRoutes =
     routing.every(([name]) => name !== slice.name) && routedClustersOf({ frontends }).includes(slice.name);
+  const { speaksResp } = CLUSTER_TYPES[type];
   const perFrontend = routing.map(([name, { role }]): ClusterSlice =>
     role === undefined
       ? { ...slice, name }
       : {
           ...slice,
           name,
-          ...(role === "primary" && !usesTls(checks) ? { isPlainPrimary: true as const } : {}),
-          visibleRole: role === "replica" || needsCredentials(checks) ? null : role,
+          ...(role === "primary" && !(speaksResp && usesTls(checks))
+            ? { isPlainPrimary: true as const }
+            : {}),
+          visibleRole: role === "replica" || !speaksResp || needsCredentials(checks) ? null : role,
           nodes: placeNodesByRole(role, slice.nodes, state, slice.name),
         },
   );
@@ -159,7 +162,7 @@ export function resolvedAddressOf({ ip }: NodeSlice, address: Address): Address 
 }
 
 function checkableRoleOf({ type, checks }: ClusterConfig): NodeRole | null {
-  if (!CLUSTER_TYPES[type].hasRoles) return null;
+  if (!CLUSTER_TYPES[type].speaksResp) return null;
   const roles = checks.map(({ options }) => options["require_role"]).filter((role) => role !== undefined);
   const [role] = roles;
   return needsCredentials(checks) || (role !== "primary" && role !== "replica") ? null : role;

@@ -1,8 +1,9 @@
+import { hasRoleCheck } from "../../common/config/cluster-types.js";
 import type { FrontendConfig } from "../../common/config/model.js";
 import type { NodeAttributes, Rotation } from "../../common/model/node.js";
 import type { StateView } from "../state/model.js";
 import { currentPrimary } from "../state/failover/primary.js";
-import { clusterNodes, heldStateOf } from "../state/state.js";
+import { clusterConfig, clusterNodes, heldStateOf } from "../state/state.js";
 
 type Role = NonNullable<FrontendConfig["role"]>;
 type PlacedNode = {
@@ -12,9 +13,9 @@ type PlacedNode = {
 };
 
 /**
- * The nodes of a Redis cluster as a frontend for one role sees them. Writes go only to the primary, even when panic
+ * The nodes of a cluster as a frontend for one role sees them. Writes go only to the primary, even when panic
  * mode or the removal budget keeps other nodes in rotation. Reads go to replicas, and to the primary when none is left.
- * The nodes are returned unchanged while none has reported a role.
+ * The nodes of a Redis cluster are returned unchanged while none has reported a role.
  * @param nodes The nodes of `cluster`, each with its rotation state (`place`) regardless of the frontend.
  */
 export function placeNodesByRole<Node extends PlacedNode>(
@@ -25,7 +26,8 @@ export function placeNodesByRole<Node extends PlacedNode>(
 ): readonly Node[] {
   const records = clusterNodes(state, cluster);
   const byAddr = new Map(records.map((record) => [record.addr, record]));
-  if (records.every((record) => record.role === null)) return nodes;
+  const isRoleRequired = hasRoleCheck(clusterConfig(state, cluster));
+  if (!isRoleRequired && records.every((record) => record.role === null)) return nodes;
   const current = currentPrimary(state, cluster);
   const primary = current?.isServing === true ? current.node.addr : null;
   return nodes.map((node) => {

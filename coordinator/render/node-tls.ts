@@ -62,7 +62,7 @@ export function checkedTlsOf(checks: readonly CheckConfig[]): CheckedTls | undef
     const { url = "/", tls = false } = options as { readonly url?: unknown; readonly tls?: TlsOption };
     const [, scheme, urlHost, port] = /^(\w+):\/\/(\[[^\]]*\]|[^/?#:]*)(:\d)?/.exec(String(url)) ?? [];
     const isTls = scheme === undefined ? tls !== false : /^(https|wss)$/i.test(scheme);
-    if (!isTls || port !== undefined) return [];
+    if (!isTls || (port ?? options["port"] ?? options["port_attribute"]) !== undefined) return [];
     const settings = typeof tls === "object" ? tls : {};
     const given = settings.server_name ?? urlHost;
     const serverName = hostNameOf(given ?? "");

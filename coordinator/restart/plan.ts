@@ -1,5 +1,5 @@
 /** Decides the next step of one rolling restart. Pure. Start here: the rules are in order of priority. */
-import { managesRoles } from "../../common/config/cluster-types.js";
+import { hasRoleCheck, managesRoles } from "../../common/config/cluster-types.js";
 import { formatCause } from "../../common/display/cause-text.js";
 import { formatDuration } from "../../common/text/duration.js";
 import { andList } from "../../common/text/name-list.js";
@@ -83,9 +83,10 @@ function planPending(view: RestartView, entry: RestartNode, isAlone: boolean): N
   if (obstacle !== null) return obstacle;
   if (replication?.primary !== node.addr)
     return riskOf(view, node, node.overlay?.kind === "spare") ?? { kind: "drain", agent };
-  if (!managesRoles(clusterConfig(state, restart.cluster))) {
-    const note = "it is the primary, and the cluster has failover: off; promote a replica, then resume";
-    return { kind: "stop", note };
+  const config = clusterConfig(state, restart.cluster);
+  if (!managesRoles(config)) {
+    const reason = hasRoleCheck(config) ? "another tool manages the roles" : "the cluster has failover: off";
+    return { kind: "stop", note: `it is the primary, and ${reason}; promote a replica, then resume` };
   }
   if (!isAlone) return "the replicas go first";
   return (

@@ -1,5 +1,5 @@
 /** Lists the nodes of a new rolling restart, and refuses one that could not finish. Pure. */
-import { managesRoles } from "../../common/config/cluster-types.js";
+import { hasRoleCheck, managesRoles } from "../../common/config/cluster-types.js";
 import { ClusterduckError } from "../../common/errors.js";
 import { formatDuration } from "../../common/text/duration.js";
 import { commaList } from "../../common/text/name-list.js";
@@ -21,7 +21,7 @@ export type RestartAgent = Pick<
 
 export type PreflightView = {
   readonly state: StateView;
-  /** Null unless the cluster is of type `redis`. */
+  /** Null unless the cluster has roles. */
   readonly replication: ReplicationSummary | null;
   /** The ID of the node's local agent. Empty if it has none. */
   readonly agentOf: (node: NodeRecord) => string;
@@ -62,7 +62,7 @@ export function prepareRestart(view: PreflightView, settings: RestartSettings): 
   assertFeasible(view, settings, isReplicated, restarted);
   const primaryRemark = managesRoles(config)
     ? "switches over to a replica first"
-    : "the restart stops here until you promote a replica (failover: off)";
+    : `the restart stops here until you promote a replica${hasRoleCheck(config) ? "" : " (failover: off)"}`;
   return {
     command: {
       type: "startRestart",

@@ -1,6 +1,6 @@
 /** Runs one control loop per unfinished rolling restart while this coordinator is the leader: observe, plan, execute. */
 import type { Clock } from "../../common/async/clock.js";
-import { CLUSTER_TYPES } from "../../common/config/cluster-types.js";
+import { hasRoles } from "../../common/config/cluster-types.js";
 import { messageOf } from "../../common/errors.js";
 import type { Logger } from "../../common/logging/logger.js";
 import { BY_ROLLING_RESTART } from "../../common/model/failover.js";
@@ -179,9 +179,7 @@ export class RestartLoop {
   async #replicationOf(cluster: string): Promise<ReplicationSummary | null> {
     const { replica, failovers } = this.#options;
     const config = clusterConfig(replica.state, cluster);
-    return config !== undefined && CLUSTER_TYPES[config.type].hasFailover
-      ? failovers.replicationOf(cluster)
-      : null;
+    return config !== undefined && hasRoles(config) ? failovers.replicationOf(cluster) : null;
   }
 }
 

@@ -3,6 +3,7 @@ import type { EventData, EventType } from "../../common/events/catalogue.js";
 import { nodeKey } from "../../common/model/node.js";
 import type { NodeRef, NodeState } from "../../common/model/node.js";
 import { keepLast, MAX_EVENTS } from "./bounds.js";
+import { soleClaimant } from "./failover/primary.js";
 import type { CommandResult, EventRecord, NodeRecord } from "./model.js";
 import { isActive, sparesMissing } from "./state.js";
 import type { State } from "./state.js";
@@ -12,6 +13,8 @@ export type ClusterChange = {
   /** For each node that the entry touched, by address: whether it was in rotation before. */
   readonly wasActive: Map<string, boolean>;
   readonly sparesMissingBefore: number;
+  /** The address of the primary before, if a check with `roles` reported exactly one. */
+  readonly claimantBefore: string | undefined;
   readonly added: string[];
   readonly removed: string[];
   /** Nodes whose attributes changed. */
@@ -72,6 +75,7 @@ export class ApplyContext {
     const change: ClusterChange = {
       wasActive: new Map(),
       sparesMissingBefore: sparesMissing(this.state, cluster),
+      claimantBefore: soleClaimant(this.state, cluster)?.addr,
       added: [],
       removed: [],
       changed: [],

@@ -2,6 +2,7 @@ import { counted } from "../../common/text/plural.js";
 import { describeDifference } from "./config/config-history.js";
 import type { ClusterChange, ApplyContext } from "./context.js";
 import { updateIncidents } from "./triggers/incidents.js";
+import { soleClaimant } from "./failover/primary.js";
 import { allows } from "./features.js";
 import { setNodeOverlay } from "./nodes/nodes.js";
 import { rotationChanges, protectedNodes } from "./nodes/rotation.js";
@@ -26,9 +27,18 @@ export function applyDerivedChanges(context: ApplyContext, newClusters: Readonly
     }
     if (emitActiveEvent(context, cluster, change)) firings.push({ type: "active", cluster });
     emitSparesEvent(context, cluster, change);
+    firings.push(...primaryFirings(context, cluster, change));
   }
   createRuns(context, firings);
   updateIncidents(context);
+}
+
+/** Fires when a check with `roles` reveals a new primary. For Redis, the end of a failover fires instead. */
+function primaryFirings({ state }: ApplyContext, cluster: string, change: ClusterChange): readonly Firing[] {
+  const primary = soleClaimant(state, cluster);
+  if (primary === undefined || primary.addr === change.claimantBefore) return [];
+  const node = { cluster, addr: primary.addr, from: primary.state, to: primary.state, cause: "new primary" };
+  return [{ type: "primary", cluster, node }];
 }
 
 /**

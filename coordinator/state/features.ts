@@ -115,6 +115,8 @@ export const SINCE = {
   restarts: 18,
   /** Frontends have `routes` and `certificates`. */
   frontendRoutes: 18,
+  /** Checks have `roles`, `port` and `port_attribute`, and a decision can clear a node's role. */
+  checkedRoles: 18,
 } as const;
 
 export type Feature = keyof typeof SINCE;

@@ -53,7 +53,10 @@ export function RemoveDialog({ node }: { readonly node: NodeJson }) {
       {plan === undefined && <RemainingCapacity node={node} />}
       {plan === undefined && clusterOf(cluster)?.primary === addr && (
         <p>
-          This node is the primary. If a replica can take over, you confirm the switchover in the next step.
+          This node is the primary.{" "}
+          {clusterOf(cluster)?.failover === ""
+            ? "Writes fail until another node reports the primary role."
+            : "If a replica can take over, you confirm the switchover in the next step."}
         </p>
       )}
       {plan !== undefined && (

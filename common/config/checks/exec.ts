@@ -12,4 +12,6 @@ export const execOptions = z.strictObject({
       /^[A-Za-z0-9_][A-Za-z0-9_.-]{0,63}$/,
       "must be the name of an entry in exec_checks: use letters, digits, _ . and -",
     ),
+  /** The command prints the node's role as a line `role=primary` or `role=replica`. */
+  roles: z.boolean().optional(),
 });

@@ -1,4 +1,5 @@
 import * as z from "zod";
+import { ATTRIBUTE_NAME } from "../schema/node.js";
 import { absolutePath, durationMs, regexText, tlsOption } from "./common-options.js";
 import {
   basicAuth,
@@ -50,11 +51,33 @@ const version = z
   })
   .transform((value) => String(value) as "1.1" | "2" | "auto");
 
+const ROLES_ADVICE = "expected a path for each role, such as { primary: /primary, replica: /replica }";
+const rolePath = z
+  .string()
+  .regex(/^\/(?!\/)[\u0021-\u007e]*$/, "is not a path: use one such as /primary, and set the port with port");
+
 /** Options of the check `http`, which sends a request and tests the status and the body. */
 export const httpOptions = z
   .strictObject({
     /** The check connects to the node's host. A full URL sets Host and SNI, and the port if it has one. */
     url: targetUrl(["http", "https"]).default("/"),
+    /** Connect to this port instead of the node's, or the one in `url`. */
+    port: z.int().min(1).max(65_535).optional(),
+    /** The node attribute that overrides `port`. Coordinators resolve it (node-checks.ts). */
+    port_attribute: z
+      .string()
+      .regex(ATTRIBUTE_NAME, "is not a valid attribute name: use letters, digits, _ . and -")
+      .optional(),
+    /** Requested instead of `url`. The node has the role whose path returns a passing status. */
+    roles: z
+      .strictObject(
+        { primary: rolePath, replica: rolePath },
+        { error: ({ code }) => (code === "invalid_type" ? ROLES_ADVICE : undefined) },
+      )
+      .refine(({ primary, replica }) => primary !== replica, {
+        message: "has the same path for both roles: use one path for each",
+      })
+      .optional(),
     method: z
       .string()
       .regex(/^[A-Za-z]{1,20}$/, "is not an HTTP method: use one such as GET, HEAD or POST")
@@ -102,6 +125,14 @@ export const httpOptions = z
   .refine((options) => options.body === undefined || !["GET", "HEAD"].includes(options.method), {
     path: ["body"],
     message: "cannot be sent with GET or HEAD: use method: POST",
+  })
+  .refine((options) => options.roles === undefined || options.url === "/", {
+    path: ["url"],
+    message: "cannot be combined with roles, which has the paths: remove it, and use port, tls or headers",
+  })
+  .refine((options) => options.roles === undefined || options.degraded_status === undefined, {
+    path: ["degraded_status"],
+    message: "cannot be combined with roles, because the status determines the role: remove it",
   })
   .refine((options) => options.method !== "HEAD" || options.expect_body === undefined, {
     path: ["expect_body"],

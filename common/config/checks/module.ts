@@ -9,4 +9,6 @@ export const moduleOptions = z.strictObject({
    */
   module: name,
   options: opaqueOptions,
+  /** The module returns the node's role. */
+  roles: z.boolean().optional(),
 });

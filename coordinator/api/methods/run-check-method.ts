@@ -1,3 +1,4 @@
+import { checksForNode } from "../../../common/config/node-checks.js";
 import { ClusterduckError } from "../../../common/errors.js";
 import { outcomeToWire } from "../../../common/wire/observation.js";
 import type { ControlContext, ControlHandlers } from "../context.js";
@@ -11,7 +12,9 @@ export function runCheckMethod(context: ControlContext): ControlHandlers["runChe
     await syncUnlessStale(replica, request);
     const node = requireNode(replica.state, readNodeRef(request.node));
     const cluster = requireCluster(replica.state, node.cluster);
-    const checks = cluster.checks.filter((check) => request.check === "" || check.id === request.check);
+    const checks = checksForNode(cluster.checks, node.attributes).filter(
+      (check) => request.check === "" || check.id === request.check,
+    );
     if (checks.length === 0) {
       const names = cluster.checks.map((check) => check.id).join(", ");
       throw new ClusterduckError(

@@ -57,6 +57,7 @@ function gatedSettings(config: ReplicatedConfig): readonly GatedSetting[] {
     ["receiverHeaders", receivers.some(hasRequestOptions), "headers, headers_file or tls in a receiver"],
     ["nodeCertificates", checks.some(hasExpiryDays), "certificate_expiry_days in a Redis or gRPC check"],
     ["frontendRoutes", frontends.some(({ routes }) => routes !== undefined), "routes in a frontend"],
+    ["checkedRoles", checks.some(hasRoleOptions), "roles, port or port_attribute in a health check"],
     ["triggerActions", triggerKeys.size > 0, `triggers with ${[...triggerKeys].join(", ")}`],
   ];
 }
@@ -67,6 +68,10 @@ function hasRelaySettings(action: ActionConfig): boolean {
 
 function hasExpiryDays({ type, options }: CheckConfig): boolean {
   return ["basic", "info", "grpc"].includes(type) && "certificate_expiry_days" in options;
+}
+
+function hasRoleOptions({ type, options }: CheckConfig): boolean {
+  return "roles" in options || (type === "http" && ("port" in options || "port_attribute" in options));
 }
 
 function hasProcessTimeout({ validateTimeoutMs, healthTimeoutMs, reload }: ProxyTargetConfig): boolean {

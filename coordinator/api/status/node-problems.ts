@@ -2,13 +2,14 @@ import { timestampFromMs } from "@bufbuild/protobuf/wkt";
 
 import { groupBy } from "../../../common/group-by.js";
 import { formatCause } from "../../../common/display/cause-text.js";
-import { CLUSTER_TYPES } from "../../../common/config/cluster-types.js";
+import { CLUSTER_TYPES, hasRoleCheck } from "../../../common/config/cluster-types.js";
 import type { ClusterConfig } from "../../../common/config/model.js";
 import { counted } from "../../../common/text/plural.js";
 import { commaList } from "../../../common/text/name-list.js";
 import type { NodeRecord } from "../../state/model.js";
 import { isHeld } from "../../state/nodes/rotation.js";
 import { heldStateOf, isActive, isAssessed, nodeCounts } from "../../state/state.js";
+import { checkedRoleProblems } from "./checked-role-problems.js";
 import { consequenceOfState } from "./consequences.js";
 import type { ControlContext, Problem } from "../context.js";
 import { failoverProblems, replicaProblems } from "./role-problems.js";
@@ -41,6 +42,7 @@ export function nodeProblems(context: ControlContext): Problem[] {
       ...outageProblems(cluster, nodes, context),
       ...(CLUSTER_TYPES[cluster.type].hasFailover ? failoverProblems(cluster, context) : []),
       ...(cluster.failover === "auto" ? [] : splitBrainProblems(cluster, inUse)),
+      ...(hasRoleCheck(cluster) ? checkedRoleProblems(context.replica.state, cluster.name) : []),
       ...readinessProblems(cluster, context),
       ...replicaProblems(inUse, context),
       ...heldProblems(nodes, context),
@@ -76,7 +78,7 @@ function emptyProblem({ name }: ClusterConfig): Problem {
 
 /** Reports a cluster that has no node in rotation. */
 function outageProblems(
-  { name, failover }: ClusterConfig,
+  { name, type, failover }: ClusterConfig,
   nodes: readonly NodeRecord[],
   context: ControlContext,
 ): Problem[] {
@@ -95,7 +97,7 @@ function outageProblems(
   // With `failover: auto`, `failoverProblems` supplies the hint. An unresponsive primary may still accept writes.
   const isSafe = nodes.every(({ role, isConclusive }) => role !== "primary" || isConclusive);
   const hint =
-    successor === undefined || failover !== undefined
+    successor === undefined || failover !== undefined || !CLUSTER_TYPES[type].hasFailover
       ? `duckctl nodes list ${name}`
       : isSafe
         ? `duckctl nodes promote ${name} ${successor.addr}`

@@ -1,9 +1,10 @@
 /** How the committed state of a node or cluster counts for availability. See docs/explanation/availability.md. */
+import { hasRoleCheck } from "../../../common/config/cluster-types.js";
 import { failoverInProgress } from "../failover/failovers.js";
 import { currentPrimary, primaryRecord } from "../failover/primary.js";
 import type { NodeRecord, StateView } from "../model.js";
 import { isRestartSwitchingOver } from "../restarts/switchover.js";
-import { clusterNodes, isActive } from "../state.js";
+import { clusterConfig, clusterNodes, isActive } from "../state.js";
 
 export type AvailabilityStatus = "healthy" | "degraded" | "down" | "maintenance" | "noData";
 
@@ -22,7 +23,8 @@ export function nodeAvailability({ state, overlay }: NodeRecord): AvailabilitySt
 export function clusterAvailability(state: ClusterState, cluster: string): AvailabilityStatus {
   const nodes = clusterNodes(state, cluster);
   if (nodes.length === 0) return "noData";
-  if (nodes.some(({ role }) => role !== null)) return writeAvailability(state, cluster, nodes);
+  if (hasRoleCheck(clusterConfig(state, cluster)) || nodes.some(({ role }) => role !== null))
+    return writeAvailability(state, cluster, nodes);
   // Panic mode and the removal budget can keep down nodes in rotation, but those serve nothing.
   const canServe = nodes.some((node) => isActive(node) && isAvailable(nodeAvailability(node)));
   return canServe ? servingStatus(nodes) : notServingStatus(nodes);

@@ -1,3 +1,4 @@
+import { hasRoleCheck } from "../../../common/config/cluster-types.js";
 import { nodeKey } from "../../../common/model/node.js";
 import type { ClusterConfig, NodeConfig, ReplicatedConfig } from "../../../common/config/model.js";
 import { counted } from "../../../common/text/plural.js";
@@ -158,6 +159,10 @@ function applyCluster(
     if (!configured.has(addr) && node?.source === "file") context.removeNode(node);
   }
   for (const node of cluster.nodes) applyNode(context, cluster, node, former.get(node.addr));
+  // Roles from another source would never be updated again.
+  if (hasRoleCheck(cluster) !== hasRoleCheck(before))
+    for (const node of clusterNodes(context.state, cluster.name))
+      if (node.role !== null) context.replaceNode({ ...node, role: null });
   if (passesWithoutChecks(cluster) && before !== undefined && !passesWithoutChecks(before)) {
     markAllHealthy(context, cluster);
   }

@@ -1,4 +1,5 @@
-/** The one rule for which node is the primary of a Redis cluster. Routing, discovery and failover all use it. */
+/** The one rule for which node is the primary of a cluster. Routing, discovery and failover all use it. */
+import { hasRoleCheck } from "../../../common/config/cluster-types.js";
 import { CONFIG_DEFAULTS } from "../../../common/config/defaults.js";
 import type { FailoverPolicy } from "../../../common/config/model.js";
 import { nodeKey } from "../../../common/model/node.js";
@@ -33,6 +34,7 @@ export function currentPrimary(
   state: Pick<StateView, "config" | "nodes" | "failovers">,
   cluster: string,
 ): Primary | null {
+  if (hasRoleCheck(clusterConfig(state, cluster))) return checkedPrimary(state, cluster);
   const record = primaryRecord(state, cluster);
   const committed = record === undefined ? undefined : state.nodes.get(nodeKey({ cluster, addr: record.to }));
   if (committed !== undefined) {
@@ -50,6 +52,33 @@ export function currentPrimary(
   if (serving !== undefined) return { node: serving, isServing: true };
   const last = claimants.find((node) => node === committed) ?? claimants[0] ?? committed;
   return last === undefined ? null : { node: last, isServing: false };
+}
+
+/** With a check that has `roles`, the primary is the only claimant. Without any, it is the one that went down last. */
+function checkedPrimary(state: Pick<StateView, "nodes">, cluster: string): Primary | null {
+  const [node, rival] = primaryClaimants(state, cluster);
+  if (node !== undefined) return rival === undefined ? { node, isServing: node.overlay === null } : null;
+  const [last] = clusterNodes(state, cluster)
+    .filter(({ role }) => role === "primary")
+    .sort((left, right) => right.sinceMs - left.sinceMs);
+  return last === undefined ? null : { node: last, isServing: false };
+}
+
+/** The nodes that report the primary role and are not down. An override does not stop a node from being a primary. */
+export function primaryClaimants(state: Pick<StateView, "nodes">, cluster: string): readonly NodeRecord[] {
+  return clusterNodes(state, cluster).filter(
+    (node) => node.role === "primary" && heldStateOf(node) !== "down",
+  );
+}
+
+/** The only claimant in a cluster that has a check with `roles`. Undefined in all other cases. */
+export function soleClaimant(
+  state: Pick<StateView, "config" | "nodes">,
+  cluster: string,
+): NodeRecord | undefined {
+  if (!hasRoleCheck(clusterConfig(state, cluster))) return undefined;
+  const [node, rival] = primaryClaimants(state, cluster);
+  return rival === undefined ? node : undefined;
 }
 
 function servesAsPrimary(node: NodeRecord): boolean {

@@ -124,6 +124,7 @@ function describeTransition(node: NodeRecord, transition: Transition, role: Node
     return `${to}, now ${isConclusive ? "conclusive" : "inconclusive"}${detail}`;
   const { ip = node.ip } = transition;
   if (ip !== undefined && ip !== node.ip) return `${to}, now resolves to ${ip}`;
+  if (role === null && node.role !== null) return `${to}, now without a role${detail}`;
   return role === null ? `${to}${detail}` : `${to}, now ${role}${detail}`;
 }
 

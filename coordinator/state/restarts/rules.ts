@@ -1,5 +1,5 @@
 /** The rules of a rolling restart that the state machine enforces and the leader's plan follows. */
-import { CLUSTER_TYPES } from "../../../common/config/cluster-types.js";
+import { hasRoles } from "../../../common/config/cluster-types.js";
 import { nodeKey } from "../../../common/model/node.js";
 import { counted } from "../../../common/text/plural.js";
 import { failoverInProgress } from "../failover/failovers.js";
@@ -55,7 +55,7 @@ export function unavailabilityRisk(
   const { cluster, addr } = node;
   if (isReplicated && failoverInProgress(state, cluster) !== undefined) return "a failover is in progress";
   if (isReplicated && currentPrimary(state, cluster)?.node.addr === addr) return "it is the primary";
-  if (!isReplicated && node.role === "primary" && hasRedisReplica(state, cluster))
+  if (!isReplicated && node.role === "primary" && hasAnyReplica(state, cluster))
     return "it is a primary, and a replica has appeared since the start; cancel the restart and start another";
   const isServing = heldStateOf(node) === "healthy" || (node.state !== "down" && isActive(node));
   if (isSpare || !isServing) return null;
@@ -64,9 +64,9 @@ export function unavailabilityRisk(
   return minActiveShortfall(state, cluster, others.length);
 }
 
-function hasRedisReplica(state: StateView, cluster: string): boolean {
+function hasAnyReplica(state: StateView, cluster: string): boolean {
   const config = clusterConfig(state, cluster);
-  if (config === undefined || !CLUSTER_TYPES[config.type].hasFailover) return false;
+  if (config === undefined || !hasRoles(config)) return false;
   return clusterNodes(state, cluster).some(({ role }) => role === "replica");
 }
 

@@ -12,7 +12,7 @@ import { allows } from "../features.js";
 import { createHostRuns, hostsOf } from "./host-runs.js";
 import type { CommandResult, RunRecord, TriggerEventData } from "../model.js";
 import { earliestStartMs, eventAddrsOf, newEvent, newRun, runIds } from "./new-run.js";
-import { primaryRecord } from "../failover/primary.js";
+import { primaryRecord, soleClaimant } from "../failover/primary.js";
 import { clusterConfig, clusterNodes, isActive } from "../state.js";
 import type { State } from "../state.js";
 
@@ -89,7 +89,10 @@ function manualFiring(state: State, cluster: string, { on }: TriggerConfig): Fir
   const [node] = nodes;
   if (type !== undefined || node === undefined) return { type: type ?? "active", cluster };
   const isPrimaryTrigger = on.includes("primary");
-  const { addr, state: now } = nodes.find(({ role }) => isPrimaryTrigger && role === "primary") ?? node;
+  const { addr, state: now } =
+    (isPrimaryTrigger
+      ? (soleClaimant(state, cluster) ?? nodes.find(({ role }) => role === "primary"))
+      : null) ?? node;
   return {
     type: isPrimaryTrigger ? "primary" : "state",
     cluster,

@@ -71,7 +71,7 @@ export function clustersYaml(level: number, algorithm: string): string {
       - { type: tcp, send: ping, expect: { regex: "^pong" }, interval_after_fail: 200ms }
       - { type: grpc${since(17, ", certificate_expiry_days: 7")} }
       - { type: websocket, flow: [{ send: ping }, { expect: { contains: pong } }] }
-      - { type: exec, command: probe }
+      - { type: exec, command: probe }${since(18, LEVEL_18_ROLES)}
 ${since(14, `    pool: { start: server${since(17, ", start_timeout: 2m")} }\n${LEVEL_14_CLUSTER}`)}${since(17, LEVEL_17_MAIL)}${since(17, LEVEL_17_HEADERS)}balancers:
   remote: { type: haproxy, clusters: [cache, other], deliver: agents, may_be_empty: true }
 ${since(14, LEVEL_14_BALANCERS)}${since(18, LEVEL_18_ROUTES)}`;
@@ -108,6 +108,9 @@ const LEVEL_14_BALANCERS = `  front: { type: nginx, clusters: [other], agents: {
   mesh: { type: envoy, clusters: [cache], frontends: { writes: { bind: 6379, cluster: cache, role: primary } }, may_be_empty: true }
   hosts: { type: template, clusters: [other], template: "{{ clusters | json }}", may_be_empty: true }
 `;
+
+const LEVEL_18_ROLES = `
+      - { type: http, port: 8008, port_attribute: api_port, roles: { primary: /primary, replica: /replica } }`;
 
 const LEVEL_18_ROUTES = `  sites:
     type: envoy

@@ -49,7 +49,7 @@ export function filterNodes(nodes: readonly NodeJson[], text: string, state: str
     .sort((left, right) => severityRank(left) - severityRank(right));
 }
 
-/** The traffic that a node gets. `primary` is the address of the cluster's Redis primary, or empty. */
+/** The traffic that a node gets. `primary` is the address of the cluster's primary, or empty. */
 export function trafficOf({ addr, active, rotation, role, routedRole }: NodeJson, primary: string): string {
   if (!active && routedRole === "") return rotation === "draining" ? "draining" : "none";
   if (addr === primary) return "writes";

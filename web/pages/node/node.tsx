@@ -10,7 +10,7 @@ import { useFailovers } from "../../live/failovers.js";
 import { useMeasurements } from "../../live/history.js";
 import { keyOf } from "../../live/model.js";
 import type { ExplainJson, NodeJson } from "../../live/model.js";
-import { effectsIndex, nodes, nowMs, proxyStates } from "../../live/store.js";
+import { clusterOf, effectsIndex, nodes, nowMs, proxyStates } from "../../live/store.js";
 import { useApi } from "../../live/use-api.js";
 import { pathTo } from "../../route.js";
 import { pagePath } from "../../router.js";
@@ -70,7 +70,8 @@ function NodeCards({ node, wantedIndex }: { readonly node: NodeJson; readonly wa
   const charts = { measurements, addrs: [addr], failovers: useFailovers(cluster).data };
   const measured = measurements.data?.nodes[0];
   const hasLag =
-    node.role === "replica" || measured?.points.some(({ lagBytes }) => lagBytes !== null) === true;
+    (node.role === "replica" && clusterOf(cluster)?.failover !== "") ||
+    measured?.points.some(({ lagBytes }) => lagBytes !== null) === true;
   const decisions = explanation?.cuts ?? [];
   const decision = decisions.find(({ index }) => index === wantedIndex) ?? decisions[0];
   return (
